@@ -42,24 +42,6 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'leases-end-by-local-clock',
-    what: 'a lease is over when the clock of the node that executes the command says so, and not by the log’s time',
-    patches: [
-      {
-        file: 'raft/src/driver/applier.ts',
-        find: 'onResult(entry, machine.apply(payload, at, index));',
-        replace:
-          'Reflect.set(globalThis, "localMs", this.#options.clock.wallMs());\n        onResult(entry, machine.apply(payload, at, index));',
-      },
-      {
-        file: ADVANCING,
-        find: 'if (lease === undefined || lease.deadline > leaseTime(state)) return;',
-        replace:
-          'if (lease === undefined || lease.deadline > Reflect.get(globalThis, "localMs")) return;',
-      },
-    ],
-  },
-  {
     name: 'nack-unblocks-key',
     what: 'a nacked message rests and its key does not wait for it',
     patches: [

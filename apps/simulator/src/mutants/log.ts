@@ -144,4 +144,15 @@ export const LOG_MUTANTS: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'segment-dropped-while-needed',
+    what: 'the log drops a segment though rows of the store say that bodies lie in it',
+    patches: [
+      {
+        file: 'raft/src/storage/retention.ts',
+        find: 'return (this.#options.neededFrom() ?? Infinity) - 1;',
+        replace: 'return this.#options.neededFrom() === 0 ? 0 : Infinity;',
+      },
+    ],
+  },
 ];

@@ -3,6 +3,7 @@ import type { Mutant, Patch } from './mutant.ts';
 const PUBLISHING = 'queue/src/execution/publishing.ts';
 const FLUSH_PLAN = 'queue/src/state/flush-plan.ts';
 const SNAPSHOT = 'queue/src/snapshot/snapshot-stream.ts';
+const SINK = 'queue/src/snapshot/snapshot-sink.ts';
 const MACHINE = 'queue/src/queue-machine.ts';
 
 /** What some patches of the flush name. */
@@ -16,28 +17,6 @@ const IMPORT_ROW_KIND: Patch = {
 /** Bugs between log, queue and store: executed twice, not at all, or not alike everywhere. */
 export const QUEUE_MUTANTS: readonly Mutant[] = [
   {
-    name: 'apply-what-was-replaced',
-    what: 'entries read from disk while their truncation is being written are executed',
-    patches: [
-      {
-        file: 'raft/src/driver/applier.ts',
-        find: 'while (last >= batch.first && core.termAt(last) !== batch.termAt(last)) {',
-        replace: 'while (false) {',
-      },
-    ],
-  },
-  {
-    name: 'flush-ahead-of-own-log',
-    what: 'the state goes into the store though the own log does not hold it yet',
-    patches: [
-      {
-        file: 'raft/src/driver/flusher.ts',
-        find: 'if (this.#options.core.durable >= index) return Promise.resolve();',
-        replace: 'if (index > 0) return Promise.resolve();',
-      },
-    ],
-  },
-  {
     name: 'marked-before-sync',
     what: 'the log counts on a state that the store has not synced',
     patches: [
@@ -45,22 +24,6 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         file: MACHINE,
         find: 'await store.write(plan.changes, plan.rows).flushed;',
         replace: 'await store.write(plan.changes, plan.rows).committed;',
-      },
-    ],
-  },
-  {
-    name: 'executed-twice-after-restart',
-    what: 'a restart executes again what came after the last mark, though the store holds it',
-    patches: [
-      {
-        file: 'raft/src/driver/opening.ts',
-        find: 'applied: logIndex(Math.max(machine.flushedIndex, recovered.mark?.index ?? 0)),',
-        replace: 'applied: logIndex(recovered.mark?.index ?? 0),',
-      },
-      {
-        file: MACHINE,
-        find: "assert(index > state.index, 'entries are executed in order, each one once');",
-        replace: '',
       },
     ],
   },
@@ -241,17 +204,6 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'segment-dropped-while-needed',
-    what: 'the log drops a segment though rows of the store say that bodies lie in it',
-    patches: [
-      {
-        file: 'raft/src/storage/retention.ts',
-        find: 'return (this.#options.neededFrom() ?? Infinity) - 1;',
-        replace: 'return this.#options.neededFrom() === 0 ? 0 : Infinity;',
-      },
-    ],
-  },
-  {
     name: 'body-not-moved',
     what: 'bodies count as moved that are still in the log only',
     patches: [
@@ -271,6 +223,17 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         file: 'queue/src/state/stored-messages.ts',
         find: 'if (this.#moves === this.#store.moves) return;',
         replace: 'if (this.#moves <= this.#store.moves) return;',
+      },
+    ],
+  },
+  {
+    name: 'snapshot-adopted-before-rename',
+    what: 'the log names a received state whose files do not have their name yet',
+    patches: [
+      {
+        file: SINK,
+        find: 'await this.#receiving.keep();',
+        replace: 'void this.#receiving.keep();',
       },
     ],
   },

@@ -1,4 +1,5 @@
 import type { Mutant } from './mutant.ts';
+import { USE_LOCAL_CLOCK } from './queue-patches.ts';
 
 const FOLLOWING = 'raft/src/core/following.ts';
 const LEADING = 'raft/src/core/leading.ts';
@@ -196,6 +197,30 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
         find: 'const at = notBefore(core.log.lastAt, now);',
         replace: 'const at = core.now.wallMs;',
       },
+    ],
+  },
+  {
+    name: 'apply-what-was-replaced',
+    what: 'entries read from disk while their truncation is being written are executed',
+    patches: [
+      {
+        file: 'raft/src/driver/applier.ts',
+        find: 'while (last >= batch.first && core.termAt(last) !== batch.termAt(last)) {',
+        replace: 'while (false) {',
+      },
+    ],
+  },
+  {
+    name: 'leases-end-by-local-clock',
+    what: 'a lease is over when the clock of the node that executes the command says so, and not by the log’s time',
+    patches: [
+      {
+        file: 'raft/src/driver/applier.ts',
+        find: 'onResult(entry, machine.apply(payload, at, index));',
+        replace:
+          'Reflect.set(globalThis, "localMs", this.#options.clock.wallMs());\n        onResult(entry, machine.apply(payload, at, index));',
+      },
+      USE_LOCAL_CLOCK,
     ],
   },
 ];

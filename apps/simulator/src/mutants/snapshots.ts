@@ -1,8 +1,13 @@
 import type { Mutant } from './mutant.ts';
+import {
+  ACCEPT_INCOMPLETE_SNAPSHOT,
+  ACCEPT_INCONSISTENT_SNAPSHOT,
+  ACCEPT_REPEATED_ENTRY,
+  SKIP_SNAPSHOT_CHECKSUM,
+} from './queue-patches.ts';
 
 const RECEIVING = 'raft/src/driver/snapshot-receiving.ts';
 const RAFT_NODE = 'raft/src/driver/raft-node.ts';
-const SINK = 'queue/src/snapshot/snapshot-sink.ts';
 const STATE = 'raft/src/core/state.ts';
 
 /** Bugs of snapshots: what they say, and when they take the place of the log (§7). */
@@ -59,17 +64,6 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
         file: STATE,
         find: "assert(mark.index > this.#committed, 'a snapshot brings more than is committed here');",
         replace: '',
-      },
-    ],
-  },
-  {
-    name: 'snapshot-adopted-before-rename',
-    what: 'the log names a received state whose files do not have their name yet',
-    patches: [
-      {
-        file: SINK,
-        find: 'await this.#receiving.keep();',
-        replace: 'void this.#receiving.keep();',
       },
     ],
   },
@@ -151,12 +145,8 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
         find: 'if (rpc.last) {',
         replace: 'if (rpc.last || rpc.chunk > 0) {',
       },
-      {
-        file: SINK,
-        find: "ensure(this.#stream.complete, 'the last chunk is missing');",
-        replace: '',
-      },
-      { file: SINK, find: "ensure(problem === undefined, problem ?? '');", replace: '' },
+      ACCEPT_INCOMPLETE_SNAPSHOT,
+      ACCEPT_INCONSISTENT_SNAPSHOT,
     ],
   },
   {
@@ -173,12 +163,8 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
         find: 'if (index !== name.index || at !== name.at) {',
         replace: 'if (false) {',
       },
-      {
-        file: 'queue/src/snapshot/record-stream.ts',
-        find: 'if (!encodeEnd(records, checksum).equals(bytes.subarray(start, end))) return undefined;',
-        replace: '',
-      },
-      { file: SINK, find: "ensure(problem === undefined, problem ?? '');", replace: '' },
+      SKIP_SNAPSHOT_CHECKSUM,
+      ACCEPT_INCONSISTENT_SNAPSHOT,
     ],
   },
   {
@@ -195,6 +181,29 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
         find: 'at, generation: ofGeneration };',
         replace: 'at, generation: generation() };',
       },
+    ],
+  },
+  {
+    name: 'flush-ahead-of-own-log',
+    what: 'the state goes into the store though the own log does not hold it yet',
+    patches: [
+      {
+        file: 'raft/src/driver/flusher.ts',
+        find: 'if (this.#options.core.durable >= index) return Promise.resolve();',
+        replace: 'if (index > 0) return Promise.resolve();',
+      },
+    ],
+  },
+  {
+    name: 'executed-twice-after-restart',
+    what: 'a restart executes again what came after the last mark, though the store holds it',
+    patches: [
+      {
+        file: 'raft/src/driver/opening.ts',
+        find: 'applied: logIndex(Math.max(machine.flushedIndex, recovered.mark?.index ?? 0)),',
+        replace: 'applied: logIndex(recovered.mark?.index ?? 0),',
+      },
+      ACCEPT_REPEATED_ENTRY,
     ],
   },
 ];

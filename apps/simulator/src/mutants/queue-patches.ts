@@ -1,0 +1,35 @@
+// The queue's half of the bugs that take a patch in Raft and one in the queue.
+import type { Patch } from './mutant.ts';
+
+const SINK = 'queue/src/snapshot/snapshot-sink.ts';
+
+export const ACCEPT_INCOMPLETE_SNAPSHOT: Patch = {
+  file: SINK,
+  find: "ensure(this.#stream.complete, 'the last chunk is missing');",
+  replace: '',
+};
+
+export const ACCEPT_INCONSISTENT_SNAPSHOT: Patch = {
+  file: SINK,
+  find: "ensure(problem === undefined, problem ?? '');",
+  replace: '',
+};
+
+export const SKIP_SNAPSHOT_CHECKSUM: Patch = {
+  file: 'queue/src/snapshot/record-stream.ts',
+  find: 'if (!encodeEnd(records, checksum).equals(bytes.subarray(start, end))) return undefined;',
+  replace: '',
+};
+
+export const ACCEPT_REPEATED_ENTRY: Patch = {
+  file: 'queue/src/queue-machine.ts',
+  find: "assert(index > state.index, 'entries are executed in order, each one once');",
+  replace: '',
+};
+
+export const USE_LOCAL_CLOCK: Patch = {
+  file: 'queue/src/execution/advancing.ts',
+  find: 'if (lease === undefined || lease.deadline > leaseTime(state)) return;',
+  replace:
+    'if (lease === undefined || lease.deadline > Reflect.get(globalThis, "localMs")) return;',
+};
