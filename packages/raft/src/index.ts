@@ -1,12 +1,8 @@
 export { FalseClaim, WentBack, assert } from './core/assert.ts';
-export {
-  type Configuration,
-  type Member,
-  type NodeAddress,
-  type Promotion,
-} from './core/configuration.ts';
-export { type ClockStep } from './core/no-op.ts';
-export { type MembershipChange, type MembershipRefusal } from './core/membership-change.ts';
+export type { Configuration, Member, NodeAddress, Promotion } from './core/configuration.ts';
+export type { ClockStep } from './core/entries.ts';
+export type { CommandEffect } from './core/leading.ts';
+export type { MembershipChange, MembershipRefusal } from './core/membership.ts';
 export {
   type Incarnation,
   type LogIndex,
@@ -18,36 +14,32 @@ export {
   nodeId,
   term,
 } from './core/numbers.ts';
-export { type FlushLimits } from './driver/flusher.ts';
-export { type ForcedCluster, forceNewCluster } from './driver/force-new-cluster.ts';
-export {
-  type Command,
-  type CommandEffect,
-  type Group,
-  type GroupAdmin,
-  type GroupGauges,
-  type GroupStatus,
-  type GrowingCommand,
-  type MembershipOutcome,
-  type Outcome,
-  type PeerGauges,
-  type ReadOutcome,
-  type RefusalReason,
-  type TransferOutcome,
-  type TransferRefusal,
-  type Fate,
-} from './driver/group.ts';
-export { type RoleName } from './core/role.ts';
-export { type DifferingClock as OddClock } from './core/ready.ts';
 export { isQuorum } from './core/quorum.ts';
-export { type StateReached } from './core/state-reached.ts';
-export { clusterIdOf, newInstanceId } from './driver/membership.ts';
-export { NodeClock } from './driver/node-clock.ts';
-export { type NodeEvent, type SnapshotEvent } from './driver/node-events.ts';
-export { PEER_PROTOCOL } from './driver/node-dialing.ts';
-export { NodeNetwork, type PeerTls, type UpgradeSource } from './driver/node-network.ts';
+export type { DifferingClock as OddClock } from './core/ready.ts';
+export type { RoleName } from './core/role.ts';
+export type { StateReached } from './core/rpc.ts';
+export type { TransferRefusal } from './core/transfer.ts';
+export type { NodeEvent, SnapshotEvent } from './driver/events.ts';
+export { type ForcedCluster, forceNewCluster } from './driver/force-new-cluster.ts';
+export type {
+  Command,
+  Fate,
+  Group,
+  GroupAdmin,
+  GroupGauges,
+  GroupStatus,
+  GrowingCommand,
+  MembershipOutcome,
+  Outcome,
+  PeerGauges,
+  ReadOutcome,
+  RefusalReason,
+  TransferOutcome,
+} from './driver/group.ts';
+export { clusterIdOf, newInstanceId } from './driver/opening.ts';
 export {
   BackupRefused,
+  type FlushLimits,
   type JoiningNode,
   type NewNode,
   NotMember,
@@ -55,22 +47,25 @@ export {
   type RaftNodeOptions,
   StoreMismatch,
   WrongDirectory,
-} from './driver/node-options.ts';
-export { NodePeerAuth } from './driver/node-peer-auth.ts';
-export { NodeRandom } from './driver/node-random.ts';
-export { NodeTimers } from './driver/node-timers.ts';
+} from './driver/options.ts';
 export { COMMAND_BYTES_MAX } from './driver/proposals.ts';
 export { RaftNode } from './driver/raft-node.ts';
-export {
-  type Disk,
-  type CommandPart,
-  type LoggedCommands,
-  type MachineSnapshot,
-  type PeerAuth,
-  type SnapshotSink,
-  type StateMachine,
+export { DirectoryLocked, LogCorrupt, NoLog, NotInLog, isFull } from './log/errors.ts';
+export { NodeDisk } from './log/node-disk.ts';
+export { verifyDirectory } from './log/verify.ts';
+export { NodeClock, NodePeerAuth, NodeRandom, NodeTimers } from './node-ports.ts';
+export type {
+  CommandPart,
+  Disk,
+  LoggedCommands,
+  MachineSnapshot,
+  PeerAuth,
+  SnapshotSink,
+  StateMachine,
 } from './ports.ts';
-export { isFull } from './storage/error-code.ts';
-export { DirectoryLocked, LogCorrupt, NoLog, NotInLog } from './storage/log-errors.ts';
-export { NodeDisk } from './storage/node-disk.ts';
-export { verifyDirectory } from './storage/verify.ts';
+export {
+  NodeNetwork,
+  PEER_PROTOCOL,
+  type PeerTls,
+  type UpgradeSource,
+} from './transport/node-network.ts';

@@ -1,6 +1,6 @@
-import type { ClockStep } from './core/no-op.ts';
+import type { ClockStep } from './core/entries.ts';
 import type { LogIndex, LogTime } from './core/numbers.ts';
-import type { StateReached } from './core/state-reached.ts';
+import type { StateReached } from './core/rpc.ts';
 
 /**
  * The ways in which a node touches the world. Production code goes through them and nothing else, so that the

@@ -1,8 +1,8 @@
 import type { Mutant } from './mutant.ts';
 
-const COMPACTION = 'raft/src/storage/compaction.ts';
-const RECOVERY = 'raft/src/storage/recovery.ts';
-const WRITER = 'raft/src/storage/log-writer.ts';
+const COMPACTION = 'raft/src/log/compaction.ts';
+const RECOVERY = 'raft/src/log/recovery.ts';
+const WRITER = 'raft/src/log/log-writer.ts';
 
 /** Bugs of the durable log: what a crash leaves, and what recovery makes of it. */
 export const LOG_MUTANTS: readonly Mutant[] = [
@@ -33,7 +33,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     what: 'a segment gets its name without a sync of the directory: a crash takes the name away',
     patches: [
       {
-        file: 'raft/src/storage/log-directory.ts',
+        file: 'raft/src/log/directory.ts',
         find: 'await this.disk.syncDirectory(this.path);',
         replace: '',
       },
@@ -44,7 +44,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     what: 'a new segment gets its name before its head is durable in it',
     patches: [
       {
-        file: 'raft/src/storage/open-segment.ts',
+        file: 'raft/src/log/segment.ts',
         find: "await directory.withFile(SEGMENT_TEMP, 'append', (file) => file.write(padded, 0));\n  await directory.name(SEGMENT_TEMP, beginning.head.segment);",
         replace:
           "await directory.name(SEGMENT_TEMP, beginning.head.segment);\n  await directory.withFile(segmentName(beginning.head.segment), 'append', (file) => file.write(padded, 0));",
@@ -68,7 +68,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     what: 'a boot removes the segments that it will not need before its own head is durable',
     patches: [
       {
-        file: 'raft/src/storage/boot-segment.ts',
+        file: 'raft/src/log/boot-segment.ts',
         find: 'const segment = await makeSegment(directory, beginning, booting.firstBytes);\n  image.index.move',
         replace:
           'await removeVoid(directory, head, segments);\n  const segment = await makeSegment(directory, beginning, booting.firstBytes);\n  image.index.move',
@@ -85,7 +85,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
         replace: 'const marked = image.last;',
       },
       {
-        file: 'raft/src/storage/log-image.ts',
+        file: 'raft/src/log/log-image.ts',
         find: "assert(base.index <= (this.#mark?.index ?? 0), 'a mark covers what is compacted');",
         replace: '',
       },
@@ -111,7 +111,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
         replace: '',
       },
       {
-        file: 'raft/src/storage/boot-segment.ts',
+        file: 'raft/src/log/boot-segment.ts',
         find: 'if (frame === undefined || damagedRecord(frame) !== undefined) {',
         replace: 'if (frame === undefined) {',
       },
@@ -149,7 +149,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     what: 'the log drops a segment though rows of the store say that bodies lie in it',
     patches: [
       {
-        file: 'raft/src/storage/retention.ts',
+        file: 'raft/src/log/compaction.ts',
         find: 'return (this.#options.neededFrom() ?? Infinity) - 1;',
         replace: 'return this.#options.neededFrom() === 0 ? 0 : Infinity;',
       },

@@ -65,7 +65,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
         replace: 'if (false) {',
       },
       {
-        file: 'raft/src/core/membership-steps.ts',
+        file: 'raft/src/core/joint-consensus.ts',
         find: 'if (core.committed < role.termStart || core.committed < core.configurationIndex) return;',
         replace: 'if (core.committed < core.configurationIndex) return;',
       },
@@ -76,7 +76,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     what: 'the joint phase is left before its entry is committed (§6)',
     patches: [
       {
-        file: 'raft/src/core/membership-steps.ts',
+        file: 'raft/src/core/joint-consensus.ts',
         find: 'if (core.committed < role.termStart || core.committed < core.configurationIndex) return;',
         replace: 'if (core.committed < role.termStart) return;',
       },
@@ -109,7 +109,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
         replace: 'return this.#configurations.at(this.#committed).configuration;',
       },
       {
-        file: 'raft/src/core/configuration-history.ts',
+        file: 'raft/src/core/configuration.ts',
         find: 'const found = this.#placed.findLast((placed) => placed.index <= index);\n    assert(found',
         replace:
           'const found = this.#placed.findLast((placed) => placed.index <= index) ?? this.#placed[0];\n    assert(found',
@@ -121,7 +121,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     what: 'configurations do not name data directories: who joins takes a wiped node for the one that it was',
     patches: [
       {
-        file: 'raft/src/core/membership-steps.ts',
+        file: 'raft/src/core/joint-consensus.ts',
         find: 'const named = withInstances(configuration, core.instances);',
         replace: 'const named = configuration;',
       },
@@ -132,17 +132,17 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     what: 'a node is known by its id alone: one whose disk was wiped takes part again, and has forgotten its votes',
     patches: [
       {
-        file: 'raft/src/driver/transport/peer-admission.ts',
+        file: 'raft/src/transport/peer-admission.ts',
         find: 'if (known.instanceId !== undefined && known.instanceId !== instanceId) {',
         replace: 'if (false) {',
       },
       {
-        file: 'raft/src/driver/transport/peer-book.ts',
+        file: 'raft/src/transport/peer-admission.ts',
         find: "assert(known === undefined || known === instanceId, 'an instance id never changes');",
         replace: '',
       },
       {
-        file: 'raft/src/driver/transport/peer-book.ts',
+        file: 'raft/src/transport/peer-admission.ts',
         find: 'return this.instanceOf(peer) === instanceId && this.bootOf(peer) === boot;',
         replace: 'return this.bootOf(peer) === boot;',
       },
@@ -153,7 +153,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     what: 'a leader that is no voter any more counts itself (§6)',
     patches: [
       {
-        file: 'raft/src/core/replication.ts',
+        file: 'raft/src/core/commit.ts',
         find: 'const reached = quorumValue(core.configuration, (id) =>',
         replace:
           'const own = core.configuration; const reached = quorumValue({ ...own, voters: [...new Set([...own.voters, core.id])] }, (id) =>',

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts';
 
-const RAFT = 'raft/src/core/raft.ts';
-const READING = 'raft/src/core/reading.ts';
+const DISPATCH = 'raft/src/core/dispatch.ts';
+const READS = 'raft/src/core/reads.ts';
 
 /** Bugs of linearizable reads, and of what clients are told (§8, thesis §6). */
 export const READ_MUTANTS: readonly Mutant[] = [
@@ -10,12 +10,12 @@ export const READ_MUTANTS: readonly Mutant[] = [
     what: 'a new leader serves reads before it knows what is committed (§8)',
     patches: [
       {
-        file: READING,
+        file: READS,
         find: 'const index = logIndex(Math.max(core.committed, leader.termStart));',
         replace: 'const index = core.committed;',
       },
       {
-        file: READING,
+        file: READS,
         find: 'if (!leader.rounds.trusted || core.committed < leader.termStart) return;',
         replace: 'if (!leader.rounds.trusted) return;',
       },
@@ -26,17 +26,17 @@ export const READ_MUTANTS: readonly Mutant[] = [
     what: 'a leader serves reads without asking whether it still leads (§8)',
     patches: [
       {
-        file: READING,
-        find: 'for (const { id, index, asker } of leader.reads.confirm(leader.rounds.confirmed)) {',
-        replace: 'for (const { id, index, asker } of leader.reads.confirm(leader.rounds.newest)) {',
+        file: READS,
+        find: 'leader.reads.confirm(leader.rounds.confirmed)',
+        replace: 'leader.reads.confirm(leader.rounds.newest)',
       },
       {
-        file: READING,
+        file: READS,
         find: 'if (!leader.rounds.trusted || core.committed < leader.termStart) return;',
         replace: 'if (core.committed < leader.termStart) return;',
       },
       {
-        file: READING,
+        file: READS,
         find: "if (!isConfirmed(core, leader)) return 'unconfirmed';",
         replace: '',
       },
@@ -63,9 +63,9 @@ export const READ_MUTANTS: readonly Mutant[] = [
     what: 'a follower waits for what it knows to be committed, and not for what its leader knows',
     patches: [
       {
-        file: READING,
-        find: 'core.confirmRead(rpc.read, rpc.index);',
-        replace: 'core.confirmRead(rpc.read, core.committed);',
+        file: READS,
+        find: 'rpc.refusal ?? rpc.index',
+        replace: 'rpc.refusal ?? core.committed',
       },
     ],
   },
@@ -74,7 +74,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     what: 'answers to heartbeats of an earlier term confirm reads of this one: a read context is used twice',
     patches: [
       {
-        file: RAFT,
+        file: DISPATCH,
         find: 'if (rpc.term < core.term) answerStale(core, rpc);',
         replace:
           "if (rpc.term < core.term && rpc.kind !== 'heartbeat-reply') answerStale(core, rpc);",
@@ -86,7 +86,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     what: 'a heartbeat of an earlier term is answered in a later one as if its round were one of that',
     patches: [
       {
-        file: 'raft/src/core/stale-rpcs.ts',
+        file: 'raft/src/core/dispatch.ts',
         find: 'answerHeartbeat(core, { ...rpc, round: 0 });',
         replace: 'answerHeartbeat(core, rpc);',
       },
@@ -97,7 +97,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     what: 'replies to an earlier boot of the process count: numbers begin anew with each',
     patches: [
       {
-        file: 'raft/src/driver/transport/transport.ts',
+        file: 'raft/src/transport/transport.ts',
         find: 'return reply.incarnation === 0 || reply.incarnation === this.#context.self.incarnation;',
         replace: 'return true;',
       },
@@ -120,7 +120,7 @@ export const READ_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'raft/src/driver/raft-node.ts',
-        find: 'this.#parts.completions.unknownAfter(term === before.term ? committed : before.committed);',
+        find: 'this.#completions.unknownAfter(term === before.term ? committed : before.committed);',
         replace: '',
       },
       {

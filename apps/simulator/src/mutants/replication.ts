@@ -4,8 +4,8 @@ import { USE_LOCAL_CLOCK } from './queue-patches.ts';
 const FOLLOWING = 'raft/src/core/following.ts';
 const LEADING = 'raft/src/core/leading.ts';
 const OUTBOX = 'raft/src/core/outbox.ts';
-const RAFT = 'raft/src/core/raft.ts';
-const REPLICATION = 'raft/src/core/replication.ts';
+const DISPATCH = 'raft/src/core/dispatch.ts';
+const COMMIT = 'raft/src/core/commit.ts';
 
 /** Bugs of log replication and of commitment (§5.3, §5.4.2). */
 export const REPLICATION_MUTANTS: readonly Mutant[] = [
@@ -14,7 +14,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     what: 'entries of an earlier term are committed by counting replicas (§5.4.2, figure 8)',
     patches: [
       {
-        file: REPLICATION,
+        file: COMMIT,
         find: 'if (index <= core.committed || core.log.termAt(index) !== core.term) return;',
         replace: 'if (index <= core.committed) return;',
       },
@@ -59,7 +59,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     what: 'a leader counts itself for entries that its disk does not hold yet',
     patches: [
       {
-        file: REPLICATION,
+        file: COMMIT,
         find: 'id === core.id ? core.outbox.durable : (leader.progress.get(id)?.match ?? 0),',
         replace: 'id === core.id ? core.log.last : (leader.progress.get(id)?.match ?? 0),',
       },
@@ -81,7 +81,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     what: 'an acknowledgement of an earlier term counts for entries that replaced the acknowledged ones (R08)',
     patches: [
       {
-        file: RAFT,
+        file: DISPATCH,
         find: 'if (rpc.term < core.term) answerStale(core, rpc);',
         replace: "if (rpc.term < core.term && rpc.kind !== 'append-reply') answerStale(core, rpc);",
       },
@@ -92,7 +92,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     what: 'entries of a leader of an earlier term are taken (§5.1)',
     patches: [
       {
-        file: RAFT,
+        file: DISPATCH,
         find: 'if (rpc.term < core.term) answerStale(core, rpc);',
         replace:
           "if (rpc.term < core.term && (rpc.kind !== 'append-entries' || core.role.kind === 'leader')) answerStale(core, rpc);",
@@ -193,7 +193,7 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     what: 'entries carry the leader’s clock, though its log ends with a later time',
     patches: [
       {
-        file: 'raft/src/core/leader-entries.ts',
+        file: 'raft/src/core/leader-time.ts',
         find: 'const at = notBefore(core.log.lastAt, now);',
         replace: 'const at = core.now.wallMs;',
       },

@@ -51,7 +51,7 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
     what: 'a snapshot of less than what is committed here is installed',
     patches: [
       {
-        file: 'raft/src/core/installing-snapshots.ts',
+        file: 'raft/src/core/snapshots.ts',
         find: "if (mark.index <= core.committed || core.role.kind === 'leader') return false;",
         replace: "if (core.role.kind === 'leader') return false;",
       },
@@ -75,11 +75,11 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
         file: RAFT_NODE,
         find: 'this.#log.append(write, () => this.#persisted(write));',
         replace:
-          'if (write.install !== undefined) this.#parts.snapshots.inForce(write.install.mark);\n    this.#log.append(write, () => this.#persisted(write));',
+          'if (write.install !== undefined) this.#snapshots.adopt(write.install.mark);\n    this.#log.append(write, () => this.#persisted(write));',
       },
       {
         file: RAFT_NODE,
-        find: 'if (install !== undefined) this.#parts.snapshots.inForce(install.mark);',
+        find: 'if (install !== undefined) this.#snapshots.adopt(install.mark);',
         replace: '',
       },
     ],
@@ -95,7 +95,7 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
           "if (core.restore(mark)) {\n      this.#incoming = undefined;\n      this.#completing = undefined;\n      this.#answer(rpc, 'installed', rpc.chunk + 1);",
       },
       {
-        file: 'raft/src/core/installing-snapshots.ts',
+        file: 'raft/src/core/snapshots.ts',
         find: "if (answer.status === 'installed') core.outbox.sendWhenDurable(reply);\n  else core.outbox.sendWhenTermDurable(reply);",
         replace: 'core.outbox.sendWhenTermDurable(reply);',
       },
@@ -106,7 +106,7 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
     what: 'a snapshot that brings nothing new is acknowledged though the entries themselves are not durable yet',
     patches: [
       {
-        file: 'raft/src/core/installing-snapshots.ts',
+        file: 'raft/src/core/snapshots.ts',
         find: "if (answer.status === 'installed') core.outbox.sendWhenDurable(reply);\n  else core.outbox.sendWhenTermDurable(reply);",
         replace: 'core.outbox.sendWhenTermDurable(reply);',
       },

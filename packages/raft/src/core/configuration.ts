@@ -1,4 +1,5 @@
-import type { NodeId } from './numbers.ts';
+import { assert } from './assert.ts';
+import { type LogIndex, type NodeId, nodeId } from './numbers.ts';
 
 /** Where a node can be reached. */
 export interface NodeAddress {
@@ -41,3 +42,155 @@ export interface Configuration {
   /** The id that the next new member gets: higher than every id ever given, for ids are never reused. */
   readonly nextId: NodeId;
 }
+
+/** The voters of the old and of the new configuration, each once. */
+export function votersOf(configuration: Configuration): readonly NodeId[] {
+  if (configuration.outgoing.length === 0) return configuration.voters;
+  return [...new Set([...configuration.voters, ...configuration.outgoing])];
+}
+
+/** Everybody who receives entries: voters and learners. */
+export function receiversOf(configuration: Configuration): readonly NodeId[] {
+  return [...new Set([...votersOf(configuration), ...configuration.learners])];
+}
+
+export function isVoter(configuration: Configuration, id: NodeId): boolean {
+  return configuration.voters.includes(id) || configuration.outgoing.includes(id);
+}
+
+/** A configuration and the entry that brought it; index 0: told to a node when it joined, before it had an entry. */
+export interface PlacedConfiguration {
+  readonly index: LogIndex;
+  readonly configuration: Configuration;
+}
+
+/**
+ * The configurations that the log may still need, oldest first and never none: the one in force at the compacted index,
+ * and all later ones. The newest is in force from the moment it is appended (§6), and rolls back when it is truncated.
+ */
+export class ConfigurationHistory {
+  #placed: PlacedConfiguration[];
+
+  constructor(placed: readonly PlacedConfiguration[]) {
+    assert(placed.length > 0, 'a node knows a configuration');
+    this.#placed = [...placed];
+  }
+
+  get newest(): PlacedConfiguration {
+    const newest = this.#placed.at(-1);
+    assert(newest !== undefined, 'the first configuration is never truncated');
+    return newest;
+  }
+
+  /** The one in force at `index`. */
+  at(index: LogIndex): PlacedConfiguration {
+    const found = this.#placed.findLast((placed) => placed.index <= index);
+    assert(found !== undefined, 'the configuration at the compacted index is known');
+    return found;
+  }
+
+  /** The members of the one in force at `index`, if it is still known, and of all later ones. */
+  membersSince(index: LogIndex): readonly Member[] {
+    const first = this.#placed.findLast((placed) => placed.index <= index)?.index ?? 0;
+    const members = new Map<NodeId, Member>();
+    for (const { index: entryIndex, configuration } of this.#placed) {
+      if (entryIndex < first) continue;
+      for (const member of configuration.members) members.set(member.id, member);
+    }
+    return [...members.values()];
+  }
+
+  /** Whether a node votes in the one in force at `index`, or in a later one. */
+  wasVoterSince(index: LogIndex, id: NodeId): boolean {
+    const first = this.#placed.findLast((placed) => placed.index <= index)?.index ?? 0;
+    return this.#placed.some(
+      (placed) => placed.index >= first && isVoter(placed.configuration, id),
+    );
+  }
+
+  add(placed: PlacedConfiguration): void {
+    assert(placed.index > this.newest.index, 'configurations come in the order of the log');
+    this.#placed.push(placed);
+  }
+
+  truncateAfter(index: LogIndex): void {
+    while (this.newest.index > index) this.#placed.pop();
+  }
+
+  /** Entries through `index` are no longer in the log. */
+  compactThrough(index: LogIndex): void {
+    const first = this.#placed.findLastIndex((placed) => placed.index <= index);
+    if (first > 0) this.#placed = this.#placed.slice(first);
+  }
+
+  /** A snapshot at `through` brought `placed`; what came later stays if its entries do. */
+  replace(placed: PlacedConfiguration, through: LogIndex, keepsSuffix: boolean): void {
+    assert(placed.index <= through, 'a snapshot includes the entry of its configuration');
+    const later = keepsSuffix ? this.#placed.filter(({ index }) => index > through) : [];
+    this.#placed = [placed, ...later];
+  }
+}
+
+const VERSION = 2;
+
+/** Cached encodings, because a node names the same configuration in each mark that it writes. */
+const encodings = new WeakMap<Configuration, Buffer>();
+
+/** Encodes a configuration, or returns the cached bytes: they are shared and must not be changed. */
+export function encodeConfiguration(configuration: Configuration): Buffer {
+  const known = encodings.get(configuration);
+  if (known !== undefined) return known;
+  const bytes = encode(configuration);
+  encodings.set(configuration, bytes);
+  return bytes;
+}
+
+/**
+ * A version byte, then JSON with the members in rising order of id: equal configurations have equal bytes. Version 1,
+ * which is read for ever, knew neither `promoting` nor `nextId` nor instance ids.
+ */
+function encode(configuration: Configuration): Buffer {
+  const members = configuration.members
+    .toSorted((a, b) => a.id - b.id)
+    .map(({ id, address: { ip, port, internalPort }, instanceId }) => {
+      return { id, ip, port, internalPort, instanceId };
+    });
+  const { voters, outgoing, learners, nextId } = configuration;
+  const promoting = configuration.promoting.map(({ id, replaces }) => ({ id, replaces }));
+  const json = JSON.stringify({ members, voters, outgoing, learners, promoting, nextId });
+  return Buffer.concat([Buffer.of(VERSION), Buffer.from(json)]);
+}
+
+/** Reads what `encodeConfiguration` wrote. The bytes come from a log whose checksums were verified. */
+export function decodeConfiguration(payload: Buffer): Configuration {
+  const known = payload[0] === 1 || payload[0] === VERSION;
+  assert(known, 'a configuration entry has version 1 or 2');
+  const stored = JSON.parse(payload.toString('utf8', 1)) as StoredConfiguration;
+  const highest = Math.max(0, ...stored.members.map(({ id }) => id));
+  return {
+    members: stored.members.map(({ id, ip, port, internalPort, instanceId }) => ({
+      id: nodeId(id),
+      address: { ip, port, internalPort },
+      instanceId,
+    })),
+    voters: idsOf(stored.voters),
+    outgoing: idsOf(stored.outgoing),
+    learners: idsOf(stored.learners),
+    promoting: (stored.promoting ?? []).map(({ id, replaces }) => ({
+      id: nodeId(id),
+      replaces: replaces === undefined ? undefined : nodeId(replaces),
+    })),
+    nextId: nodeId(stored.nextId ?? highest + 1),
+  };
+}
+
+interface StoredConfiguration {
+  members: { id: number; ip: string; port: number; internalPort: number; instanceId?: string }[];
+  voters: number[];
+  outgoing: number[];
+  learners: number[];
+  promoting?: { id: number; replaces?: number }[];
+  nextId?: number;
+}
+
+const idsOf = (ids: readonly number[]): NodeId[] => ids.map((id) => nodeId(id));

@@ -1,14 +1,20 @@
 import { assert } from './assert.ts';
-import { NOBODY, type NodeId, type Term, term } from './numbers.ts';
-import { isQuorum, tallyVotes, votersOf } from './quorum.ts';
+import { votersOf } from './configuration.ts';
 import { becomeLeader } from './leading.ts';
-import { tickForwarded } from './reading.ts';
+import { NOBODY, type NodeId, type Term, median, term } from './numbers.ts';
+import { isQuorum, tallyVotes } from './quorum.ts';
+import { tickForwarded } from './reads.ts';
 import type { RequestVote, TimeoutNow, VoteReply } from './rpc.ts';
-import { FAST_CAMPAIGN_STEP_MS, REFUSED_PRE_VOTE_RETRY_MS } from './settings.ts';
 import type { CoreState } from './state.ts';
 import { isAboutClock, onClock } from './wall-clocks.ts';
 
 /** Election (§5.2, §5.4.1), pre-vote (thesis §9.6) and the fast election after a leader's death. */
+
+/** When a leader's process is known to be gone, followers campaign one after another, this far apart. */
+const FAST_CAMPAIGN_STEP_MS = 25;
+
+/** A pre-vote that was refused after a leader's death is tried again after this. */
+const REFUSED_PRE_VOTE_RETRY_MS = 50;
 
 /** A node that just started applies some 2,400 entries a second: with more than this it is silent for 0.4 s or longer. */
 const APPLIED_SOON_MAX = 1_000;
@@ -196,7 +202,7 @@ function countVotes(core: CoreState, votes: ReadonlyMap<NodeId, boolean>): void 
     return;
   }
   assert(role.kind === 'candidate', 'only a candidate is elected');
-  becomeLeader(core, median(role.wallClocks));
+  becomeLeader(core, median(role.wallClocks) ?? 0);
 }
 
 /** The leader's process is gone: forget it, and campaign soon, one node after another. */
@@ -258,9 +264,4 @@ export function onTimeoutNow(core: CoreState, { from }: TimeoutNow): void {
   if (core.leader !== NOBODY && core.leader !== from) return;
   if (receivedAtMs - now.monotonicMs >= settings.electionTimeoutMinMs) return;
   campaign(core, { transfer: true, hurryUntil: 0 });
-}
-
-function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
 }

@@ -1,5 +1,5 @@
 import { WentBack, assert } from './assert.ts';
-import type { EntryBatch } from './entry-batch.ts';
+import type { EntryBatch } from './entries.ts';
 import { logIndex } from './numbers.ts';
 import type {
   AppendEntries,

@@ -22,11 +22,6 @@ export class GroupClock {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** Whether a leader's time was heard since this node started. */
-  get tracked(): boolean {
-    return this.#heard;
-  }
-
   /** Follower: the leader's time is `now`. */
   follow(now: LogTime, monotonicMs: number): void {
     this.#valueMs = now;

@@ -1,8 +1,8 @@
-import { forgetNotice } from './commit-notices.ts';
-import { heartbeatTo } from './heartbeat.ts';
+import { forgetNotice } from './commit.ts';
+import { heartbeatTo } from './leader-time.ts';
 import { logIndex } from './numbers.ts';
 import { quorumValue } from './quorum.ts';
-import { confirmReads } from './reading.ts';
+import { confirmReads } from './reads.ts';
 import { askAgain, maybeSendAppend } from './replication.ts';
 import type { Leader } from './role.ts';
 import type { HeartbeatReply } from './rpc.ts';
@@ -37,7 +37,7 @@ export function onHeartbeatReply(core: CoreState, leader: Leader, rpc: Heartbeat
   // The peer lives and lacks entries. If appends are on their way, ask behind them whether they arrived: if they were
   // lost, the answer is a refusal that says where to go on.
   if (progress.probing) {
-    askAgain(core, rpc.from);
+    askAgain(core, progress);
     return;
   }
   const mustAsk = progress.state === 'probe' || progress.inflights.count > 0;

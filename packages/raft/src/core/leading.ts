@@ -1,22 +1,18 @@
 import { assert } from './assert.ts';
-import { isConfirmed, lostQuorum } from './check-quorum.ts';
-import { tickNotice } from './commit-notices.ts';
-import { EntryType, RECORD_HEADER_BYTES } from './entry-batch.ts';
-import { tickAilments, tickAppendStreams, tickDisk } from './hang-detection.ts';
+import { tickNotice } from './commit.ts';
+import { receiversOf } from './configuration.ts';
+import { EntryType, RECORD_HEADER_BYTES, encodeNoOp } from './entries.ts';
 import { beginRound, confirmRounds } from './heartbeats.ts';
-import { HeartbeatRounds } from './heartbeat-rounds.ts';
+import { encodeLeaderEntries } from './leader-time.ts';
 import { type LogIndex, NOBODY, logIndex } from './numbers.ts';
-import { encodeNoOp } from './no-op.ts';
-import { encodeLeaderEntries } from './leader-entries.ts';
-import { PendingBytes } from './pending-bytes.ts';
-import { PendingReads } from './pending-reads.ts';
+import { isConfirmed, isLive, lostQuorum } from './peer-status.ts';
 import { Progress } from './progress.ts';
-import { isQuorum, receiversOf } from './quorum.ts';
-import { tickReads } from './reading.ts';
+import { isQuorum } from './quorum.ts';
+import { tickReads } from './reads.ts';
 import { replicate } from './replication.ts';
-import type { Leader } from './role.ts';
+import { HeartbeatRounds, type Leader, PendingBytes, PendingReads } from './role.ts';
 import type { CoreState } from './state.ts';
-import { tickTransfer } from './transfer.ts';
+import { tickTransfer, transfer } from './transfer.ts';
 import { newClockWatch, tickClocks } from './wall-clocks.ts';
 
 /** What a leader does besides replication: taking office, the passing of time, accepting proposals. */
@@ -30,7 +26,7 @@ export function becomeLeader(core: CoreState, voterWallMs: number): void {
   const progress = new Map(
     receiversOf(core.configuration)
       .filter((id) => id !== core.id)
-      .map((id) => [id, new Progress(next, settings)]),
+      .map((id) => [id, new Progress(id, next, settings)]),
   );
   const leader: Leader = {
     kind: 'leader',
@@ -81,8 +77,8 @@ export function tickLeader(core: CoreState, leader: Leader, elapsedMs: number): 
 /** Why a proposal cannot be accepted. */
 type ProposalRefusal = 'not-leader' | 'unconfirmed' | 'transferring' | 'overloaded' | 'disk-full';
 
-/** What a command does to the state: what shrinks it is taken even when disks are full. */
-export type ProposalEffect = 'grows' | 'shrinks';
+/** What a command does to the state, for the rule about full disks: what shrinks it is taken as long as the node runs. */
+export type CommandEffect = 'grows' | 'shrinks';
 
 export type Proposed =
   | { readonly ok: true; readonly first: LogIndex }
@@ -92,7 +88,7 @@ export type Proposed =
 export function propose(
   core: CoreState,
   payloads: readonly Uint8Array[],
-  effect: ProposalEffect,
+  effect: CommandEffect,
 ): Proposed {
   const { role } = core;
   if (role.kind !== 'leader') return { ok: false, reason: 'not-leader' };
@@ -134,4 +130,65 @@ function* inChunks(payloads: readonly Uint8Array[], maxBytes: number): Generator
     bytes += encodedBytes;
   }
   if (chunk.length > 0) yield chunk;
+}
+
+/** What a leader does about things that hang without failing: its own disk, the streams that carry its entries. */
+
+/** A peer that acknowledges nothing new may be slow, not cut off: each further try waits twice as long, up to this. */
+const PATIENCE_MS_MAX = 60_000;
+
+/**
+ * A leader whose own disk hangs can go on with its followers' disks, but not for ever: it hands over to a node whose
+ * disk works. Where there is none in reach, nothing would be better for another leader.
+ */
+function tickDisk(core: CoreState, leader: Leader): void {
+  const { now, settings, outbox } = core;
+  const token = outbox.oldestWrite;
+  if (token === undefined) {
+    leader.oldestWrite = undefined;
+  } else if (token !== leader.oldestWrite?.token) {
+    leader.oldestWrite = { token, sinceMs: now.monotonicMs };
+  } else if (now.monotonicMs - leader.oldestWrite.sinceMs >= 2 * settings.electionTimeoutMaxMs) {
+    if (leader.transfer === undefined) transfer(core, undefined);
+  }
+}
+
+/**
+ * A leader without room on its disk, or whose state machine is held up, would hold up everybody: others may be well. It
+ * is tried again after as long, for the one that could take over may come only then.
+ */
+function tickAilments(core: CoreState, leader: Leader): void {
+  const { now, settings } = core;
+  if (core.room && !core.machine.held) {
+    leader.ailsSinceMs = undefined;
+    return;
+  }
+  leader.ailsSinceMs ??= now.monotonicMs;
+  const ailsMs = now.monotonicMs - leader.ailsSinceMs;
+  if (ailsMs < 2 * settings.electionTimeoutMaxMs || leader.transfer !== undefined) return;
+  leader.ailsSinceMs = now.monotonicMs;
+  transfer(core, undefined);
+}
+
+/**
+ * A peer that answers heartbeats and acknowledges no entries gets a new stream for them: the old one may lead nowhere
+ * though it looks open, and small appends hide in the buffers of the system.
+ */
+function tickAppendStreams(core: CoreState, leader: Leader): void {
+  const { monotonicMs } = core.now;
+  const patienceMs = 2 * core.settings.electionTimeoutMaxMs;
+  for (const [peer, progress] of leader.progress) {
+    const owes = progress.inflights.count > 0 || progress.probing;
+    if (!owes || progress.match !== progress.waitingFrom) {
+      progress.waitingFrom = progress.match;
+      progress.waitingSinceMs = monotonicMs;
+      progress.patienceMs = patienceMs;
+      continue;
+    }
+    const lives = isLive(core, progress);
+    if (!lives || monotonicMs - progress.waitingSinceMs < progress.patienceMs) continue;
+    core.outbox.reopen.push(peer);
+    progress.waitingSinceMs = monotonicMs;
+    progress.patienceMs = Math.min(2 * progress.patienceMs, PATIENCE_MS_MAX);
+  }
 }

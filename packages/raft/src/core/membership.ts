@@ -1,18 +1,55 @@
-import { isConfirmed } from './check-quorum.ts';
-import type { Member, NodeAddress } from './configuration.ts';
+import type { Configuration, Member, NodeAddress } from './configuration.ts';
 import {
   type Moves,
+  appendConfiguration,
   entering,
+  quorumAtRisk,
   withInstance,
   withLearner,
   withPromotion,
 } from './joint-consensus.ts';
-import type { MembershipAnswer, MembershipChange, MembershipRefusal } from './membership-change.ts';
-import { appendConfiguration, quorumAtRisk } from './membership-steps.ts';
-import { type NodeId, logIndex } from './numbers.ts';
+import { type LogIndex, type NodeId, logIndex } from './numbers.ts';
+import { isConfirmed, nameOf, shortcomingOf } from './peer-status.ts';
 import type { Leader } from './role.ts';
-import { nameOf, shortcomingOf } from './peer-status.ts';
 import type { CoreState } from './state.ts';
+
+/** What is asked of a membership (§6, thesis §4). One change at a time. */
+export type MembershipChange =
+  /** A new member, at first a learner. As `voter` it is promoted by itself once it has caught up, in place of `replaces`. */
+  | {
+      readonly kind: 'add';
+      readonly address: NodeAddress;
+      readonly instanceId: string | undefined;
+      readonly as: 'voter' | 'learner';
+      readonly replaces: NodeId | undefined;
+    }
+  /** Learners that have caught up become voters. */
+  | { readonly kind: 'promote'; readonly ids: readonly NodeId[] }
+  /** Voters and learners leave, this leader perhaps among them. */
+  | { readonly kind: 'remove'; readonly ids: readonly NodeId[] };
+
+/** Why a change was refused. Nothing was appended. */
+export type MembershipRefusal =
+  | 'not-leader'
+  /** No quorum confirms this leader, or its first entry is not committed yet. */
+  | 'unconfirmed'
+  | 'transferring'
+  /** An earlier change is not over. */
+  | 'change-in-progress'
+  /** Fewer than a majority of the voters to be can be reached and have caught up. */
+  | 'would-lose-quorum'
+  | 'unknown-member'
+  | 'not-caught-up'
+  /** Another member has this address. */
+  | 'address-taken'
+  | 'invalid-change'
+  | 'stopping';
+
+export type MembershipAnswer =
+  /** Appended, or (`index` 0) nothing had to change. `id`: the member that was added. Done when the change is committed and no longer joint. */
+  | { readonly ok: true; readonly index: LogIndex; readonly id: NodeId | undefined }
+  /** `text` names members and reasons, for people. */
+  | { readonly ok: false; readonly reason: MembershipRefusal; readonly text: string };
 
 /**
  * Changes of membership that are asked for (§6, thesis §4.3): by joint consensus, in force from the moment when they
@@ -58,27 +95,23 @@ function add(core: CoreState, leader: Leader, change: Add): MembershipAnswer {
   const known = configuration.members.find(
     (member) => member.id !== replaces && haveSameAddress(member.address, address),
   );
-  if (known !== undefined) return addAgain(core, leader, { change, known });
-  const refusal = refusalToAdd(core, change);
-  if (refusal !== undefined) return refusal;
-  if (!isSettled(core)) return inProgress(core);
+  if (known !== undefined) return addAgain(core, leader, change, known);
   const promotion = change.as === 'voter' ? { replaces } : undefined;
-  appendConfiguration(core, leader, withLearner(configuration, { address, instanceId }, promotion));
-  return { ok: true, index: core.configurationIndex, id: configuration.nextId };
+  const next = withLearner(configuration, { address, instanceId }, promotion);
+  return refusalToAdd(core, change) ?? append(core, leader, next, configuration.nextId);
 }
 
 /** A member listens there: the one that is to be added, or another. */
-function addAgain(
-  core: CoreState,
-  leader: Leader,
-  { change, known }: { change: Add; known: Member },
-): MembershipAnswer {
+function addAgain(core: CoreState, leader: Leader, change: Add, known: Member): MembershipAnswer {
   const { configuration } = core;
   const { id } = known;
   const isLearner = configuration.learners.includes(id);
   // A learner of which only the address is known has never run: who joins from that address is it.
   const binds = isLearner && known.instanceId === undefined && change.instanceId !== undefined;
-  if (binds) return bind(core, leader, { id, change });
+  if (binds) {
+    const next = withInstance(configuration, { id, instanceId: change.instanceId });
+    return refusalToAdd(core, change) ?? append(core, leader, next, id);
+  }
   if (known.instanceId !== change.instanceId) {
     const name = nameOf(configuration, id);
     const text = `${name} has this address, with another data directory: remove or replace it first`;
@@ -87,29 +120,8 @@ function addAgain(
   if (!isLearner && !configuration.voters.includes(id)) return inProgress(core);
   const promoting = configuration.promoting.some((promotion) => promotion.id === id);
   if (change.as === 'learner' || !isLearner || promoting) return nothingToDo(core, id);
-  const refusal = refusalToAdd(core, change);
-  if (refusal !== undefined) return refusal;
-  if (!isSettled(core)) return inProgress(core);
-  appendConfiguration(
-    core,
-    leader,
-    withPromotion(configuration, { id, replaces: change.replaces }),
-  );
-  return { ok: true, index: core.configurationIndex, id };
-}
-
-/** The node that was added by its address alone has come, and tells its data directory. */
-function bind(
-  core: CoreState,
-  leader: Leader,
-  { id, change }: { id: NodeId; change: Add },
-): MembershipAnswer {
-  const refusal = refusalToAdd(core, change);
-  if (refusal !== undefined) return refusal;
-  if (!isSettled(core)) return inProgress(core);
-  const { instanceId } = change;
-  appendConfiguration(core, leader, withInstance(core.configuration, { id, instanceId }));
-  return { ok: true, index: core.configurationIndex, id };
+  const next = withPromotion(configuration, { id, replaces: change.replaces });
+  return refusalToAdd(core, change) ?? append(core, leader, next, id);
 }
 
 function refusalToAdd(core: CoreState, change: Add): MembershipAnswer | undefined {
@@ -167,8 +179,19 @@ function move(core: CoreState, leader: Leader, moves: Moves): MembershipAnswer {
   if (next.voters.length === 0) return refused('invalid-change', 'the last voter cannot leave');
   const risk = next.outgoing.length > 0 ? quorumAtRisk(core, leader, next.voters) : undefined;
   if (risk !== undefined) return refused('would-lose-quorum', risk);
+  return append(core, leader, next);
+}
+
+/** Starts a change, unless an earlier one is still under way. `id`: the member that it adds. */
+function append(
+  core: CoreState,
+  leader: Leader,
+  next: Configuration,
+  id?: NodeId,
+): MembershipAnswer {
+  if (!isSettled(core)) return inProgress(core);
   appendConfiguration(core, leader, next);
-  return { ok: true, index: core.configurationIndex, id: undefined };
+  return { ok: true, index: core.configurationIndex, id };
 }
 
 /** The answer to a change that was asked for before; its entry may still be on its way. */

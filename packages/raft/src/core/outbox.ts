@@ -1,9 +1,16 @@
 import { assert } from './assert.ts';
-import type { EntryBatch } from './entry-batch.ts';
-import type { HardState } from './hard-state.ts';
+import type { EntryBatch } from './entries.ts';
 import { type LogIndex, type NodeId, type Term, logIndex } from './numbers.ts';
-import type { Install, Load, ReadyWrite, WriteToken } from './ready.ts';
-import type { Rpc } from './rpc.ts';
+import type {
+  ConfirmedRead,
+  HardState,
+  Install,
+  Load,
+  ReadyWrite,
+  RefusedRead,
+  WriteToken,
+} from './ready.ts';
+import type { InstallReply, InstallSnapshot, Rpc } from './rpc.ts';
 
 /** A write that was ordered and is not yet known to be durable. */
 interface WriteInFlight {
@@ -18,21 +25,21 @@ interface WriteInFlight {
   readonly ownVote: Term | undefined;
 }
 
-/** What a write that became durable brings about. */
-export interface Persisted {
-  readonly durable: LogIndex;
-  readonly ownVote: Term | undefined;
-}
-
 /**
  * Everything that leaves the core: rpcs, and writes in their order. An rpc that claims something durable is held back
  * until every write before it is durable – term and vote before a vote reply and before RequestVote itself, entries
  * before an append reply.
  */
 export class Outbox {
+  // Collected for the next `Ready`, which documents them.
+  readonly loads: Load[] = [];
+  readonly reopen: NodeId[] = [];
+  readonly snapshots: NodeId[] = [];
+  readonly snapshotRpcs: (InstallSnapshot | InstallReply)[] = [];
+  readonly reads: ConfirmedRead[] = [];
+  readonly readRefusals: RefusedRead[] = [];
   #messages: Rpc[] = [];
-  #loads: Load[] = [];
-  #reopen: NodeId[] = [];
+
   readonly #inFlight: WriteInFlight[] = [];
   #lastToken: WriteToken = 0;
   #durable: LogIndex;
@@ -83,15 +90,6 @@ export class Outbox {
   sendWhenTermDurable(rpc: Rpc): void {
     if (this.hardStateDurable) this.send(rpc);
     else this.sendWhenDurable(rpc);
-  }
-
-  load(load: Load): void {
-    this.#loads.push(load);
-  }
-
-  /** The stream that carries entries to the peer is to be opened anew. */
-  reopen(peer: NodeId): void {
-    this.#reopen.push(peer);
   }
 
   writeHardState(hardState: HardState): void {
@@ -179,25 +177,13 @@ export class Outbox {
     return messages;
   }
 
-  takeLoads(): Load[] {
-    const loads = this.#loads;
-    this.#loads = [];
-    return loads;
-  }
-
-  takeReopen(): NodeId[] {
-    const reopen = this.#reopen;
-    this.#reopen = [];
-    return reopen;
-  }
-
   /** The oldest write in flight is durable: releases what waited for it. */
-  persisted(token: WriteToken): Persisted {
+  persisted(token: WriteToken): Pick<WriteInFlight, 'ownVote'> {
     const write = this.#inFlight.shift();
     assert(write !== undefined && write.token === token, 'writes become durable in their order');
     this.#durable = logIndex(Math.max(this.#durable, write.durableThrough));
     this.#messages.push(...write.thenSend);
-    return { durable: this.#durable, ownVote: write.ownVote };
+    return write;
   }
 
   #hasWrite(): boolean {

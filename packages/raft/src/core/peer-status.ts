@@ -1,8 +1,28 @@
 import type { Configuration } from './configuration.ts';
-import type { NodeId } from './numbers.ts';
+import type { LogIndex, NodeId } from './numbers.ts';
 import type { Progress } from './progress.ts';
 import type { Leader } from './role.ts';
+import type { StateReached } from './rpc.ts';
 import type { CoreState } from './state.ts';
+
+/**
+ * Whether a quorum answered lately (check-quorum, thesis §6.2): else no proposal is accepted and no read confirmed,
+ * and soon the leader steps down.
+ */
+export function isConfirmed(core: CoreState, leader: Leader): boolean {
+  const silenceMs = leader.rounds.silenceMs(core.now.monotonicMs);
+  return leader.rounds.trusted && silenceMs < core.settings.electionTimeoutMinMs;
+}
+
+/** Whether a quorum failed to answer for so long that the leader must step down. */
+export function lostQuorum(core: CoreState, { rounds }: Leader): boolean {
+  const { now, settings } = core;
+  // A leader that woke from a pause gives a quorum one election timeout to answer.
+  const silenceMs = rounds.trusted
+    ? rounds.silenceMs(now.monotonicMs)
+    : now.monotonicMs - rounds.distrustedSinceMs;
+  return silenceMs >= settings.electionTimeoutMaxMs;
+}
 
 /** How the peers of a leader stand: in reach or not, caught up or behind. */
 
@@ -47,4 +67,42 @@ export function shortcomingOf(core: CoreState, leader: Leader, id: NodeId): stri
 export function nameOf(configuration: Configuration, id: NodeId): string {
   const address = configuration.members.find((member) => member.id === id)?.address;
   return address === undefined ? `node ${id}` : `node ${id} (${address.ip}:${address.port})`;
+}
+
+/** What a leader knows of one peer at this moment; plain data. */
+export interface PeerView {
+  readonly id: NodeId;
+  readonly state: 'probe' | 'replicate' | 'snapshot';
+  /** Entries up to this one are known to be durable on the peer, and equal to ours. */
+  readonly match: LogIndex;
+  /** The newest heartbeat round that it answered; rounds are counted anew in each term. 0: none. */
+  readonly answeredRound: number;
+  /** Entries of the leader's log that it is not known to hold. */
+  readonly lagEntries: number;
+  readonly inflightAppends: number;
+  readonly inflightBytes: number;
+  /** Whether the peer answered within the minimum election timeout. */
+  readonly live: boolean;
+  /** Its disk has room for what makes the state grow, as far as it told. */
+  readonly room: boolean;
+  /** What its state machine has come to, as it told last. */
+  readonly reached: StateReached;
+}
+
+/** What this node knows of its peers; empty unless it leads. */
+export function viewPeers(core: CoreState): PeerView[] {
+  const { role } = core;
+  if (role.kind !== 'leader') return [];
+  return [...role.progress].map(([id, progress]) => ({
+    id,
+    state: progress.state,
+    match: progress.match,
+    answeredRound: progress.ackedRound,
+    lagEntries: lagOf(core, progress),
+    inflightAppends: progress.inflights.count,
+    inflightBytes: progress.inflights.bytes,
+    live: isLive(core, progress),
+    room: progress.room,
+    reached: progress.reached,
+  }));
 }

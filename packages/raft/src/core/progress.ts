@@ -1,7 +1,7 @@
 import { assert } from './assert.ts';
-import { Inflights, type InflightLimits } from './inflights.ts';
-import { type LogIndex, logIndex } from './numbers.ts';
-import { NOTHING_REACHED } from './state-reached.ts';
+import { type LogIndex, type NodeId, logIndex } from './numbers.ts';
+import { NOTHING_REACHED } from './rpc.ts';
+import type { Settings } from './settings.ts';
 
 /**
  * What a leader knows of one peer. `match < next` always.
@@ -10,6 +10,7 @@ import { NOTHING_REACHED } from './state-reached.ts';
  * - `snapshot`: it lacks entries that the log no longer holds; nothing is sent until the driver says how that ended.
  */
 export class Progress {
+  readonly id: NodeId;
   state: 'probe' | 'replicate' | 'snapshot' = 'probe';
   /** Entries up to this one are known to be durable on the peer, and equal to ours. */
   match: LogIndex = logIndex(0);
@@ -44,7 +45,8 @@ export class Progress {
   waitingSinceMs = 0;
   patienceMs = 0;
 
-  constructor(next: LogIndex, limits: InflightLimits) {
+  constructor(id: NodeId, next: LogIndex, limits: InflightLimits) {
+    this.id = id;
     this.next = next;
     this.inflights = new Inflights(limits);
   }
@@ -84,5 +86,57 @@ export class Progress {
   get paused(): boolean {
     if (this.loading || this.state === 'snapshot') return true;
     return this.state === 'probe' ? this.probing : this.inflights.full;
+  }
+}
+
+type InflightLimits = Pick<Settings, 'appendsInFlightMax' | 'inflightBytesMax'>;
+
+/** Appends on their way to one peer, in order; bounded by count and by bytes. */
+export class Inflights {
+  readonly #limits: InflightLimits;
+  #appends: { readonly last: LogIndex; readonly bytes: number }[] = [];
+  #bytes = 0;
+
+  constructor(limits: InflightLimits) {
+    this.#limits = limits;
+  }
+
+  get count(): number {
+    return this.#appends.length;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get full(): boolean {
+    return this.#appends.length >= this.#limits.appendsInFlightMax;
+  }
+
+  /** Whether an append of so many bytes may leave now. One that is larger than the bound leaves alone. */
+  admits(bytes: number): boolean {
+    if (this.full) return false;
+    return this.#appends.length === 0 || this.#bytes + bytes <= this.#limits.inflightBytesMax;
+  }
+
+  add(last: LogIndex, bytes: number): void {
+    assert(this.admits(bytes), 'an append is sent only when the window has room');
+    this.#appends.push({ last, bytes });
+    this.#bytes += bytes;
+  }
+
+  /** The peer has everything through `match`. */
+  freeThrough(match: LogIndex): void {
+    let oldest = this.#appends[0];
+    while (oldest !== undefined && oldest.last <= match) {
+      this.#bytes -= oldest.bytes;
+      this.#appends.shift();
+      oldest = this.#appends[0];
+    }
+  }
+
+  clear(): void {
+    this.#appends = [];
+    this.#bytes = 0;
   }
 }

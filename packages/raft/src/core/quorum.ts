@@ -1,22 +1,7 @@
 import type { Configuration } from './configuration.ts';
 import type { NodeId } from './numbers.ts';
 
-export type Tally = 'won' | 'lost' | 'pending';
-
-/** The voters of the old and of the new configuration, each once. */
-export function votersOf(configuration: Configuration): readonly NodeId[] {
-  if (configuration.outgoing.length === 0) return configuration.voters;
-  return [...new Set([...configuration.voters, ...configuration.outgoing])];
-}
-
-/** Everybody who receives entries: voters and learners. */
-export function receiversOf(configuration: Configuration): readonly NodeId[] {
-  return [...new Set([...votersOf(configuration), ...configuration.learners])];
-}
-
-export function isVoter(configuration: Configuration, id: NodeId): boolean {
-  return configuration.voters.includes(id) || configuration.outgoing.includes(id);
-}
+type Tally = 'won' | 'lost' | 'pending';
 
 /**
  * The highest value that a majority has reached; in a joint configuration, a majority of each half (§6).

@@ -1,5 +1,5 @@
 import { assert } from './assert.ts';
-import type { EntryBatch } from './entry-batch.ts';
+import type { EntryBatch } from './entries.ts';
 import { type LogIndex, type LogTime, type Term, logIndex, term } from './numbers.ts';
 
 /** A term and the first index that it holds. */
@@ -210,28 +210,29 @@ export class RaftLog {
 
   /** The position in `#runs` of the run that holds `index`. */
   #runOf(index: LogIndex): number {
-    let low = 0;
-    let high = this.#runs.length - 1;
-    if ((this.#runs[high]?.first ?? 0) <= index) return high;
-    while (low < high) {
-      const middle = (low + high + 1) >> 1;
-      if ((this.#runs[middle]?.first ?? 0) <= index) low = middle;
-      else high = middle - 1;
-    }
-    return low;
+    return lastStartingBy(index, this.#runs, 0);
   }
 
   /** The position in `#window` of the batch that holds `index`. */
   #batchOf(index: LogIndex): number | undefined {
-    let low = this.#head;
-    let high = this.#window.length - 1;
-    if (low > high || (this.#window[low]?.first ?? 0) > index) return undefined;
-    if ((this.#window[high]?.first ?? 0) <= index) return high;
-    while (low < high) {
-      const middle = (low + high + 1) >> 1;
-      if ((this.#window[middle]?.first ?? 0) <= index) low = middle;
-      else high = middle - 1;
-    }
-    return low;
+    const oldest = this.#window[this.#head];
+    if (oldest === undefined || oldest.first > index) return undefined;
+    return lastStartingBy(index, this.#window, this.#head);
   }
+}
+
+/** Binary search for the last item, from position `low` on, that starts at or before `index`. Mostly it is the newest. */
+function lastStartingBy(
+  index: LogIndex,
+  items: readonly ({ readonly first: LogIndex } | undefined)[],
+  low: number,
+): number {
+  let high = items.length - 1;
+  if ((items[high]?.first ?? 0) <= index) return high;
+  while (low < high) {
+    const middle = (low + high + 1) >> 1;
+    if ((items[middle]?.first ?? 0) <= index) low = middle;
+    else high = middle - 1;
+  }
+  return low;
 }

@@ -1,43 +1,41 @@
-import type { EntryBatch } from './entry-batch.ts';
+import { onOwnEntriesDurable } from './commit.ts';
 import type { Configuration, Member } from './configuration.ts';
+import { onRpc } from './dispatch.ts';
 import {
   campaignAtOnceIfAlone,
   onOwnVoteDurable,
   onPeerConnected,
   onPeerGone,
-  onRequestVote,
-  onTimeoutNow,
-  onVoteReply,
   tickElection,
 } from './election.ts';
-import { onAppend, onHeartbeat } from './following.ts';
-import { isConfirmed } from './check-quorum.ts';
-import { maybeAskForReads, onHeartbeatReply } from './heartbeats.ts';
-import { answerChunk, onInstallSnapshot, restore } from './installing-snapshots.ts';
-import { type ProposalEffect, type Proposed, propose, tickLeader } from './leading.ts';
-import { changeMembers, isSettled } from './membership.ts';
-import type { MembershipAnswer, MembershipChange } from './membership-change.ts';
-import { advanceMembership } from './membership-steps.ts';
-import { type LogIndex, type LogTime, NOBODY, type NodeId, type Term } from './numbers.ts';
-import { peekLeaderTime } from './leader-entries.ts';
-import { dueInMs } from './next-tick.ts';
-import { type PeerView, viewPeers } from './peer-view.ts';
-import type { ReadId, ReadRefusal } from './pending-reads.ts';
-import { onReadIndex, onReadReply, read } from './reading.ts';
-import type { Ready, SnapshotMark, WriteToken } from './ready.ts';
-import { onAppendReply, onLoaded, onOwnEntriesDurable, onPeerDisconnected } from './replication.ts';
-import type { Role } from './role.ts';
-import type { InstallReply, InstallSnapshot, Rpc } from './rpc.ts';
+import type { EntryBatch } from './entries.ts';
+import { maybeAskForReads } from './heartbeats.ts';
+import { advanceMembership } from './joint-consensus.ts';
+import { peekLeaderTime } from './leader-time.ts';
+import { type CommandEffect, type Proposed, propose, tickLeader } from './leading.ts';
 import {
-  neededAfter,
+  type MembershipAnswer,
+  type MembershipChange,
+  changeMembers,
+  isSettled,
+} from './membership.ts';
+import { type LogIndex, type LogTime, NOBODY, type NodeId, type Term } from './numbers.ts';
+import { type PeerView, isConfirmed, viewPeers } from './peer-status.ts';
+import { read } from './reads.ts';
+import type { Ready, SnapshotMark, WriteToken } from './ready.ts';
+import { onLoaded, onPeerDisconnected } from './replication.ts';
+import type { Role } from './role.ts';
+import type { InstallReply, InstallSnapshot, ReadId, ReadRefusal, Rpc } from './rpc.ts';
+import {
   type Chunk,
   type SnapshotOutcome,
-  onInstallReply,
+  answerChunk,
+  neededAfter,
+  restore,
   sendChunk,
   snapshotEnded,
-} from './sending-snapshots.ts';
-import { answerStale } from './stale-rpcs.ts';
-import { CoreState, type CoreStart, type MachineStatus, type Now } from './state.ts';
+} from './snapshots.ts';
+import { type CoreStart, CoreState, type MachineStatus, type Now } from './state.ts';
 import { type TransferAnswer, transfer } from './transfer.ts';
 import { beAhead, takeDifferingClocks } from './wall-clocks.ts';
 
@@ -70,28 +68,29 @@ export class Raft {
 
   /** When `tick` has something to do at the latest, in ms from the last one. */
   get dueInMs(): number {
-    return dueInMs(this.#core);
+    const { role, now, electionClockMs, mayCampaign, tickWithinMs: withinMs } = this.#core;
+    if (role.kind === 'leader') {
+      const heartbeatAtMs = role.rounds.newestSentAtMs + withinMs;
+      const nextAtMs = Math.min(heartbeatAtMs, role.noticeAtMs ?? Infinity);
+      return Math.min(withinMs, Math.max(0, nextAtMs - now.monotonicMs));
+    }
+    // Who may not campaign, a learner for one, has no time for it that could be due.
+    if (role.kind === 'follower' && !mayCampaign) return withinMs;
+    const campaignAt = role.kind === 'follower' ? role.campaignAt : role.giveUpAt;
+    return Math.min(withinMs, Math.max(0, campaignAt - electionClockMs));
   }
 
   /** An rpc for this node came at `receivedAtMs` of the monotonic clock, from a peer that was authenticated. */
   step(rpc: Rpc, receivedAtMs: number): void {
-    const core = this.#core;
-    core.receivedAtMs = receivedAtMs;
-    if (rpc.kind === 'request-vote') {
-      onRequestVote(core, rpc);
-      return;
-    }
-    const grantsFuture = rpc.kind === 'vote-reply' && rpc.pre && rpc.granted;
-    if (rpc.term > core.term && !grantsFuture) core.becomeFollower(rpc.term, NOBODY);
-    if (rpc.term < core.term) answerStale(core, rpc);
-    else this.#dispatch(rpc);
+    this.#core.receivedAtMs = receivedAtMs;
+    onRpc(this.#core, rpc);
   }
 
   /**
    * Appends commands that go together, in order, all or none. What lets the state grow is refused while a quorum
    * lacks room on its disks.
    */
-  propose(payloads: readonly Uint8Array[], effect: ProposalEffect = 'grows'): Proposed {
+  propose(payloads: readonly Uint8Array[], effect: CommandEffect = 'grows'): Proposed {
     return propose(this.#core, payloads, effect);
   }
 
@@ -136,18 +135,17 @@ export class Raft {
     advanceMembership(core);
     maybeAskForReads(core);
     core.releaseMemory();
-    const write = core.outbox.takeWrite();
-    const { snapshots, snapshotRpcs, reads, readRefusals } = core.takeNotices();
+    const { outbox } = core;
     return {
-      messages: core.outbox.takeMessages(),
-      write,
+      write: outbox.takeWrite(),
+      messages: outbox.takeMessages(),
       committed: core.committed,
-      loads: core.outbox.takeLoads(),
-      reopen: core.outbox.takeReopen(),
-      snapshots,
-      snapshotRpcs,
-      reads,
-      readRefusals,
+      loads: drain(outbox.loads),
+      reopen: drain(outbox.reopen),
+      snapshots: drain(outbox.snapshots),
+      snapshotRpcs: drain(outbox.snapshotRpcs),
+      reads: drain(outbox.reads),
+      readRefusals: drain(outbox.readRefusals),
       differingClocks: takeDifferingClocks(core),
     };
   }
@@ -364,35 +362,9 @@ export class Raft {
   termAt(index: LogIndex): Term | undefined {
     return this.#core.log.termAt(index);
   }
-
-  #dispatch(rpc: Exclude<Rpc, { kind: 'request-vote' }>): void {
-    const core = this.#core;
-    switch (rpc.kind) {
-      case 'vote-reply':
-        return onVoteReply(core, rpc);
-      case 'append-entries':
-        return onAppend(core, rpc);
-      case 'heartbeat':
-        return onHeartbeat(core, rpc);
-      case 'append-reply':
-        if (core.role.kind === 'leader') onAppendReply(core, core.role, rpc);
-        return;
-      case 'heartbeat-reply':
-        if (core.role.kind === 'leader') onHeartbeatReply(core, core.role, rpc);
-        return;
-      case 'timeout-now':
-        return onTimeoutNow(core, rpc);
-      case 'install-snapshot':
-        return onInstallSnapshot(core, rpc);
-      case 'install-reply':
-        if (core.role.kind === 'leader') onInstallReply(core, core.role, rpc);
-        return;
-      case 'read-index':
-        return onReadIndex(core, rpc);
-      case 'read-reply':
-        return onReadReply(core, rpc);
-      default:
-        rpc satisfies never;
-    }
-  }
 }
+
+const NONE: readonly never[] = [];
+
+/** Empties a list and returns what it held. Most are empty in most turns, which costs no allocation. */
+const drain = <T>(list: T[]): readonly T[] => (list.length === 0 ? NONE : list.splice(0));

@@ -1,8 +1,13 @@
-import type { EntryBatch } from './entry-batch.ts';
-import type { HardState } from './hard-state.ts';
+import type { EntryBatch } from './entries.ts';
 import type { LogIndex, LogTime, NodeId, Term } from './numbers.ts';
-import type { ConfirmedRead, RefusedRead } from './pending-reads.ts';
-import type { InstallReply, InstallSnapshot, Rpc } from './rpc.ts';
+import type { InstallReply, InstallSnapshot, ReadId, ReadRefusal, Rpc } from './rpc.ts';
+
+/** What must survive a crash before anything is answered on its strength (figure 2, "persistent state"). */
+export interface HardState {
+  readonly term: Term;
+  /** Whom this node voted for in `term`; 0: nobody. */
+  readonly vote: NodeId;
+}
 
 /** A state in the machine's store that includes all entries through `index`: what a start goes on from. */
 export interface SnapshotMark {
@@ -49,6 +54,17 @@ export interface Load {
   readonly peer: NodeId;
   readonly from: LogIndex;
   readonly maxBytes: number;
+}
+
+/** A read that may be served once entries through `index` are applied. */
+export interface ConfirmedRead {
+  readonly id: ReadId;
+  readonly index: LogIndex;
+}
+
+export interface RefusedRead {
+  readonly id: ReadId;
+  readonly reason: ReadRefusal;
 }
 
 /**

@@ -1,13 +1,11 @@
 import { assert } from './assert.ts';
-import { forgetNotice, noticeCommit } from './commit-notices.ts';
+import { forgetNotice, maybeCommit, noticeCommit } from './commit.ts';
+import { type EntryBatch, bytesOf } from './entries.ts';
 import { type LogIndex, type NodeId, incarnation, logIndex } from './numbers.ts';
-import type { EntryBatch } from './entry-batch.ts';
+import { isLive } from './peer-status.ts';
 import type { Progress } from './progress.ts';
-import { quorumValue } from './quorum.ts';
-import { confirmReads } from './reading.ts';
 import type { Leader } from './role.ts';
 import type { AppendEntries, AppendReply } from './rpc.ts';
-import { isLive } from './peer-status.ts';
 import type { CoreState } from './state.ts';
 import { maybeOrderCampaign } from './transfer.ts';
 
@@ -16,23 +14,18 @@ import { maybeOrderCampaign } from './transfer.ts';
 /** Sends what can be sent, to everybody; commits at once where this node is a quorum by itself. */
 export function replicate(core: CoreState, leader: Leader): void {
   forgetNotice(leader);
-  for (const peer of leader.progress.keys()) maybeSendAppend(core, peer, { evenEmpty: false });
+  for (const peer of leader.progress.keys()) maybeSendAppend(core, peer);
 }
 
 /**
  * Sends the next entries to a peer, as far as its window lets; asks for a load from disk when they are no longer in
  * memory. `evenEmpty`: sends one append without entries when there is nothing else to send or no room for it.
  */
-export function maybeSendAppend(
-  core: CoreState,
-  peer: NodeId,
-  { evenEmpty }: { evenEmpty: boolean },
-): void {
-  const { role } = core;
-  const progress = role.kind === 'leader' ? role.progress.get(peer) : undefined;
+export function maybeSendAppend(core: CoreState, peer: NodeId, { evenEmpty = false } = {}): void {
+  const progress = core.progressOf(peer);
   if (progress === undefined) return;
   if (lacksCompacted(core, progress)) {
-    maybeWantSnapshot(core, peer, progress);
+    maybeWantSnapshot(core, progress);
     return;
   }
   let sent = 0;
@@ -40,14 +33,14 @@ export function maybeSendAppend(
     const { appendBytesMax } = core.settings;
     const batches = core.log.from(progress.next, appendBytesMax);
     if (batches === undefined) {
-      sent += loadOrProbe(core, peer, progress);
+      sent += loadOrProbe(core, progress);
       break;
     }
     if (progress.state === 'replicate' && !progress.inflights.admits(bytesOf(batches))) break;
-    sendAppend(core, peer, batches);
+    sendAppend(core, progress, batches);
     sent += 1;
   }
-  if (evenEmpty && sent === 0) sendEmpty(core, peer, progress);
+  if (evenEmpty && sent === 0) sendFromNext(core, progress, []);
 }
 
 /**
@@ -67,34 +60,30 @@ function lacksCompacted({ log }: CoreState, { next }: Progress): boolean {
  * Only a snapshot helps a peer that lacks compacted entries (§7); the driver is told once. Not for a dead peer: an open
  * view of the store and the log after it are not kept for nobody.
  */
-function maybeWantSnapshot(core: CoreState, peer: NodeId, progress: Progress): void {
+function maybeWantSnapshot(core: CoreState, progress: Progress): void {
   if (progress.state === 'snapshot' || !progress.room || !isLive(core, progress)) return;
   if (core.now.monotonicMs < progress.snapshotAfterMs) return;
   progress.becomeSnapshot();
-  core.snapshotsWanted.push(peer);
-}
-
-function bytesOf(batches: readonly EntryBatch[]): number {
-  return batches.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  core.outbox.snapshots.push(progress.id);
 }
 
 /** Entries that are only on disk are worth reading once it is known that the peer's log ends there. */
-function loadOrProbe(core: CoreState, peer: NodeId, progress: Progress): number {
+function loadOrProbe(core: CoreState, progress: Progress): number {
   if (progress.state === 'probe') {
-    sendEmpty(core, peer, progress);
+    sendFromNext(core, progress, []);
     progress.probing = true;
     return 1;
   }
   if (progress.inflights.count > 0) return 0;
   progress.loading = true;
-  core.outbox.load({ peer, from: progress.next, maxBytes: core.settings.appendBytesMax });
+  const { id: peer, next: from } = progress;
+  core.outbox.loads.push({ peer, from, maxBytes: core.settings.appendBytesMax });
   return 0;
 }
 
 /** Entries that `Ready.loads` asked for were read; an empty list when that failed. */
 export function onLoaded(core: CoreState, peer: NodeId, batches: readonly EntryBatch[]): void {
-  const { role } = core;
-  const progress = role.kind === 'leader' ? role.progress.get(peer) : undefined;
+  const progress = core.progressOf(peer);
   if (progress === undefined || !progress.loading) return;
   progress.loading = false;
   const newest = batches.at(-1);
@@ -105,15 +94,15 @@ export function onLoaded(core: CoreState, peer: NodeId, batches: readonly EntryB
     !lacksCompacted(core, progress) &&
     core.log.termAt(newest.last) === newest.termAt(newest.last);
   if (!fits) return;
-  if (progress.state === 'replicate' && !progress.inflights.full) sendAppend(core, peer, batches);
-  maybeSendAppend(core, peer, { evenEmpty: false });
+  if (progress.state === 'replicate' && !progress.inflights.full)
+    sendAppend(core, progress, batches);
+  maybeSendAppend(core, peer);
 }
 
-function sendAppend(core: CoreState, peer: NodeId, batches: readonly EntryBatch[]): void {
-  const progress = core.role.kind === 'leader' ? core.role.progress.get(peer) : undefined;
+function sendAppend(core: CoreState, progress: Progress, batches: readonly EntryBatch[]): void {
   const last = batches.at(-1)?.last;
-  if (progress === undefined || last === undefined) return;
-  sendFromNext(core, { peer, progress, batches });
+  if (last === undefined) return;
+  sendFromNext(core, progress, batches);
   progress.toldCommit = logIndex(Math.min(core.committed, last));
   if (progress.state === 'probe') {
     progress.probing = true;
@@ -124,22 +113,12 @@ function sendAppend(core: CoreState, peer: NodeId, batches: readonly EntryBatch[
 }
 
 /** A probe was not answered and may be lost: asks without entries, so that a slow stream carries them only once. */
-export function askAgain(core: CoreState, peer: NodeId): void {
-  const progress = core.role.kind === 'leader' ? core.role.progress.get(peer) : undefined;
-  if (progress === undefined) return;
-  if (lacksCompacted(core, progress)) maybeWantSnapshot(core, peer, progress);
-  else sendEmpty(core, peer, progress);
+export function askAgain(core: CoreState, progress: Progress): void {
+  if (lacksCompacted(core, progress)) maybeWantSnapshot(core, progress);
+  else sendFromNext(core, progress, []);
 }
 
-function sendEmpty(core: CoreState, peer: NodeId, progress: Progress): void {
-  sendFromNext(core, { peer, progress, batches: [] });
-}
-
-function sendFromNext(
-  core: CoreState,
-  append: { peer: NodeId; progress: Progress; batches: readonly EntryBatch[] },
-): void {
-  const { peer, progress, batches } = append;
+function sendFromNext(core: CoreState, progress: Progress, batches: readonly EntryBatch[]): void {
   const prevIndex = logIndex(progress.next - 1);
   const prevTerm = core.log.termAt(prevIndex);
   assert(prevTerm !== undefined, 'the log still holds the entry before the next to send');
@@ -147,7 +126,7 @@ function sendFromNext(
   const rpc: AppendEntries = {
     kind: 'append-entries',
     from: core.id,
-    to: peer,
+    to: progress.id,
     term: core.term,
     incarnation: incarnation(0),
     prevIndex,
@@ -163,7 +142,7 @@ export function onAppendReply(core: CoreState, leader: Leader, rpc: AppendReply)
   if (progress === undefined) return;
   progress.heardAtMs = core.receivedAtMs;
   progress.room = rpc.room;
-  if (rpc.ok) onMatched(core, leader, rpc);
+  if (rpc.ok) onMatched(core, leader, progress, rpc.match);
   else onRefused(core, progress, rpc);
 }
 
@@ -171,16 +150,15 @@ export function onAppendReply(core: CoreState, leader: Leader, rpc: AppendReply)
 export function onMatched(
   core: CoreState,
   leader: Leader,
-  { from, match }: { from: NodeId; match: LogIndex },
+  progress: Progress,
+  match: LogIndex,
 ): void {
-  const progress = leader.progress.get(from);
-  if (progress === undefined) return;
   const advanced = progress.advance(match);
   if (progress.state !== 'replicate' && progress.next > core.log.compacted) {
     progress.becomeReplicate();
   }
   if (advanced) maybeCommit(core, leader);
-  maybeSendAppend(core, from, { evenEmpty: false });
+  maybeSendAppend(core, progress.id);
   noticeCommit(core, leader);
   maybeOrderCampaign(core, leader);
 }
@@ -199,39 +177,10 @@ function onRefused(core: CoreState, progress: Progress, rpc: AppendReply): void 
   maybeSendAppend(core, rpc.from, { evenEmpty: true });
 }
 
-/** The local log is durable through `durable`: the leader counts itself (and only now). */
-export function onOwnEntriesDurable(core: CoreState): void {
-  const { role } = core;
-  if (role.kind !== 'leader') return;
-  maybeCommit(core, role);
-  settlePending(core, role);
-  maybeOrderCampaign(core, role);
-}
-
-/**
- * Commits what a quorum holds. Only an entry of the current term is committed by counting; those before it are
- * committed with it (§5.4.2, figure 8).
- */
-function maybeCommit(core: CoreState, leader: Leader): void {
-  const reached = quorumValue(core.configuration, (id) =>
-    id === core.id ? core.outbox.durable : (leader.progress.get(id)?.match ?? 0),
-  );
-  const index = logIndex(reached);
-  if (index <= core.committed || core.log.termAt(index) !== core.term) return;
-  core.commitThrough(index);
-  settlePending(core, leader);
-  noticeCommit(core, leader);
-  confirmReads(core, leader);
-}
-
-function settlePending(core: CoreState, leader: Leader): void {
-  leader.pending.settledThrough(logIndex(Math.min(core.committed, core.outbox.durable)));
-}
-
 /** A peer's stream broke: what was on its way may be lost. */
 export function onPeerDisconnected(core: CoreState, peer: NodeId): void {
   core.connected.delete(peer);
-  const progress = core.role.kind === 'leader' ? core.role.progress.get(peer) : undefined;
+  const progress = core.progressOf(peer);
   if (progress?.state === 'replicate') progress.becomeProbe(firstToAsk(core, progress));
   else if (progress !== undefined) progress.probing = false;
 }

@@ -1,9 +1,8 @@
-import type { LogIndex, NodeId } from './numbers.ts';
+import { type LogIndex, NOBODY, type NodeId } from './numbers.ts';
 import type { Progress } from './progress.ts';
-import type { PendingReads, ReadId } from './pending-reads.ts';
-import type { HeartbeatRounds } from './heartbeat-rounds.ts';
-import type { PendingBytes } from './pending-bytes.ts';
-import type { WriteToken, DifferingClock } from './ready.ts';
+import type { DifferingClock, WriteToken } from './ready.ts';
+import type { Envelope, ReadId } from './rpc.ts';
+import type { Settings } from './settings.ts';
 
 /** Times named `…At` are on the election clock (`CoreState.electionClockMs`) unless said otherwise. */
 export interface Follower {
@@ -88,3 +87,198 @@ export type Role = Follower | PreCandidate | Candidate | Leader;
 
 /** What a node is to its peers at this moment. */
 export type RoleName = Role['kind'];
+
+/** A leader that has appended nothing for so long is idle. */
+const IDLE_AFTER_MS = 5_000;
+
+/**
+ * How long after a tick the next one is wanted at the latest, and a leader's next heartbeat with it. An idle group is
+ * woken half as often, as far as that leaves three heartbeats before anybody campaigns.
+ */
+export function tickWithinMs(settings: Settings, role: Role, monotonicMs: number): number {
+  const { heartbeatMs, electionTimeoutMinMs } = settings;
+  if (!isCalm(role, monotonicMs)) return heartbeatMs;
+  return Math.max(heartbeatMs, Math.min(2 * heartbeatMs, electionTimeoutMinMs / 3));
+}
+
+/** A follower cannot know how often its leader speaks: it only has to notice in time that nothing comes. */
+function isCalm(role: Role, monotonicMs: number): boolean {
+  if (role.kind === 'follower') return role.leader !== NOBODY;
+  return role.kind === 'leader' && monotonicMs - role.appendedAtMs >= IDLE_AFTER_MS;
+}
+
+/** Rounds whose sending time is remembered; older ones count as never answered. 1,024 rounds are 50 s of heartbeats. */
+const REMEMBERED = 1024;
+
+/**
+ * The heartbeat rounds of one leader's term, numbered from 1, and when each was sent (ms on the full monotonic clock).
+ * A round that a quorum answered proves that no other node led a later term when it was sent.
+ */
+export class HeartbeatRounds {
+  readonly #sentAtMs = new Float64Array(REMEMBERED);
+  #newest = 0;
+  #confirmed = 0;
+  #confirmedSentAtMs: number;
+  /** Nothing is confirmed before this round is: set when the process stood still. */
+  #required = 0;
+  #distrustedSinceMs = 0;
+
+  /** The votes that elected the leader count as answers to a round sent at `electedAtMs`. */
+  constructor(electedAtMs: number) {
+    this.#confirmedSentAtMs = electedAtMs;
+  }
+
+  get newest(): number {
+    return this.#newest;
+  }
+
+  get confirmed(): number {
+    return this.#confirmed;
+  }
+
+  get newestSentAtMs(): number {
+    return this.#newest === 0 ? Number.NEGATIVE_INFINITY : this.#sentAt(this.#newest);
+  }
+
+  /** Starts a round and returns its number. */
+  begin(nowMs: number): number {
+    this.#newest += 1;
+    this.#sentAtMs[this.#newest % REMEMBERED] = nowMs;
+    return this.#newest;
+  }
+
+  /** A quorum has answered `round`. */
+  confirm(round: number): void {
+    if (round <= this.#confirmed || round <= this.#newest - REMEMBERED) return;
+    this.#confirmed = round;
+    this.#confirmedSentAtMs = Math.max(this.#confirmedSentAtMs, this.#sentAt(round));
+  }
+
+  /** The process stood still: what was confirmed before means nothing until a round yet to be sent is answered. */
+  distrust(nowMs: number): void {
+    if (this.trusted) this.#distrustedSinceMs = nowMs;
+    this.#required = this.#newest + 1;
+  }
+
+  /** Since when nothing is confirmed, however often the process stood still since. */
+  get distrustedSinceMs(): number {
+    return this.#distrustedSinceMs;
+  }
+
+  get trusted(): boolean {
+    return this.#confirmed >= this.#required;
+  }
+
+  /** How long ago the newest round was sent that a quorum answered. */
+  silenceMs(nowMs: number): number {
+    return nowMs - this.#confirmedSentAtMs;
+  }
+
+  #sentAt(round: number): number {
+    return this.#sentAtMs[round % REMEMBERED] ?? 0;
+  }
+}
+
+/** A read, and who waits for its answer. */
+export interface ReadRequest {
+  readonly id: ReadId;
+  /** The follower that forwarded it, with its boot; missing for this node's own read. */
+  readonly asker?: Pick<Envelope, 'from' | 'incarnation'>;
+}
+
+interface WaitingRead extends ReadRequest {
+  readonly index: LogIndex;
+  /** When it was asked for, on the full monotonic clock. */
+  readonly askedAtMs: number;
+}
+
+interface PendingRead extends WaitingRead {
+  /** The heartbeat round that must be answered. */
+  readonly round: number;
+}
+
+/**
+ * Reads of one leader's term that wait for a quorum (ReadIndex, §8 and thesis §6.4). One round is on its way at a time:
+ * all reads that come meanwhile share the next.
+ */
+export class PendingReads {
+  #asked: PendingRead[] = [];
+  #waiting: WaitingRead[] = [];
+
+  get count(): number {
+    return this.#asked.length + this.#waiting.length;
+  }
+
+  add(read: WaitingRead): void {
+    this.#waiting.push(read);
+  }
+
+  /** Whether a round should be started for the reads that wait. */
+  get wantsRound(): boolean {
+    return this.#waiting.length > 0 && this.#asked.length === 0;
+  }
+
+  /** Reads that wait by now are confirmed by an answer to `round`, which was sent after they came. */
+  ask(round: number): void {
+    for (const read of this.#waiting) this.#asked.push({ ...read, round });
+    this.#waiting = [];
+  }
+
+  /** A quorum answered `round`: the reads that this confirms. */
+  confirm(round: number): readonly WaitingRead[] {
+    const confirmed = this.#asked.filter((read) => read.round <= round);
+    if (confirmed.length > 0) this.#asked = this.#asked.filter((read) => read.round > round);
+    return confirmed;
+  }
+
+  /** Removes and returns the unconfirmed reads that were asked for at `atMs` or earlier: nobody waits for them any more. */
+  expire(atMs: number): readonly WaitingRead[] {
+    const [oldest] = this.#asked.length > 0 ? this.#asked : this.#waiting;
+    if (oldest === undefined || oldest.askedAtMs > atMs) return [];
+    const isOver = ({ askedAtMs }: WaitingRead): boolean => askedAtMs <= atMs;
+    const expired = [...this.#asked, ...this.#waiting].filter(isOver);
+    this.#asked = this.#asked.filter((read) => !isOver(read));
+    this.#waiting = this.#waiting.filter((read) => !isOver(read));
+    return expired;
+  }
+
+  /** Leadership is lost: removes and returns all reads that are not confirmed. */
+  drain(): readonly WaitingRead[] {
+    const left = [...this.#asked, ...this.#waiting];
+    this.#asked = [];
+    this.#waiting = [];
+    return left;
+  }
+}
+
+/**
+ * Counts the bytes that a leader has appended and that are not yet both committed and durable here: the bound on what a
+ * stalled quorum, or a disk of its own that hangs, can pile up.
+ */
+export class PendingBytes {
+  #batches: { last: LogIndex; bytes: number }[] = [];
+  #head = 0;
+  #total = 0;
+
+  get total(): number {
+    return this.#total;
+  }
+
+  add(last: LogIndex, bytes: number): void {
+    this.#batches.push({ last, bytes });
+    this.#total += bytes;
+  }
+
+  settledThrough(index: LogIndex): void {
+    let oldest = this.#batches[this.#head];
+    while (oldest !== undefined && oldest.last <= index) {
+      this.#total -= oldest.bytes;
+      this.#head += 1;
+      oldest = this.#batches[this.#head];
+    }
+    if (this.#head * 2 > this.#batches.length) {
+      this.#batches = this.#batches.slice(this.#head);
+      this.#head = 0;
+    }
+  }
+}

@@ -1,10 +1,15 @@
-import type { EntryBatch } from './entry-batch.ts';
-import type { Incarnation, LogIndex, LogTime, NodeId, Term } from './numbers.ts';
-import type { ReadId } from './pending-reads.ts';
-import type { StateReached } from './state-reached.ts';
+import type { EntryBatch } from './entries.ts';
+import {
+  type Incarnation,
+  type LogIndex,
+  type LogTime,
+  type NodeId,
+  type Term,
+  logIndex,
+} from './numbers.ts';
 
 /** What every rpc says. */
-interface Envelope {
+export interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
   /** The sender's term; for a pre-vote the term it would campaign in. */
@@ -70,6 +75,16 @@ export interface Heartbeat extends Envelope {
   readonly now: LogTime;
 }
 
+/** What a state machine has come to. */
+export interface StateReached {
+  /** The last entry applied; 0: before the first, or the machine does not tell. */
+  readonly index: LogIndex;
+  /** Hash of the state after that entry, a whole number below 2^53: equal on all nodes at an equal index. */
+  readonly hash: number;
+}
+
+export const NOTHING_REACHED: StateReached = { index: logIndex(0), hash: 0 };
+
 export interface HeartbeatReply extends Envelope {
   readonly kind: 'heartbeat-reply';
   readonly round: number;
@@ -116,6 +131,11 @@ export interface InstallReply extends Envelope {
   readonly next: number;
 }
 
+/** Names a read in `Raft.read`, `Ready.reads` and `Ready.readRefusals`; unique within one boot of a node. */
+export type ReadId = number;
+
+export type ReadRefusal = 'not-leader' | 'unconfirmed' | 'overloaded';
+
 /** A follower asks for the index that its reads must see (§8, thesis §6.4). */
 export interface ReadIndex extends Envelope {
   readonly kind: 'read-index';
@@ -126,7 +146,7 @@ export interface ReadReply extends Envelope {
   readonly kind: 'read-reply';
   readonly read: ReadId;
   /** `undefined`: a quorum confirmed the leader, and `index` is what the read must see. */
-  readonly refusal: 'not-leader' | 'unconfirmed' | 'overloaded' | undefined;
+  readonly refusal: ReadRefusal | undefined;
   readonly index: LogIndex;
 }
 

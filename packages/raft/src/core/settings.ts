@@ -38,9 +38,3 @@ export const DEFAULT_SETTINGS = {
   windowBytes: 16_777_216,
   unappliedBytesMax: 33_554_432,
 } as const satisfies Omit<Settings, 'id' | 'groupId'>;
-
-/** When a leader's process is known to be gone, followers campaign one after another, this far apart. */
-export const FAST_CAMPAIGN_STEP_MS = 25;
-
-/** A pre-vote that was refused after a leader's death is tried again after this. */
-export const REFUSED_PRE_VOTE_RETRY_MS = 50;

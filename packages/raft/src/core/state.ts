@@ -1,34 +1,24 @@
+import type { Random } from '../ports.ts';
 import { assert } from './assert.ts';
-import type { Configuration, Member } from './configuration.ts';
-import { decodeConfiguration, encodeConfiguration } from './configuration-codec.ts';
-import { ConfigurationHistory, type PlacedConfiguration } from './configuration-history.ts';
-import { type EntryBatch, EntryType } from './entry-batch.ts';
-import { GroupClock } from './group-clock.ts';
-import type { HardState } from './hard-state.ts';
 import {
-  type Incarnation,
-  type LogIndex,
-  NOBODY,
-  type NodeId,
-  type Term,
-  incarnation,
-  logIndex,
-} from './numbers.ts';
+  type Configuration,
+  ConfigurationHistory,
+  type Member,
+  type PlacedConfiguration,
+  decodeConfiguration,
+  encodeConfiguration,
+  isVoter,
+} from './configuration.ts';
+import { type EntryBatch, EntryType } from './entries.ts';
+import { GroupClock } from './group-clock.ts';
+import { type LogIndex, NOBODY, type NodeId, type Term, incarnation, logIndex } from './numbers.ts';
 import { Outbox } from './outbox.ts';
-import { tickWithinMs } from './tick-interval.ts';
-import { isVoter } from './quorum.ts';
+import type { Progress } from './progress.ts';
 import { type LogShape, RaftLog } from './raft-log.ts';
-import type { Follower, Role } from './role.ts';
-import type { Asker, ConfirmedRead, ReadId, ReadRefusal, RefusedRead } from './pending-reads.ts';
-import type { Ready, SnapshotMark } from './ready.ts';
-import type { InstallReply, InstallSnapshot, ReadReply } from './rpc.ts';
+import type { HardState, SnapshotMark } from './ready.ts';
+import { type Follower, type ReadRequest, type Role, tickWithinMs } from './role.ts';
+import { type Envelope, NOTHING_REACHED, type ReadRefusal, type StateReached } from './rpc.ts';
 import type { Settings } from './settings.ts';
-import { NOTHING_REACHED, type StateReached } from './state-reached.ts';
-
-/** Uniform in [0, 1); the one source of chance of the core. */
-export interface RandomSource {
-  next(): number;
-}
 
 /** The time as the driver reads it. */
 export interface Now {
@@ -49,7 +39,7 @@ export interface MachineStatus {
 
 export interface CoreStart {
   readonly settings: Settings;
-  readonly random: RandomSource;
+  readonly random: Random;
   readonly hardState: HardState;
   readonly log: LogShape;
   /** Entries through here are in the state machine's store, and so were committed. */
@@ -61,10 +51,6 @@ export interface CoreStart {
   readonly now: Now;
 }
 
-type Notices = Pick<Ready, 'snapshots' | 'snapshotRpcs' | 'reads' | 'readRefusals'>;
-
-const NO_NOTICES: Notices = { snapshots: [], snapshotRpcs: [], reads: [], readRefusals: [] };
-
 /**
  * All that a node knows, shared by the files of this folder, one file per chapter of the paper. Positions:
  * `compacted ≤ applied ≤ committed ≤ last`, asserted where they move. While a snapshot is being installed `applied`
@@ -72,7 +58,7 @@ const NO_NOTICES: Notices = { snapshots: [], snapshotRpcs: [], reads: [], readRe
  */
 export class CoreState {
   readonly settings: Settings;
-  readonly random: RandomSource;
+  readonly random: Random;
   readonly log: RaftLog;
   readonly outbox: Outbox;
   readonly clock: GroupClock;
@@ -86,13 +72,6 @@ export class CoreState {
    * process is no evidence that the leader is dead.
    */
   electionClockMs = 0;
-  /** Reads that a quorum confirmed, for the driver. */
-  confirmedReads: ConfirmedRead[] = [];
-  refusedReads: RefusedRead[] = [];
-  /** Peers that lack what the log no longer holds, for the driver. */
-  snapshotsWanted: NodeId[] = [];
-  /** Chunks and answers to chunks that came, for the driver. */
-  snapshotRpcs: (InstallSnapshot | InstallReply)[] = [];
   /** This node's disk has room for what makes the state grow. */
   room = true;
   /** How the state machine is, as the driver said last. */
@@ -141,11 +120,8 @@ export class CoreState {
     this.#role = role;
     if (before.kind === 'follower') this.refuseForwarded(before, 'not-leader');
     if (before.kind !== 'leader') return;
-    this.snapshotsWanted = [];
-    for (const { id, asker } of before.reads.drain()) {
-      if (asker === undefined) this.refusedReads.push({ id, reason: 'not-leader' });
-      else this.answerRead(id, asker, { refusal: 'not-leader', index: logIndex(0) });
-    }
+    this.outbox.snapshots.length = 0;
+    for (const read of before.reads.drain()) this.answerRead(read, 'not-leader');
   }
 
   get id(): NodeId {
@@ -217,6 +193,11 @@ export class CoreState {
   get leader(): NodeId {
     if (this.role.kind === 'leader') return this.id;
     return this.role.kind === 'follower' ? this.role.leader : NOBODY;
+  }
+
+  /** What this node knows of a peer; `undefined` unless it leads and the peer is a member. */
+  progressOf(peer: NodeId): Progress | undefined {
+    return this.#role.kind === 'leader' ? this.#role.progress.get(peer) : undefined;
   }
 
   /** Enters `term`, or votes in it. Never forgets a vote within a term. */
@@ -324,24 +305,6 @@ export class CoreState {
     this.#installing = undefined;
   }
 
-  /** What the driver is to be told besides rpcs and writes, since the last call. */
-  takeNotices(): Notices {
-    const { snapshotsWanted, snapshotRpcs, confirmedReads, refusedReads } = this;
-    const reads = confirmedReads.length + refusedReads.length;
-    if (reads + snapshotsWanted.length + snapshotRpcs.length === 0) return NO_NOTICES;
-    const notices = {
-      snapshots: snapshotsWanted,
-      snapshotRpcs,
-      reads: confirmedReads,
-      readRefusals: refusedReads,
-    };
-    this.snapshotsWanted = [];
-    this.snapshotRpcs = [];
-    this.confirmedReads = [];
-    this.refusedReads = [];
-    return notices;
-  }
-
   /** What a mark says of the state at an applied entry, besides the time and where it is. */
   markAt(index: LogIndex): Pick<SnapshotMark, 'index' | 'term' | 'configuration'> {
     assert(
@@ -355,31 +318,32 @@ export class CoreState {
     return { index, term: ofTerm, configuration: { index: configurationIndex, payload } };
   }
 
-  confirmRead(id: ReadId, index: LogIndex): void {
-    this.confirmedReads.push({ id, index });
-  }
-
   /** What a follower asked its leader about is not answered any more. */
   refuseForwarded(follower: Follower, reason: ReadRefusal): void {
-    for (const id of follower.reads.keys()) this.refusedReads.push({ id, reason });
+    for (const id of follower.reads.keys()) this.answerRead({ id }, reason);
     follower.reads.clear();
   }
 
-  /** Tells a follower what its read must see, or that it is refused. */
-  answerRead(id: ReadId, asker: Asker, answer: Pick<ReadReply, 'refusal' | 'index'>): void {
-    const { to, incarnation: boot } = asker;
-    const reply: ReadReply = {
-      ...this.envelope(to),
+  /** Ends a read with the index that it must see, or a refusal. The answer goes to the driver, or to the follower that asked. */
+  answerRead({ id, asker }: ReadRequest, answer: LogIndex | ReadRefusal): void {
+    const refused = typeof answer === 'string';
+    if (asker === undefined) {
+      if (refused) this.outbox.readRefusals.push({ id, reason: answer });
+      else this.outbox.reads.push({ id, index: answer });
+      return;
+    }
+    this.outbox.sendWhenTermDurable({
+      ...this.envelope(asker.from),
       kind: 'read-reply',
-      incarnation: boot,
+      incarnation: asker.incarnation,
       read: id,
-      ...answer,
-    };
-    this.outbox.sendWhenTermDurable(reply);
+      refusal: refused ? answer : undefined,
+      index: refused ? logIndex(0) : answer,
+    });
   }
 
   /** What every rpc that this node starts says. */
-  envelope(to: NodeId): { from: NodeId; to: NodeId; term: Term; incarnation: Incarnation } {
+  envelope(to: NodeId): Envelope {
     return { from: this.id, to, term: this.term, incarnation: incarnation(0) };
   }
 }

@@ -1,28 +1,27 @@
 import { type LogIndex, NOBODY, type NodeId } from './numbers.ts';
+import { isFarBehind, isLive, lagOf, nameOf } from './peer-status.ts';
 import type { Leader } from './role.ts';
 import type { TimeoutNow } from './rpc.ts';
-import { isFarBehind, isLive, lagOf, nameOf } from './peer-status.ts';
 import type { CoreState } from './state.ts';
 
 /** Handing leadership over (thesis §3.10). */
+
+export type TransferRefusal =
+  | 'not-leader'
+  | 'transferring'
+  | 'unknown-member'
+  /** A learner cannot lead. */
+  | 'not-voter'
+  /** The target lags behind, or is getting a snapshot. */
+  | 'not-caught-up'
+  | 'unreachable'
+  | 'stopping';
 
 export type TransferAnswer =
   /** Under way: `target` is asked to campaign as soon as it has every entry. This node itself: it goes on leading. */
   | { readonly ok: true; readonly target: NodeId }
   /** `text` names the member and the reason, for people. */
-  | {
-      readonly ok: false;
-      readonly reason:
-        | 'not-leader'
-        | 'transferring'
-        | 'unknown-member'
-        | 'not-voter'
-        | 'not-caught-up'
-        | 'unreachable';
-      readonly text: string;
-    };
-
-type TransferRefused = Extract<TransferAnswer, { ok: false }>;
+  | { readonly ok: false; readonly reason: TransferRefusal; readonly text: string };
 
 /**
  * Starts to hand over to `target`, or to the voter in reach that has the most. Proposals are refused until the target
@@ -48,7 +47,7 @@ export function transfer(core: CoreState, target: NodeId | undefined): TransferA
 }
 
 /** Why a named member cannot take over now. */
-function refusalOf(core: CoreState, leader: Leader, target: NodeId): TransferRefused | undefined {
+function refusalOf(core: CoreState, leader: Leader, target: NodeId): TransferAnswer | undefined {
   const { configuration } = core;
   const name = nameOf(configuration, target);
   const progress = leader.progress.get(target);
@@ -64,7 +63,7 @@ function refusalOf(core: CoreState, leader: Leader, target: NodeId): TransferRef
   return refused('not-caught-up', `${name} lags ${lagOf(core, progress)} entries behind`);
 }
 
-function refused(reason: TransferRefused['reason'], text: string): TransferRefused {
+function refused(reason: TransferRefusal, text: string): TransferAnswer {
   return { ok: false, reason, text };
 }
 

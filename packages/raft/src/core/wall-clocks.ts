@@ -1,14 +1,13 @@
-import { isConfirmed } from './check-quorum.ts';
-import { EntryType } from './entry-batch.ts';
-import { encodeClockStep, encodeNoOp } from './no-op.ts';
-import { type LogIndex, type NodeId, logIndex, term } from './numbers.ts';
-import { drawnToMs, encodeLeaderEntries, peekLeaderTime } from './leader-entries.ts';
-import { isQuorum, receiversOf, votersOf } from './quorum.ts';
+import { receiversOf, votersOf } from './configuration.ts';
+import { EntryType, encodeClockStep, encodeNoOp } from './entries.ts';
+import { drawnToMs, encodeLeaderEntries, peekLeaderTime } from './leader-time.ts';
+import { type LogIndex, type NodeId, logIndex, median, term } from './numbers.ts';
+import { isConfirmed, isLive } from './peer-status.ts';
+import { isQuorum } from './quorum.ts';
+import type { DifferingClock } from './ready.ts';
 import { replicate } from './replication.ts';
 import type { Leader } from './role.ts';
-import type { DifferingClock } from './ready.ts';
 import type { RequestVote, VoteReply } from './rpc.ts';
-import { isLive } from './peer-status.ts';
 import type { CoreState } from './state.ts';
 
 /*
@@ -111,8 +110,7 @@ function agreedOffset(core: CoreState, leader: Leader): number | undefined {
     if (offsetMs !== undefined) offsets.set(id, offsetMs);
   }
   // When a majority agrees the one in the middle is of it.
-  const sorted = [...offsets.values()].toSorted((a, b) => a - b);
-  const middle = sorted[Math.floor((sorted.length - 1) / 2)];
+  const middle = median([...offsets.values()]);
   if (middle === undefined) return undefined;
   const agrees = (id: NodeId): boolean =>
     Math.abs((offsets.get(id) ?? Infinity) - middle) < AGREEING_MS;
@@ -170,7 +168,8 @@ function maybeSetTime(core: CoreState, leader: Leader): void {
   if (leader.transfer !== undefined || !isConfirmed(core, leader)) return;
   const time = clock.peek(now.monotonicMs, drawnToMs(core, now.monotonicMs));
   const wallMs = Math.floor(now.monotonicMs + wallOffsetMs);
-  const isKnown = machine.aheadMs > 0 || receiversOf(core.configuration).every(knowsClocks(core));
+  const knowsSteps = (id: NodeId): boolean => id === core.id || core.knowClockSteps.has(id);
+  const isKnown = machine.aheadMs > 0 || receiversOf(core.configuration).every(knowsSteps);
   const wantedAheadMs = isKnown ? clocks.wantedAheadMs : 0;
   if (wantedAheadMs === 0 && Math.abs(wallMs + machine.aheadMs - time) < AGREEING_MS) return;
   const steppedMs = Math.max(0, wallMs + wantedAheadMs - time);
@@ -185,8 +184,3 @@ function maybeSetTime(core: CoreState, leader: Leader): void {
   clocks.wantedAheadMs = 0;
   replicate(core, leader);
 }
-
-const knowsClocks =
-  (core: CoreState) =>
-  (id: NodeId): boolean =>
-    id === core.id || core.knowClockSteps.has(id);

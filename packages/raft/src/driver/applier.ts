@@ -1,8 +1,9 @@
-import { type Entry, type EntryBatch, EntryType } from '../core/entry-batch.ts';
-import { decodeNoOp } from '../core/no-op.ts';
+import { type Entry, type EntryBatch, EntryType, decodeNoOp } from '../core/entries.ts';
 import { type LogIndex, type LogTime, logIndex, logTime } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
-import type { Clock, StateMachine, Timers } from '../ports.ts';
+import type { DurableLog } from '../log/log.ts';
+import type { StateMachine } from '../ports.ts';
+import type { NodeContext } from './context.ts';
 
 /** After so many entries, or so long, sockets get their turn before the next ones. */
 export const ENTRIES_MAX = 256;
@@ -11,23 +12,20 @@ const BUDGET_MS = 2;
 /** How much is fetched at a time. */
 const FETCH_BYTES = 1_048_576;
 
-export interface ApplierOptions<Result> {
+interface ApplierOptions<Result> extends Pick<NodeContext, 'clock' | 'timers' | 'fail'> {
   readonly core: Pick<
     Raft,
     'applied' | 'committed' | 'installing' | 'termAt' | 'entriesFrom' | 'appliedThrough'
   >;
   readonly machine: Pick<StateMachine<Result>, 'apply' | 'termStart' | 'clocksSet'>;
-  readonly clock: Clock;
-  readonly timers: Timers;
   /** Reads entries that are no longer in memory. */
-  readonly read: (first: LogIndex, maxBytes: number) => Promise<readonly EntryBatch[]>;
+  readonly log: Pick<DurableLog, 'read'>;
   /** Whether nothing more may be applied now; `poke` when that is over. */
   readonly isHeld: () => boolean;
   /** A command was applied. */
   readonly onResult: (entry: Entry, result: Result) => void;
   /** Entries through `core.applied` were applied: what waited for that may go on. */
   readonly onApplied: () => void;
-  readonly onFailure: (error: Error) => void;
 }
 
 /** Feeds committed entries to the state machine, in order, each once, a little at a time. */
@@ -90,13 +88,13 @@ export class Applier<Result> {
   }
 
   async #readAndApply(): Promise<void> {
-    const { core, read, onFailure } = this.#options;
+    const { core, log, fail } = this.#options;
     const epoch = this.#epoch;
     this.#busy = true;
     let batches: readonly EntryBatch[] = [];
     let failure: Error | undefined;
     try {
-      batches = await read(logIndex(core.applied + 1), FETCH_BYTES);
+      batches = await log.read(logIndex(core.applied + 1), FETCH_BYTES);
     } catch (error) {
       failure = error instanceof Error ? error : new Error(String(error));
     }
@@ -105,7 +103,7 @@ export class Applier<Result> {
     if (core.installing !== undefined) this.#busy = false;
     else if (failure === undefined) {
       this.#applyInTurns(batches.flatMap((batch) => this.#notTruncated(batch)));
-    } else onFailure(failure);
+    } else fail(failure);
   }
 
   /**

@@ -1,5 +1,5 @@
 import { assert } from '../core/assert.ts';
-import type { Entry } from '../core/entry-batch.ts';
+import type { Entry } from '../core/entries.ts';
 import { type LogIndex, type Term, logIndex } from '../core/numbers.ts';
 import type { Fate, Outcome } from './group.ts';
 

@@ -1,7 +1,10 @@
 import type { Timers } from '../ports.ts';
+import type { NodeContext } from './context.ts';
+import type { DiskSpaceFound } from './events.ts';
+import type { Flusher } from './flusher.ts';
 
 /** What the spare segment and the ballast do not cover: a flush of the store, a snapshot that comes in, others' files. */
-export const RESERVE_BYTES = 67_108_864;
+const RESERVE_BYTES = 67_108_864;
 
 /** Free space is asked for this often: at 100 MB/s a disk takes half of the least reserve in that time. */
 const LOOK_MS = 500;
@@ -9,16 +12,7 @@ const LOOK_MS = 500;
 /** Room is there again only with something to spare, so that the answer does not flutter. */
 const enoughAgainBytes = (reserveBytes: number): number => reserveBytes * 1.25;
 
-/** What a look at the disk has found. */
-export interface DiskSpaceFound {
-  readonly room: boolean;
-  /** Free bytes on the disk. */
-  readonly freeBytes: number;
-  /** What the log and the store could each take in: at least `freeBytes`. */
-  readonly roomBytes: number;
-}
-
-export interface DiskSpaceWatchOptions {
+interface DiskSpaceWatchOptions {
   /** Asks for the free bytes on the disk of the data directory. */
   readonly freeBytes: () => Promise<number>;
   readonly timers: Timers;
@@ -91,4 +85,24 @@ export class DiskSpaceWatch {
     this.#room = room;
     onChange({ room, freeBytes, roomBytes });
   }
+}
+
+/** Watches the disk of a node, and tells its core and its host when room runs out or comes back. */
+export function watchDiskSpace(
+  { core, log, machine, timers, emit }: NodeContext,
+  flusher: Flusher,
+  reserveBytes = RESERVE_BYTES,
+): DiskSpaceWatch {
+  return new DiskSpaceWatch({
+    freeBytes: () => log.freeBytes(),
+    timers,
+    reserveBytes,
+    // A store that could not flush cannot use its free pages: they are too scattered.
+    ownBytes: () => (flusher.lacksRoom ? 0 : Math.min(log.preparedBytes, machine.reusableBytes)),
+    onChange: (found) => {
+      core.setRoom(found.room);
+      if (found.room) void log.prepareBallast();
+      emit({ kind: 'room-changed', ...found });
+    },
+  });
 }

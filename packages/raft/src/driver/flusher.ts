@@ -2,36 +2,11 @@ import { assert } from '../core/assert.ts';
 import type { LogIndex, LogTime } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { SnapshotMark } from '../core/ready.ts';
+import { isFull } from '../log/errors.ts';
+import type { DurableLog } from '../log/log.ts';
 import type { StateMachine } from '../ports.ts';
-import { isFull } from '../storage/error-code.ts';
-import type { DurableLog } from '../storage/log.ts';
-
-/** When the machine's state is written into its store. */
-export interface FlushLimits {
-  /** So many bytes are applied and not in the store: a flush begins. */
-  readonly flushBytes: number;
-  /** So many entries are applied and not in the store: a start would have to apply them again. */
-  readonly flushEntries: number;
-  /** So many bytes of the log came since the last flush. */
-  readonly flushLogBytes: number;
-  /** What was applied waits no longer than this, so that a group at rest comes to have all in its store. */
-  readonly flushAfterMs: number;
-  /** Nothing more is applied while so many bytes are not in the store. */
-  readonly dirtyBytesMax: number;
-}
-
-/**
- * A flush of 4 MiB costs some ms of the event loop and one sync. A node that starts answers nobody until it has applied what
- * its store lacks, and its code is cold: 4,096 small entries take it a second or two, and those of 5 s mostly less. The last
- * bound leaves room for what comes while a slow disk takes a flush.
- */
-export const DEFAULT_FLUSH_LIMITS: FlushLimits = {
-  flushBytes: 4_194_304,
-  flushEntries: 4_096,
-  flushLogBytes: 33_554_432,
-  flushAfterMs: 5_000,
-  dirtyBytesMax: 33_554_432,
-};
+import type { NodeContext } from './context.ts';
+import type { FlushLimits } from './options.ts';
 
 /** A store without room is tried again after this: others may make room, or a person does. */
 const RETRY_MS = 1_000;
@@ -42,7 +17,7 @@ const RETRY_MS = 1_000;
  */
 const HOLD_MS_MAX = 500;
 
-export interface FlusherOptions {
+interface FlusherOptions extends Pick<NodeContext, 'schedule' | 'emit' | 'fail'> {
   readonly machine: Pick<
     StateMachine<unknown>,
     'flush' | 'flushedIndex' | 'dirtyBytes' | 'neededFrom' | 'release'
@@ -54,11 +29,6 @@ export interface FlusherOptions {
   readonly lastApplied: () => { readonly index: LogIndex; readonly at: LogTime };
   /** The generation of the machine's state. */
   readonly generation: () => number;
-  /** Entries through `index` are durable in the store, and the log knows. */
-  readonly onFlushed: (index: LogIndex) => void;
-  /** The store has no room for what should be written. */
-  readonly onStoreFull: () => void;
-  readonly onFailure: (error: unknown) => void;
 }
 
 /**
@@ -214,7 +184,7 @@ export class Flusher {
     { index, at }: { index: LogIndex; at: LogTime },
     nowMs: number,
   ): Promise<void> {
-    const { core, log, generation, onFlushed, onFailure } = this.#options;
+    const { core, log, generation, schedule, emit, fail } = this.#options;
     const ofGeneration = generation();
     try {
       const reached = await flushed;
@@ -227,10 +197,13 @@ export class Flusher {
       // A snapshot took the place of this state, and its own record says how far that goes.
       if (core.installing !== undefined || generation() !== ofGeneration) return;
       const mark: SnapshotMark = { ...core.markAt(index), at, generation: ofGeneration };
-      log.mark(mark, () => onFlushed(index));
+      log.mark(mark, () => {
+        emit({ kind: 'flushed', index });
+        schedule();
+      });
     } catch (error) {
       if (isFull(error)) await this.#makeRoom(nowMs);
-      else onFailure(error);
+      else fail(error);
     }
   }
 
@@ -238,7 +211,7 @@ export class Flusher {
   async #makeRoom(nowMs: number): Promise<void> {
     this.#notBeforeMs = nowMs + RETRY_MS;
     this.#lacksRoom = true;
-    this.#options.onStoreFull();
+    this.#options.emit({ kind: 'store-full' });
     // A ballast that cannot be given up leaves things as they are.
     await this.#options.log.releaseBallast().catch(() => false);
   }

@@ -1,11 +1,11 @@
-import { decodeConfiguration, encodeConfiguration } from '../core/configuration-codec.ts';
 import { assert } from '../core/assert.ts';
-import { EntryBatch, EntryType } from '../core/entry-batch.ts';
+import { decodeConfiguration, encodeConfiguration } from '../core/configuration.ts';
+import { EntryBatch, EntryType } from '../core/entries.ts';
 import { type LogIndex, NOBODY, type NodeId, logIndex, term } from '../core/numbers.ts';
+import { DurableLog } from '../log/log.ts';
 import type { Disk, Random } from '../ports.ts';
-import { DurableLog } from '../storage/log.ts';
-import { NotMember } from './node-options.ts';
 import { GROUP_ID } from './opening.ts';
+import { NotMember } from './options.ts';
 
 interface ForceOptions {
   readonly disk: Disk;

@@ -1,11 +1,13 @@
 import type { Configuration, Member } from '../core/configuration.ts';
-import type { MembershipChange, MembershipRefusal } from '../core/membership-change.ts';
+import type { CommandEffect } from '../core/leading.ts';
+import type { MembershipChange, MembershipRefusal } from '../core/membership.ts';
 import type { LogIndex, LogTime, NodeId, Term } from '../core/numbers.ts';
-import type { RoleName } from '../core/role.ts';
+import type { PeerView } from '../core/peer-status.ts';
 import type { DifferingClock } from '../core/ready.ts';
-import type { StateReached } from '../core/state-reached.ts';
+import type { RoleName } from '../core/role.ts';
+import type { TransferRefusal } from '../core/transfer.ts';
 import type { MachineSnapshot } from '../ports.ts';
-import type { NodeEvent } from './node-events.ts';
+import type { NodeEvent } from './events.ts';
 
 /** Why a proposal or a read was refused. Nothing was appended: it is safe to try again, here or elsewhere. */
 export type RefusalReason =
@@ -83,20 +85,6 @@ export type TransferOutcome =
   | { readonly kind: 'refused'; readonly reason: TransferRefusal; readonly text: string }
   /** The target did not take over within an election timeout: this node leads on, or another took over. */
   | { readonly kind: 'timeout' };
-
-export type TransferRefusal =
-  | 'not-leader'
-  | 'transferring'
-  | 'unknown-member'
-  /** A learner cannot lead. */
-  | 'not-voter'
-  /** The target lags behind, or is getting a snapshot. */
-  | 'not-caught-up'
-  | 'unreachable'
-  | 'stopping';
-
-/** What a command does to the state, for the rule about full disks: what shrinks it is taken as long as the node runs. */
-export type CommandEffect = 'grows' | 'shrinks';
 
 /** A command that may grow until it is offered. */
 export interface GrowingCommand {
@@ -191,20 +179,9 @@ export interface GroupGauges {
   readonly differingClocks: readonly DifferingClock[];
 }
 
-export interface PeerGauges {
-  readonly id: NodeId;
-  readonly state: 'probe' | 'replicate' | 'snapshot';
-  readonly match: LogIndex;
-  /** Entries of the leader's log that it is not known to hold. */
-  readonly lagEntries: number;
-  readonly inflightAppends: number;
-  readonly inflightBytes: number;
+/** What a leader knows of one peer and of the streams to it. */
+export interface PeerGauges extends Omit<PeerView, 'answeredRound'> {
   readonly connected: boolean;
-  /** Waiting for the operating system, on both streams. */
+  /** Bytes that wait for the operating system, on both streams. */
   readonly queuedBytes: number;
-  /** It answered one of the newest heartbeats. */
-  readonly live: boolean;
-  readonly room: boolean;
-  /** What its state machine has come to, as it told last; index 0 before that. */
-  readonly reached: StateReached;
 }

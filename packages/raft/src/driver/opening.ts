@@ -1,17 +1,31 @@
-import { decodeConfiguration } from '../core/configuration-codec.ts';
-import { logIndex } from '../core/numbers.ts';
+import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type Member,
+  type NodeAddress,
+  decodeConfiguration,
+  encodeConfiguration,
+} from '../core/configuration.ts';
+import { type LogIndex, type NodeId, logIndex, nodeId } from '../core/numbers.ts';
 import { Raft } from '../core/raft.ts';
 import { DEFAULT_SETTINGS, type Settings } from '../core/settings.ts';
-import type { LoggedCommands, StateMachine } from '../ports.ts';
-import { DurableLog, type LogOptions } from '../storage/log.ts';
-import { belongsTo, newDirectory } from './membership.ts';
-import { type RaftNodeOptions, StoreMismatch, WrongDirectory } from './node-options.ts';
+import { DurableLog } from '../log/log.ts';
+import type { FoundLog, LogOptions, NewDirectory, Recovered } from '../log/log-options.ts';
+import type { LoggedCommands, Random, StateMachine } from '../ports.ts';
+import type { NodeEvent } from './events.ts';
+import {
+  type JoiningNode,
+  type NewNode,
+  type RaftNodeOptions,
+  StoreMismatch,
+  WrongDirectory,
+} from './options.ts';
 
 /** One group runs; every record and rpc says which. */
 export const GROUP_ID = 1;
 
 /** What the running node does for its log. */
-export type LogHost = Pick<
+type LogHost = Pick<
   LogOptions,
   'onFailure' | 'onCompacted' | 'onSlowWrite' | 'keepFrom' | 'freeBytes' | 'lacksRoom'
 >;
@@ -71,6 +85,12 @@ export function newCore(
   });
 }
 
+export function openedEvent(recovered: Recovered, flushed: LogIndex): NodeEvent {
+  const { identity, hardState, incarnation, last, clean, tornBytes } = recovered;
+  const [id, term] = [identity.nodeId, hardState.term];
+  return { kind: 'opened', id, incarnation, last, term, flushed, clean, tornBytes };
+}
+
 function logOptionsOf<Result>(options: RaftNodeOptions<Result>): Omit<LogOptions, keyof LogHost> {
   const { ports, directory, create, machine } = options;
   return {
@@ -114,3 +134,71 @@ function requireFit(
     throw new StoreMismatch(directory, words);
   }
 }
+
+/** Raised by a forced new cluster. */
+const FIRST_CLUSTER_EPOCH = 1;
+
+/** 32 hex digits, a pure function of the address list: nodes started from the same config file are one cluster. */
+export function clusterIdOf(members: readonly Member[]): string {
+  const addresses = members
+    .toSorted((a, b) => a.id - b.id)
+    .map(({ id, address: { ip, port, internalPort } }) => [id, ip, port, internalPort]);
+  return createHash('sha256').update(JSON.stringify(addresses)).digest('hex').slice(0, 32);
+}
+
+/** The payload of entry 1: all members of the config file are voters. */
+function firstConfiguration(members: readonly Member[]): Buffer {
+  const voters = members.map(({ id }) => id).toSorted((a, b) => a - b);
+  const nextId = nodeId((voters.at(-1) ?? 0) + 1);
+  return encodeConfiguration({
+    members,
+    voters,
+    outgoing: [],
+    learners: [],
+    promoting: [],
+    nextId,
+  });
+}
+
+/** 32 random hex digits. */
+export function newInstanceId(random: Random): string {
+  const digits = Array.from({ length: 32 }, () => Math.floor(random.next() * 16).toString(16));
+  return digits.join('');
+}
+
+/** What an empty data directory becomes; the instance id of a founding node is drawn anew each time. */
+function newDirectory(start: NewNode | JoiningNode, random: Random): NewDirectory {
+  if ('configuration' in start) {
+    const { nodeId: id, clusterId, clusterEpoch, instanceId, configuration } = start;
+    return {
+      identity: { clusterId, clusterEpoch, instanceId, nodeId: id },
+      joining: encodeConfiguration(configuration),
+    };
+  }
+  const { nodeId: id, clusterId, members } = start;
+  return {
+    identity: {
+      clusterId,
+      clusterEpoch: FIRST_CLUSTER_EPOCH,
+      instanceId: newInstanceId(random),
+      nodeId: id,
+    },
+    firstConfiguration: firstConfiguration(members),
+  };
+}
+
+/** Whether the log that was found is that of the node to be started. */
+function belongsTo(found: FoundLog, start: NewNode | JoiningNode): boolean {
+  const { identity, configurations } = found;
+  if (identity.nodeId !== start.nodeId) return false;
+  if (identity.clusterId === start.clusterId) return true;
+  if ('configuration' in start) return false;
+  const { members, storedWins } = start;
+  const newest = configurations.at(-1);
+  if (!storedWins || newest === undefined) return false;
+  const stored = decodeConfiguration(newest.payload).members;
+  return isDeepStrictEqual(addressOf(start.nodeId, stored), addressOf(start.nodeId, members));
+}
+
+const addressOf = (id: NodeId, members: readonly Member[]): NodeAddress | undefined =>
+  members.find((member) => member.id === id)?.address;

@@ -1,75 +1,96 @@
+import type { Configuration, Member } from '../core/configuration.ts';
 import type { NodeId } from '../core/numbers.ts';
-import type { Member } from '../core/configuration.ts';
-import type { Raft } from '../core/raft.ts';
+import type { Load, Ready } from '../core/ready.ts';
 import type { Rpc } from '../core/rpc.ts';
-import type { DurableLog } from '../storage/log.ts';
-import type { NodeEvent } from './node-events.ts';
-import type { Ports } from './node-options.ts';
+import { NotInLog } from '../log/errors.ts';
+import type { Peer } from '../transport/context.ts';
+import { Transport } from '../transport/transport.ts';
+import type { NodeContext } from './context.ts';
 import { GROUP_ID } from './opening.ts';
-import { Silence } from './silence.ts';
-import type { PeerAddress, PeerAuth } from '../ports.ts';
-import type { Peer } from './transport/transport-context.ts';
-import { Transport } from './transport/transport.ts';
+import type { Inspector, RaftNodeOptions } from './options.ts';
 
-export interface PeersOptions {
-  readonly core: Raft;
-  readonly log: DurableLog;
-  readonly ports: Ports;
-  /** Where peers reach this node. */
-  readonly address: PeerAddress;
-  readonly auth: PeerAuth;
-  /** Two election timeouts: silence and stalls of this length have a reason. */
-  readonly stallMs: number;
-  /** Runs what came from a peer, as a step of the core; not when the node has stopped. */
-  readonly step: (act: () => void) => void;
-  /** An rpc reaches the core. */
-  readonly onReceived: (rpc: Rpc) => void;
+interface PeersContext extends NodeContext, Pick<RaftNodeOptions<unknown>, 'address' | 'auth'> {
+  readonly inspect: Inspector | undefined;
   /** A stream to the peer is open. */
   readonly onConnected: (peer: NodeId) => void;
-  readonly onEvent: (event: NodeEvent) => void;
 }
 
 /** The other nodes, as the driver deals with them: what they send goes to the core, what the core sends goes to them. */
 export class Peers {
-  readonly #options: PeersOptions;
-  readonly #transport: Transport;
+  readonly #node: PeersContext;
+  readonly transport: Transport;
   readonly #silence: Silence;
   #nowMs: number;
+  #configuration: Configuration;
+  #configurationCommitted = false;
   #met: ReadonlyMap<NodeId, Peer> = new Map();
   #linked: ReadonlySet<NodeId> = new Set();
 
-  constructor(options: PeersOptions) {
-    const { clock } = options.ports;
-    this.#options = options;
-    this.#nowMs = clock.monotonicMs();
-    this.#silence = new Silence(options.stallMs);
-    this.#transport = this.#open();
+  constructor(node: PeersContext) {
+    // Silence or a stall of two election timeouts is no accident.
+    const stallMs = 2 * node.settings.electionTimeoutMaxMs;
+    this.#node = node;
+    this.#nowMs = node.clock.monotonicMs();
+    this.#configuration = node.core.configuration;
+    this.#silence = new Silence(stallMs);
+    this.transport = this.#open(stallMs);
   }
 
-  get transport(): Transport {
-    return this.#transport;
+  /** Sends the rpcs of a turn, with one write for each stream. */
+  send({ messages, reopen }: Ready): void {
+    for (const rpc of messages) {
+      this.#node.inspect?.sent(rpc);
+      this.transport.send(rpc);
+    }
+    for (const peer of reopen) this.transport.reopenBulk(peer);
+    this.transport.flush();
+  }
+
+  /** Reads entries from disk for a peer that lags. */
+  async load({ peer, from, maxBytes }: Load): Promise<void> {
+    const { core, log, step, fail } = this.#node;
+    try {
+      const batches = await log.read(from, maxBytes);
+      step(() => core.loaded(peer, batches));
+    } catch (error) {
+      // Compacted or truncated meanwhile: the core finds out what the peer needs instead.
+      if (error instanceof NotInLog) core.loaded(peer, []);
+      else fail(error);
+    }
+  }
+
+  /** Updates the peers when a configuration was appended or committed. */
+  watchConfiguration(): void {
+    const { configuration, configurationIndex: index, committed } = this.#node.core;
+    const isNew = configuration !== this.#configuration;
+    const isCommitted = index <= committed;
+    if (!isNew && isCommitted === this.#configurationCommitted) return;
+    this.#configuration = configuration;
+    this.#configurationCommitted = isCommitted;
+    this.update();
+    if (isNew) this.#node.emit({ kind: 'configuration-changed', index, configuration });
   }
 
   /** Peers answer a leader's heartbeats and a candidate's requests; a follower asks nobody. */
   reopenSilent(nowMs: number, { asks }: { asks: boolean }): void {
     this.#nowMs = nowMs;
     if (!asks) this.#silence.excuse(nowMs);
-    for (const peer of this.#silence.overdue(nowMs)) this.#transport.reopen(peer);
+    for (const peer of this.#silence.overdue(nowMs)) this.transport.reopen(peer);
   }
 
   /**
    * Talks to the members that the core names, and to the leader that it follows though it is being removed: until that
    * is committed everywhere nobody else can tell what is.
    */
-  meet(): void {
-    const { core } = this.#options;
+  update(): void {
+    const { core } = this.#node;
     const { members, leader } = core;
     const peers = new Map(members.map((member) => [member.id, peerOf(member)]));
     const led = this.#met.get(leader);
     if (led !== undefined && !peers.has(leader)) peers.set(leader, led);
     peers.delete(core.id);
-    this.#transport.setPeers([...peers.values()], core.configuration);
-    const known = this.#transport.stats;
+    this.transport.setPeers([...peers.values()], core.configuration);
+    const known = this.transport.stats;
     for (const peer of this.#linked) if (!known.has(peer)) this.#forget(peer);
     this.#linked = new Set(known.keys());
     this.#met = peers;
@@ -78,20 +99,14 @@ export class Peers {
   /** The transport tells nothing of links that it was told to close. */
   #forget(peer: NodeId): void {
     this.#silence.closed(peer);
-    this.#options.core.peerDisconnected(peer);
+    this.#node.core.peerDisconnected(peer);
   }
 
-  #open(): Transport {
-    const { core, log, ports, address, auth, stallMs } = this.#options;
-    const { step, onReceived, onConnected, onEvent } = this.#options;
-    const { network, timers, clock, random } = ports;
+  #open(stallMs: number): Transport {
+    const { core, log, clock, address, inspect, step, emit, onConnected } = this.#node;
     const { identity, incarnation, peers } = log.recovered;
     return new Transport({
-      network,
-      timers,
-      clock,
-      random,
-      auth,
+      ...this.#node,
       identity: { identity, incarnation, address },
       groupId: GROUP_ID,
       knownPeers: peers,
@@ -100,7 +115,7 @@ export class Peers {
         received: (rpc: Rpc) => {
           this.#silence.heard(rpc.from, this.#nowMs);
           step(() => {
-            onReceived(rpc);
+            inspect?.received(rpc);
             core.step(rpc, clock.monotonicMs());
           });
         },
@@ -114,7 +129,7 @@ export class Peers {
           step(() => core.peerDisconnected(peer));
         },
         gone: (peer) => {
-          onEvent({ kind: 'peer-gone', peer });
+          emit({ kind: 'peer-gone', peer });
           step(() => core.peerGone(peer));
         },
         remember: (peer, instanceId, done) =>
@@ -122,7 +137,7 @@ export class Peers {
             core.met(peer, instanceId);
             done();
           }),
-        event: onEvent,
+        event: emit,
       },
     });
   }
@@ -133,3 +148,50 @@ const peerOf = ({ id, address, instanceId }: Member): Peer => ({
   address: { ip: address.ip, port: address.internalPort },
   instanceId,
 });
+
+/**
+ * When each peer that should answer was last heard. A stream can look open though nothing comes through (the path is
+ * gone, or the other end was lost without a trace): after long silence it is opened anew.
+ */
+export class Silence {
+  readonly #limitMs: number;
+  readonly #heardAtMs = new Map<NodeId, number>();
+  #checkedAtMs = 0;
+
+  /** Peers that are silent for `limitMs` are reported. */
+  constructor(limitMs: number) {
+    this.#limitMs = limitMs;
+  }
+
+  /** Our stream to the peer was opened. */
+  opened(peer: NodeId, nowMs: number): void {
+    this.#heardAtMs.set(peer, nowMs);
+  }
+
+  /** The peer spoke. */
+  heard(peer: NodeId, nowMs: number): void {
+    if (this.#heardAtMs.has(peer)) this.#heardAtMs.set(peer, nowMs);
+  }
+
+  /** Our stream to it is closed: there is nothing to open anew. */
+  closed(peer: NodeId): void {
+    this.#heardAtMs.delete(peer);
+  }
+
+  /** This node asked nobody anything, so that silence means nothing. */
+  excuse(nowMs: number): void {
+    for (const peer of this.#heardAtMs.keys()) this.#heardAtMs.set(peer, nowMs);
+  }
+
+  /** Peers that have been silent for too long; each is given as much time again. Cheap to call often. */
+  overdue(nowMs: number): readonly NodeId[] {
+    if (nowMs - this.#checkedAtMs < this.#limitMs / 16) return [];
+    this.#checkedAtMs = nowMs;
+    const peers: NodeId[] = [];
+    for (const [peer, heardAtMs] of this.#heardAtMs) {
+      if (nowMs - heardAtMs >= this.#limitMs) peers.push(peer);
+    }
+    for (const peer of peers) this.#heardAtMs.set(peer, nowMs);
+    return peers;
+  }
+}

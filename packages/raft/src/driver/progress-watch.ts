@@ -1,21 +1,12 @@
-import type { LogIndex, Term } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
-import type { RoleName } from '../core/role.ts';
 
 type Watched = Pick<Raft, 'applied' | 'role' | 'term' | 'serving'>;
-
-interface Progress {
-  readonly applied: LogIndex;
-  readonly role: RoleName;
-  readonly term: Term;
-  readonly serving: boolean;
-}
 
 /** Tells who asked for it that entries were applied, or that role, term or readiness changed. */
 export class ProgressWatch {
   readonly #core: Watched;
   readonly #listeners = new Set<() => void>();
-  #seen: Progress;
+  #seen: Watched;
 
   constructor(core: Watched) {
     this.#core = core;
@@ -49,7 +40,7 @@ export class ProgressWatch {
   }
 }
 
-const progressOf = ({ applied, role, term, serving }: Watched): Progress => ({
+const progressOf = ({ applied, role, term, serving }: Watched): Watched => ({
   applied,
   role,
   term,

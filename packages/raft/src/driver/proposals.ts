@@ -1,8 +1,9 @@
-import { RECORD_HEADER_BYTES } from '../core/entry-batch.ts';
+import { RECORD_HEADER_BYTES } from '../core/entries.ts';
+import type { CommandEffect } from '../core/leading.ts';
 import type { Raft } from '../core/raft.ts';
 import { DEFAULT_SETTINGS } from '../core/settings.ts';
 import type { Completions, Done } from './completions.ts';
-import type { Command, CommandEffect, RefusalReason } from './group.ts';
+import type { Command, RefusalReason } from './group.ts';
 
 /** A command larger than this is refused: followers must be able to hold some appends in memory. */
 export const COMMAND_BYTES_MAX = 33_554_432;
@@ -21,7 +22,7 @@ const WORTH_PARTS = 128;
 const WORTH_BYTES = 65_536;
 
 /** How far the leader's own entries have come. */
-export type UnderWay = 'nothing' | 'own-write' | 'replication';
+type UnderWay = 'nothing' | 'own-write' | 'replication';
 
 export function underWay({ role, committed, durable, last }: Raft): UnderWay {
   // Who does not lead refuses what is proposed.
@@ -30,7 +31,7 @@ export function underWay({ role, committed, durable, last }: Raft): UnderWay {
 }
 
 /** What offering waits for. */
-export type Awaited = 'nothing' | 'next-turn' | 'own-write';
+type Awaited = 'nothing' | 'next-turn' | 'own-write';
 
 /** The commands that one event-loop turn brings, or a few of them, which become one batch of entries. */
 export class Proposals<Result> {
@@ -58,7 +59,7 @@ export class Proposals<Result> {
     this.#parts = parts;
     if (before === 0) this.#sinceMs = nowMs;
     if (parts === 0 || nowMs - this.#sinceMs >= GATHER_MS_MAX) return 'nothing';
-    const isSmall = parts < WORTH_PARTS && bytesOf(commands) < WORTH_BYTES;
+    const isSmall = parts < WORTH_PARTS && lengthOf(commands) < WORTH_BYTES;
     if (entries === 'own-write' && isSmall) return 'own-write';
     const isAlone = parts === 1 && entries === 'nothing';
     return parts === before || isAlone ? 'nothing' : 'next-turn';
@@ -108,7 +109,7 @@ const emptyOffer = <Result, Kind>(): Offer<Result, Kind> => ({
 
 const partsOf = (command: Command): number => ('encode' in command ? command.parts : 1);
 
-const bytesOf = (commands: readonly Command[]): number =>
+const lengthOf = (commands: readonly Command[]): number =>
   commands.reduce((sum, { length }) => sum + length, 0);
 
 const encoded = <Result>({ commands, dones, effects }: Offer<Result, Command>): Offer<Result> => ({

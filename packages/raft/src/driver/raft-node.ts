@@ -1,15 +1,21 @@
-import type { Configuration, Member } from '../core/configuration.ts';
+import { bytesOf } from '../core/entries.ts';
+import type { CommandEffect } from '../core/leading.ts';
 import { type LogTime, NOBODY, type NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
-import type { Load, Ready, ReadyWrite, SnapshotMark } from '../core/ready.ts';
-import { NotInLog } from '../storage/log-errors.ts';
-import type { DurableLog } from '../storage/log.ts';
-import type { DirectoryIdentity } from '../storage/recovered.ts';
+import type { Ready, ReadyWrite, SnapshotMark } from '../core/ready.ts';
+import type { Settings } from '../core/settings.ts';
+import type { DirectoryIdentity } from '../log/head.ts';
+import type { DurableLog } from '../log/log.ts';
+import { Admin } from './admin.ts';
+import { Applier } from './applier.ts';
 import { CoarseTimer } from './coarse-timer.ts';
-import { Assembly } from './assembly.ts';
+import { Completions } from './completions.ts';
+import type { NodeContext } from './context.ts';
+import { type DiskSpaceWatch, watchDiskSpace } from './disk-space-watch.ts';
+import type { NodeEvent } from './events.ts';
+import { Flusher } from './flusher.ts';
 import type {
   Command,
-  CommandEffect,
   Group,
   GroupAdmin,
   GroupStatus,
@@ -17,11 +23,13 @@ import type {
   ReadOutcome,
   RefusalReason,
 } from './group.ts';
-import type { NodeEvent } from './node-events.ts';
-import type { RaftNodeOptions } from './node-options.ts';
-import { type LogHost, openLogAndStore } from './opening.ts';
+import { newCore, openLogAndStore, openedEvent, settingsOf } from './opening.ts';
+import { DEFAULT_FLUSH_LIMITS, type RaftNodeOptions } from './options.ts';
+import { Peers } from './peers.ts';
 import { ProgressWatch } from './progress-watch.ts';
 import { Proposals, underWay } from './proposals.ts';
+import { Reads } from './reads.ts';
+import { Snapshots } from './snapshots.ts';
 
 /** Without a write for so long, the log is marked idle. */
 const IDLE_MS = 1_000;
@@ -34,7 +42,15 @@ const IDLE_MS = 1_000;
 export class RaftNode<Result> implements Group<Result> {
   readonly #options: RaftNodeOptions<Result>;
   readonly #log: DurableLog;
-  readonly #parts: Assembly<Result>;
+  readonly #settings: Settings;
+  readonly #completions = new Completions<Result>();
+  readonly #reads = new Reads();
+  readonly #applier: Applier<Result>;
+  readonly #flusher: Flusher;
+  readonly #snapshots: Snapshots;
+  readonly #room: DiskSpaceWatch;
+  readonly #peers: Peers;
+  readonly #admin: Admin;
   readonly #core: Raft;
   readonly #proposals = new Proposals<Result>();
   readonly #timer: CoarseTimer;
@@ -43,38 +59,64 @@ export class RaftNode<Result> implements Group<Result> {
   #tickedAtMs: number;
   #wroteAtMs: number;
   #stopped = false;
-  #seen: Pick<GroupStatus, 'role' | 'term' | 'committed'> & {
-    readonly leader: NodeId;
-    readonly vote: NodeId;
-  };
-  #configuration: Configuration;
-  #configurationCommitted = false;
+  #seen: Pick<Raft, 'role' | 'term' | 'leader' | 'committed' | 'vote'>;
 
   private constructor(options: RaftNodeOptions<Result>, log: DurableLog) {
-    const { ports } = options;
+    const { ports, machine, address, auth, inspect } = options;
     this.#options = options;
     this.#log = log;
     this.#tickedAtMs = ports.clock.monotonicMs();
     this.#wroteAtMs = this.#tickedAtMs;
-    this.#parts = new Assembly(options, log, {
+    this.#settings = settingsOf(options, log);
+    this.#core = newCore(options, log, this.#settings);
+    const { network, clock, timers, random } = ports;
+    const node: NodeContext = {
+      network,
+      clock,
+      timers,
+      random,
+      core: this.#core,
+      log,
+      machine,
+      settings: this.#settings,
       isStopped: () => this.#stopped,
-      onQueued: () => this.#schedule(),
-      onStepped: () => this.#stepped(),
+      schedule: () => this.#schedule(),
+      step: (act) => this.#step(act),
+      emit: (event) => this.#emit(event),
+      fail: (error) => this.#fail(error),
+    };
+    this.#applier = new Applier({
+      ...node,
+      machine,
+      isHeld: () => this.#flusher.isFull || this.#flusher.awaitsLog,
+      onResult: (entry, result) => this.#completions.committed(entry, result),
       onApplied: () => this.#applied(),
-      onAdopted: (mark) => this.#adopted(mark),
-      onEvent: (event) => this.#tell(event),
-      onFailure: (error) => this.#fail(error),
-      read: (done) => this.read(done),
     });
-    this.#core = this.#parts.core;
+    this.#flusher = new Flusher({
+      ...node,
+      limits: { ...DEFAULT_FLUSH_LIMITS, ...options.flush },
+      lastApplied: () => this.#applier.lastApplied,
+      generation: () => this.#snapshots.generation,
+    });
+    this.#room = watchDiskSpace(node, this.#flusher, options.reserveBytes);
+    const onConnected = (peer: NodeId): void => this.#snapshots.connected(peer);
+    this.#peers = new Peers({ ...node, address, auth, inspect, onConnected });
+    const shared = { ...node, transport: this.#peers.transport, room: this.#room };
+    this.#snapshots = new Snapshots({ ...shared, onAdopted: (mark) => this.#adopted(mark) });
+    this.#admin = new Admin({
+      ...shared,
+      reads: this.#reads,
+      completions: this.#completions,
+      flusher: this.#flusher,
+      snapshots: this.#snapshots,
+    });
     this.#progress = new ProgressWatch(this.#core);
-    options.inspect?.core(this.#core, log.recovered);
-    const { role, term, committed, vote, configuration } = this.#core;
-    this.#configuration = configuration;
+    inspect?.core(this.#core, log.recovered);
+    const { role, term, committed, vote } = this.#core;
     this.#seen = { role, term, leader: NOBODY, committed, vote };
-    this.#timer = new CoarseTimer(ports, () => this.#schedule());
-    this.#parts.peers.meet();
-    this.#parts.room.start();
+    this.#timer = new CoarseTimer(ports, node.schedule);
+    this.#peers.update();
+    this.#room.start();
     this.#schedule();
   }
 
@@ -83,31 +125,18 @@ export class RaftNode<Result> implements Group<Result> {
    * `LogCorrupt`, `StoreMismatch`, the machine's own error or the disk's; the log is then as it was.
    */
   static async open<Result>(options: RaftNodeOptions<Result>): Promise<RaftNode<Result>> {
-    const late: { node?: RaftNode<Result> } = {};
-    const host: LogHost = {
-      onFailure: (error) => {
-        if (late.node === undefined) options.onFailure(error);
-        else late.node.#fail(error);
-      },
-      onCompacted: () => {
-        if (late.node !== undefined) late.node.#compacted();
-      },
-      onSlowWrite: (writeMs) => {
-        if (late.node !== undefined) late.node.#tell({ kind: 'slow-disk', writeMs });
-      },
-      keepFrom: () => {
-        const { node } = late;
-        return node === undefined ? undefined : node.#parts.neededAfter;
-      },
-      freeBytes: () => {
-        const { node } = late;
-        return node === undefined ? undefined : node.#parts.room.freeBytes;
-      },
-      lacksRoom: () => late.node !== undefined && late.node.#parts.logLacksRoom,
-    };
-    const node = new RaftNode(options, await openLogAndStore(options, host));
-    late.node = node;
-    node.#tellOpened();
+    // The log is opened before there is a node to answer it.
+    let node: RaftNode<Result> | undefined = undefined;
+    const log = await openLogAndStore(options, {
+      onFailure: (error) => (node ? node.#fail(error) : options.onFailure(error)),
+      onCompacted: () => node && node.#compacted(),
+      onSlowWrite: (writeMs) => node && node.#emit({ kind: 'slow-disk', writeMs }),
+      keepFrom: () => node && node.#snapshots.neededAfter,
+      freeBytes: () => node && node.#room.freeBytes,
+      lacksRoom: () => node !== undefined && node.#logLacksRoom(),
+    });
+    node = new RaftNode(options, log);
+    node.#emit(openedEvent(log.recovered, options.machine.flushedIndex));
     return node;
   }
 
@@ -118,7 +147,7 @@ export class RaftNode<Result> implements Group<Result> {
 
   /** What operators do with this node. */
   get admin(): GroupAdmin {
-    return this.#parts.admin;
+    return this.#admin;
   }
 
   propose(
@@ -131,7 +160,7 @@ export class RaftNode<Result> implements Group<Result> {
   }
 
   read(done: (outcome: ReadOutcome) => void): void {
-    this.#parts.reads.ask(done);
+    this.#reads.ask(done);
     this.#schedule();
   }
 
@@ -142,7 +171,7 @@ export class RaftNode<Result> implements Group<Result> {
       id: core.id,
       role: core.role,
       term: core.term,
-      leader: this.#memberOf(core.leader),
+      leader: configuration.members.find(({ id }) => id === core.leader),
       members: configuration.members,
       configuration,
       committed: core.committed,
@@ -169,7 +198,7 @@ export class RaftNode<Result> implements Group<Result> {
    */
   async handOver(): Promise<boolean> {
     if (this.#stopped || this.#core.role !== 'leader') return true;
-    const { kind } = await this.#parts.admin.transfer(undefined);
+    const { kind } = await this.#admin.transfer(undefined);
     return kind === 'done' || this.#core.role !== 'leader';
   }
 
@@ -181,8 +210,8 @@ export class RaftNode<Result> implements Group<Result> {
     const wasStopped = this.#stopped;
     this.#halt();
     if (wasStopped) return;
-    await this.#parts.snapshots.stop();
-    await this.#parts.flusher.finish();
+    await this.#snapshots.stop();
+    await this.#flusher.finish();
     await this.#log.close({ clean: true });
     await this.#options.machine.close();
   }
@@ -196,114 +225,100 @@ export class RaftNode<Result> implements Group<Result> {
     }
     const core = this.#core;
     const { clock } = this.#options.ports;
-    const { electionTimeoutMinMs } = this.#parts.settings;
+    const { electionTimeoutMinMs } = this.#settings;
     const nowMs = clock.monotonicMs();
     const gapMs = nowMs - this.#tickedAtMs;
     this.#tickedAtMs = nowMs;
     core.tick({ monotonicMs: nowMs, wallMs: clock.wallMs() });
-    if (gapMs >= electionTimeoutMinMs) this.#tell({ kind: 'stalled', gapMs });
+    if (gapMs >= electionTimeoutMinMs) this.#emit({ kind: 'stalled', gapMs });
     this.#watchRole();
-    this.#parts.peers.reopenSilent(nowMs, {
+    this.#peers.reopenSilent(nowMs, {
       asks: core.role !== 'follower' && gapMs < electionTimeoutMinMs,
     });
     // What cannot be applied would only pile up.
-    const { flusher } = this.#parts;
+    const flusher = this.#flusher;
     const { reached, aheadMs } = this.#options.machine;
     core.setMachine({ held: flusher.isFull, reached, aheadMs });
     if (flusher.isFull) this.#proposals.refuseAll(flusher.lacksRoom ? 'disk-full' : 'overloaded');
     this.#offer(nowMs);
-    this.#parts.reads.offer(nowMs, (id) => core.read(id));
-    this.#do(core.ready());
+    this.#reads.offer(nowMs, (id) => core.read(id));
+    this.#handle(core.ready());
     this.#timer.set(nowMs, Math.min(core.dueInMs, this.#proposals.dueInMs(nowMs)));
   }
 
   #offer(nowMs: number): void {
     const awaited = this.#proposals.awaits(nowMs, underWay(this.#core));
-    if (awaited === 'nothing') this.#proposals.offer(this.#core, this.#parts.completions);
+    if (awaited === 'nothing') this.#proposals.offer(this.#core, this.#completions);
     // The end of a write brings a turn by itself.
     else if (awaited === 'next-turn') this.#schedule();
   }
 
-  #do(ready: Ready): void {
-    const { transport } = this.#parts.peers;
-    for (const rpc of ready.messages) {
-      this.#options.inspect?.sent(rpc);
-      transport.send(rpc);
-    }
-    if (ready.differingClocks) this.#tell({ kind: 'clocks-differ', clocks: ready.differingClocks });
-    for (const peer of ready.reopen) transport.reopenBulk(peer);
-    // Before the own write: the slowest of a quorum is mostly a follower.
-    transport.flush();
+  #handle(ready: Ready): void {
+    if (ready.differingClocks) this.#emit({ kind: 'clocks-differ', clocks: ready.differingClocks });
+    // Send before the own write: the slowest of a quorum is mostly a follower.
+    this.#peers.send(ready);
     if (ready.write !== undefined) this.#write(ready.write);
     else if (this.#tickedAtMs - this.#wroteAtMs >= IDLE_MS) this.#log.markIdle();
-    for (const load of ready.loads) void this.#load(load);
-    this.#parts.snapshots.do(ready);
-    for (const { id, index } of ready.reads) {
-      this.#parts.reads.confirmed(id, index, this.#tickedAtMs);
-    }
-    for (const { id, reason } of ready.readRefusals) this.#parts.reads.refused(id, reason);
+    for (const load of ready.loads) void this.#peers.load(load);
+    this.#snapshots.handle(ready);
+    for (const { id, index } of ready.reads) this.#reads.confirmed(id, index, this.#tickedAtMs);
+    for (const { id, reason } of ready.readRefusals) this.#reads.refused(id, reason);
     // In this order: what waited for the end of a flush may be applied at once.
-    this.#parts.flusher.poke(this.#tickedAtMs);
-    this.#parts.applier.poke();
+    this.#flusher.poke(this.#tickedAtMs);
+    this.#applier.poke();
     this.#applied();
     this.#watchRole();
-    this.#watchConfiguration();
+    this.#peers.watchConfiguration();
     this.#progress.poke();
   }
 
   #write(write: ReadyWrite): void {
     this.#wroteAtMs = this.#tickedAtMs;
-    this.#parts.flusher.wrote(write.batches.reduce((sum, { byteLength }) => sum + byteLength, 0));
+    this.#flusher.wrote(bytesOf(write.batches));
     this.#log.append(write, () => this.#persisted(write));
   }
 
   #persisted({ token, install }: ReadyWrite): void {
-    if (this.#stopped) return;
-    this.#core.persisted(token);
-    if (install !== undefined) this.#parts.snapshots.inForce(install.mark);
-    this.#stepped();
+    this.#step(() => {
+      this.#core.persisted(token);
+      if (install !== undefined) this.#snapshots.adopt(install.mark);
+    });
   }
 
   /** What waits for entries to be applied may go on. */
   #applied(): void {
-    this.#parts.reads.applied(this.#core.applied);
-    this.#parts.admin.committed();
+    this.#reads.applied(this.#core.applied);
+    this.#admin.committed();
     this.#progress.poke();
   }
 
   #adopted({ index, at }: SnapshotMark): void {
-    this.#parts.applier.replaced(index, at);
-    this.#parts.completions.skipThrough(index);
+    this.#applier.replaced(index, at);
+    this.#completions.skipThrough(index);
     this.#applied();
   }
 
   /** The log dropped its oldest segments. */
   #compacted(): void {
-    if (this.#stopped) return;
-    const { compacted } = this.#log;
-    this.#core.compactedThrough(compacted);
-    this.#tell({ kind: 'compacted', index: compacted });
-    this.#stepped();
+    this.#step(() => {
+      const { compacted } = this.#log;
+      this.#core.compactedThrough(compacted);
+      this.#emit({ kind: 'compacted', index: compacted });
+    });
   }
 
-  async #load({ peer, from, maxBytes }: Load): Promise<void> {
-    try {
-      const batches = await this.#log.read(from, maxBytes);
-      if (this.#stopped) return;
-      this.#core.loaded(peer, batches);
-      this.#stepped();
-    } catch (error) {
-      // Compacted or truncated meanwhile: the core finds out what the peer needs now.
-      if (error instanceof NotInLog) this.#core.loaded(peer, []);
-      else this.#fail(error);
-    }
+  /** The disk is short of room, and the log has less of it left than the store. */
+  #logLacksRoom(): boolean {
+    return !this.#core.room && this.#log.preparedBytes < this.#options.machine.reusableBytes;
   }
 
   /**
-   * The core took a step between turns. What it means for those who wait is seen at once: the applier may run before the
-   * next turn, and must not tell them of entries that replaced their own.
+   * Changes the core between turns. A lost leadership is noticed at once: the applier may run before the next turn, and
+   * must not answer proposals with the entries that replaced theirs.
    */
-  #stepped(): void {
+  #step(act: () => void): void {
+    if (this.#stopped) return;
+    act();
     this.#watchRole();
     this.#schedule();
   }
@@ -320,7 +335,7 @@ export class RaftNode<Result> implements Group<Result> {
     const before = this.#seen;
     this.#seen = { role, term, leader, committed, vote };
     if (vote !== NOBODY && (vote !== before.vote || term !== before.term)) {
-      this.#tell({ kind: 'voted', term, candidate: vote });
+      this.#emit({ kind: 'voted', term, candidate: vote });
     }
     if (role === before.role && term === before.term && leader === before.leader) return;
     // Whoever waits for the node comes first, and this is much to write.
@@ -328,32 +343,17 @@ export class RaftNode<Result> implements Group<Result> {
     const lostLead = before.role === 'leader' && (role !== 'leader' || term !== before.term);
     if (lostLead) {
       // In a later term what is committed by now may be another leader's, which replaced our entries.
-      this.#parts.completions.unknownAfter(term === before.term ? committed : before.committed);
-      this.#parts.snapshots.sending.stop('leadership is lost');
+      this.#completions.unknownAfter(term === before.term ? committed : before.committed);
+      this.#snapshots.stopSending('leadership is lost');
     }
-    this.#parts.peers.meet();
-    this.#tell({ kind: 'role-changed', role, term, leader });
-    this.#parts.admin.roleChanged({ lostLead });
+    this.#peers.update();
+    this.#emit({ kind: 'role-changed', role, term, leader });
+    this.#admin.roleChanged({ lostLead });
   }
 
-  #watchConfiguration(): void {
-    const { configuration, configurationIndex: index, committed } = this.#core;
-    const isNew = configuration !== this.#configuration;
-    const isCommitted = index <= committed;
-    if (!isNew && isCommitted === this.#configurationCommitted) return;
-    this.#configuration = configuration;
-    this.#configurationCommitted = isCommitted;
-    this.#parts.peers.meet();
-    if (isNew) this.#tell({ kind: 'configuration-changed', index, configuration });
-  }
-
-  #memberOf(id: NodeId): Member | undefined {
-    return this.#core.configuration.members.find((member) => member.id === id);
-  }
-
-  #tell(event: NodeEvent): void {
+  #emit(event: NodeEvent): void {
     this.#options.onEvent(event);
-    this.#parts.admin.tell(event);
+    this.#admin.emit(event);
   }
 
   /** The log or the store failed, or a claim of ours turned out false: nothing is acknowledged any more. */
@@ -367,25 +367,18 @@ export class RaftNode<Result> implements Group<Result> {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#timer.stop();
-    this.#parts.room.stop();
-    this.#parts.applier.stop();
-    this.#parts.flusher.halt();
-    this.#parts.peers.transport.close();
-    this.#parts.completions.unknownAll();
-    this.#parts.admin.stop();
+    this.#room.stop();
+    this.#applier.stop();
+    this.#flusher.halt();
+    this.#peers.transport.close();
+    this.#completions.unknownAll();
+    this.#admin.stop();
     this.#refuse('stopping');
     this.#progress.tell();
   }
 
   #refuse(reason: RefusalReason): void {
     this.#proposals.refuseAll(reason);
-    this.#parts.reads.refuseAll(reason);
-  }
-
-  #tellOpened(): void {
-    const { incarnation, clean, tornBytes, last } = this.#log.recovered;
-    const { id, term } = this.#core;
-    const flushed = this.#options.machine.flushedIndex;
-    this.#tell({ kind: 'opened', id, incarnation, last, term, flushed, clean, tornBytes });
+    this.#reads.refuseAll(reason);
   }
 }

@@ -1,5 +1,5 @@
 import type { LogIndex } from '../core/numbers.ts';
-import type { ReadId } from '../core/pending-reads.ts';
+import type { ReadId } from '../core/rpc.ts';
 import type { ReadOutcome, RefusalReason } from './group.ts';
 
 type Done = (outcome: ReadOutcome) => void;

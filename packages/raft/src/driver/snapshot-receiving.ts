@@ -1,17 +1,17 @@
 import { FalseClaim } from '../core/assert.ts';
-import type { Incarnation, LogIndex, NodeId } from '../core/numbers.ts';
+import type { Incarnation, NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { SnapshotMark } from '../core/ready.ts';
 import type { InstallSnapshot, SnapshotName } from '../core/rpc.ts';
-import type { SnapshotSink, StateMachine, Timers } from '../ports.ts';
+import type { SnapshotSink, StateMachine } from '../ports.ts';
+import type { NodeContext } from './context.ts';
 
 /** Chunks that wait to be written; a leader has two on their way. More is dropped, and asked for again. */
 const WAITING_MAX = 4;
 
-export interface SnapshotReceivingOptions {
+interface SnapshotReceivingOptions extends Pick<NodeContext, 'timers' | 'schedule' | 'emit'> {
   readonly core: Pick<Raft, 'answerChunk' | 'restore' | 'committed'>;
   readonly machine: Pick<StateMachine<unknown>, 'receive'>;
-  readonly timers: Timers;
   /** Nothing comes for so long: what was received is removed. */
   readonly patienceMs: number;
   /** A chunk of this peer is arriving, however slowly. */
@@ -20,10 +20,6 @@ export interface SnapshotReceivingOptions {
   readonly generation: () => number;
   /** There is room on the disk for a state beside the one in force, as far as is known. */
   readonly hasRoom: () => boolean;
-  /** Something was queued at the core between turns. */
-  readonly onQueued: () => void;
-  readonly onStarted: (from: NodeId, index: LogIndex) => void;
-  readonly onFailed: (from: NodeId, index: LogIndex, error: unknown) => void;
 }
 
 /** A snapshot that is coming in. */
@@ -134,16 +130,16 @@ export class SnapshotReceiving {
     const before = this.#incoming;
     if (before !== undefined && isOf(rpc, before)) return before;
     await this.#discard();
-    const { machine, generation, hasRoom, onStarted } = this.#options;
+    const { machine, generation, hasRoom, emit } = this.#options;
     if (!hasRoom()) throw new Error('the disk is almost full');
     const sink = await machine.receive(generation() + 1);
     this.#incoming = { from, boot, name: snapshot, sink, next: 0 };
-    onStarted(from, snapshot.index);
+    emit({ kind: 'snapshot-receiving', peer: from, index: snapshot.index });
     return this.#incoming;
   }
 
   async #complete(rpc: InstallSnapshot, { name, sink }: Incoming): Promise<void> {
-    const { core, generation, onQueued } = this.#options;
+    const { core, generation, schedule } = this.#options;
     const { index, at } = await sink.finish();
     if (index !== name.index || at !== name.at) {
       throw new Error(`a snapshot of entry ${index} came as one of entry ${name.index}`);
@@ -164,17 +160,18 @@ export class SnapshotReceiving {
       await this.#discard();
       this.#answer(rpc, 'installed', rpc.chunk + 1);
     }
-    onQueued();
+    schedule();
   }
 
   #answer(rpc: InstallSnapshot, status: 'more' | 'installed' | 'refused', next: number): void {
     this.#options.core.answerChunk(rpc, status, next);
-    this.#options.onQueued();
+    this.#options.schedule();
   }
 
   /** A damaged chunk, or a disk without room: the leader tries again later, and nothing that was in force is touched. */
   async #giveUp(rpc: InstallSnapshot, error: unknown): Promise<void> {
-    this.#options.onFailed(rpc.from, rpc.snapshot.index, error);
+    const { index } = rpc.snapshot;
+    this.#options.emit({ kind: 'snapshot-refused', peer: rpc.from, index, reason: String(error) });
     this.#waiting = [];
     this.#completing = undefined;
     await this.#discard();

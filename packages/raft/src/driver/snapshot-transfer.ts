@@ -1,5 +1,6 @@
 import type { LogIndex } from '../core/numbers.ts';
-import type { InstallReply, InstallSnapshot, SnapshotName } from '../core/rpc.ts';
+import type { InstallReply, SnapshotName } from '../core/rpc.ts';
+import type { Chunk } from '../core/snapshots.ts';
 import type { MachineSnapshot, Timers } from '../ports.ts';
 
 /**
@@ -10,9 +11,7 @@ const WINDOW_CHUNKS = 2;
 
 const NO_DATA = Buffer.alloc(0);
 
-type Chunk = Pick<InstallSnapshot, 'snapshot' | 'chunk' | 'last' | 'data'>;
-
-export interface SnapshotTransferOptions {
+interface SnapshotTransferOptions {
   readonly name: SnapshotName;
   /** Closed when the transfer ends. */
   readonly view: MachineSnapshot;

@@ -1,113 +1,176 @@
 import { assert } from '../core/assert.ts';
-import type { NodeId } from '../core/numbers.ts';
-import type { Raft } from '../core/raft.ts';
+import { type LogIndex, type NodeId, logIndex, lowest } from '../core/numbers.ts';
 import type { Ready, SnapshotMark } from '../core/ready.ts';
-import type { StateMachine, Timers } from '../ports.ts';
-import type { NodeEvent } from './node-events.ts';
-import type { OpenViews } from './open-views.ts';
+import type { SnapshotName } from '../core/rpc.ts';
+import type { MachineSnapshot } from '../ports.ts';
+import type { Transport } from '../transport/transport.ts';
+import type { NodeContext } from './context.ts';
+import type { DiskSpaceWatch } from './disk-space-watch.ts';
 import { SnapshotReceiving } from './snapshot-receiving.ts';
-import { SnapshotSending } from './snapshot-sending.ts';
+import { SnapshotTransfer } from './snapshot-transfer.ts';
 
 /** A transfer without progress for so long is given up, at either end. */
 const PATIENCE_MS = 10_000;
 
-export interface SnapshotsOptions {
-  readonly core: Raft;
-  readonly machine: StateMachine<unknown>;
-  readonly views: OpenViews;
-  readonly timers: Timers;
-  /** Two election timeouts: an answer that does not come for so long is asked for. */
-  readonly askAgainMs: number;
-  /** A large frame to or from this peer moves: a chunk, then. */
-  readonly isTransferring: (peer: NodeId) => boolean;
-  /** There is room on the disk, as far as is known. */
-  readonly hasRoom: () => boolean;
-  /** The generation of the machine's state at the start. */
-  readonly generation: number;
-  /** The state of a received snapshot is in force: what is applied goes on from there. */
+/** Transfers at one time: each keeps a view of the store open, and shares disk and network with the load. */
+const TRANSFERS_MAX = 2;
+
+interface SnapshotsContext extends NodeContext {
+  readonly transport: Transport;
+  readonly room: DiskSpaceWatch;
+  /** The state machine has switched to a received snapshot. */
   readonly onAdopted: (mark: SnapshotMark) => void;
-  /** Something was queued at the core between turns. */
-  readonly onQueued: () => void;
-  readonly onEvent: (event: NodeEvent) => void;
-  readonly onFailure: (error: unknown) => void;
 }
 
-/** Snapshots that this node sends, receives and puts in force. */
+/** Starts and ends the snapshot transfers of a node, and switches its state machine to one that was received. */
 export class Snapshots {
-  readonly sending: SnapshotSending;
+  readonly #node: SnapshotsContext;
   readonly #receiving: SnapshotReceiving;
-  readonly #options: SnapshotsOptions;
+  readonly #transfers = new Map<NodeId, SnapshotTransfer>();
+  readonly #views = new Set<MachineSnapshot>();
+  #lastId = 0;
   #generation: number;
   #adopting: Promise<void> | undefined;
 
-  constructor(options: SnapshotsOptions) {
-    this.#options = options;
-    this.#generation = options.generation;
-    const { core, machine, timers, isTransferring, onQueued, onEvent } = options;
-    this.sending = new SnapshotSending({
-      core,
-      views: options.views,
-      timers,
-      patienceMs: PATIENCE_MS,
-      askAgainMs: options.askAgainMs,
-      isTransferring,
-      onQueued,
-      onStarted: (peer, index) => onEvent({ kind: 'snapshot-sending', peer, index }),
-      onEnded: (peer, index, installed, why) =>
-        onEvent({ kind: 'snapshot-sent', peer, index, installed, why }),
-    });
+  constructor(node: SnapshotsContext) {
+    this.#node = node;
+    this.#generation = node.log.recovered.mark?.generation ?? 1;
     this.#receiving = new SnapshotReceiving({
-      core,
-      machine,
-      timers,
+      ...node,
       patienceMs: PATIENCE_MS,
-      isTransferring,
+      isTransferring: (peer) => node.transport.isTransferring(peer),
       generation: () => this.#generation,
-      hasRoom: options.hasRoom,
-      onQueued,
-      onStarted: (peer, index) => onEvent({ kind: 'snapshot-receiving', peer, index }),
-      onFailed: (peer, index, error) =>
-        onEvent({ kind: 'snapshot-refused', peer, index, reason: String(error) }),
+      hasRoom: () => node.room.isReserveFree,
     });
   }
 
-  /** The generation of the machine's state in force. */
+  /** The generation of the machine's current state. */
   get generation(): number {
     return this.#generation;
   }
 
-  do({ snapshots, snapshotRpcs }: Ready): void {
-    for (const peer of snapshots) this.sending.start(peer);
+  /** Lagging peers, transfers or open views need the entries after this one: the log keeps them if it can. */
+  get neededAfter(): LogIndex | undefined {
+    const { neededAfter } = this.#node.core;
+    // Every transfer has a view.
+    if (this.#views.size === 0) return neededAfter;
+    const sent = Array.from(this.#transfers.values(), ({ index }) => index);
+    const viewed = lowest(Array.from(this.#views, ({ neededFrom }) => neededFrom));
+    return lowest([neededAfter, ...sent, viewed === undefined ? undefined : logIndex(viewed - 1)]);
+  }
+
+  /** Opens a view of the store, for a transfer or a backup. The log keeps what it needs until it is closed. */
+  openView(): MachineSnapshot {
+    const view = this.#node.machine.openSnapshot();
+    this.#views.add(view);
+    return {
+      index: view.index,
+      at: view.at,
+      neededFrom: view.neededFrom,
+      chunks: () => view.chunks(),
+      close: () => {
+        this.#views.delete(view);
+        view.close();
+      },
+    };
+  }
+
+  handle({ snapshots, snapshotRpcs }: Ready): void {
+    for (const peer of snapshots) this.#sendTo(peer);
     for (const rpc of snapshotRpcs) {
+      const transfer = this.#transfers.get(rpc.from);
       if (rpc.kind === 'install-snapshot') this.#receiving.received(rpc);
-      else this.sending.received(rpc);
+      else if (transfer?.id === rpc.snapshotId) transfer.received(rpc);
     }
   }
 
-  /** The record that puts a received state in force is durable. */
-  inForce(mark: SnapshotMark): void {
+  /** A stream to the peer is open again: chunks in flight may be lost. */
+  connected(peer: NodeId): void {
+    this.#transfers.get(peer)?.ask();
+  }
+
+  /** Switches to a received state, once the log record that names it is durable. */
+  adopt(mark: SnapshotMark): void {
     assert(mark.generation === this.#generation + 1, 'states are put in force one after the other');
     this.#adopting = this.#adopt(mark);
   }
 
+  stopSending(why: string): void {
+    for (const transfer of this.#transfers.values()) transfer.abort(why);
+  }
+
   async stop(): Promise<void> {
-    this.sending.stop('the node stops');
+    this.stopSending('the node stops');
     await this.#receiving.stop();
     await this.#adopting;
   }
 
+  #sendTo(peer: NodeId): void {
+    const { core, emit } = this.#node;
+    const earlier = this.#transfers.get(peer);
+    this.#transfers.delete(peer);
+    earlier?.abort('another one takes its place');
+    if (this.#transfers.size >= TRANSFERS_MAX) {
+      core.snapshotEnded(peer, { kind: 'failed' });
+      return;
+    }
+    const transfer = this.#newTransfer(peer, this.openView());
+    this.#transfers.set(peer, transfer);
+    emit({ kind: 'snapshot-sending', peer, index: transfer.index });
+    transfer.start();
+  }
+
+  #newTransfer(peer: NodeId, view: MachineSnapshot): SnapshotTransfer {
+    const { core, timers, settings, transport, schedule, emit } = this.#node;
+    const { index } = view;
+    const transfer = new SnapshotTransfer({
+      name: this.#nameOf(view),
+      view,
+      timers,
+      patienceMs: PATIENCE_MS,
+      askAgainMs: 2 * settings.electionTimeoutMaxMs,
+      isArriving: () => transport.isTransferring(peer),
+      send: (chunk) => {
+        const sent = core.sendChunk(peer, chunk);
+        schedule();
+        return sent;
+      },
+      onEnded: (installed, why) => {
+        emit({ kind: 'snapshot-sent', peer, index, installed, why });
+        if (this.#transfers.get(peer) !== transfer) return;
+        this.#transfers.delete(peer);
+        core.snapshotEnded(peer, installed ? { kind: 'installed', index } : { kind: 'failed' });
+        schedule();
+      },
+    });
+    return transfer;
+  }
+
+  #nameOf({ index, at }: MachineSnapshot): SnapshotName {
+    this.#lastId += 1;
+    const { term, configuration } = this.#node.core.markAt(index);
+    return {
+      id: this.#lastId,
+      index,
+      term,
+      at,
+      configuration: configuration.payload,
+      configurationIndex: configuration.index,
+    };
+  }
+
   async #adopt(mark: SnapshotMark): Promise<void> {
-    const { core, machine, onAdopted, onQueued, onEvent, onFailure } = this.#options;
+    const { core, machine, onAdopted, schedule, emit, fail } = this.#node;
     try {
       await machine.adopt(mark.generation);
       this.#generation = mark.generation;
       core.restored();
       onAdopted(mark);
       this.#receiving.installed();
-      onEvent({ kind: 'snapshot-installed', index: mark.index });
-      onQueued();
+      emit({ kind: 'snapshot-installed', index: mark.index });
+      schedule();
     } catch (error) {
-      onFailure(error);
+      fail(error);
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { Incarnation, LogIndex, NodeId, Term } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { InstallReply, InstallSnapshot, Rpc } from '../core/rpc.ts';
-import type { DurableLog } from './durable-log.ts';
+import type { WitnessedLog } from './durable-promises.ts';
 import { violated } from './safety-violated.ts';
 
 /** More nodes than a simulated cluster ever has. */
@@ -27,7 +27,7 @@ interface Kept {
  * for the boot of the node that asked.
  */
 export class Acknowledgements {
-  readonly #logOf: (id: NodeId) => DurableLog;
+  readonly #logOf: (id: NodeId) => WitnessedLog;
   readonly #boots = new Map<NodeId, Incarnation>();
   /** The newest heartbeat round of each node, in its last term as a leader. */
   readonly #asked = new Map<NodeId, { readonly term: Term; readonly round: number }>();
@@ -37,7 +37,7 @@ export class Acknowledgements {
   /** What each transfer of a snapshot covers. */
   readonly #transfers = new Map<string, Pick<InstallSnapshot['snapshot'], 'index' | 'term'>>();
 
-  constructor(logOf: (id: NodeId) => DurableLog) {
+  constructor(logOf: (id: NodeId) => WitnessedLog) {
     this.#logOf = logOf;
   }
 
@@ -173,3 +173,27 @@ const isReply = ({ kind }: Rpc): boolean => REPLIES.has(kind);
 
 const keyOf = ({ from, to, term }: Pick<Rpc, 'from' | 'to' | 'term'>): number =>
   (term * IDS_MAX + from) * IDS_MAX + to;
+
+/**
+ * Nodes that came back under their old id with an empty disk. They have forgotten votes and acknowledgements that others
+ * count on, so that nobody may hear another one from them (W12 of the scenarios).
+ */
+export class WipedNodes {
+  readonly #ids = new Set<NodeId>();
+
+  add(id: NodeId): void {
+    this.#ids.add(id);
+  }
+
+  /** Called for every rpc that leaves a node. */
+  sent(rpc: Rpc): void {
+    if (this.#ids.size === 0 || !this.#ids.has(rpc.from) || !counts(rpc)) return;
+    violated(`node ${rpc.from}, whose disk was wiped, takes part again by a ${rpc.kind}`);
+  }
+}
+
+function counts(rpc: Rpc): boolean {
+  if (rpc.kind === 'vote-reply') return rpc.granted && !rpc.pre;
+  if (rpc.kind === 'append-reply') return rpc.ok;
+  return rpc.kind === 'append-entries';
+}

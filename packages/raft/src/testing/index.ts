@@ -1,12 +1,11 @@
+export { lastFrame } from './last-frame.ts';
+export type { ClocksSet, ExecutedEntry, TermStart } from './observed-machine.ts';
 export { Safety } from './safety.ts';
 export { SafetyViolated } from './safety-violated.ts';
 export { DIRECTORY, SimCluster } from './sim-cluster.ts';
 export type { SimBoot, SimClusterOptions, SimMachineHost } from './sim-cluster-options.ts';
-export type { ClocksSet, ExecutedEntry, TermStart } from './observed-machine.ts';
-export { lastFrame } from './last-frame.ts';
 export { SimDisk, type SimDiskImage } from './sim-disk.ts';
-export { SimNetwork, type SimNetworkFaults } from './sim-network.ts';
-export { type ClockFault, SimClock } from './sim-clock.ts';
-export { type SimProcess } from './sim-process.ts';
-export { SimRandom } from './sim-random.ts';
-export { SimWorld } from './sim-world.ts';
+export { SimNetwork } from './sim-network.ts';
+export type { SimProcess } from './sim-process.ts';
+export type { SimNetworkFaults } from './sim-stream.ts';
+export { type ClockFault, SimClock, SimRandom, SimWorld } from './sim-world.ts';

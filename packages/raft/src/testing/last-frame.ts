@@ -1,6 +1,6 @@
+import { LogDirectory, segmentName } from '../log/directory.ts';
+import { Recovery } from '../log/recovery.ts';
 import type { Disk } from '../ports.ts';
-import { LogDirectory, segmentName } from '../storage/log-directory.ts';
-import { Recovery } from '../storage/recovery.ts';
 
 /** Where the last frame of a log stands. */
 interface LastFrame {

@@ -1,12 +1,12 @@
-import type { Raft } from '../core/raft.ts';
 import { type LogIndex, type NodeId, logIndex } from '../core/numbers.ts';
+import type { Raft } from '../core/raft.ts';
 import type { Rpc } from '../core/rpc.ts';
 import { DEFAULT_SETTINGS, type Settings } from '../core/settings.ts';
 import { ENTRIES_MAX } from '../driver/applier.ts';
-import { DEFAULT_FLUSH_LIMITS, type FlushLimits } from '../driver/flusher.ts';
 import type { GroupGauges } from '../driver/group.ts';
-import { QUEUED_BYTES_MAX } from '../driver/transport/outgoing-stream.ts';
-import { FRAME_BYTES_MAX } from '../driver/transport/rpc-codec.ts';
+import { DEFAULT_FLUSH_LIMITS, type FlushLimits } from '../driver/options.ts';
+import { QUEUED_BYTES_MAX } from '../transport/outgoing-stream.ts';
+import { FRAME_BYTES_MAX } from '../transport/rpc-codec.ts';
 import { violated } from './safety-violated.ts';
 
 /** What nodes were told not to exceed. */

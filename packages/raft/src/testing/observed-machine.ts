@@ -1,6 +1,6 @@
-import type { ClockStep } from '../core/no-op.ts';
+import type { ClockStep } from '../core/entries.ts';
 import type { LogIndex, LogTime } from '../core/numbers.ts';
-import type { StateReached } from '../core/state-reached.ts';
+import type { StateReached } from '../core/rpc.ts';
 import type { LoggedCommands, MachineSnapshot, SnapshotSink, StateMachine } from '../ports.ts';
 
 /** A command that a machine has executed. */
@@ -25,7 +25,7 @@ export interface ClocksSet extends ClockStep {
 }
 
 /** Is told what a machine executes. */
-export interface MachineObserver<Result> {
+interface MachineObserver<Result> {
   /** Before a command is executed. */
   applying(index: LogIndex, command: Buffer): void;
   /** A command was executed, and nothing else since. */

@@ -3,14 +3,12 @@ import type { Configuration } from '../core/configuration.ts';
 import { type LogIndex, type NodeId, type Term, logIndex } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { Rpc } from '../core/rpc.ts';
-import type { Recovered } from '../storage/recovered.ts';
-import { Acknowledgements } from './acknowledgements.ts';
+import type { Recovered } from '../log/log-options.ts';
+import { Acknowledgements, WipedNodes } from './acknowledgements.ts';
 import { DurablePromises } from './durable-promises.ts';
-import { requireElected } from './election-rights.ts';
-import { KnownConfigurations } from './known-configurations.ts';
+import { KnownConfigurations, requireElected } from './known-configurations.ts';
 import { MemoryBounds, type MemoryLimits } from './memory-bounds.ts';
 import { violated } from './safety-violated.ts';
-import { WipedNodes } from './wiped-nodes.ts';
 
 /** What is known of one node's log, to look only at what is new. */
 interface Seen {

@@ -1,15 +1,14 @@
 import type { NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
-import type { NodeEvent } from '../driver/node-events.ts';
-import type { RaftNodeOptions } from '../driver/node-options.ts';
+import type { NodeEvent } from '../driver/events.ts';
+import type { RaftNodeOptions } from '../driver/options.ts';
 import type { RaftNode } from '../driver/raft-node.ts';
 import type { StateMachine } from '../ports.ts';
 import type { ClocksSet, ExecutedEntry, TermStart } from './observed-machine.ts';
-import type { ClockFault } from './sim-clock.ts';
-import type { SimNetworkFaults } from './sim-network.ts';
 import type { SimProcess } from './sim-process.ts';
-import type { SimRandom } from './sim-random.ts';
 import type { DiskOperation } from './sim-store.ts';
+import type { SimNetworkFaults } from './sim-stream.ts';
+import type { ClockFault, SimRandom } from './sim-world.ts';
 
 /** What keeps the state of a machine while the processes that run it come and go. */
 export interface SimMachineHost<Machine> {

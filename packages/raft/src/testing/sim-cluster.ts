@@ -3,21 +3,18 @@ import { type NodeId, nodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { Rpc } from '../core/rpc.ts';
 import { DEFAULT_SETTINGS } from '../core/settings.ts';
-import { clusterIdOf } from '../driver/membership.ts';
-import type { JoiningNode, NewNode, RaftNodeOptions } from '../driver/node-options.ts';
+import { clusterIdOf } from '../driver/opening.ts';
+import type { JoiningNode, NewNode, RaftNodeOptions } from '../driver/options.ts';
 import { RaftNode } from '../driver/raft-node.ts';
+import type { Recovered } from '../log/log-options.ts';
 import type { PeerAddress, StateMachine } from '../ports.ts';
-import type { Recovered } from '../storage/recovered.ts';
 import { ObservedMachine } from './observed-machine.ts';
 import { Safety } from './safety.ts';
-import { SimDisk } from './sim-disk.ts';
 import type { SimBoot, SimClusterOptions, SimMachineHost } from './sim-cluster-options.ts';
-import { SimNetwork } from './sim-network.ts';
-import { SimPeerAuth } from './sim-peer-auth.ts';
-import { SimClock } from './sim-clock.ts';
+import { SimDisk } from './sim-disk.ts';
+import { SimNetwork, SimPeerAuth } from './sim-network.ts';
 import { SimProcess } from './sim-process.ts';
-import { SimRandom } from './sim-random.ts';
-import { SimWorld } from './sim-world.ts';
+import { SimClock, SimRandom, SimWorld } from './sim-world.ts';
 
 /** Where each simulated node keeps its log, on a disk of its own. */
 export const DIRECTORY = '/data';

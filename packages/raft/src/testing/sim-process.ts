@@ -1,6 +1,5 @@
 import type { Clock, Network, PeerStream, StreamHandlers, Timers } from '../ports.ts';
-import type { SimClock } from './sim-clock.ts';
-import type { SimWorld } from './sim-world.ts';
+import type { SimClock, SimWorld } from './sim-world.ts';
 
 /**
  * One boot of a node: everything that calls into it passes here, so that it can be paused (calls wait) or be dead

@@ -1,6 +1,5 @@
 import type { Random } from '../ports.ts';
-import type { SimDirectory } from './sim-directory.ts';
-import type { SimInode } from './sim-inode.ts';
+import type { SimDirectory, SimInode } from './sim-files.ts';
 
 /** What a disk is asked to do, seen by the `delay` hook. Reads are `read`, `list`, `size` and `freeBytes`. */
 export type DiskOperationKind =

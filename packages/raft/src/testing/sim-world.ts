@@ -1,4 +1,5 @@
-import type { SimScheduler } from './sim-network.ts';
+import type { Clock, Random } from '../ports.ts';
+import type { SimScheduler } from './sim-stream.ts';
 
 /** More events than this at one instant mean that something goes round in circles. */
 const INSTANT_EVENTS_MAX = 1_000_000;
@@ -129,4 +130,90 @@ function swap(heap: SimEvent[], a: number, b: number): void {
   if (one === undefined || other === undefined) return;
   heap[a] = other;
   heap[b] = one;
+}
+
+/** How a node's clocks differ from virtual time. */
+export interface ClockFault {
+  /** Wall clock minus true time, in ms. */
+  readonly skewMs: number;
+  /** Rate of the monotonic clock; 1 is right. */
+  readonly rate: number;
+}
+
+/** Where virtual time begins: some day in Unix time. */
+const EPOCH_MS = 1_700_000_000_000;
+
+/** The clocks of one machine, which go on while processes come and go. */
+export class SimClock implements Clock {
+  readonly #world: SimWorld;
+  #skewMs: number;
+  #rate: number;
+  /** When the rate changed last, and what the monotonic clock showed then. */
+  #since = 0;
+  #shown = 0;
+
+  constructor(world: SimWorld, { skewMs, rate }: ClockFault) {
+    this.#world = world;
+    this.#skewMs = skewMs;
+    this.#rate = rate;
+  }
+
+  get rate(): number {
+    return this.#rate;
+  }
+
+  monotonicMs(): number {
+    return this.#shown + (this.#world.now() - this.#since) * this.#rate;
+  }
+
+  wallMs(): number {
+    return Math.floor(EPOCH_MS + this.#world.now() + this.#skewMs);
+  }
+
+  /** Somebody sets the wall clock, forwards or backwards. */
+  jump(ms: number): void {
+    this.#skewMs += ms;
+  }
+
+  /** The monotonic clock goes at another rate from now on. Timers that run ring as they would have. */
+  drift(rate: number): void {
+    this.#shown = this.monotonicMs();
+    this.#since = this.#world.now();
+    this.#rate = rate;
+  }
+}
+
+/** A small seeded generator (mulberry32): the same seed gives the same numbers on every machine. */
+export class SimRandom implements Random {
+  #state: number;
+
+  constructor(seed: number) {
+    this.#state = seed >>> 0;
+  }
+
+  next(): number {
+    this.#state = (this.#state + 0x6d2b79f5) >>> 0;
+    let mixed = this.#state;
+    mixed = Math.imul(mixed ^ (mixed >>> 15), mixed | 1);
+    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);
+    return ((mixed ^ (mixed >>> 14)) >>> 0) / 0x1_0000_0000;
+  }
+
+  /** Uniform whole number in `from … through`. */
+  between(from: number, through: number): number {
+    return from + Math.floor(this.next() * (through - from + 1));
+  }
+
+  chance(probability: number): boolean {
+    return this.next() < probability;
+  }
+
+  pick<T>(items: readonly [T, ...T[]]): T {
+    return items[this.between(0, items.length - 1)] ?? items[0];
+  }
+
+  /** An independent generator, so that one part's use of chance does not change another's. */
+  fork(): SimRandom {
+    return new SimRandom(Math.floor(this.next() * 0x1_0000_0000));
+  }
 }

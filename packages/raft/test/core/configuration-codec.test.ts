@@ -1,6 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import type { Configuration } from '../../src/core/configuration.ts';
-import { decodeConfiguration, encodeConfiguration } from '../../src/core/configuration-codec.ts';
+import {
+  type Configuration,
+  decodeConfiguration,
+  encodeConfiguration,
+} from '../../src/core/configuration.ts';
 import { nodeId } from '../../src/core/numbers.ts';
 
 const address = (id: number) => ({ ip: '10.0.0.1', port: 7000 + id, internalPort: 8000 + id });

@@ -1,6 +1,6 @@
 import { assert } from '../../src/core/assert.ts';
 import { logIndex, nodeId } from '../../src/core/numbers.ts';
-import { SimRandom } from '../../src/testing/sim-random.ts';
+import { SimRandom } from '../../src/testing/sim-world.ts';
 import { CoreNetwork } from './core-network.ts';
 import type { CoreNode } from './core-node.ts';
 

@@ -1,11 +1,11 @@
 import { assert } from '../../src/core/assert.ts';
 import type { Configuration } from '../../src/core/configuration.ts';
-import type { Raft } from '../../src/core/raft.ts';
+import type { MembershipAnswer, MembershipChange } from '../../src/core/membership.ts';
 import { type NodeId, incarnation, nodeId } from '../../src/core/numbers.ts';
+import type { Raft } from '../../src/core/raft.ts';
 import type { ReadyWrite } from '../../src/core/ready.ts';
 import type { Rpc } from '../../src/core/rpc.ts';
 import type { Settings } from '../../src/core/settings.ts';
-import type { MembershipAnswer, MembershipChange } from '../../src/core/membership-change.ts';
 import { CoreNode } from './core-node.ts';
 import { DurableImage } from './durable-image.ts';
 

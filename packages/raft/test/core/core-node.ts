@@ -1,11 +1,14 @@
 import { assert } from '../../src/core/assert.ts';
-import { EntryType } from '../../src/core/entry-batch.ts';
+import { type ClockStep, EntryType, decodeNoOp } from '../../src/core/entries.ts';
 import type { Proposed } from '../../src/core/leading.ts';
-import { type ClockStep, decodeNoOp } from '../../src/core/no-op.ts';
-import { logIndex, logTime, type NodeId } from '../../src/core/numbers.ts';
-import type { ConfirmedRead, RefusedRead } from '../../src/core/pending-reads.ts';
+import { type NodeId, logIndex, logTime } from '../../src/core/numbers.ts';
 import { Raft } from '../../src/core/raft.ts';
-import type { DifferingClock, ReadyWrite } from '../../src/core/ready.ts';
+import type {
+  ConfirmedRead,
+  DifferingClock,
+  ReadyWrite,
+  RefusedRead,
+} from '../../src/core/ready.ts';
 import type { Rpc } from '../../src/core/rpc.ts';
 import { DEFAULT_SETTINGS } from '../../src/core/settings.ts';
 import type { CoreNetwork } from './core-network.ts';

@@ -1,12 +1,14 @@
 import { assert } from '../../src/core/assert.ts';
-import type { Configuration } from '../../src/core/configuration.ts';
-import { decodeConfiguration, encodeConfiguration } from '../../src/core/configuration-codec.ts';
-import type { PlacedConfiguration } from '../../src/core/configuration-history.ts';
-import { EntryBatch, EntryType } from '../../src/core/entry-batch.ts';
-import type { HardState } from '../../src/core/hard-state.ts';
+import {
+  type Configuration,
+  type PlacedConfiguration,
+  decodeConfiguration,
+  encodeConfiguration,
+} from '../../src/core/configuration.ts';
+import { EntryBatch, EntryType } from '../../src/core/entries.ts';
 import { type LogIndex, NOBODY, logIndex, logTime, term } from '../../src/core/numbers.ts';
 import type { LogShape, TermRun } from '../../src/core/raft-log.ts';
-import type { LogWrite, SnapshotMark } from '../../src/core/ready.ts';
+import type { HardState, LogWrite, SnapshotMark } from '../../src/core/ready.ts';
 
 /** What a node finds on disk after a crash: a model of the durable log and store, made from `Ready.write`. */
 export class DurableImage {

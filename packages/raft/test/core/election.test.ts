@@ -1,7 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, logIndex, logTime, nodeId, term } from '../../src/core/numbers.ts';
-import type { RequestVote, Rpc, SnapshotName, VoteReply } from '../../src/core/rpc.ts';
-import { NOTHING_REACHED } from '../../src/core/state-reached.ts';
+import {
+  NOTHING_REACHED,
+  type RequestVote,
+  type Rpc,
+  type SnapshotName,
+  type VoteReply,
+} from '../../src/core/rpc.ts';
 import { CoreNetwork } from './core-network.ts';
 
 /** Elections: §5.2, §5.4.1. */

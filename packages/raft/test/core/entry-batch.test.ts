@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { EntryBatch, EntryType } from '../../src/core/entry-batch.ts';
+import { EntryBatch, EntryType } from '../../src/core/entries.ts';
 import { logIndex, logTime, term } from '../../src/core/numbers.ts';
 
 const payloads = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 20 });

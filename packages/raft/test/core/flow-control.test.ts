@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { Inflights } from '../../src/core/inflights.ts';
 import { logIndex, nodeId } from '../../src/core/numbers.ts';
+import { Inflights } from '../../src/core/progress.ts';
 import type { Rpc } from '../../src/core/rpc.ts';
 import type { Settings } from '../../src/core/settings.ts';
 import { CoreNetwork } from './core-network.ts';

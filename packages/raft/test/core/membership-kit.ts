@@ -1,5 +1,5 @@
 import { expect } from '@jest/globals';
-import type { MembershipChange } from '../../src/core/membership-change.ts';
+import type { MembershipChange } from '../../src/core/membership.ts';
 import { nodeId } from '../../src/core/numbers.ts';
 import { CoreNetwork, type CoreNetworkOptions } from './core-network.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { EntryBatch, EntryType } from '../../src/core/entry-batch.ts';
+import { EntryBatch, EntryType } from '../../src/core/entries.ts';
 import { incarnation, logIndex, logTime, nodeId, term } from '../../src/core/numbers.ts';
 import { Outbox } from '../../src/core/outbox.ts';
 import type { AppendReply } from '../../src/core/rpc.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { FalseClaim } from '../../src/core/assert.ts';
-import { encodeConfiguration } from '../../src/core/configuration-codec.ts';
+import { encodeConfiguration } from '../../src/core/configuration.ts';
 import { logIndex, logTime, nodeId, term } from '../../src/core/numbers.ts';
 import type { SnapshotMark } from '../../src/core/ready.ts';
 import { CoreNetwork, type CoreNetworkOptions } from './core-network.ts';

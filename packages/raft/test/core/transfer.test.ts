@@ -1,7 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, nodeId, term } from '../../src/core/numbers.ts';
-import type { Rpc } from '../../src/core/rpc.ts';
-import { NOTHING_REACHED } from '../../src/core/state-reached.ts';
+import { NOTHING_REACHED, type Rpc } from '../../src/core/rpc.ts';
 import { CoreNetwork, type CoreNetworkOptions } from './core-network.ts';
 
 /** Handing leadership over: thesis §3.10. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { ClockStep } from '../../src/core/no-op.ts';
+import type { ClockStep } from '../../src/core/entries.ts';
 import type { VoteReply } from '../../src/core/rpc.ts';
 import { CoreNetwork, type CoreNetworkOptions } from './core-network.ts';
 

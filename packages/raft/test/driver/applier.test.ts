@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { EntryBatch, EntryType } from '../../src/core/entry-batch.ts';
+import { EntryBatch, EntryType } from '../../src/core/entries.ts';
 import { type LogIndex, type Term, logIndex, logTime, term } from '../../src/core/numbers.ts';
 import { Applier } from '../../src/driver/applier.ts';
 
@@ -34,7 +34,7 @@ function bench(inMemory?: readonly EntryBatch[]) {
   const held = { isHeld: false };
   const turns: (() => void)[] = [];
   const reads: { answer: (batches: EntryBatch[]) => void; fail: (error: Error) => void }[] = [];
-  const failures: Error[] = [];
+  const failures: unknown[] = [];
   const applier = new Applier<void>({
     core,
     machine: {
@@ -45,10 +45,10 @@ function bench(inMemory?: readonly EntryBatch[]) {
     isHeld: () => held.isHeld,
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     timers: { after: () => () => undefined, afterIo: (turn) => void turns.push(turn) },
-    read: () => new Promise((answer, fail) => void reads.push({ answer, fail })),
+    log: { read: () => new Promise((answer, fail) => void reads.push({ answer, fail })) },
     onResult: () => undefined,
     onApplied: () => undefined,
-    onFailure: (error) => void failures.push(error),
+    fail: (error) => void failures.push(error),
   });
   return {
     core,

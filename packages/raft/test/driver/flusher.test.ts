@@ -65,9 +65,9 @@ function bench() {
     },
     lastApplied: () => ({ index: core.applied, at: logTime(9) }),
     generation: () => state.generation,
-    onFlushed: (index) => events.push(`flushed ${index}`),
-    onStoreFull: () => events.push('full'),
-    onFailure: (error) => events.push(`failed: ${String(error)}`),
+    schedule: () => undefined,
+    emit: (event) => events.push(event.kind === 'flushed' ? `flushed ${event.index}` : event.kind),
+    fail: (error) => events.push(`failed: ${String(error)}`),
   });
   return {
     core,
@@ -190,7 +190,7 @@ describe('when the state is written into its store', () => {
     apply(10);
     flusher.poke(0);
     await ends(({ reject }) => reject(Object.assign(new Error('no room'), { code: 'ENOSPC' })));
-    expect(events).toEqual(['full', 'ballast released']);
+    expect(events).toEqual(['store-full', 'ballast released']);
     flusher.poke(999);
     expect(flushes).toHaveLength(0);
     flusher.poke(1_000);

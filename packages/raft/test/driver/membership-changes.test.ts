@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Configuration } from '../../src/core/configuration.ts';
-import type { MembershipAnswer } from '../../src/core/membership-change.ts';
+import type { MembershipAnswer } from '../../src/core/membership.ts';
 import { type LogIndex, type Term, logIndex, nodeId, term } from '../../src/core/numbers.ts';
-import { MembershipChanges } from '../../src/driver/membership-changes.ts';
+import { MembershipChanges } from '../../src/driver/admin.ts';
 
 const configuration: Configuration = {
   members: [],

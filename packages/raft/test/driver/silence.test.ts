@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
-import { Silence } from '../../src/driver/silence.ts';
+import { Silence } from '../../src/driver/peers.ts';
 
 const [two, three] = [nodeId(2), nodeId(3)];
 

@@ -87,9 +87,10 @@ function bench() {
     isTransferring: () => world.isTransferring,
     generation: () => 4,
     hasRoom: () => world.room,
-    onQueued: () => undefined,
-    onStarted: () => undefined,
-    onFailed: (_from, _index, error) => void failures.push(String(error)),
+    schedule: () => undefined,
+    emit: (event) => {
+      if (event.kind === 'snapshot-refused') failures.push(event.reason);
+    },
   });
   return {
     answers,

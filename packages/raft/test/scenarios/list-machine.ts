@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
-import type { ClockStep } from '../../src/core/no-op.ts';
+import type { ClockStep } from '../../src/core/entries.ts';
 import type { LogIndex, LogTime } from '../../src/core/numbers.ts';
-import type { StateReached } from '../../src/core/state-reached.ts';
+import type { StateReached } from '../../src/core/rpc.ts';
 import type {
   LoggedCommands,
   MachineSnapshot,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';
-import { StoreMismatch } from '../../src/driver/node-options.ts';
+import { StoreMismatch } from '../../src/driver/options.ts';
 import { SimCluster } from '../../src/testing/sim-cluster.ts';
 import { DROP, ListMachine } from './list-machine.ts';
 import { ListStores } from './list-store.ts';

@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';
-import { FrameIndex } from '../../src/storage/frame-index.ts';
-import { NotInLog } from '../../src/storage/log-errors.ts';
+import { NotInLog } from '../../src/log/errors.ts';
+import { FrameIndex } from '../../src/log/frame-index.ts';
 import { SimDisk } from '../../src/testing/sim-disk.ts';
 import type { DiskOperation } from '../../src/testing/sim-store.ts';
 import {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';
-import type { DurableLog } from '../../src/storage/log.ts';
+import type { DurableLog } from '../../src/log/log.ts';
 import {
   CrashDisk,
   type OpenChoices,

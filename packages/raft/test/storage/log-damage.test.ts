@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { verifyDirectory } from '../../src/storage/verify.ts';
 import { logIndex } from '../../src/core/numbers.ts';
-import { SECTOR_BYTES, claimedBytes, parseFrame, sealFrame } from '../../src/storage/frame.ts';
-import { LogCorrupt } from '../../src/storage/log-errors.ts';
+import { LogCorrupt } from '../../src/log/errors.ts';
+import { SECTOR_BYTES, claimedBytes, parseFrame, sealFrame } from '../../src/log/frame.ts';
+import { verifyDirectory } from '../../src/log/verify.ts';
 import type { SimDisk } from '../../src/testing/sim-disk.ts';
 import {
   DIRECTORY,

@@ -1,9 +1,9 @@
-import { EntryBatch, EntryType } from '../../src/core/entry-batch.ts';
+import { EntryBatch, EntryType } from '../../src/core/entries.ts';
 import { type LogIndex, logIndex, logTime, nodeId, term } from '../../src/core/numbers.ts';
 import type { Install, LogWrite, SnapshotMark } from '../../src/core/ready.ts';
+import { DurableLog } from '../../src/log/log.ts';
+import type { LogOptions, NewDirectory, SegmentBytes } from '../../src/log/log-options.ts';
 import type { Disk } from '../../src/ports.ts';
-import type { NewDirectory } from '../../src/storage/boot-segment.ts';
-import { DurableLog, type LogOptions, type SegmentBytes } from '../../src/storage/log.ts';
 import { SimDisk } from '../../src/testing/sim-disk.ts';
 import type { DiskOperation } from '../../src/testing/sim-store.ts';
 

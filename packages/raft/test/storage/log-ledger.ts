@@ -1,6 +1,6 @@
 import { logIndex, nodeId } from '../../src/core/numbers.ts';
-import { NotInLog } from '../../src/storage/log-errors.ts';
-import type { DurableLog } from '../../src/storage/log.ts';
+import { NotInLog } from '../../src/log/errors.ts';
+import type { DurableLog } from '../../src/log/log.ts';
 import { contentsOf, entriesIn } from './log-kit.ts';
 import {
   type Model,

@@ -1,4 +1,4 @@
-import { EntryType, type EntryBatch } from '../../src/core/entry-batch.ts';
+import { type EntryBatch, EntryType } from '../../src/core/entries.ts';
 import type { LogWrite, SnapshotMark } from '../../src/core/ready.ts';
 import { CREATE, batchOf, markOf, type seeded, writeOf } from './log-kit.ts';
 

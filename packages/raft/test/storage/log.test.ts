@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { EntryType } from '../../src/core/entry-batch.ts';
+import { EntryType } from '../../src/core/entries.ts';
 import { logIndex, nodeId } from '../../src/core/numbers.ts';
-import { PAGE_BYTES, claimedBytes, sectorAligned } from '../../src/storage/frame.ts';
-import { DirectoryLocked, NoLog, NotInLog } from '../../src/storage/log-errors.ts';
+import { DirectoryLocked, NoLog, NotInLog } from '../../src/log/errors.ts';
+import { PAGE_BYTES, claimedBytes, sectorAligned } from '../../src/log/frame.ts';
 import { SimDisk } from '../../src/testing/sim-disk.ts';
 import {
   CREATE,

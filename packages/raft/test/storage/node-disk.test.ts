@@ -1,13 +1,13 @@
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';
-import { DirectoryLocked } from '../../src/storage/log-errors.ts';
-import { NodeDisk } from '../../src/storage/node-disk.ts';
-import { verifyDirectory } from '../../src/storage/verify.ts';
+import { DirectoryLocked } from '../../src/log/errors.ts';
+import { NodeDisk } from '../../src/log/node-disk.ts';
+import { verifyDirectory } from '../../src/log/verify.ts';
 import { appendSingly, caught, contentsOf, mark, markOf, openLog } from './log-kit.ts';
 
 let directory = '';

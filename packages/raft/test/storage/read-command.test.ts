@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';
-import type { DurableLog } from '../../src/storage/log.ts';
-import { LogCorrupt, NotInLog } from '../../src/storage/log-errors.ts';
+import { LogCorrupt, NotInLog } from '../../src/log/errors.ts';
+import type { DurableLog } from '../../src/log/log.ts';
 import {
   DIRECTORY,
   append,

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { DirectoryLocked, NoLog } from '../../src/storage/log-errors.ts';
-import { verifyDirectory } from '../../src/storage/verify.ts';
+import { DirectoryLocked, NoLog } from '../../src/log/errors.ts';
+import { verifyDirectory } from '../../src/log/verify.ts';
 import {
   DIRECTORY,
   append,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
+import { WriteTimes } from '../../src/log/log-writer.ts';
 import { SimDisk } from '../../src/testing/sim-disk.ts';
-import { WriteTimes } from '../../src/storage/write-times.ts';
 import { append, commands, openLog, seeded, writeOf } from './log-kit.ts';
 
 /** Times on a clock that only writes move. */

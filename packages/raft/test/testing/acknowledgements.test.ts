@@ -1,10 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, logIndex, logTime, nodeId, term } from '../../src/core/numbers.ts';
 import type { Raft } from '../../src/core/raft.ts';
-import type { Rpc } from '../../src/core/rpc.ts';
-import { NOTHING_REACHED } from '../../src/core/state-reached.ts';
+import { NOTHING_REACHED, type Rpc } from '../../src/core/rpc.ts';
 import { Acknowledgements } from '../../src/testing/acknowledgements.ts';
-import { DurableLog } from '../../src/testing/durable-log.ts';
+import { WitnessedLog } from '../../src/testing/durable-promises.ts';
 import { Stage } from '../scenarios/stage.ts';
 import { type Lies, liar } from './liar.ts';
 import { recovered } from './log-bytes.ts';
@@ -22,7 +21,7 @@ async function pair(): Promise<{ told: Acknowledgements; follower: Raft; leader:
   await stage.commit(DURABLE);
   await stage.converge();
   const { core } = stage.leader;
-  const log = new DurableLog();
+  const log = new WitnessedLog();
   log.opened(recovered(DURABLE));
   const told = new Acknowledgements(() => log);
   told.opened(LEADER, BOOT);

@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, term } from '../../src/core/numbers.ts';
-import { RecordType } from '../../src/storage/records.ts';
-import { DurableLog } from '../../src/testing/durable-log.ts';
+import { RecordType } from '../../src/log/records.ts';
+import { WitnessedLog } from '../../src/testing/durable-promises.ts';
 import { ENTRY, frameOf, recovered } from './log-bytes.ts';
 
-function opened(last: number): DurableLog {
-  const log = new DurableLog();
+function opened(last: number): WitnessedLog {
+  const log = new WitnessedLog();
   expect(log.opened(recovered(last))).toBeUndefined();
   return log;
 }

@@ -1,7 +1,7 @@
-import { RECORD_HEADER_BYTES, writeRecordHeader } from '../../src/core/entry-batch.ts';
+import { RECORD_HEADER_BYTES, writeRecordHeader } from '../../src/core/entries.ts';
 import { incarnation, logIndex, logTime, nodeId, term } from '../../src/core/numbers.ts';
-import { recordOffset, sealFrame, sectorAligned } from '../../src/storage/frame.ts';
-import type { Recovered } from '../../src/storage/recovered.ts';
+import { recordOffset, sealFrame, sectorAligned } from '../../src/log/frame.ts';
+import type { Recovered } from '../../src/log/log-options.ts';
 
 /** The type of a record that is an entry. */
 export const ENTRY = 2;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { EntryBatch, EntryType } from '../../src/core/entry-batch.ts';
+import { EntryBatch, EntryType } from '../../src/core/entries.ts';
 import {
   type LogIndex,
   incarnation,

@@ -1,5 +1,5 @@
 import { generate } from 'selfsigned';
-import type { PeerTls } from '../../src/driver/node-network.ts';
+import type { PeerTls } from '../../src/transport/node-network.ts';
 
 /** An authority that signs certificates for as long as a test runs. */
 export class Authority {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { FrameReader } from '../../src/driver/transport/frame-reader.ts';
+import { FrameReader } from '../../src/transport/frame-reader.ts';
 import { seededRandom } from './virtual-time.ts';
 
 function framed(content: Buffer): Buffer {

@@ -1,9 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, nodeId } from '../../src/core/numbers.ts';
-import { NodePeerAuth } from '../../src/driver/node-peer-auth.ts';
-import { type Greeting, type Self, greeting } from '../../src/driver/transport/greeting.ts';
+import { NodePeerAuth } from '../../src/node-ports.ts';
+import { type Greeting, type Self, greeting } from '../../src/transport/greeting.ts';
 import {
   HANDSHAKE_BYTES_MAX,
+  type RefusalCode,
   decodeAnswer,
   decodeHello,
   decodeProof,
@@ -13,10 +14,9 @@ import {
   encodeRefuse,
   encodeWelcome,
   transcriptOf,
-} from '../../src/driver/transport/handshake.ts';
-import { type KnownPeer, judge, judgeProof } from '../../src/driver/transport/peer-admission.ts';
-import type { RefusalCode } from '../../src/driver/transport/refusal.ts';
-import type { EncodedFrame } from '../../src/driver/transport/rpc-codec.ts';
+} from '../../src/transport/handshake.ts';
+import { type KnownPeer, judge, judgeProof } from '../../src/transport/peer-admission.ts';
+import type { EncodedFrame } from '../../src/transport/rpc-codec.ts';
 
 const clusterId = 'c'.repeat(32);
 

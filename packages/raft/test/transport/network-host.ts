@@ -2,10 +2,9 @@ import { once } from 'node:events';
 import { type RequestListener, type Server, createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { type Socket, createServer as createTcpServer } from 'node:net';
-import { NodeClock } from '../../src/driver/node-clock.ts';
-import { NodeNetwork, type PeerTls } from '../../src/driver/node-network.ts';
-import { NodeTimers } from '../../src/driver/node-timers.ts';
+import { NodeClock, NodeTimers } from '../../src/node-ports.ts';
 import type { PeerAddress } from '../../src/ports.ts';
+import { NodeNetwork, type PeerTls } from '../../src/transport/node-network.ts';
 import { type NodeOptions, TransportNode } from './transport-node.ts';
 
 const ends: (() => unknown)[] = [];

@@ -1,10 +1,10 @@
-import { afterEach, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import { get, request } from 'node:http';
 import { connect } from 'node:net';
+import { afterEach, describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
-import { NodeNetwork } from '../../src/driver/node-network.ts';
 import type { CloseReason, PeerAddress, PeerStream } from '../../src/ports.ts';
+import { NodeNetwork } from '../../src/transport/node-network.ts';
 import {
   Host,
   conditionOf,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, logIndex, nodeId, term } from '../../src/core/numbers.ts';
 import type { AppendEntries, InstallSnapshot, Rpc } from '../../src/core/rpc.ts';
-import { type Route, decodeRpc, encodeRpc } from '../../src/driver/transport/rpc-codec.ts';
+import { type Route, decodeRpc, encodeRpc } from '../../src/transport/rpc-codec.ts';
 import { GROUP_ID, append, batch, heartbeat, install, randomRpcs } from './rpcs.ts';
 import { seededRandom } from './virtual-time.ts';
 

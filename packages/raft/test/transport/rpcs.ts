@@ -1,4 +1,4 @@
-import { EntryBatch, EntryType } from '../../src/core/entry-batch.ts';
+import { EntryBatch, EntryType } from '../../src/core/entries.ts';
 import {
   type NodeId,
   incarnation,
@@ -7,15 +7,15 @@ import {
   nodeId,
   term,
 } from '../../src/core/numbers.ts';
-import type {
-  AppendEntries,
-  Heartbeat,
-  HeartbeatReply,
-  InstallSnapshot,
-  Rpc,
-  VoteReply,
+import {
+  type AppendEntries,
+  type Heartbeat,
+  type HeartbeatReply,
+  type InstallSnapshot,
+  NOTHING_REACHED,
+  type Rpc,
+  type VoteReply,
 } from '../../src/core/rpc.ts';
-import { NOTHING_REACHED } from '../../src/core/state-reached.ts';
 import type { Random } from '../../src/ports.ts';
 
 export const GROUP_ID = 1;

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { PeerAddress, PeerStream, StreamHandlers } from '../../src/ports.ts';
-import { SimNetwork, type SimNetworkFaults } from '../../src/testing/sim-network.ts';
+import { SimNetwork } from '../../src/testing/sim-network.ts';
+import type { SimNetworkFaults } from '../../src/testing/sim-stream.ts';
 import { VirtualTime, seededRandom } from './virtual-time.ts';
 
 const [here, there]: [PeerAddress, PeerAddress] = [

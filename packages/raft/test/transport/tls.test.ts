@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { request as requestTls } from 'node:https';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { NodeNetwork, type PeerTls } from '../../src/driver/node-network.ts';
 import { nodeId } from '../../src/core/numbers.ts';
+import { NodeNetwork, type PeerTls } from '../../src/transport/node-network.ts';
 import { Authority } from './certificates.ts';
 import { Host, connectedAs, endAll, endsWith, until } from './network-host.ts';
 import { append, batch, heartbeat } from './rpcs.ts';

@@ -1,13 +1,9 @@
 import { type Incarnation, type NodeId, incarnation, nodeId } from '../../src/core/numbers.ts';
 import type { Rpc } from '../../src/core/rpc.ts';
-import type {
-  GoneReason,
-  TransportEvent,
-  TransportHandlers,
-} from '../../src/driver/transport/transport-events.ts';
-import { NodePeerAuth } from '../../src/driver/node-peer-auth.ts';
-import { Transport } from '../../src/driver/transport/transport.ts';
+import { NodePeerAuth } from '../../src/node-ports.ts';
 import type { Clock, Network, PeerAddress, Random, Timers } from '../../src/ports.ts';
+import type { GoneReason, TransportEvent, TransportHandlers } from '../../src/transport/context.ts';
+import { Transport } from '../../src/transport/transport.ts';
 import { GROUP_ID } from './rpcs.ts';
 import { seededRandom } from './virtual-time.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
-import type { RefusalCode } from '../../src/driver/transport/refusal.ts';
+import type { RefusalCode } from '../../src/transport/handshake.ts';
 import { append, batch, heartbeat, heartbeatReply, install, voteReply } from './rpcs.ts';
 import { Cluster, at } from './transport-cluster.ts';
 import { type NodeOptions, instanceOf, kindsOf } from './transport-node.ts';

@@ -1,5 +1,5 @@
 import type { Clock, Random, Timers } from '../../src/ports.ts';
-import type { SimScheduler } from '../../src/testing/sim-network.ts';
+import type { SimScheduler } from '../../src/testing/sim-stream.ts';
 
 interface Due {
   readonly at: number;

@@ -1,0 +1,64 @@
+import { onRequestVote, onTimeoutNow, onVoteReply } from './election.ts';
+import { answerHeartbeat, onAppend, onHeartbeat, refuseAppend } from './following.ts';
+import { onHeartbeatReply } from './heartbeats.ts';
+import { NOBODY } from './numbers.ts';
+import { onReadIndex, onReadReply } from './reads.ts';
+import { onAppendReply } from './replication.ts';
+import type { RequestVote, Rpc } from './rpc.ts';
+import { answerChunk, onInstallReply, onInstallSnapshot } from './snapshots.ts';
+import type { CoreState } from './state.ts';
+
+export function onRpc(core: CoreState, rpc: Rpc): void {
+  if (rpc.kind === 'request-vote') {
+    onRequestVote(core, rpc);
+    return;
+  }
+  const grantsFuture = rpc.kind === 'vote-reply' && rpc.pre && rpc.granted;
+  if (rpc.term > core.term && !grantsFuture) core.becomeFollower(rpc.term, NOBODY);
+  if (rpc.term < core.term) answerStale(core, rpc);
+  else dispatch(core, rpc);
+}
+
+function dispatch(core: CoreState, rpc: Exclude<Rpc, RequestVote>): void {
+  switch (rpc.kind) {
+    case 'vote-reply':
+      return onVoteReply(core, rpc);
+    case 'append-entries':
+      return onAppend(core, rpc);
+    case 'heartbeat':
+      return onHeartbeat(core, rpc);
+    case 'append-reply':
+      if (core.role.kind === 'leader') onAppendReply(core, core.role, rpc);
+      return;
+    case 'heartbeat-reply':
+      if (core.role.kind === 'leader') onHeartbeatReply(core, core.role, rpc);
+      return;
+    case 'timeout-now':
+      return onTimeoutNow(core, rpc);
+    case 'install-snapshot':
+      return onInstallSnapshot(core, rpc);
+    case 'install-reply':
+      if (core.role.kind === 'leader') onInstallReply(core, core.role, rpc);
+      return;
+    case 'read-index':
+      return onReadIndex(core, rpc);
+    case 'read-reply':
+      return onReadReply(core, rpc);
+    default:
+      rpc satisfies never;
+  }
+}
+
+/**
+ * Answers a request of an older term, so that its sender learns our term and follows it; any other stale rpc is ignored
+ * (§5.1).
+ */
+function answerStale(core: CoreState, rpc: Exclude<Rpc, RequestVote>): void {
+  if (rpc.kind === 'append-entries') refuseAppend(core, rpc);
+  // Its round was asked in another term: the answer proves nothing in this one (thesis §6.4).
+  else if (rpc.kind === 'heartbeat') answerHeartbeat(core, { ...rpc, round: 0 });
+  else if (rpc.kind === 'read-index') onReadIndex(core, rpc);
+  else if (rpc.kind === 'install-snapshot') {
+    answerChunk(core, rpc, { status: 'refused', next: 0 });
+  }
+}

@@ -1,0 +1,223 @@
+import type { MembershipChange } from '../core/membership.ts';
+import { type LogIndex, NOBODY, type NodeId, type Term } from '../core/numbers.ts';
+import type { Raft } from '../core/raft.ts';
+import type { MachineSnapshot } from '../ports.ts';
+import type { Transport } from '../transport/transport.ts';
+import type { Completions } from './completions.ts';
+import type { NodeContext } from './context.ts';
+import type { DiskSpaceWatch } from './disk-space-watch.ts';
+import type { NodeEvent } from './events.ts';
+import type { Flusher } from './flusher.ts';
+import type {
+  GroupAdmin,
+  GroupGauges,
+  MembershipOutcome,
+  ReadOutcome,
+  TransferOutcome,
+} from './group.ts';
+import { BackupRefused } from './options.ts';
+import type { Reads } from './reads.ts';
+import type { Snapshots } from './snapshots.ts';
+
+/** A backup retries its flush: a full disk, or the install of a snapshot, may be over soon. */
+const FLUSH_TRIES_MAX = 50;
+const FLUSH_RETRY_MS = 100;
+
+/** A flush takes well under a second, unless its disk is slow or hangs. */
+const FLUSH_TIMEOUT_MS = 10_000;
+
+interface AdminContext extends NodeContext {
+  readonly transport: Transport;
+  readonly room: DiskSpaceWatch;
+  readonly reads: Reads;
+  readonly completions: Pick<Completions<unknown>, 'waiting'>;
+  readonly flusher: Flusher;
+  readonly snapshots: Snapshots;
+}
+
+const STOPPING = { kind: 'refused', reason: 'stopping', text: 'this node is stopping' } as const;
+
+/** The operator's calls on a node, and the callers that wait for their outcomes. */
+export class Admin implements GroupAdmin {
+  readonly #node: AdminContext;
+  readonly #changes: MembershipChanges;
+  /** The callers that wait for a transfer of leadership. */
+  readonly #transfers = new Set<(outcome: TransferOutcome) => void>();
+  readonly #listeners = new Set<(event: NodeEvent) => void>();
+  #differingClocks: GroupGauges['differingClocks'] = [];
+
+  constructor(node: AdminContext) {
+    this.#node = node;
+    this.#changes = new MembershipChanges(node.core);
+  }
+
+  changeMembers(change: MembershipChange, done: ChangeDone): void {
+    if (this.#node.isStopped()) done(STOPPING);
+    else this.#node.step(() => this.#changes.ask(change, done));
+  }
+
+  async transfer(target: NodeId | undefined): Promise<TransferOutcome> {
+    if (this.#node.isStopped()) return STOPPING;
+    return new Promise((resolve) => this.#node.step(() => this.#transfer(target, resolve)));
+  }
+
+  beAhead(aheadMs: number): void {
+    this.#node.core.beAhead(aheadMs);
+  }
+
+  gauges(): GroupGauges {
+    const { core, log, machine, transport, room, reads, completions } = this.#node;
+    const { bytes: logBytes, syncMs, syncMsMax } = log.stats();
+    const streams = transport.stats;
+    return {
+      committed: core.committed,
+      applied: core.applied,
+      last: core.last,
+      durable: core.durable,
+      compacted: core.compacted,
+      flushed: machine.flushedIndex,
+      pendingBytes: core.pendingBytes,
+      dirtyBytes: machine.dirtyBytes,
+      windowBytes: core.windowBytes,
+      logBytes,
+      freeBytes: room.freeBytes,
+      hasRoom: room.hasRoom,
+      syncMs,
+      syncMsMax,
+      readsWaiting: reads.waiting,
+      proposalsWaiting: completions.waiting,
+      peers: core.peers().map((peer) => ({
+        ...peer,
+        connected: streams.get(peer.id)?.connected ?? false,
+        queuedBytes: streams.get(peer.id)?.queuedBytes ?? 0,
+      })),
+      differingClocks: this.#differingClocks,
+    };
+  }
+
+  async openBackup(): Promise<MachineSnapshot> {
+    const { reads, schedule, timers, snapshots } = this.#node;
+    const read = await new Promise<ReadOutcome>((resolve) => {
+      reads.ask(resolve);
+      schedule();
+    });
+    if (read.kind !== 'ready') throw new BackupRefused(`the read was refused (${read.reason})`);
+    await new Promise<void>((resolve, reject) => {
+      const cancel = timers.after(FLUSH_TIMEOUT_MS, () => {
+        reject(new BackupRefused('the disk does not answer'));
+      });
+      this.#flush().finally(cancel).then(resolve, reject);
+    });
+    return snapshots.openView();
+  }
+
+  watch(listener: (event: NodeEvent) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  emit(event: NodeEvent): void {
+    if (event.kind === 'clocks-differ') this.#differingClocks = event.clocks;
+    // Only a leader knows, and has told of none yet.
+    else if (event.kind === 'role-changed') this.#differingClocks = [];
+    for (const listener of this.#listeners) listener(event);
+  }
+
+  /** More is committed. */
+  committed(): void {
+    this.#changes.poke();
+  }
+
+  /** Role, term or leader changed. A transfer is done as soon as another node is known to lead. */
+  roleChanged({ lostLead }: { lostLead: boolean }): void {
+    if (lostLead) this.#changes.unknownAll();
+    const { role, leader } = this.#node.core;
+    if (role === 'leader' || leader === NOBODY) return;
+    for (const finish of this.#transfers) finish({ kind: 'done', leader });
+  }
+
+  stop(): void {
+    this.#changes.unknownAll();
+  }
+
+  #transfer(target: NodeId | undefined, done: (outcome: TransferOutcome) => void): void {
+    const { core, timers, settings } = this.#node;
+    const answer = core.transfer(target);
+    if (!answer.ok) return done({ kind: 'refused', reason: answer.reason, text: answer.text });
+    if (answer.target === core.id) return done({ kind: 'done', leader: core.id });
+    const finish = (outcome: TransferOutcome): void => {
+      this.#transfers.delete(finish);
+      cancel();
+      done(outcome);
+    };
+    // The core gives the transfer up after the same time.
+    const cancel = timers.after(settings.electionTimeoutMaxMs, () => finish({ kind: 'timeout' }));
+    this.#transfers.add(finish);
+  }
+
+  async #flush(): Promise<void> {
+    const { flusher, timers } = this.#node;
+    for (let tries = 1; ; tries += 1) {
+      try {
+        return await flusher.flushNow();
+      } catch (error) {
+        if (tries === FLUSH_TRIES_MAX) throw new BackupRefused('the state cannot be stored', error);
+        await new Promise<void>((resolve) => void timers.after(FLUSH_RETRY_MS, resolve));
+      }
+    }
+  }
+}
+
+type ChangeDone = (outcome: MembershipOutcome) => void;
+
+interface PendingChange {
+  readonly index: LogIndex;
+  /** Term of the entry at `index`: another leader may put another entry in its place. */
+  readonly term: Term | undefined;
+  readonly id: NodeId | undefined;
+  readonly done: ChangeDone;
+}
+
+type Core = Pick<Raft, 'changeMembers' | 'committed' | 'isSettled' | 'configuration' | 'termAt'>;
+
+/** Changes of membership that were asked for here: who asked is told when they are in force for good. */
+export class MembershipChanges {
+  readonly #core: Core;
+  #pending: PendingChange[] = [];
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  ask(change: MembershipChange, done: ChangeDone): void {
+    const answer = this.#core.changeMembers(change);
+    if (!answer.ok) {
+      done({ kind: 'refused', reason: answer.reason, text: answer.text });
+      return;
+    }
+    const { index, id } = answer;
+    this.#pending.push({ index, term: this.#core.termAt(index), id, done });
+    this.poke();
+  }
+
+  /** To be called when more may be committed. */
+  poke(): void {
+    if (this.#pending.length === 0) return;
+    const { committed, isSettled, configuration } = this.#core;
+    const over = this.#pending.filter(({ index }) => index <= committed && isSettled);
+    if (over.length === 0) return;
+    this.#pending = this.#pending.filter((pending) => !over.includes(pending));
+    for (const { index, term, id, done } of over) {
+      const isThere = index === 0 || this.#core.termAt(index) === term;
+      done(isThere ? { kind: 'done', id, configuration } : { kind: 'unknown' });
+    }
+  }
+
+  /** Leadership is lost, or the node stops: the next leader completes what is in its log, or replaces it. */
+  unknownAll(): void {
+    this.poke();
+    const pending = this.#pending;
+    this.#pending = [];
+    for (const { done } of pending) done({ kind: 'unknown' });
+  }
+}

@@ -1,0 +1,168 @@
+import type { DiskFile } from '../ports.ts';
+import { BALLAST, BALLAST_TEMP, type LogDirectory } from './directory.ts';
+import { isFull } from './errors.ts';
+import type { Pace } from './log-options.ts';
+
+/** The ballast is made only when this many times its size is free, so that it does not take the room it stands for. */
+const FREE_TIMES_MIN = 2;
+
+/** After an attempt that the file system refused, the next one comes so much later: each writes what there is room for. */
+const RETRY_MS = 5_000;
+
+interface BallastOptions {
+  /** 0: there is none. */
+  readonly bytes: number;
+  readonly pace: Pace | undefined;
+}
+
+/**
+ * A file of zeros that holds room on the disk until something that must be written needs it. It is made slowly, in the
+ * background; that there is no room for it is no error.
+ */
+export class Ballast {
+  readonly #directory: LogDirectory;
+  readonly #options: BallastOptions;
+  #making: Promise<void> | undefined;
+  #wanted = false;
+  #bytes = 0;
+  /** Something found no room since it was made. */
+  #isRefused = false;
+  #triedAtMs = -Infinity;
+
+  constructor(directory: LogDirectory, options: BallastOptions) {
+    this.#directory = directory;
+    this.#options = options;
+  }
+
+  /** What it holds now; of one that an earlier boot left, from `prepare` on. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /**
+   * What is free on the disk for this process. A file system may tell of more than it gives, for it knows nothing of a
+   * quota: once it has refused a write, nothing counts as free before the ballast can be made again.
+   */
+  async freeBytes(): Promise<number> {
+    const { disk, path } = this.#directory;
+    const freeBytes = await disk.freeBytes(path);
+    if (freeBytes < FREE_TIMES_MIN * this.#options.bytes) this.#isRefused = false;
+    if (!this.#isRefused) return freeBytes;
+    if (this.#nowMs() - this.#triedAtMs >= RETRY_MS) void this.prepare();
+    return 0;
+  }
+
+  /** Makes it, or finds the one of an earlier boot, unless that is under way or done. Resolves to whether it is there. */
+  async prepare(): Promise<boolean> {
+    if (this.#options.bytes === 0) return false;
+    this.#wanted = true;
+    if (this.#bytes === 0) {
+      this.#making ??= this.#make();
+      await this.#making;
+    }
+    return this.#bytes > 0;
+  }
+
+  /** Gives the room free, also that of an earlier boot's. Resolves to whether there was any; `prepare` makes it again. */
+  async release(): Promise<boolean> {
+    this.#wanted = false;
+    await this.#making;
+    this.#isRefused = this.#options.bytes > 0;
+    this.#bytes = 0;
+    return this.#directory.discard(BALLAST);
+  }
+
+  /** Ends the work in the background, early. */
+  async stop(): Promise<void> {
+    this.#wanted = false;
+    await this.#making;
+  }
+
+  async #make(): Promise<void> {
+    try {
+      this.#bytes = (await this.#find()) || (await this.#fill());
+      if (this.#bytes > 0) this.#isRefused = false;
+    } catch (error) {
+      if (isFull(error)) this.#isRefused = true;
+      // What there was room for is needed elsewhere.
+      await this.#directory.discard(BALLAST_TEMP).catch(() => false);
+    } finally {
+      this.#triedAtMs = this.#nowMs();
+      this.#making = undefined;
+    }
+  }
+
+  #nowMs(): number {
+    return this.#options.pace?.nowMs() ?? 0;
+  }
+
+  async #find(): Promise<number> {
+    const { ballast } = await this.#directory.contents();
+    if (!ballast) return 0;
+    return this.#directory.withFile(BALLAST, 'read', (file) => file.size());
+  }
+
+  async #fill(): Promise<number> {
+    const { bytes, pace } = this.#options;
+    const { disk, path } = this.#directory;
+    if ((await disk.freeBytes(path)) < FREE_TIMES_MIN * bytes) return 0;
+    const wanted = { name: BALLAST, temp: BALLAST_TEMP, bytes, pace };
+    const made = await makeZeroFile(this.#directory, wanted, () => this.#wanted);
+    if (!made) await this.#directory.discard(BALLAST_TEMP);
+    return made ? bytes : 0;
+  }
+}
+
+/** Zeros are written in pieces of this size. */
+const FILL_BYTES = 262_144;
+const ZEROS = Buffer.alloc(FILL_BYTES);
+
+/** After a piece of work in the background, so many times as long is left to others, up to `REST_MS_MAX`. */
+const RESTS = 3;
+const REST_MS_MAX = 250;
+
+/** A file to be made in the background. */
+interface ZeroFile {
+  readonly name: string;
+  /** What it is called until it is whole. */
+  readonly temp: string;
+  readonly bytes: number;
+  /** Without it, the file is made in one go. */
+  readonly pace: Pace | undefined;
+}
+
+/**
+ * Makes a file that holds zeros and has its place on the disk, slowly: on a disk of little bandwidth appends would wait
+ * behind it. `goesOn` is asked between the pieces; false comes back when it ended the work. The new name is not synced.
+ */
+async function makeZeroFile(
+  directory: LogDirectory,
+  wanted: ZeroFile,
+  goesOn: () => boolean,
+): Promise<boolean> {
+  const { name, temp } = wanted;
+  await directory.discard(temp);
+  const filled = await directory.withFile(temp, 'create', (file) => fill(file, wanted, goesOn));
+  if (!filled) return false;
+  await directory.disk.rename(directory.file(temp), directory.file(name));
+  return true;
+}
+
+/** Synced piece by piece, so that no append waits long behind the sync of a big file. */
+async function fill(
+  file: DiskFile,
+  { bytes, pace }: ZeroFile,
+  goesOn: () => boolean,
+): Promise<boolean> {
+  let sinceMs = pace?.nowMs() ?? 0;
+  for (let at = 0; at < bytes; at += FILL_BYTES) {
+    await file.write(ZEROS.subarray(0, Math.min(FILL_BYTES, bytes - at)), at);
+    await file.sync();
+    if (pace !== undefined && goesOn()) {
+      await pace.rest(Math.min(RESTS * (pace.nowMs() - sinceMs), REST_MS_MAX));
+      sinceMs = pace.nowMs();
+    }
+    if (!goesOn()) return false;
+  }
+  return true;
+}

@@ -1,0 +1,275 @@
+import { crc32 } from 'node:zlib';
+import {
+  EntryBatch,
+  EntryType,
+  RECORD_HEADER_BYTES,
+  recordIndex,
+  recordPayloadBytes,
+  recordPayloadCrc,
+  recordType,
+} from '../core/entries.ts';
+import type { LogIndex } from '../core/numbers.ts';
+import type { BlockingFile, CommandPart, DiskFile } from '../ports.ts';
+import { type LogDirectory, segmentName } from './directory.ts';
+import { LogCorrupt, NotInLog, codeOf } from './errors.ts';
+import { FRAME_HEADER_BYTES, claimedBytes, parseFrame, recordOffset } from './frame.ts';
+import type { FrameLocation, Run } from './frame-index.ts';
+import type { LogImage } from './log-image.ts';
+
+/** Reads the entries of `runs`, at most `maxBytes` of them, but at least one. Rejects with `LogCorrupt` when they rotted. */
+export async function readRuns(
+  directory: LogDirectory,
+  runs: readonly Run[],
+  maxBytes: number,
+): Promise<EntryBatch[]> {
+  const batches: EntryBatch[] = [];
+  let bytes = 0;
+  for (let i = 0; i < runs.length;) {
+    const { segment } = runs[i] ?? { segment: 0 };
+    i = await directory.withFile(segmentName(segment), 'read', async (file) => {
+      let next = i;
+      for (let run = runs[next]; run?.segment === segment; run = runs[next]) {
+        const batch = (await readRun(file, run)).prefix(maxBytes - bytes);
+        if (batches.length > 0 && bytes + batch.byteLength > maxBytes) return runs.length;
+        batches.push(batch);
+        bytes += batch.byteLength;
+        next = batch.last < run.through ? runs.length : next + 1;
+      }
+      return next;
+    });
+  }
+  return batches;
+}
+
+async function readRun(file: DiskFile, run: Run): Promise<EntryBatch> {
+  const bytes = Buffer.allocUnsafeSlow(run.bytes);
+  const read = await file.read(bytes, run.offset);
+  const whole = read === run.bytes && claimedBytes(bytes, 0) === run.bytes;
+  const frame = whole ? parseFrame(bytes) : undefined;
+  const batch = frame === undefined ? undefined : decodeRun(bytes, frame.records, run);
+  if (batch !== undefined) return batch;
+  throw new LogCorrupt({
+    file: segmentName(run.segment),
+    offset: run.offset,
+    index: run.from,
+    why: 'the entries read differently from what was written',
+  });
+}
+
+/** Cuts the run's record headers and payloads out of the frame; the frame's own bytes serve when it holds nothing else. */
+function decodeRun(frame: Buffer, records: number, run: Run): EntryBatch | undefined {
+  const count = run.through - run.first + 1;
+  if (run.record + count > records) return undefined;
+  if (recordIndex(frame, recordOffset(run.record)) !== run.first) return undefined;
+  if (count === records)
+    return sliced(EntryBatch.decode(frame.subarray(recordOffset(0)), count), run);
+  const start = recordOffset(records) + payloadBytes(frame, 0, run.record);
+  const end = start + payloadBytes(frame, run.record, run.record + count);
+  const headers = recordOffset(run.record);
+  const bytes = Buffer.concat([
+    frame.subarray(headers, headers + count * RECORD_HEADER_BYTES),
+    frame.subarray(start, end),
+  ]);
+  return sliced(EntryBatch.decode(bytes, count), run);
+}
+
+function payloadBytes(frame: Buffer, from: number, to: number): number {
+  let bytes = 0;
+  for (let record = from; record < to; record += 1) {
+    bytes += recordPayloadBytes(frame, recordOffset(record));
+  }
+  return bytes;
+}
+
+function sliced(batch: EntryBatch | undefined, run: Run): EntryBatch | undefined {
+  return batch?.slice(run.from, run.through);
+}
+
+/** A frame of at most this size is read at once; of a larger one the headers, and then the payload that is wanted. */
+const READ_BYTES = 16_384;
+
+/** Files of segments that stay open. More than the log mostly has: a whole segment takes 64 MiB. */
+const FILES_MAX = 16;
+
+/** Bytes of headers that are kept in memory: a caller that does not read in the order of the log comes back to each frame. */
+const HEADERS_BYTES_MAX = 4_194_304;
+
+/** The record headers of a frame, which are what was written. */
+interface FrameHeaders extends Omit<FrameLocation, 'bytes'> {
+  /** The frame's own header and those of its records. */
+  readonly bytes: Buffer;
+  /** Where each payload starts in the frame; one more than there are records. */
+  readonly starts: Uint32Array;
+}
+
+interface RecordLocation extends FrameLocation {
+  readonly record: number;
+}
+
+/** Reads single commands, at once. The files of a few segments stay open for it. */
+export class CommandReader {
+  readonly #directory: LogDirectory;
+  readonly #image: LogImage;
+  /** Open files by segment; the one that was used last is the last. */
+  readonly #files = new Map<number, BlockingFile>();
+  /** Headers by where their frames lie; those that were used last are the last. */
+  readonly #frames = new Map<string, FrameHeaders>();
+  #headerBytes = 0;
+  readonly #scratch = Buffer.allocUnsafeSlow(READ_BYTES);
+  /** Bytes of the scratch that were read with the last headers. */
+  #scratched = 0;
+  #closed = false;
+
+  constructor(directory: LogDirectory, image: LogImage) {
+    this.#directory = directory;
+    this.#image = image;
+  }
+
+  /** See `LoggedCommands.read`. */
+  read(index: LogIndex, part?: CommandPart): Buffer {
+    const { compacted, last, index: frames } = this.#image;
+    if (this.#closed || index <= compacted.index || index > last) throw new NotInLog(index);
+    const location = frames.locationOf(index);
+    const command = this.#command(index, location, part);
+    if (command !== undefined) return command;
+    // What was kept of the frame may be what has rotted.
+    this.#forget();
+    const why = 'the command reads differently from what was written';
+    throw new LogCorrupt({
+      file: segmentName(location.segment),
+      offset: location.offset,
+      index,
+      why,
+    });
+  }
+
+  /** The log goes on in a segment, and some others are about to go: their files will be other segments. */
+  follow(segment: number, gone: readonly number[]): void {
+    for (const each of gone) this.#close(each);
+    this.#forget(gone);
+    // So that one of the files is always open, to give way when there is no descriptor left.
+    if (this.#closed) return;
+    try {
+      this.#file(segment);
+    } catch {
+      // It is opened when it is read.
+    }
+  }
+
+  /** Nothing is read any more. */
+  close(): void {
+    this.#closed = true;
+    for (const segment of this.#files.keys()) this.#close(segment);
+    this.#forget();
+  }
+
+  #command(index: LogIndex, location: RecordLocation, part?: CommandPart): Buffer | undefined {
+    this.#scratched = 0;
+    const headers = this.#headers(location);
+    const { record } = location;
+    if (headers === undefined || record + 1 >= headers.starts.length) return undefined;
+    const { bytes, starts } = headers;
+    const header = recordOffset(record);
+    if (recordIndex(bytes, header) !== index || recordType(bytes, header) !== EntryType.command) {
+      return undefined;
+    }
+    const length = recordPayloadBytes(bytes, header);
+    const { from, to } = part ?? { from: 0, to: length };
+    if (to > length) return undefined;
+    const start = (starts[record] ?? 0) + from;
+    const read = Buffer.allocUnsafe(to - from);
+    if (start + read.length <= this.#scratched) this.#scratch.copy(read, 0, start);
+    else if (!this.#fill(read, location, start)) return undefined;
+    const isSound = part !== undefined || crc32(read) === recordPayloadCrc(bytes, header);
+    return isSound ? read : undefined;
+  }
+
+  #headers(location: FrameLocation): FrameHeaders | undefined {
+    const { segment, offset } = location;
+    const name = `${segment} ${offset}`;
+    const known = this.#frames.get(name);
+    if (known !== undefined) {
+      this.#frames.delete(name);
+      this.#frames.set(name, known);
+      return known;
+    }
+    const bytes = this.#readHeaders(location);
+    const frame = bytes === undefined ? undefined : parseFrame(bytes);
+    if (frame === undefined) return undefined;
+    const starts = new Uint32Array(frame.records + 1);
+    let start = recordOffset(frame.records);
+    for (let record = 0; record < frame.records; record += 1) {
+      starts[record] = start;
+      start += recordPayloadBytes(frame.bytes, recordOffset(record));
+    }
+    starts[frame.records] = start;
+    const headers = { segment, offset, bytes: frame.bytes, starts };
+    this.#frames.set(name, headers);
+    this.#headerBytes += headers.bytes.length;
+    for (const [oldest, { bytes: kept }] of this.#frames) {
+      if (this.#headerBytes <= HEADERS_BYTES_MAX || oldest === name) break;
+      this.#frames.delete(oldest);
+      this.#headerBytes -= kept.length;
+    }
+    return headers;
+  }
+
+  /** Forgets the frames of these segments, or all frames when none are given. */
+  #forget(segments?: readonly number[]): void {
+    for (const [name, { segment, bytes }] of this.#frames) {
+      if (segments?.includes(segment) === false) continue;
+      this.#frames.delete(name);
+      this.#headerBytes -= bytes.length;
+    }
+  }
+
+  /** Reads the header of a frame and those of all its records; a checksum covers both. */
+  #readHeaders(location: FrameLocation): Buffer | undefined {
+    const first = this.#scratch.subarray(0, Math.min(location.bytes, READ_BYTES));
+    if (!this.#fill(first, location, 0) || claimedBytes(first, 0) !== location.bytes)
+      return undefined;
+    this.#scratched = first.length;
+    const headers = Buffer.allocUnsafeSlow(recordOffset(first.readUInt32LE(16)));
+    if (headers.length > location.bytes) return undefined;
+    const copied = first.copy(headers);
+    const isWhole =
+      copied === headers.length || this.#fill(headers.subarray(copied), location, copied);
+    return isWhole && headers.length > FRAME_HEADER_BYTES ? headers : undefined;
+  }
+
+  /** Fills `target` with bytes of the frame; `from` counts from the beginning of the frame. */
+  #fill(target: Buffer, { segment, offset }: FrameLocation, from: number): boolean {
+    return this.#file(segment).readNow(target, offset + from) === target.length;
+  }
+
+  #file(segment: number): BlockingFile {
+    const file = this.#files.get(segment) ?? this.#open(segment);
+    this.#files.delete(segment);
+    this.#files.set(segment, file);
+    if (this.#files.size > FILES_MAX) this.#closeOldest();
+    return file;
+  }
+
+  #open(segment: number): BlockingFile {
+    const path = this.#directory.file(segmentName(segment));
+    for (;;) {
+      try {
+        return this.#directory.disk.openNow(path);
+      } catch (error) {
+        const isOneTooMany = codeOf(error) === 'EMFILE' || codeOf(error) === 'ENFILE';
+        if (!isOneTooMany || this.#files.size === 0) throw error;
+        this.#closeOldest();
+      }
+    }
+  }
+
+  #closeOldest(): void {
+    const [oldest] = this.#files.keys();
+    if (oldest !== undefined) this.#close(oldest);
+  }
+
+  #close(segment: number): void {
+    this.#files.get(segment)?.closeNow();
+    this.#files.delete(segment);
+  }
+}

@@ -1,0 +1,339 @@
+import { FalseClaim, assert } from '../core/assert.ts';
+import type { Ballast } from './ballast.ts';
+import { type Compaction, type Plan, heldSegment } from './compaction.ts';
+import type { LogDirectory, SpareSegment } from './directory.ts';
+import { codeOf, isFull } from './errors.ts';
+import { type Frame, pageAligned, recordOffset } from './frame.ts';
+import { FrameBuilder, type Pending, measure, measureAll } from './frame-builder.ts';
+import type { Head } from './head.ts';
+import type { LogImage } from './log-image.ts';
+import {
+  Growth,
+  type OpenSegment,
+  advanced,
+  bytesToHold,
+  hasRoom,
+  sizeAfter,
+  usePrepared,
+} from './segment.ts';
+
+/**
+ * What waits is written in frames of at most this size (or of one item that is larger): big enough that the disk and
+ * not its latency is the bound, small enough that reading a part of a frame wastes little.
+ */
+const FRAME_BYTES_MAX = 1_048_576;
+
+interface WriterOptions {
+  readonly directory: LogDirectory;
+  readonly image: LogImage;
+  readonly segment: OpenSegment;
+  readonly spare: SpareSegment;
+  readonly ballast: Ballast;
+  readonly compaction: Compaction;
+  readonly times: WriteTimes;
+  /** How large a segment may become, unless one frame needs more. */
+  readonly segmentBytes: number;
+  /** What a segment takes at first. */
+  readonly smallBytes: number;
+  /** See `LogOptions.lacksRoom`. */
+  readonly lacksRoom: () => boolean;
+  readonly newSalt: () => number;
+  readonly onFailure: (error: Error) => void;
+}
+
+/** A frame that is durable, and how large its file is since. */
+interface Written {
+  readonly frame: Frame;
+  readonly size: number;
+}
+
+/**
+ * Writes what is handed over, in order, one frame at a time: all that came while a write was in flight makes the next
+ * frame. After the first error nothing is written any more and nothing is reported as done: a failed sync leaves
+ * unknown what is on disk, and trying again could make the unknown look durable (rule 4).
+ */
+export class LogWriter {
+  readonly #options: WriterOptions;
+  readonly #image: LogImage;
+  readonly #builder: FrameBuilder;
+  readonly #growth = new Growth();
+  #segment: OpenSegment;
+  #queue: Pending[] = [];
+  #writing: Promise<void> | undefined;
+  #state: 'open' | 'closing' | 'failed' = 'open';
+
+  constructor(options: WriterOptions) {
+    this.#options = options;
+    this.#image = options.image;
+    this.#segment = options.segment;
+    this.#builder = new FrameBuilder(options.image.groupId);
+  }
+
+  /** What the current segment can still take without growing. */
+  get restBytes(): number {
+    return this.#segment.bytes - this.#segment.offset;
+  }
+
+  /** Ignored, `done` included, after a failure and once `close` was called. */
+  submit(pending: Pending): void {
+    if (this.#state !== 'open') return;
+    this.#queue.push(pending);
+    this.#writing ??= this.#writeAll();
+  }
+
+  /** Nothing was written for a while: an empty frame takes the last place, so that rot there takes nothing away. */
+  markIdle(): void {
+    if (this.#writing !== undefined || this.#image.endsIdle) return;
+    this.submit({ kind: 'idle', done: () => undefined });
+  }
+
+  /**
+   * Waits for the write in flight. Clean: writes all that waits before, and the clean-shutdown mark as a frame of its
+   * own behind it.
+   */
+  async close(clean: boolean): Promise<void> {
+    if (clean) this.submit({ kind: 'clean-shutdown', done: () => undefined });
+    else this.#queue = [];
+    if (this.#state === 'open') this.#state = 'closing';
+    await this.#writing;
+    await this.#segment.file.close();
+  }
+
+  /** A false claim in a `done` callback is not caught: it ends the process. */
+  async #writeAll(): Promise<void> {
+    while (this.#queue.length > 0 && this.#state !== 'failed') {
+      const items = this.#take();
+      const written = await this.#persist(items);
+      if (!written) return;
+      for (const { done } of items) done();
+      if (items.some(letsGo)) await this.#attempt(async () => this.#compactSoon());
+    }
+    this.#writing = undefined;
+  }
+
+  /** The items of the next frame: at least one, and a clean-shutdown mark by itself. */
+  #take(): Pending[] {
+    let bytes = 0;
+    let count = 0;
+    for (const item of this.#queue) {
+      const { records, payloadBytes } = measure(item);
+      bytes += recordOffset(records) + payloadBytes;
+      const alone = item.kind === 'clean-shutdown';
+      if (count > 0 && (alone || bytes > FRAME_BYTES_MAX)) break;
+      count += 1;
+    }
+    if (count < this.#queue.length) return this.#queue.splice(0, count);
+    const all = this.#queue;
+    this.#queue = [];
+    return all;
+  }
+
+  /** `false` after a failure. */
+  async #persist(items: readonly Pending[]): Promise<boolean> {
+    const { records, payloadBytes } = measureAll(items);
+    if (records === 0) return true;
+    const bytes = recordOffset(records) + payloadBytes;
+    const written = await this.#attempt(async () =>
+      this.#options.times.measure(async () => this.#append(items, bytes)),
+    );
+    if (written !== undefined) this.#note(written);
+    return written !== undefined;
+  }
+
+  /** `undefined` after a failure of the disk. What goes wrong on this side of it is a false claim and is not caught. */
+  async #attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await work();
+    } catch (error) {
+      if (error instanceof FalseClaim) throw error;
+      this.#fail(error instanceof Error ? error : new Error(String(error), { cause: error }));
+      return undefined;
+    }
+  }
+
+  /** Much may be covered by a mark, and the current segment has room for long yet: so that is no need on a full disk. */
+  async #compactSoon(): Promise<void> {
+    if (!this.#options.compaction.hurries && !this.#givesRoom()) return;
+    await this.#rotate(0, async (begin) => begin().catch(unlessFull));
+  }
+
+  /** Room is short for the log itself, and the next segment gives more of it free than it takes and this one loses. */
+  #givesRoom(): boolean {
+    const { compaction, lacksRoom, smallBytes } = this.#options;
+    const costBytes = this.restBytes + smallBytes;
+    return lacksRoom() && compaction.freedBytes(this.#plan().plan) > costBytes;
+  }
+
+  async #append(items: readonly Pending[], bytes: number): Promise<Written> {
+    if (!hasRoom(this.#segment, bytes)) await this.#rotateInNeed(bytes);
+    try {
+      return await this.#write(items, bytes);
+    } catch (error) {
+      if (!(await this.#mayGoOn(error, bytes))) throw error;
+      // Nobody was told of it, and the next head makes void what came of it: the frame is written again, elsewhere.
+      await this.#rotateInNeed(bytes);
+      return this.#write(items, bytes);
+    }
+  }
+
+  /** The segment could not grow, and another one can hold a frame of `bytes`. */
+  async #mayGoOn(error: unknown, bytes: number): Promise<boolean> {
+    const { spare, ballast } = this.#options;
+    if (codeOf(error) === 'EFBIG') return true;
+    if (!isFull(error)) return false;
+    return spare.bytes >= bytesToHold(this.#plan().head, bytes) || ballast.release();
+  }
+
+  async #write(items: readonly Pending[], bytes: number): Promise<Written> {
+    const { salt, chain, end, file, offset, bytes: before } = this.#segment;
+    const link = { salt, sequence: end.sequence + 1, chain };
+    const size = sizeAfter(this.#segment, bytes, this.#growth);
+    // Of a page that is written in part, and not in memory, the operating system reads the rest from the disk before.
+    const reaches = size > before ? size : Math.min(pageAligned(offset + bytes), size);
+    const { frame, padded } = this.#builder.build(items, link, reaches - offset);
+    await file.write(padded, offset);
+    return { frame, size };
+  }
+
+  #note({ frame, size }: Written): void {
+    const { head, offset, bytes } = this.#segment;
+    const location = { segment: head.segment, offset, bytes: frame.bytes.length };
+    const why = this.#image.apply(frame, location);
+    assert(why === undefined, `what was written follows what was there: ${why}`);
+    this.#segment = advanced(this.#segment, frame, size);
+    if (size > bytes) this.#options.compaction.grew(size);
+  }
+
+  /**
+   * Goes on in a new segment, which can hold a frame of `bytes`; earlier ones that nobody needs go. Nothing happens when
+   * `attempt` comes back without one.
+   */
+  async #rotate(
+    bytes: number,
+    attempt: (begin: () => Promise<OpenSegment>) => Promise<OpenSegment | undefined>,
+  ): Promise<void> {
+    const { file } = this.#segment;
+    const { head, plan } = this.#plan();
+    const next = await attempt(async () => this.#begin(head, bytes));
+    if (next === undefined) return;
+    this.#segment = next;
+    await file.close();
+    this.#options.compaction.carryOut(plan, next.bytes);
+  }
+
+  async #begin(head: Head, bytes: number): Promise<OpenSegment> {
+    const { directory, spare, newSalt, segmentBytes } = this.#options;
+    const prepared = await spare.take();
+    const beginning = {
+      head: { ...head, zeroFilled: prepared.zeroFilled },
+      salt: newSalt(),
+      frames: Buffer.alloc(0),
+      lastFrame: undefined,
+    };
+    const bytesMax = Math.max(segmentBytes, prepared.bytes, bytesToHold(head, bytes));
+    return usePrepared(directory, beginning, { bytes: prepared.bytes, bytesMax });
+  }
+
+  /** The head of the next segment, and what becomes of the others with it. */
+  #plan(): { readonly head: Head; readonly plan: Plan } {
+    const { image, compaction } = this.#options;
+    const { head: oldHead, end } = this.#segment;
+    const next = {
+      ...oldHead,
+      segment: oldHead.segment + 1,
+      previous: end,
+      summary: image.summary(),
+    };
+    const newest = end.segment === oldHead.segment ? 'written' : 'empty';
+    const plan = compaction.plan(heldSegment(next, 0), newest);
+    return { plan, head: { ...next, firstSegment: plan.left[0]?.segment ?? next.segment } };
+  }
+
+  /** Where there is no room for the head of a segment: what the ballast holds was kept for this. */
+  async #rotateInNeed(bytes: number): Promise<void> {
+    await this.#rotate(bytes, async (begin) => {
+      try {
+        return await begin();
+      } catch (error) {
+        if (!isFull(error) || !(await this.#options.ballast.release())) throw error;
+        return begin();
+      }
+    });
+  }
+
+  #fail(error: Error): void {
+    this.#state = 'failed';
+    this.#queue = [];
+    this.#options.onFailure(error);
+  }
+}
+
+const letsGo = (item: Pending): boolean =>
+  item.kind === 'mark' ||
+  item.kind === 'less-needed' ||
+  (item.kind === 'write' && item.write.install !== undefined);
+
+function unlessFull(error: unknown): undefined {
+  if (!isFull(error)) throw error;
+}
+
+/** The longest time is remembered by parts of a minute: for the last 50 to 60 seconds. */
+const PARTS = 6;
+const PART_MS = 10_000;
+
+/** A write of the log that takes longer is told. A sound disk needs 1 to 30 ms; a heartbeat comes every 50. */
+const SLOW_MS = 500;
+/** Slow writes are told this often at most: a sick disk makes many. */
+const TOLD_MS = 1_000;
+
+/** How long durable writes take. */
+export class WriteTimes {
+  readonly #nowMs: () => number;
+  readonly #onSlow: (ms: number) => void;
+  readonly #parts: { part: number; maxMs: number }[] = [];
+  #lastMs = 0;
+  #toldMs = -Infinity;
+
+  constructor(nowMs: () => number, onSlow: (ms: number) => void) {
+    this.#nowMs = nowMs;
+    this.#onSlow = onSlow;
+  }
+
+  get lastMs(): number {
+    return this.#lastMs;
+  }
+
+  /** The longest write of the last minute; 0 when nothing was written in it. */
+  get maxMs(): number {
+    const oldest = this.#part() - PARTS;
+    return this.#parts.reduce(
+      (max, { part, maxMs }) => (part > oldest ? Math.max(max, maxMs) : max),
+      0,
+    );
+  }
+
+  /** Makes a write and tells how long it took. */
+  async measure<T>(write: () => Promise<T>): Promise<T> {
+    const startedMs = this.#nowMs();
+    const written = await write();
+    this.#note(this.#nowMs() - startedMs);
+    return written;
+  }
+
+  #note(ms: number): void {
+    this.#lastMs = ms;
+    const part = this.#part();
+    const newest = this.#parts.at(-1);
+    if (newest?.part === part) newest.maxMs = Math.max(newest.maxMs, ms);
+    else this.#parts.push({ part, maxMs: ms });
+    if (this.#parts.length > PARTS) this.#parts.shift();
+    const nowMs = this.#nowMs();
+    if (ms <= SLOW_MS || nowMs - this.#toldMs < TOLD_MS) return;
+    this.#toldMs = nowMs;
+    this.#onSlow(ms);
+  }
+
+  #part(): number {
+    return Math.floor(this.#nowMs() / PART_MS);
+  }
+}

@@ -1,0 +1,216 @@
+import { execFile } from 'node:child_process';
+import * as fs from 'node:fs';
+import * as path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import type { BlockingFile, DirectoryLock, Disk, DiskFile, OpenMode } from '../ports.ts';
+import { codeOf } from './errors.ts';
+import { lockDirectory } from './node-lock.ts';
+
+/** On Linux a write through this is durable when it returns: one trip to the thread pool instead of two. */
+const APPEND_FLAGS =
+  process.platform === 'linux' ? fs.constants.O_RDWR | fs.constants.O_DSYNC : fs.constants.O_RDWR;
+const SYNC_AFTER_APPEND = process.platform !== 'linux';
+
+const FLAGS: Record<OpenMode, string | number> = {
+  read: 'r',
+  create: 'wx+',
+  append: APPEND_FLAGS,
+};
+
+/** How long an open file is waited for where the process, or the machine, has as many as it may: others are closed soon. */
+const OPENING_MS_MAX = 5_000;
+const REOPEN_MS = 20;
+
+/**
+ * Errors of syncing a directory that do no harm: a process that may not even read a directory has made nothing in it,
+ * and some file systems have nothing to sync in one.
+ */
+const UNSYNCABLE: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EINVAL', 'ENOTSUP', 'EROFS']);
+
+/** Blocks of file systems that count their room in the blocks that they tell of first are no larger. */
+const USUAL_BLOCK_BYTES = 4_096;
+
+/** The file system of this machine. */
+export class NodeDisk implements Disk {
+  /** Block sizes of file systems that may not count in `bsize`, by directory: see `#blockBytesOf`. */
+  readonly #blockBytes = new Map<string, number>();
+
+  async makeDirectory(directory: string): Promise<void> {
+    await fs.promises.mkdir(directory, { recursive: true });
+  }
+
+  /**
+   * Syncs all directories above `file`: a script, or a start that was cut off, may have made one and left it to the
+   * page cache.
+   */
+  async syncParents(file: string): Promise<void> {
+    let child = path.resolve(file);
+    for (let parent = path.dirname(child); parent !== child; parent = path.dirname(child)) {
+      try {
+        await this.syncDirectory(parent);
+      } catch (error) {
+        if (!UNSYNCABLE.has(codeOf(error))) throw error;
+      }
+      child = parent;
+    }
+  }
+
+  async list(directory: string): Promise<readonly string[]> {
+    const names = await fs.promises.readdir(directory);
+    return names.toSorted();
+  }
+
+  async open(file: string, mode: OpenMode): Promise<DiskFile> {
+    const descriptor = await opened(file, FLAGS[mode]);
+    return new NodeFile(descriptor, mode === 'append' && SYNC_AFTER_APPEND);
+  }
+
+  openNow(file: string): BlockingFile {
+    return new BlockingNodeFile(fs.openSync(file, 'r'));
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    return fs.promises.rename(from, to);
+  }
+
+  async unlink(file: string): Promise<void> {
+    return fs.promises.unlink(file);
+  }
+
+  async syncDirectory(directory: string): Promise<void> {
+    // Windows cannot open a directory for this, and keeps its directory entries in a journal.
+    if (process.platform === 'win32') return;
+    const descriptor = await opened(directory, 'r');
+    try {
+      await called<void>((back) => fs.fsync(descriptor, back));
+    } finally {
+      await called<void>((back) => fs.close(descriptor, back));
+    }
+  }
+
+  async freeBytes(directory: string): Promise<number> {
+    // What is left to processes without privileges: file systems keep some blocks for others.
+    const stats: fs.StatsFs & { readonly frsize?: number } = await fs.promises.statfs(directory);
+    return stats.bavail * (stats.frsize ?? (await this.#blockBytesOf(directory, stats.bsize)));
+  }
+
+  /**
+   * Room is counted in `f_frsize`, which older Node.js does not tell: on FUSE and virtiofs `bsize` may be 256 times that.
+   * `stat` of the system knows it; where there is none, `bsize` has to do.
+   */
+  async #blockBytesOf(directory: string, bsize: number): Promise<number> {
+    if (bsize <= USUAL_BLOCK_BYTES || process.platform !== 'linux') return bsize;
+    const known = this.#blockBytes.get(directory);
+    if (known !== undefined) return known;
+    const told = await new Promise<number>((resolve) => {
+      execFile('stat', ['-f', '-c', '%S', directory], (_, output) => resolve(Number(output)));
+    });
+    const bytes = told > 0 ? told : bsize;
+    this.#blockBytes.set(directory, bytes);
+    return bytes;
+  }
+
+  async lock(directory: string): Promise<DirectoryLock | undefined> {
+    return lockDirectory(directory);
+  }
+}
+
+class NodeFile implements DiskFile {
+  readonly #descriptor: number;
+  readonly #syncAfterWrite: boolean;
+
+  constructor(descriptor: number, syncAfterWrite: boolean) {
+    this.#descriptor = descriptor;
+    this.#syncAfterWrite = syncAfterWrite;
+  }
+
+  async size(): Promise<number> {
+    const { size } = await called<fs.Stats>((back) => fs.fstat(this.#descriptor, back));
+    return size;
+  }
+
+  async read(target: Uint8Array, position: number): Promise<number> {
+    let done = 0;
+    while (done < target.length) {
+      const read = await this.#readOnce(target.subarray(done), position + done);
+      if (read === 0) break;
+      done += read;
+    }
+    return done;
+  }
+
+  async write(bytes: Uint8Array, position: number): Promise<void> {
+    let done = await this.#writeOnce(bytes, position);
+    while (done < bytes.length)
+      done += await this.#writeOnce(bytes.subarray(done), position + done);
+    if (this.#syncAfterWrite) await this.sync();
+  }
+
+  async sync(): Promise<void> {
+    return called<void>((back) => fs.fdatasync(this.#descriptor, back));
+  }
+
+  async close(): Promise<void> {
+    return called<void>((back) => fs.close(this.#descriptor, back));
+  }
+
+  async #readOnce(target: Uint8Array, position: number): Promise<number> {
+    return called<number>((back) =>
+      fs.read(this.#descriptor, target, 0, target.length, position, back),
+    );
+  }
+
+  async #writeOnce(bytes: Uint8Array, position: number): Promise<number> {
+    return called<number>((back) =>
+      fs.write(this.#descriptor, bytes, 0, bytes.length, position, back),
+    );
+  }
+}
+
+class BlockingNodeFile implements BlockingFile {
+  readonly #descriptor: number;
+
+  constructor(descriptor: number) {
+    this.#descriptor = descriptor;
+  }
+
+  readNow(target: Uint8Array, position: number): number {
+    let done = 0;
+    while (done < target.length) {
+      const left = target.length - done;
+      const read = fs.readSync(this.#descriptor, target, done, left, position + done);
+      if (read === 0) break;
+      done += read;
+    }
+    return done;
+  }
+
+  closeNow(): void {
+    fs.closeSync(this.#descriptor);
+  }
+}
+
+/** Nothing has happened yet when there was no descriptor for it: so this, and no write, is tried again. */
+async function opened(file: string, flags: string | number): Promise<number> {
+  for (const giveUpAtMs = performance.now() + OPENING_MS_MAX; ;) {
+    try {
+      return await called<number>((back) => fs.open(file, flags, 0o644, back));
+    } catch (error) {
+      const isOneTooMany = codeOf(error) === 'EMFILE' || codeOf(error) === 'ENFILE';
+      if (!isOneTooMany || performance.now() >= giveUpAtMs) throw error;
+      await setTimeout(REOPEN_MS);
+    }
+  }
+}
+
+type Back<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
+
+/** One promise around one callback: cheaper than `fs.promises` with its `FileHandle`. */
+async function called<T>(start: (back: Back<T>) => void): Promise<T> {
+  return new Promise((resolve, reject) => {
+    start((error, value) => {
+      if (error) reject(error);
+      else resolve(value);
+    });
+  });
+}

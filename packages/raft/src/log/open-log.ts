@@ -1,0 +1,190 @@
+import { assert } from '../core/assert.ts';
+import type { LogTime } from '../core/numbers.ts';
+import type { DirectoryLock, Disk } from '../ports.ts';
+import { Ballast } from './ballast.ts';
+import {
+  type BootedLog,
+  type Booting,
+  createBootSegment,
+  createFirstSegment,
+} from './boot-segment.ts';
+import { Compaction, KEEP_BYTES, KEEP_BYTES_MAX, Retention } from './compaction.ts';
+import {
+  BALLAST,
+  BALLAST_TEMP,
+  LogDirectory,
+  SPARE,
+  SPARE_TEMP,
+  SpareSegment,
+  segmentName,
+} from './directory.ts';
+import { LogCorrupt, NoLog, isFull } from './errors.ts';
+import type { LogImage } from './log-image.ts';
+import type { LogOptions, NewDirectory, Recovered, SegmentBytes } from './log-options.ts';
+import { CommandReader, readRuns } from './log-reader.ts';
+import { LogWriter, WriteTimes } from './log-writer.ts';
+import { type RecoveredLog, Recovery } from './recovery.ts';
+import { STEP_BYTES_MAX } from './segment.ts';
+
+const SEGMENT_BYTES: SegmentBytes = { first: 67_108_864, later: 67_108_864 };
+
+/** The room that is held back for the moment when the disk is full: what is written then is small. */
+const BALLAST_BYTES = 67_108_864;
+
+/** Begins the next segment early when it gives free so many times the size of a segment. */
+const HURRY_SEGMENTS = 2;
+
+/** A boot writes the frames of the last segment again when they fill at most this part of it, and no more than so much. */
+const CARRIED_PART = 1 / 4;
+const CARRIED_BYTES_MAX = 262_144;
+
+/** A file of at least this part of a segment is worth being used again. */
+const SPARE_PART = 1 / 2;
+
+/** The parts of an open log. */
+export interface Parts {
+  readonly directory: LogDirectory;
+  readonly lock: DirectoryLock;
+  readonly image: LogImage;
+  readonly writer: LogWriter;
+  readonly spare: SpareSegment;
+  readonly ballast: Ballast;
+  readonly compaction: Compaction;
+  readonly commands: CommandReader;
+  readonly times: WriteTimes;
+  readonly recovered: Recovered;
+}
+
+/**
+ * Locks the directory, on a full disk with the room that was held back: a lock is a file, too. Whoever else takes the
+ * directory at this moment misses nothing but that room.
+ */
+export async function lockInNeed(
+  disk: Disk,
+  directory: string,
+): Promise<DirectoryLock | undefined> {
+  try {
+    return await disk.lock(directory);
+  } catch (error) {
+    if (!isFull(error) || !(await new LogDirectory(disk, directory).discard(BALLAST))) throw error;
+    return disk.lock(directory);
+  }
+}
+
+/** Opens the log in a directory that is locked. */
+export async function openLocked(options: LogOptions, lock: DirectoryLock): Promise<Parts> {
+  const { newSalt, onFailure, groupId, segmentBytes = SEGMENT_BYTES } = options;
+  const directory = new LogDirectory(options.disk, options.directory);
+  const carriedBytesMax = Math.min(segmentBytes.first * CARRIED_PART, CARRIED_BYTES_MAX);
+  const found = await new Recovery(directory, carriedBytesMax).run();
+  if (found !== undefined) {
+    const { configurations } = found.image.summary();
+    options.inspect?.({ identity: found.head.identity, configurations });
+  }
+  // Whoever was killed while he made them left them (spares: earlier releases), and the room may be needed now.
+  await directory.discard(SPARE_TEMP);
+  await directory.discard(BALLAST_TEMP);
+  const { raisesEpoch = false } = options;
+  const booting = { directory, groupId, firstBytes: segmentBytes.first, newSalt, raisesEpoch };
+  const booted = await begin(booting, found, options.create);
+  const recovered = await describe(directory, booted, found);
+  const { image, segment } = booted;
+  const spare = new SpareSegment(directory, segmentBytes.later * SPARE_PART);
+  await spare.find();
+  const { pace, ballastBytes = BALLAST_BYTES } = options;
+  const reserves = { spare, ballast: new Ballast(directory, { bytes: ballastBytes, pace }) };
+  const commands = new CommandReader(directory, image);
+  commands.follow(segment.head.segment, []);
+  const shared = { ...booted, ...reserves, directory, commands };
+  const compaction = compactionOf(options, { ...shared, segmentBytes });
+  const { onSlowWrite = () => undefined, lacksRoom = () => false } = options;
+  const times = new WriteTimes(options.pace?.nowMs ?? (() => 0), onSlowWrite);
+  const parts = { directory, image, ...reserves, compaction, commands, times };
+  const smallBytes = Math.min(segmentBytes.first, STEP_BYTES_MAX);
+  const sizes = { segmentBytes: segmentBytes.later, smallBytes };
+  const writing = { segment, lacksRoom, newSalt, onFailure };
+  const writer = new LogWriter({ ...parts, ...sizes, ...writing });
+  return { ...parts, lock, writer, recovered };
+}
+
+function compactionOf(
+  options: LogOptions,
+  parts: Pick<Parts, 'directory' | 'image' | 'spare' | 'commands'> &
+    Pick<BootedLog, 'held'> & { readonly segmentBytes: SegmentBytes },
+): Compaction {
+  const { keepBytes = KEEP_BYTES, keepBytesMax = Math.max(keepBytes, KEEP_BYTES_MAX) } = options;
+  const { keepFrom = () => undefined, neededFrom = () => undefined } = options;
+  const { freeBytes = () => undefined, onCompacted = () => undefined } = options;
+  assert(keepBytes <= keepBytesMax, 'a snapshot on its way keeps no less than none');
+  const { held, segmentBytes, ...others } = parts;
+  const { later } = segmentBytes;
+  const sizes = { hurryBytes: HURRY_SEGMENTS * later, segmentBytes: later };
+  const retention = new Retention({ keepBytes, keepBytesMax, keepFrom, neededFrom, freeBytes });
+  return new Compaction({ ...others, ...sizes, retention, onCompacted }, held);
+}
+
+/** Goes on with the log that was found, or makes one. */
+async function begin(
+  booting: Booting,
+  found: RecoveredLog | undefined,
+  made: NewDirectory | undefined,
+): Promise<BootedLog> {
+  if (found !== undefined) {
+    requireGroup(found, booting.groupId);
+    return bootInNeed(booting, found);
+  }
+  if (made === undefined) throw new NoLog(booting.directory.path);
+  return createFirstSegment(booting, made);
+}
+
+/** Boots, on a full disk with the room that was held back for that. */
+async function bootInNeed(booting: Booting, found: RecoveredLog): Promise<BootedLog> {
+  const { directory } = booting;
+  try {
+    return await createBootSegment(booting, found);
+  } catch (error) {
+    const freed =
+      isFull(error) && ((await directory.discard(BALLAST)) || (await directory.discard(SPARE)));
+    if (!freed) throw error;
+    return createBootSegment(booting, found);
+  }
+}
+
+function requireGroup({ head }: RecoveredLog, groupId: number): void {
+  if (head.groupId === groupId) return;
+  const file = segmentName(head.segment);
+  const why = `the log is that of group ${head.groupId}, not ${groupId}`;
+  throw new LogCorrupt({ file, offset: 0, index: undefined, why });
+}
+
+async function describe(
+  directory: LogDirectory,
+  { image, segment }: BootedLog,
+  found: RecoveredLog | undefined,
+): Promise<Recovered> {
+  const { last, tail, ...summary } = image.summary();
+  const { index: compacted, term: compactedTerm } = image.compacted;
+  const { identity, incarnation } = segment.head;
+  return {
+    ...summary,
+    identity,
+    incarnation,
+    compacted,
+    compactedTerm,
+    last,
+    lastAt: tail?.at ?? (await timeOf(directory, image)),
+    termRuns: [...image.termRuns],
+    clean: found?.clean ?? true,
+    tornBytes: found?.tornBytes ?? 0,
+  };
+}
+
+/** Time of the log's last entry, found by reading it. */
+async function timeOf(
+  directory: LogDirectory,
+  { index, last, compacted }: LogImage,
+): Promise<LogTime> {
+  if (last === compacted.index) return compacted.at;
+  const [batch] = await readRuns(directory, index.runs(last, last, 1), 1);
+  return batch?.atOf(last) ?? compacted.at;
+}
