@@ -19,7 +19,6 @@ export type { DifferingClock as OddClock } from './core/ready.ts';
 export type { RoleName } from './core/role.ts';
 export type { StateReached } from './core/rpc.ts';
 export type { TransferRefusal } from './core/transfer.ts';
-export type { NodeEvent, SnapshotEvent } from './driver/events.ts';
 export { type ForcedCluster, forceNewCluster } from './driver/force-new-cluster.ts';
 export type {
   Command,
@@ -30,10 +29,12 @@ export type {
   GroupStatus,
   GrowingCommand,
   MembershipOutcome,
+  NodeEvent,
   Outcome,
   PeerGauges,
   ReadOutcome,
   RefusalReason,
+  SnapshotEvent,
   TransferOutcome,
 } from './driver/group.ts';
 export { clusterIdOf, newInstanceId } from './driver/opening.ts';

@@ -2,6 +2,7 @@ import type { Mutant } from './mutant.ts';
 
 const COMPACTION = 'raft/src/log/compaction.ts';
 const RECOVERY = 'raft/src/log/recovery.ts';
+const TORN_TAIL = 'raft/src/log/torn-tail.ts';
 const WRITER = 'raft/src/log/log-writer.ts';
 
 /** Bugs of the durable log: what a crash leaves, and what recovery makes of it. */
@@ -106,7 +107,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     what: 'a last frame whose payload is not whole is taken for whole',
     patches: [
       {
-        file: RECOVERY,
+        file: TORN_TAIL,
         find: 'if (damagedRecord(frame) !== undefined) break;',
         replace: '',
       },
@@ -122,16 +123,16 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     what: 'after an unclean stop the last frame is trusted as the page cache shows it (fsyncgate)',
     patches: [
       {
-        file: RECOVERY,
-        find: 'return { carried: carrying.choose(this.#carriedBytesMax, image.endsClean), tornBytes };',
-        replace: 'return { carried: cursor.carrying(0, image.summary()), tornBytes };',
+        file: TORN_TAIL,
+        find: 'return { carried: { ...start, to }, tornBytes };',
+        replace: 'return { carried: carrying(cursor, 0), tornBytes };',
       },
     ],
   },
   {
     name: 'end-without-scan',
     what: 'the log ends at the first damaged frame, whatever stands behind it: acknowledged entries are cut off',
-    patches: [{ file: RECOVERY, find: 'if (later !== undefined) {', replace: 'if (false) {' }],
+    patches: [{ file: TORN_TAIL, find: 'if (later !== undefined) {', replace: 'if (false) {' }],
   },
   {
     name: 'head-of-an-earlier-vote',
@@ -150,8 +151,8 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'raft/src/log/compaction.ts',
-        find: 'return (this.#options.neededFrom() ?? Infinity) - 1;',
-        replace: 'return this.#options.neededFrom() === 0 ? 0 : Infinity;',
+        find: 'return (this.#options.neededFrom?.() ?? Infinity) - 1;',
+        replace: 'return this.#options.neededFrom?.() === 0 ? 0 : Infinity;',
       },
     ],
   },

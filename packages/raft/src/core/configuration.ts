@@ -43,6 +43,13 @@ export interface Configuration {
   readonly nextId: NodeId;
 }
 
+/** The configuration that a cluster starts with: every member votes. */
+export function allVoters(members: readonly Member[]): Configuration {
+  const voters = members.map(({ id }) => id).toSorted((a, b) => a - b);
+  const nextId = nodeId((voters.at(-1) ?? 0) + 1);
+  return { members, voters, outgoing: [], learners: [], promoting: [], nextId };
+}
+
 /** The voters of the old and of the new configuration, each once. */
 export function votersOf(configuration: Configuration): readonly NodeId[] {
   if (configuration.outgoing.length === 0) return configuration.voters;
@@ -145,10 +152,7 @@ export function encodeConfiguration(configuration: Configuration): Buffer {
   return bytes;
 }
 
-/**
- * A version byte, then JSON with the members in rising order of id: equal configurations have equal bytes. Version 1,
- * which is read for ever, knew neither `promoting` nor `nextId` nor instance ids.
- */
+/** A version byte, then JSON with the members in rising order of id: equal configurations have equal bytes. */
 function encode(configuration: Configuration): Buffer {
   const members = configuration.members
     .toSorted((a, b) => a.id - b.id)
@@ -163,10 +167,8 @@ function encode(configuration: Configuration): Buffer {
 
 /** Reads what `encodeConfiguration` wrote. The bytes come from a log whose checksums were verified. */
 export function decodeConfiguration(payload: Buffer): Configuration {
-  const known = payload[0] === 1 || payload[0] === VERSION;
-  assert(known, 'a configuration entry has version 1 or 2');
+  assert(payload[0] === VERSION, 'a configuration entry has version 2');
   const stored = JSON.parse(payload.toString('utf8', 1)) as StoredConfiguration;
-  const highest = Math.max(0, ...stored.members.map(({ id }) => id));
   return {
     members: stored.members.map(({ id, ip, port, internalPort, instanceId }) => ({
       id: nodeId(id),
@@ -176,11 +178,11 @@ export function decodeConfiguration(payload: Buffer): Configuration {
     voters: idsOf(stored.voters),
     outgoing: idsOf(stored.outgoing),
     learners: idsOf(stored.learners),
-    promoting: (stored.promoting ?? []).map(({ id, replaces }) => ({
+    promoting: stored.promoting.map(({ id, replaces }) => ({
       id: nodeId(id),
       replaces: replaces === undefined ? undefined : nodeId(replaces),
     })),
-    nextId: nodeId(stored.nextId ?? highest + 1),
+    nextId: nodeId(stored.nextId),
   };
 }
 
@@ -189,8 +191,8 @@ interface StoredConfiguration {
   voters: number[];
   outgoing: number[];
   learners: number[];
-  promoting?: { id: number; replaces?: number }[];
-  nextId?: number;
+  promoting: { id: number; replaces?: number }[];
+  nextId: number;
 }
 
 const idsOf = (ids: readonly number[]): NodeId[] => ids.map((id) => nodeId(id));

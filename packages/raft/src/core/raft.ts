@@ -25,9 +25,8 @@ import { read } from './reads.ts';
 import type { Ready, SnapshotMark, WriteToken } from './ready.ts';
 import { onLoaded, onPeerDisconnected } from './replication.ts';
 import type { Role } from './role.ts';
-import type { InstallReply, InstallSnapshot, ReadId, ReadRefusal, Rpc } from './rpc.ts';
+import type { Chunk, InstallReply, InstallSnapshot, ReadId, ReadRefusal, Rpc } from './rpc.ts';
 import {
-  type Chunk,
   type SnapshotOutcome,
   answerChunk,
   neededAfter,

@@ -41,6 +41,13 @@ export interface LogWrite {
   readonly batches: readonly EntryBatch[];
 }
 
+export const EMPTY_WRITE: LogWrite = {
+  hardState: undefined,
+  install: undefined,
+  truncateAfter: undefined,
+  batches: [],
+};
+
 /** Names a write in `Raft.persisted`. */
 export type WriteToken = number;
 

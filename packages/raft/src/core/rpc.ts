@@ -122,6 +122,9 @@ export interface InstallSnapshot extends Envelope {
   readonly data: Buffer;
 }
 
+/** One chunk of a snapshot; which peer, term and boot it is for is known to the core. */
+export type Chunk = Pick<InstallSnapshot, 'snapshot' | 'chunk' | 'last' | 'data'>;
+
 export interface InstallReply extends Envelope {
   readonly kind: 'install-reply';
   readonly snapshotId: number;

@@ -4,13 +4,10 @@ import { isLive } from './peer-status.ts';
 import type { SnapshotMark } from './ready.ts';
 import { firstToAsk, onMatched } from './replication.ts';
 import type { Leader } from './role.ts';
-import type { InstallReply, InstallSnapshot } from './rpc.ts';
+import type { Chunk, InstallReply, InstallSnapshot } from './rpc.ts';
 import type { CoreState } from './state.ts';
 
 /** The leader's side of snapshots (§7): who needs one. Reading it and counting its chunks is the driver's. */
-
-/** One chunk of a snapshot; which peer, term and boot it is for is known to the core. */
-export type Chunk = Pick<InstallSnapshot, 'snapshot' | 'chunk' | 'last' | 'data'>;
 
 /** How the transfer of a snapshot ended. `installed`: durable at the peer, in the place of its old state. */
 export type SnapshotOutcome =

@@ -4,18 +4,17 @@ import type { Raft } from '../core/raft.ts';
 import type { MachineSnapshot } from '../ports.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Completions } from './completions.ts';
-import type { NodeContext } from './context.ts';
 import type { DiskSpaceWatch } from './disk-space-watch.ts';
-import type { NodeEvent } from './events.ts';
 import type { Flusher } from './flusher.ts';
 import type {
   GroupAdmin,
   GroupGauges,
   MembershipOutcome,
+  NodeEvent,
   ReadOutcome,
   TransferOutcome,
 } from './group.ts';
-import { BackupRefused } from './options.ts';
+import { BackupRefused, type NodeContext } from './options.ts';
 import type { Reads } from './reads.ts';
 import type { Snapshots } from './snapshots.ts';
 

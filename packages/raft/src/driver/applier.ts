@@ -3,7 +3,7 @@ import { type LogIndex, type LogTime, logIndex, logTime } from '../core/numbers.
 import type { Raft } from '../core/raft.ts';
 import type { DurableLog } from '../log/log.ts';
 import type { StateMachine } from '../ports.ts';
-import type { NodeContext } from './context.ts';
+import type { NodeContext } from './options.ts';
 
 /** After so many entries, or so long, sockets get their turn before the next ones. */
 export const ENTRIES_MAX = 256;

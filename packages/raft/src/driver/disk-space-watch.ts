@@ -1,7 +1,7 @@
 import type { Timers } from '../ports.ts';
-import type { NodeContext } from './context.ts';
-import type { DiskSpaceFound } from './events.ts';
 import type { Flusher } from './flusher.ts';
+import type { DiskSpaceFound } from './group.ts';
+import type { NodeContext } from './options.ts';
 
 /** What the spare segment and the ballast do not cover: a flush of the store, a snapshot that comes in, others' files. */
 const RESERVE_BYTES = 67_108_864;

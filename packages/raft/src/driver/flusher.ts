@@ -5,8 +5,7 @@ import type { SnapshotMark } from '../core/ready.ts';
 import { isFull } from '../log/errors.ts';
 import type { DurableLog } from '../log/log.ts';
 import type { StateMachine } from '../ports.ts';
-import type { NodeContext } from './context.ts';
-import type { FlushLimits } from './options.ts';
+import type { FlushLimits, NodeContext } from './options.ts';
 
 /** A store without room is tried again after this: others may make room, or a person does. */
 const RETRY_MS = 1_000;

@@ -1,7 +1,8 @@
 import { assert } from '../core/assert.ts';
-import { decodeConfiguration, encodeConfiguration } from '../core/configuration.ts';
+import { allVoters, decodeConfiguration, encodeConfiguration } from '../core/configuration.ts';
 import { EntryBatch, EntryType } from '../core/entries.ts';
 import { type LogIndex, NOBODY, type NodeId, logIndex, term } from '../core/numbers.ts';
+import { EMPTY_WRITE } from '../core/ready.ts';
 import { DurableLog } from '../log/log.ts';
 import type { Disk, Random } from '../ports.ts';
 import { GROUP_ID } from './opening.ts';
@@ -64,14 +65,7 @@ async function appendOwnConfiguration(log: DurableLog, directory: string): Promi
   const old = decodeConfiguration(newest.payload);
   const self = old.members.find(({ id }) => id === identity.nodeId);
   if (self === undefined) throw new NotMember(directory, identity.nodeId);
-  const payload = encodeConfiguration({
-    members: [self],
-    voters: [self.id],
-    outgoing: [],
-    learners: [],
-    promoting: [],
-    nextId: old.nextId,
-  });
+  const payload = encodeConfiguration({ ...allVoters([self]), nextId: old.nextId });
   const newTerm = term(hardState.term + 1);
   const header = {
     groupId: GROUP_ID,
@@ -81,13 +75,8 @@ async function appendOwnConfiguration(log: DurableLog, directory: string): Promi
     type: EntryType.configuration,
   };
   await new Promise<void>((resolve) => {
-    const write = {
-      hardState: { term: newTerm, vote: NOBODY },
-      install: undefined,
-      truncateAfter: undefined,
-      batches: [EntryBatch.encode(header, [payload])],
-    };
-    log.append(write, resolve);
+    const batches = [EntryBatch.encode(header, [payload])];
+    log.append({ ...EMPTY_WRITE, hardState: { term: newTerm, vote: NOBODY }, batches }, resolve);
   });
   return {
     nodeId: self.id,

@@ -3,16 +3,17 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   type Member,
   type NodeAddress,
+  allVoters,
   decodeConfiguration,
   encodeConfiguration,
 } from '../core/configuration.ts';
-import { type LogIndex, type NodeId, logIndex, nodeId } from '../core/numbers.ts';
+import { type LogIndex, type NodeId, logIndex } from '../core/numbers.ts';
 import { Raft } from '../core/raft.ts';
 import { DEFAULT_SETTINGS, type Settings } from '../core/settings.ts';
 import { DurableLog } from '../log/log.ts';
 import type { FoundLog, LogOptions, NewDirectory, Recovered } from '../log/log-options.ts';
 import type { LoggedCommands, Random, StateMachine } from '../ports.ts';
-import type { NodeEvent } from './events.ts';
+import type { NodeEvent } from './group.ts';
 import {
   type JoiningNode,
   type NewNode,
@@ -23,6 +24,9 @@ import {
 
 /** One group runs; every record and rpc says which. */
 export const GROUP_ID = 1;
+
+/** Raised by a forced new cluster. */
+const FIRST_CLUSTER_EPOCH = 1;
 
 /** What the running node does for its log. */
 type LogHost = Pick<
@@ -98,10 +102,10 @@ function logOptionsOf<Result>(options: RaftNodeOptions<Result>): Omit<LogOptions
     directory,
     groupId: GROUP_ID,
     create: create === undefined ? undefined : newDirectory(create, ports.random),
-    ...(options.segmentBytes === undefined ? {} : { segmentBytes: options.segmentBytes }),
-    ...(options.keepLogBytes === undefined ? {} : { keepBytes: options.keepLogBytes }),
-    ...(options.keepLogBytesMax === undefined ? {} : { keepBytesMax: options.keepLogBytesMax }),
-    ...(options.ballastBytes === undefined ? {} : { ballastBytes: options.ballastBytes }),
+    segmentBytes: options.segmentBytes,
+    keepBytes: options.keepLogBytes,
+    keepBytesMax: options.keepLogBytesMax,
+    ballastBytes: options.ballastBytes,
     neededFrom: () => machine.neededFrom,
     inspect: (found) => {
       if (create === undefined || belongsTo(found, create)) return;
@@ -135,29 +139,12 @@ function requireFit(
   }
 }
 
-/** Raised by a forced new cluster. */
-const FIRST_CLUSTER_EPOCH = 1;
-
 /** 32 hex digits, a pure function of the address list: nodes started from the same config file are one cluster. */
 export function clusterIdOf(members: readonly Member[]): string {
   const addresses = members
     .toSorted((a, b) => a.id - b.id)
     .map(({ id, address: { ip, port, internalPort } }) => [id, ip, port, internalPort]);
   return createHash('sha256').update(JSON.stringify(addresses)).digest('hex').slice(0, 32);
-}
-
-/** The payload of entry 1: all members of the config file are voters. */
-function firstConfiguration(members: readonly Member[]): Buffer {
-  const voters = members.map(({ id }) => id).toSorted((a, b) => a - b);
-  const nextId = nodeId((voters.at(-1) ?? 0) + 1);
-  return encodeConfiguration({
-    members,
-    voters,
-    outgoing: [],
-    learners: [],
-    promoting: [],
-    nextId,
-  });
 }
 
 /** 32 random hex digits. */
@@ -183,7 +170,7 @@ function newDirectory(start: NewNode | JoiningNode, random: Random): NewDirector
       instanceId: newInstanceId(random),
       nodeId: id,
     },
-    firstConfiguration: firstConfiguration(members),
+    firstConfiguration: encodeConfiguration(allVoters(members)),
   };
 }
 

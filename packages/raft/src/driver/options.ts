@@ -4,6 +4,7 @@ import type { Raft } from '../core/raft.ts';
 import type { Rpc } from '../core/rpc.ts';
 import type { Settings } from '../core/settings.ts';
 import type { DirectoryIdentity } from '../log/head.ts';
+import type { DurableLog } from '../log/log.ts';
 import type { Recovered, SegmentBytes } from '../log/log-options.ts';
 import type {
   Clock,
@@ -15,7 +16,7 @@ import type {
   StateMachine,
   Timers,
 } from '../ports.ts';
-import type { NodeEvent } from './events.ts';
+import type { NodeEvent } from './group.ts';
 
 /** The ways in which a node touches the world. */
 export interface Ports {
@@ -137,6 +138,22 @@ export interface Inspector {
   sent(rpc: Rpc): void;
   /** An rpc reaches the core. */
   received(rpc: Rpc): void;
+}
+
+/** What the parts of a running node share: its core, log, state machine and ports, and the way back into its turns. */
+export interface NodeContext extends Omit<Ports, 'disk'> {
+  readonly core: Raft;
+  readonly log: DurableLog;
+  readonly machine: StateMachine<unknown>;
+  readonly settings: Settings;
+  readonly isStopped: () => boolean;
+  /** Asks for a turn soon. */
+  readonly schedule: () => void;
+  /** Runs `act`, which changes the core between turns, and asks for a turn. Does nothing once the node has stopped. */
+  readonly step: (act: () => void) => void;
+  readonly emit: (event: NodeEvent) => void;
+  /** Stops the node: it acknowledges nothing any more. */
+  readonly fail: (error: unknown) => void;
 }
 
 /** The data directory belongs to another node or cluster than the one that was to be started. */

@@ -5,9 +5,8 @@ import type { Rpc } from '../core/rpc.ts';
 import { NotInLog } from '../log/errors.ts';
 import type { Peer } from '../transport/context.ts';
 import { Transport } from '../transport/transport.ts';
-import type { NodeContext } from './context.ts';
 import { GROUP_ID } from './opening.ts';
-import type { Inspector, RaftNodeOptions } from './options.ts';
+import type { Inspector, NodeContext, RaftNodeOptions } from './options.ts';
 
 interface PeersContext extends NodeContext, Pick<RaftNodeOptions<unknown>, 'address' | 'auth'> {
   readonly inspect: Inspector | undefined;
@@ -107,7 +106,7 @@ export class Peers {
     const { identity, incarnation, peers } = log.recovered;
     return new Transport({
       ...this.#node,
-      identity: { identity, incarnation, address },
+      self: { identity, incarnation, address },
       groupId: GROUP_ID,
       knownPeers: peers,
       stallMs,

@@ -10,21 +10,20 @@ import { Admin } from './admin.ts';
 import { Applier } from './applier.ts';
 import { CoarseTimer } from './coarse-timer.ts';
 import { Completions } from './completions.ts';
-import type { NodeContext } from './context.ts';
 import { type DiskSpaceWatch, watchDiskSpace } from './disk-space-watch.ts';
-import type { NodeEvent } from './events.ts';
 import { Flusher } from './flusher.ts';
 import type {
   Command,
   Group,
   GroupAdmin,
   GroupStatus,
+  NodeEvent,
   Outcome,
   ReadOutcome,
   RefusalReason,
 } from './group.ts';
 import { newCore, openLogAndStore, openedEvent, settingsOf } from './opening.ts';
-import { DEFAULT_FLUSH_LIMITS, type RaftNodeOptions } from './options.ts';
+import { DEFAULT_FLUSH_LIMITS, type NodeContext, type RaftNodeOptions } from './options.ts';
 import { Peers } from './peers.ts';
 import { ProgressWatch } from './progress-watch.ts';
 import { Proposals, underWay } from './proposals.ts';

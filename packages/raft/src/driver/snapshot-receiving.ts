@@ -4,7 +4,7 @@ import type { Raft } from '../core/raft.ts';
 import type { SnapshotMark } from '../core/ready.ts';
 import type { InstallSnapshot, SnapshotName } from '../core/rpc.ts';
 import type { SnapshotSink, StateMachine } from '../ports.ts';
-import type { NodeContext } from './context.ts';
+import type { NodeContext } from './options.ts';
 
 /** Chunks that wait to be written; a leader has two on their way. More is dropped, and asked for again. */
 const WAITING_MAX = 4;

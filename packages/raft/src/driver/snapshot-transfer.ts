@@ -1,6 +1,5 @@
 import type { LogIndex } from '../core/numbers.ts';
-import type { InstallReply, SnapshotName } from '../core/rpc.ts';
-import type { Chunk } from '../core/snapshots.ts';
+import type { Chunk, InstallReply, SnapshotName } from '../core/rpc.ts';
 import type { MachineSnapshot, Timers } from '../ports.ts';
 
 /**
@@ -104,7 +103,6 @@ export class SnapshotTransfer {
     if (taken === 0 && this.#asked) this.#sendWindow();
     this.#asked = false;
     void this.#fill();
-    return undefined;
   }
 
   /** Sends again all that is on its way: the peer asked for a chunk that was sent before. */

@@ -4,8 +4,8 @@ import type { Ready, SnapshotMark } from '../core/ready.ts';
 import type { SnapshotName } from '../core/rpc.ts';
 import type { MachineSnapshot } from '../ports.ts';
 import type { Transport } from '../transport/transport.ts';
-import type { NodeContext } from './context.ts';
 import type { DiskSpaceWatch } from './disk-space-watch.ts';
+import type { NodeContext } from './options.ts';
 import { SnapshotReceiving } from './snapshot-receiving.ts';
 import { SnapshotTransfer } from './snapshot-transfer.ts';
 

@@ -9,6 +9,16 @@ const FREE_TIMES_MIN = 2;
 /** After an attempt that the file system refused, the next one comes so much later: each writes what there is room for. */
 const RETRY_MS = 5_000;
 
+/** Zeros are written in pieces of this size. */
+const FILL_BYTES = 262_144;
+
+const ZEROS = Buffer.alloc(FILL_BYTES);
+
+/** After a piece of work in the background, so many times as long is left to others, up to `REST_MS_MAX`. */
+const RESTS = 3;
+
+const REST_MS_MAX = 250;
+
 interface BallastOptions {
   /** 0: there is none. */
   readonly bytes: number;
@@ -102,67 +112,28 @@ export class Ballast {
     return this.#directory.withFile(BALLAST, 'read', (file) => file.size());
   }
 
+  /** Returns the size of the new file; 0 when there is no room or it is not wanted any more. Its name is not synced. */
   async #fill(): Promise<number> {
-    const { bytes, pace } = this.#options;
-    const { disk, path } = this.#directory;
-    if ((await disk.freeBytes(path)) < FREE_TIMES_MIN * bytes) return 0;
-    const wanted = { name: BALLAST, temp: BALLAST_TEMP, bytes, pace };
-    const made = await makeZeroFile(this.#directory, wanted, () => this.#wanted);
-    if (!made) await this.#directory.discard(BALLAST_TEMP);
+    const { bytes } = this.#options;
+    const directory = this.#directory;
+    if ((await directory.disk.freeBytes(directory.path)) < FREE_TIMES_MIN * bytes) return 0;
+    await directory.discard(BALLAST_TEMP);
+    const made = await directory.withFile(BALLAST_TEMP, 'create', (file) => this.#writeZeros(file));
+    if (made) await directory.rename(BALLAST_TEMP, BALLAST);
+    else await directory.discard(BALLAST_TEMP);
     return made ? bytes : 0;
   }
-}
 
-/** Zeros are written in pieces of this size. */
-const FILL_BYTES = 262_144;
-const ZEROS = Buffer.alloc(FILL_BYTES);
-
-/** After a piece of work in the background, so many times as long is left to others, up to `REST_MS_MAX`. */
-const RESTS = 3;
-const REST_MS_MAX = 250;
-
-/** A file to be made in the background. */
-interface ZeroFile {
-  readonly name: string;
-  /** What it is called until it is whole. */
-  readonly temp: string;
-  readonly bytes: number;
-  /** Without it, the file is made in one go. */
-  readonly pace: Pace | undefined;
-}
-
-/**
- * Makes a file that holds zeros and has its place on the disk, slowly: on a disk of little bandwidth appends would wait
- * behind it. `goesOn` is asked between the pieces; false comes back when it ended the work. The new name is not synced.
- */
-async function makeZeroFile(
-  directory: LogDirectory,
-  wanted: ZeroFile,
-  goesOn: () => boolean,
-): Promise<boolean> {
-  const { name, temp } = wanted;
-  await directory.discard(temp);
-  const filled = await directory.withFile(temp, 'create', (file) => fill(file, wanted, goesOn));
-  if (!filled) return false;
-  await directory.disk.rename(directory.file(temp), directory.file(name));
-  return true;
-}
-
-/** Synced piece by piece, so that no append waits long behind the sync of a big file. */
-async function fill(
-  file: DiskFile,
-  { bytes, pace }: ZeroFile,
-  goesOn: () => boolean,
-): Promise<boolean> {
-  let sinceMs = pace?.nowMs() ?? 0;
-  for (let at = 0; at < bytes; at += FILL_BYTES) {
-    await file.write(ZEROS.subarray(0, Math.min(FILL_BYTES, bytes - at)), at);
-    await file.sync();
-    if (pace !== undefined && goesOn()) {
-      await pace.rest(Math.min(RESTS * (pace.nowMs() - sinceMs), REST_MS_MAX));
-      sinceMs = pace.nowMs();
+  /** Syncs piece by piece and rests in between, so that appends on a slow disk do not wait behind it. */
+  async #writeZeros(file: DiskFile): Promise<boolean> {
+    const { bytes, pace } = this.#options;
+    for (let at = 0; at < bytes; at += FILL_BYTES) {
+      const sinceMs = this.#nowMs();
+      await file.write(ZEROS.subarray(0, Math.min(FILL_BYTES, bytes - at)), at);
+      await file.sync();
+      if (this.#wanted) await pace?.rest(Math.min(RESTS * (this.#nowMs() - sinceMs), REST_MS_MAX));
+      if (!this.#wanted) return false;
     }
-    if (!goesOn()) return false;
+    return true;
   }
-  return true;
 }

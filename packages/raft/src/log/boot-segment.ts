@@ -1,5 +1,6 @@
 import { EntryBatch, EntryType, RECORD_HEADER_BYTES } from '../core/entries.ts';
 import { NOBODY, incarnation, logIndex, logTime, term } from '../core/numbers.ts';
+import { EMPTY_WRITE } from '../core/ready.ts';
 import { type HeldSegment, heldSegment } from './compaction.ts';
 import { type LogDirectory, segmentName } from './directory.ts';
 import { LogCorrupt } from './errors.ts';
@@ -128,12 +129,8 @@ function firstFrame(groupId: number, made: NewDirectory) {
     at: logTime(0),
     type: EntryType.configuration,
   };
-  const write = {
-    hardState: { term: term(1), vote: NOBODY },
-    install: undefined,
-    truncateAfter: undefined,
-    batches: 'joining' in made ? [] : [EntryBatch.encode(header, [made.firstConfiguration])],
-  };
+  const batches = 'joining' in made ? [] : [EntryBatch.encode(header, [made.firstConfiguration])];
+  const write = { ...EMPTY_WRITE, hardState: { term: term(1), vote: NOBODY }, batches };
   return { kind: 'write', write, done: () => undefined } as const;
 }
 

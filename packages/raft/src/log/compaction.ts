@@ -1,8 +1,13 @@
+import { assert } from '../core/assert.ts';
 import type { LogIndex } from '../core/numbers.ts';
 import { type LogDirectory, type SpareSegment, segmentName } from './directory.ts';
 import type { EntryName, Head } from './head.ts';
 import type { LogImage, SegmentStart } from './log-image.ts';
+import type { LogOptions } from './log-options.ts';
 import type { CommandReader } from './log-reader.ts';
+
+/** The next segment is begun early when that frees so many segments. */
+const HURRY_SEGMENTS = 2;
 
 /** A segment that the log consists of. */
 export interface HeldSegment extends SegmentStart {
@@ -10,17 +15,14 @@ export interface HeldSegment extends SegmentStart {
   readonly bytes: number;
 }
 
-interface CompactionOptions {
+interface CompactionOptions extends Pick<LogOptions, 'onCompacted'> {
   readonly directory: LogDirectory;
   readonly image: LogImage;
   readonly spare: SpareSegment;
   readonly commands: CommandReader;
   readonly retention: Retention;
-  /** With so much to give free, the next segment is begun at once. */
-  readonly hurryBytes: number;
   /** Size of a segment that is not the first of a boot. */
   readonly segmentBytes: number;
-  readonly onCompacted: (index: LogIndex) => void;
 }
 
 /** What becomes of the segments when the next one is begun. */
@@ -55,7 +57,7 @@ export class Compaction {
   /** So much could go that it is worth beginning a segment before the current one is full. */
   get hurries(): boolean {
     const { position } = this.#firstNeeded(this.#held);
-    return sumOf(this.#held.slice(0, position)) >= this.#options.hurryBytes;
+    return sumOf(this.#held.slice(0, position)) >= HURRY_SEGMENTS * this.#options.segmentBytes;
   }
 
   /** Entries through this one go with the next segment that is begun, unless somebody needs them; `undefined`: none. */
@@ -87,12 +89,11 @@ export class Compaction {
   carryOut({ left, base }: Plan, bytes: number): void {
     const { image, commands, onCompacted } = this.#options;
     const gone = this.#held.filter((segment) => !left.includes(segment));
-    this.#held = left.map((segment, i) =>
-      i === left.length - 1 ? { ...segment, bytes } : segment,
-    );
+    this.#held = left;
+    this.grew(bytes);
     const { index: before } = image.compacted;
     if (base !== undefined) image.compact(base, left[0]?.sequence ?? 0);
-    if (image.compacted.index > before) onCompacted(image.compacted.index);
+    if (image.compacted.index > before) onCompacted?.(image.compacted.index);
     const numbers = gone.map(({ segment }) => segment);
     commands.follow(left.at(-1)?.segment ?? 0, numbers);
     this.#removing = this.#removing.then(async () => this.#remove(gone));
@@ -159,13 +160,13 @@ function sumOf(segments: readonly HeldSegment[]): number {
  * moment gets entries and no snapshot, and a message that is consumed before its segment is due is never copied into
  * the store: at 10 MB/s this is half a minute.
  */
-export const KEEP_BYTES = 268_435_456;
+const KEEP_BYTES = 268_435_456;
 
 /**
  * The most that stays while a snapshot, a backup or a peer that lags needs it: at 50 MB/s for 20 s. Whoever needs longer
  * begins anew, which is better than a full disk.
  */
-export const KEEP_BYTES_MAX = 1_073_741_824;
+const KEEP_BYTES_MAX = 1_073_741_824;
 
 /** What stays on any disk: one segment. */
 const KEEP_BYTES_MIN = 67_108_864;
@@ -176,30 +177,27 @@ const KEEP_BYTES_MIN = 67_108_864;
  */
 const FREE_BYTES = 536_870_912;
 
-export interface RetentionOptions {
-  /** Bytes of segments to keep before the one that holds the mark's entry. */
-  readonly keepBytes: number;
-  /** The most bytes of such segments to keep while `keepFrom` asks for more than `keepBytes`. */
-  readonly keepBytesMax: number;
-  /** Entries after this one are needed by somebody who can begin anew; `undefined`: none is. */
-  readonly keepFrom: () => LogIndex | undefined;
-  /** The first entry that the machine's store needs, whatever that takes; `undefined`: none. */
-  readonly neededFrom: () => LogIndex | undefined;
-  /** Free bytes on the disk; `undefined`: not known, so there is room. */
-  readonly freeBytes: () => number | undefined;
-}
+export type RetentionOptions = Pick<
+  LogOptions,
+  'keepBytes' | 'keepBytesMax' | 'keepFrom' | 'neededFrom' | 'freeBytes'
+>;
 
 /** How much is kept of what a mark covers. */
 export class Retention {
   readonly #options: RetentionOptions;
+  readonly #keepBytes: number;
+  readonly #keepBytesMax: number;
 
   constructor(options: RetentionOptions) {
     this.#options = options;
+    this.#keepBytes = options.keepBytes ?? KEEP_BYTES;
+    this.#keepBytesMax = options.keepBytesMax ?? Math.max(this.#keepBytes, KEEP_BYTES_MAX);
+    assert(this.#keepBytes <= this.#keepBytesMax, 'keepBytes is at most keepBytesMax');
   }
 
   /** Entries through this one may go, as far as the store is concerned. */
   get unneededThrough(): number {
-    return (this.#options.neededFrom() ?? Infinity) - 1;
+    return (this.#options.neededFrom?.() ?? Infinity) - 1;
   }
 
   /**
@@ -211,15 +209,10 @@ export class Retention {
     heldBytes: number,
     aheadBytes = 0,
   ): boolean {
-    const { keepBytesMax, keepFrom } = this.#options;
+    const { keepFrom, freeBytes } = this.#options;
     const bytes = keptBytes + aheadBytes;
-    if (bytes < this.#keepBytes(heldBytes)) return false;
-    return base <= (keepFrom() ?? Infinity) || bytes >= keepBytesMax;
-  }
-
-  #keepBytes(heldBytes: number): number {
-    const { keepBytes, freeBytes } = this.#options;
-    const roomBytes = heldBytes + (freeBytes() ?? Infinity) - FREE_BYTES;
-    return Math.min(keepBytes, Math.max(KEEP_BYTES_MIN, roomBytes));
+    const roomBytes = heldBytes + (freeBytes?.() ?? Infinity) - FREE_BYTES;
+    if (bytes < Math.min(this.#keepBytes, Math.max(KEEP_BYTES_MIN, roomBytes))) return false;
+    return base <= (keepFrom?.() ?? Infinity) || bytes >= this.#keepBytesMax;
   }
 }

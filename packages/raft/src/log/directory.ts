@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from '../ports.ts';
+import type { Disk, DiskFile, OpenMode } from '../ports.ts';
 import { codeOf } from './errors.ts';
 
 const SEGMENT_NAME = /^(\d{12})\.log$/;
@@ -61,18 +61,18 @@ export class LogDirectory {
     }
   }
 
+  rename(from: string, to: string): Promise<void> {
+    return this.disk.rename(this.file(from), this.file(to));
+  }
+
   /** Gives a file its segment's name, durably. */
   async name(temp: string, segment: number): Promise<void> {
-    await this.disk.rename(this.file(temp), this.file(segmentName(segment)));
+    await this.rename(temp, segmentName(segment));
     await this.disk.syncDirectory(this.path);
   }
 
   /** Runs `use` with the open file and closes it. */
-  async withFile<T>(
-    name: string,
-    mode: 'read' | 'create' | 'append',
-    use: (file: DiskFile) => Promise<T>,
-  ): Promise<T> {
+  async withFile<T>(name: string, mode: OpenMode, use: (file: DiskFile) => Promise<T>): Promise<T> {
     const file = await this.disk.open(this.file(name), mode);
     try {
       return await use(file);
@@ -119,9 +119,8 @@ export class SpareSegment {
   /** Takes over a segment that the log no longer needs. False: it is not wanted, and still there. */
   async offer(file: string, bytes: number): Promise<boolean> {
     if (bytes < this.#bytesMin || this.#bytes > 0) return false;
-    const { disk } = this.#directory;
     try {
-      await disk.rename(this.#directory.file(file), this.#directory.file(SPARE));
+      await this.#directory.rename(file, SPARE);
     } catch {
       return false;
     }
@@ -131,10 +130,9 @@ export class SpareSegment {
 
   /** Makes `SEGMENT_TEMP` the spare or a new file, the caller's to rename before the next call. */
   async take(): Promise<Prepared> {
-    const { disk } = this.#directory;
     const bytes = this.#bytes;
     if (bytes > 0) {
-      await disk.rename(this.#directory.file(SPARE), this.#directory.file(SEGMENT_TEMP));
+      await this.#directory.rename(SPARE, SEGMENT_TEMP);
       // Only now: the next spare gets the same name.
       this.#bytes = 0;
       return { bytes, zeroFilled: false };

@@ -70,3 +70,7 @@ export function isFull(error: unknown): boolean {
   const code = codeOf(error);
   return code === 'ENOSPC' || code === 'EDQUOT';
 }
+
+/** The process, or the machine, has as many open files as it may. */
+export const isOutOfDescriptors = (error: unknown): boolean =>
+  codeOf(error) === 'EMFILE' || codeOf(error) === 'ENFILE';

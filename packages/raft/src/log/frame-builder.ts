@@ -1,8 +1,16 @@
 import { RECORD_HEADER_BYTES, writeRecordHeader } from '../core/entries.ts';
 import type { NodeId } from '../core/numbers.ts';
 import type { LogWrite, SnapshotMark } from '../core/ready.ts';
-import { type Frame, type FrameLink, frameBytes, recordOffset, sealFrame } from './frame.ts';
-import { type MarkRecord, RecordType, encodeMarkPayload } from './records.ts';
+import {
+  type Frame,
+  type FrameLink,
+  type MarkRecord,
+  RecordType,
+  encodeMarkPayload,
+  frameBytes,
+  recordOffset,
+  sealFrame,
+} from './frame.ts';
 
 /** Something to be written; `done` is called when it is durable. */
 export type Pending =

@@ -18,15 +18,21 @@ import {
   term,
 } from '../core/numbers.ts';
 import type { HardState, SnapshotMark } from '../core/ready.ts';
-import { FRAME_HEADER_BYTES, type Frame, frameBytes, recordOffset, sealFrame } from './frame.ts';
-import { FieldReader, FieldWriter, RecordType, decodeMark, encodeMark } from './records.ts';
+import {
+  FRAME_HEADER_BYTES,
+  FieldReader,
+  FieldWriter,
+  type Frame,
+  RecordType,
+  decodeMark,
+  encodeMark,
+  frameBytes,
+  recordOffset,
+  sealFrame,
+} from './frame.ts';
 
-/**
- * Raised when a log can no longer be read by the versions before. Version 1 knew no snapshot marks, so its logs begin
- * with entry 1, and did not tell `tail`. Such heads are still read; the next boot writes one of this version.
- */
+/** Raised when earlier releases could not read the log. */
 const FORMAT_VERSION = 2;
-const FORMAT_WITHOUT_MARKS = 1;
 /** 1: crc32 as of zlib. */
 const CHECKSUM_ALGORITHM = 1;
 
@@ -59,10 +65,7 @@ export interface LogSummary {
   readonly hardState: HardState;
   readonly mark: SnapshotMark | undefined;
   readonly last: LogIndex;
-  /**
-   * Term and time of the entry at `last`. `undefined`: not known, right after a truncation and in heads of format
-   * version 1; the log cannot begin there.
-   */
+  /** Term and time of the entry at `last`. `undefined` right after a truncation: the log cannot begin there. */
   readonly tail: Omit<EntryName, 'index'> | undefined;
   /** The configurations in the log's entries and the one in force before them, in rising order. */
   readonly configurations: readonly ConfigurationRecord[];
@@ -138,9 +141,7 @@ export function decodeHead(frame: Frame): Head | string {
     return 'a segment starts with a head';
   const fields = new FieldReader(bytes.subarray(FRAME_HEADER_BYTES + RECORD_HEADER_BYTES));
   const version = fields.number();
-  if (version !== FORMAT_VERSION && version !== FORMAT_WITHOUT_MARKS) {
-    return `format version ${version} is not known`;
-  }
+  if (version !== FORMAT_VERSION) return `format version ${version} is not known`;
   const algorithm = fields.number();
   if (algorithm !== CHECKSUM_ALGORITHM) return `checksum algorithm ${algorithm} is not known`;
   return {
@@ -155,7 +156,7 @@ export function decodeHead(frame: Frame): Head | string {
     zeroFilled: fields.number() === 1,
     incarnation: incarnation(fields.number()),
     identity: decodeIdentity(fields),
-    summary: version === FORMAT_VERSION ? decodeSummary(fields) : decodeSummary1(fields),
+    summary: decodeSummary(fields),
   };
 }
 
@@ -215,32 +216,11 @@ function encodeSummary(fields: FieldWriter, summary: LogSummary): void {
 }
 
 function decodeSummary(fields: FieldReader): LogSummary {
-  const hardState = decodeHardState(fields);
+  const hardState = { term: term(fields.number()), vote: nodeId(fields.number()) };
   const mark = decodeMark(fields);
   const last = logIndex(fields.number());
   const known = fields.number() === 1;
   const tail = known ? { term: term(fields.number()), at: logTime(fields.number()) } : undefined;
-  return { hardState, mark, last, tail, ...decodeLists(fields) };
-}
-
-/**
- * Reads what a head of format version 1 says. Three numbers about compaction, which that version foresaw and left at 0,
- * stand before `last`.
- */
-function decodeSummary1(fields: FieldReader): LogSummary {
-  const hardState = decodeHardState(fields);
-  for (let skipped = 0; skipped < 3; skipped += 1) fields.number();
-  const last = logIndex(fields.number());
-  const tail = last === 0 ? EMPTY_LOG_SUMMARY.tail : undefined;
-  return { hardState, mark: undefined, last, tail, ...decodeLists(fields) };
-}
-
-const decodeHardState = (fields: FieldReader): HardState => ({
-  term: term(fields.number()),
-  vote: nodeId(fields.number()),
-});
-
-function decodeLists(fields: FieldReader): Pick<LogSummary, 'configurations' | 'peers'> {
   const configurations: ConfigurationRecord[] = [];
   for (let left = fields.number(); left > 0; left -= 1) {
     configurations.push({ index: logIndex(fields.number()), payload: fields.bytes() });
@@ -249,5 +229,5 @@ function decodeLists(fields: FieldReader): Pick<LogSummary, 'configurations' | '
   for (let left = fields.number(); left > 0; left -= 1) {
     peers.set(nodeId(fields.number()), fields.text());
   }
-  return { configurations, peers };
+  return { hardState, mark, last, tail, configurations, peers };
 }

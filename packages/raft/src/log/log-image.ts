@@ -18,7 +18,14 @@ import {
 } from '../core/numbers.ts';
 import type { TermRun } from '../core/raft-log.ts';
 import type { HardState, SnapshotMark } from '../core/ready.ts';
-import { type Frame, recordOffset } from './frame.ts';
+import {
+  type Frame,
+  type MarkRecord,
+  RecordType,
+  decodeMarkRecord,
+  isEntry,
+  recordOffset,
+} from './frame.ts';
 import { FrameIndex, type FrameLocation } from './frame-index.ts';
 import {
   type ConfigurationRecord,
@@ -26,7 +33,6 @@ import {
   type LogSummary,
   configurationsFrom,
 } from './head.ts';
-import { type MarkRecord, RecordType, decodeMarkRecord, isEntry } from './records.ts';
 
 /**
  * What the durable frames say, one applied after the other. Recovery and the running log use the same code, so that

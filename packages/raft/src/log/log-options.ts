@@ -38,14 +38,14 @@ export interface LogOptions {
   readonly groupId: number;
   /** What a new log begins with. Used only when the directory holds no log; `undefined`: there must be one. */
   readonly create: NewDirectory | undefined;
-  readonly segmentBytes?: SegmentBytes;
+  readonly segmentBytes?: SegmentBytes | undefined;
   /**
    * Bytes of segment files before the newest mark that are kept, for slow followers and for what the machine's store needs
    * of them. Default 256 MiB; 64 MiB where the disk has little room.
    */
-  readonly keepBytes?: number;
+  readonly keepBytes?: number | undefined;
   /** The most that is kept before the newest mark while `keepFrom` asks for it. Default 1 GiB; at least `keepBytes`. */
-  readonly keepBytesMax?: number;
+  readonly keepBytesMax?: number | undefined;
   /** Entries after this one are needed by a peer or a reader who can begin anew; `undefined`: none is. Asked at each compaction. */
   readonly keepFrom?: () => LogIndex | undefined;
   /** The first entry that the machine's store needs: it stays, whatever that takes. Asked at each compaction. */
@@ -58,7 +58,7 @@ export interface LogOptions {
    */
   readonly lacksRoom?: () => boolean;
   /** Size of the file that holds room for a full disk. Default 64 MiB; 0: there is none. */
-  readonly ballastBytes?: number;
+  readonly ballastBytes?: number | undefined;
   /** A forced new cluster, or a restored one, begins: this boot raises the cluster epoch of an existing log by 1. */
   readonly raisesEpoch?: boolean;
   /** Sees the log that is found before anything is written; throws when it must stay as it is. */

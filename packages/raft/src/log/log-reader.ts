@@ -11,10 +11,19 @@ import {
 import type { LogIndex } from '../core/numbers.ts';
 import type { BlockingFile, CommandPart, DiskFile } from '../ports.ts';
 import { type LogDirectory, segmentName } from './directory.ts';
-import { LogCorrupt, NotInLog, codeOf } from './errors.ts';
+import { LogCorrupt, NotInLog, isOutOfDescriptors } from './errors.ts';
 import { FRAME_HEADER_BYTES, claimedBytes, parseFrame, recordOffset } from './frame.ts';
 import type { FrameLocation, Run } from './frame-index.ts';
 import type { LogImage } from './log-image.ts';
+
+/** A frame of at most this size is read at once; of a larger one the headers, and then the payload that is wanted. */
+const READ_BYTES = 16_384;
+
+/** Files of segments that stay open. More than the log mostly has: a whole segment takes 64 MiB. */
+const FILES_MAX = 16;
+
+/** Bytes of headers that are kept in memory: a caller that does not read in the order of the log comes back to each frame. */
+const HEADERS_BYTES_MAX = 4_194_304;
 
 /** Reads the entries of `runs`, at most `maxBytes` of them, but at least one. Rejects with `LogCorrupt` when they rotted. */
 export async function readRuns(
@@ -62,7 +71,7 @@ function decodeRun(frame: Buffer, records: number, run: Run): EntryBatch | undef
   if (run.record + count > records) return undefined;
   if (recordIndex(frame, recordOffset(run.record)) !== run.first) return undefined;
   if (count === records)
-    return sliced(EntryBatch.decode(frame.subarray(recordOffset(0)), count), run);
+    return EntryBatch.decode(frame.subarray(recordOffset(0)), count)?.slice(run.from, run.through);
   const start = recordOffset(records) + payloadBytes(frame, 0, run.record);
   const end = start + payloadBytes(frame, run.record, run.record + count);
   const headers = recordOffset(run.record);
@@ -70,7 +79,7 @@ function decodeRun(frame: Buffer, records: number, run: Run): EntryBatch | undef
     frame.subarray(headers, headers + count * RECORD_HEADER_BYTES),
     frame.subarray(start, end),
   ]);
-  return sliced(EntryBatch.decode(bytes, count), run);
+  return EntryBatch.decode(bytes, count)?.slice(run.from, run.through);
 }
 
 function payloadBytes(frame: Buffer, from: number, to: number): number {
@@ -80,19 +89,6 @@ function payloadBytes(frame: Buffer, from: number, to: number): number {
   }
   return bytes;
 }
-
-function sliced(batch: EntryBatch | undefined, run: Run): EntryBatch | undefined {
-  return batch?.slice(run.from, run.through);
-}
-
-/** A frame of at most this size is read at once; of a larger one the headers, and then the payload that is wanted. */
-const READ_BYTES = 16_384;
-
-/** Files of segments that stay open. More than the log mostly has: a whole segment takes 64 MiB. */
-const FILES_MAX = 16;
-
-/** Bytes of headers that are kept in memory: a caller that does not read in the order of the log comes back to each frame. */
-const HEADERS_BYTES_MAX = 4_194_304;
 
 /** The record headers of a frame, which are what was written. */
 interface FrameHeaders extends Omit<FrameLocation, 'bytes'> {
@@ -256,8 +252,7 @@ export class CommandReader {
       try {
         return this.#directory.disk.openNow(path);
       } catch (error) {
-        const isOneTooMany = codeOf(error) === 'EMFILE' || codeOf(error) === 'ENFILE';
-        if (!isOneTooMany || this.#files.size === 0) throw error;
+        if (!isOutOfDescriptors(error) || this.#files.size === 0) throw error;
         this.#closeOldest();
       }
     }

@@ -7,6 +7,7 @@ import { type Frame, pageAligned, recordOffset } from './frame.ts';
 import { FrameBuilder, type Pending, measure, measureAll } from './frame-builder.ts';
 import type { Head } from './head.ts';
 import type { LogImage } from './log-image.ts';
+import type { LogOptions } from './log-options.ts';
 import {
   Growth,
   type OpenSegment,
@@ -23,7 +24,7 @@ import {
  */
 const FRAME_BYTES_MAX = 1_048_576;
 
-interface WriterOptions {
+interface WriterOptions extends Pick<LogOptions, 'lacksRoom' | 'newSalt' | 'onFailure'> {
   readonly directory: LogDirectory;
   readonly image: LogImage;
   readonly segment: OpenSegment;
@@ -35,10 +36,6 @@ interface WriterOptions {
   readonly segmentBytes: number;
   /** What a segment takes at first. */
   readonly smallBytes: number;
-  /** See `LogOptions.lacksRoom`. */
-  readonly lacksRoom: () => boolean;
-  readonly newSalt: () => number;
-  readonly onFailure: (error: Error) => void;
 }
 
 /** A frame that is durable, and how large its file is since. */
@@ -161,7 +158,7 @@ export class LogWriter {
   #givesRoom(): boolean {
     const { compaction, lacksRoom, smallBytes } = this.#options;
     const costBytes = this.restBytes + smallBytes;
-    return lacksRoom() && compaction.freedBytes(this.#plan().plan) > costBytes;
+    return lacksRoom?.() === true && compaction.freedBytes(this.#plan().plan) > costBytes;
   }
 
   async #append(items: readonly Pending[], bytes: number): Promise<Written> {

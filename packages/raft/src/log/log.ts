@@ -9,19 +9,12 @@ import {
   logTime,
   term,
 } from '../core/numbers.ts';
-import type { Install, LogWrite, SnapshotMark } from '../core/ready.ts';
+import { EMPTY_WRITE, type Install, type LogWrite, type SnapshotMark } from '../core/ready.ts';
 import type { CommandPart } from '../ports.ts';
 import { DirectoryLocked, NotInLog } from './errors.ts';
 import type { LogOptions, LogStats, Recovered } from './log-options.ts';
 import { readRuns } from './log-reader.ts';
 import { type Parts, lockInNeed, openLocked } from './open-log.ts';
-
-const NOTHING: LogWrite = {
-  hardState: undefined,
-  install: undefined,
-  truncateAfter: undefined,
-  batches: [],
-};
 
 /**
  * The durable log: term, vote, entries, truncations, snapshot marks and known peers in one ordered stream. Promises:
@@ -119,7 +112,7 @@ export class DurableLog {
     if (this.#closed) return;
     const isLate = mark.index < this.#marked.index || mark.generation < this.#marked.generation;
     if (isLate) {
-      this.#parts.writer.submit({ kind: 'write', write: NOTHING, done });
+      this.#parts.writer.submit({ kind: 'write', write: EMPTY_WRITE, done });
       return;
     }
     assert(mark.index <= this.durable, 'the store holds nothing that the log does not');

@@ -3,7 +3,7 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { BlockingFile, DirectoryLock, Disk, DiskFile, OpenMode } from '../ports.ts';
-import { codeOf } from './errors.ts';
+import { codeOf, isOutOfDescriptors } from './errors.ts';
 import { lockDirectory } from './node-lock.ts';
 
 /** On Linux a write through this is durable when it returns: one trip to the thread pool instead of two. */
@@ -196,8 +196,7 @@ async function opened(file: string, flags: string | number): Promise<number> {
     try {
       return await called<number>((back) => fs.open(file, flags, 0o644, back));
     } catch (error) {
-      const isOneTooMany = codeOf(error) === 'EMFILE' || codeOf(error) === 'ENFILE';
-      if (!isOneTooMany || performance.now() >= giveUpAtMs) throw error;
+      if (!isOutOfDescriptors(error) || performance.now() >= giveUpAtMs) throw error;
       await setTimeout(REOPEN_MS);
     }
   }

@@ -1,4 +1,3 @@
-import { assert } from '../core/assert.ts';
 import type { LogTime } from '../core/numbers.ts';
 import type { DirectoryLock, Disk } from '../ports.ts';
 import { Ballast } from './ballast.ts';
@@ -8,7 +7,7 @@ import {
   createBootSegment,
   createFirstSegment,
 } from './boot-segment.ts';
-import { Compaction, KEEP_BYTES, KEEP_BYTES_MAX, Retention } from './compaction.ts';
+import { Compaction, Retention } from './compaction.ts';
 import {
   BALLAST,
   BALLAST_TEMP,
@@ -30,9 +29,6 @@ const SEGMENT_BYTES: SegmentBytes = { first: 67_108_864, later: 67_108_864 };
 
 /** The room that is held back for the moment when the disk is full: what is written then is small. */
 const BALLAST_BYTES = 67_108_864;
-
-/** Begins the next segment early when it gives free so many times the size of a segment. */
-const HURRY_SEGMENTS = 2;
 
 /** A boot writes the frames of the last segment again when they fill at most this part of it, and no more than so much. */
 const CARRIED_PART = 1 / 4;
@@ -73,7 +69,7 @@ export async function lockInNeed(
 
 /** Opens the log in a directory that is locked. */
 export async function openLocked(options: LogOptions, lock: DirectoryLock): Promise<Parts> {
-  const { newSalt, onFailure, groupId, segmentBytes = SEGMENT_BYTES } = options;
+  const { newSalt, groupId, segmentBytes = SEGMENT_BYTES } = options;
   const directory = new LogDirectory(options.disk, options.directory);
   const carriedBytesMax = Math.min(segmentBytes.first * CARRIED_PART, CARRIED_BYTES_MAX);
   const found = await new Recovery(directory, carriedBytesMax).run();
@@ -92,35 +88,16 @@ export async function openLocked(options: LogOptions, lock: DirectoryLock): Prom
   const spare = new SpareSegment(directory, segmentBytes.later * SPARE_PART);
   await spare.find();
   const { pace, ballastBytes = BALLAST_BYTES } = options;
-  const reserves = { spare, ballast: new Ballast(directory, { bytes: ballastBytes, pace }) };
+  const ballast = new Ballast(directory, { bytes: ballastBytes, pace });
   const commands = new CommandReader(directory, image);
   commands.follow(segment.head.segment, []);
-  const shared = { ...booted, ...reserves, directory, commands };
-  const compaction = compactionOf(options, { ...shared, segmentBytes });
-  const { onSlowWrite = () => undefined, lacksRoom = () => false } = options;
-  const times = new WriteTimes(options.pace?.nowMs ?? (() => 0), onSlowWrite);
-  const parts = { directory, image, ...reserves, compaction, commands, times };
+  const times = new WriteTimes(pace?.nowMs ?? (() => 0), (ms) => options.onSlowWrite?.(ms));
+  const parts = { directory, image, spare, ballast, commands, times };
+  const shared = { ...options, ...parts, segmentBytes: segmentBytes.later };
+  const compaction = new Compaction({ ...shared, retention: new Retention(options) }, booted.held);
   const smallBytes = Math.min(segmentBytes.first, STEP_BYTES_MAX);
-  const sizes = { segmentBytes: segmentBytes.later, smallBytes };
-  const writing = { segment, lacksRoom, newSalt, onFailure };
-  const writer = new LogWriter({ ...parts, ...sizes, ...writing });
-  return { ...parts, lock, writer, recovered };
-}
-
-function compactionOf(
-  options: LogOptions,
-  parts: Pick<Parts, 'directory' | 'image' | 'spare' | 'commands'> &
-    Pick<BootedLog, 'held'> & { readonly segmentBytes: SegmentBytes },
-): Compaction {
-  const { keepBytes = KEEP_BYTES, keepBytesMax = Math.max(keepBytes, KEEP_BYTES_MAX) } = options;
-  const { keepFrom = () => undefined, neededFrom = () => undefined } = options;
-  const { freeBytes = () => undefined, onCompacted = () => undefined } = options;
-  assert(keepBytes <= keepBytesMax, 'a snapshot on its way keeps no less than none');
-  const { held, segmentBytes, ...others } = parts;
-  const { later } = segmentBytes;
-  const sizes = { hurryBytes: HURRY_SEGMENTS * later, segmentBytes: later };
-  const retention = new Retention({ keepBytes, keepBytesMax, keepFrom, neededFrom, freeBytes });
-  return new Compaction({ ...others, ...sizes, retention, onCompacted }, held);
+  const writer = new LogWriter({ ...shared, compaction, segment, smallBytes });
+  return { ...parts, compaction, lock, writer, recovered };
 }
 
 /** Goes on with the log that was found, or makes one. */

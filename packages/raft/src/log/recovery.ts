@@ -1,22 +1,17 @@
-import { recordIndex, recordType } from '../core/entries.ts';
 import { type LogIndex, logIndex } from '../core/numbers.ts';
 import { type HeldSegment, heldSegment } from './compaction.ts';
-import { type LogDirectory, segmentName } from './directory.ts';
+import { BALLAST, type LogDirectory, SPARE, segmentName } from './directory.ts';
 import { LogCorrupt } from './errors.ts';
-import { type Frame, damagedRecord, recordOffset, sectorAligned } from './frame.ts';
-import { type FrameName, type Head, repeats } from './head.ts';
+import { damagedRecord, sectorAligned } from './frame.ts';
+import { type FrameName, type Head, decodeHead, repeats } from './head.ts';
 import { LogImage } from './log-image.ts';
-import { isEntry } from './records.ts';
-import { type LiveSegment, SegmentCursor, SegmentReader, liveSegments } from './segment-reader.ts';
-import { type CarriedFrames, CarriedFramesChoice } from './torn-tail.ts';
-
-/** What was read of one segment. */
-export interface SegmentSurvey {
-  readonly file: string;
-  readonly bytes: number;
-  frames: number;
-  entries: number;
-}
+import {
+  type LiveSegment,
+  SegmentCursor,
+  SegmentReader,
+  type SegmentSurvey,
+} from './segment-reader.ts';
+import { type CarriedFrames, replayTail } from './torn-tail.ts';
 
 export interface RecoveredLog {
   readonly image: LogImage;
@@ -37,7 +32,7 @@ export class Recovery {
   /** Kept up to date while the recovery runs, so that a report can tell how far it came. */
   readonly survey: SegmentSurvey[] = [];
 
-  /** `carriedBytesMax`: see `CarriedFramesChoice.choose`. */
+  /** `carriedBytesMax`: see `replayTail`. */
   constructor(directory: LogDirectory, carriedBytesMax: number) {
     this.#directory = directory;
     this.#carriedBytesMax = carriedBytesMax;
@@ -60,9 +55,12 @@ export class Recovery {
     for (const [i, segment] of segments.entries()) {
       requireHead(segment, end, image);
       const next = segments[i + 1];
-      if (next !== undefined) end = await this.#recoverSegment(segment, next.head.previous, image);
+      if (next === undefined) break;
+      end = await this.#reading(segment, image, (cursor) => replay(cursor, next.head.previous));
     }
-    const { carried, tornBytes } = await this.#recoverLastSegment(last, image);
+    const { carried, tornBytes } = await this.#reading(last, image, (cursor) =>
+      replayTail(cursor, this.#carriedBytesMax),
+    );
     requireAllEntries(image, last.head);
     const clean = image.endsClean && tornBytes === 0;
     const held = segments.map((segment, i) =>
@@ -71,74 +69,82 @@ export class Recovery {
     return { image, held, head: last.head, carried, clean, tornBytes };
   }
 
-  /** Applies the frames of a segment up to and including `end`: what stands behind it is void. */
-  async #recoverSegment(segment: LiveSegment, end: FrameName, image: LogImage): Promise<FrameName> {
-    return this.#reading(segment, async (reader, survey) => {
-      const cursor = new SegmentCursor(segment);
-      while (cursor.name.sequence < end.sequence) {
-        const frame = await reader.frame(cursor.offset);
-        if (frame === undefined || !cursor.isNext(frame)) {
-          throw damage(cursor, image, 'a frame is missing or its headers are damaged');
-        }
-        requirePayloads(frame, cursor, image);
-        applyNext(frame, cursor, image, survey);
-      }
-      return cursor.name;
-    });
-  }
-
-  /** Applies the frames of the last segment and finds out where the log ends. */
-  async #recoverLastSegment(
+  async #reading<T>(
     segment: LiveSegment,
     image: LogImage,
-  ): Promise<{ carried: CarriedFrames; tornBytes: number }> {
-    return this.#reading(segment, async (reader, survey) => {
-      const cursor = new SegmentCursor(segment);
-      const carrying = new CarriedFramesChoice(cursor.carrying(0, image.summary()));
-      for (;;) {
-        const frame = await reader.frame(cursor.offset);
-        if (frame === undefined || frame.salt !== segment.salt) break;
-        if (!cursor.isNext(frame))
-          throw damage(cursor, image, 'a frame before this one is missing');
-        if (damagedRecord(frame) !== undefined) break;
-        carrying.pass(cursor.carrying(sectorAligned(frame.bytes.length), image.summary()));
-        applyNext(frame, cursor, image, survey);
-      }
-      const tornBytes = await this.#tornBytes(reader, cursor, image);
-      return { carried: carrying.choose(this.#carriedBytesMax, image.endsClean), tornBytes };
-    });
-  }
-
-  /**
-   * Rule 2: what is not right is the torn last frame only if no later frame follows, because a later one is begun when
-   * this one is durable. Returns the length of the torn frame as far as it can be told; 0 when there is none.
-   */
-  async #tornBytes(reader: SegmentReader, cursor: SegmentCursor, image: LogImage): Promise<number> {
-    const { salt } = cursor.segment;
-    const later = await reader.find(cursor.offset, salt, (frame) => cursor.isLater(frame));
-    const torn = await reader.frame(cursor.offset);
-    const own = torn !== undefined && torn.salt === salt;
-    if (later !== undefined) {
-      if (own) requirePayloads(torn, cursor, image);
-      throw damage(cursor, image, `a frame is damaged, and a later one stands at byte ${later}`);
-    }
-    if (own) return sectorAligned(torn.bytes.length);
-    if (!cursor.segment.head.zeroFilled) return 0;
-    return (await reader.endOfContent(cursor.offset)) - cursor.offset;
-  }
-
-  async #reading<T>(
-    { head }: LiveSegment,
-    use: (reader: SegmentReader, survey: SegmentSurvey) => Promise<T>,
+    use: (cursor: SegmentCursor) => Promise<T>,
   ): Promise<T> {
-    const file = segmentName(head.segment);
-    return this.#directory.withFile(file, 'read', async (opened) => {
-      const reader = await SegmentReader.over(opened);
-      const survey = { file, bytes: reader.bytes, frames: 0, entries: 0 };
-      this.survey.push(survey);
-      return use(reader, survey);
+    return this.#directory.withFile(segmentName(segment.head.segment), 'read', async (file) => {
+      const cursor = new SegmentCursor(segment, new SegmentReader(file, await file.size()), image);
+      this.survey.push(cursor.survey);
+      return use(cursor);
     });
   }
+}
+
+/**
+ * The segments that the log consists of, oldest first: the newest one, the one that its head continues, and so on down
+ * to the oldest that the newest needs. Others are left over from earlier boots. Empty when there is no log.
+ */
+async function liveSegments(directory: LogDirectory): Promise<LiveSegment[]> {
+  const { segments, spare, ballast } = await directory.contents();
+  const newest = segments.at(-1);
+  if (newest === undefined) {
+    if (spare) throw damaged(SPARE, 'a spare segment is here, but no segment');
+    if (ballast) throw damaged(BALLAST, 'the ballast is here, but no segment');
+    return [];
+  }
+  const last = await readHead(directory, newest);
+  const live = [last];
+  for (let oldest = last; oldest.head.segment !== last.head.firstSegment;) {
+    const { segment } = oldest.head.previous;
+    if (!segments.includes(segment)) {
+      throw damaged(
+        segmentName(segment),
+        `missing, but ${segmentName(oldest.head.segment)} continues it`,
+      );
+    }
+    if (segment < last.head.firstSegment || segment >= oldest.head.segment) {
+      throw damaged(segmentName(oldest.head.segment), 'the head continues an impossible segment');
+    }
+    oldest = await readHead(directory, segment);
+    live.unshift(oldest);
+  }
+  return live;
+}
+
+async function readHead(directory: LogDirectory, segment: number): Promise<LiveSegment> {
+  const name = segmentName(segment);
+  return directory.withFile(name, 'read', async (file) => {
+    const reader = new SegmentReader(file, await file.size());
+    const frame = await reader.frame(0);
+    if (frame === undefined || damagedRecord(frame) !== undefined) {
+      throw damaged(name, 'the head is damaged');
+    }
+    const head = decodeHead(frame);
+    if (typeof head === 'string') throw damaged(name, head);
+    if (head.segment !== segment)
+      throw damaged(name, `the head is that of segment ${head.segment}`);
+    const headBytes = sectorAligned(frame.bytes.length);
+    return { head, salt: frame.salt, headChecksum: frame.checksum, headBytes };
+  });
+}
+
+function damaged(file: string, why: string): LogCorrupt {
+  return new LogCorrupt({ file, offset: 0, index: undefined, why });
+}
+
+/** Applies the frames of a segment up to and including `end`: anything after it is void. */
+async function replay(cursor: SegmentCursor, end: FrameName): Promise<FrameName> {
+  while (cursor.name.sequence < end.sequence) {
+    const frame = await cursor.reader.frame(cursor.offset);
+    if (frame === undefined || !cursor.isNext(frame)) {
+      throw cursor.damage('a frame is missing or its headers are damaged');
+    }
+    cursor.requirePayloads(frame);
+    cursor.apply(frame);
+  }
+  return cursor.name;
 }
 
 function imageFrom({ head }: LiveSegment): LogImage {
@@ -173,39 +179,4 @@ function requireAllEntries(image: LogImage, head: Head): void {
 function headDamage({ segment }: Head, why: string, last: LogIndex): LogCorrupt {
   const index = logIndex(last + 1);
   return new LogCorrupt({ file: segmentName(segment), offset: 0, index, why });
-}
-
-function requirePayloads(frame: Frame, cursor: SegmentCursor, image: LogImage): void {
-  const record = damagedRecord(frame);
-  if (record === undefined) return;
-  const header = recordOffset(record);
-  const ofEntry = isEntry(recordType(frame.bytes, header));
-  const index = ofEntry ? recordIndex(frame.bytes, header) : logIndex(image.last + 1);
-  throw damage(cursor, image, 'a payload is not what was written', index);
-}
-
-function applyNext(
-  frame: Frame,
-  cursor: SegmentCursor,
-  image: LogImage,
-  survey: SegmentSurvey,
-): void {
-  const { offset } = cursor;
-  const { segment } = cursor.segment.head;
-  const why = image.apply(frame, { segment, offset, bytes: frame.bytes.length });
-  if (why !== undefined) throw damage(cursor, image, why);
-  cursor.pass(frame);
-  survey.frames += 1;
-  for (let record = 0; record < frame.records; record += 1) {
-    if (isEntry(recordType(frame.bytes, recordOffset(record)))) survey.entries += 1;
-  }
-}
-
-function damage(cursor: SegmentCursor, image: LogImage, why: string, index?: LogIndex): LogCorrupt {
-  return new LogCorrupt({
-    file: segmentName(cursor.segment.head.segment),
-    offset: cursor.offset,
-    index: index ?? logIndex(image.last + 1),
-    why,
-  });
 }

@@ -1,6 +1,6 @@
-import { RECORD_HEADER_BYTES } from '../core/entries.ts';
+import { RECORD_HEADER_BYTES, recordIndex, recordType } from '../core/entries.ts';
 import type { DiskFile } from '../ports.ts';
-import { BALLAST, type LogDirectory, SPARE, segmentName } from './directory.ts';
+import { segmentName } from './directory.ts';
 import { LogCorrupt } from './errors.ts';
 import {
   FRAME_HEADER_BYTES,
@@ -9,11 +9,13 @@ import {
   claimedBytes,
   claimedSalt,
   damagedRecord,
+  isEntry,
   parseFrame,
+  recordOffset,
   sectorAligned,
 } from './frame.ts';
-import { type FrameName, type Head, type LogSummary, decodeHead } from './head.ts';
-import type { CarriedFrames } from './torn-tail.ts';
+import type { FrameName, Head } from './head.ts';
+import type { LogImage } from './log-image.ts';
 
 /** A segment that the log consists of, with what its head says. */
 export interface LiveSegment {
@@ -23,68 +25,31 @@ export interface LiveSegment {
   readonly headBytes: number;
 }
 
-/**
- * The segments that the log consists of, oldest first: the newest one, the one that its head continues, and so on down
- * to the oldest that the newest needs. Others are left over from earlier boots. Empty when there is no log.
- */
-export async function liveSegments(directory: LogDirectory): Promise<LiveSegment[]> {
-  const { segments, spare, ballast } = await directory.contents();
-  const newest = segments.at(-1);
-  if (newest === undefined) {
-    if (spare) throw damaged(SPARE, 'a spare segment is here, but no segment');
-    if (ballast) throw damaged(BALLAST, 'the ballast is here, but no segment');
-    return [];
-  }
-  const last = await readHead(directory, newest);
-  const live = [last];
-  for (let oldest = last; oldest.head.segment !== last.head.firstSegment;) {
-    const { segment } = oldest.head.previous;
-    if (!segments.includes(segment)) {
-      throw damaged(
-        segmentName(segment),
-        `missing, but ${segmentName(oldest.head.segment)} continues it`,
-      );
-    }
-    if (segment < last.head.firstSegment || segment >= oldest.head.segment) {
-      throw damaged(segmentName(oldest.head.segment), 'the head continues an impossible segment');
-    }
-    oldest = await readHead(directory, segment);
-    live.unshift(oldest);
-  }
-  return live;
-}
-
-async function readHead(directory: LogDirectory, segment: number): Promise<LiveSegment> {
-  const name = segmentName(segment);
-  return directory.withFile(name, 'read', async (file) => {
-    const reader = await SegmentReader.over(file);
-    const frame = await reader.frame(0);
-    if (frame === undefined || damagedRecord(frame) !== undefined) {
-      throw damaged(name, 'the head is damaged');
-    }
-    const head = decodeHead(frame);
-    if (typeof head === 'string') throw damaged(name, head);
-    if (head.segment !== segment)
-      throw damaged(name, `the head is that of segment ${head.segment}`);
-    const headBytes = sectorAligned(frame.bytes.length);
-    return { head, salt: frame.salt, headChecksum: frame.checksum, headBytes };
-  });
-}
-
-function damaged(file: string, why: string): LogCorrupt {
-  return new LogCorrupt({ file, offset: 0, index: undefined, why });
+/** What was read of one segment. */
+export interface SegmentSurvey {
+  readonly file: string;
+  readonly bytes: number;
+  frames: number;
+  entries: number;
 }
 
 /** Where recovery stands in a segment: `name` is the last frame of the log that it passed. */
 export class SegmentCursor {
   readonly segment: LiveSegment;
+  readonly reader: SegmentReader;
+  readonly image: LogImage;
+  readonly survey: SegmentSurvey;
   offset: number;
   name: FrameName;
   /** What the next frame repeats. */
   #chain: number;
 
   /** Starts behind the head. */
-  constructor(segment: LiveSegment) {
+  constructor(segment: LiveSegment, reader: SegmentReader, image: LogImage) {
+    const file = segmentName(segment.head.segment);
+    this.survey = { file, bytes: reader.bytes, frames: 0, entries: 0 };
+    this.reader = reader;
+    this.image = image;
     this.segment = segment;
     this.offset = segment.headBytes;
     this.name = segment.head.previous;
@@ -102,18 +67,33 @@ export class SegmentCursor {
     return salt === this.segment.salt && sequence > this.name.sequence + 1;
   }
 
-  pass(frame: Frame): void {
-    const { sequence, checksum } = frame;
-    this.offset += sectorAligned(frame.bytes.length);
-    this.name = { segment: this.segment.head.segment, sequence, checksum };
+  /** Applies the next frame to the image and moves past it. */
+  apply(frame: Frame): void {
+    const { sequence, checksum, bytes } = frame;
+    const { segment } = this.segment.head;
+    const why = this.image.apply(frame, { segment, offset: this.offset, bytes: bytes.length });
+    if (why !== undefined) throw this.damage(why);
+    this.offset += sectorAligned(bytes.length);
+    this.name = { segment, sequence, checksum };
     this.#chain = checksum;
+    this.survey.frames += 1;
+    for (let record = 0; record < frame.records; record += 1) {
+      if (isEntry(recordType(bytes, recordOffset(record)))) this.survey.entries += 1;
+    }
   }
 
-  /** The next `bytes` bytes, to be carried over behind what was passed. */
-  carrying(bytes: number, summary: LogSummary): CarriedFrames {
-    const { segment } = this.segment.head;
-    const { offset, name } = this;
-    return { segment, from: offset, to: offset + bytes, previous: name, summary };
+  requirePayloads(frame: Frame): void {
+    const record = damagedRecord(frame);
+    if (record === undefined) return;
+    const header = recordOffset(record);
+    const ofEntry = isEntry(recordType(frame.bytes, header));
+    const index = ofEntry ? recordIndex(frame.bytes, header) : undefined;
+    throw this.damage('a payload is not what was written', index);
+  }
+
+  /** The error for damage at this position. `index`: the first entry that cannot be trusted. */
+  damage(why: string, index = this.image.last + 1): LogCorrupt {
+    return new LogCorrupt({ file: this.survey.file, offset: this.offset, index, why });
   }
 }
 
@@ -126,13 +106,9 @@ export class SegmentReader {
   #window = Buffer.alloc(0);
   #start = 0;
 
-  private constructor(file: DiskFile, bytes: number) {
+  constructor(file: DiskFile, bytes: number) {
     this.#file = file;
     this.bytes = bytes;
-  }
-
-  static async over(file: DiskFile): Promise<SegmentReader> {
-    return new SegmentReader(file, await file.size());
   }
 
   /**

@@ -1,4 +1,6 @@
+import { damagedRecord, sectorAligned } from './frame.ts';
 import type { FrameName, LogSummary } from './head.ts';
+import type { SegmentCursor } from './segment-reader.ts';
 
 /**
  * The frames in the bytes `from … to` of the last segment, which the next boot writes again behind `previous`.
@@ -12,30 +14,54 @@ export interface CarriedFrames {
   readonly summary: LogSummary;
 }
 
-/** Chooses what the next boot carries over, while recovery passes the frames of the last segment. */
-export class CarriedFramesChoice {
-  readonly #start: CarriedFrames;
-  #last: CarriedFrames;
-
-  /** `start` lies right behind the head. */
-  constructor(start: CarriedFrames) {
-    this.#start = start;
-    this.#last = start;
+/**
+ * Applies the frames of the last segment up to the first that is not whole, and chooses the ones to carry over: all when
+ * they take at most `carriedBytesMax`, so that boots that write little leave no files behind; otherwise only the last
+ * one, which may never have been synced.
+ */
+export async function replayTail(
+  cursor: SegmentCursor,
+  carriedBytesMax: number,
+): Promise<{ carried: CarriedFrames; tornBytes: number }> {
+  const first = carrying(cursor, 0);
+  let last = first;
+  for (;;) {
+    const frame = await cursor.reader.frame(cursor.offset);
+    if (frame === undefined || frame.salt !== cursor.segment.salt) break;
+    if (!cursor.isNext(frame)) throw cursor.damage('a frame before this one is missing');
+    if (damagedRecord(frame) !== undefined) break;
+    last = carrying(cursor, sectorAligned(frame.bytes.length));
+    cursor.apply(frame);
   }
+  const tornBytes = await measureTorn(cursor);
+  // A clean-shutdown mark is dropped: it only says that the frames before it are durable.
+  const to = cursor.image.endsClean ? last.from : last.to;
+  const start = to - first.from <= carriedBytesMax ? first : last;
+  return { carried: { ...start, to }, tornBytes };
+}
 
-  /** A frame was found at `last.from`. */
-  pass(last: CarriedFrames): void {
-    this.#last = last;
-  }
+/** The next `bytes` bytes at the cursor. */
+function carrying(
+  { segment: { head }, offset: from, name, image }: SegmentCursor,
+  bytes: number,
+): CarriedFrames {
+  const summary = image.summary();
+  return { segment: head.segment, from, to: from + bytes, previous: name, summary };
+}
 
-  /**
-   * All frames when they make at most `maxBytes`, so that boots that write little leave nothing behind; else only the
-   * last one (rule 3), which may never have been synced. A clean-shutdown mark is dropped: it has done its duty, and
-   * the frames before it are known to be durable.
-   */
-  choose(maxBytes: number, endsClean: boolean): CarriedFrames {
-    const to = endsClean ? this.#last.from : this.#last.to;
-    if (to - this.#start.from <= maxBytes) return { ...this.#start, to };
-    return { ...this.#last, to };
+/**
+ * The length of the torn frame at the cursor, as far as it can be told; 0 when there is none. A frame is begun only when
+ * the one before is durable, so a bad frame with a later one behind it is corruption and is never cut.
+ */
+async function measureTorn(cursor: SegmentCursor): Promise<number> {
+  const { reader, offset, segment } = cursor;
+  const later = await reader.find(offset, segment.salt, (frame) => cursor.isLater(frame));
+  const torn = await reader.frame(offset);
+  const own = torn !== undefined && torn.salt === segment.salt;
+  if (later !== undefined) {
+    if (own) cursor.requirePayloads(torn);
+    throw cursor.damage(`a frame is damaged, and a later one stands at byte ${later}`);
   }
+  if (own) return sectorAligned(torn.bytes.length);
+  return segment.head.zeroFilled ? (await reader.endOfContent(offset)) - offset : 0;
 }

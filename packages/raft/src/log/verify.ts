@@ -5,7 +5,8 @@ import type { Disk, LoggedCommands } from '../ports.ts';
 import { type DirectoryContents, LogDirectory } from './directory.ts';
 import { type Damage, DirectoryLocked, LogCorrupt, NoLog, codeOf } from './errors.ts';
 import { CommandReader } from './log-reader.ts';
-import { type RecoveredLog, Recovery, type SegmentSurvey } from './recovery.ts';
+import { Recovery } from './recovery.ts';
+import type { SegmentSurvey } from './segment-reader.ts';
 
 /** What `rrmq-node verify` found; with a problem, as far as it could read. */
 interface VerifyReport {
@@ -37,38 +38,45 @@ interface VerifyReport {
   readonly problem: Damage | undefined;
 }
 
-/** Frames carried over by a next boot; nothing is written here. */
-const CARRIED_BYTES = 0;
-
 /**
  * Reads the whole log in `directory` and changes nothing in it. Rejects with `DirectoryLocked` while a process works on
  * it, with `NoLog` when there is none, and with the disk's own errors.
  */
 export async function verifyDirectory(disk: Disk, directory: string): Promise<VerifyReport> {
-  await requireLog(disk, directory);
+  const files = new LogDirectory(disk, directory);
+  // A directory that holds something else is left alone: not even a lock is taken there.
+  const seen = await files.contents().catch(asNothing);
+  if (seen.segments.length === 0 && !seen.spare && !seen.ballast) throw new NoLog(directory);
   const lock = await disk.lock(directory);
   if (lock === undefined) throw new DirectoryLocked(directory);
   try {
-    const recovery = new Recovery(new LogDirectory(disk, directory), CARRIED_BYTES);
-    const found = await run(recovery);
+    const recovery = new Recovery(files, 0);
+    const found = await recovery.run().catch(asDamage);
     if (found === undefined) throw new NoLog(directory);
-    const { spare, ballast } = await contentsOf(disk, directory);
-    const { image } = recovery;
-    const commands = image && new CommandReader(new LogDirectory(disk, directory), image);
-    return { ...report(directory, recovery, found), spare, ballast, commands };
+    const { spare, ballast } = await files.contents();
+    const { survey, image } = recovery;
+    const mark = image?.mark;
+    const corrupt = found instanceof LogCorrupt;
+    return {
+      directory,
+      segments: survey,
+      frames: survey.reduce((sum, { frames }) => sum + frames, 0),
+      entries: survey.reduce((sum, { entries }) => sum + entries, 0),
+      last: image?.last,
+      termRuns: image?.termRuns ?? [],
+      compacted: image?.compacted.index,
+      firstSegment: survey[0]?.file,
+      mark: mark && { index: mark.index, term: mark.term, generation: mark.generation },
+      clean: corrupt ? false : found.clean,
+      tornBytes: corrupt ? 0 : found.tornBytes,
+      problem: corrupt ? damageOf(found) : undefined,
+      spare,
+      ballast,
+      commands: image && new CommandReader(files, image),
+    };
   } finally {
     await lock.release();
   }
-}
-
-async function contentsOf(disk: Disk, directory: string): Promise<DirectoryContents> {
-  return new LogDirectory(disk, directory).contents();
-}
-
-/** A directory of something else is left as it is: not even a lock is taken there. */
-async function requireLog(disk: Disk, directory: string): Promise<void> {
-  const { segments, spare, ballast } = await contentsOf(disk, directory).catch(asNothing);
-  if (segments.length === 0 && !spare && !ballast) throw new NoLog(directory);
 }
 
 /** The directory is missing, or no directory. */
@@ -77,43 +85,10 @@ function asNothing(error: unknown): DirectoryContents {
   return { segments: [], spare: false, ballast: false };
 }
 
-async function run(recovery: Recovery): Promise<RecoveredLog | LogCorrupt | undefined> {
-  try {
-    return await recovery.run();
-  } catch (error) {
-    if (error instanceof LogCorrupt) return error;
-    throw error;
-  }
+function asDamage(error: unknown): LogCorrupt {
+  if (!(error instanceof LogCorrupt)) throw error;
+  return error;
 }
-
-function report(
-  directory: string,
-  recovery: Recovery,
-  found: RecoveredLog | LogCorrupt,
-): Omit<VerifyReport, 'spare' | 'ballast' | 'commands'> {
-  const { survey, image } = recovery;
-  const corrupt = found instanceof LogCorrupt;
-  return {
-    directory,
-    segments: survey,
-    frames: survey.reduce((sum, { frames }) => sum + frames, 0),
-    entries: survey.reduce((sum, { entries }) => sum + entries, 0),
-    last: image?.last,
-    termRuns: image?.termRuns ?? [],
-    compacted: image?.compacted.index,
-    firstSegment: survey[0]?.file,
-    mark: image?.mark && nameOf(image.mark),
-    clean: corrupt ? false : found.clean,
-    tornBytes: corrupt ? 0 : found.tornBytes,
-    problem: corrupt ? damageOf(found) : undefined,
-  };
-}
-
-const nameOf = ({ index, term, generation }: SnapshotMark): VerifyReport['mark'] => ({
-  index,
-  term,
-  generation,
-});
 
 const damageOf = ({ file, offset, index, why }: LogCorrupt): Damage => ({
   file,

@@ -33,6 +33,8 @@ export class Acknowledgements {
   readonly #asked = new Map<NodeId, { readonly term: Term; readonly round: number }>();
   /** What was said, by who said it, to whom, and in which term. */
   readonly #said = new Map<number, Said>();
+  /** Nodes that came back with an empty disk. They forgot what they promised, so they must never count again (W12). */
+  readonly #wiped = new Set<NodeId>();
   readonly #kept = new Map<NodeId, Kept>();
   /** What each transfer of a snapshot covers. */
   readonly #transfers = new Map<string, Pick<InstallSnapshot['snapshot'], 'index' | 'term'>>();
@@ -45,6 +47,10 @@ export class Acknowledgements {
     this.#boots.set(id, boot);
   }
 
+  wiped(id: NodeId): void {
+    this.#wiped.add(id);
+  }
+
   /** Somebody changed the disk of this node: it may lack what it acknowledged. */
   forget(id: NodeId): void {
     this.#kept.delete(id);
@@ -52,6 +58,9 @@ export class Acknowledgements {
 
   /** Called for every rpc that leaves a node; `core` is the sender. */
   sent(rpc: Rpc, core: Raft): void {
+    if (this.#wiped.has(rpc.from) && counts(rpc)) {
+      violated(`node ${rpc.from}, whose disk was wiped, takes part again by a ${rpc.kind}`);
+    }
     switch (rpc.kind) {
       case 'heartbeat':
         this.#asked.set(rpc.from, rpc);
@@ -173,24 +182,6 @@ const isReply = ({ kind }: Rpc): boolean => REPLIES.has(kind);
 
 const keyOf = ({ from, to, term }: Pick<Rpc, 'from' | 'to' | 'term'>): number =>
   (term * IDS_MAX + from) * IDS_MAX + to;
-
-/**
- * Nodes that came back under their old id with an empty disk. They have forgotten votes and acknowledgements that others
- * count on, so that nobody may hear another one from them (W12 of the scenarios).
- */
-export class WipedNodes {
-  readonly #ids = new Set<NodeId>();
-
-  add(id: NodeId): void {
-    this.#ids.add(id);
-  }
-
-  /** Called for every rpc that leaves a node. */
-  sent(rpc: Rpc): void {
-    if (this.#ids.size === 0 || !this.#ids.has(rpc.from) || !counts(rpc)) return;
-    violated(`node ${rpc.from}, whose disk was wiped, takes part again by a ${rpc.kind}`);
-  }
-}
 
 function counts(rpc: Rpc): boolean {
   if (rpc.kind === 'vote-reply') return rpc.granted && !rpc.pre;

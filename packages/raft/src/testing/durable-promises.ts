@@ -10,9 +10,8 @@ import {
 } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
 import type { Rpc } from '../core/rpc.ts';
-import { claimedBytes, parseFrame, recordOffset } from '../log/frame.ts';
+import { RecordType, claimedBytes, isEntry, parseFrame, recordOffset } from '../log/frame.ts';
 import type { Recovered } from '../log/log-options.ts';
-import { RecordType, isEntry } from '../log/records.ts';
 import { hasMajority, violated } from './safety-violated.ts';
 
 /**

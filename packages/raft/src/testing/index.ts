@@ -1,10 +1,9 @@
-export { lastFrame } from './last-frame.ts';
 export type { ClocksSet, ExecutedEntry, TermStart } from './observed-machine.ts';
 export { Safety } from './safety.ts';
 export { SafetyViolated } from './safety-violated.ts';
 export { DIRECTORY, SimCluster } from './sim-cluster.ts';
 export type { SimBoot, SimClusterOptions, SimMachineHost } from './sim-cluster-options.ts';
-export { SimDisk, type SimDiskImage } from './sim-disk.ts';
+export { SimDisk, type SimDiskImage, lastFrame } from './sim-disk.ts';
 export { SimNetwork } from './sim-network.ts';
 export type { SimProcess } from './sim-process.ts';
 export type { SimNetworkFaults } from './sim-stream.ts';

@@ -4,7 +4,7 @@ import { type LogIndex, type NodeId, type Term, logIndex } from '../core/numbers
 import type { Raft } from '../core/raft.ts';
 import type { Rpc } from '../core/rpc.ts';
 import type { Recovered } from '../log/log-options.ts';
-import { Acknowledgements, WipedNodes } from './acknowledgements.ts';
+import { Acknowledgements } from './acknowledgements.ts';
 import { DurablePromises } from './durable-promises.ts';
 import { KnownConfigurations, requireElected } from './known-configurations.ts';
 import { MemoryBounds, type MemoryLimits } from './memory-bounds.ts';
@@ -39,7 +39,6 @@ export class Safety {
   readonly memory: MemoryBounds;
   readonly #acknowledgements = new Acknowledgements((id) => this.promises.log(id));
   readonly #configurations = new KnownConfigurations((index) => this.#committedTerms[index]);
-  readonly #wiped = new WipedNodes();
   readonly #leaders = new Map<Term, NodeId>();
   readonly #votes = new Map<string, NodeId>();
   readonly #seen = new Map<Raft, Seen>();
@@ -90,7 +89,6 @@ export class Safety {
   sent(rpc: Rpc, core: Raft): void {
     this.promises.sent(rpc, core);
     this.#acknowledgements.sent(rpc, core);
-    this.#wiped.sent(rpc);
     if (rpc.kind === 'install-snapshot') this.#configurations.named(rpc.snapshot);
     this.memory.sent(rpc, core);
     const before = this.#votedIn.get(rpc.from) ?? 0;
@@ -131,7 +129,7 @@ export class Safety {
 
   /** The disk of a node was replaced by an empty one, and it may come back under its old id. */
   wiped(node: NodeId): void {
-    this.#wiped.add(node);
+    this.#acknowledgements.wiped(node);
   }
 
   /** Somebody changed the disk of a node, whose process does not run: nothing is promised of it until its next boot. */

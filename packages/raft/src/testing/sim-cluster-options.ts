@@ -1,6 +1,6 @@
 import type { NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
-import type { NodeEvent } from '../driver/events.ts';
+import type { NodeEvent } from '../driver/group.ts';
 import type { RaftNodeOptions } from '../driver/options.ts';
 import type { RaftNode } from '../driver/raft-node.ts';
 import type { StateMachine } from '../ports.ts';

@@ -1,9 +1,12 @@
 import { assert } from '../core/assert.ts';
+import { LogDirectory, segmentName } from '../log/directory.ts';
+import { Recovery } from '../log/recovery.ts';
 import type { BlockingFile, DirectoryLock, Disk, DiskFile, OpenMode } from '../ports.ts';
-import { SimDirectory, SimInode } from './sim-files.ts';
 import {
   type DiskOperationKind,
+  SimDirectory,
   type SimDiskOptions,
+  SimInode,
   SimStore,
   type Steps,
   directoryOf,
@@ -252,7 +255,7 @@ class SimMount implements Disk {
 
   #file(path: string, mode: OpenMode, inode: SimInode): DiskFile {
     const operate = async <T>(
-      kind: 'size' | 'read' | 'write' | 'sync' | 'close',
+      kind: DiskOperationKind,
       bytes: number,
       steps: Steps<T>,
     ): Promise<T> => this.#store.operate(this.#life, { kind, path, bytes }, steps);
@@ -272,16 +275,12 @@ class SimMount implements Disk {
         };
         return operate('write', bytes.length, { ...steps, act });
       },
-      sync: async () => operate('sync', 0, syncing(inode)),
+      sync: async () => operate('sync', 0, { act: () => inode.sync(), fail: () => inode.forget() }),
       close: async () => operate('close', 0, { act: () => undefined }),
     };
   }
 
-  async #operate<T>(
-    kind: Exclude<DiskOperationKind, 'size' | 'read' | 'write' | 'sync' | 'close'>,
-    path: string,
-    act: () => T,
-  ): Promise<T> {
+  async #operate<T>(kind: DiskOperationKind, path: string, act: () => T): Promise<T> {
     return this.#store.operate(this.#life, { kind, path, bytes: 0 }, { act });
   }
 }
@@ -310,13 +309,22 @@ function writing(inode: SimInode, { bytes, position, mode }: Written): Steps<voi
   };
 }
 
-function syncing(inode: SimInode): Steps<void> {
-  return {
-    act: () => {
-      inode.sync();
-    },
-    fail: () => {
-      inode.forget();
-    },
-  };
+/** Where the last frame of a log stands. */
+interface LastFrame {
+  /** Name of the newest segment's file inside the directory. */
+  readonly file: string;
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Reads the log in a directory that nobody uses. `undefined`: there is none, or it is damaged. */
+export async function lastFrame(disk: Disk, directory: string): Promise<LastFrame | undefined> {
+  try {
+    const recovered = await new Recovery(new LogDirectory(disk, directory), 0).run();
+    if (recovered === undefined) return undefined;
+    const { segment, from, to } = recovered.carried;
+    return { file: segmentName(segment), from, to };
+  } catch {
+    return undefined;
+  }
 }

@@ -1,14 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { assert } from '../core/assert.ts';
 import type { Network, PeerAddress, PeerAuth, Random } from '../ports.ts';
-import {
-  SimHost,
-  type SimNetworkFaults,
-  type SimScheduler,
-  SimStream,
-  type SimTamper,
-  keyOf,
-} from './sim-stream.ts';
+import { SimHost, type SimNetworkFaults, SimStream, type SimTamper, keyOf } from './sim-stream.ts';
+import type { SimScheduler } from './sim-world.ts';
 
 const RELIABLE: SimNetworkFaults = {
   drop: 0,

@@ -1,11 +1,5 @@
 import type { CloseReason, PeerAddress, PeerStream, Random, StreamHandlers } from '../ports.ts';
-
-/** Virtual time. Callbacks that are due at the same time run in any order, but always the same one. */
-export interface SimScheduler {
-  now(): number;
-  /** Returns a function that calls it off. */
-  after(ms: number, callback: () => void): () => void;
-}
+import type { SimScheduler } from './sim-world.ts';
 
 /** What may happen to one unit, which is the chunks of one write. Can be changed while the network runs. */
 export interface SimNetworkFaults {
@@ -219,7 +213,7 @@ export class SimStream implements PeerStream {
 
   /** Something arrives from the other end. */
   take(item: SimItem): void {
-    if (this.#here.isSilent) return undefined;
+    if (this.#here.isSilent) return;
     switch (item) {
       case 'arrived':
         return this.#accepted();
@@ -255,10 +249,9 @@ export class SimStream implements PeerStream {
     // A process that is no longer there answers with a reset.
     if (this.#isOver) return this.#push('ended');
     for (const chunk of chunks) {
-      if (this.#isOver) return undefined;
+      if (this.#isOver) return;
       this.#handlers?.received(asBuffer(chunk));
     }
-    return undefined;
   }
 
   #closed(reason: CloseReason): void {

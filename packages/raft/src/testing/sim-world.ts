@@ -1,11 +1,17 @@
 import type { Clock, Random } from '../ports.ts';
-import type { SimScheduler } from './sim-stream.ts';
 
 /** More events than this at one instant mean that something goes round in circles. */
 const INSTANT_EVENTS_MAX = 1_000_000;
 
 /** The trace tells events apart by so much of a ms. */
 const TRACE_TICKS = 1_024;
+
+/** Virtual time. Callbacks that are due at the same time run in any order, but always the same one. */
+export interface SimScheduler {
+  now(): number;
+  /** Returns a function that calls it off. */
+  after(ms: number, callback: () => void): () => void;
+}
 
 interface SimEvent {
   readonly atMs: number;

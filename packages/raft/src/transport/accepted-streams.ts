@@ -3,8 +3,8 @@ import type { Rpc } from '../core/rpc.ts';
 import type { PeerStream } from '../ports.ts';
 import type { TransportContext } from './context.ts';
 import { FrameReader } from './frame-reader.ts';
-import { type Greeting, greeting } from './greeting.ts';
 import {
+  type Greeting,
   HANDSHAKE_BYTES_MAX,
   HANDSHAKE_MS_MAX,
   type Refusal,
@@ -13,6 +13,7 @@ import {
   encodeChallenge,
   encodeRefuse,
   encodeWelcome,
+  greeting,
   isHello,
   isOfDialer,
   transcriptOf,
@@ -225,7 +226,7 @@ export class AcceptedStream {
   }
 
   #proof(frame: Buffer, hello: Greeting, transcript: Buffer): void {
-    if (isHello(frame)) return undefined;
+    if (isHello(frame)) return;
     const proof = decodeProof(frame);
     if (proof === undefined) return this.#malformed('no proof after the challenge');
     const refusal = judgeProof(this.#context.auth, transcript, proof);

@@ -1,8 +1,7 @@
 import type { Incarnation, NodeId } from '../core/numbers.ts';
 import type { Rpc } from '../core/rpc.ts';
 import type { Clock, Network, PeerAddress, PeerAuth, Random, Timers } from '../ports.ts';
-import type { Channel, Self } from './greeting.ts';
-import type { Refusal } from './handshake.ts';
+import type { Channel, Refusal, Self } from './handshake.ts';
 import type { KnownPeer, PeerBook } from './peer-admission.ts';
 
 export interface Peer {
@@ -12,19 +11,24 @@ export interface Peer {
   readonly instanceId?: string | undefined;
 }
 
-/** What all streams of one transport share. */
-export interface TransportContext {
+export interface TransportOptions {
   readonly network: Network;
   readonly timers: Timers;
   readonly clock: Clock;
   readonly random: Random;
   readonly auth: PeerAuth;
-  readonly groupId: number;
   readonly self: Self;
-  /** A bulk stream whose queue has not moved for this long is opened again. */
-  readonly stallMs: number;
-  readonly book: PeerBook;
+  readonly groupId: number;
+  /** The instance ids that were remembered durably. */
+  readonly knownPeers: ReadonlyMap<NodeId, string>;
+  /** A bulk stream whose queue has not moved for this long is opened again. Default 1,200. */
+  readonly stallMs?: number;
   readonly handlers: TransportHandlers;
+}
+
+/** What all streams of one transport share. */
+export interface TransportContext extends Required<TransportOptions> {
+  readonly book: PeerBook;
   readonly strangers: StrangerEvents;
   knownPeer(peer: NodeId): KnownPeer;
   /** Notes the boot that a peer shows and, when it is a new one, ends everything that belongs to earlier ones. */

@@ -2,15 +2,17 @@ import type { Incarnation } from '../core/numbers.ts';
 import type { CloseReason, PeerStream } from '../ports.ts';
 import type { Peer, TransportContext, TransportEvent } from './context.ts';
 import { FrameReader } from './frame-reader.ts';
-import { type Channel, type Greeting, greeting } from './greeting.ts';
 import {
   type Challenge,
+  type Channel,
+  type Greeting,
   HANDSHAKE_BYTES_MAX,
   HANDSHAKE_MS_MAX,
   type Refusal,
   decodeAnswer,
   encodeHello,
   encodeProof,
+  greeting,
   isOfAcceptor,
   transcriptOf,
 } from './handshake.ts';
@@ -125,7 +127,7 @@ export class DialedStream {
     this.#state = 'remembering';
     this.#callOffTimeout?.();
     this.#context.sawBoot(id, said.incarnation);
-    if (this.#isOver()) return undefined;
+    if (this.#isOver()) return;
     return this.#context.book.meet(id, said.instanceId, () => this.#establish(said));
   }
 
@@ -142,7 +144,7 @@ export class DialedStream {
   }
 
   #establish({ instanceId, incarnation }: Greeting): void {
-    if (this.#state !== 'remembering') return undefined;
+    if (this.#state !== 'remembering') return;
     if (!this.#context.book.isCurrent(this.#peer.id, instanceId, incarnation)) {
       return this.#fail(undefined);
     }

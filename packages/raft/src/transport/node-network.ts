@@ -11,6 +11,12 @@ import {
 import { assert } from '../core/assert.ts';
 import type { CloseReason, Network, PeerAddress, PeerStream, StreamHandlers } from '../ports.ts';
 
+/** The name of the protocol in `Upgrade`. Its number changes only if the way to the handshake should. */
+export const PEER_PROTOCOL = 'rrmq-raft/1';
+
+/** How long a peer may take from dialling to the answer 101. One that is alive answers within milliseconds. */
+const CONNECT_MS_MAX = 1_000;
+
 /** How long a stream that we end may take to deliver its last bytes (the reason of a refusal). */
 const LAST_WORDS_MS_MAX = 1_000;
 
@@ -79,11 +85,7 @@ export class NodeNetwork implements Network {
     stream.handle(handlers);
     if (this.#isClosed) return stream;
     this.#streams.add(stream);
-    const abandon = dial(address, this.#dialing, {
-      upgraded: (socket, head) => stream.open(socket, head),
-      failed: (reason, detail) => stream.fail(reason, detail),
-    });
-    stream.whenDestroyed(abandon);
+    stream.abandon = dial(address, this.#dialing, stream);
     return stream;
   }
 
@@ -127,7 +129,8 @@ class SocketStream implements PeerStream {
   readonly #forget: (stream: SocketStream) => void;
   #socket: Socket | undefined;
   #handlers: StreamHandlers | undefined;
-  #abandon: (() => void) | undefined;
+  /** Ends the attempt to connect. */
+  abandon: (() => void) | undefined;
   #isOver = false;
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
@@ -150,11 +153,6 @@ class SocketStream implements PeerStream {
     this.#handlers = handlers;
   }
 
-  /** What ends the attempt to connect. */
-  whenDestroyed(abandon: () => void): void {
-    this.#abandon = abandon;
-  }
-
   write(chunks: readonly Uint8Array[]): void {
     if (this.#isOver) return;
     for (const chunk of chunks) {
@@ -172,13 +170,12 @@ class SocketStream implements PeerStream {
     this.#end();
     socket.end(() => socket.destroy());
     socket.setTimeout(LAST_WORDS_MS_MAX, () => socket.destroy());
-    return undefined;
   }
 
   destroy(): void {
     this.#end();
     this.#forget(this);
-    this.#abandon?.();
+    this.abandon?.();
     this.#socket?.destroy();
   }
 
@@ -272,12 +269,6 @@ class SocketStream implements PeerStream {
   }
 }
 
-/** The name of the protocol in `Upgrade`. Its number changes only if the way to the handshake should. */
-export const PEER_PROTOCOL = 'rrmq-raft/1';
-
-/** How long a peer may take from dialling to the answer 101. One that is alive answers within milliseconds. */
-const CONNECT_MS_MAX = 1_000;
-
 /** What all attempts have in common. */
 interface DialOptions {
   /** Whom to trust; `undefined`: the connection is in the clear. */
@@ -286,34 +277,27 @@ interface DialOptions {
   readonly lookup: LookupFunction | undefined;
 }
 
-/** How an attempt ends. */
-interface DialHandlers {
-  /** `head` came first over the socket. */
-  upgraded(socket: Duplex, head: Buffer): void;
-  failed(reason: CloseReason, detail?: string): void;
-}
-
 /**
  * Asks the HTTP server at the address, or with `tls` the HTTPS server that is trusted there, for the upgrade. Returns
- * what gives the attempt up; the handlers may be called all the same.
+ * what gives the attempt up; the stream may still hear of it.
  */
-function dial(address: PeerAddress, options: DialOptions, handlers: DialHandlers): () => void {
+function dial(address: PeerAddress, options: DialOptions, stream: SocketStream): () => void {
   const outgoing = startRequest(address, options);
   const timer = setTimeout(() => outgoing.destroy(new Error('no answer')), CONNECT_MS_MAX);
   outgoing.on('upgrade', (incoming, socket, head) => {
     clearTimeout(timer);
-    if (incoming.headers.upgrade === PEER_PROTOCOL) return handlers.upgraded(socket, head);
+    if (incoming.headers.upgrade === PEER_PROTOCOL) return stream.open(socket, head);
     socket.destroy();
-    return handlers.failed('rejected');
+    return stream.fail('rejected');
   });
   outgoing.on('response', (incoming) => {
     incoming.destroy();
-    handlers.failed(incoming.statusCode === 503 ? 'reset' : 'rejected');
+    stream.fail(incoming.statusCode === 503 ? 'reset' : 'rejected');
   });
   outgoing.on('error', (error: NodeJS.ErrnoException) => {
     const distrust = whyUntrusted(outgoing, error);
-    if (distrust === undefined) handlers.failed(reasonOf(error));
-    else handlers.failed('untrusted', distrust);
+    if (distrust === undefined) stream.fail(reasonOf(error));
+    else stream.fail('untrusted', distrust);
   });
   outgoing.end();
   return () => {

@@ -1,8 +1,7 @@
 import { assert } from '../core/assert.ts';
 import { type Incarnation, type NodeId, incarnation } from '../core/numbers.ts';
 import type { PeerAuth } from '../ports.ts';
-import { type Greeting, PROTOCOL, type Self, speaksOurs } from './greeting.ts';
-import type { Refusal } from './handshake.ts';
+import { type Greeting, PROTOCOL, type Refusal, type Self, speaksOurs } from './handshake.ts';
 
 /**
  * Whether a node may talk to us. `newcomer`: it is no member that this node knows of, but may have become one lately.
@@ -67,14 +66,11 @@ function judgeNode(said: Greeting, known: KnownPeer): Refusal | undefined {
 /** Whether the peer knows the cluster secret, or neither of us has one; otherwise why it is not believed. */
 export function judgeProof(auth: PeerAuth, transcript: Buffer, proof: Buffer): Refusal | undefined {
   if (auth.check(transcript, proof)) return undefined;
-  return { code: 'unauthenticated', text: whyUnproven(auth, transcript, proof) };
-}
-
-/** Why the peer's proof is not believed, without secrets in the text. */
-function whyUnproven(auth: PeerAuth, transcript: Buffer, proof: Buffer): string {
-  return proof.length === auth.prove(transcript).length
-    ? 'the cluster secrets of the two nodes differ'
-    : 'a cluster secret is set on one of the two nodes only';
+  const text =
+    proof.length === auth.prove(transcript).length
+      ? 'the cluster secrets of the two nodes differ'
+      : 'a cluster secret is set on one of the two nodes only';
+  return { code: 'unauthenticated', text };
 }
 
 /** Makes the instance id of a peer durable, then calls `done`. */
@@ -145,7 +141,6 @@ export class PeerBook {
       this.#waiting.set(peer, [then]);
       this.#remember(peer, instanceId, () => this.#tellWaiting(peer));
     }
-    return undefined;
   }
 
   #tellWaiting(peer: NodeId): void {

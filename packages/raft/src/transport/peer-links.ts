@@ -2,7 +2,7 @@ import { type Incarnation, NOBODY, type NodeId, incarnation } from '../core/numb
 import type { Rpc } from '../core/rpc.ts';
 import type { PeerAddress } from '../ports.ts';
 import type { Peer, PeerStats, TransportContext, TransportEvent } from './context.ts';
-import type { Channel, Greeting } from './greeting.ts';
+import type { Channel, Greeting } from './handshake.ts';
 import { OutgoingStream, type OutgoingStreamOwner } from './outgoing-stream.ts';
 import type { PeerMembership } from './peer-admission.ts';
 import { type EncodedFrame, encodeRpc } from './rpc-codec.ts';
@@ -226,11 +226,11 @@ class PeerLink implements OutgoingStreamOwner {
   opened(channel: Channel, boot: Incarnation): void {
     this.#toldGone = false;
     this.#told.clear();
-    if (channel === 'control') this.#context.handlers.connected(this.#id, boot);
+    if (channel === 'control') this.#context.handlers.connected(this.peer.id, boot);
   }
 
   lost(channel: Channel): void {
-    if (channel === 'control' && !this.#closed) this.#context.handlers.disconnected(this.#id);
+    if (channel === 'control' && !this.#closed) this.#context.handlers.disconnected(this.peer.id);
   }
 
   failed(event: TransportEvent): void {
@@ -243,11 +243,7 @@ class PeerLink implements OutgoingStreamOwner {
   refused(): void {
     if (this.#closed || this.#toldGone) return;
     this.#toldGone = true;
-    this.#context.handlers.gone(this.#id, 'refused');
-  }
-
-  get #id(): NodeId {
-    return this.peer.id;
+    this.#context.handlers.gone(this.peer.id, 'refused');
   }
 }
 

@@ -1,26 +1,18 @@
 import { assert } from '../core/assert.ts';
+import { EntryBatch } from '../core/entries.ts';
 import {
   type Incarnation,
   type NodeId,
-  incarnation,
+  type Term,
+  incarnation as asIncarnation,
   logIndex,
   logTime,
   readU64,
-  term,
+  term as asTerm,
   writeU64,
 } from '../core/numbers.ts';
-import type { ReadReply, Rpc } from '../core/rpc.ts';
-import { appendFields, decodeAppend, tableBytesOf, writeTable } from './append-codec.ts';
+import type { AppendEntries, Chunk, Rpc } from '../core/rpc.ts';
 import { LENGTH_BYTES } from './frame-reader.ts';
-import {
-  CONFIGURATION_LENGTH_BYTES,
-  INSTALL_BYTES_MAX,
-  decodeInstall,
-  decodeInstallReply,
-  installFields,
-  installReplyFields,
-} from './install-codec.ts';
-import { BODY, type Envelope, Flag, field, hasFields, hasFlag } from './rpc-fields.ts';
 
 /**
  * An rpc on the wire, little-endian. Offsets count from the end of `length`, which does not count itself.
@@ -33,17 +25,24 @@ import { BODY, type Envelope, Flag, field, hasFields, hasFlag } from './rpc-fiel
  *
  *   request-vote     lastIndex, lastTerm                flags: pre, transfer
  *   vote-reply       wallMs                             flags: pre, yes = granted
- *   append-entries   prevIndex, prevTerm, commit        then batches, see `append-codec.ts`
+ *   append-entries   prevIndex, prevTerm, commit        then | batches u32 | entries u32, bytes u32 for each | their bytes |
  *   append-reply     match, hintIndex, hintTerm         flags: yes = ok, room
  *   heartbeat        commit, round, now
  *   heartbeat-reply  round, state index, state hash     flags: room
  *   timeout-now      –
- *   install-snapshot see `install-codec.ts`             flags: last
+ *   install-snapshot id, index, term, at,               flags: last
+ *                    configurationIndex, chunk          then | bytes u32 | configuration | data, to the end |
  *   install-reply    snapshotId, next, status
  *   read-index       read
  *   read-reply       read, index, refusal
  */
 const VERSION = 1;
+const BODY = 20;
+/** Where the table of an append's batches starts, and the size of a row in it. */
+const TABLE = BODY + 3 * 8;
+const ROW_BYTES = 8;
+/** Where the length of a snapshot's configuration stands. */
+const CONFIGURATION = BODY + 6 * 8;
 
 /**
  * The longest frame, without its length. A leader sends about 1 MiB at once; a single entry may be larger, and 64 MiB is
@@ -51,47 +50,39 @@ const VERSION = 1;
  */
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Frame types. Never reuse a number; 64 and above are frames of the handshake (`handshake.ts`). */
-const TYPES = {
-  'request-vote': 1,
-  'vote-reply': 2,
-  'append-entries': 3,
-  'append-reply': 4,
-  heartbeat: 5,
-  'heartbeat-reply': 6,
-  'timeout-now': 7,
-  'install-snapshot': 8,
-  'install-reply': 9,
-  'read-index': 10,
-  'read-reply': 11,
-} as const satisfies Record<Rpc['kind'], number>;
+/**
+ * The longest frame of a snapshot, without its length. A chunk has at most 256 KiB, a configuration of a hundred members
+ * some 20 KiB; this leaves room for both to grow, and two of them on their way are little.
+ */
+const INSTALL_BYTES_MAX = 1024 * 1024;
 
-/** The flags that an rpc of this kind may carry. */
-const FLAGS: Readonly<Record<Rpc['kind'], number>> = {
-  'request-vote': Flag.pre | Flag.transfer,
-  'vote-reply': Flag.pre | Flag.yes,
-  'append-entries': 0,
-  'append-reply': Flag.yes | Flag.room,
-  heartbeat: 0,
-  'heartbeat-reply': Flag.room,
-  'timeout-now': 0,
-  'install-snapshot': Flag.last,
-  'install-reply': 0,
-  'read-index': 0,
-  'read-reply': 0,
+const Flag = { pre: 1, transfer: 2, yes: 4, room: 8, last: 16 } as const;
+
+/**
+ * For each rpc: its frame type, how many fields it has and which flags it may carry. Never reuse a type; 64 and above
+ * belong to the handshake (`handshake.ts`).
+ */
+const LAYOUTS: Record<Rpc['kind'], { type: number; fields: number; flags: number }> = {
+  'request-vote': { type: 1, fields: 2, flags: Flag.pre | Flag.transfer },
+  'vote-reply': { type: 2, fields: 1, flags: Flag.pre | Flag.yes },
+  'append-entries': { type: 3, fields: 3, flags: 0 },
+  'append-reply': { type: 4, fields: 3, flags: Flag.yes | Flag.room },
+  heartbeat: { type: 5, fields: 3, flags: 0 },
+  'heartbeat-reply': { type: 6, fields: 3, flags: Flag.room },
+  'timeout-now': { type: 7, fields: 0, flags: 0 },
+  'install-snapshot': { type: 8, fields: 6, flags: Flag.last },
+  'install-reply': { type: 9, fields: 3, flags: 0 },
+  'read-index': { type: 10, fields: 1, flags: 0 },
+  'read-reply': { type: 11, fields: 3, flags: 0 },
 };
 
 const KINDS: ReadonlyMap<number, Rpc['kind']> = new Map(
-  (Object.keys(TYPES) as Rpc['kind'][]).map((kind) => [TYPES[kind], kind]),
+  (Object.keys(LAYOUTS) as Rpc['kind'][]).map((kind) => [LAYOUTS[kind].type, kind]),
 );
 
-/** Why a read was refused, in the order of their numbers on the wire. Only ever add to the end. */
-const READ_REFUSALS: readonly ReadReply['refusal'][] = [
-  undefined,
-  'not-leader',
-  'unconfirmed',
-  'overloaded',
-];
+/** A position in these lists is the number on the wire: only ever add to the end. */
+const READ_REFUSALS = [undefined, 'not-leader', 'unconfirmed', 'overloaded'] as const;
+const INSTALL_STATUSES = [undefined, 'more', 'installed', 'refused'] as const;
 
 /** A frame, ready to be written: its pieces in order, and how many bytes they are together. */
 export interface EncodedFrame {
@@ -135,7 +126,7 @@ export function encodeRpc(rpc: Rpc, groupId: number): EncodedFrame {
 
 function writeHeader(head: Buffer, rpc: Rpc, groupId: number): void {
   head[LENGTH_BYTES] = VERSION;
-  head[LENGTH_BYTES + 1] = TYPES[rpc.kind];
+  head[LENGTH_BYTES + 1] = LAYOUTS[rpc.kind].type;
   head.writeUInt16LE(flagsOf(rpc), LENGTH_BYTES + 2);
   head.writeUInt32LE(groupId, LENGTH_BYTES + 4);
   writeU64(head, rpc.term, LENGTH_BYTES + 8);
@@ -144,8 +135,16 @@ function writeHeader(head: Buffer, rpc: Rpc, groupId: number): void {
 
 /** What stands between the fields and the attachments. */
 function tableBytes(rpc: Rpc): number {
-  if (rpc.kind === 'append-entries') return tableBytesOf(rpc);
-  return rpc.kind === 'install-snapshot' ? CONFIGURATION_LENGTH_BYTES : 0;
+  if (rpc.kind === 'append-entries') return 4 + rpc.batches.length * ROW_BYTES;
+  return rpc.kind === 'install-snapshot' ? 4 : 0;
+}
+
+function writeTable(head: Buffer, offset: number, { batches }: AppendEntries): void {
+  let at = head.writeUInt32LE(batches.length, offset);
+  for (const { count, byteLength } of batches) {
+    at = head.writeUInt32LE(count, at);
+    at = head.writeUInt32LE(byteLength, at);
+  }
 }
 
 function attachments(rpc: Rpc): readonly Buffer[] {
@@ -160,7 +159,7 @@ function fieldsOf(rpc: Rpc): readonly number[] {
     case 'vote-reply':
       return [rpc.wallMs];
     case 'append-entries':
-      return appendFields(rpc);
+      return [rpc.prevIndex, rpc.prevTerm, rpc.commit];
     case 'append-reply':
       return [rpc.match, rpc.hintIndex, rpc.hintTerm];
     case 'heartbeat':
@@ -169,10 +168,12 @@ function fieldsOf(rpc: Rpc): readonly number[] {
       return [rpc.round, rpc.state.index, rpc.state.hash];
     case 'timeout-now':
       return [];
-    case 'install-snapshot':
-      return installFields(rpc);
+    case 'install-snapshot': {
+      const { id, index, term, at, configurationIndex } = rpc.snapshot;
+      return [id, index, term, at, configurationIndex, rpc.chunk];
+    }
     case 'install-reply':
-      return installReplyFields(rpc);
+      return [rpc.snapshotId, rpc.next, INSTALL_STATUSES.indexOf(rpc.status)];
     case 'read-index':
       return [rpc.read];
     case 'read-reply':
@@ -209,110 +210,133 @@ function flagsOf(rpc: Rpc): number {
 export function decodeRpc(frame: Buffer, route: Route): Rpc | undefined {
   if (frame.length < BODY || frame[0] !== VERSION) return undefined;
   const kind = KINDS.get(frame[1] ?? 0);
-  if (kind === undefined || (frame.readUInt16LE(2) & ~FLAGS[kind]) !== 0) return undefined;
-  if (frame.readUInt32LE(4) !== route.groupId) return undefined;
-  const sent = readU64(frame, 8);
-  if (!Number.isSafeInteger(sent)) return undefined;
-  const { from, to } = route;
-  const boot = isReply(kind) ? incarnation(frame.readUInt32LE(16)) : route.boot;
-  return decodeBody(kind, frame, { from, to, term: term(sent), incarnation: boot });
+  if (kind === undefined || frame.readUInt32LE(4) !== route.groupId) return undefined;
+  const { fields, flags } = LAYOUTS[kind];
+  const restBytes = frame.length - BODY - fields * 8;
+  const hasRest = kind === 'append-entries' || kind === 'install-snapshot';
+  if (hasRest ? restBytes < 4 : restBytes !== 0) return undefined;
+  if (hasFlag(frame, ~flags) || !Number.isSafeInteger(readU64(frame, 8))) return undefined;
+  for (let i = 0; i < fields; i += 1) {
+    if (!Number.isSafeInteger(field(frame, i))) return undefined;
+  }
+  return decodeBody(kind, frame, route);
 }
 
-function decodeBody(kind: Rpc['kind'], frame: Buffer, envelope: Envelope): Rpc | undefined {
+/** Each rpc is one literal: spreading a shared envelope into it is slow. */
+function decodeBody(kind: Rpc['kind'], frame: Buffer, { from, to, boot }: Route): Rpc | undefined {
+  const term = asTerm(readU64(frame, 8));
+  const incarnation = isReply(kind) ? asIncarnation(frame.readUInt32LE(16)) : boot;
+  const pre = hasFlag(frame, Flag.pre);
+  const yes = hasFlag(frame, Flag.yes);
+  const room = hasFlag(frame, Flag.room);
   switch (kind) {
-    case 'request-vote':
-      return hasFields(frame, 2) ? requestVote(frame, envelope) : undefined;
+    case 'request-vote': {
+      const transfer = hasFlag(frame, Flag.transfer);
+      const lastIndex = logIndex(field(frame, 0));
+      const lastTerm = asTerm(field(frame, 1));
+      return { kind, from, to, term, incarnation, pre, transfer, lastIndex, lastTerm };
+    }
     case 'vote-reply':
-      return hasFields(frame, 1) ? voteReply(frame, envelope) : undefined;
-    case 'append-entries':
-      return decodeAppend(frame, envelope);
-    case 'append-reply':
-      return hasFields(frame, 3) ? appendReply(frame, envelope) : undefined;
-    case 'heartbeat':
-      return hasFields(frame, 3) ? heartbeat(frame, envelope) : undefined;
-    case 'heartbeat-reply':
-      return hasFields(frame, 3) ? heartbeatReply(frame, envelope) : undefined;
+      return { kind, from, to, term, incarnation, pre, granted: yes, wallMs: field(frame, 0) };
+    case 'append-entries': {
+      const batches = decodeBatches(frame);
+      if (batches === undefined) return undefined;
+      const prevIndex = logIndex(field(frame, 0));
+      const prevTerm = asTerm(field(frame, 1));
+      const commit = logIndex(field(frame, 2));
+      const rpc = { kind, from, to, term, incarnation, prevIndex, prevTerm, commit, batches };
+      return continuesPrevious(rpc) ? rpc : undefined;
+    }
+    case 'append-reply': {
+      const match = logIndex(field(frame, 0));
+      const hintIndex = logIndex(field(frame, 1));
+      const hintTerm = asTerm(field(frame, 2));
+      return { kind, from, to, term, incarnation, ok: yes, match, hintIndex, hintTerm, room };
+    }
+    case 'heartbeat': {
+      const commit = logIndex(field(frame, 0));
+      const now = logTime(field(frame, 2));
+      return { kind, from, to, term, incarnation, commit, round: field(frame, 1), now };
+    }
+    case 'heartbeat-reply': {
+      const state = { index: logIndex(field(frame, 1)), hash: field(frame, 2) };
+      return { kind, from, to, term, incarnation, round: field(frame, 0), room, state };
+    }
     case 'timeout-now':
-      return hasFields(frame, 0) ? { kind, ...envelope } : undefined;
-    case 'install-snapshot':
-      return decodeInstall(frame, envelope);
-    case 'install-reply':
-      return decodeInstallReply(frame, envelope);
+      return { kind, from, to, term, incarnation };
+    case 'install-snapshot': {
+      const chunk = decodeChunk(frame, term);
+      return chunk && { kind, from, to, term, incarnation, ...chunk };
+    }
+    case 'install-reply': {
+      const status = INSTALL_STATUSES[field(frame, 2)];
+      const [snapshotId, next] = [field(frame, 0), field(frame, 1)];
+      return status && { kind, from, to, term, incarnation, snapshotId, status, next };
+    }
     case 'read-index':
-      return hasFields(frame, 1) ? { kind, ...envelope, read: field(frame, 0) } : undefined;
-    case 'read-reply':
-      return hasFields(frame, 3) ? readReply(frame, envelope) : undefined;
+      return { kind, from, to, term, incarnation, read: field(frame, 0) };
+    case 'read-reply': {
+      if (field(frame, 2) >= READ_REFUSALS.length) return undefined;
+      const refusal = READ_REFUSALS[field(frame, 2)];
+      const index = logIndex(field(frame, 1));
+      return { kind, from, to, term, incarnation, read: field(frame, 0), refusal, index };
+    }
   }
 }
 
-function requestVote(frame: Buffer, envelope: Envelope): Rpc {
-  return {
-    kind: 'request-vote',
-    ...envelope,
-    pre: hasFlag(frame, Flag.pre),
-    transfer: hasFlag(frame, Flag.transfer),
-    lastIndex: logIndex(field(frame, 0)),
-    lastTerm: term(field(frame, 1)),
-  };
+function decodeBatches(frame: Buffer): EntryBatch[] | undefined {
+  const count = frame.readUInt32LE(TABLE);
+  let start = TABLE + 4 + count * ROW_BYTES;
+  if (start > frame.length) return undefined;
+  const batches: EntryBatch[] = [];
+  for (let i = 0; i < count; i += 1) {
+    const row = TABLE + 4 + i * ROW_BYTES;
+    const end = start + frame.readUInt32LE(row + 4);
+    if (end > frame.length) return undefined;
+    const batch = EntryBatch.decode(owned(frame.subarray(start, end)), frame.readUInt32LE(row));
+    if (batch === undefined) return undefined;
+    batches.push(batch);
+    start = end;
+  }
+  return start === frame.length ? batches : undefined;
 }
 
-function voteReply(frame: Buffer, envelope: Envelope): Rpc {
-  return {
-    kind: 'vote-reply',
-    ...envelope,
-    pre: hasFlag(frame, Flag.pre),
-    granted: hasFlag(frame, Flag.yes),
-    wallMs: field(frame, 0),
-  };
+/** Entries go on right after `prevIndex`; terms never go back and none is later than the leader's. */
+function continuesPrevious(rpc: AppendEntries): boolean {
+  let index: number = rpc.prevIndex;
+  let highest: number = rpc.prevTerm;
+  for (const batch of rpc.batches) {
+    if (batch.first !== index + 1 || batch.termAt(batch.first) < highest) return false;
+    index = batch.last;
+    highest = batch.termAt(batch.last);
+  }
+  return highest <= rpc.term;
 }
 
-function appendReply(frame: Buffer, { from, to, term: ofTerm, incarnation: boot }: Envelope): Rpc {
-  return {
-    kind: 'append-reply',
-    from,
-    to,
-    term: ofTerm,
-    incarnation: boot,
-    ok: hasFlag(frame, Flag.yes),
-    match: logIndex(field(frame, 0)),
-    hintIndex: logIndex(field(frame, 1)),
-    hintTerm: term(field(frame, 2)),
-    room: hasFlag(frame, Flag.room),
+function decodeChunk(frame: Buffer, leaderTerm: Term): Chunk | undefined {
+  const start = CONFIGURATION + 4;
+  const end = start + frame.readUInt32LE(CONFIGURATION);
+  if (end > frame.length || frame.length > INSTALL_BYTES_MAX) return undefined;
+  const snapshot = {
+    id: field(frame, 0),
+    index: logIndex(field(frame, 1)),
+    term: asTerm(field(frame, 2)),
+    at: logTime(field(frame, 3)),
+    configuration: owned(frame.subarray(start, end)),
+    configurationIndex: logIndex(field(frame, 4)),
   };
+  if (snapshot.term > leaderTerm || snapshot.configurationIndex > snapshot.index) return undefined;
+  const data = owned(frame.subarray(end));
+  return { snapshot, chunk: field(frame, 5), last: hasFlag(frame, Flag.last), data };
 }
 
-function heartbeat(frame: Buffer, { from, to, term: ofTerm, incarnation: boot }: Envelope): Rpc {
-  return {
-    kind: 'heartbeat',
-    from,
-    to,
-    term: ofTerm,
-    incarnation: boot,
-    commit: logIndex(field(frame, 0)),
-    round: field(frame, 1),
-    now: logTime(field(frame, 2)),
-  };
-}
+const field = (frame: Buffer, i: number): number => readU64(frame, BODY + i * 8);
 
-function heartbeatReply(
-  frame: Buffer,
-  { from, to, term: ofTerm, incarnation: boot }: Envelope,
-): Rpc {
-  return {
-    kind: 'heartbeat-reply',
-    from,
-    to,
-    term: ofTerm,
-    incarnation: boot,
-    round: field(frame, 0),
-    room: hasFlag(frame, Flag.room),
-    state: { index: logIndex(field(frame, 1)), hash: field(frame, 2) },
-  };
-}
+const hasFlag = (frame: Buffer, flag: number): boolean => (frame.readUInt16LE(2) & flag) !== 0;
 
-function readReply(frame: Buffer, envelope: Envelope): Rpc | undefined {
-  const number = field(frame, 2);
-  if (number >= READ_REFUSALS.length) return undefined;
-  const [read, index] = [field(frame, 0), logIndex(field(frame, 1))];
-  return { kind: 'read-reply', ...envelope, read, refusal: READ_REFUSALS[number], index };
+/** A copy in memory of its own: what is kept lives long, and a view or a pooled copy would pin a slab each. */
+function owned(view: Buffer): Buffer {
+  const copy = Buffer.allocUnsafeSlow(view.length);
+  view.copy(copy);
+  return copy;
 }

@@ -1,16 +1,15 @@
 import type { Incarnation, NodeId } from '../core/numbers.ts';
 import type { Rpc } from '../core/rpc.ts';
-import type { Clock, Network, PeerAuth, PeerStream, Random, Timers } from '../ports.ts';
+import type { PeerStream } from '../ports.ts';
 import { type AcceptedStream, AcceptedStreams } from './accepted-streams.ts';
 import {
   type Peer,
   type PeerStats,
   StrangerEvents,
   type TransportContext,
-  type TransportHandlers,
+  type TransportOptions,
 } from './context.ts';
-import type { Greeting, Self } from './greeting.ts';
-import type { Refusal, RefusalCode } from './handshake.ts';
+import type { Greeting, Refusal, RefusalCode } from './handshake.ts';
 import { type KnownPeer, PeerBook, judge, judgeStranger } from './peer-admission.ts';
 import { PeerLinks } from './peer-links.ts';
 import { isReply } from './rpc-codec.ts';
@@ -20,21 +19,6 @@ const STALL_MS = 1_200;
 
 /** Anyone can claim many ids: this many are remembered. */
 const TOLD_MAX = 64;
-
-interface TransportOptions {
-  readonly network: Network;
-  readonly timers: Timers;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly auth: PeerAuth;
-  readonly identity: Self;
-  readonly groupId: number;
-  /** The instance ids that were remembered durably. */
-  readonly knownPeers: ReadonlyMap<NodeId, string>;
-  /** A bulk stream whose queue has not moved for this long is opened again. Default 1,200. */
-  readonly stallMs?: number;
-  readonly handlers: TransportHandlers;
-}
 
 /**
  * Carries rpcs between nodes. What this node sends goes over two streams per peer that it opened itself (control and
@@ -51,17 +35,10 @@ export class Transport {
 
   /** Listens from now on. Peers are refused until `setPeers` names them. */
   constructor(options: TransportOptions) {
-    const { network, timers, clock, random, auth, groupId, handlers } = options;
+    const { clock, handlers } = options;
     this.#context = {
-      network,
-      timers,
-      clock,
-      random,
-      auth,
-      groupId,
-      handlers,
+      ...options,
       strangers: new StrangerEvents(clock, (event) => handlers.event(event)),
-      self: options.identity,
       stallMs: options.stallMs ?? STALL_MS,
       book: new PeerBook(options.knownPeers, (...contact) => handlers.remember(...contact)),
       knownPeer: (peer) => this.#knownPeer(peer),
@@ -75,7 +52,7 @@ export class Transport {
       received: (rpc) => this.#received(rpc),
       over: (stream) => this.#over(stream),
     });
-    network.listen((stream) => this.#accept(stream));
+    options.network.listen((stream) => this.#accept(stream));
   }
 
   /**
@@ -148,7 +125,6 @@ export class Transport {
     this.#sawBoot(hello.from, hello.incarnation);
     this.#accepted.close((other) => isReplaced(other, hello));
     this.#context.book.meet(hello.from, hello.instanceId, () => this.#welcome(stream, hello));
-    return undefined;
   }
 
   #refuse(stream: AcceptedStream, peer: NodeId, refusal: Refusal): void {

@@ -34,21 +34,7 @@ describe('configurations as bytes', () => {
     expect(encodeConfiguration(shuffled)).toEqual(encodeConfiguration(CONFIGURATION));
   });
 
-  it('version 1 is still read: nobody to be promoted, ids go on after the highest', () => {
-    const stored = {
-      members: [
-        { id: 1, ip: 'a', port: 1, internalPort: 2 },
-        { id: 3, ip: 'b', port: 1, internalPort: 2 },
-      ],
-      voters: [1, 3],
-      outgoing: [],
-      learners: [],
-    };
-    const bytes = Buffer.concat([Buffer.of(1), Buffer.from(JSON.stringify(stored))]);
-    expect(decodeConfiguration(bytes)).toMatchObject({ voters: [1, 3], promoting: [], nextId: 4 });
-  });
-
   it('another version is no configuration', () => {
-    expect(() => decodeConfiguration(Buffer.of(3, 123, 125))).toThrow('version 1 or 2');
+    expect(() => decodeConfiguration(Buffer.of(3, 123, 125))).toThrow('version 2');
   });
 });

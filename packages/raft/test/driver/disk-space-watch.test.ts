@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { DiskSpaceWatch } from '../../src/driver/disk-space-watch.ts';
-import type { DiskSpaceFound } from '../../src/driver/events.ts';
+import type { DiskSpaceFound } from '../../src/driver/group.ts';
 
 /** A disk, and files of a node, whose room is what the test says; one look after the other. */
 class World {

@@ -1,10 +1,9 @@
 import type { CommandEffect } from '../../src/core/leading.ts';
 import type { MembershipChange } from '../../src/core/membership.ts';
 import { type NodeId, nodeId } from '../../src/core/numbers.ts';
-import type { NodeEvent } from '../../src/driver/events.ts';
-import type { MembershipOutcome, Outcome, ReadOutcome } from '../../src/driver/group.ts';
-import { SimCluster } from '../../src/testing/sim-cluster.ts';
+import type { MembershipOutcome, NodeEvent, Outcome, ReadOutcome } from '../../src/driver/group.ts';
 import type { SimBoot, SimClusterOptions } from '../../src/testing/sim-cluster-options.ts';
+import { SimCluster } from '../../src/testing/sim-cluster.ts';
 import type { SimProcess } from '../../src/testing/sim-process.ts';
 import type { SimRandom } from '../../src/testing/sim-world.ts';
 import { ListMachine } from './list-machine.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, term } from '../../src/core/numbers.ts';
-import { RecordType } from '../../src/log/records.ts';
+import { RecordType } from '../../src/log/frame.ts';
 import { WitnessedLog } from '../../src/testing/durable-promises.ts';
 import { ENTRY, frameOf, recovered } from './log-bytes.ts';
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { incarnation, logIndex, nodeId, term } from '../../src/core/numbers.ts';
 import type { Raft } from '../../src/core/raft.ts';
 import { NOTHING_REACHED, type Rpc } from '../../src/core/rpc.ts';
-import { RecordType } from '../../src/log/records.ts';
+import { RecordType } from '../../src/log/frame.ts';
 import { DurablePromises } from '../../src/testing/durable-promises.ts';
 import { Stage } from '../scenarios/stage.ts';
 import { type Lies, liar } from './liar.ts';

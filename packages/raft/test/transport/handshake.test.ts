@@ -1,10 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, nodeId } from '../../src/core/numbers.ts';
 import { NodePeerAuth } from '../../src/node-ports.ts';
-import { type Greeting, type Self, greeting } from '../../src/transport/greeting.ts';
 import {
+  type Greeting,
   HANDSHAKE_BYTES_MAX,
   type RefusalCode,
+  type Self,
   decodeAnswer,
   decodeHello,
   decodeProof,
@@ -13,6 +14,7 @@ import {
   encodeProof,
   encodeRefuse,
   encodeWelcome,
+  greeting,
   transcriptOf,
 } from '../../src/transport/handshake.ts';
 import { type KnownPeer, judge, judgeProof } from '../../src/transport/peer-admission.ts';

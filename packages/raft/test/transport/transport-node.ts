@@ -57,7 +57,7 @@ export class TransportNode implements TransportHandlers {
       ...world,
       random: seededRandom(id),
       auth: new NodePeerAuth(options.secret, bytesOf(seededRandom(id * 1000 + boot))),
-      identity: { identity, incarnation: incarnation(boot), address },
+      self: { identity, incarnation: incarnation(boot), address },
       groupId: GROUP_ID,
       knownPeers: options.known ?? new Map<NodeId, string>(),
       ...(options.stallMs === undefined ? {} : { stallMs: options.stallMs }),

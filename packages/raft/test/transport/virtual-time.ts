@@ -1,5 +1,5 @@
 import type { Clock, Random, Timers } from '../../src/ports.ts';
-import type { SimScheduler } from '../../src/testing/sim-stream.ts';
+import type { SimScheduler } from '../../src/testing/sim-world.ts';
 
 interface Due {
   readonly at: number;
