@@ -1,3 +1,4 @@
+// Clock, timers, randomness and peer authentication for Node.js.
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Clock, PeerAuth, Random, Timers } from './ports.ts';
 
@@ -25,7 +26,7 @@ export class NodeTimers implements Timers {
   }
 }
 
-/** Chance of the JavaScript engine: fit for timeouts and jitter, not for secrets. */
+/** `Math.random`: fit for timeouts and jitter, not for secrets. */
 export class NodeRandom implements Random {
   next(): number {
     return Math.random();
@@ -42,7 +43,7 @@ export class NodePeerAuth implements PeerAuth {
   #secret: string | undefined;
   readonly #bytes: (count: number) => Buffer;
 
-  /** `bytes` is for simulations, whose chance comes from a seed. */
+  /** `bytes` is for simulations, whose randomness comes from a seed. */
   constructor(secret: string | undefined, bytes: (count: number) => Buffer = randomBytes) {
     this.#secret = secret;
     this.#bytes = bytes;

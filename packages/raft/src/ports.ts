@@ -1,11 +1,8 @@
+// Every way in which a node touches the world, so that the simulator can stand in for it. Implementations for Node.js
+// are in `node-*.ts`, simulated ones in `testing/`.
 import type { ClockStep } from './core/entries.ts';
 import type { LogIndex, LogTime } from './core/numbers.ts';
 import type { StateReached } from './core/rpc.ts';
-
-/**
- * The ways in which a node touches the world. Production code goes through them and nothing else, so that the
- * simulator can stand in for the world. Implementations for Node.js: `node-*.ts`; simulated: `testing/`.
- */
 
 /** Two clocks of this machine. */
 export interface Clock {
@@ -16,13 +13,13 @@ export interface Clock {
 }
 
 export interface Timers {
-  /** Calls back once, `delayMs` or more from now. Returns a function that calls it off. */
+  /** Calls back once, `delayMs` or more from now. Returns a function that cancels it. */
   after(delayMs: number, callback: () => void): () => void;
   /** Calls back once the I/O events that wait by now were delivered, in the same turn of the event loop. */
   afterIo(callback: () => void): void;
 }
 
-/** Chance, for timeouts and ids; seeded in tests. */
+/** Randomness for timeouts and ids; seeded in tests. */
 export interface Random {
   /** Uniform in [0, 1). */
   next(): number;
@@ -175,13 +172,13 @@ export interface StateMachine<Result> {
   /** A new leader's first entry was committed at time `at`, after `gapMs` without a leader. */
   termStart(at: LogTime, gapMs: number, index: LogIndex): void;
   /**
-   * An entry about clocks was committed: the group's time has gone forward to `at` by `steppedMs` that nobody had, and is
+   * A clock entry was committed: the group's time has gone forward to `at` by `steppedMs` that never passed, and is
    * ahead of the wall clocks by `aheadMs` from now on.
    */
   clocksSet(at: LogTime, step: ClockStep, index: LogIndex): void;
-  /** `aheadMs` of the last entry about clocks that was applied; 0 before the first. */
+  /** `aheadMs` of the last clock entry that was applied; 0 before the first. */
   readonly aheadMs: number;
-  /** Leaders are told what their peers have come to; what comes of a difference is the host's business. Cheap. */
+  /** Reported to the leader, whose host may compare the hashes. Cheap. */
   readonly reached: StateReached;
   /** All that was applied through this entry is durable in the store; 0 for an empty state, and always for a machine that keeps nothing. */
   readonly flushedIndex: LogIndex;

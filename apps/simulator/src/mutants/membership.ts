@@ -110,9 +110,9 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'raft/src/core/configuration.ts',
-        find: 'const found = this.#placed.findLast((placed) => placed.index <= index);\n    assert(found',
+        find: 'const found = this.#indexed.findLast((indexed) => indexed.index <= index);\n    assert(found',
         replace:
-          'const found = this.#placed.findLast((placed) => placed.index <= index) ?? this.#placed[0];\n    assert(found',
+          'const found = this.#indexed.findLast((indexed) => indexed.index <= index) ?? this.#indexed[0];\n    assert(found',
       },
     ],
   },

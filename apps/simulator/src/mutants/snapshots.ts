@@ -30,7 +30,7 @@ export const SNAPSHOT_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: STATE,
-        find: 'this.#configurations.replace(placed, mark.index, keepsSuffix);',
+        find: 'this.#configurations.replace(indexed, mark.index, keepsSuffix);',
         replace: '',
       },
     ],

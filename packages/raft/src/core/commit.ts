@@ -1,3 +1,4 @@
+// Commitment (§5.3, §5.4.2): when a leader counts an entry as committed, and how its followers learn of it.
 import { heartbeatTo } from './leader-time.ts';
 import { logIndex } from './numbers.ts';
 import { quorumValue } from './quorum.ts';
@@ -18,11 +19,11 @@ export function maybeCommit(core: CoreState, leader: Leader): void {
   if (index <= core.committed || core.log.termAt(index) !== core.term) return;
   core.commitThrough(index);
   settlePending(core, leader);
-  noticeCommit(core, leader);
+  scheduleCommitNotice(core, leader);
   confirmReads(core, leader);
 }
 
-/** The local log is durable through `durable`: the leader counts itself (and only now). */
+/** More of the leader's own log is durable. Only durable entries count towards a commit. */
 export function onOwnEntriesDurable(core: CoreState): void {
   const { role } = core;
   if (role.kind !== 'leader') return;
@@ -36,37 +37,37 @@ function settlePending(core: CoreState, leader: Leader): void {
 }
 
 /**
- * What is committed followers learn from the next append. A message for that alone wakes each of them once more, and their
- * answers the leader: it waits a little, and is not sent when entries follow.
+ * Schedules telling followers the commit index. The next append carries it anyway, and an rpc of its own wakes both
+ * sides once more: so the notice waits a little, and is dropped when entries follow.
  */
-
-/** There may be peers that hold what is committed and do not know that it is. */
-export function noticeCommit(core: CoreState, leader: Leader): void {
+export function scheduleCommitNotice(core: CoreState, leader: Leader): void {
   const { commitNoticeMs } = core.settings;
-  // Answers come between ticks: the time is that of the later one.
+  // Replies arrive between ticks: take the later of the two times.
   const nowMs = Math.max(core.now.monotonicMs, core.receivedAtMs);
-  if (commitNoticeMs === 0) tellCommit(core, leader);
+  if (commitNoticeMs === 0) sendCommitNotices(core, leader);
   else if (leader.progress.size > 0) leader.noticeAtMs ??= nowMs + commitNoticeMs;
 }
 
-/** Appends or heartbeats are about to leave, and tell it. Whoever gets none sets the alarm again when he answers. */
-export function forgetNotice(leader: Leader): void {
+/**
+ * Outgoing appends or heartbeats carry the commit index. A peer that gets none triggers a new notice by its next reply.
+ */
+export function cancelCommitNotice(leader: Leader): void {
   leader.noticeAtMs = undefined;
 }
 
-export function tickNotice(core: CoreState, leader: Leader): void {
+export function tickCommitNotice(core: CoreState, leader: Leader): void {
   if (leader.noticeAtMs === undefined || core.now.monotonicMs < leader.noticeAtMs) return;
   leader.noticeAtMs = undefined;
-  tellCommit(core, leader);
+  sendCommitNotices(core, leader);
 }
 
-function tellCommit(core: CoreState, leader: Leader): void {
+function sendCommitNotices(core: CoreState, leader: Leader): void {
   for (const [to, progress] of leader.progress) {
     // The reply to an append in flight schedules another notice.
     if (progress.state !== 'replicate' || progress.inflights.count > 0) continue;
     const commit = logIndex(Math.min(progress.match, core.committed));
-    if (commit <= progress.toldCommit) continue;
-    progress.toldCommit = commit;
+    if (commit <= progress.sentCommit) continue;
+    progress.sentCommit = commit;
     core.outbox.send(heartbeatTo(core, to, { commit, round: leader.rounds.newest }));
   }
 }

@@ -1,3 +1,4 @@
+// Who belongs to the cluster: a configuration, the ones that a log holds, and their bytes.
 import { assert } from './assert.ts';
 import { type LogIndex, type NodeId, nodeId } from './numbers.ts';
 
@@ -56,7 +57,7 @@ export function votersOf(configuration: Configuration): readonly NodeId[] {
   return [...new Set([...configuration.voters, ...configuration.outgoing])];
 }
 
-/** Everybody who receives entries: voters and learners. */
+/** The nodes that receive entries: voters and learners. */
 export function receiversOf(configuration: Configuration): readonly NodeId[] {
   return [...new Set([...votersOf(configuration), ...configuration.learners])];
 }
@@ -66,7 +67,7 @@ export function isVoter(configuration: Configuration, id: NodeId): boolean {
 }
 
 /** A configuration and the entry that brought it; index 0: told to a node when it joined, before it had an entry. */
-export interface PlacedConfiguration {
+export interface IndexedConfiguration {
   readonly index: LogIndex;
   readonly configuration: Configuration;
 }
@@ -76,65 +77,65 @@ export interface PlacedConfiguration {
  * and all later ones. The newest is in force from the moment it is appended (§6), and rolls back when it is truncated.
  */
 export class ConfigurationHistory {
-  #placed: PlacedConfiguration[];
+  #indexed: IndexedConfiguration[];
 
-  constructor(placed: readonly PlacedConfiguration[]) {
-    assert(placed.length > 0, 'a node knows a configuration');
-    this.#placed = [...placed];
+  constructor(indexed: readonly IndexedConfiguration[]) {
+    assert(indexed.length > 0, 'a node knows a configuration');
+    this.#indexed = [...indexed];
   }
 
-  get newest(): PlacedConfiguration {
-    const newest = this.#placed.at(-1);
+  get newest(): IndexedConfiguration {
+    const newest = this.#indexed.at(-1);
     assert(newest !== undefined, 'the first configuration is never truncated');
     return newest;
   }
 
-  /** The one in force at `index`. */
-  at(index: LogIndex): PlacedConfiguration {
-    const found = this.#placed.findLast((placed) => placed.index <= index);
+  /** The configuration in effect at `index`. */
+  at(index: LogIndex): IndexedConfiguration {
+    const found = this.#indexed.findLast((indexed) => indexed.index <= index);
     assert(found !== undefined, 'the configuration at the compacted index is known');
     return found;
   }
 
-  /** The members of the one in force at `index`, if it is still known, and of all later ones. */
+  /** The members of the configuration at `index`, if it is still known, and of all later ones. */
   membersSince(index: LogIndex): readonly Member[] {
-    const first = this.#placed.findLast((placed) => placed.index <= index)?.index ?? 0;
+    const first = this.#indexed.findLast((indexed) => indexed.index <= index)?.index ?? 0;
     const members = new Map<NodeId, Member>();
-    for (const { index: entryIndex, configuration } of this.#placed) {
+    for (const { index: entryIndex, configuration } of this.#indexed) {
       if (entryIndex < first) continue;
       for (const member of configuration.members) members.set(member.id, member);
     }
     return [...members.values()];
   }
 
-  /** Whether a node votes in the one in force at `index`, or in a later one. */
+  /** Whether a node votes in the configuration at `index`, or in a later one. */
   wasVoterSince(index: LogIndex, id: NodeId): boolean {
-    const first = this.#placed.findLast((placed) => placed.index <= index)?.index ?? 0;
-    return this.#placed.some(
-      (placed) => placed.index >= first && isVoter(placed.configuration, id),
+    const first = this.#indexed.findLast((indexed) => indexed.index <= index)?.index ?? 0;
+    return this.#indexed.some(
+      (indexed) => indexed.index >= first && isVoter(indexed.configuration, id),
     );
   }
 
-  add(placed: PlacedConfiguration): void {
-    assert(placed.index > this.newest.index, 'configurations come in the order of the log');
-    this.#placed.push(placed);
+  add(indexed: IndexedConfiguration): void {
+    assert(indexed.index > this.newest.index, 'configurations come in the order of the log');
+    this.#indexed.push(indexed);
   }
 
   truncateAfter(index: LogIndex): void {
-    while (this.newest.index > index) this.#placed.pop();
+    while (this.newest.index > index) this.#indexed.pop();
   }
 
   /** Entries through `index` are no longer in the log. */
   compactThrough(index: LogIndex): void {
-    const first = this.#placed.findLastIndex((placed) => placed.index <= index);
-    if (first > 0) this.#placed = this.#placed.slice(first);
+    const first = this.#indexed.findLastIndex((indexed) => indexed.index <= index);
+    if (first > 0) this.#indexed = this.#indexed.slice(first);
   }
 
-  /** A snapshot at `through` brought `placed`; what came later stays if its entries do. */
-  replace(placed: PlacedConfiguration, through: LogIndex, keepsSuffix: boolean): void {
-    assert(placed.index <= through, 'a snapshot includes the entry of its configuration');
-    const later = keepsSuffix ? this.#placed.filter(({ index }) => index > through) : [];
-    this.#placed = [placed, ...later];
+  /** A snapshot at `through` brought `indexed`; what came later stays if its entries do. */
+  replace(indexed: IndexedConfiguration, through: LogIndex, keepsSuffix: boolean): void {
+    assert(indexed.index <= through, 'a snapshot includes the entry of its configuration');
+    const later = keepsSuffix ? this.#indexed.filter(({ index }) => index > through) : [];
+    this.#indexed = [indexed, ...later];
   }
 }
 

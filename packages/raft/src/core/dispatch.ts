@@ -1,3 +1,4 @@
+// Where each incoming rpc goes, after the term rules of §5.1.
 import { onRequestVote, onTimeoutNow, onVoteReply } from './election.ts';
 import { answerHeartbeat, onAppend, onHeartbeat, refuseAppend } from './following.ts';
 import { onHeartbeatReply } from './heartbeats.ts';

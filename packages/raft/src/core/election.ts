@@ -1,3 +1,5 @@
+// Election (§5.2, §5.4.1): campaigning, granting votes, pre-vote (thesis §9.6), and the fast election after a leader's
+// death.
 import { assert } from './assert.ts';
 import { votersOf } from './configuration.ts';
 import { becomeLeader } from './leading.ts';
@@ -6,9 +8,7 @@ import { isQuorum, tallyVotes } from './quorum.ts';
 import { tickForwarded } from './reads.ts';
 import type { RequestVote, TimeoutNow, VoteReply } from './rpc.ts';
 import type { CoreState } from './state.ts';
-import { isAboutClock, onClock } from './wall-clocks.ts';
-
-/** Election (§5.2, §5.4.1), pre-vote (thesis §9.6) and the fast election after a leader's death. */
+import { isClockRequest, onClock } from './wall-clocks.ts';
 
 /** When a leader's process is known to be gone, followers campaign one after another, this far apart. */
 const FAST_CAMPAIGN_STEP_MS = 25;
@@ -22,7 +22,7 @@ const APPLIED_SOON_MAX = 1_000;
 /** A node that still has more than that to apply campaigns so many turns later, so that others can be elected first. */
 const TURNS_LATER = 4;
 
-/** Lets the time that has passed start a campaign, or end one that did not succeed. */
+/** Starts a campaign when the election timeout has passed, or when the last campaign timed out. */
 export function tickElection(core: CoreState): void {
   const { role } = core;
   switch (role.kind) {
@@ -111,7 +111,7 @@ export function onRequestVote(core: CoreState, rpc: RequestVote): void {
   if (rpc.pre) {
     const couldWin =
       !live && rpc.term > core.term && core.log.isUpToDate(rpc.lastIndex, rpc.lastTerm);
-    answerVoteRequest(core, rpc, couldWin || isAboutClock(core, rpc));
+    answerVoteRequest(core, rpc, couldWin || isClockRequest(core, rpc));
     return;
   }
   if (live && rpc.term > core.term) return;
@@ -121,7 +121,7 @@ export function onRequestVote(core: CoreState, rpc: RequestVote): void {
     rpc.term === core.term && free && core.log.isUpToDate(rpc.lastIndex, rpc.lastTerm);
   if (granted) {
     core.setHardState(core.term, rpc.from);
-    // A vote that is asked for again does not make us forget that its candidate leads by now.
+    // A repeated request must not make us forget that its candidate already leads.
     if (core.leader === NOBODY) core.becomeFollower(core.term, NOBODY);
   }
   answerVoteRequest(core, rpc, granted);
@@ -162,7 +162,7 @@ export function onVoteReply(core: CoreState, rpc: VoteReply): void {
     if (rpc.granted) role.wallClocks.push(rpc.wallMs);
     role.votes.set(rpc.from, rpc.granted);
     if (core.electionClockMs < role.hurryUntil && !mayWin(core, role.votes)) {
-      // Two noticed the leader's death at once, and voted for themselves: one after another they need not wait for long.
+      // A split vote after the leader's death: retry soon, staggered by id.
       const again = core.electionClockMs + turnMs(core, votersOf(core.configuration));
       role.giveUpAt = Math.min(role.giveUpAt, again);
     }
@@ -170,7 +170,7 @@ export function onVoteReply(core: CoreState, rpc: VoteReply): void {
   }
 }
 
-/** Whether those who are in reach and have not answered could still elect this node. */
+/** Whether the connected voters that have not answered could still elect this node. */
 function mayWin(core: CoreState, votes: ReadonlyMap<NodeId, boolean>): boolean {
   const best = new Map(votes);
   for (const id of votersOf(core.configuration)) {
@@ -218,7 +218,7 @@ export function onPeerGone(core: CoreState, peer: NodeId): void {
 /** A node that has heard of no leader since its start need not wait either, once it can reach a quorum. */
 export function onPeerConnected(core: CoreState, peer: NodeId): void {
   core.connected.add(peer);
-  // An earlier release may run there by now.
+  // The peer may have restarted with an older release.
   core.knowClockSteps.delete(peer);
   if (core.knewLeader || core.role.kind !== 'follower' || core.role.hurryUntil > 0) return;
   const reaches = (id: NodeId): boolean => id === core.id || core.connected.has(id);
@@ -241,7 +241,7 @@ function hasMuchToApply(core: CoreState): boolean {
   return core.committed - core.applied > APPLIED_SOON_MAX;
 }
 
-/** How long this node waits when these, of which it is one, campaign one after another. */
+/** This node's delay when `voters`, itself included, campaign one after another. */
 function turnMs(core: CoreState, voters: readonly NodeId[]): number {
   const rank = voters.toSorted((a, b) => a - b).indexOf(core.id);
   const turn = rank + core.random.next() + (hasMuchToApply(core) ? TURNS_LATER : 0);
@@ -255,8 +255,8 @@ export function campaignAtOnceIfAlone(core: CoreState): void {
 }
 
 /**
- * The leader hands over to this node (thesis §3.10). A node that installs a snapshot has no state to lead with yet, and
- * one that stood still since may find an order that was given up, before it hears how things went on.
+ * The leader hands over to this node (thesis §3.10). Ignored while a snapshot is being installed, as there is no state
+ * to lead with, and after a pause of the process, as the transfer may have been abandoned.
  */
 export function onTimeoutNow(core: CoreState, { from }: TimeoutNow): void {
   const { role, settings, receivedAtMs, now } = core;

@@ -1,3 +1,4 @@
+// Log entries as bytes, the same on disk and on the wire: record headers, batches, and the payload of a no-op.
 import { crc32 } from 'node:zlib';
 import { assert } from './assert.ts';
 import {
@@ -12,8 +13,8 @@ import {
 } from './numbers.ts';
 
 /**
- * What an entry is. The numbers are on disk and on the wire: never reuse one.
- * 16 and above are records of the log's own bookkeeping, which are no entries (`storage/records.ts`).
+ * What an entry is. The numbers are on disk and on the wire: never reuse one. 16 and above are records of the log's own
+ * bookkeeping, which are no entries (`log/frame.ts`).
  */
 export const EntryType = { noOp: 1, command: 2, configuration: 3 } as const;
 export type EntryType = (typeof EntryType)[keyof typeof EntryType];
@@ -78,7 +79,7 @@ interface BatchHeader {
   readonly type: EntryType;
 }
 
-/** One entry, looked at by itself. */
+/** A single entry of a batch. */
 export interface Entry {
   readonly index: LogIndex;
   readonly term: Term;
@@ -259,19 +260,15 @@ const CLOCK_STEP_BYTES = NO_OP_BYTES + 16;
 
 /** What a leader found out about the group's time and the wall clocks, in whole ms: see `wall-clocks.ts`. */
 export interface ClockStep {
-  /** The group's time went forward by so much with this entry, and nobody had that time. */
+  /** This entry moves the group's time forward by so much, though that time never passed. */
   readonly steppedMs: number;
   /** The group's time is ahead of the wall clocks by so much, until another such entry. */
   readonly aheadMs: number;
 }
 
 /**
- * A no-op entry: a leader's first one, or one about clocks.
- *
- *   | v1 | gap ms | stepped ms | ahead ms |
- *   | u8 | u64    | u64        | u64      |
- *
- * `gap`: how long the group had no leader. The last two stand in entries about clocks only, whose gap is 0. Releases
+ * A no-op entry: a leader's first one, or one about clocks. | v1 | gap ms | stepped ms | ahead ms | | u8 | u64 | u64 |
+ * u64 | `gap`: how long the group had no leader. The last two stand in clock entries only, whose gap is 0. Releases
  * before them read a gap of 0 and nothing else.
  */
 export function encodeNoOp(gapMs: number): Buffer {

@@ -1,3 +1,4 @@
+// The follower's side of replication: AppendEntries (§5.3, figure 2) and heartbeats.
 import { WentBack, assert } from './assert.ts';
 import type { EntryBatch } from './entries.ts';
 import { logIndex } from './numbers.ts';
@@ -9,8 +10,6 @@ import type {
   InstallSnapshot,
 } from './rpc.ts';
 import type { CoreState } from './state.ts';
-
-/** The follower's side: AppendEntries (§5.3, figure 2) and heartbeats. */
 
 /** An rpc of the current term's leader came: follow it. */
 export function follow(core: CoreState, rpc: AppendEntries | Heartbeat | InstallSnapshot): void {
@@ -27,7 +26,7 @@ export function follow(core: CoreState, rpc: AppendEntries | Heartbeat | Install
 export function onHeartbeat(core: CoreState, rpc: Heartbeat): void {
   follow(core, rpc);
   core.clock.follow(rpc.now, core.receivedAtMs);
-  // A leader tells of no more than this node acknowledged to it, in this term.
+  // A leader's commit index never exceeds what this node acknowledged to it in this term.
   const missing = rpc.commit - core.log.last;
   if (missing > 0) {
     throw new WentBack(`${missing} entries are missing that this node had acknowledged`);
@@ -55,7 +54,7 @@ export function answerHeartbeat(core: CoreState, rpc: Heartbeat): void {
 export function onAppend(core: CoreState, rpc: AppendEntries): void {
   follow(core, rpc);
   if (rpc.prevIndex < core.log.compacted) {
-    // What is compacted was committed, so that the leader holds it, too, and all that is committed here (§5.4).
+    // Compacted entries are committed, and the leader holds every entry that is committed here (§5.4).
     const match = core.committed;
     replyTo(core, rpc, { ok: true, match, hintIndex: match, hintTerm: core.term });
     return;

@@ -1,12 +1,12 @@
 import { type LogTime, logTime } from './numbers.ts';
 
-/** A leader's clock is drawn to where it should be by at most this share of the time that passes. */
+/** A leader's clock is slewed towards its target by at most this share of the elapsed time. */
 const SLEW_MAX = 0.005;
 
 /**
  * The group's time: what entries carry as `at`. It never goes back, also across leaders: a leader's clock runs on its
  * own monotonic clock and is slewed towards what a majority's clocks say (`wall-clocks.ts`); followers track it through
- * heartbeats and go on from there when they lead. Nothing else in the system is a time to the queue.
+ * heartbeats and go on from there when they lead. The state machine sees no other time.
  */
 export class GroupClock {
   #valueMs: number;
@@ -44,17 +44,17 @@ export class GroupClock {
     return known === 0 ? 0 : Math.max(0, Math.floor(this.#valueMs - known));
   }
 
-  /** Leader: the group's time now. `drawnToMs`: what it should be; `undefined` when nobody knows. */
-  now(monotonicMs: number, drawnToMs: number | undefined): LogTime {
-    this.#valueMs = this.#slewed(monotonicMs, drawnToMs);
+  /** Leader: the group's time now. `slewTargetMs`: what it should be; `undefined` when nobody knows. */
+  now(monotonicMs: number, slewTargetMs: number | undefined): LogTime {
+    this.#valueMs = this.#slewed(monotonicMs, slewTargetMs);
     this.#monotonicMs = monotonicMs;
     this.#heardMs = this.#valueMs;
     return logTime(Math.floor(this.#valueMs));
   }
 
   /** Leader: what `now` would say; nothing changes. */
-  peek(monotonicMs: number, drawnToMs: number | undefined): LogTime {
-    return logTime(Math.floor(this.#slewed(monotonicMs, drawnToMs)));
+  peek(monotonicMs: number, slewTargetMs: number | undefined): LogTime {
+    return logTime(Math.floor(this.#slewed(monotonicMs, slewTargetMs)));
   }
 
   /** Leader: the time goes forward by so much at once, as a committed entry says. */
@@ -62,10 +62,10 @@ export class GroupClock {
     this.#valueMs += ms;
   }
 
-  #slewed(monotonicMs: number, drawnToMs: number | undefined): number {
+  #slewed(monotonicMs: number, slewTargetMs: number | undefined): number {
     const passed = Math.max(0, monotonicMs - this.#monotonicMs);
-    if (drawnToMs === undefined) return this.#valueMs + passed;
-    const behind = drawnToMs - (this.#valueMs + passed);
+    if (slewTargetMs === undefined) return this.#valueMs + passed;
+    const behind = slewTargetMs - (this.#valueMs + passed);
     const slew = Math.max(-passed * SLEW_MAX, Math.min(passed * SLEW_MAX, behind));
     return this.#valueMs + passed + slew;
   }

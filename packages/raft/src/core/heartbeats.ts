@@ -1,4 +1,5 @@
-import { forgetNotice } from './commit.ts';
+// A leader's heartbeats: they hold off elections, confirm its leadership, and carry the commit index and the time.
+import { cancelCommitNotice } from './commit.ts';
 import { heartbeatTo } from './leader-time.ts';
 import { logIndex } from './numbers.ts';
 import { quorumValue } from './quorum.ts';
@@ -8,17 +9,15 @@ import type { Leader } from './role.ts';
 import type { HeartbeatReply } from './rpc.ts';
 import type { CoreState } from './state.ts';
 
-/** Heartbeats: they keep followers, prove leadership to the leader itself, and carry commit and time. */
-
 /** Sends a heartbeat round, which also asks for the reads that wait. */
 export function beginRound(core: CoreState, leader: Leader): void {
   const round = leader.rounds.begin(core.now.monotonicMs);
   leader.reads.ask(round);
-  forgetNotice(leader);
+  cancelCommitNotice(leader);
   for (const [to, progress] of leader.progress) {
     // Never beyond what this peer is known to hold: it may hold something else after that (§5.3).
     const commit = logIndex(Math.min(progress.match, core.committed));
-    progress.toldCommit = commit;
+    progress.sentCommit = commit;
     core.outbox.send(heartbeatTo(core, to, { commit, round }));
   }
   confirmRounds(core, leader);
@@ -44,7 +43,7 @@ export function onHeartbeatReply(core: CoreState, leader: Leader, rpc: Heartbeat
   maybeSendAppend(core, rpc.from, { evenEmpty: mustAsk });
 }
 
-/** Counts the answers: one proves nothing, a quorum's does. */
+/** Confirms the newest round that a quorum has answered, and the reads that waited for it. */
 export function confirmRounds(core: CoreState, leader: Leader): void {
   const { rounds } = leader;
   const round = quorumValue(core.configuration, (id) =>

@@ -1,3 +1,4 @@
+// Joint consensus (§6): the steps that a leader takes through a membership change, and the configuration after each.
 import {
   type Configuration,
   type Member,
@@ -9,14 +10,12 @@ import { EntryType } from './entries.ts';
 import { beginRound } from './heartbeats.ts';
 import { encodeLeaderEntries } from './leader-time.ts';
 import { NOBODY, type NodeId, nodeId } from './numbers.ts';
-import { isConfirmed, shortcomingOf } from './peer-status.ts';
+import { isConfirmed, whyUnreliable } from './peer-status.ts';
 import { Progress } from './progress.ts';
 import { replicate } from './replication.ts';
 import type { Leader } from './role.ts';
 import type { CoreState } from './state.ts';
 import { transfer } from './transfer.ts';
-
-/** What a leader does by itself about a change of membership (§6), its own or one that it found. */
 
 /**
  * Takes the next step when the one before is committed: leaves the joint phase, makes way when it is no voter any more,
@@ -28,7 +27,7 @@ export function advanceMembership(core: CoreState): void {
   if (role.kind !== 'leader' || role.transfer !== undefined) return;
   if (core.committed < role.termStart || core.committed < core.configurationIndex) return;
   if (configuration.outgoing.length > 0) {
-    appendConfiguration(core, role, leaving(configuration));
+    appendConfiguration(core, role, leaveJoint(configuration));
   } else if (!core.isVoter) {
     resign(core, role);
   } else if (configuration.promoting.length > 0 && isConfirmed(core, role)) {
@@ -55,34 +54,31 @@ export function appendConfiguration(
   replicate(core, leader);
 }
 
-/**
- * Why these voters could not be relied on to go on: no majority of them lives and has caught up. `undefined` when one
- * does.
- */
+/** Why these voters could not form a live majority that has caught up; `undefined` when they could. */
 export function quorumAtRisk(
   core: CoreState,
   leader: Leader,
   voters: readonly NodeId[],
 ): string | undefined {
-  const shortcomings = voters
-    .map((id) => shortcomingOf(core, leader, id))
-    .filter((shortcoming) => shortcoming !== undefined);
-  const reliable = voters.length - shortcomings.length;
+  const reasons = voters
+    .map((id) => whyUnreliable(core, leader, id))
+    .filter((reason) => reason !== undefined);
+  const reliable = voters.length - reasons.length;
   const needed = Math.floor(voters.length / 2) + 1;
   if (reliable >= needed) return undefined;
   const count = `${reliable} of the ${voters.length} voters to be can be relied on`;
-  return `${count}, ${needed} are needed: ${shortcomings.join('; ')}`;
+  return `${count}, ${needed} are needed: ${reasons.join('; ')}`;
 }
 
 /** All learners that are ready go in one change; one that hangs holds up no other. */
 function promoteCaughtUp(core: CoreState, leader: Leader): void {
   const ready = core.configuration.promoting.filter(
-    ({ id }) => shortcomingOf(core, leader, id) === undefined,
+    ({ id }) => whyUnreliable(core, leader, id) === undefined,
   );
   if (ready.length === 0) return;
   const promote = ready.map(({ id }) => id);
   const remove = ready.map(({ replaces }) => replaces).filter((id) => id !== undefined);
-  const next = entering(core.configuration, { promote, remove });
+  const next = enterJoint(core.configuration, { promote, remove });
   if (quorumAtRisk(core, leader, next.voters) !== undefined) return;
   appendConfiguration(core, leader, next);
 }
@@ -95,8 +91,6 @@ function resign(core: CoreState, leader: Leader): void {
   beginRound(core, leader);
   if (!transfer(core, undefined).ok) core.becomeFollower(core.term, NOBODY);
 }
-
-/** How one configuration follows from another (§6). Values in, values out. */
 
 /** A new learner. Voters stay as they are, so that no joint phase is needed. */
 export function withLearner(
@@ -127,8 +121,8 @@ export function withInstance(
 }
 
 /**
- * Names the data directories of members by what a node has met. A newcomer has met nobody: it would take a member whose
- * disk was wiped, and who has forgotten what it voted and acknowledged, for the one that it was.
+ * Fills in the instance ids that this node knows. A new member knows none, and would otherwise trust a node whose disk
+ * was wiped and that has forgotten its votes and acknowledgements.
  */
 function withInstances(
   configuration: Configuration,
@@ -154,10 +148,13 @@ export interface Moves {
 }
 
 /**
- * The first half of a change: where voters change, the old ones count, too, until the second half (`leaving`). Learners
+ * The first half of a change: where voters change, the old ones count, too, until the second half (`leaveJoint`). Learners
  * that leave are gone at once: they never counted.
  */
-export function entering(configuration: Configuration, { promote, remove }: Moves): Configuration {
+export function enterJoint(
+  configuration: Configuration,
+  { promote, remove }: Moves,
+): Configuration {
   const stays = (id: NodeId): boolean => !remove.includes(id);
   const voters = [...configuration.voters, ...promote].filter(stays);
   const changes = promote.length > 0 || !configuration.voters.every(stays);
@@ -172,8 +169,8 @@ export function entering(configuration: Configuration, { promote, remove }: Move
   return keepReceivers({ ...configuration, voters, outgoing, learners, promoting });
 }
 
-/** The second half: the old voters no longer count, and who is neither voter nor learner is gone. */
-function leaving(configuration: Configuration): Configuration {
+/** The second half of a change: the old voters stop counting, and members that are neither voters nor learners go. */
+function leaveJoint(configuration: Configuration): Configuration {
   return keepReceivers({ ...configuration, outgoing: [] });
 }
 

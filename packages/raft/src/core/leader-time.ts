@@ -1,10 +1,11 @@
+// Stamps a leader's entries and heartbeats with the group's time.
 import { EntryBatch, type EntryType } from './entries.ts';
 import { type LogTime, type NodeId, incarnation, logIndex, logTime } from './numbers.ts';
 import type { Heartbeat } from './rpc.ts';
 import type { CoreState, Now } from './state.ts';
 
-/** What a leader's clock is drawn to: the wall clocks, and by how much the group's time is known to be ahead. */
-export function drawnToMs(
+/** The target of a leader's clock: the wall clocks, plus the group's known lead over them. */
+export function slewTargetMs(
   { wallOffsetMs, machine }: CoreState,
   monotonicMs: number,
 ): number | undefined {
@@ -17,7 +18,7 @@ export function peekLeaderTime(
   { monotonicMs }: Pick<Now, 'monotonicMs'>,
 ): LogTime | undefined {
   if (core.role.kind !== 'leader') return undefined;
-  return notBefore(core.log.lastAt, core.clock.peek(monotonicMs, drawnToMs(core, monotonicMs)));
+  return notBefore(core.log.lastAt, core.clock.peek(monotonicMs, slewTargetMs(core, monotonicMs)));
 }
 
 /** A leader's new entries, right after its last one, at the group's time, or so much later. */
@@ -28,7 +29,7 @@ export function encodeLeaderEntries(
   laterMs = 0,
 ): EntryBatch {
   const { monotonicMs } = core.now;
-  const now = core.clock.now(monotonicMs, drawnToMs(core, monotonicMs));
+  const now = core.clock.now(monotonicMs, slewTargetMs(core, monotonicMs));
   const at = notBefore(core.log.lastAt, now);
   const { groupId } = core.settings;
   const first = logIndex(core.log.last + 1);
@@ -38,7 +39,7 @@ export function encodeLeaderEntries(
 
 const notBefore = (last: LogTime, now: LogTime): LogTime => (now > last ? now : last);
 
-/** Written out: so many are made that putting them together from parts costs as much as all else about them. */
+/** Built as one literal: heartbeats are so frequent that spreading an envelope would double their cost. */
 export function heartbeatTo(
   core: CoreState,
   to: NodeId,
@@ -53,6 +54,6 @@ export function heartbeatTo(
     incarnation: incarnation(0),
     commit,
     round,
-    now: clock.now(now.monotonicMs, drawnToMs(core, now.monotonicMs)),
+    now: clock.now(now.monotonicMs, slewTargetMs(core, now.monotonicMs)),
   };
 }

@@ -1,5 +1,6 @@
+// The leader's role: taking office, ticks, accepting proposals, and noticing a disk or a stream that hangs.
 import { assert } from './assert.ts';
-import { tickNotice } from './commit.ts';
+import { tickCommitNotice } from './commit.ts';
 import { receiversOf } from './configuration.ts';
 import { EntryType, RECORD_HEADER_BYTES, encodeNoOp } from './entries.ts';
 import { beginRound, confirmRounds } from './heartbeats.ts';
@@ -14,8 +15,6 @@ import { HeartbeatRounds, type Leader, PendingBytes, PendingReads } from './role
 import type { CoreState } from './state.ts';
 import { tickTransfer, transfer } from './transfer.ts';
 import { newClockWatch, tickClocks } from './wall-clocks.ts';
-
-/** What a leader does besides replication: taking office, the passing of time, accepting proposals. */
 
 /** Takes office: the first act is an entry of the new term, which commits all that came before it (§5.4.2, §8). */
 export function becomeLeader(core: CoreState, voterWallMs: number): void {
@@ -37,7 +36,7 @@ export function becomeLeader(core: CoreState, voterWallMs: number): void {
     pending: new PendingBytes(),
     appendedAtMs: now.monotonicMs,
     oldestWrite: undefined,
-    ailsSinceMs: undefined,
+    unhealthySinceMs: undefined,
     noticeAtMs: undefined,
     transfer: undefined,
     clocks: newClockWatch(next),
@@ -50,7 +49,7 @@ export function becomeLeader(core: CoreState, voterWallMs: number): void {
   replicate(core, leader);
 }
 
-/** Lets the time that has passed act on a leader. `elapsedMs` is all of it, also what a pause of the process took. */
+/** A leader's tick. `elapsedMs` includes pauses of the process. */
 export function tickLeader(core: CoreState, leader: Leader, elapsedMs: number): void {
   const { settings, now } = core;
   if (elapsedMs >= settings.electionTimeoutMinMs) {
@@ -65,11 +64,11 @@ export function tickLeader(core: CoreState, leader: Leader, elapsedMs: number): 
     core.becomeFollower(core.term, NOBODY);
     return;
   }
-  tickNotice(core, leader);
+  tickCommitNotice(core, leader);
   tickReads(core, leader);
   tickTransfer(core, leader);
   tickDisk(core, leader);
-  tickAilments(core, leader);
+  tickHealth(core, leader);
   tickAppendStreams(core, leader);
   tickClocks(core, leader);
 }
@@ -132,14 +131,12 @@ function* inChunks(payloads: readonly Uint8Array[], maxBytes: number): Generator
   if (chunk.length > 0) yield chunk;
 }
 
-/** What a leader does about things that hang without failing: its own disk, the streams that carry its entries. */
-
 /** A peer that acknowledges nothing new may be slow, not cut off: each further try waits twice as long, up to this. */
-const PATIENCE_MS_MAX = 60_000;
+const APPEND_TIMEOUT_MS_MAX = 60_000;
 
 /**
- * A leader whose own disk hangs can go on with its followers' disks, but not for ever: it hands over to a node whose
- * disk works. Where there is none in reach, nothing would be better for another leader.
+ * A leader whose disk hangs can commit on its followers' disks, but not for ever: it hands over if another voter is
+ * reachable.
  */
 function tickDisk(core: CoreState, leader: Leader): void {
   const { now, settings, outbox } = core;
@@ -154,19 +151,19 @@ function tickDisk(core: CoreState, leader: Leader): void {
 }
 
 /**
- * A leader without room on its disk, or whose state machine is held up, would hold up everybody: others may be well. It
- * is tried again after as long, for the one that could take over may come only then.
+ * A leader with a full disk or a blocked state machine holds up the whole group, so it hands over. It keeps trying, as
+ * a successor may appear later.
  */
-function tickAilments(core: CoreState, leader: Leader): void {
+function tickHealth(core: CoreState, leader: Leader): void {
   const { now, settings } = core;
   if (core.room && !core.machine.held) {
-    leader.ailsSinceMs = undefined;
+    leader.unhealthySinceMs = undefined;
     return;
   }
-  leader.ailsSinceMs ??= now.monotonicMs;
-  const ailsMs = now.monotonicMs - leader.ailsSinceMs;
-  if (ailsMs < 2 * settings.electionTimeoutMaxMs || leader.transfer !== undefined) return;
-  leader.ailsSinceMs = now.monotonicMs;
+  leader.unhealthySinceMs ??= now.monotonicMs;
+  const unhealthyMs = now.monotonicMs - leader.unhealthySinceMs;
+  if (unhealthyMs < 2 * settings.electionTimeoutMaxMs || leader.transfer !== undefined) return;
+  leader.unhealthySinceMs = now.monotonicMs;
   transfer(core, undefined);
 }
 
@@ -176,19 +173,19 @@ function tickAilments(core: CoreState, leader: Leader): void {
  */
 function tickAppendStreams(core: CoreState, leader: Leader): void {
   const { monotonicMs } = core.now;
-  const patienceMs = 2 * core.settings.electionTimeoutMaxMs;
+  const timeoutMs = 2 * core.settings.electionTimeoutMaxMs;
   for (const [peer, progress] of leader.progress) {
     const owes = progress.inflights.count > 0 || progress.probing;
     if (!owes || progress.match !== progress.waitingFrom) {
       progress.waitingFrom = progress.match;
       progress.waitingSinceMs = monotonicMs;
-      progress.patienceMs = patienceMs;
+      progress.timeoutMs = timeoutMs;
       continue;
     }
     const lives = isLive(core, progress);
-    if (!lives || monotonicMs - progress.waitingSinceMs < progress.patienceMs) continue;
+    if (!lives || monotonicMs - progress.waitingSinceMs < progress.timeoutMs) continue;
     core.outbox.reopen.push(peer);
     progress.waitingSinceMs = monotonicMs;
-    progress.patienceMs = Math.min(2 * progress.patienceMs, PATIENCE_MS_MAX);
+    progress.timeoutMs = Math.min(2 * progress.timeoutMs, APPEND_TIMEOUT_MS_MAX);
   }
 }

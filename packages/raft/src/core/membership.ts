@@ -1,19 +1,21 @@
+// Accepts or refuses requests to change the membership (§6, thesis §4.3), one at a time. Repeating a request is
+// harmless. `joint-consensus.ts` carries a change through.
 import type { Configuration, Member, NodeAddress } from './configuration.ts';
 import {
   type Moves,
   appendConfiguration,
-  entering,
+  enterJoint,
   quorumAtRisk,
   withInstance,
   withLearner,
   withPromotion,
 } from './joint-consensus.ts';
 import { type LogIndex, type NodeId, logIndex } from './numbers.ts';
-import { isConfirmed, nameOf, shortcomingOf } from './peer-status.ts';
+import { isConfirmed, nameOf, whyUnreliable } from './peer-status.ts';
 import type { Leader } from './role.ts';
 import type { CoreState } from './state.ts';
 
-/** What is asked of a membership (§6, thesis §4). One change at a time. */
+/** A request to change the membership (§6, thesis §4). */
 export type MembershipChange =
   /** A new member, at first a learner. As `voter` it is promoted by itself once it has caught up, in place of `replaces`. */
   | {
@@ -48,13 +50,8 @@ export type MembershipRefusal =
 export type MembershipAnswer =
   /** Appended, or (`index` 0) nothing had to change. `id`: the member that was added. Done when the change is committed and no longer joint. */
   | { readonly ok: true; readonly index: LogIndex; readonly id: NodeId | undefined }
-  /** `text` names members and reasons, for people. */
+  /** `text` names members and reasons, in readable words. */
   | { readonly ok: false; readonly reason: MembershipRefusal; readonly text: string };
-
-/**
- * Changes of membership that are asked for (§6, thesis §4.3): by joint consensus, in force from the moment when they
- * are appended, one at a time. What is in force already, or on its way, may be asked for again.
- */
 
 type Add = Extract<MembershipChange, { kind: 'add' }>;
 
@@ -101,12 +98,12 @@ function add(core: CoreState, leader: Leader, change: Add): MembershipAnswer {
   return refusalToAdd(core, change) ?? append(core, leader, next, configuration.nextId);
 }
 
-/** A member listens there: the one that is to be added, or another. */
+/** Handles an `add` for an address that a member already has: a repeated request, or a conflict. */
 function addAgain(core: CoreState, leader: Leader, change: Add, known: Member): MembershipAnswer {
   const { configuration } = core;
   const { id } = known;
   const isLearner = configuration.learners.includes(id);
-  // A learner of which only the address is known has never run: who joins from that address is it.
+  // A learner that was added by address alone is bound to the first node that joins from there.
   const binds = isLearner && known.instanceId === undefined && change.instanceId !== undefined;
   if (binds) {
     const next = withInstance(configuration, { id, instanceId: change.instanceId });
@@ -152,10 +149,10 @@ function promote(core: CoreState, leader: Leader, ids: readonly NodeId[]): Membe
   const chosen = ids.filter((id) => learners.includes(id));
   if (chosen.length === 0) return nothingToDo(core, undefined);
   if (!isSettled(core)) return inProgress(core);
-  const shortcomings = chosen
-    .map((id) => shortcomingOf(core, leader, id))
-    .filter((shortcoming) => shortcoming !== undefined);
-  if (shortcomings.length > 0) return refused('not-caught-up', shortcomings.join('; '));
+  const reasons = chosen
+    .map((id) => whyUnreliable(core, leader, id))
+    .filter((reason) => reason !== undefined);
+  if (reasons.length > 0) return refused('not-caught-up', reasons.join('; '));
   const replaced = promoting
     .filter(({ id }) => chosen.includes(id))
     .map(({ replaces }) => replaces)
@@ -175,7 +172,7 @@ function remove(core: CoreState, leader: Leader, ids: readonly NodeId[]): Member
 }
 
 function move(core: CoreState, leader: Leader, moves: Moves): MembershipAnswer {
-  const next = entering(core.configuration, moves);
+  const next = enterJoint(core.configuration, moves);
   if (next.voters.length === 0) return refused('invalid-change', 'the last voter cannot leave');
   const risk = next.outgoing.length > 0 ? quorumAtRisk(core, leader, next.voters) : undefined;
   if (risk !== undefined) return refused('would-lose-quorum', risk);

@@ -1,9 +1,6 @@
 import { assert } from './assert.ts';
 
-/**
- * Kinds of number are kinds of type: an index cannot be passed where a term is meant.
- * All are JavaScript numbers and stay below 2^53.
- */
+/** Branded numbers: an index cannot be passed where a term is meant. All stay below 2^53. */
 declare const unit: unique symbol;
 
 /** Position in the Raft log, from 1. 0 means "before the first entry". */

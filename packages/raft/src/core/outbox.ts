@@ -1,3 +1,4 @@
+// Orders the core's writes, and holds each rpc back until what it claims is durable.
 import { assert } from './assert.ts';
 import type { EntryBatch } from './entries.ts';
 import { type LogIndex, type NodeId, type Term, logIndex } from './numbers.ts';
@@ -196,15 +197,15 @@ export class Outbox {
   }
 
   /**
-   * What was durable, or will be, after this entry no longer counts, and nobody is told of it any more: by the time when
-   * one write is durable, the next one may be, too, which took its entries away.
+   * Entries after this one stop counting as durable, and held-back acknowledgements of them are dropped: by the time
+   * their write is durable, the write that truncates them may be, too.
    */
   #voidAfter(after: LogIndex): void {
     this.#durable = logIndex(Math.min(this.#durable, after));
-    this.#thenSend = sayThrough(this.#thenSend, after);
+    this.#thenSend = dropAcksAfter(this.#thenSend, after);
     for (const write of this.#inFlight) {
       write.durableThrough = logIndex(Math.min(write.durableThrough, after));
-      write.thenSend = sayThrough(write.thenSend, after);
+      write.thenSend = dropAcksAfter(write.thenSend, after);
     }
   }
 }
@@ -215,7 +216,7 @@ function keepAfter(batches: readonly EntryBatch[], index: LogIndex): EntryBatch[
     .map((batch) => (batch.first > index ? batch : batch.slice(logIndex(index + 1), batch.last)));
 }
 
-const sayThrough = (rpcs: Rpc[], after: LogIndex): Rpc[] =>
+const dropAcksAfter = (rpcs: Rpc[], after: LogIndex): Rpc[] =>
   rpcs.filter((rpc) => rpc.kind !== 'append-reply' || !rpc.ok || rpc.match <= after);
 
 function keepThrough(batches: readonly EntryBatch[], after: LogIndex): EntryBatch[] {

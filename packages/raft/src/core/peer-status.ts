@@ -1,3 +1,4 @@
+// How a leader judges its peers: whether a quorum answers (check-quorum), who is live, who has caught up.
 import type { Configuration } from './configuration.ts';
 import type { LogIndex, NodeId } from './numbers.ts';
 import type { Progress } from './progress.ts';
@@ -24,8 +25,6 @@ export function lostQuorum(core: CoreState, { rounds }: Leader): boolean {
   return silenceMs >= settings.electionTimeoutMaxMs;
 }
 
-/** How the peers of a leader stand: in reach or not, caught up or behind. */
-
 /**
  * A peer that lacks at most so many committed entries has caught up: it gets them in a few appends, well within an
  * election timeout, so that waiting for it delays no commit for longer.
@@ -42,20 +41,20 @@ export function lagOf(core: CoreState, progress: Progress): number {
   return Math.max(0, core.log.last - progress.match);
 }
 
-/** Entries that are not committed yet are nobody's backlog: a peer that lacks only such ones keeps up. */
+/** Only committed entries count as a peer's backlog. */
 export function isFarBehind(core: CoreState, progress: Progress): boolean {
   return core.committed - progress.match > CAUGHT_UP_ENTRIES_MAX;
 }
 
 /** Why a member cannot be counted on at this moment; `undefined` when it can. */
-export function shortcomingOf(core: CoreState, leader: Leader, id: NodeId): string | undefined {
+export function whyUnreliable(core: CoreState, leader: Leader, id: NodeId): string | undefined {
   if (id === core.id) return undefined;
   const name = nameOf(core.configuration, id);
   const progress = leader.progress.get(id);
   if (progress === undefined) return `${name} is no member`;
   if (!isLive(core, progress)) return `${name} does not answer`;
   if (progress.state === 'snapshot') return `${name} is getting a snapshot`;
-  // A stream that was opened anew while nothing was to be sent leaves a peer in `probe` that lacks nothing.
+  // A stream that was reopened while nothing was to be sent leaves a peer in `probe` that lacks nothing.
   const holdsAll = progress.match >= core.committed;
   if (holdsAll || (progress.state === 'replicate' && !isFarBehind(core, progress))) {
     return undefined;
@@ -63,7 +62,7 @@ export function shortcomingOf(core: CoreState, leader: Leader, id: NodeId): stri
   return `${name} lags ${lagOf(core, progress)} entries behind`;
 }
 
-/** How people know a member. */
+/** A member's name in messages. */
 export function nameOf(configuration: Configuration, id: NodeId): string {
   const address = configuration.members.find((member) => member.id === id)?.address;
   return address === undefined ? `node ${id}` : `node ${id} (${address.ip}:${address.port})`;
@@ -83,9 +82,9 @@ export interface PeerView {
   readonly inflightBytes: number;
   /** Whether the peer answered within the minimum election timeout. */
   readonly live: boolean;
-  /** Its disk has room for what makes the state grow, as far as it told. */
+  /** Its disk has room for commands that grow the state, as last reported. */
   readonly room: boolean;
-  /** What its state machine has come to, as it told last. */
+  /** Index and hash of its state machine, as last reported; index 0 before the first report. */
   readonly reached: StateReached;
 }
 

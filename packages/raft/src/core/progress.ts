@@ -1,3 +1,4 @@
+// A leader's replication state for each peer, and its flow control.
 import { assert } from './assert.ts';
 import { type LogIndex, type NodeId, logIndex } from './numbers.ts';
 import { NOTHING_REACHED } from './rpc.ts';
@@ -26,24 +27,24 @@ export class Progress {
   /** The newest heartbeat round when an append was last sent: an answer to a later round came after it, too. */
   sentInRound = 0;
   /** The newest commit index that the peer was told. */
-  toldCommit: LogIndex = logIndex(0);
-  /** When the peer last answered in this term, on the full monotonic clock. */
+  sentCommit: LogIndex = logIndex(0);
+  /** When the peer last answered in this term, on the monotonic clock. */
   heardAtMs = Number.NEGATIVE_INFINITY;
-  /** The peer's disk has room for what makes the state grow, as far as it told. */
+  /** The peer's disk has room for commands that grow the state, as last reported. */
   room = true;
-  /** What the peer's state machine has come to, as it told last. */
+  /** Index and hash of the peer's state machine, as last reported. */
   reached = NOTHING_REACHED;
-  /** Its wall clock minus this node's monotonic clock, in ms, as it told last. */
+  /** Its wall clock minus this node's monotonic clock, in ms, as last reported. */
   wallOffsetMs: number | undefined = undefined;
-  /** When it was asked for that, on the full monotonic clock; `undefined` once it has answered. */
+  /** When it was asked for that, on the monotonic clock; `undefined` once it has answered. */
   clockAskedAtMs: number | undefined = undefined;
-  /** A snapshot failed: the next one begins no earlier than this, on the full monotonic clock. */
+  /** A snapshot failed: the next one begins no earlier than this, on the monotonic clock. */
   snapshotAfterMs = Number.NEGATIVE_INFINITY;
 
-  /** While appends are unanswered: `match` since `waitingSinceMs` (monotonic), and how long that is borne. */
+  /** While appends are unanswered: `match` since `waitingSinceMs` (monotonic), and the timeout. */
   waitingFrom: LogIndex | undefined = undefined;
   waitingSinceMs = 0;
-  patienceMs = 0;
+  timeoutMs = 0;
 
   constructor(id: NodeId, next: LogIndex, limits: InflightLimits) {
     this.id = id;
@@ -113,7 +114,7 @@ export class Inflights {
     return this.#appends.length >= this.#limits.appendsInFlightMax;
   }
 
-  /** Whether an append of so many bytes may leave now. One that is larger than the bound leaves alone. */
+  /** Whether an append of so many bytes may leave now. An append that is larger than the bound leaves alone. */
   admits(bytes: number): boolean {
     if (this.full) return false;
     return this.#appends.length === 0 || this.#bytes + bytes <= this.#limits.inflightBytesMax;

@@ -1,3 +1,4 @@
+// Majorities, in plain and in joint configurations.
 import type { Configuration } from './configuration.ts';
 import type { NodeId } from './numbers.ts';
 
@@ -34,7 +35,7 @@ function majorityValue(voters: readonly NodeId[], valueOf: (id: NodeId) => numbe
   const values = voters.map(valueOf);
   const needed = Math.floor(values.length / 2) + 1;
   let highest = 0;
-  // Asked for with every answer: for the few voters of a cluster this is cheaper than to sort.
+  // This runs for every reply. With a cluster's few voters, counting is cheaper than sorting.
   for (const value of values) {
     if (value > highest && countFrom(value, values) >= needed) highest = value;
   }

@@ -1,3 +1,4 @@
+// The log in memory. The one on disk is `log/log.ts`.
 import { assert } from './assert.ts';
 import type { EntryBatch } from './entries.ts';
 import { type LogIndex, type LogTime, type Term, logIndex, term } from './numbers.ts';

@@ -1,3 +1,4 @@
+// The core's interface: every input of Raft, and the state that a driver may read.
 import { onOwnEntriesDurable } from './commit.ts';
 import type { Configuration, Member } from './configuration.ts';
 import { onRpc } from './dispatch.ts';
@@ -73,7 +74,7 @@ export class Raft {
       const nextAtMs = Math.min(heartbeatAtMs, role.noticeAtMs ?? Infinity);
       return Math.min(withinMs, Math.max(0, nextAtMs - now.monotonicMs));
     }
-    // Who may not campaign, a learner for one, has no time for it that could be due.
+    // A node that may not campaign, such as a learner, has no election timeout.
     if (role.kind === 'follower' && !mayCampaign) return withinMs;
     const campaignAt = role.kind === 'follower' ? role.campaignAt : role.giveUpAt;
     return Math.min(withinMs, Math.max(0, campaignAt - electionClockMs));
@@ -94,16 +95,16 @@ export class Raft {
   }
 
   /**
-   * Asks for a linearizable read, a follower its leader. `undefined`: taken; it comes out of `Ready.reads` or
-   * `Ready.readRefusals`, once, at the latest when this node changes its role or an election timeout has passed.
+   * Starts a linearizable read; a follower forwards it to its leader. `undefined`: accepted. It then comes out of
+   * `Ready.reads` or `Ready.readRefusals` once, at the latest after a change of role or an election timeout.
    */
   read(id: ReadId): ReadRefusal | undefined {
     return read(this.#core, id);
   }
 
   /**
-   * Hands leadership to `target`, or to the voter in reach that has the most. It is done when `leader` is the target,
-   * and given up when `transferTarget` is nobody again while this node still leads.
+   * Hands leadership to `target`, or to the reachable voter with the longest log. It is done when `leader` is the
+   * target, and given up when `transferTarget` is nobody again while this node still leads.
    */
   transfer(target?: NodeId): TransferAnswer {
     return transfer(this.#core, target);
@@ -203,7 +204,7 @@ export class Raft {
     this.#core.installed();
   }
 
-  /** Whether this node's disk has room for what makes the state grow; true at the start. */
+  /** Whether this node's disk has room for commands that grow the state; true at the start. */
   get room(): boolean {
     return this.#core.room;
   }
@@ -212,7 +213,7 @@ export class Raft {
     this.#core.room = room;
   }
 
-  /** How the state machine is: peers and hangs are told by it. */
+  /** Reports the state machine's status, for heartbeat replies and hang detection. */
   setMachine(machine: MachineStatus): void {
     this.#core.machine = machine;
   }
@@ -222,7 +223,7 @@ export class Raft {
     return neededAfter(this.#core);
   }
 
-  /** The data directory of this peer is known from now on: a leader tells newcomers, who could take any other for it. */
+  /** Records a peer's instance id. A leader passes it on to new members, which could not tell a wiped disk otherwise. */
   met(peer: NodeId, instanceId: string): void {
     this.#core.instances.set(peer, instanceId);
   }
@@ -290,7 +291,7 @@ export class Raft {
     return this.#core.members;
   }
 
-  /** The entry that brought it; 0: it was told before the first entry. */
+  /** Index of the entry that holds the configuration; 0 for the one given on joining. */
   get configurationIndex(): LogIndex {
     return this.#core.configurationIndex;
   }

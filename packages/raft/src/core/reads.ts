@@ -1,10 +1,9 @@
+// Linearizable reads by ReadIndex (§8, thesis §6.4), at the leader and at followers. There are no leader-lease reads.
 import { NOBODY, logIndex } from './numbers.ts';
 import { isConfirmed } from './peer-status.ts';
 import type { Follower, Leader, ReadRequest } from './role.ts';
 import type { ReadId, ReadIndex, ReadRefusal, ReadReply } from './rpc.ts';
 import type { CoreState } from './state.ts';
-
-/** Linearizable reads by ReadIndex (§8, thesis §6.4), at the leader and at followers; there are no leader-lease reads. */
 
 /** Reads that may wait for a quorum at one time. A quorum answers in milliseconds, or the leader steps down. */
 const READS_MAX = 100_000;

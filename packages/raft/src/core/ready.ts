@@ -1,3 +1,4 @@
+// The core's output: what its driver must send, write and apply.
 import type { EntryBatch } from './entries.ts';
 import type { LogIndex, LogTime, NodeId, Term } from './numbers.ts';
 import type { InstallReply, InstallSnapshot, ReadId, ReadRefusal, Rpc } from './rpc.ts';
@@ -87,7 +88,7 @@ export interface Ready {
   readonly write: ReadyWrite | undefined;
   readonly committed: LogIndex;
   readonly loads: readonly Load[];
-  /** Peers whose stream for entries is to be opened anew. */
+  /** Peers whose stream for entries is to be reopened. */
   readonly reopen: readonly NodeId[];
   /** Peers that lack what the log no longer holds: send them a snapshot, and report by `Raft.snapshotEnded`. */
   readonly snapshots: readonly NodeId[];
@@ -97,7 +98,7 @@ export interface Ready {
   readonly reads: readonly ConfirmedRead[];
   /** Reads that were taken and will not come out of `reads`. */
   readonly readRefusals: readonly RefusedRead[];
-  /** Members whose wall clocks differ from the group's by some seconds, when others do than before; else `undefined`. */
+  /** Members whose wall clocks are seconds off the group's; `undefined` unless that set has changed. */
   readonly differingClocks: readonly DifferingClock[] | undefined;
 }
 

@@ -1,5 +1,6 @@
+// The leader's side of log replication (§5.3): sending appends and handling their replies.
 import { assert } from './assert.ts';
-import { forgetNotice, maybeCommit, noticeCommit } from './commit.ts';
+import { cancelCommitNotice, maybeCommit, scheduleCommitNotice } from './commit.ts';
 import { type EntryBatch, bytesOf } from './entries.ts';
 import { type LogIndex, type NodeId, incarnation, logIndex } from './numbers.ts';
 import { isLive } from './peer-status.ts';
@@ -9,11 +10,9 @@ import type { AppendEntries, AppendReply } from './rpc.ts';
 import type { CoreState } from './state.ts';
 import { maybeOrderCampaign } from './transfer.ts';
 
-/** The leader's side of log replication (§5.3) and of commitment (§5.3, §5.4.2). */
-
 /** Sends what can be sent, to everybody; commits at once where this node is a quorum by itself. */
 export function replicate(core: CoreState, leader: Leader): void {
-  forgetNotice(leader);
+  cancelCommitNotice(leader);
   for (const peer of leader.progress.keys()) maybeSendAppend(core, peer);
 }
 
@@ -44,8 +43,8 @@ export function maybeSendAppend(core: CoreState, peer: NodeId, { evenEmpty = fal
 }
 
 /**
- * Where to go on with a peer that may hold more than it is known to: its answer tells, so that lost acknowledgements of
- * entries that were compacted since cost no snapshot.
+ * The index to probe at when a peer may hold more than is known. Probing at the start of the log saves a snapshot when
+ * only the acknowledgements of compacted entries were lost.
  */
 export function firstToAsk({ log }: CoreState, { match }: Progress): LogIndex {
   return logIndex(Math.max(match, log.compacted) + 1);
@@ -57,8 +56,8 @@ function lacksCompacted({ log }: CoreState, { next }: Progress): boolean {
 }
 
 /**
- * Only a snapshot helps a peer that lacks compacted entries (§7); the driver is told once. Not for a dead peer: an open
- * view of the store and the log after it are not kept for nobody.
+ * Asks the driver, once, for a snapshot for a peer that lacks compacted entries (§7). Not for a dead peer: a transfer
+ * pins a view of the store and the log after it.
  */
 function maybeWantSnapshot(core: CoreState, progress: Progress): void {
   if (progress.state === 'snapshot' || !progress.room || !isLive(core, progress)) return;
@@ -103,7 +102,7 @@ function sendAppend(core: CoreState, progress: Progress, batches: readonly Entry
   const last = batches.at(-1)?.last;
   if (last === undefined) return;
   sendFromNext(core, progress, batches);
-  progress.toldCommit = logIndex(Math.min(core.committed, last));
+  progress.sentCommit = logIndex(Math.min(core.committed, last));
   if (progress.state === 'probe') {
     progress.probing = true;
     return;
@@ -159,7 +158,7 @@ export function onMatched(
   }
   if (advanced) maybeCommit(core, leader);
   maybeSendAppend(core, progress.id);
-  noticeCommit(core, leader);
+  scheduleCommitNotice(core, leader);
   maybeOrderCampaign(core, leader);
 }
 

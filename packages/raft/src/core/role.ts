@@ -1,3 +1,4 @@
+// The state that exists only in one role: a follower's timeouts, a candidate's votes, a leader's rounds and queues.
 import { type LogIndex, NOBODY, type NodeId } from './numbers.ts';
 import type { Progress } from './progress.ts';
 import type { DifferingClock, WriteToken } from './ready.ts';
@@ -40,25 +41,25 @@ interface Candidate {
 
 interface Transfer {
   readonly target: NodeId;
-  /** When the transfer is given up, on the full monotonic clock. */
+  /** When the transfer is given up, on the monotonic clock. */
   readonly giveUpAtMs: number;
   asked: boolean;
 }
 
 /** What a leader does about wall clocks, besides what it knows of each peer's (`Progress`): see `wall-clocks.ts`. */
 interface ClockWatch {
-  /** When peers were asked last, on the full monotonic clock. */
+  /** When peers were asked last, on the monotonic clock. */
   askedAtMs: number;
   /** The state machine must know this entry before there may be another one about clocks. */
   newest: LogIndex;
-  /** That entry puts the time forward by so much, once it is committed. */
+  /** The step that this entry makes once it is committed. */
   stepMs: number;
   /** The group's time is to be ahead of the wall clocks by so much at least, once; 0: nobody has asked for it. */
   wantedAheadMs: number;
-  /** Clocks that differ from the group's, as the driver was told, or is to be told (`isNews`). */
+  /** Clocks that differ from the group's, as the driver was told, or is to be told (`changed`). */
   differing: readonly DifferingClock[];
-  isNews: boolean;
-  /** Whose clocks seem to differ, and since when, on the full monotonic clock. */
+  changed: boolean;
+  /** Whose clocks seem to differ, and since when, on the monotonic clock. */
   suspects: { readonly ids: string; readonly sinceMs: number };
 }
 
@@ -66,18 +67,18 @@ export interface Leader {
   readonly kind: 'leader';
   /** The first entry of this leader's term, its no-op. */
   readonly termStart: LogIndex;
-  /** Everybody who receives entries, but this node. */
+  /** Every voter and learner except this node. */
   readonly progress: Map<NodeId, Progress>;
   readonly rounds: HeartbeatRounds;
   readonly reads: PendingReads;
   readonly pending: PendingBytes;
-  /** When it last appended an entry, on the full monotonic clock. */
+  /** When it last appended an entry, on the monotonic clock. */
   appendedAtMs: number;
-  /** The oldest write in flight, and since when it is, on the full monotonic clock. */
+  /** The oldest write in flight, and since when it is, on the monotonic clock. */
   oldestWrite: { readonly token: WriteToken; readonly sinceMs: number } | undefined;
-  /** Since when this leader's own store or disk ails, or since its last try to hand over for that, likewise. */
-  ailsSinceMs: number | undefined;
-  /** When to tell peers what is committed, unless an append does; on the full monotonic clock. */
+  /** Since when this leader's disk is full or its store blocked, or when it last tried to hand over for that. */
+  unhealthySinceMs: number | undefined;
+  /** When to tell peers what is committed, unless an append does; on the monotonic clock. */
   noticeAtMs: number | undefined;
   transfer: Transfer | undefined;
   readonly clocks: ClockWatch;
@@ -97,12 +98,12 @@ const IDLE_AFTER_MS = 5_000;
  */
 export function tickWithinMs(settings: Settings, role: Role, monotonicMs: number): number {
   const { heartbeatMs, electionTimeoutMinMs } = settings;
-  if (!isCalm(role, monotonicMs)) return heartbeatMs;
+  if (!isIdle(role, monotonicMs)) return heartbeatMs;
   return Math.max(heartbeatMs, Math.min(2 * heartbeatMs, electionTimeoutMinMs / 3));
 }
 
 /** A follower cannot know how often its leader speaks: it only has to notice in time that nothing comes. */
-function isCalm(role: Role, monotonicMs: number): boolean {
+function isIdle(role: Role, monotonicMs: number): boolean {
   if (role.kind === 'follower') return role.leader !== NOBODY;
   return role.kind === 'leader' && monotonicMs - role.appendedAtMs >= IDLE_AFTER_MS;
 }
@@ -111,15 +112,15 @@ function isCalm(role: Role, monotonicMs: number): boolean {
 const REMEMBERED = 1024;
 
 /**
- * The heartbeat rounds of one leader's term, numbered from 1, and when each was sent (ms on the full monotonic clock).
- * A round that a quorum answered proves that no other node led a later term when it was sent.
+ * The heartbeat rounds of one leader's term, numbered from 1, and when each was sent (ms on the monotonic clock). A
+ * round that a quorum answered proves that no other node led a later term when it was sent.
  */
 export class HeartbeatRounds {
   readonly #sentAtMs = new Float64Array(REMEMBERED);
   #newest = 0;
   #confirmed = 0;
   #confirmedSentAtMs: number;
-  /** Nothing is confirmed before this round is: set when the process stood still. */
+  /** Nothing is confirmed before this round is: set when the process was paused. */
   #required = 0;
   #distrustedSinceMs = 0;
 
@@ -154,13 +155,13 @@ export class HeartbeatRounds {
     this.#confirmedSentAtMs = Math.max(this.#confirmedSentAtMs, this.#sentAt(round));
   }
 
-  /** The process stood still: what was confirmed before means nothing until a round yet to be sent is answered. */
+  /** The process was paused: what was confirmed before means nothing until a round yet to be sent is answered. */
   distrust(nowMs: number): void {
     if (this.trusted) this.#distrustedSinceMs = nowMs;
     this.#required = this.#newest + 1;
   }
 
-  /** Since when nothing is confirmed, however often the process stood still since. */
+  /** Since when nothing is confirmed, however often the process was paused since. */
   get distrustedSinceMs(): number {
     return this.#distrustedSinceMs;
   }
@@ -188,7 +189,7 @@ export interface ReadRequest {
 
 interface WaitingRead extends ReadRequest {
   readonly index: LogIndex;
-  /** When it was asked for, on the full monotonic clock. */
+  /** When it was asked for, on the monotonic clock. */
   readonly askedAtMs: number;
 }
 

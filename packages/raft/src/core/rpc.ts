@@ -1,3 +1,4 @@
+// What nodes send each other. `transport/rpc-codec.ts` has the bytes.
 import type { EntryBatch } from './entries.ts';
 import {
   type Incarnation,
@@ -8,7 +9,7 @@ import {
   logIndex,
 } from './numbers.ts';
 
-/** What every rpc says. */
+/** The fields that every rpc has. */
 export interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
@@ -29,7 +30,7 @@ export interface RequestVote extends Envelope {
    * asks for the wall clock (`wall-clocks.ts`).
    */
   readonly pre: boolean;
-  /** Sent on the order of the leader itself (thesis §3.10): pierces the lease that a live leader enjoys. */
+  /** Part of a leadership transfer (thesis §3.10): voters answer even though they hear a live leader. */
   readonly transfer: boolean;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
@@ -75,7 +76,7 @@ export interface Heartbeat extends Envelope {
   readonly now: LogTime;
 }
 
-/** What a state machine has come to. */
+/** How far a state machine has applied the log, and the hash of its state there. */
 export interface StateReached {
   /** The last entry applied; 0: before the first, or the machine does not tell. */
   readonly index: LogIndex;
@@ -90,7 +91,7 @@ export interface HeartbeatReply extends Envelope {
   readonly round: number;
   /** Whether the sender's disk has room for more: see `AppendReply`. */
   readonly room: boolean;
-  /** What the sender's state machine has come to. */
+  /** Index and hash of the sender's state machine. */
   readonly state: StateReached;
 }
 

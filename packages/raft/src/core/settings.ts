@@ -1,6 +1,6 @@
 import type { NodeId } from './numbers.ts';
 
-/** What a core is told once. Complete: defaults are filled in by whoever makes it. */
+/** The core's settings, with all defaults filled in. */
 export interface Settings {
   readonly id: NodeId;
   readonly groupId: number;

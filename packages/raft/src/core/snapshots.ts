@@ -1,3 +1,4 @@
+// Snapshots (§7, figure 13), the leader's side and then the follower's. The driver reads and stores the chunks.
 import { follow } from './following.ts';
 import { type LogIndex, NOBODY, type NodeId } from './numbers.ts';
 import { isLive } from './peer-status.ts';
@@ -6,8 +7,6 @@ import { firstToAsk, onMatched } from './replication.ts';
 import type { Leader } from './role.ts';
 import type { Chunk, InstallReply, InstallSnapshot } from './rpc.ts';
 import type { CoreState } from './state.ts';
-
-/** The leader's side of snapshots (§7): who needs one. Reading it and counting its chunks is the driver's. */
 
 /** How the transfer of a snapshot ended. `installed`: durable at the peer, in the place of its old state. */
 export type SnapshotOutcome =

@@ -1,10 +1,11 @@
+// The state that all roles share, and the invariants that every change to it keeps.
 import type { Random } from '../ports.ts';
 import { assert } from './assert.ts';
 import {
   type Configuration,
   ConfigurationHistory,
+  type IndexedConfiguration,
   type Member,
-  type PlacedConfiguration,
   decodeConfiguration,
   encodeConfiguration,
   isVoter,
@@ -22,18 +23,18 @@ import type { Settings } from './settings.ts';
 
 /** The time as the driver reads it. */
 export interface Now {
-  /** Monotonic, in ms; runs on while the process stands still. */
+  /** Monotonic, in ms; runs on while the process is paused. */
   readonly monotonicMs: number;
   /** Unix time in ms. */
   readonly wallMs: number;
 }
 
-/** How a node's state machine is. */
+/** The status of a node's state machine. */
 export interface MachineStatus {
-  /** It can apply nothing for now: its store takes nothing. */
+  /** Applying is blocked until the store accepts a flush. */
   readonly held: boolean;
   readonly reached: StateReached;
-  /** By how much the group's time is ahead of the wall clocks, as the last entry about clocks says; in ms. */
+  /** By how much the group's time is ahead of the wall clocks, as the last clock entry says; in ms. */
   readonly aheadMs: number;
 }
 
@@ -45,7 +46,7 @@ export interface CoreStart {
   /** Entries through here are in the state machine's store, and so were committed. */
   readonly applied: LogIndex;
   /** Configurations that stand in the log, oldest first, never empty; index 0: told before the first entry. */
-  readonly configurations: readonly PlacedConfiguration[];
+  readonly configurations: readonly IndexedConfiguration[];
   /** Data directories of members that this node has met, and its own. Default: none. */
   readonly instances?: ReadonlyMap<NodeId, string>;
   readonly now: Now;
@@ -65,20 +66,20 @@ export class CoreState {
   /** Data directories of members that this node has met, and its own. */
   readonly instances: Map<NodeId, string>;
   now: Now;
-  /** When the rpc in hand came, on the monotonic clock: rpcs come between ticks. */
+  /** When the current rpc arrived, on the monotonic clock: rpcs come between ticks. */
   receivedAtMs: number;
   /**
    * Runs like the monotonic clock, but a late tick counts as one that came in time (`tickWithinMs`): a pause of this
    * process is no evidence that the leader is dead.
    */
   electionClockMs = 0;
-  /** This node's disk has room for what makes the state grow. */
+  /** This node's disk has room for commands that grow the state. */
   room = true;
-  /** How the state machine is, as the driver said last. */
+  /** The state machine's status, as the driver last reported it. */
   machine: MachineStatus = { held: false, reached: NOTHING_REACHED, aheadMs: 0 };
   /** A leader: wall time minus its monotonic clock, as a majority has it; `undefined` when none agrees. */
   wallOffsetMs: number | undefined;
-  /** Peers that said, since they were connected last, that they know entries about clocks. */
+  /** Peers that said, since they were connected last, that they know clock entries. */
   readonly knowClockSteps = new Set<NodeId>();
   /** Peers with an open stream. */
   readonly connected = new Set<NodeId>();
@@ -159,8 +160,8 @@ export class CoreState {
   }
 
   /**
-   * Whom to talk to: the members of the committed configuration, and of those that may follow it. Who is being removed
-   * is needed until that is committed, the leader above all.
+   * The nodes to connect to: members of the committed configuration and of all later ones. A node that is being
+   * removed, above all a leader, is needed until its removal is committed.
    */
   get members(): readonly Member[] {
     return this.#configurations.membersSince(this.#committed);
@@ -171,8 +172,8 @@ export class CoreState {
   }
 
   /**
-   * A voter whose state machine has what its log stands on. Also one that the newest configuration leaves out, as long
-   * as that is not committed: it may be the only one that holds it, and no other can be elected then (thesis §4.2.2).
+   * Voters may campaign, except while installing a snapshot. So may a node whose removal is not committed: it may be
+   * the only holder of that entry, and then no other node can win (thesis §4.2.2).
    */
   get mayCampaign(): boolean {
     if (this.#installing !== undefined) return false;
@@ -184,7 +185,7 @@ export class CoreState {
     return tickWithinMs(this.settings, this.role, this.now.monotonicMs);
   }
 
-  /** The election clock when the rpc in hand came: that was after the last tick. */
+  /** The election clock when the current rpc arrived: that was after the last tick. */
   get heardClockMs(): number {
     const sinceTickMs = Math.max(0, this.receivedAtMs - this.now.monotonicMs);
     return this.electionClockMs + Math.min(sinceTickMs, this.tickWithinMs);
@@ -235,12 +236,12 @@ export class CoreState {
   }
 
   append(batch: EntryBatch): void {
-    // What cannot be read is found out before anything is changed.
-    const placed = configurationsIn(batch);
+    // Decode first, so that a bad configuration changes nothing.
+    const indexed = configurationsIn(batch);
     if (this.role.kind === 'leader') this.role.appendedAtMs = this.now.monotonicMs;
     this.log.append(batch);
     this.outbox.writeEntries(batch);
-    for (const each of placed) this.#configurations.add(each);
+    for (const each of indexed) this.#configurations.add(each);
   }
 
   truncateAfter(index: LogIndex): void {
@@ -288,12 +289,12 @@ export class CoreState {
     assert(mark.index > this.#committed, 'a snapshot brings more than is committed here');
     assert(this.#installing === undefined, 'one snapshot is installed at a time');
     const { index, payload } = mark.configuration;
-    const placed = { index, configuration: decodeConfiguration(payload) };
+    const indexed = { index, configuration: decodeConfiguration(payload) };
     const keepsSuffix = this.log.termAt(mark.index) === mark.term;
     if (keepsSuffix) this.log.compactThrough(mark.index);
     else this.log.reset(mark);
     this.outbox.writeInstall({ mark, keepsSuffix }, this.#committed);
-    this.#configurations.replace(placed, mark.index, keepsSuffix);
+    this.#configurations.replace(indexed, mark.index, keepsSuffix);
     this.#committed = mark.index;
     this.#installing = mark.index;
   }
@@ -318,7 +319,7 @@ export class CoreState {
     return { index, term: ofTerm, configuration: { index: configurationIndex, payload } };
   }
 
-  /** What a follower asked its leader about is not answered any more. */
+  /** Refuses the reads that a follower has forwarded to its leader. */
   refuseForwarded(follower: Follower, reason: ReadRefusal): void {
     for (const id of follower.reads.keys()) this.answerRead({ id }, reason);
     follower.reads.clear();
@@ -342,18 +343,18 @@ export class CoreState {
     });
   }
 
-  /** What every rpc that this node starts says. */
+  /** The envelope of an rpc from this node. */
   envelope(to: NodeId): Envelope {
     return { from: this.id, to, term: this.term, incarnation: incarnation(0) };
   }
 }
 
 /** The configurations that a batch brings; throws when one cannot be read. */
-function configurationsIn(batch: EntryBatch): PlacedConfiguration[] {
-  const placed: PlacedConfiguration[] = [];
+function configurationsIn(batch: EntryBatch): IndexedConfiguration[] {
+  const indexed: IndexedConfiguration[] = [];
   for (let index = batch.first; index <= batch.last; index = logIndex(index + 1)) {
     if (batch.typeAt(index) !== EntryType.configuration) continue;
-    placed.push({ index, configuration: decodeConfiguration(batch.entry(index).payload) });
+    indexed.push({ index, configuration: decodeConfiguration(batch.entry(index).payload) });
   }
-  return placed;
+  return indexed;
 }

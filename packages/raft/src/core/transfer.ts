@@ -1,10 +1,9 @@
+// Leadership transfer (thesis §3.10).
 import { type LogIndex, NOBODY, type NodeId } from './numbers.ts';
 import { isFarBehind, isLive, lagOf, nameOf } from './peer-status.ts';
 import type { Leader } from './role.ts';
 import type { TimeoutNow } from './rpc.ts';
 import type { CoreState } from './state.ts';
-
-/** Handing leadership over (thesis §3.10). */
 
 export type TransferRefusal =
   | 'not-leader'
@@ -20,12 +19,12 @@ export type TransferRefusal =
 export type TransferAnswer =
   /** Under way: `target` is asked to campaign as soon as it has every entry. This node itself: it goes on leading. */
   | { readonly ok: true; readonly target: NodeId }
-  /** `text` names the member and the reason, for people. */
+  /** `text` names the member and the reason, in readable words. */
   | { readonly ok: false; readonly reason: TransferRefusal; readonly text: string };
 
 /**
- * Starts to hand over to `target`, or to the voter in reach that has the most. Proposals are refused until the target
- * leads or an election timeout has passed. Asked again without another target it names the one under way.
+ * Starts to hand over to `target`, or to the reachable voter with the longest log. Proposals are refused until the
+ * target leads or an election timeout has passed. Asked again without another target it names the one under way.
  */
 export function transfer(core: CoreState, target: NodeId | undefined): TransferAnswer {
   const { role } = core;

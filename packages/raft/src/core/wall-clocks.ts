@@ -1,6 +1,8 @@
+// Keeps the group's time close to a majority's wall clocks. Time that is behind them steps forward. Time that is ahead
+// cannot go back, so an entry records by how much.
 import { receiversOf, votersOf } from './configuration.ts';
 import { EntryType, encodeClockStep, encodeNoOp } from './entries.ts';
-import { drawnToMs, encodeLeaderEntries, peekLeaderTime } from './leader-time.ts';
+import { encodeLeaderEntries, peekLeaderTime, slewTargetMs } from './leader-time.ts';
 import { type LogIndex, type NodeId, logIndex, median, term } from './numbers.ts';
 import { isConfirmed, isLive } from './peer-status.ts';
 import { isQuorum } from './quorum.ts';
@@ -10,22 +12,17 @@ import type { Leader } from './role.ts';
 import type { RequestVote, VoteReply } from './rpc.ts';
 import type { CoreState } from './state.ts';
 
-/*
- * The wall clocks of the members, as the leader knows them, and what follows for the group's time: where that is behind
- * what a majority's clocks say, it steps forward; where it is ahead, which it cannot take back, the log says by how much.
- */
-
-/** Members are asked so often; and so often while this node's own clock says something else than a majority's. */
+/** How often members are asked for their clocks; and how often while this node's clock disagrees with the majority. */
 const ASK_MS = 2_000;
 const ASK_AGAIN_MS = 250;
 
-/** An answer that took longer says too little: a clock is known to half the time that the answer took. */
+/** A slower reply is ignored: a clock is known only to within half the round trip. */
 const ANSWER_MS_MAX = 500;
 
-/** Clocks agree that differ by less; and the group's time is drawn to them slowly while it is off by less. */
+/** Clocks agree when they differ by less than this. A smaller error of the group's time is slewed away. */
 const AGREEING_MS = 1_000;
 
-/** Operators are told of a clock that differs by more: less does not matter to anybody who plans for a time of the day. */
+/** A larger difference is reported to operators; a smaller one does not matter for scheduling by the time of day. */
 const DIFFERING_MS = 5_000;
 
 /** `termStart`: the first entry of the leader's term. */
@@ -35,19 +32,19 @@ export const newClockWatch = (termStart: LogIndex): Leader['clocks'] => ({
   stepMs: 0,
   wantedAheadMs: 0,
   differing: [],
-  isNews: false,
+  changed: false,
   suspects: { ids: '', sinceMs: 0 },
 });
 
 export function tickClocks(core: CoreState, leader: Leader): void {
   const { clocks } = leader;
   if (clocks.stepMs > 0 && core.committed >= clocks.newest) {
-    // Not before: who leads next would go on from there, and no lease were put off if the entry got lost.
+    // Step only after the commit: were the entry lost, the next leader would inherit the step without extending leases.
     core.clock.step(clocks.stepMs);
     clocks.stepMs = 0;
   }
-  // What clocks say now says nothing about the time that has passed.
-  core.clock.now(core.now.monotonicMs, drawnToMs(core, core.now.monotonicMs));
+  // Advance with the old offset first: a new reading says nothing about time that has already passed.
+  core.clock.now(core.now.monotonicMs, slewTargetMs(core, core.now.monotonicMs));
   core.wallOffsetMs = agreedOffset(core, leader);
   const sinceMs = core.now.monotonicMs - clocks.askedAtMs;
   if (sinceMs >= ASK_MS || (sinceMs >= ASK_AGAIN_MS && isOwnClockDiffering(core))) {
@@ -63,15 +60,15 @@ function isOwnClockDiffering({ wallOffsetMs, now }: CoreState): boolean {
 }
 
 /**
- * A pre-vote for the term that is asks for nothing but the clock: nobody who knows the term grants it, but for members
- * that know entries about clocks, who say so by that.
+ * Asks peers for their wall clocks by a pre-vote for the current term, which could elect nobody. Older releases refuse
+ * it; a peer grants it to say that it understands clock entries.
  */
 function ask(core: CoreState, leader: Leader): void {
   const { monotonicMs } = core.now;
   leader.clocks.askedAtMs = monotonicMs;
   for (const [to, progress] of leader.progress) {
     const isAnswering = monotonicMs - (progress.clockAskedAtMs ?? -Infinity) < ASK_MS;
-    // Who has answered a heartbeat knows the term.
+    // A peer that has answered a heartbeat knows the term.
     if (progress.ackedRound === 0 || !isLive(core, progress) || isAnswering) continue;
     progress.clockAskedAtMs = monotonicMs;
     const question: RequestVote = {
@@ -86,8 +83,8 @@ function ask(core: CoreState, leader: Leader): void {
   }
 }
 
-/** Whether it is the leader of the term that asks: then it wants to know the clock. */
-export function isAboutClock(core: CoreState, rpc: RequestVote): boolean {
+/** Whether this pre-vote is the leader's request for the wall clock. */
+export function isClockRequest(core: CoreState, rpc: RequestVote): boolean {
   return rpc.pre && rpc.term === core.term && rpc.from === core.leader;
 }
 
@@ -109,7 +106,7 @@ function agreedOffset(core: CoreState, leader: Leader): number | undefined {
     const offsetMs = offsetOf(core, leader, id);
     if (offsetMs !== undefined) offsets.set(id, offsetMs);
   }
-  // When a majority agrees the one in the middle is of it.
+  // If a majority agrees, the median belongs to it.
   const middle = median([...offsets.values()]);
   if (middle === undefined) return undefined;
   const agrees = (id: NodeId): boolean =>
@@ -123,7 +120,10 @@ function offsetOf(core: CoreState, leader: Leader, id: NodeId): number | undefin
   return progress !== undefined && isLive(core, progress) ? progress.wallOffsetMs : undefined;
 }
 
-/** Finds clocks that differ from the group's wall time, and go on to: when all were set, not all are asked at once. */
+/**
+ * Finds clocks that stay off the group's wall time. One reading is not enough: when all clocks are set, their readings
+ * arrive one by one.
+ */
 function watchDiffering(core: CoreState, leader: Leader): void {
   const { clocks } = leader;
   const differing = [core.id, ...leader.progress.keys()].flatMap((id) => {
@@ -136,7 +136,7 @@ function watchDiffering(core: CoreState, leader: Leader): void {
   const isKnown = clocks.differing.map(({ id }) => id).join() === ids;
   if (isKnown || monotonicMs - clocks.suspects.sinceMs < ASK_MS) return;
   clocks.differing = differing;
-  clocks.isNews = true;
+  clocks.changed = true;
 }
 
 /** By how much a member's wall clock is ahead of the group's wall time, in ms; 0 when that is not known. */
@@ -147,14 +147,14 @@ function errorOf(core: CoreState, leader: Leader, id: NodeId): number {
   return Math.round(core.now.monotonicMs + offsetMs - (time - core.machine.aheadMs));
 }
 
-/** Clocks that differ by some seconds, when others do than before; `undefined`: no news. */
+/** The clocks that are seconds off; `undefined` unless that set has changed. */
 export function takeDifferingClocks({ role }: CoreState): readonly DifferingClock[] | undefined {
-  if (role.kind !== 'leader' || !role.clocks.isNews) return undefined;
-  role.clocks.isNews = false;
+  if (role.kind !== 'leader' || !role.clocks.changed) return undefined;
+  role.clocks.changed = false;
   return role.clocks.differing;
 }
 
-/** See `GroupAdmin.beAhead`. Nothing is written while a member does not know entries about clocks. */
+/** See `GroupAdmin.beAhead`. Nothing is written while a member does not know clock entries. */
 export function beAhead({ role, machine }: CoreState, aheadMs: number): void {
   if (role.kind !== 'leader') return;
   role.clocks.wantedAheadMs = aheadMs - machine.aheadMs < AGREEING_MS ? 0 : aheadMs;
@@ -166,14 +166,14 @@ function maybeSetTime(core: CoreState, leader: Leader): void {
   const { clocks } = leader;
   if (wallOffsetMs === undefined || machine.reached.index < clocks.newest) return;
   if (leader.transfer !== undefined || !isConfirmed(core, leader)) return;
-  const time = clock.peek(now.monotonicMs, drawnToMs(core, now.monotonicMs));
+  const time = clock.peek(now.monotonicMs, slewTargetMs(core, now.monotonicMs));
   const wallMs = Math.floor(now.monotonicMs + wallOffsetMs);
   const knowsSteps = (id: NodeId): boolean => id === core.id || core.knowClockSteps.has(id);
   const isKnown = machine.aheadMs > 0 || receiversOf(core.configuration).every(knowsSteps);
   const wantedAheadMs = isKnown ? clocks.wantedAheadMs : 0;
   if (wantedAheadMs === 0 && Math.abs(wallMs + machine.aheadMs - time) < AGREEING_MS) return;
   const steppedMs = Math.max(0, wallMs + wantedAheadMs - time);
-  // A member that does not know these entries knows gaps: leases are put off by them, by their own length at most.
+  // An older release understands only gaps, which extend a lease by at most its own length.
   if (!isKnown && steppedMs === 0) return;
   const payload = isKnown
     ? encodeClockStep({ steppedMs, aheadMs: Math.max(0, time + steppedMs - wallMs) })

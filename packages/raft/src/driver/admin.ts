@@ -1,3 +1,4 @@
+// Operator calls: membership changes, leadership transfers, gauges, events and backups.
 import type { MembershipChange } from '../core/membership.ts';
 import { type LogIndex, NOBODY, type NodeId, type Term } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
@@ -117,7 +118,7 @@ export class Admin implements GroupAdmin {
 
   emit(event: NodeEvent): void {
     if (event.kind === 'clocks-differ') this.#differingClocks = event.clocks;
-    // Only a leader knows, and has told of none yet.
+    // Only a leader compares clocks, and a new one has reported nothing yet.
     else if (event.kind === 'role-changed') this.#differingClocks = [];
     for (const listener of this.#listeners) listener(event);
   }
@@ -179,7 +180,7 @@ interface PendingChange {
 
 type Core = Pick<Raft, 'changeMembers' | 'committed' | 'isSettled' | 'configuration' | 'termAt'>;
 
-/** Changes of membership that were asked for here: who asked is told when they are in force for good. */
+/** The callers that wait for a membership change to be committed and to leave the joint phase. */
 export class MembershipChanges {
   readonly #core: Core;
   #pending: PendingChange[] = [];

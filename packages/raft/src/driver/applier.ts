@@ -1,3 +1,4 @@
+// Applies committed entries to the state machine.
 import { type Entry, type EntryBatch, EntryType, decodeNoOp } from '../core/entries.ts';
 import { type LogIndex, type LogTime, logIndex, logTime } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
@@ -45,7 +46,7 @@ export class Applier<Result> {
     this.#lastApplied = { index: options.core.applied, at: logTime(0) };
   }
 
-  /** The last entry that the machine has applied, and its time; configurations are none of its business. */
+  /** The last entry that the machine has applied, and its time. The machine never sees configuration entries. */
   get lastApplied(): { readonly index: LogIndex; readonly at: LogTime } {
     return this.#lastApplied;
   }
@@ -156,7 +157,7 @@ export class Applier<Result> {
       for (let index = from; index <= through; index = logIndex(index + 1)) {
         this.#applyOne(batch.entry(index));
         count += 1;
-        // One entry may be about a thousand messages.
+        // Time is checked as well: one entry may hold a thousand messages.
         if (count < ENTRIES_MAX && clock.monotonicMs() < deadline) continue;
         core.appliedThrough(index);
         return batches.slice(index < through ? position : position + 1);

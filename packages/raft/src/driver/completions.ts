@@ -1,3 +1,4 @@
+// Tells each proposer the outcome of its entry.
 import { assert } from '../core/assert.ts';
 import type { Entry } from '../core/entries.ts';
 import { type LogIndex, type Term, logIndex } from '../core/numbers.ts';
@@ -14,7 +15,7 @@ interface Appended<Result> {
 }
 
 /** A caller that wants to hear what becomes of an entry whose leader has lost the lead. */
-interface Doubtful<Result> {
+interface InDoubt<Result> {
   readonly index: LogIndex;
   readonly term: Term;
   readonly tell: (fate: Fate<Result>) => void;
@@ -30,7 +31,7 @@ export class Completions<Result> {
   /** The last entry whose command was applied. */
   #completed = logIndex(0);
   #waiting = 0;
-  #doubtful: Doubtful<Result>[] = [];
+  #inDoubt: InDoubt<Result>[] = [];
   #isOver = false;
 
   /** How many callers wait. */
@@ -50,7 +51,7 @@ export class Completions<Result> {
   /** The entry at `index` was applied. Called for every index in order; most have nobody waiting on a follower. */
   committed({ index, term, at }: AppliedEntry, result: Result): void {
     this.#completed = index;
-    if (this.#doubtful.length > 0) this.#settle({ index, term, at }, result);
+    if (this.#inDoubt.length > 0) this.#settle({ index, term, at }, result);
     const batch = this.#batches[this.#head];
     if (batch === undefined || index < batch.first) return;
     assert(batch.term === term, 'nobody is told of an entry that replaced his own');
@@ -97,7 +98,7 @@ export class Completions<Result> {
     this.#batches = kept;
     this.#head = 0;
     this.#completed = index;
-    this.#doubtful = this.#doubtful.filter((each) => each.index > index);
+    this.#inDoubt = this.#inDoubt.filter((each) => each.index > index);
     this.#waiting -= skipped.length;
     for (const done of skipped) done({ kind: 'unknown' });
   }
@@ -110,8 +111,7 @@ export class Completions<Result> {
 
   #lose(index: LogIndex, term: Term, done: Done<Result>): void {
     if (this.#isOver) return done({ kind: 'unknown' });
-    const later = (tell: Doubtful<Result>['tell']) =>
-      void this.#doubtful.push({ index, term, tell });
+    const later = (tell: InDoubt<Result>['tell']) => void this.#inDoubt.push({ index, term, tell });
     return done({ kind: 'unknown', later });
   }
 
@@ -120,8 +120,8 @@ export class Completions<Result> {
    * theirs; any other has taken its place, and so that of all before it.
    */
   #settle({ index, term, at }: AppliedEntry, result: Result): void {
-    const settled = this.#doubtful.filter((each) => each.index <= index);
-    this.#doubtful = this.#doubtful.filter((each) => each.index > index);
+    const settled = this.#inDoubt.filter((each) => each.index <= index);
+    this.#inDoubt = this.#inDoubt.filter((each) => each.index > index);
     for (const { tell, ...meant } of settled) {
       const isIt = meant.index === index && meant.term === term;
       tell(

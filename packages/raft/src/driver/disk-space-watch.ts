@@ -1,3 +1,4 @@
+// Notices that the disk runs full before a write fails.
 import type { Timers } from '../ports.ts';
 import type { Flusher } from './flusher.ts';
 import type { DiskSpaceFound } from './group.ts';
@@ -7,20 +8,20 @@ import type { NodeContext } from './options.ts';
 const RESERVE_BYTES = 67_108_864;
 
 /** Free space is asked for this often: at 100 MB/s a disk takes half of the least reserve in that time. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
-/** Room is there again only with something to spare, so that the answer does not flutter. */
+/** Hysteresis: room counts as back only with some to spare. */
 const enoughAgainBytes = (reserveBytes: number): number => reserveBytes * 1.25;
 
 interface DiskSpaceWatchOptions {
   /** Asks for the free bytes on the disk of the data directory. */
   readonly freeBytes: () => Promise<number>;
   readonly timers: Timers;
-  /** With less room than this, nothing is taken that makes the state grow. */
+  /** With less room than this, commands that grow the state are refused. */
   readonly reserveBytes: number;
   /**
-   * What the log and the store could each take in without more of the disk: segments that are prepared, and what messages
-   * that are gone left. Whoever has less of it decides: what is published goes into both.
+   * Bytes that log and store can each write without growing: prepared segments and free pages. The smaller figure
+   * counts, since a command goes into both.
    */
   readonly ownBytes: () => number;
   /** Called first with the first answer, then at each change. */
@@ -28,15 +29,14 @@ interface DiskSpaceWatchOptions {
 }
 
 /**
- * Meets a full disk ahead of time: tells whether there is room for more, before a write could fail. What the node's own
- * files can take in counts beside what is free: a store never gives back what it took of the disk, and would be full for
- * ever.
+ * Polls for disk space. Reusable space in the node's own files counts as room: a store never shrinks, so a disk that
+ * was full once would otherwise stay full for ever.
  */
 export class DiskSpaceWatch {
   readonly #options: DiskSpaceWatchOptions;
   #room: boolean | undefined;
   #freeBytes: number | undefined;
-  #callOff: (() => void) | undefined;
+  #cancel: (() => void) | undefined;
   #stopped = false;
 
   constructor(options: DiskSpaceWatchOptions) {
@@ -48,31 +48,31 @@ export class DiskSpaceWatch {
     return this.#freeBytes;
   }
 
-  /** Whether there is room for what makes the state grow, as far as anybody knows. */
+  /** Whether there is room for commands that grow the state, as far as is known. */
   get hasRoom(): boolean {
     return this.#room !== false;
   }
 
-  /** Whether the disk itself had room for something new when it was last asked, as far as anybody knows. */
+  /** Whether the disk itself had room for something new when it was last asked, as far as is known. */
   get isReserveFree(): boolean {
     return (this.#freeBytes ?? Infinity) >= this.#options.reserveBytes;
   }
 
   start(): void {
-    void this.#look();
+    void this.#poll();
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#callOff?.();
+    this.#cancel?.();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { freeBytes: ask, timers } = this.#options;
-    // A file system that does not tell has room as far as anybody knows; a write that fails is met elsewhere.
+    // Without an answer, assume that there is room; a failed write is handled elsewhere.
     const freeBytes = await ask().catch(() => undefined);
     if (freeBytes !== undefined && !this.#stopped) this.#found(freeBytes);
-    if (!this.#stopped) this.#callOff = timers.after(LOOK_MS, () => void this.#look());
+    if (!this.#stopped) this.#cancel = timers.after(POLL_MS, () => void this.#poll());
   }
 
   #found(freeBytes: number): void {

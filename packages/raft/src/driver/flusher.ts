@@ -1,3 +1,4 @@
+// Decides when the state machine writes to its store, and marks that in the log.
 import { assert } from '../core/assert.ts';
 import type { LogIndex, LogTime } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
@@ -11,8 +12,8 @@ import type { FlushLimits, NodeContext } from './options.ts';
 const RETRY_MS = 1_000;
 
 /**
- * So long nothing is applied while a flush waits for the own disk, which catches up then: clients wait for a write or two
- * where they would be refused later. A disk that hangs is the others' business soon.
+ * Applying pauses for up to this long while a flush waits for the local log to catch up: clients wait for a write or
+ * two instead of being refused later. A leader whose disk hangs for longer hands over.
  */
 const HOLD_MS_MAX = 500;
 
@@ -31,11 +32,10 @@ interface FlusherOptions extends Pick<NodeContext, 'schedule' | 'emit' | 'fail'>
 }
 
 /**
- * Writes the machine's state into its store and notes in the log how far that came. The order keeps a start from meeting
- * a store that knows more than the log: what is flushed is durable in this node's own log before, though a leader may
- * have committed and applied it on the strength of other disks; and the log drops entries only after the mark. A flush
- * that must wait for the own disk has its state already: a leader under load is always a little ahead. What the store
- * needs of segments that are about to go is copied into it before.
+ * Flushes the state machine to its store, then writes a mark to the log. A store must never be ahead of its log, so a
+ * flush waits until its entries are durable locally: a leader under load commits and applies on its followers' disks
+ * first. The state is captured before that wait. The log drops entries only after the mark, and after the store has
+ * copied what it needs of them.
  */
 export class Flusher {
   readonly #options: FlusherOptions;
@@ -112,7 +112,7 @@ export class Flusher {
     if (machine.flushedIndex < index) throw new Error('the state could not be flushed');
   }
 
-  /** The node hears no more of its own disk: a flush that waits for that is given up. */
+  /** The node is stopping: abandons a flush that waits for the log. */
   halt(): void {
     this.#awaited?.reject(new Error('the node stops'));
     this.#awaited = undefined;
@@ -128,7 +128,7 @@ export class Flusher {
     this.#stopped = true;
   }
 
-  /** Asks for what is about to leave the log. */
+  /** Asks the machine to copy what it needs from the entries that are about to be compacted. */
   #release(): void {
     const { machine, log } = this.#options;
     const { neededFrom } = machine;
@@ -167,7 +167,7 @@ export class Flusher {
     return this.#flushing;
   }
 
-  /** Resolves when this node's own log holds the entry; rejects when that will not be heard of. */
+  /** Resolves when the entry is durable in the local log; rejects when the node stops first. */
   #logged(index: LogIndex, holdsUntilMs: number): Promise<void> {
     if (this.#options.core.durable >= index) return Promise.resolve();
     const logged = new Promise<void>((resolve, reject) => {

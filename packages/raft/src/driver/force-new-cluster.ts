@@ -1,3 +1,4 @@
+// Disaster recovery: turns a stopped node into a cluster of one.
 import { assert } from '../core/assert.ts';
 import { allVoters, decodeConfiguration, encodeConfiguration } from '../core/configuration.ts';
 import { EntryBatch, EntryType } from '../core/entries.ts';
@@ -21,7 +22,7 @@ export interface ForcedCluster {
   readonly clusterEpoch: number;
   /** The last entry of the old cluster's log that is kept. */
   readonly last: LogIndex;
-  /** The members that are no longer any. */
+  /** The members that were removed. */
   readonly removed: readonly NodeId[];
 }
 

@@ -1,3 +1,4 @@
+// A Raft group as its host sees it: calls, outcomes, gauges and events.
 import type { Configuration, Member } from '../core/configuration.ts';
 import type { CommandEffect } from '../core/leading.ts';
 import type { MembershipChange, MembershipRefusal } from '../core/membership.ts';
@@ -38,8 +39,8 @@ export type Outcome<Result> =
     }
   | { readonly kind: 'refused'; readonly reason: RefusalReason }
   /**
-   * Appended, then leadership was lost or the node stopped: it may or may not be applied. `later` is there when the next
-   * leader's log may tell, mostly in a moment: who wants to hear of that asks at once, and perhaps never does.
+   * Appended, then leadership was lost or the node stopped: it may or may not be applied. `later` is present when the
+   * next leader's log may settle that, usually within moments. Call it at once to subscribe; the answer may never come.
    */
   | { readonly kind: 'unknown'; readonly later?: (tell: (fate: Fate<Result>) => void) => void };
 
@@ -51,7 +52,7 @@ export type ReadOutcome =
   | { readonly kind: 'ready' }
   | { readonly kind: 'refused'; readonly reason: RefusalReason };
 
-/** A picture of one node, for status pages and redirects. Plain data, made on request. */
+/** The status of one node, for status pages and redirects. Plain data, made on request. */
 export interface GroupStatus {
   readonly id: NodeId;
   readonly role: RoleName;
@@ -127,11 +128,11 @@ export interface Group<Result> {
 export interface GroupAdmin {
   /** `done` is called once. Refused unless this node leads. */
   changeMembers(change: MembershipChange, done: (outcome: MembershipOutcome) => void): void;
-  /** Hands leadership to `target`, or to the voter that has the most. */
+  /** Hands leadership to `target`, or to the voter with the longest log. */
   transfer(target: NodeId | undefined): Promise<TransferOutcome>;
   /**
-   * A leader puts the group's time ahead of the wall clocks by so much soon, unless it is already: for a state that comes
-   * from a group whose time was. The machine's `aheadMs` tells when; 0 takes back what has not happened yet.
+   * Asks a leader to put the group's time so far ahead of the wall clocks, for a state restored from a group that was
+   * ahead. The machine's `aheadMs` shows when it has happened; 0 cancels a pending request.
    */
   beAhead(aheadMs: number): void;
   gauges(): GroupGauges;
@@ -164,7 +165,7 @@ export interface GroupGauges {
   readonly logBytes: number;
   /** Free on the disk of the data directory; `undefined` before it was first asked. */
   readonly freeBytes: number | undefined;
-  /** Whether this node has room for what makes the state grow. */
+  /** Whether this node has room for commands that grow the state. */
   readonly hasRoom: boolean;
   /** How long the newest durable write of the log took, and the longest one of the last minute. */
   readonly syncMs: number;
@@ -216,9 +217,9 @@ export type NodeEvent =
       readonly index: LogIndex;
       readonly configuration: Configuration;
     }
-  /** The process stood still, or the machine was starved, for so long that a leader stops to trust itself. */
+  /** The process was paused, or the machine was starved, for so long that a leader stops to trust itself. */
   | { readonly kind: 'stalled'; readonly gapMs: number }
-  /** At the leader: wall clocks of these nodes differ from the group's by some seconds; of none: all agree again. */
+  /** At the leader: the nodes whose wall clocks are seconds off the group's. Empty when all agree again. */
   | { readonly kind: 'clocks-differ'; readonly clocks: readonly DifferingClock[] }
   | { readonly kind: 'peer-gone'; readonly peer: NodeId }
   | SnapshotEvent
@@ -253,12 +254,12 @@ export type SnapshotEvent =
 type DiskEvent =
   /** A durable write of the log took long. */
   | { readonly kind: 'slow-disk'; readonly writeMs: number }
-  /** There is no longer, or again, room for what makes the state grow. */
+  /** There is no longer, or again, room for commands that grow the state. */
   | ({ readonly kind: 'room-changed' } & DiskSpaceFound)
   /** The machine's store has no room for what it should hold: the ballast is given up for it, and it is tried again. */
   | { readonly kind: 'store-full' };
 
-/** What a look at the disk has found. */
+/** The result of a check for disk space. */
 export interface DiskSpaceFound {
   readonly room: boolean;
   /** Free bytes on the disk. */

@@ -1,3 +1,4 @@
+// The start of a node: opens log and store, checks that they belong together, and builds the core from them.
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import {

@@ -1,3 +1,4 @@
+// What a node is started with, what its parts share of that, and the errors that it rejects with.
 import type { Configuration, Member } from '../core/configuration.ts';
 import type { NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
@@ -35,8 +36,8 @@ export interface NewNode {
   /** All members of the config file, this node too. */
   readonly members: readonly Member[];
   /**
-   * The log that is found may be of another member list, as long as this node has its id and its address in that one,
-   * which then holds.
+   * Accept a log with a different member list, provided that this node has the same id and address in it. The stored
+   * list then applies.
    */
   readonly storedWins: boolean;
 }
@@ -94,7 +95,7 @@ export interface RaftNodeOptions<Result> {
   readonly ballastBytes?: number;
   /** When the machine's state is written into its store; smaller ones for tests. */
   readonly flush?: Partial<FlushLimits>;
-  /** With less free on the disk, nothing is taken that makes the state grow. Default 64 MiB. */
+  /** With less free on the disk, commands that grow the state are refused. Default 64 MiB. */
   readonly reserveBytes?: number;
   readonly onEvent: (event: NodeEvent) => void;
   /** The log could not be written or read: the node acknowledges nothing any more, and the process must end. */
@@ -175,8 +176,8 @@ export class StoreMismatch extends Error {
   override readonly name = 'StoreMismatch';
   readonly directory: string;
 
-  constructor(directory: string, inWords: string) {
-    super(`the store in ${directory} does not fit its log: ${inWords}`);
+  constructor(directory: string, message: string) {
+    super(`the store in ${directory} does not fit its log: ${message}`);
     this.directory = directory;
   }
 }

@@ -1,3 +1,4 @@
+// Connects the core to the transport.
 import type { Configuration, Member } from '../core/configuration.ts';
 import type { NodeId } from '../core/numbers.ts';
 import type { Load, Ready } from '../core/ready.ts';
@@ -78,8 +79,8 @@ export class Peers {
   }
 
   /**
-   * Talks to the members that the core names, and to the leader that it follows though it is being removed: until that
-   * is committed everywhere nobody else can tell what is.
+   * Connects to the current members, and keeps the link to a leader that is being removed: only that leader can
+   * announce the commit of its removal.
    */
   update(): void {
     const { core } = this.#node;
@@ -95,7 +96,7 @@ export class Peers {
     this.#met = peers;
   }
 
-  /** The transport tells nothing of links that it was told to close. */
+  /** The transport reports no disconnect for a link that it was told to close. */
   #forget(peer: NodeId): void {
     this.#silence.closed(peer);
     this.#node.core.peerDisconnected(peer);
@@ -150,7 +151,7 @@ const peerOf = ({ id, address, instanceId }: Member): Peer => ({
 
 /**
  * When each peer that should answer was last heard. A stream can look open though nothing comes through (the path is
- * gone, or the other end was lost without a trace): after long silence it is opened anew.
+ * gone, or the other end was lost without a trace): after long silence it is reopened.
  */
 export class Silence {
   readonly #limitMs: number;

@@ -2,7 +2,7 @@ import type { Raft } from '../core/raft.ts';
 
 type Watched = Pick<Raft, 'applied' | 'role' | 'term' | 'serving'>;
 
-/** Tells who asked for it that entries were applied, or that role, term or readiness changed. */
+/** Notifies listeners when entries were applied, or when role, term or readiness changed. */
 export class ProgressWatch {
   readonly #core: Watched;
   readonly #listeners = new Set<() => void>();
@@ -34,7 +34,7 @@ export class ProgressWatch {
     this.tell();
   }
 
-  /** Something has changed that is seen elsewhere. */
+  /** Notifies listeners unconditionally. */
   tell(): void {
     for (const listener of this.#listeners) listener();
   }

@@ -1,3 +1,4 @@
+// Group commit: gathers the commands of a turn into batches for the core.
 import { RECORD_HEADER_BYTES } from '../core/entries.ts';
 import type { CommandEffect } from '../core/leading.ts';
 import type { Raft } from '../core/raft.ts';
@@ -25,7 +26,7 @@ const WORTH_BYTES = 65_536;
 type UnderWay = 'nothing' | 'own-write' | 'replication';
 
 export function underWay({ role, committed, durable, last }: Raft): UnderWay {
-  // Who does not lead refuses what is proposed.
+  // Only a leader has anything to wait for: other nodes refuse proposals.
   if (role !== 'leader' || committed === last) return 'nothing';
   return durable < last ? 'own-write' : 'replication';
 }
@@ -48,9 +49,9 @@ export class Proposals<Result> {
   }
 
   /**
-   * What it is better to wait for, as entries that travel together cost much less. While the own disk writes others, that
-   * is its end: it would take these no earlier. Else it is another turn when this one brought more, so that still more
-   * are probably on their way. Nobody waits who is alone.
+   * What the batch should wait for, since entries are much cheaper together. While a local write is in flight: its end,
+   * as the disk could not start earlier. Otherwise, if this turn brought more commands: another turn. A lone command
+   * never waits.
    */
   awaits(nowMs: number, entries: UnderWay): Awaited {
     const { commands } = this.#offer;
@@ -70,7 +71,7 @@ export class Proposals<Result> {
     return this.#parts === 0 ? Infinity : this.#sinceMs + GATHER_MS_MAX - nowMs;
   }
 
-  /** Offers everything to the core; who is accepted waits in `completions`, the others are refused. */
+  /** Offers all commands to the core. Accepted ones wait in `completions`; the others are refused. */
   offer(core: Raft, completions: Completions<Result>): void {
     if (this.#offer.commands.length === 0) return;
     const offer = encoded(this.#take());
@@ -94,7 +95,7 @@ export class Proposals<Result> {
   }
 }
 
-/** Commands, who waits for them and what they do to the state, one by one. */
+/** Commands with their callbacks and effects, as parallel arrays. */
 interface Offer<Result, Kind = Uint8Array> {
   readonly commands: Kind[];
   readonly dones: Done<Result>[];

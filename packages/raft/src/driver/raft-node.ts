@@ -1,3 +1,4 @@
+// A running node: builds its parts, and drives the core turn by turn.
 import { bytesOf } from '../core/entries.ts';
 import type { CommandEffect } from '../core/leading.ts';
 import { type LogTime, NOBODY, type NodeId } from '../core/numbers.ts';
@@ -139,7 +140,7 @@ export class RaftNode<Result> implements Group<Result> {
     return node;
   }
 
-  /** Whose data directory it is. */
+  /** The node and the cluster that the data directory belongs to. */
   get identity(): DirectoryIdentity {
     return this.#log.recovered.identity;
   }
@@ -192,7 +193,7 @@ export class RaftNode<Result> implements Group<Result> {
   }
 
   /**
-   * A leader hands leadership to the voter that has the most; resolves to true when this node does not lead (any
+   * A leader hands leadership to the voter with the longest log; resolves to true when this node does not lead (any
    * more), to false when nobody took over within an election timeout.
    */
   async handOver(): Promise<boolean> {
@@ -203,7 +204,7 @@ export class RaftNode<Result> implements Group<Result> {
 
   /**
    * Leaves the group until the next start. Refuses what is offered from now on, ends what is pending as `unknown`,
-   * writes the state into its store so that the next start is quick, and gives the data directory free. Once only.
+   * writes the state into its store so that the next start is quick, and releases the data directory. Once only.
    */
   async stop(): Promise<void> {
     const wasStopped = this.#stopped;
@@ -337,7 +338,7 @@ export class RaftNode<Result> implements Group<Result> {
       this.#emit({ kind: 'voted', term, candidate: vote });
     }
     if (role === before.role && term === before.term && leader === before.leader) return;
-    // Whoever waits for the node comes first, and this is much to write.
+    // The ballast is a large write, so it waits until the election is over.
     if (leader !== NOBODY) void this.#log.prepareBallast();
     const lostLead = before.role === 'leader' && (role !== 'leader' || term !== before.term);
     if (lostLead) {
@@ -355,7 +356,7 @@ export class RaftNode<Result> implements Group<Result> {
     this.#admin.emit(event);
   }
 
-  /** The log or the store failed, or a claim of ours turned out false: nothing is acknowledged any more. */
+  /** The log or the store failed, or an assertion did: nothing is acknowledged any more. */
   #fail(error: unknown): void {
     if (this.#stopped) return;
     this.#halt();

@@ -4,7 +4,7 @@ import type { ReadOutcome, RefusalReason } from './group.ts';
 
 type Done = (outcome: ReadOutcome) => void;
 
-/** A state machine that stands still must not let reads pile up: who asked has given up long before. */
+/** Bounds the reads that pile up behind a stalled state machine; their callers have long given up. */
 const APPLY_MS_MAX = 10_000;
 
 /** Reads on their way: asked for in this turn, waiting for a quorum, or waiting until enough is applied. */

@@ -1,3 +1,4 @@
+// Receives one snapshot from the leader.
 import { FalseClaim } from '../core/assert.ts';
 import type { Incarnation, NodeId } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
@@ -13,7 +14,7 @@ interface SnapshotReceivingOptions extends Pick<NodeContext, 'timers' | 'schedul
   readonly core: Pick<Raft, 'answerChunk' | 'restore' | 'committed'>;
   readonly machine: Pick<StateMachine<unknown>, 'receive'>;
   /** Nothing comes for so long: what was received is removed. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** A chunk of this peer is arriving, however slowly. */
   readonly isTransferring: (peer: NodeId) => boolean;
   /** The generation of the machine's state. */
@@ -44,7 +45,7 @@ export class SnapshotReceiving {
   #working: Promise<void> | undefined;
   /** All chunks are there, and the rpc that brought the last is answered when the snapshot is in force. */
   #completing: { readonly incoming: Incoming; readonly rpc: InstallSnapshot } | undefined;
-  #callOffPatience: (() => void) | undefined;
+  #cancelTimeout: (() => void) | undefined;
   #stopped = false;
 
   constructor(options: SnapshotReceivingOptions) {
@@ -75,7 +76,7 @@ export class SnapshotReceiving {
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    this.#callOffPatience?.();
+    this.#cancelTimeout?.();
     this.#waiting = [];
     await this.#working;
   }
@@ -85,7 +86,7 @@ export class SnapshotReceiving {
       try {
         await this.#take(rpc);
       } catch (error) {
-        // Nothing that a leader sends makes a claim of this side false.
+        // A failed assertion is a bug on this side, not a bad chunk.
         if (error instanceof FalseClaim) throw error;
         await this.#giveUp(rpc, error);
       }
@@ -144,7 +145,7 @@ export class SnapshotReceiving {
     if (index !== name.index || at !== name.at) {
       throw new Error(`a snapshot of entry ${index} came as one of entry ${name.index}`);
     }
-    this.#callOffPatience?.();
+    this.#cancelTimeout?.();
     if (this.#stopped) return;
     const mark: SnapshotMark = {
       index,
@@ -181,16 +182,16 @@ export class SnapshotReceiving {
   async #discard(): Promise<void> {
     const incoming = this.#incoming;
     this.#incoming = undefined;
-    this.#callOffPatience?.();
+    this.#cancelTimeout?.();
     // What cannot be removed now is removed by the next start.
     await incoming?.sink.abort().catch(() => undefined);
   }
 
   #watch(): void {
-    const { timers, patienceMs, isTransferring } = this.#options;
-    this.#callOffPatience?.();
+    const { timers, timeoutMs, isTransferring } = this.#options;
+    this.#cancelTimeout?.();
     if (this.#stopped) return;
-    this.#callOffPatience = timers.after(patienceMs, () => {
+    this.#cancelTimeout = timers.after(timeoutMs, () => {
       // A chunk that is being written is a sign of life; whoever sent it may be gone by its end.
       if (this.#working !== undefined) return this.#watch();
       if (this.#incoming !== undefined && isTransferring(this.#incoming.from)) return this.#watch();

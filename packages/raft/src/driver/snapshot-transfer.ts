@@ -1,11 +1,9 @@
+// Sends one snapshot to one peer.
 import type { LogIndex } from '../core/numbers.ts';
 import type { Chunk, InstallReply, SnapshotName } from '../core/rpc.ts';
 import type { MachineSnapshot, Timers } from '../ports.ts';
 
-/**
- * Chunks on their way: two of 256 KiB keep a link busy that answers within a few ms, and are no burden for one that does
- * not.
- */
+/** Chunks in flight: two of 256 KiB keep a fast link busy without swamping a slow one. */
 const WINDOW_CHUNKS = 2;
 
 const NO_DATA = Buffer.alloc(0);
@@ -15,7 +13,7 @@ interface SnapshotTransferOptions {
   /** Closed when the transfer ends. */
   readonly view: MachineSnapshot;
   readonly timers: Timers;
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   readonly askAgainMs: number;
   /** A chunk is arriving at the peer, however slowly: nothing is lost, and an answer will come. */
   readonly isArriving: () => boolean;
@@ -41,10 +39,10 @@ export class SnapshotTransfer {
   #ahead: Buffer | undefined;
   #allRead = false;
   #reading = false;
-  /** An answer says what is to be sent again. Others do not: each chunk that came twice would bring two more. */
+  /** Only the reply to `ask` triggers a resend. Otherwise each duplicate chunk would cause two more. */
   #asked = false;
-  #callOffAsking: (() => void) | undefined;
-  #callOffPatience: (() => void) | undefined;
+  #cancelAsking: (() => void) | undefined;
+  #cancelTimeout: (() => void) | undefined;
   #ended = false;
 
   constructor(options: SnapshotTransferOptions) {
@@ -155,9 +153,9 @@ export class SnapshotTransfer {
   }
 
   #waitOn(): void {
-    const { timers, patienceMs, isArriving } = this.#options;
-    this.#callOffPatience?.();
-    this.#callOffPatience = timers.after(patienceMs, () => {
+    const { timers, timeoutMs, isArriving } = this.#options;
+    this.#cancelTimeout?.();
+    this.#cancelTimeout = timers.after(timeoutMs, () => {
       if (isArriving()) this.#waitOn();
       else this.#end(false, 'no progress');
     });
@@ -165,8 +163,8 @@ export class SnapshotTransfer {
 
   #askLater(): void {
     const { timers, askAgainMs, isArriving } = this.#options;
-    this.#callOffAsking?.();
-    this.#callOffAsking = timers.after(askAgainMs, () => {
+    this.#cancelAsking?.();
+    this.#cancelAsking = timers.after(askAgainMs, () => {
       if (!isArriving()) this.ask();
       if (!this.#ended) this.#askLater();
     });
@@ -175,8 +173,8 @@ export class SnapshotTransfer {
   #end(installed: boolean, why: string): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#callOffAsking?.();
-    this.#callOffPatience?.();
+    this.#cancelAsking?.();
+    this.#cancelTimeout?.();
     this.#window = [];
     this.#ahead = undefined;
     this.#options.view.close();

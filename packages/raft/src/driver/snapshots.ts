@@ -10,7 +10,7 @@ import { SnapshotReceiving } from './snapshot-receiving.ts';
 import { SnapshotTransfer } from './snapshot-transfer.ts';
 
 /** A transfer without progress for so long is given up, at either end. */
-const PATIENCE_MS = 10_000;
+const TRANSFER_TIMEOUT_MS = 10_000;
 
 /** Transfers at one time: each keeps a view of the store open, and shares disk and network with the load. */
 const TRANSFERS_MAX = 2;
@@ -37,7 +37,7 @@ export class Snapshots {
     this.#generation = node.log.recovered.mark?.generation ?? 1;
     this.#receiving = new SnapshotReceiving({
       ...node,
-      patienceMs: PATIENCE_MS,
+      timeoutMs: TRANSFER_TIMEOUT_MS,
       isTransferring: (peer) => node.transport.isTransferring(peer),
       generation: () => this.#generation,
       hasRoom: () => node.room.isReserveFree,
@@ -127,7 +127,7 @@ export class Snapshots {
       name: this.#nameOf(view),
       view,
       timers,
-      patienceMs: PATIENCE_MS,
+      timeoutMs: TRANSFER_TIMEOUT_MS,
       askAgainMs: 2 * settings.electionTimeoutMaxMs,
       isArriving: () => transport.isTransferring(peer),
       send: (chunk) => {

@@ -1,9 +1,10 @@
+// Holds disk space in reserve for the moment when the disk is full.
 import type { DiskFile } from '../ports.ts';
 import { BALLAST, BALLAST_TEMP, type LogDirectory } from './directory.ts';
 import { isFull } from './errors.ts';
 import type { Pace } from './log-options.ts';
 
-/** The ballast is made only when this many times its size is free, so that it does not take the room it stands for. */
+/** The ballast is made only when this many times its size is free, so that making it does not fill the disk. */
 const FREE_TIMES_MIN = 2;
 
 /** After an attempt that the file system refused, the next one comes so much later: each writes what there is room for. */
@@ -35,7 +36,7 @@ export class Ballast {
   #making: Promise<void> | undefined;
   #wanted = false;
   #bytes = 0;
-  /** Something found no room since it was made. */
+  /** A write has failed for lack of space since the ballast was made. */
   #isRefused = false;
   #triedAtMs = -Infinity;
 
@@ -44,14 +45,14 @@ export class Ballast {
     this.#options = options;
   }
 
-  /** What it holds now; of one that an earlier boot left, from `prepare` on. */
+  /** The size of the ballast. One from an earlier boot counts after `prepare`. */
   get bytes(): number {
     return this.#bytes;
   }
 
   /**
-   * What is free on the disk for this process. A file system may tell of more than it gives, for it knows nothing of a
-   * quota: once it has refused a write, nothing counts as free before the ballast can be made again.
+   * Free bytes for this process. The file system's figure ignores quotas, so after a refused write nothing counts as
+   * free until the ballast can be made again.
    */
   async freeBytes(): Promise<number> {
     const { disk, path } = this.#directory;
@@ -62,7 +63,7 @@ export class Ballast {
     return 0;
   }
 
-  /** Makes it, or finds the one of an earlier boot, unless that is under way or done. Resolves to whether it is there. */
+  /** Makes the ballast, or finds that of an earlier boot. Resolves to whether it exists. */
   async prepare(): Promise<boolean> {
     if (this.#options.bytes === 0) return false;
     this.#wanted = true;
@@ -73,7 +74,7 @@ export class Ballast {
     return this.#bytes > 0;
   }
 
-  /** Gives the room free, also that of an earlier boot's. Resolves to whether there was any; `prepare` makes it again. */
+  /** Deletes the ballast, also an earlier boot's. Resolves to whether there was one; `prepare` makes it again. */
   async release(): Promise<boolean> {
     this.#wanted = false;
     await this.#making;
@@ -94,7 +95,7 @@ export class Ballast {
       if (this.#bytes > 0) this.#isRefused = false;
     } catch (error) {
       if (isFull(error)) this.#isRefused = true;
-      // What there was room for is needed elsewhere.
+      // The space that the partial file took is needed elsewhere.
       await this.#directory.discard(BALLAST_TEMP).catch(() => false);
     } finally {
       this.#triedAtMs = this.#nowMs();

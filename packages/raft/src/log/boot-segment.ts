@@ -1,3 +1,4 @@
+// The first segment of a boot. Writing it completes recovery: its head voids a torn tail.
 import { EntryBatch, EntryType, RECORD_HEADER_BYTES } from '../core/entries.ts';
 import { NOBODY, incarnation, logIndex, logTime, term } from '../core/numbers.ts';
 import { EMPTY_WRITE } from '../core/ready.ts';
@@ -75,8 +76,7 @@ export async function createFirstSegment(booting: Booting, made: NewDirectory): 
 
 /**
  * Begins a new boot: a fresh segment, durable on return, whose head raises the incarnation, voids what stands behind
- * the frames that are carried over, and is followed by those (rule 3). Segments that the log no longer needs are
- * removed then.
+ * the frames that are carried over, and is followed by those. Segments that the log no longer needs are removed then.
  */
 export async function createBootSegment(
   booting: Booting,

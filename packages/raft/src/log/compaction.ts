@@ -1,3 +1,4 @@
+// Compaction: which old segments may be removed, and how many are retained all the same.
 import { assert } from '../core/assert.ts';
 import type { LogIndex } from '../core/numbers.ts';
 import { type LogDirectory, type SpareSegment, segmentName } from './directory.ts';
@@ -34,8 +35,8 @@ export interface Plan {
 }
 
 /**
- * Gives old segments free, whole ones and the oldest first, when a mark covers every entry in them and nobody needs
- * them. The head of a later segment says which one is the first; only when it is durable are the files before that one
+ * Frees old segments, whole ones and the oldest first, when a mark covers every entry in them and nobody needs them.
+ * The head of a later segment says which one is the first; only when it is durable are the files before that one
  * removed, so a crash leaves too much and never too little.
  */
 export class Compaction {
@@ -80,7 +81,7 @@ export class Compaction {
     return { left: segments.slice(position), base };
   }
 
-  /** How much `plan` gives free, or makes the spare. */
+  /** Bytes that `plan` frees or turns into the spare. */
   freedBytes({ left }: Plan): number {
     return sumOf(this.#held.filter((segment) => !left.includes(segment)));
   }
@@ -163,8 +164,8 @@ function sumOf(segments: readonly HeldSegment[]): number {
 const KEEP_BYTES = 268_435_456;
 
 /**
- * The most that stays while a snapshot, a backup or a peer that lags needs it: at 50 MB/s for 20 s. Whoever needs longer
- * begins anew, which is better than a full disk.
+ * The most that is kept for a snapshot, a backup or a lagging peer: 20 s at 50 MB/s. A slower reader starts over, which
+ * is better than a full disk.
  */
 const KEEP_BYTES_MAX = 1_073_741_824;
 

@@ -1,3 +1,4 @@
+// The files in a log's directory, and the spare segment that is kept for reuse.
 import type { Disk, DiskFile, OpenMode } from '../ports.ts';
 import { codeOf } from './errors.ts';
 

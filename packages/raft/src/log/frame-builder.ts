@@ -1,3 +1,4 @@
+// Encodes pending writes as one frame.
 import { RECORD_HEADER_BYTES, writeRecordHeader } from '../core/entries.ts';
 import type { NodeId } from '../core/numbers.ts';
 import type { LogWrite, SnapshotMark } from '../core/ready.ts';
@@ -57,13 +58,13 @@ interface OwnRecord {
   readonly at: number;
 }
 
-const SAYS_NOTHING: OwnRecord = { index: 0, term: 0, at: 0 };
+const EMPTY_FIELDS: OwnRecord = { index: 0, term: 0, at: 0 };
 const NO_PAYLOAD = Buffer.alloc(0);
 
 /** The arena is kept between frames up to this size; what a rare larger frame needed is given back. */
 const ARENA_KEPT_BYTES = 4_194_304;
 
-/** Lays pending items down as one frame. Entry batches are copied as they are: their headers, then their payloads. */
+/** Encodes pending items as one frame. Entry batches are copied as they are: their headers, then their payloads. */
 export class FrameBuilder {
   readonly #groupId: number;
   #arena = Buffer.alloc(65_536);
@@ -109,13 +110,13 @@ export class FrameBuilder {
       case 'peer':
         return this.#putOwn(
           RecordType.peer,
-          { ...SAYS_NOTHING, index: item.id },
+          { ...EMPTY_FIELDS, index: item.id },
           Buffer.from(item.instanceId),
         );
       case 'clean-shutdown':
-        return this.#putOwn(RecordType.cleanShutdown, SAYS_NOTHING);
+        return this.#putOwn(RecordType.cleanShutdown, EMPTY_FIELDS);
       case 'idle':
-        return this.#putOwn(RecordType.idle, SAYS_NOTHING);
+        return this.#putOwn(RecordType.idle, EMPTY_FIELDS);
       case 'less-needed':
         return undefined;
       default:
@@ -126,13 +127,13 @@ export class FrameBuilder {
   #putWrite({ hardState, install, truncateAfter, batches }: LogWrite): void {
     if (hardState !== undefined) {
       const { term, vote } = hardState;
-      this.#putOwn(RecordType.hardState, { ...SAYS_NOTHING, index: vote, term });
+      this.#putOwn(RecordType.hardState, { ...EMPTY_FIELDS, index: vote, term });
     }
     if (install !== undefined) {
       this.#putMark({ mark: install.mark, resets: !install.keepsSuffix });
     }
     if (truncateAfter !== undefined) {
-      this.#putOwn(RecordType.truncation, { ...SAYS_NOTHING, index: truncateAfter });
+      this.#putOwn(RecordType.truncation, { ...EMPTY_FIELDS, index: truncateAfter });
     }
     for (const { bytes, count } of batches) {
       const headers = count * RECORD_HEADER_BYTES;

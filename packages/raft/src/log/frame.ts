@@ -1,3 +1,4 @@
+// The format on disk: a frame, the records in it, and the fields of their payloads.
 import { crc32 } from 'node:zlib';
 import { assert } from '../core/assert.ts';
 import { RECORD_HEADER_BYTES, recordPayloadBytes, recordPayloadCrc } from '../core/entries.ts';
@@ -114,12 +115,12 @@ function checksumOf(bytes: Buffer, records: number): number {
 }
 
 /**
- * The log's own records. They use the record header of entries (`core/entry-batch.ts`) and say with its fields:
+ * The log's own records. They use the record header of entries (`core/entries.ts`) and say with its fields:
  *
  *      type             index             term       payload
  *      hard state       the vote          the term   –
  *      truncation       last index left   –          –
- *      snapshot mark    the mark's        its term   see snapshot-mark.ts; `at` is the mark's, too
+ *      snapshot mark    the mark's        its term   see below; `at` is the mark's, too
  *      head             segment number    –          see head.ts
  *      peer             the peer's id     –          its instance id, UTF-8
  *      clean shutdown   –                 –          –
@@ -190,7 +191,7 @@ export function decodeMark(fields: FieldReader): SnapshotMark | undefined {
   return decodeMarkRecord(header, fields.bytes()).mark;
 }
 
-/** Lays fields one after the other; `FieldReader` reads them in the same order. */
+/** Writes fields one after another; `FieldReader` reads them in the same order. */
 export class FieldWriter {
   #bytes = Buffer.allocUnsafe(512);
   #length = 0;
@@ -215,7 +216,7 @@ export class FieldWriter {
     return this.bytes(Buffer.from(value));
   }
 
-  /** A view of what was laid down. */
+  /** A view of the bytes written. */
   finish(): Buffer {
     return this.#bytes.subarray(0, this.#length);
   }
@@ -227,7 +228,7 @@ export class FieldWriter {
   }
 }
 
-/** Reads what a `FieldWriter` laid down. The bytes passed a checksum, so a field that is missing is a false claim. */
+/** Reads what a `FieldWriter` wrote. The bytes passed a checksum, so a field that is missing is a failed assertion. */
 export class FieldReader {
   readonly #source: Buffer;
   #offset = 0;

@@ -1,3 +1,4 @@
+// The first frame of every segment: the node's identity and a summary of all earlier segments.
 import { crc32 } from 'node:zlib';
 import {
   RECORD_HEADER_BYTES,

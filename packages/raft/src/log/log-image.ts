@@ -1,3 +1,4 @@
+// The log's state in memory, built by applying durable frames in order.
 import { assert } from '../core/assert.ts';
 import {
   EntryType,

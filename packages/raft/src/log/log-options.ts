@@ -6,9 +6,9 @@ import type { ConfigurationRecord, DirectoryIdentity } from './head.ts';
 
 /** How large segment files become, in bytes, multiples of 512. Each is exceeded when one frame needs more. */
 export interface SegmentBytes {
-  /** The one that each boot begins. */
+  /** The first segment of each boot. */
   readonly first: number;
-  /** The others. */
+  /** All later segments. */
   readonly later: number;
 }
 
@@ -53,7 +53,7 @@ export interface LogOptions {
   /** Free on the disk when it was last asked; `undefined`: not known. */
   readonly freeBytes?: () => number | undefined;
   /**
-   * Room is short, and it is the log that lacks it: the next segment is begun early when it gives some free. Asked after
+   * Room is short, and it is the log that lacks it: the next segment is begun early when it frees some. Asked after
    * each mark. Default: never.
    */
   readonly lacksRoom?: () => boolean;
@@ -75,7 +75,7 @@ export interface LogOptions {
   readonly onFailure: (error: Error) => void;
 }
 
-/** Whose a log is. */
+/** The identity and the configurations of an existing log. */
 export type FoundLog = Pick<Recovered, 'identity' | 'configurations'>;
 
 /** Measures of a log at this moment. */

@@ -1,3 +1,4 @@
+// Reads back from disk: batches of entries for peers and replay, single commands for the state machine.
 import { crc32 } from 'node:zlib';
 import {
   EntryBatch,
@@ -128,7 +129,7 @@ export class CommandReader {
     const location = frames.locationOf(index);
     const command = this.#command(index, location, part);
     if (command !== undefined) return command;
-    // What was kept of the frame may be what has rotted.
+    // The cached headers may be what is damaged.
     this.#forget();
     const why = 'the command reads differently from what was written';
     throw new LogCorrupt({
@@ -143,7 +144,7 @@ export class CommandReader {
   follow(segment: number, gone: readonly number[]): void {
     for (const each of gone) this.#close(each);
     this.#forget(gone);
-    // So that one of the files is always open, to give way when there is no descriptor left.
+    // Keep one file open, so that there is a descriptor to give up when the process runs out.
     if (this.#closed) return;
     try {
       this.#file(segment);

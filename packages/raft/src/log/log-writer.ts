@@ -1,3 +1,4 @@
+// Appends frames durably, rotates segments, and measures how long writes take.
 import { FalseClaim, assert } from '../core/assert.ts';
 import type { Ballast } from './ballast.ts';
 import { type Compaction, type Plan, heldSegment } from './compaction.ts';
@@ -47,7 +48,7 @@ interface Written {
 /**
  * Writes what is handed over, in order, one frame at a time: all that came while a write was in flight makes the next
  * frame. After the first error nothing is written any more and nothing is reported as done: a failed sync leaves
- * unknown what is on disk, and trying again could make the unknown look durable (rule 4).
+ * unknown what is on disk, and trying again could make the unknown look durable.
  */
 export class LogWriter {
   readonly #options: WriterOptions;
@@ -96,14 +97,14 @@ export class LogWriter {
     await this.#segment.file.close();
   }
 
-  /** A false claim in a `done` callback is not caught: it ends the process. */
+  /** A failed assertion in a `done` callback is not caught: it ends the process. */
   async #writeAll(): Promise<void> {
     while (this.#queue.length > 0 && this.#state !== 'failed') {
       const items = this.#take();
       const written = await this.#persist(items);
       if (!written) return;
       for (const { done } of items) done();
-      if (items.some(letsGo)) await this.#attempt(async () => this.#compactSoon());
+      if (items.some(mayFreeSegments)) await this.#attempt(async () => this.#compactSoon());
     }
     this.#writing = undefined;
   }
@@ -137,7 +138,10 @@ export class LogWriter {
     return written !== undefined;
   }
 
-  /** `undefined` after a failure of the disk. What goes wrong on this side of it is a false claim and is not caught. */
+  /**
+   * `undefined` after a failure of the disk. What goes wrong on this side of it is a failed assertion and is not
+   * caught.
+   */
   async #attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
     try {
       return await work();
@@ -148,13 +152,13 @@ export class LogWriter {
     }
   }
 
-  /** Much may be covered by a mark, and the current segment has room for long yet: so that is no need on a full disk. */
+  /** Rotates early when that frees much. The current segment still has room, so a full disk is no error here. */
   async #compactSoon(): Promise<void> {
     if (!this.#options.compaction.hurries && !this.#givesRoom()) return;
     await this.#rotate(0, async (begin) => begin().catch(unlessFull));
   }
 
-  /** Room is short for the log itself, and the next segment gives more of it free than it takes and this one loses. */
+  /** Whether the log lacks room, and rotating would free more than it costs. */
   #givesRoom(): boolean {
     const { compaction, lacksRoom, smallBytes } = this.#options;
     const costBytes = this.restBytes + smallBytes;
@@ -162,13 +166,13 @@ export class LogWriter {
   }
 
   async #append(items: readonly Pending[], bytes: number): Promise<Written> {
-    if (!hasRoom(this.#segment, bytes)) await this.#rotateInNeed(bytes);
+    if (!hasRoom(this.#segment, bytes)) await this.#rotateUsingReserve(bytes);
     try {
       return await this.#write(items, bytes);
     } catch (error) {
       if (!(await this.#mayGoOn(error, bytes))) throw error;
-      // Nobody was told of it, and the next head makes void what came of it: the frame is written again, elsewhere.
-      await this.#rotateInNeed(bytes);
+      // The failed write was never acknowledged, and the next head voids it: write the frame again in a new segment.
+      await this.#rotateUsingReserve(bytes);
       return this.#write(items, bytes);
     }
   }
@@ -185,7 +189,7 @@ export class LogWriter {
     const { salt, chain, end, file, offset, bytes: before } = this.#segment;
     const link = { salt, sequence: end.sequence + 1, chain };
     const size = sizeAfter(this.#segment, bytes, this.#growth);
-    // Of a page that is written in part, and not in memory, the operating system reads the rest from the disk before.
+    // Write whole pages: for part of an uncached page, the operating system first reads the rest from disk.
     const reaches = size > before ? size : Math.min(pageAligned(offset + bytes), size);
     const { frame, padded } = this.#builder.build(items, link, reaches - offset);
     await file.write(padded, offset);
@@ -246,8 +250,8 @@ export class LogWriter {
     return { plan, head: { ...next, firstSegment: plan.left[0]?.segment ?? next.segment } };
   }
 
-  /** Where there is no room for the head of a segment: what the ballast holds was kept for this. */
-  async #rotateInNeed(bytes: number): Promise<void> {
+  /** Rotates, and releases the ballast if the disk has no room for the new head. */
+  async #rotateUsingReserve(bytes: number): Promise<void> {
     await this.#rotate(bytes, async (begin) => {
       try {
         return await begin();
@@ -265,7 +269,7 @@ export class LogWriter {
   }
 }
 
-const letsGo = (item: Pending): boolean =>
+const mayFreeSegments = (item: Pending): boolean =>
   item.kind === 'mark' ||
   item.kind === 'less-needed' ||
   (item.kind === 'write' && item.write.install !== undefined);

@@ -1,3 +1,4 @@
+// The durable log's interface and its guarantees.
 import { assert } from '../core/assert.ts';
 import type { EntryBatch } from '../core/entries.ts';
 import {
@@ -14,7 +15,7 @@ import type { CommandPart } from '../ports.ts';
 import { DirectoryLocked, NotInLog } from './errors.ts';
 import type { LogOptions, LogStats, Recovered } from './log-options.ts';
 import { readRuns } from './log-reader.ts';
-import { type Parts, lockInNeed, openLocked } from './open-log.ts';
+import { type Parts, lockUsingReserve, openLocked } from './open-log.ts';
 
 /**
  * The durable log: term, vote, entries, truncations, snapshot marks and known peers in one ordered stream. Promises:
@@ -51,7 +52,7 @@ export class DurableLog {
   static async open(options: LogOptions): Promise<DurableLog> {
     const { disk } = options;
     await disk.makeDirectory(options.directory);
-    const lock = await lockInNeed(disk, options.directory);
+    const lock = await lockUsingReserve(disk, options.directory);
     if (lock === undefined) throw new DirectoryLocked(options.directory);
     try {
       return new DurableLog(await openLocked(options, lock));
@@ -99,7 +100,7 @@ export class DurableLog {
    */
   append(write: LogWrite, done: () => void): void {
     if (this.#closed) return;
-    this.#claimOrder(write);
+    this.#assertOrder(write);
     this.#parts.writer.submit({ kind: 'write', write, done });
   }
 
@@ -125,12 +126,12 @@ export class DurableLog {
     this.#parts.writer.submit({ kind: 'less-needed', done: () => undefined });
   }
 
-  /** Notes who speaks under a node's id, in the same order as writes. */
+  /** Records a peer's instance id, in the same order as writes. */
   rememberPeer(id: NodeId, instanceId: string, done: () => void): void {
     this.#parts.writer.submit({ kind: 'peer', id, instanceId, done });
   }
 
-  /** Nothing was handed over for a while: a last frame that rots can be told from a torn one then (rule 2). */
+  /** Nothing was handed over for a while: a last frame that rots can be told from a torn one then. */
   markIdle(): void {
     if (!this.#closed) this.#parts.writer.markIdle();
   }
@@ -144,8 +145,8 @@ export class DurableLog {
   }
 
   /**
-   * Gives the ballast free, for whatever must be written on a full disk. Resolves to whether there was one. The log itself
-   * does so when it finds no room for the next segment.
+   * Releases the ballast, for whatever must be written on a full disk. Resolves to whether there was one. The log
+   * itself does so when it finds no room for the next segment.
    */
   async releaseBallast(): Promise<boolean> {
     return this.#closed ? false : this.#parts.ballast.release();
@@ -182,7 +183,7 @@ export class DurableLog {
   }
 
   /**
-   * Waits for the write in flight and gives the directory free. Clean: also for all that was handed over, and leaves a
+   * Waits for the write in flight and releases the directory. Clean: also for all that was handed over, and leaves a
    * clean-shutdown mark. Once only.
    */
   async close({ clean }: { clean: boolean }): Promise<void> {
@@ -196,8 +197,8 @@ export class DurableLog {
     await lock.release();
   }
 
-  #claimOrder({ install, truncateAfter, batches }: LogWrite): void {
-    if (install !== undefined) this.#claimInstall(install);
+  #assertOrder({ install, truncateAfter, batches }: LogWrite): void {
+    if (install !== undefined) this.#assertInstall(install);
     if (truncateAfter !== undefined) {
       const inside = this.#marked.index <= truncateAfter && truncateAfter <= this.#appended;
       assert(inside, 'a truncation leaves what is marked and voids what is there');
@@ -218,7 +219,7 @@ export class DurableLog {
     }
   }
 
-  #claimInstall({ mark, keepsSuffix }: Install): void {
+  #assertInstall({ mark, keepsSuffix }: Install): void {
     const { index, generation } = this.#marked;
     assert(mark.index > index, 'a snapshot that is installed holds more than the state before');
     assert(mark.generation > generation, 'a snapshot that is installed begins a generation');

@@ -17,7 +17,7 @@ const FLAGS: Record<OpenMode, string | number> = {
   append: APPEND_FLAGS,
 };
 
-/** How long an open file is waited for where the process, or the machine, has as many as it may: others are closed soon. */
+/** How long to wait for a free file descriptor. */
 const OPENING_MS_MAX = 5_000;
 const REOPEN_MS = 20;
 
@@ -27,7 +27,7 @@ const REOPEN_MS = 20;
  */
 const UNSYNCABLE: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EINVAL', 'ENOTSUP', 'EROFS']);
 
-/** Blocks of file systems that count their room in the blocks that they tell of first are no larger. */
+/** Up to this size, `bsize` is the unit in which a file system counts its space. */
 const USUAL_BLOCK_BYTES = 4_096;
 
 /** The file system of this machine. */
@@ -190,7 +190,7 @@ class BlockingNodeFile implements BlockingFile {
   }
 }
 
-/** Nothing has happened yet when there was no descriptor for it: so this, and no write, is tried again. */
+/** Opens a file, retrying while descriptors are short. Unlike a failed write, a failed open has had no effect. */
 async function opened(file: string, flags: string | number): Promise<number> {
   for (const giveUpAtMs = performance.now() + OPENING_MS_MAX; ;) {
     try {

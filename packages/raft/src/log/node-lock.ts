@@ -11,7 +11,7 @@ import { codeOf } from './errors.ts';
  */
 const LOCK_NAME = /^lock-(\d+)$/;
 
-/** Why a process is still the one that took the lock: its number may have been given to another one since. */
+/** Identifies the process that holds a lock. The pid is not enough, since pids are reused. */
 interface Holder {
   readonly pid: number;
   /** Clock ticks from boot to its start; empty where the system does not tell. */

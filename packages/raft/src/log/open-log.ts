@@ -1,3 +1,4 @@
+// Opens a log: locks the directory, recovers, starts a segment and builds the parts.
 import type { LogTime } from '../core/numbers.ts';
 import type { DirectoryLock, Disk } from '../ports.ts';
 import { Ballast } from './ballast.ts';
@@ -55,7 +56,7 @@ export interface Parts {
  * Locks the directory, on a full disk with the room that was held back: a lock is a file, too. Whoever else takes the
  * directory at this moment misses nothing but that room.
  */
-export async function lockInNeed(
+export async function lockUsingReserve(
   disk: Disk,
   directory: string,
 ): Promise<DirectoryLock | undefined> {
@@ -77,7 +78,7 @@ export async function openLocked(options: LogOptions, lock: DirectoryLock): Prom
     const { configurations } = found.image.summary();
     options.inspect?.({ identity: found.head.identity, configurations });
   }
-  // Whoever was killed while he made them left them (spares: earlier releases), and the room may be needed now.
+  // A killed process may have left these (the spare: in earlier releases), and the space may be needed.
   await directory.discard(SPARE_TEMP);
   await directory.discard(BALLAST_TEMP);
   const { raisesEpoch = false } = options;
@@ -108,14 +109,14 @@ async function begin(
 ): Promise<BootedLog> {
   if (found !== undefined) {
     requireGroup(found, booting.groupId);
-    return bootInNeed(booting, found);
+    return bootUsingReserve(booting, found);
   }
   if (made === undefined) throw new NoLog(booting.directory.path);
   return createFirstSegment(booting, made);
 }
 
 /** Boots, on a full disk with the room that was held back for that. */
-async function bootInNeed(booting: Booting, found: RecoveredLog): Promise<BootedLog> {
+async function bootUsingReserve(booting: Booting, found: RecoveredLog): Promise<BootedLog> {
   const { directory } = booting;
   try {
     return await createBootSegment(booting, found);

@@ -1,3 +1,5 @@
+// Recovery: finds the live segments, replays their frames and refuses a corrupt log. `torn-tail.ts` decides where the
+// last segment ends.
 import { type LogIndex, logIndex } from '../core/numbers.ts';
 import { type HeldSegment, heldSegment } from './compaction.ts';
 import { BALLAST, type LogDirectory, SPARE, segmentName } from './directory.ts';

@@ -1,3 +1,4 @@
+// Walks the frames of one segment during recovery.
 import { RECORD_HEADER_BYTES, recordIndex, recordType } from '../core/entries.ts';
 import type { DiskFile } from '../ports.ts';
 import { segmentName } from './directory.ts';

@@ -1,3 +1,4 @@
+// The segment that is being appended to: how its file is created and how it grows.
 import type { DiskFile } from '../ports.ts';
 import { type LogDirectory, SEGMENT_TEMP, segmentName } from './directory.ts';
 import { type Frame, pageAligned, sectorAligned } from './frame.ts';
@@ -115,12 +116,12 @@ export const hasRoom = (segment: OpenSegment, bytes: number): boolean =>
   nextOffset(segment, bytes) <= segment.bytesMax;
 
 /**
- * A write of so much that makes a file longer brings no more than itself: that the file system notes its new blocks costs
- * it a flush and some 20 KiB (decision 0028).
+ * A write of this size extends the file only by itself. Allocating blocks costs the file system a flush and some 20 KiB
+ * (decision 0028).
  */
 const LARGE_BYTES = 65_536;
 
-/** Smaller ones bring zeros for those that follow, twice as many each time while no large one comes. */
+/** A smaller write preallocates zeros for the next ones, twice as many each time until a large write comes. */
 const STEP_BYTES_MIN = 65_536;
 export const STEP_BYTES_MAX = 262_144;
 

@@ -1,3 +1,6 @@
+// Cuts a torn log. A crash may leave the last frame half written: this finds the last whole frame, and tells a torn
+// write from corruption. No file is truncated: `boot-segment.ts` carries the last good frames into a new segment, whose
+// head voids the rest.
 import { damagedRecord, sectorAligned } from './frame.ts';
 import type { FrameName, LogSummary } from './head.ts';
 import type { SegmentCursor } from './segment-reader.ts';

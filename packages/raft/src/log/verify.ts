@@ -1,3 +1,4 @@
+// Checks the log of a stopped node, by a recovery that writes nothing.
 import type { LogIndex } from '../core/numbers.ts';
 import type { TermRun } from '../core/raft-log.ts';
 import type { SnapshotMark } from '../core/ready.ts';

@@ -21,10 +21,9 @@ interface Kept {
 }
 
 /**
- * What followers tell their leader, and what he makes of it. He counts nothing that was not said to him in his term
- * (§5.3, R08), a follower takes nothing back within the term in which it said so, it answers only rounds that it was
- * asked for in that term (thesis §6.4), and a snapshot that it calls installed is on its disk (§7). A reply counts only
- * for the boot of the node that asked.
+ * Checks replies against what a leader counts. A leader counts only what was said to it in its term (§5.3, R08). A
+ * follower takes nothing back within a term, answers only rounds of that term (thesis §6.4), and calls a snapshot
+ * installed only when it is on disk (§7). A reply counts only for the boot that asked.
  */
 export class Acknowledgements {
   readonly #logOf: (id: NodeId) => WitnessedLog;
@@ -140,7 +139,7 @@ export class Acknowledgements {
   }
 
   #keep(core: Raft, { from, term, match }: { from: NodeId; term: Term; match: LogIndex }): void {
-    // One that waited for a slow disk may speak of an earlier term.
+    // A reply that waited for a slow disk may belong to an earlier term.
     if (term !== core.term) return;
     const before = this.#kept.get(from);
     if (before?.term === term && before.match >= match) return;

@@ -1,3 +1,4 @@
+// Checks what nodes claim against the bytes that reached their disks.
 import type { Configuration } from '../core/configuration.ts';
 import { RECORD_HEADER_BYTES, recordIndex, recordTerm, recordType } from '../core/entries.ts';
 import {
@@ -69,7 +70,8 @@ export class DurablePromises {
         violated(`durable before said: node ${rpc.from} answers ${rpc.to} in term ${rpc.term}`);
       }
     } else if (rpc.kind === 'append-reply' && rpc.ok) {
-      // One that waited for a slow disk may leave after the term in which it was true, and its entry was replaced since.
+      // A reply that waited for a slow disk may leave after the term in which it was true, and its entry was replaced
+      // since.
       const entryTerm = rpc.term === core.term ? core.termAt(rpc.match) : undefined;
       const isThere = log.has(rpc.match, entryTerm);
       if (log.term < rpc.term || !isThere) {
@@ -257,7 +259,7 @@ function apply(image: Image, changes: readonly Change[]): void {
       image.last = index;
     } else if (type === RecordType.snapshotMark) {
       image.mark = index;
-      // One that was installed stands in the place of all entries.
+      // An installed snapshot replaces all entries.
       if (index > image.last || image.terms[index] !== term) image.last = index;
       image.terms[index] = term;
     }

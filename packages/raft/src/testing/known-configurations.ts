@@ -1,3 +1,4 @@
+// Checks the configurations that nodes use, and each leader's right to lead.
 import { type Configuration, encodeConfiguration } from '../core/configuration.ts';
 import type { LogIndex, NodeId, Term } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
@@ -13,15 +14,15 @@ interface Placed {
 
 /**
  * Every configuration that some node had in force. One entry brings the same one everywhere, whether a node read it in
- * its log or got it with a snapshot, and who knows that an entry is committed goes by the newest configuration up to it
- * or by a later one (§6).
+ * its log or got it with a snapshot, and a node that knows that an entry is committed goes by the newest configuration
+ * up to it or by a later one (§6).
  */
 export class KnownConfigurations {
   /** Configurations by the `index:term` of their entries. */
-  readonly #placed = new Map<string, Placed>();
+  readonly #indexed = new Map<string, Placed>();
   readonly #newest = new WeakMap<Raft, Configuration>();
   readonly #voters = new Set<NodeId>();
-  /** The entries that brought those which are committed, in rising order. */
+  /** Indexes of the committed configurations, in rising order. */
   readonly #committed: LogIndex[] = [];
   readonly #committedTermOf: (index: LogIndex) => Term | undefined;
 
@@ -30,7 +31,7 @@ export class KnownConfigurations {
   }
 
   get all(): IterableIterator<Placed> {
-    return this.#placed.values();
+    return this.#indexed.values();
   }
 
   /** Whether some configuration made this node a voter. */
@@ -57,8 +58,8 @@ export class KnownConfigurations {
     if (term === undefined) return;
     if (configuration.voters.length === 0) violated(`configuration ${index} has no voters`);
     const key = `${index}:${term}`;
-    const known = this.#placed.get(key);
-    if (known === undefined) this.#placed.set(key, { index, term, configuration });
+    const known = this.#indexed.get(key);
+    if (known === undefined) this.#indexed.set(key, { index, term, configuration });
     else if (textOf(known.configuration) !== textOf(configuration)) {
       violated(`node ${core.id} has another configuration of entry ${key} in force`);
     }
@@ -75,7 +76,7 @@ export class KnownConfigurations {
 
   /** An entry was seen committed for the first time. */
   committed(index: LogIndex, term: Term): void {
-    if (this.#placed.has(`${index}:${term}`)) this.#committed.push(index);
+    if (this.#indexed.has(`${index}:${term}`)) this.#committed.push(index);
   }
 
   /** The newest committed configuration of the entries up to `index`; 0: the one told before the first entry. */

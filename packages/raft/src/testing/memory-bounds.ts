@@ -35,7 +35,7 @@ interface Pending {
 export class MemoryBounds {
   readonly #limits: MemoryLimits;
   readonly #pending = new WeakMap<Raft, Pending>();
-  /** Commands executed one after another while the machine's store lagged too far behind. */
+  /** Commands applied one after another while the machine's store lagged too far behind. */
   readonly #executedFull = new Map<NodeId, number>();
 
   constructor(limits: Partial<MemoryLimits> = {}) {
@@ -69,7 +69,7 @@ export class MemoryBounds {
     if (rpc.kind === 'append-entries' && rpc.batches.length > 0) this.#requireInflights(rpc, core);
   }
 
-  /** A node is about to execute a command, and so many bytes are executed and not in its store. */
+  /** A node is about to apply a command, and so many bytes are applied and not in its store. */
   applying(id: NodeId, dirtyBytes: number): void {
     const { dirtyBytesMax } = this.#limits;
     const executed = dirtyBytes < dirtyBytesMax ? 0 : (this.#executedFull.get(id) ?? 0) + 1;
@@ -127,7 +127,7 @@ export class MemoryBounds {
     const peer = core.peers().find(({ id }) => id === to);
     if (peer === undefined) return;
     const { inflightAppends: appends, inflightBytes } = peer;
-    // One that is larger than the bound travels alone.
+    // An append that is larger than the bound travels alone.
     if (appends > appendsInFlightMax || (appends > 1 && inflightBytes > inflightBytesMax)) {
       violated(`memory: leader ${core.id} has ${appends} appends on their way to node ${to}`);
     }

@@ -3,7 +3,7 @@ import type { LogIndex, LogTime } from '../core/numbers.ts';
 import type { StateReached } from '../core/rpc.ts';
 import type { LoggedCommands, MachineSnapshot, SnapshotSink, StateMachine } from '../ports.ts';
 
-/** A command that a machine has executed. */
+/** A command that a machine has applied. */
 export interface ExecutedEntry<Result> {
   readonly index: LogIndex;
   readonly at: LogTime;
@@ -24,21 +24,21 @@ export interface ClocksSet extends ClockStep {
   readonly at: LogTime;
 }
 
-/** Is told what a machine executes. */
+/** Observes what a machine applies. */
 interface MachineObserver<Result> {
-  /** Before a command is executed. */
+  /** Before a command is applied. */
   applying(index: LogIndex, command: Buffer): void;
-  /** A command was executed, and nothing else since. */
+  /** A command was applied, and nothing else since. */
   executed(entry: ExecutedEntry<Result>): void;
-  /** The first entry of a term was executed, and nothing else since. */
+  /** The first entry of a term was applied, and nothing else since. */
   termStarted(start: TermStart): void;
-  /** An entry about clocks was executed, and nothing else since. */
+  /** A clock entry was applied, and nothing else since. */
   clocksSet(set: ClocksSet): void;
   /** The state includes the entry at `index` now, and everything before it. */
   changed(index: LogIndex): void;
 }
 
-/** A machine that lets somebody look on. */
+/** Wraps a state machine and reports to an observer. */
 export class ObservedMachine<Result> implements StateMachine<Result> {
   readonly #machine: StateMachine<Result>;
   readonly #observer: MachineObserver<Result>;
@@ -122,7 +122,7 @@ export class ObservedMachine<Result> implements StateMachine<Result> {
     return this.#machine.close();
   }
 
-  /** The state is what the store holds, and nothing was executed on it yet. */
+  /** The state is what the store holds, and nothing was applied on it yet. */
   #lookAtStore(): void {
     if (this.#machine.flushedIndex > 0) this.#observer.changed(this.#machine.flushedIndex);
   }

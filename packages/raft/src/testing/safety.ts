@@ -105,7 +105,7 @@ export class Safety {
     this.#acknowledgements.received(rpc, node);
   }
 
-  /** Called for every command that a node executes, also when it does so again after a restart. */
+  /** Called for every command that a node applies, also when it does so again after a restart. */
   applied(node: NodeId, index: LogIndex, command: Buffer): void {
     const crc = crc32(command);
     const known = this.#applied.get(index);
@@ -113,7 +113,7 @@ export class Safety {
     else if (known !== crc) violated(`node ${node} executes another command at ${index}`);
   }
 
-  /** Called when the state of a node includes the entry at `index`, executed or received. */
+  /** Called when the state of a node includes the entry at `index`, applied or received. */
   reached(node: NodeId, index: LogIndex, hash: number): void {
     const known = this.#states.get(index);
     if (known === undefined) this.#states.set(index, hash);
@@ -162,7 +162,7 @@ export class Safety {
       return;
     }
     const { voters, outgoing } = core.configuration;
-    // One that is not committed may leave out the only node that can lead: whoever appended it (thesis §4.2.2).
+    // An uncommitted configuration may leave out the only node that can lead: whoever appended it (thesis §4.2.2).
     const isCommitted = core.configurationIndex <= core.committed;
     if (isCommitted && !voters.includes(id) && !outgoing.includes(id))
       violated(`node ${id} leads, and is no voter`);

@@ -55,7 +55,7 @@ export interface SimClusterOptions<Result, Machine extends StateMachine<Result>>
   readonly onEvent?: (id: NodeId, event: NodeEvent) => void;
   /** A node has opened its log: it is in `running` from now on. */
   readonly onBooted?: (boot: SimBoot<Result, Machine>) => void;
-  /** A node has executed a command, perhaps one that others, or itself before a restart, executed before. */
+  /** A node has applied a command, perhaps one that others, or itself before a restart, applied before. */
   readonly onExecuted?: (id: NodeId, machine: Machine, entry: ExecutedEntry<Result>) => void;
   readonly onTermStarted?: (id: NodeId, machine: Machine, start: TermStart) => void;
   readonly onClocksSet?: (id: NodeId, machine: Machine, set: ClocksSet) => void;

@@ -75,7 +75,7 @@ export class SimDisk implements Disk {
     return this.#store.usedBytes;
   }
 
-  /** Turns one bit of a file, in what programs see and in what survives. Who reads it must notice, or lose nothing. */
+  /** Turns one bit of a file, in what programs see and in what survives. A reader must notice, or lose nothing. */
   flipBit(path: string, offset: number, bit = 0): void {
     this.#store.inode(path).flipBit(offset, bit);
   }

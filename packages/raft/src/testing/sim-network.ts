@@ -70,7 +70,7 @@ export class SimNetwork {
     for (const stream of host.streams) stream.vanish();
   }
 
-  /** A new process may start at the address; who connects is refused until it listens. One that runs goes on. */
+  /** A new process may start at the address; connections are refused until it listens. One that runs goes on. */
   restart(address: PeerAddress): void {
     const host = this.#host(address);
     if (host.isUp) return;
@@ -90,7 +90,7 @@ export class SimNetwork {
 
   /** Breaks the streams between two hosts, as a router that forgot them does; both ends see a reset. */
   reset(one: PeerAddress, other: PeerAddress): void {
-    // Not those that are opened in answer.
+    // A copy, so that streams opened in reaction survive.
     const streams = [...this.#host(one).streams];
     for (const stream of streams) stream.break(keyOf(other));
   }

@@ -23,16 +23,16 @@ export class SimProcess {
     };
   }
 
-  /** A timer that rings while the process is paused can still be called off. */
+  /** A timer that rings while the process is paused can still be cancelled. */
   #after(delayMs: number, callback: () => void): () => void {
-    let calledOff = false;
+    let cancelled = false;
     const ring = (): void => {
-      if (!calledOff) callback();
+      if (!cancelled) callback();
     };
-    const callOff = this.#world.after(delayMs, () => this.run(ring));
+    const cancel = this.#world.after(delayMs, () => this.run(ring));
     return () => {
-      calledOff = true;
-      callOff();
+      cancelled = true;
+      cancel();
     };
   }
 

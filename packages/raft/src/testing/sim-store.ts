@@ -1,3 +1,4 @@
+// The inside of a simulated disk: operations in flight, directories, file contents, and what a crash leaves of each.
 import type { Random } from '../ports.ts';
 
 /** What a disk is asked to do, seen by the `delay` hook. Reads are `read`, `list`, `size` and `freeBytes`. */

@@ -85,7 +85,7 @@ export class SimStream implements PeerStream {
   #held: (readonly Uint8Array[])[] = [];
   /** When the last unit from here arrives. */
   #lastArrival = 0;
-  #callOffTimeout: (() => void) | undefined;
+  #cancelTimeout: (() => void) | undefined;
 
   constructor(network: StreamWorld, here: SimHost, there: SimHost) {
     this.#network = network;
@@ -103,7 +103,7 @@ export class SimStream implements PeerStream {
     this.#other.#other = this;
     this.#here.streams.add(this);
     this.#push('arrived');
-    this.#callOffTimeout = this.#network.scheduler.after(CONNECT_MS_MAX, () =>
+    this.#cancelTimeout = this.#network.scheduler.after(CONNECT_MS_MAX, () =>
       this.#closed('reset'),
     );
   }
@@ -146,7 +146,7 @@ export class SimStream implements PeerStream {
 
   #forget(): void {
     this.#isOver = true;
-    this.#callOffTimeout?.();
+    this.#cancelTimeout?.();
     this.#held = [];
     this.queuedBytes = 0;
     this.#here.streams.delete(this);
@@ -241,7 +241,7 @@ export class SimStream implements PeerStream {
 
   #opened(): void {
     if (this.#isOver) return this.#push('ended');
-    this.#callOffTimeout?.();
+    this.#cancelTimeout?.();
     return this.#handlers?.opened();
   }
 

@@ -1,3 +1,4 @@
+// Virtual time, and the clocks and random numbers of a simulation.
 import type { Clock, Random } from '../ports.ts';
 
 /** More events than this at one instant mean that something goes round in circles. */
@@ -9,7 +10,7 @@ const TRACE_TICKS = 1_024;
 /** Virtual time. Callbacks that are due at the same time run in any order, but always the same one. */
 export interface SimScheduler {
   now(): number;
-  /** Returns a function that calls it off. */
+  /** Returns a function that cancels it. */
   after(ms: number, callback: () => void): () => void;
 }
 
@@ -47,7 +48,7 @@ export class SimWorld implements SimScheduler {
     return this.#nowMs;
   }
 
-  /** Runs `callback` in `ms` of virtual time. Returns a function that calls it off. */
+  /** Runs `callback` in `ms` of virtual time. Returns a function that cancels it. */
   after(ms: number, callback: () => void): () => void {
     this.#scheduled += 1;
     const event: SimEvent = { atMs: this.#nowMs + ms, order: this.#scheduled, callback };

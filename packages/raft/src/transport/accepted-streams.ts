@@ -1,3 +1,4 @@
+// The streams that peers open to this node: the acceptor's side of the handshake, then incoming rpcs.
 import type { NodeId } from '../core/numbers.ts';
 import type { Rpc } from '../core/rpc.ts';
 import type { PeerStream } from '../ports.ts';
@@ -24,7 +25,7 @@ import { FRAME_BYTES_MAX, type Route, decodeRpc } from './rpc-codec.ts';
 /** Accepted streams: two for each of many peers, as many again that are just being replaced, and no more. */
 const ACCEPTED_MAX = 256;
 
-/** With so few again, the next crowd is another one, and told of. */
+/** Once the streams are down to this many, another overflow is reported again. */
 const CROWD_OVER = ACCEPTED_MAX / 2;
 
 /** The streams that others opened to us. */
@@ -108,24 +109,25 @@ interface AcceptedStreamOwner {
   over(stream: AcceptedStream): void;
 }
 
-/** Between two signs that a frame is arriving, in ms: a dialer without any gives its stream up after 1,200. */
-const SIGN_MS = 300;
+/** Interval of the progress signals during a large frame. A dialer that gets none for 1,200 ms gives its stream up. */
+const PROGRESS_SIGNAL_MS = 300;
 
 /**
- * One stream that a peer opened to us: it brings rpcs. After its welcome nothing goes back on it but further ones while a
- * large frame arrives slowly: what the peer has sent lies in buffers on the way, and looks as if nothing moved.
+ * One stream that a peer opened to send us rpcs. After the handshake only repeated welcomes go back, as progress
+ * signals while a large frame arrives slowly: with its bytes in buffers along the way, the sender would see no
+ * progress.
  */
 export class AcceptedStream {
   readonly #context: TransportContext;
   readonly #stream: PeerStream;
   readonly #owner: AcceptedStreamOwner;
   readonly #reader = new FrameReader(HANDSHAKE_BYTES_MAX);
-  readonly #callOffTimeout: () => void;
+  readonly #cancelTimeout: () => void;
   #hello: Greeting | undefined;
   /** What the peer's proof must be made over; set between the challenge and the proof. */
   #transcript: Buffer | undefined;
   #isProven = false;
-  #signedAtMs = 0;
+  #signalledAtMs = 0;
   /** Set by the welcome: from then on rpcs are taken. */
   #route: Route | undefined;
   #isOver = false;
@@ -135,7 +137,7 @@ export class AcceptedStream {
     this.#context = context;
     this.#stream = stream;
     this.#owner = owner;
-    this.#callOffTimeout = context.timers.after(HANDSHAKE_MS_MAX, () => this.#timedOut());
+    this.#cancelTimeout = context.timers.after(HANDSHAKE_MS_MAX, () => this.#timedOut());
     stream.handle({
       opened: () => undefined,
       received: (bytes) => this.#received(bytes),
@@ -160,7 +162,7 @@ export class AcceptedStream {
   /** A frame has come in part, and more of it came lately. */
   get isArriving(): boolean {
     const { clock, stallMs } = this.#context;
-    return this.#reader.isInFrame && clock.monotonicMs() - this.#signedAtMs < stallMs;
+    return this.#reader.isInFrame && clock.monotonicMs() - this.#signalledAtMs < stallMs;
   }
 
   challenge(): void {
@@ -199,13 +201,13 @@ export class AcceptedStream {
     if (this.#isOver) return;
     const fine = this.#reader.push(bytes, (frame) => this.#frame(frame));
     if (!fine) this.#malformed('a frame of impossible length');
-    else if (this.#reader.isInFrame && this.#route !== undefined) this.#maybeSign();
+    else if (this.#reader.isInFrame && this.#route !== undefined) this.#signalProgress();
   }
 
-  #maybeSign(): void {
+  #signalProgress(): void {
     const nowMs = this.#context.clock.monotonicMs();
-    if (this.#isOver || nowMs - this.#signedAtMs < SIGN_MS) return;
-    this.#signedAtMs = nowMs;
+    if (this.#isOver || nowMs - this.#signalledAtMs < PROGRESS_SIGNAL_MS) return;
+    this.#signalledAtMs = nowMs;
     this.#stream.write(encodeWelcome().chunks);
   }
 
@@ -233,7 +235,7 @@ export class AcceptedStream {
     if (refusal !== undefined) return this.#owner.unproven(this, hello, refusal);
     this.#transcript = undefined;
     this.#isProven = true;
-    this.#callOffTimeout();
+    this.#cancelTimeout();
     return this.#owner.proven(this, hello);
   }
 
@@ -257,7 +259,7 @@ export class AcceptedStream {
   #end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#callOffTimeout();
+    this.#cancelTimeout();
     this.#owner.over(this);
   }
 }

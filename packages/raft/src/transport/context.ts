@@ -1,3 +1,4 @@
+// What the parts of the transport share: options, handlers and events.
 import type { Incarnation, NodeId } from '../core/numbers.ts';
 import type { Rpc } from '../core/rpc.ts';
 import type { Clock, Network, PeerAddress, PeerAuth, Random, Timers } from '../ports.ts';
@@ -111,7 +112,7 @@ export interface PeerStats {
 const EVENTS_MAX = 20;
 const WINDOW_MS = 10_000;
 
-/** Tells what those do who have proven nothing: anyone can make it happen any number of times, and logs are on a disk. */
+/** Rate-limits events about unauthenticated connections: anyone can cause them, and they must not fill the disk. */
 export class StrangerEvents {
   readonly #clock: Clock;
   readonly #tell: (event: TransportEvent) => void;

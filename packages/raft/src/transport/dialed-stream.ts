@@ -1,3 +1,4 @@
+// One connection to a peer: the dialer's side of the handshake.
 import type { Incarnation } from '../core/numbers.ts';
 import type { CloseReason, PeerStream } from '../ports.ts';
 import type { Peer, TransportContext, TransportEvent } from './context.ts';
@@ -23,7 +24,7 @@ interface DialedStreamOwner {
   established(boot: Incarnation): void;
   /** The peer says that a frame is arriving. */
   arriving(): void;
-  /** The stream is over; called once, last, and not after `close`. `event` says why, when there is a story to tell. */
+  /** The stream is over; called once, last, and not after `close`. `event` says why, when there is something to report. */
   over(reason: CloseReason, event: TransportEvent | undefined): void;
 }
 
@@ -38,7 +39,7 @@ export class DialedStream {
   /** What the peer said of itself; set from the challenge on. */
   #said: Greeting | undefined;
   #state: 'dialling' | 'greeting' | 'proving' | 'remembering' | 'open' | 'over' = 'dialling';
-  #callOffTimeout: (() => void) | undefined;
+  #cancelTimeout: (() => void) | undefined;
 
   constructor(context: TransportContext, peer: Peer, channel: Channel, owner: DialedStreamOwner) {
     this.#context = context;
@@ -48,7 +49,7 @@ export class DialedStream {
     this.#stream = context.network.connect(peer.address, {
       opened: () => this.#greet(),
       received: (bytes) => this.#received(bytes),
-      closed: (reason, detail) => this.#end(reason, this.#storyOf(reason, detail)),
+      closed: (reason, detail) => this.#end(reason, this.#eventOf(reason, detail)),
     });
   }
 
@@ -67,14 +68,14 @@ export class DialedStream {
   /** Ends the stream; the owner is not told. */
   close(): void {
     this.#state = 'over';
-    this.#callOffTimeout?.();
+    this.#cancelTimeout?.();
     this.#stream.close();
   }
 
   #greet(): void {
     if (this.#state !== 'dialling') return;
     this.#state = 'greeting';
-    this.#callOffTimeout = this.#context.timers.after(HANDSHAKE_MS_MAX, () =>
+    this.#cancelTimeout = this.#context.timers.after(HANDSHAKE_MS_MAX, () =>
       this.#fail({ kind: 'handshake-timeout', peer: this.#peer.id }),
     );
     this.#stream.write(encodeHello(this.#hello).chunks);
@@ -125,7 +126,7 @@ export class DialedStream {
     if (refusal !== undefined) return this.#leave(refusal);
     const { id } = this.#peer;
     this.#state = 'remembering';
-    this.#callOffTimeout?.();
+    this.#cancelTimeout?.();
     this.#context.sawBoot(id, said.incarnation);
     if (this.#isOver()) return;
     return this.#context.book.meet(id, said.instanceId, () => this.#establish(said));
@@ -160,7 +161,7 @@ export class DialedStream {
     return { kind: 'malformed-frame', peer: this.#peer.id, reason };
   }
 
-  #storyOf(reason: CloseReason, detail = ''): TransportEvent | undefined {
+  #eventOf(reason: CloseReason, detail = ''): TransportEvent | undefined {
     const { id: peer } = this.#peer;
     if (reason === 'untrusted') return { kind: 'no-trusted-tls', peer, detail };
     return reason === 'rejected' ? { kind: 'no-node-there', peer } : undefined;
@@ -174,7 +175,7 @@ export class DialedStream {
   #end(reason: CloseReason, event: TransportEvent | undefined): void {
     if (this.#state === 'over') return;
     this.#state = 'over';
-    this.#callOffTimeout?.();
+    this.#cancelTimeout?.();
     this.#owner.over(reason, event);
   }
 }

@@ -1,3 +1,4 @@
+// The bytes of the handshake that opens every stream.
 import { assert } from '../core/assert.ts';
 import {
   type Incarnation,
@@ -229,7 +230,7 @@ export interface Greeting {
   readonly instanceId: string;
   readonly incarnation: Incarnation;
   readonly channel: Channel;
-  /** Bytes that were never said before; empty in a greeting of a protocol that this program does not speak. */
+  /** A fresh nonce; empty in a greeting of a protocol that this program does not speak. */
   readonly nonce: Buffer;
   /** Where the sender listens for peers; `NOWHERE` likewise. */
   readonly address: PeerAddress;

@@ -1,3 +1,4 @@
+// The `Network` port for Node.js: HTTP connections, upgraded, with or without TLS.
 import { type ClientRequest, type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { type LookupFunction, Socket } from 'node:net';
@@ -17,8 +18,8 @@ export const PEER_PROTOCOL = 'rrmq-raft/1';
 /** How long a peer may take from dialling to the answer 101. One that is alive answers within milliseconds. */
 const CONNECT_MS_MAX = 1_000;
 
-/** How long a stream that we end may take to deliver its last bytes (the reason of a refusal). */
-const LAST_WORDS_MS_MAX = 1_000;
+/** How long a closing stream may take to deliver its last bytes, such as the reason for a refusal. */
+const LINGER_MS_MAX = 1_000;
 
 /** When the operating system starts to ask whether a silent peer is still there. */
 const KEEP_ALIVE_MS = 5_000;
@@ -26,7 +27,7 @@ const KEEP_ALIVE_MS = 5_000;
 /** The operating system gets this much at once, so that `queuedBytes` shows progress while a large write goes on. */
 const WRITE_BYTES_MAX = 256 * 1024;
 
-/** To copy so few into one buffer costs less than to write several. */
+/** Up to this size, joining chunks into one buffer is cheaper than writing each. */
 const JOINED_BYTES_MAX = 4096;
 
 /** TLS between nodes; all three in PEM. */
@@ -38,7 +39,7 @@ export interface PeerTls {
   readonly ca: string | Buffer;
 }
 
-/** What a server of `node:http` or `node:https` tells. */
+/** The part of a `node:http` or `node:https` server that the network needs. */
 export interface UpgradeSource {
   on(
     event: 'upgrade',
@@ -49,7 +50,8 @@ export interface UpgradeSource {
 /**
  * Streams between nodes over TCP: HTTP connections to the peers' internal port, upgraded. Attach it to the server of
  * that port. With TLS that has to be an HTTPS server; then all bytes between nodes are encrypted, and only peers whose
- * certificate is trusted are talked to. Who dials is not asked for a certificate: that is what the cluster secret is for.
+ * certificate is trusted are talked to. The dialer is not asked for a certificate: that is what the cluster secret is
+ * for.
  */
 export class NodeNetwork implements Network {
   #dialing: DialOptions;
@@ -169,7 +171,7 @@ class SocketStream implements PeerStream {
     if (isStuck) return this.destroy();
     this.#end();
     socket.end(() => socket.destroy());
-    socket.setTimeout(LAST_WORDS_MS_MAX, () => socket.destroy());
+    socket.setTimeout(LINGER_MS_MAX, () => socket.destroy());
   }
 
   destroy(): void {
@@ -179,7 +181,7 @@ class SocketStream implements PeerStream {
     this.#socket?.destroy();
   }
 
-  /** The attempt to connect came to nothing. */
+  /** The attempt to connect failed, or the open stream broke. */
   fail(reason: CloseReason, detail?: string): void {
     if (this.#isOver) return;
     const handlers = this.#handlers;

@@ -1,3 +1,4 @@
+// A stream to a peer that reconnects by itself: queueing, stall detection and backoff.
 import { assert } from '../core/assert.ts';
 import { type Incarnation, incarnation } from '../core/numbers.ts';
 import type { Clock, CloseReason, Random } from '../ports.ts';
@@ -16,7 +17,7 @@ export interface OutgoingStreamOwner {
   opened(channel: Channel, boot: Incarnation): void;
   /** An open stream is over. */
   lost(channel: Channel): void;
-  /** An attempt came to nothing for a reason that may be told. */
+  /** An attempt failed for a reason worth reporting. */
   failed(event: TransportEvent): void;
   /** Nobody listens at the peer's address. */
   refused(): void;
@@ -31,8 +32,8 @@ export class OutgoingStream {
   readonly #owner: OutgoingStreamOwner;
   readonly #schedule: RetrySchedule;
   #dialed: DialedStream | undefined;
-  #callOffRetry: (() => void) | undefined;
-  #callOffStallCheck: (() => void) | undefined;
+  #cancelRetry: (() => void) | undefined;
+  #cancelStallCheck: (() => void) | undefined;
   /** 0 while the stream is not open. */
   #boot = incarnation(0);
   #openedAtMs = 0;
@@ -84,8 +85,8 @@ export class OutgoingStream {
 
   /** Dials now when the next attempt is only waiting for its time. */
   hurry(): void {
-    if (this.#callOffRetry === undefined || this.#schedule.flaps) return;
-    this.#callOffRetry();
+    if (this.#cancelRetry === undefined || this.#schedule.flaps) return;
+    this.#cancelRetry();
     this.#dial();
   }
 
@@ -110,8 +111,8 @@ export class OutgoingStream {
   }
 
   /**
-   * Gives an open stream up and dials again, unless it has been open for less time than a stall takes to be seen: so
-   * two sides take no turns.
+   * Gives an open stream up and dials again, unless it has been open for less time than a stall takes to be seen:
+   * otherwise the two sides would keep resetting each other.
    */
   reopenUnlessFresh(): void {
     const { clock, stallMs } = this.#context;
@@ -122,8 +123,8 @@ export class OutgoingStream {
   close(): void {
     this.#closed = true;
     this.#boot = incarnation(0);
-    this.#callOffRetry?.();
-    this.#callOffStallCheck?.();
+    this.#cancelRetry?.();
+    this.#cancelStallCheck?.();
     this.#forgetPending();
     this.#dialed?.close();
     this.#dialed = undefined;
@@ -136,7 +137,7 @@ export class OutgoingStream {
   }
 
   #dial(): void {
-    this.#callOffRetry = undefined;
+    this.#cancelRetry = undefined;
     assert(this.#dialed === undefined, 'a peer has one stream of each kind');
     this.#dialed = new DialedStream(this.#context, this.#peer, this.#channel, {
       established: (boot) => this.#established(boot),
@@ -163,8 +164,8 @@ export class OutgoingStream {
     const lostFrames = this.#pendingFrames;
     this.#boot = incarnation(0);
     this.#dialed = undefined;
-    this.#callOffStallCheck?.();
-    this.#callOffStallCheck = undefined;
+    this.#cancelStallCheck?.();
+    this.#cancelStallCheck = undefined;
     this.#forgetPending();
     this.#dialLater(event?.kind === 'refused-by-peer');
     if (event !== undefined) this.#owner.failed(event);
@@ -177,7 +178,7 @@ export class OutgoingStream {
   #dialLater(refused: boolean): void {
     const delayMs = this.#schedule.nextDelayMs(refused);
     if (delayMs === 0) this.#dial();
-    else this.#callOffRetry = this.#context.timers.after(delayMs, () => this.#dial());
+    else this.#cancelRetry = this.#context.timers.after(delayMs, () => this.#dial());
   }
 
   #forgetPending(): void {
@@ -192,14 +193,14 @@ export class OutgoingStream {
 
   /** Looks after the queue as long as there is one, and opens the stream again when it does not move. */
   #watch(dialed: DialedStream): void {
-    if (this.#callOffStallCheck !== undefined || dialed.queuedBytes === 0) return;
+    if (this.#cancelStallCheck !== undefined || dialed.queuedBytes === 0) return;
     this.#checkLater(dialed, this.#writtenBytes - dialed.queuedBytes, 0);
   }
 
   #checkLater(dialed: DialedStream, drainedBytes: number, idleChecks: number): void {
     const delayMs = this.#context.stallMs / STALL_CHECKS;
-    this.#callOffStallCheck = this.#context.timers.after(delayMs, () => {
-      this.#callOffStallCheck = undefined;
+    this.#cancelStallCheck = this.#context.timers.after(delayMs, () => {
+      this.#cancelStallCheck = undefined;
       const { queuedBytes } = dialed;
       if (queuedBytes === 0) return;
       const drained = this.#writtenBytes - queuedBytes;

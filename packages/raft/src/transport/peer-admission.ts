@@ -1,3 +1,4 @@
+// Which peers are admitted: keeps out other clusters, removed nodes, wiped disks and stale boots.
 import { assert } from '../core/assert.ts';
 import { type Incarnation, type NodeId, incarnation } from '../core/numbers.ts';
 import type { PeerAuth } from '../ports.ts';

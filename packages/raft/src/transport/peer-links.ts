@@ -1,3 +1,4 @@
+// The outgoing side of the transport: one link, of two streams, for each peer.
 import { type Incarnation, NOBODY, type NodeId, incarnation } from '../core/numbers.ts';
 import type { Rpc } from '../core/rpc.ts';
 import type { PeerAddress } from '../ports.ts';
@@ -10,10 +11,10 @@ import { type EncodedFrame, encodeRpc } from './rpc-codec.ts';
 /** Nodes of which the configuration here knows nothing yet: more members than a cluster gains while one node sleeps. */
 const NEWCOMERS_MAX = 16;
 
-/** Each is remembered durably: so many, one after the other, until the next configuration says how many ids there are. */
+/** Each newcomer costs a durable record, so only this many are admitted until a configuration raises `nextId`. */
 const MET_MAX = 64;
 
-/** The links to the peers, and to newcomers: nodes that came by themselves and may be members of late. */
+/** The links to members, and to newcomers: nodes that dialled us and may be in a configuration that we lack. */
 export class PeerLinks {
   readonly #context: TransportContext;
   readonly #links = new Map<NodeId, PeerLink>();
@@ -66,7 +67,7 @@ export class PeerLinks {
   }
 
   /** A node has proven that it is who it says: a newcomer is dialled back where it says that it listens. */
-  cameByItself({ from: id, address }: Greeting): void {
+  admitNewcomer({ from: id, address }: Greeting): void {
     const link = this.#links.get(id);
     if (this.#members.has(id)) return;
     if (link !== undefined && isSameAddress(link.peer.address, address)) return;
@@ -127,7 +128,7 @@ class PeerLink implements OutgoingStreamOwner {
   readonly #context: TransportContext;
   readonly #control: OutgoingStream;
   readonly #bulk: OutgoingStream;
-  /** It was told that the process is gone, and there was no sign of life since. */
+  /** The process was reported gone, and has shown no sign of life since. */
   #toldGone = false;
   /** The failures told since a stream was last open, so that retries do not repeat them. */
   readonly #told = new Set<string>();
@@ -181,15 +182,15 @@ class PeerLink implements OutgoingStreamOwner {
     this.#received += 1;
   }
 
-  /** Counts rpcs of this peer, in either direction, that came to nothing. */
+  /** Counts rpcs to or from this peer that were dropped. */
   dropped(frames: number): void {
     this.#dropped += frames;
   }
 
   /**
    * The peer dialled us: it is alive, so our own streams need not wait. When the same boot dials its control stream
-   * again, it may not have heard us for long: ours may be half-dead, which only the other side can notice, and is opened
-   * anew unless it is fresh.
+   * again, it may not have heard us for long: ours may be half-dead, which only the other side can notice, and is
+   * reopened unless it is fresh.
    */
   peerDialled(channel: Channel, boot: Incarnation): void {
     this.#toldGone = false;

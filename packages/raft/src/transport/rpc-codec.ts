@@ -1,3 +1,4 @@
+// Rpcs to bytes and back.
 import { assert } from '../core/assert.ts';
 import { EntryBatch } from '../core/entries.ts';
 import {

@@ -1,3 +1,4 @@
+// The transport's interface: sends and receives rpcs between authenticated peers.
 import type { Incarnation, NodeId } from '../core/numbers.ts';
 import type { Rpc } from '../core/rpc.ts';
 import type { PeerStream } from '../ports.ts';
@@ -121,7 +122,7 @@ export class Transport {
   #proven(stream: AcceptedStream, hello: Greeting): void {
     const refusal = judge(this.#context.self, hello, this.#knownPeer(hello.from));
     if (refusal !== undefined) return this.#refuse(stream, hello.from, refusal);
-    this.#links.cameByItself(hello);
+    this.#links.admitNewcomer(hello);
     this.#sawBoot(hello.from, hello.incarnation);
     this.#accepted.close((other) => isReplaced(other, hello));
     this.#context.book.meet(hello.from, hello.instanceId, () => this.#welcome(stream, hello));
@@ -183,7 +184,7 @@ export class Transport {
 }
 
 function ignore(): void {
-  // Nobody wants to hear of this stream.
+  // The stream is closed at once.
 }
 
 /** A peer has one stream per channel: the latest. An older one is half-dead. */

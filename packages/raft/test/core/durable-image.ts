@@ -1,7 +1,7 @@
 import { assert } from '../../src/core/assert.ts';
 import {
   type Configuration,
-  type PlacedConfiguration,
+  type IndexedConfiguration,
   decodeConfiguration,
   encodeConfiguration,
 } from '../../src/core/configuration.ts';
@@ -80,7 +80,7 @@ export class DurableImage {
     };
   }
 
-  get configurations(): PlacedConfiguration[] {
+  get configurations(): IndexedConfiguration[] {
     const { index, payload } = this.#base.configuration;
     const placed = [{ index, configuration: decodeConfiguration(payload) }];
     for (const batch of this.entries) {

@@ -47,13 +47,13 @@ export class TranscriptWatch {
 
   #sent(rpc: Rpc, fate: RpcFate): void {
     const isHeartbeat = rpc.kind === 'heartbeat' || rpc.kind === 'heartbeat-reply';
-    if ((isHeartbeat && !this.heartbeats) || this.#isAboutClock(rpc)) return;
+    if ((isHeartbeat && !this.heartbeats) || this.#isClockRequest(rpc)) return;
     const what = fate === 'sent' ? '' : ` (${fate})`;
     this.note(`${rpc.from} → ${rpc.to}  ${textOf(rpc)}${what}`);
   }
 
   /** A leader asks its followers for their clocks, and they say yes. */
-  #isAboutClock(rpc: Rpc): boolean {
+  #isClockRequest(rpc: Rpc): boolean {
     if (rpc.kind === 'request-vote') return rpc.pre && this.#leads(rpc.from);
     return rpc.kind === 'vote-reply' && rpc.pre && rpc.granted && this.#leads(rpc.to);
   }

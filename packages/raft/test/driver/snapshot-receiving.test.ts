@@ -83,7 +83,7 @@ function bench() {
       },
       afterIo: () => undefined,
     },
-    patienceMs: 10_000,
+    timeoutMs: 10_000,
     isTransferring: () => world.isTransferring,
     generation: () => 4,
     hasRoom: () => world.room,

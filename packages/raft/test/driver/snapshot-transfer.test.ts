@@ -39,7 +39,7 @@ function bench(count: number) {
       },
       afterIo: () => undefined,
     },
-    patienceMs: 10_000,
+    timeoutMs: 10_000,
     askAgainMs: 100,
     isArriving: () => line.isArriving,
     send: ({ chunk, last, data }) => {

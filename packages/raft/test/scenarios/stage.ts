@@ -17,10 +17,10 @@ type ClusterOptions = SimClusterOptions<number, ListMachine>;
 export const RECOVERY_MS = 1_800;
 
 /** A change that is not done is asked for again after this. */
-const PATIENCE_MS = 100;
+const TRANSFER_TIMEOUT_MS = 100;
 
 /** Conditions are looked at this often: most take longer to compute than a step takes. */
-const LOOK_MS = 0.2;
+const POLL_MS = 0.2;
 
 /** A log is compacted as it grows: at the latest after so many further items. */
 const COMPACTION_TRIES = 20;
@@ -154,7 +154,7 @@ export class Stage {
     const before = this.nowMs;
     let lookedAtMs = Number.NEGATIVE_INFINITY;
     const looks = (): boolean => {
-      if (this.nowMs - lookedAtMs < LOOK_MS) return false;
+      if (this.nowMs - lookedAtMs < POLL_MS) return false;
       lookedAtMs = this.nowMs;
       return done();
     };
@@ -274,7 +274,7 @@ export class Stage {
       const leader = this.maybeLeader();
       if (outcome !== undefined) return;
       // Whoever is asked may die, or lose the lead, without an answer.
-      this.cluster.world.after(PATIENCE_MS, ask);
+      this.cluster.world.after(TRANSFER_TIMEOUT_MS, ask);
       leader?.node.admin.changeMembers(change, (answer) => {
         if (answer.kind === 'done' || !isPassing(answer)) outcome = answer;
       });
