@@ -1,27 +1,42 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { Server } from 'node:net';
 import { runInContext } from 'node:vm';
 import NodeEnvironment from 'jest-environment-node';
 
 /**
+ * Collects the objects on which a method is called.
+ * @template {object} T
+ * @param {T} prototype
+ * @param {keyof T} name
+ * @returns {Set<T>}
+ */
+function trackCalls(prototype, name) {
+  /** @type {Set<T>} */
+  const objects = new Set();
+  /** @type {unknown} */
+  const method = Reflect.get(prototype, name);
+  assert(typeof method === 'function');
+  /** @type {(this: T, ...args: unknown[]) => unknown} */
+  const tracked = function (...args) {
+    objects.add(this);
+    return Reflect.apply(method, this, args);
+  };
+  Reflect.set(prototype, name, tracked);
+  return objects;
+}
+
+/**
  * Jest opens a storage for each test file and never closes it: each makes every promise of its worker slower, and a worker
  * runs a hundred files.
- * @type {Set<AsyncLocalStorage<unknown>>}
  */
-const storages = new Set();
-/** @type {unknown} */
-const run = Reflect.get(AsyncLocalStorage.prototype, 'run');
-assert(typeof run === 'function');
+const storages = trackCalls(AsyncLocalStorage.prototype, 'run');
+
 /**
- * @this {AsyncLocalStorage<unknown>}
- * @param {unknown[]} args
- * @returns {unknown}
+ * Nodes take a process that listens for a proxy, and refuse it the calls of an operator: a server that one test file leaves
+ * open would fail the later files of its worker.
  */
-function runAndKnow(...args) {
-  storages.add(this);
-  return Reflect.apply(run, this, args);
-}
-Reflect.set(AsyncLocalStorage.prototype, 'run', runAndKnow);
+const servers = trackCalls(Server.prototype, 'listen');
 
 /**
  * Jest's environment for Node, but for the price of a global name. Each test file has a global object of its own, which
@@ -42,6 +57,8 @@ export default class TestEnvironment extends NodeEnvironment {
   }
 
   async teardown() {
+    for (const server of servers) if (server.listening) server.close();
+    servers.clear();
     await super.teardown();
     for (const storage of storages) storage.disable();
     storages.clear();
