@@ -1,21 +1,29 @@
+import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import {
   BACKUP_MEDIA_TYPE,
+  BackupDecoder,
+  type BackupHeader,
+  BackupMalformed,
+  type Restored,
   headers as headerNames,
   parseBody,
-  type Restored,
   restoredSchema,
 } from '@rrmq/contract';
-import { BackupVerifier } from './backup-verifier.ts';
-import type { CallScope } from './call-scope.ts';
-import type { CallRunner } from './cluster.ts';
-import { RrmqError } from './error.ts';
-import { handshakeFailure } from './tls-errors.ts';
-import { plainCause, reasonOf } from './reason.ts';
-import { parseJson, unexpected } from './reply.ts';
-import type { RetryingCaller, Tried } from './retrying-caller.ts';
-import { type ByteSource, readText, type StreamTransport } from './stream-transport.ts';
-import { type V1Caller, v1Refusal } from './v1-caller.ts';
+import type { ApiCaller } from './calls/api-caller.ts';
+import type { CallScope } from './calls/call-scope.ts';
+import {
+  type Failure,
+  type Tried,
+  failed,
+  parseJson,
+  unexpected,
+  v1Refusal,
+} from './calls/reply.ts';
+import type { RetryingCaller } from './calls/retrying-caller.ts';
+import { type ByteSource, type StreamTransport, readText } from './calls/stream-transport.ts';
+import { handshakeFailure } from './calls/tls-errors.ts';
+import { RrmqError, plainCause, reasonOf } from './error.ts';
 
 const PATH = '/v1/backup';
 
@@ -26,11 +34,10 @@ export interface BackupOptions {
 }
 
 /** What `client.backup` works with. */
-export interface BackupParts {
-  readonly v1: V1Caller;
+interface BackupParts {
+  readonly api: ApiCaller;
   readonly caller: RetryingCaller;
   readonly streams: StreamTransport;
-  readonly run: CallRunner;
 }
 
 /**
@@ -49,7 +56,9 @@ export class BackupClient {
    * checked then. A node that cannot begin is tried again, or another one; nothing is repeated later.
    */
   async *save(options: BackupOptions = {}): AsyncGenerator<Buffer, void, undefined> {
-    const begun = await this.#parts.run(options, (scope) => this.#begin(scope, options));
+    const begun = await this.#parts.api.pending.run(options, (scope) =>
+      this.#begin(scope, options),
+    );
     const { response, url } = begun;
     const verifier = new BackupVerifier();
     try {
@@ -71,9 +80,9 @@ export class BackupClient {
    * when that cannot be read.
    */
   async restore(source: ByteSource, options: BackupOptions = {}): Promise<Restored> {
-    const url = await this.#parts.run(options, (scope) => this.#leader(scope));
+    const url = await this.#parts.api.pending.run(options, (scope) => this.#leader(scope));
     const headers = {
-      ...this.#parts.v1.headersFor('restoreBackup'),
+      ...this.#parts.api.headersFor('restoreBackup'),
       'content-type': BACKUP_MEDIA_TYPE,
       // The system takes megabytes at once, and says nothing while a slow line carries them: the node does.
       [headerNames.progress]: 'yes',
@@ -91,8 +100,8 @@ export class BackupClient {
 
   /** The head of the answer of the first node that begins. */
   #begin(scope: CallScope, options: BackupOptions): Promise<Begun> {
-    const { caller, streams, v1 } = this.#parts;
-    const headers = v1.headersFor('saveBackup');
+    const { caller, streams, api } = this.#parts;
+    const headers = api.headersFor('saveBackup');
     const leaderless = new Map<string, RrmqError>();
     const attempt = async (url: string): Promise<Tried<Begun>> => {
       try {
@@ -106,25 +115,21 @@ export class BackupClient {
         const refusal = v1Refusal({ status, body, headers: received, url });
         return await this.#explain(refusal, { scope, leaderless });
       } catch (error) {
-        const failed =
-          error instanceof RrmqError
-            ? error
-            : (handshakeFailure(error, url) ?? unreachable(error, url));
-        return { kind: 'failure', error: failed, leaderHint: undefined };
+        if (error instanceof RrmqError) return failed(error);
+        return failed(handshakeFailure(error, url) ?? unreachable(error, url));
       }
     };
-    const mayRepeat = ({ retryable }: RrmqError): boolean => retryable;
-    return caller.run({ name: 'saveBackup', attempt, mayRepeat, needsLeader: false }, scope);
+    return caller.run({ name: 'saveBackup', attempt, needsLeader: false }, scope);
   }
 
   /**
    * A node that cannot begin may know no leader, which says more. When the call's time is over before the node has said
    * so again, what it said the last time holds.
    */
-  async #explain(refusal: Refusal, { scope, leaderless }: Explaining): Promise<Refusal> {
+  async #explain(refusal: Failure, { scope, leaderless }: Explaining): Promise<Failure> {
     const { code, url } = refusal.error;
     if (code !== 'backup-unavailable' || url === undefined) return refusal;
-    const asked = await this.#parts.v1.ask(url, { name: 'getCluster' }, scope);
+    const asked = await this.#parts.api.ask(url, { name: 'getCluster' }, scope);
     if (asked.kind === 'failure') {
       return { ...refusal, error: leaderless.get(url) ?? refusal.error };
     }
@@ -138,19 +143,18 @@ export class BackupClient {
 
   /** The URL of a node that says that it leads: an upload cannot be sent on. */
   #leader(scope: CallScope): Promise<string> {
-    const { caller, v1 } = this.#parts;
+    const { caller, api } = this.#parts;
     const attempt = async (url: string): Promise<Tried<string>> => {
-      const asked = await v1.ask(url, { name: 'getCluster' }, scope);
+      const asked = await api.ask(url, { name: 'getCluster' }, scope);
       if (asked.kind === 'failure') return asked;
       const { role, members } = asked.value.body;
       if (role === 'leader') return { kind: 'success', value: url };
       const text = 'this node does not lead';
       const details = { code: 'not-leader', outcome: 'none', retryable: true, url } as const;
       const leaderHint = members.find(({ isLeader }) => isLeader)?.url;
-      return { kind: 'failure', error: new RrmqError(text, details), leaderHint };
+      return failed(new RrmqError(text, details), leaderHint);
     };
-    const mayRepeat = ({ retryable }: RrmqError): boolean => retryable;
-    return caller.run({ name: 'restoreBackup', attempt, mayRepeat, needsLeader: true }, scope);
+    return caller.run({ name: 'restoreBackup', attempt, needsLeader: true }, scope);
   }
 }
 
@@ -166,8 +170,6 @@ interface Begun {
   /** URL of the node that sends the backup. */
   readonly url: string;
 }
-
-type Refusal = Extract<Tried<never>, { kind: 'failure' }>;
 
 /** A source that remembers whether it was the one that failed. */
 class Reading {
@@ -210,4 +212,61 @@ function brokenOff(
   }
   const text = `the connection was lost before the end: ${reasonOf(error)}`;
   return new RrmqError(text, { code: 'connection-lost', outcome, retryable: true, url, cause });
+}
+
+/** A whole backup, as it says of itself. */
+export interface BackupSummary extends BackupHeader {
+  readonly chunks: number;
+  /** Size of the state, without what frames it. */
+  readonly bytes: number;
+}
+
+/** Checks a backup that comes piece by piece, without any node. Holds one chunk at most. */
+export class BackupVerifier {
+  readonly #decoder = new BackupDecoder();
+  readonly #hash = createHash('sha256');
+  #header: BackupHeader | undefined;
+  #summary: BackupSummary | undefined;
+
+  /** The backup's header, once it has come. */
+  get header(): BackupHeader | undefined {
+    return this.#header;
+  }
+
+  /** @throws {RrmqError} `backup-malformed`: says what is wrong, and where. */
+  push(bytes: Uint8Array): void {
+    this.#checked(() => {
+      for (const part of this.#decoder.push(bytes)) {
+        if (part.kind !== 'trailer') this.#hash.update(part.raw);
+        if (part.kind === 'header') this.#header = part.header;
+        if (part.kind === 'trailer') this.#conclude(part.trailer);
+      }
+    });
+  }
+
+  /** To be called at the end. @throws {RrmqError} `backup-malformed` when the backup is not whole. */
+  end(): BackupSummary {
+    this.#checked(() => this.#decoder.end());
+    if (this.#summary === undefined) throw malformed('it has no trailer');
+    return this.#summary;
+  }
+
+  #conclude({ chunks, bytes, sha256 }: { chunks: number; bytes: number; sha256: string }): void {
+    if (this.#hash.digest('hex') !== sha256)
+      throw malformed('its SHA-256 is not that of its trailer');
+    if (this.#header !== undefined) this.#summary = { ...this.#header, chunks, bytes };
+  }
+
+  #checked(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      throw error instanceof BackupMalformed ? malformed(error.message) : error;
+    }
+  }
+}
+
+function malformed(text: string): RrmqError {
+  const details = { code: 'backup-malformed', outcome: 'none', retryable: false } as const;
+  return new RrmqError(`the backup is damaged or not whole: ${text}`, details);
 }

@@ -1,20 +1,9 @@
-import { addMemberBodySchema, type ClusterView, type MemberAdded, parseBody } from '@rrmq/contract';
-import type { CallScope } from './call-scope.ts';
-import { RrmqError } from './error.ts';
-import type { LeaderLocator } from './leader-locator.ts';
+import { type ClusterView, type MemberAdded, addMemberBodySchema, parseBody } from '@rrmq/contract';
+import type { ApiCaller } from './calls/api-caller.ts';
+import type { CallScope } from './calls/call-scope.ts';
+import type { LeaderLocator } from './calls/leader-locator.ts';
+import { refused } from './error.ts';
 import { type CallOptions, parseUrls } from './options.ts';
-import type { V1Caller } from './v1-caller.ts';
-
-export interface RunOptions extends CallOptions {
-  /** See `CallLimits`; default: when there is no `timeoutMs`. */
-  readonly isLenient?: boolean;
-}
-
-/** Runs a call within its limits; given by the client. */
-export type CallRunner = <Value>(
-  options: RunOptions,
-  work: (scope: CallScope) => Promise<Value>,
-) => Promise<Value>;
 
 /** A node that shall join. */
 export interface NewMember {
@@ -55,20 +44,18 @@ export interface TransferOptions extends CallOptions {
  * none, a client on the leader's own machine. They are idempotent in effect: one that is in force already succeeds.
  */
 export class ClusterClient {
-  readonly #v1: V1Caller;
+  readonly #api: ApiCaller;
   readonly #leaders: LeaderLocator;
-  readonly #run: CallRunner;
 
-  constructor(v1: V1Caller, leaders: LeaderLocator, run: CallRunner) {
-    this.#v1 = v1;
+  constructor(api: ApiCaller, leaders: LeaderLocator) {
+    this.#api = api;
     this.#leaders = leaders;
-    this.#run = run;
   }
 
   /** The leader's view of the cluster; another node's when the leader cannot be asked. */
   status(options: ClusterStatusOptions = {}): Promise<ClusterView> {
     const { from } = options;
-    return this.#run(options, (scope) =>
+    return this.#api.pending.run(options, (scope) =>
       from === undefined
         ? this.#bestView(scope)
         : this.#viewOf(parseUrls([from]).urls[0] ?? '', scope),
@@ -80,7 +67,9 @@ export class ClusterClient {
     const parsed = parseBody(addMemberBodySchema, member);
     if (!parsed.ok) throw refused('invalid-body', parsed.text);
     const request = { name: 'addMember', body: parsed.value } as const;
-    const { status, body } = await this.#run(options, (scope) => this.#v1.call(request, scope));
+    const { status, body } = await this.#api.pending.run(options, (scope) =>
+      this.#api.call(request, scope),
+    );
     return { ...body, added: status === 201 };
   }
 
@@ -101,8 +90,7 @@ export class ClusterClient {
     // Without a target a second time may hand over to yet another node.
     const isOnce = target === undefined;
     const request = { name: 'transferLeadership', body, isOnce } as const;
-    const reply = await this.#run(options, (scope) => this.#v1.call(request, scope));
-    return reply.body;
+    return this.#api.request(request, options);
   }
 
   async #changeByIds(
@@ -114,17 +102,16 @@ export class ClusterClient {
       throw refused('invalid-parameter', 'name one or more members by their ids');
     }
     const request = { name, params: { ids: ids.join(',') } } as const;
-    const { body } = await this.#run(options, (scope) => this.#v1.call(request, scope));
-    return body;
+    return this.#api.request(request, options);
   }
 
   async #bestView(scope: CallScope): Promise<ClusterView> {
-    const { body: first } = await this.#v1.call({ name: 'getCluster' }, scope);
+    const { body: first } = await this.#api.call({ name: 'getCluster' }, scope);
     const view = first.leader === null ? ((await this.#ledView(scope)) ?? first) : first;
     const leader = view.members.find(({ isLeader }) => isLeader);
     if (leader === undefined || leader.id === view.node) return view;
     if (!this.#leaders.follow(leader.url)) return view;
-    const asked = await this.#v1.ask(leader.url, { name: 'getCluster' }, scope);
+    const asked = await this.#api.ask(leader.url, { name: 'getCluster' }, scope);
     if (asked.kind === 'success') return asked.value.body;
     this.#leaders.forget(leader.url);
     return view;
@@ -136,7 +123,7 @@ export class ClusterClient {
    */
   async #ledView(scope: CallScope): Promise<ClusterView | undefined> {
     const asked = await Promise.all(
-      this.#leaders.known.map((url) => this.#v1.ask(url, { name: 'getCluster' }, scope)),
+      this.#leaders.known.map((url) => this.#api.ask(url, { name: 'getCluster' }, scope)),
     );
     return asked
       .flatMap((tried) => (tried.kind === 'success' ? [tried.value.body] : []))
@@ -145,12 +132,8 @@ export class ClusterClient {
   }
 
   async #viewOf(url: string, scope: CallScope): Promise<ClusterView> {
-    const asked = await this.#v1.ask(url, { name: 'getCluster' }, scope);
+    const asked = await this.#api.ask(url, { name: 'getCluster' }, scope);
     if (asked.kind === 'failure') throw asked.error;
     return asked.value.body;
   }
-}
-
-function refused(code: 'invalid-body' | 'invalid-parameter', text: string): RrmqError {
-  return new RrmqError(text, { code, outcome: 'none', retryable: false });
 }

@@ -1,6 +1,32 @@
-import type { RrmqErrorCode } from './error-code.ts';
-import { withHint } from './error-hints.ts';
-import type { Outcome } from '@rrmq/contract';
+import type { ErrorCode, Outcome, ProblemCode } from '@rrmq/contract';
+
+/**
+ * Why a call failed: a code of the server (`errorCodes` and `problemCodes` of `@rrmq/contract`), or one of the client's own.
+ * - `unreachable`: no node could be connected to; nothing was sent.
+ * - `untrusted-certificate`: no node could be connected to, and one showed a certificate that is not trusted; nothing was sent.
+ * - `wrong-scheme`: no node could be connected to, and one with an https URL speaks no TLS; nothing was sent.
+ * - `connection-lost`: the connection broke after the request may have been sent.
+ * - `timeout`: no answer in time.
+ * - `aborted`: the caller's `AbortSignal` ended the call.
+ * - `closed`: the client is closed.
+ * - `too-many-pending`: more calls, or more bytes, are under way than the client may hold.
+ * - `unexpected-reply`: the answer is not one of RRMQ's; perhaps another service listens there.
+ */
+export type RrmqErrorCode =
+  | ErrorCode
+  | ProblemCode
+  | 'lease-lost'
+  | 'settled-otherwise'
+  | 'invalid-token'
+  | 'unreachable'
+  | 'untrusted-certificate'
+  | 'wrong-scheme'
+  | 'connection-lost'
+  | 'timeout'
+  | 'aborted'
+  | 'closed'
+  | 'too-many-pending'
+  | 'unexpected-reply';
 
 /** Everything about a failure besides its message. */
 export interface RrmqErrorDetails {
@@ -45,4 +71,85 @@ export class RrmqError extends Error {
     if (details.url !== undefined) this.url = details.url;
     if (details.published !== undefined) this.published = details.published;
   }
+}
+
+/** The error of a call that is refused before anything is sent, and would be again. */
+export function refused(code: RrmqErrorCode, reason: string): RrmqError {
+  return new RrmqError(reason, { code, outcome: 'none', retryable: false });
+}
+
+/** Whether a call was refused with this code after a try that may have taken effect. */
+export function isRepeated(error: unknown, code: RrmqErrorCode): boolean {
+  return error instanceof RrmqError && error.code === code && error.outcome === 'unknown';
+}
+
+/** What whoever wrote the call can do about an error, by its code. What other codes say tells enough. */
+const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
+  'unknown-topic': 'create it first, with client.topics.create(name)',
+  'unknown-target': 'create it first, with client.topics.create(name)',
+  'topic-exists': 'pass { ifNotExists: true } if that is fine',
+  'version-mismatch': 'get the topic again, and decide anew',
+  'topic-full': 'consume faster, or raise the limits with client.topics.update(name, { limits })',
+  'message-too-large':
+    'send a reference in its place, or raise limits.maxMessageBytes with client.topics.update',
+  paused: 'client.topics.resume(name) ends that',
+  unauthorized: 'pass connect(urls, { token }), or { adminToken } for the cluster and backups',
+  forbidden: 'use a token with that scope: client.tokens.create makes one',
+  'would-lock-out': 'make a token that allows admin, and connect with it: client.tokens.create',
+  'admin-token-required':
+    'start the nodes with an admin token, and pass connect(urls, { adminToken })',
+  timeout: 'see whether the nodes run, and are not overloaded; or give the call a longer timeoutMs',
+  'connection-lost': 'see whether the node has ended, or something between it and you',
+  'untrusted-certificate':
+    'pass connect(urls, { ca }), the certificate of the authority that signed it, and use the name in it',
+  unreachable: 'check that the cluster runs, and that the URLs are those of its nodes',
+  'no-leader': 'most of the nodes must run, and reach each other',
+  'disk-full': 'give the nodes more disk, or consume what they hold',
+  'lease-lost':
+    'the message is delivered again; ask for a longer leaseMs, or extend leases in time',
+  'too-many-pending':
+    'await calls before you make more, or raise maxPendingCalls and maxPendingBytes',
+  closed: 'make calls before client.close()',
+};
+
+/** What went wrong, and what can be done about it. */
+function withHint(reason: string, code: RrmqErrorCode): string {
+  const hint = hints[code];
+  return hint === undefined ? reason : `${reason}. What helps: ${hint}`;
+}
+
+/** What an error says, in one line, without a hint; of OpenSSL's errors only their reason, without places in its source. */
+export function reasonOf(error: unknown): string {
+  if (error instanceof RrmqError) return error.reason;
+  const text = (error instanceof Error ? error.message : String(error)).trim();
+  if (text === '') return wordlessReason(error);
+  return /:SSL routines:[^:]*:([^:]+):/.exec(text)?.[1] ?? text;
+}
+
+/** Node.js says nothing itself when a name has several addresses and none of them answers: each has its own error. */
+function wordlessReason(error: unknown): string {
+  if (!(error instanceof Error)) return 'no reason was given';
+  if (error instanceof AggregateError) {
+    const reasons = error.errors.map((each) => reasonOf(each));
+    if (reasons.length > 0) return reasons.join(', ');
+  }
+  return error.cause === undefined ? (codeOf(error) ?? error.name) : reasonOf(error.cause);
+}
+
+/**
+ * What is kept of an error from below: its words and its code. The error itself refers to the whole request, so that
+ * whoever prints it would print the token, too.
+ */
+export function plainCause(error: unknown): Error {
+  if (error instanceof RrmqError && error.cause instanceof Error) return error.cause;
+  const code = codeOf(error);
+  const cause = Object.assign(new Error(reasonOf(error)), code === undefined ? {} : { code });
+  // Where the client or a library noticed it helps nobody: the stack of the error above leads to the call.
+  cause.stack = `Error: ${cause.message}`;
+  return cause;
+}
+
+function codeOf(error: unknown): string | undefined {
+  const isCoded = error instanceof Error && 'code' in error && typeof error.code === 'string';
+  return isCoded ? (error.code as string) : undefined;
 }

@@ -1,15 +1,19 @@
 export { connect, type NodeReport, type RrmqClient } from './client.ts';
-export { type Consumer } from './consumer.ts';
-export { type ConsumeOptions, type HandleOptions } from './consuming.ts';
-export { type DeadLetters, type Redriven, type RedriveOptions } from './dead-letters.ts';
-export { type Delivery, type NackOptions } from './delivery.ts';
-export { type Handler, type HandlerConsumer, type StopOptions } from './handler-consumer.ts';
+export { type Consumer } from './consuming/consumer.ts';
+export { type ConsumeOptions, type HandleOptions } from './consuming/consuming.ts';
+export { type DeadLetters, type Redriven, type RedriveOptions } from './topic.ts';
+export { type Delivery, type NackOptions } from './consuming/delivery.ts';
+export {
+  type Handler,
+  type HandlerConsumer,
+  type StopOptions,
+} from './consuming/handler-consumer.ts';
 export {
   type MessageFields,
   type NewMessage,
   type PublishReceipt,
   type Settlement,
-} from './message-codec.ts';
+} from './messages/message-codec.ts';
 export {
   type PeekOptions,
   type PublishOptions,
@@ -34,7 +38,7 @@ export {
 } from './topics.ts';
 export { type CreatedToken, type NewToken, type TokenInfo, type TokensClient } from './tokens.ts';
 export { type BackupClient, type BackupOptions } from './backup.ts';
-export { type BackupSummary, BackupVerifier } from './backup-verifier.ts';
+export { type BackupSummary, BackupVerifier } from './backup.ts';
 export {
   type Addition,
   type ClusterClient,
@@ -43,15 +47,15 @@ export {
   type TransferOptions,
 } from './cluster.ts';
 export { RrmqError, type RrmqErrorDetails } from './error.ts';
-export { type RrmqErrorCode } from './error-code.ts';
+export { type RrmqErrorCode } from './error.ts';
 export {
   type CallOptions,
   type ConnectOptions,
   type RequestReport,
   type Retry,
 } from './options.ts';
-export { Reject, RetryLater } from './handler-errors.ts';
-export { type ByteSource } from './stream-transport.ts';
+export { Reject, RetryLater } from './consuming/handler-consumer.ts';
+export { type ByteSource } from './calls/stream-transport.ts';
 export {
   type BackupHeader,
   type ClusterView,

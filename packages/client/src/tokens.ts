@@ -2,14 +2,13 @@ import {
   type ClientTokenBody,
   type ClientTokenPage,
   type CreateTokenBody,
+  type TokenCreated,
   createTokenBodySchema,
   parseBody,
-  type TokenCreated,
 } from '@rrmq/contract';
-import type { CallRunner } from './cluster.ts';
-import { RrmqError } from './error.ts';
+import type { ApiCaller } from './calls/api-caller.ts';
+import { isRepeated, refused } from './error.ts';
 import type { CallOptions } from './options.ts';
-import type { V1Caller } from './v1-caller.ts';
 
 /** Tokens asked for at a time. */
 const PAGE_LIMIT = 200;
@@ -31,12 +30,10 @@ export type CreatedToken = TokenCreated;
  * token, a client on the leader's own machine.
  */
 export class TokensClient {
-  readonly #v1: V1Caller;
-  readonly #run: CallRunner;
+  readonly #api: ApiCaller;
 
-  constructor(v1: V1Caller, run: CallRunner) {
-    this.#v1 = v1;
-    this.#run = run;
+  constructor(api: ApiCaller) {
+    this.#api = api;
   }
 
   /**
@@ -46,25 +43,21 @@ export class TokensClient {
   async create(token: NewToken, options: CallOptions = {}): Promise<CreatedToken> {
     const parsed = parseBody(createTokenBodySchema, token);
     if (!parsed.ok) {
-      throw new RrmqError(parsed.text, { code: 'invalid-body', outcome: 'none', retryable: false });
+      throw refused('invalid-body', parsed.text);
     }
     const request = {
       name: 'createToken',
       body: parsed.value,
       isOnce: true,
     } as const;
-    const { body } = await this.#run(options, (scope) => this.#v1.call(request, scope));
-    return body;
+    return this.#api.request(request, options);
   }
 
   /** All tokens in the order of their creation, page by page; those that have expired, too. */
   async *list(options: CallOptions = {}): AsyncGenerator<TokenInfo, void, undefined> {
     for (let cursor: string | null | undefined; cursor !== null;) {
       const query = { limit: PAGE_LIMIT, cursor };
-      const page: ClientTokenPage = await this.#run(options, async (scope) => {
-        const { body } = await this.#v1.call({ name: 'listTokens', query }, scope);
-        return body;
-      });
+      const page: ClientTokenPage = await this.#api.request({ name: 'listTokens', query }, options);
       yield* page.tokens;
       cursor = page.nextCursor;
     }
@@ -74,19 +67,16 @@ export class TokensClient {
   async delete(id: string, options: CallOptions = {}): Promise<void> {
     const request = { name: 'deleteToken', params: { id } } as const;
     try {
-      await this.#run(options, (scope) => this.#v1.call(request, scope));
+      await this.#api.request(request, options);
     } catch (error) {
       // An earlier try of this call may have been the one that deleted it.
-      const isGone = error instanceof RrmqError && error.code === 'unknown-token';
-      if (!isGone || error.outcome !== 'unknown') throw error;
+      if (!isRepeated(error, 'unknown-token')) throw error;
     }
   }
 
   /** Whether every call needs a token. */
   async required(options: CallOptions = {}): Promise<boolean> {
-    const { body } = await this.#run(options, (scope) =>
-      this.#v1.call({ name: 'getAccess' }, scope),
-    );
+    const body = await this.#api.request({ name: 'getAccess' }, options);
     return body.tokensRequired;
   }
 
@@ -96,6 +86,6 @@ export class TokensClient {
    */
   async require(tokensRequired: boolean, options: CallOptions = {}): Promise<void> {
     const request = { name: 'putAccess', body: { tokensRequired } } as const;
-    await this.#run(options, (scope) => this.#v1.call(request, scope));
+    await this.#api.request(request, options);
   }
 }

@@ -1,45 +1,42 @@
+import { randomUUID } from 'node:crypto';
 import {
   MESSAGES_PER_CALL_MAX,
   PAGE_LIMIT_DEFAULT,
   type PeekedBody,
   RECEIVE_WAIT_MS_DEFAULT,
+  type V1BodyOf,
   type V1ReplyOf,
+  headers,
 } from '@rrmq/contract';
-import type { Admission } from './admission.ts';
-import type { CallRunner } from './cluster.ts';
-import type { Consumer } from './consumer.ts';
-import { beginHandling, beginLoop, type ConsumeOptions, type HandleOptions } from './consuming.ts';
-import { DeadLetters } from './dead-letters.ts';
-import { Delivery, type NackOptions } from './delivery.ts';
-import type { Handler, HandlerConsumer } from './handler-consumer.ts';
-import type { LeaseThread } from './lease-thread.ts';
+import { type ApiCaller, READS_BYTES } from './calls/api-caller.ts';
+import type { ReplyBody } from './calls/reply.ts';
+import type { Consumer } from './consuming/consumer.ts';
 import {
-  bodyOf,
-  decodeReceived,
+  type ConsumeOptions,
+  type ConsumerParts,
+  type HandleOptions,
+  beginHandling,
+  beginLoop,
+} from './consuming/consuming.ts';
+import { Delivery, type NackOptions } from './consuming/delivery.ts';
+import type { Handler, HandlerConsumer } from './consuming/handler-consumer.ts';
+import { FETCH_AHEAD, Settler, settleRequest } from './consuming/settler.ts';
+import {
   type MessageFields,
   type NewMessage,
   type PublishReceipt,
   type Settlement,
-} from './message-codec.ts';
+  bodyOf,
+  decodeReceived,
+} from './messages/message-codec.ts';
 import type { CallOptions } from './options.ts';
-import type { Publisher } from './publisher.ts';
-import type { Publishing } from './publishing.ts';
-import type { ReplyBody } from './reply.ts';
-import { FETCH_AHEAD, Settler, settleRequest } from './settler.ts';
-import { READS_BYTES, type V1Caller } from './v1-caller.ts';
+import type { Publisher } from './publishing/publisher.ts';
+import type { Publishing } from './publishing/publishing.ts';
+import { type TryOptions, trying } from './topics.ts';
 
 /** What a topic's handle works with. */
-export interface TopicParts {
-  readonly v1: V1Caller;
-  readonly run: CallRunner;
-  /** Runs calls that are part of others. */
-  readonly runPart: CallRunner;
+export interface TopicParts extends Omit<ConsumerParts, 'topic'> {
   readonly publishing: Publishing;
-  readonly admission: Admission;
-  readonly consumers: Set<AsyncDisposable>;
-  readonly thread: LeaseThread;
-  /** How long a call may take that says nothing else, in ms. */
-  readonly timeoutMs: number;
 }
 
 export interface PublishOptions extends CallOptions, MessageFields {}
@@ -93,10 +90,10 @@ export class Topic<Body = unknown> {
   constructor(name: string, parts: TopicParts) {
     this.name = name;
     this.#parts = parts;
-    this.deadLetters = new DeadLetters(name, parts.v1, parts.run);
-    const { v1, runPart: run, admission } = parts;
-    this.#settler = new Settler({ topic: name, v1, run, admission });
-    this.#aheadSettler = new Settler({ topic: name, v1, run, admission, isAhead: true });
+    this.deadLetters = new DeadLetters(name, parts.api);
+    const { api } = parts;
+    this.#settler = new Settler({ topic: name, api });
+    this.#aheadSettler = new Settler({ topic: name, api, isAhead: true });
   }
 
   /**
@@ -124,7 +121,7 @@ export class Topic<Body = unknown> {
   async receive(options: ReceiveOptions = {}): Promise<Delivery<Body>[]> {
     const { max = 1, waitMs = RECEIVE_WAIT_MS_DEFAULT, leaseMs, ahead = false, signal } = options;
     const untilMs = performance.now() + waitMs;
-    const timeoutMs = waitMs + (options.timeoutMs ?? this.#parts.timeoutMs);
+    const timeoutMs = waitMs + (options.timeoutMs ?? this.#parts.api.pending.timeoutMs);
     const request = {
       name: 'receive',
       topic: this.name,
@@ -135,9 +132,10 @@ export class Topic<Body = unknown> {
       },
       decode: (reply: ReplyBody) => decodeReceived(reply, 0),
     } as const;
-    const isLenient = options.timeoutMs === undefined;
-    const { messages } = await this.#parts.run({ signal, timeoutMs, isLenient }, (scope) =>
-      this.#parts.v1.send(request, scope),
+    const isSoftDeadline = options.timeoutMs === undefined;
+    const { messages } = await this.#parts.api.pending.run(
+      { signal, timeoutMs, isSoftDeadline },
+      (scope) => this.#parts.api.send(request, scope),
     );
     const settler = ahead ? this.#aheadSettler : this.#settler;
     return messages.map((message) => Delivery.open(new Delivery<Body>(message, settler)));
@@ -151,7 +149,7 @@ export class Topic<Body = unknown> {
     const { ack = [], nack = [], release = [], reject = [], extend = [] } = settle;
     const count = ack.length + nack.length + release.length + reject.length + extend.length;
     const request = settleRequest(this.name, JSON.stringify(settle), count);
-    return this.#parts.run(options, (scope) => this.#parts.v1.send(request, scope));
+    return this.#parts.api.pending.run(options, (scope) => this.#parts.api.send(request, scope));
   }
 
   /** Messages as they come, for a `for await` loop. */
@@ -175,13 +173,13 @@ export class Topic<Body = unknown> {
     let limit = PAGE_LIMIT_DEFAULT;
     for (let cursor: string | null = String(after); cursor !== null;) {
       const query = { state, cursor, limit };
-      const page: V1ReplyOf<'peekMessages'> = await this.#parts.run(options, async (scope) => {
-        const { body } = await this.#parts.v1.call({ name: 'peekMessages', params, query }, scope);
-        return body;
-      });
+      const page: V1ReplyOf<'peekMessages'> = await this.#parts.api.request(
+        { name: 'peekMessages', params, query },
+        options,
+      );
       for (const message of page.messages) yield storedMessage<Body>(message);
       cursor = page.nextCursor;
-      // Who wants more than one page may want them all.
+      // A caller that reads past the first page probably wants all.
       limit = MESSAGES_PER_CALL_MAX;
     }
   }
@@ -189,13 +187,48 @@ export class Topic<Body = unknown> {
   /** One message, in whatever state; rejects with `unknown-message` when it is not there (any more). */
   async message(id: string, options: CallOptions = {}): Promise<StoredMessage<Body>> {
     const request = { name: 'getMessage', params: { topic: this.name, id } } as const;
-    const { body } = await this.#parts.run(options, (scope) => this.#parts.v1.call(request, scope));
+    const body = await this.#parts.api.request(request, options);
     return storedMessage<Body>(body);
   }
 }
 
 function storedMessage<Body>(message: PeekedBody): StoredMessage<Body> {
   const { bodyBase64: _, ...fields } = message;
-  // Who names the type of a topic's messages vouches for it.
+  // The caller named the type, and vouches for it.
   return { ...fields, body: bodyOf(message) as Body };
+}
+
+/** Which dead letters are published again, where, and how fast. */
+export interface RedriveOptions extends TryOptions, V1BodyOf<'redrive'> {}
+
+/** How far a redrive is: `moved` by now, and those that `remain`. */
+export type Redriven = V1ReplyOf<'redrive'>;
+
+/** What became of messages that failed too often, were rejected, or expired. `peek({ state: 'dead' })` shows them. */
+export class DeadLetters {
+  readonly #topic: string;
+  readonly #api: ApiCaller;
+
+  constructor(topic: string, api: ApiCaller) {
+    this.#topic = topic;
+    this.#api = api;
+  }
+
+  /** Publishes dead letters again, the oldest first; what does not go at once goes on by itself. */
+  async redrive({ signal, timeoutMs, dryRun, ...which }: RedriveOptions = {}): Promise<Redriven> {
+    const request = {
+      name: 'redrive',
+      params: { topic: this.#topic },
+      query: trying({ dryRun }),
+      headers: { [headers.idempotencyKey]: randomUUID() },
+      body: which,
+    } as const;
+    return this.#api.request(request, { signal, timeoutMs });
+  }
+
+  /** Ends the redrive that goes on. */
+  async cancel(options: CallOptions = {}): Promise<Redriven> {
+    const request = { name: 'cancelRedrive', params: { topic: this.#topic } } as const;
+    return this.#api.request(request, options);
+  }
 }

@@ -1,17 +1,15 @@
+import { randomUUID } from 'node:crypto';
 import {
-  headers,
   type PutTopicBody,
   type TopicBody,
   type TopicPage,
   type V1BodyOf,
   type V1ReplyOf,
+  headers,
 } from '@rrmq/contract';
-import { randomUUID } from 'node:crypto';
-import type { CallRunner } from './cluster.ts';
-import { RrmqError } from './error.ts';
-import type { RrmqErrorCode } from './error-code.ts';
+import type { ApiCaller, V1Request } from './calls/api-caller.ts';
+import { RrmqError, isRepeated } from './error.ts';
 import type { CallOptions } from './options.ts';
-import type { V1Caller, V1Request } from './v1-caller.ts';
 
 /** Topics asked for at a time. */
 const PAGE_LIMIT = 200;
@@ -71,12 +69,10 @@ export interface TopicCreation extends TopicInfo {
 
 /** Creates, shows and changes topics: `client.topics`. */
 export class TopicsClient {
-  readonly #v1: V1Caller;
-  readonly #run: CallRunner;
+  readonly #api: ApiCaller;
 
-  constructor(v1: V1Caller, run: CallRunner) {
-    this.#v1 = v1;
-    this.#run = run;
+  constructor(api: ApiCaller) {
+    this.#api = api;
   }
 
   /** Creates a topic; what the settings leave out has its default. */
@@ -93,7 +89,7 @@ export class TopicsClient {
       body: settings,
     } as const;
     try {
-      const { body } = await this.#run(options, (scope) => this.#v1.call(request, scope));
+      const body = await this.#api.request(request, options);
       return { ...body, created: true };
     } catch (error) {
       if (!(error instanceof RrmqError) || error.code !== 'topic-exists') throw error;
@@ -117,28 +113,24 @@ export class TopicsClient {
       headers: matching(options),
       body: settings,
     } as const;
-    try {
-      const { body } = await this.#run(options, (scope) => this.#v1.call(request, scope));
-      return body;
-    } catch (error) {
-      return this.#changedBefore(error, request, options);
-    }
+    return this.#api
+      .request(request, options)
+      .catch((error: unknown) => this.#changedBefore(error, request, options));
   }
 
   async get(name: string, options: CallOptions = {}): Promise<TopicInfo> {
     const request = { name: 'getTopic', params: { topic: name } } as const;
-    const { body } = await this.#run(options, (scope) => this.#v1.call(request, scope));
-    return body;
+    return this.#api.request(request, options);
   }
 
   /** All topics in the order of their creation, page by page; each page has a time of its own. */
   async *list(options: CallOptions = {}): AsyncGenerator<TopicSummary, void, undefined> {
     for (let cursor: string | null | undefined; cursor !== null;) {
       const query = { limit: PAGE_LIMIT, cursor };
-      const page: V1ReplyOf<'listTopics'> = await this.#run(options, async (scope) => {
-        const { body } = await this.#v1.call({ name: 'listTopics', query }, scope);
-        return body;
-      });
+      const page: V1ReplyOf<'listTopics'> = await this.#api.request(
+        { name: 'listTopics', query },
+        options,
+      );
       yield* page.topics;
       cursor = page.nextCursor;
     }
@@ -157,12 +149,9 @@ export class TopicsClient {
       headers: matching(options),
       body: patch,
     } as const;
-    try {
-      const { body } = await this.#run(options, (scope) => this.#v1.call(request, scope));
-      return body;
-    } catch (error) {
-      return this.#changedBefore(error, request, options);
-    }
+    return this.#api
+      .request(request, options)
+      .catch((error: unknown) => this.#changedBefore(error, request, options));
   }
 
   /**
@@ -177,7 +166,7 @@ export class TopicsClient {
       headers: matching(options),
     } as const;
     try {
-      const { body } = await this.#run(options, (scope) => this.#v1.call(request, scope));
+      const body = await this.#api.request(request, options);
       return { messages: body.messages };
     } catch (error) {
       // An earlier try of this call may have been the one that deleted it.
@@ -210,11 +199,11 @@ export class TopicsClient {
       headers: { [headers.idempotencyKey]: randomUUID() },
       body: which,
     } as const;
-    return this.#run({ signal, timeoutMs }, async (scope) => {
+    return this.#api.pending.run({ signal, timeoutMs }, async (scope) => {
       for (let last: V1ReplyOf<'purgeTopic'> | undefined; ;) {
         const askedMs = performance.now();
         try {
-          last = (await this.#v1.call(request, scope)).body;
+          last = (await this.#api.call(request, scope)).body;
         } catch (error) {
           if (last === undefined || scope.end !== 'timeout') throw error;
           return last;
@@ -237,7 +226,7 @@ export class TopicsClient {
   ): Promise<TopicInfo> {
     if (ifMatch === undefined || !isRepeated(error, 'version-mismatch')) throw error;
     const trial = { ...request, query: trying({ dryRun: true }), headers: {} };
-    const { body } = await this.#run({ signal, timeoutMs }, (scope) => this.#v1.call(trial, scope));
+    const body = await this.#api.request(trial, { signal, timeoutMs });
     const isOurs = body.number === ifMatch.number && body.version === ifMatch.version + 1;
     if (!isOurs) throw error;
     return body;
@@ -251,14 +240,9 @@ export class TopicsClient {
     const { only } = options;
     const what = only === undefined ? {} : { [only]: true as const };
     const request = { name, params: { topic }, body: what };
-    const { body } = await this.#run(options, (scope) => this.#v1.call(request, scope));
+    const body = await this.#api.request(request, options);
     return body.paused;
   }
-}
-
-/** Whether a call was refused so after a try that may have taken effect. */
-function isRepeated(error: unknown, code: RrmqErrorCode): boolean {
-  return error instanceof RrmqError && error.code === code && error.outcome === 'unknown';
 }
 
 /** What the query says of a call that is only tried. */

@@ -1,9 +1,9 @@
-import { describe, expect, it } from '@jest/globals';
-import { connect, type ConnectOptions, type RrmqClient, RrmqError } from '@rrmq/client';
 import { inspect } from 'node:util';
-import { plainCause, reasonOf } from '../src/reason.ts';
+import { describe, expect, it } from '@jest/globals';
+import { type ConnectOptions, type RrmqClient, RrmqError, connect } from '@rrmq/client';
+import { plainCause, reasonOf } from '../src/error.ts';
 import { testCertificate, testKey } from './test-certificate.ts';
-import { json, type Script, V1Node } from './v1-node.ts';
+import { type Script, V1Node, json } from './v1-node.ts';
 
 /** What has SECRET in it stands in no error, whatever prints it. */
 const settings: ConnectOptions = {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { connect, type Retry } from '@rrmq/client';
+import { type Retry, connect } from '@rrmq/client';
 import type { NodeStatus } from '@rrmq/contract';
-import { LeaderLocator } from '../src/leader-locator.ts';
+import { LeaderLocator } from '../src/calls/leader-locator.ts';
 import { until, useFixture } from './fixture.ts';
 import { topicBody } from './topic-body.ts';
-import { json, redirect, V1Node } from './v1-node.ts';
+import { V1Node, json, redirect } from './v1-node.ts';
 
 const fixture = useFixture();
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { encodeInside } from '../src/bodies-apart.ts';
-import { encodeBodies, encodeMessage, type NewMessage } from '../src/message-codec.ts';
+import { encodeInside } from '../src/messages/bodies-apart.ts';
+import { type NewMessage, encodeBodies, encodeMessage } from '../src/messages/message-codec.ts';
 import { errorOf } from './fixture.ts';
 
 class Mail {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { PrefetchSize } from '../src/prefetch-size.ts';
+import { PrefetchSize } from '../src/consuming/prefetch-size.ts';
 
 describe('Of messages a consumer', () => {
   it('asks at first for as many as it begins at once, and for so many again when they did not last', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { decodeUtf8, encodeUtf8 } from '../src/utf8.ts';
+import { decodeUtf8, encodeUtf8 } from '../src/messages/utf8.ts';
 
 const long = 2 * 1024 * 1024;
 

@@ -1,0 +1,194 @@
+import * as http from 'node:http';
+import * as https from 'node:https';
+import { BYTES_CODING, headers as names, readApart } from '@rrmq/contract';
+import { type Got, RequestError, got } from 'got';
+import { RrmqError, plainCause, reasonOf } from '../error.ts';
+import { decodeUtf8, encodeUtf8 } from '../messages/utf8.ts';
+import type { RequestReport, Settings } from '../options.ts';
+import type { CallScope } from './call-scope.ts';
+import { lookup } from './dns-cache.ts';
+import type { RawReply, ReplyBody } from './reply.ts';
+import { handshakeFailure } from './tls-errors.ts';
+
+/** How long a connection may take to open, in ms: a node that is there accepts within a round trip. */
+const CONNECT_TIMEOUT_MS = 1000;
+
+/** For how long no byte of a body may move, in ms: a line that loses some tries again within less. */
+const SILENCE_MS_MAX = 5000;
+
+/** Longer bodies may lie in buffers on their way for long: nodes are asked to tell that they arrive. */
+const LONG_BYTES_MIN = 64 * 1024;
+
+/** Open connections per node: more would only wait inside the node. Further requests wait their turn. */
+const SOCKETS_MAX = 256;
+
+/** One HTTP request to any node. */
+export interface RawRequest {
+  readonly name: RequestReport['call'];
+  readonly method: 'GET' | 'PUT' | 'PATCH' | 'POST' | 'DELETE';
+  /** Percent-encoded, with a leading slash. */
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | Buffer | undefined;
+  /** How long the node may be silent before it answers, in ms; by default `answerTimeoutMs`. */
+  readonly answerWithinMs?: number;
+  /** Called when the head of an answer has come. */
+  readonly onAnswer?: (() => void) | undefined;
+}
+
+type TransportSettings = Pick<
+  Settings,
+  'answerTimeoutMs' | 'token' | 'ca' | 'logins' | 'onRequest'
+>;
+
+/** Sends single tries over kept-alive connections. It repeats nothing and decides nothing. */
+export class Transport {
+  readonly #agents: { readonly http: http.Agent; readonly https: https.Agent };
+  readonly #got: Got;
+  readonly #logins: Settings['logins'];
+  readonly #onRequest: Settings['onRequest'];
+  readonly #answerTimeoutMs: number;
+
+  constructor({ answerTimeoutMs, token, ca, logins, onRequest }: TransportSettings) {
+    this.#logins = logins;
+    this.#onRequest = onRequest;
+    this.#answerTimeoutMs = answerTimeoutMs;
+    this.#agents = {
+      http: new http.Agent({ keepAlive: true, maxSockets: SOCKETS_MAX }),
+      https: new https.Agent({
+        keepAlive: true,
+        maxSockets: SOCKETS_MAX,
+        ...(ca === undefined ? {} : { ca }),
+      }),
+    };
+    this.#got = got.extend({
+      agent: this.#agents,
+      dnsLookup: lookup,
+      retry: { limit: 0 },
+      timeout: {
+        lookup: CONNECT_TIMEOUT_MS,
+        connect: CONNECT_TIMEOUT_MS,
+        secureConnect: CONNECT_TIMEOUT_MS,
+      },
+      throwHttpErrors: false,
+      followRedirect: false,
+      decompress: false,
+      headers: {
+        'user-agent': 'rrmq-client',
+        ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+      },
+    });
+  }
+
+  /** One request to one node: its reply, whatever that says, or why there is none. Never rejects. */
+  async exchange(
+    url: string,
+    request: RawRequest,
+    scope: CallScope,
+  ): Promise<RawReply | RrmqError> {
+    if (this.#onRequest === undefined) return this.#exchange(url, request, scope);
+    const startedMs = performance.now();
+    const reply = await this.#exchange(url, request, scope);
+    const tookMs = performance.now() - startedMs;
+    const error = reply instanceof RrmqError ? reply : undefined;
+    this.#onRequest({ call: request.name, url, status: reply.status, error, tookMs });
+    return reply;
+  }
+
+  async #exchange(
+    url: string,
+    request: RawRequest,
+    scope: CallScope,
+  ): Promise<RawReply | RrmqError> {
+    const { method, answerWithinMs = this.#answerTimeoutMs } = request;
+    const login = this.#logins.get(url);
+    const { body: given } = request;
+    const sent = typeof given === 'string' ? encodeUtf8(given) : given;
+    const isLong = sent !== undefined && sent.length >= LONG_BYTES_MIN;
+    const silenceMs = isLong ? Math.max(answerWithinMs, SILENCE_MS_MAX) : answerWithinMs;
+    const path = new URL(url).pathname.replace(/\/$/, '') + request.path;
+    const transfer = scope.transfer(isLong);
+    try {
+      const { statusCode, body, headers } = await this.#got(url, {
+        method,
+        headers: {
+          ...request.headers,
+          ...(isLong ? { [names.progress]: 'yes' } : {}),
+          ...(login === undefined ? {} : { authorization: login }),
+        },
+        signal: scope.signal,
+        responseType: 'buffer',
+        request: requestTo(path, (response) => {
+          transfer.begin();
+          response.setTimeout(Math.max(silenceMs, SILENCE_MS_MAX));
+          request.onAnswer?.();
+        }),
+        ...(sent === undefined ? {} : { body: sent }),
+        timeout: { socket: silenceMs },
+      });
+      return { status: statusCode, ...bodyOf(body, headers), headers, url };
+    } catch (error) {
+      return transportError(error, url, scope);
+    } finally {
+      transfer.end();
+    }
+  }
+
+  /** Closes every connection. */
+  destroy(): void {
+    this.#agents.http.destroy();
+    this.#agents.https.destroy();
+  }
+}
+
+function bodyOf(bytes: Buffer, headers: http.IncomingHttpHeaders): ReplyBody {
+  if (headers['content-encoding'] !== BYTES_CODING) return { body: decodeUtf8(bytes) };
+  const apart = readApart(bytes);
+  // What is damaged is no JSON either.
+  return { body: apart === undefined ? '' : decodeUtf8(apart.json), bodies: apart?.bodies };
+}
+
+/**
+ * A request function that sends `path` exactly as it is: a `URL` would drop the segments `.` and `..`,
+ * also percent-encoded ones, and topics may have these names.
+ */
+function requestTo(path: string, onAnswer: (response: http.IncomingMessage) => void) {
+  return (
+    url: URL,
+    options: https.RequestOptions,
+    onResponse?: (response: http.IncomingMessage) => void,
+  ): http.ClientRequest =>
+    (url.protocol === 'https:' ? https : http)
+      .request(url, { ...options, path }, onResponse)
+      .once('response', onAnswer);
+}
+
+function transportError(error: unknown, url: string, scope: CallScope): RrmqError {
+  const sent = maySent(error, url);
+  const outcome = sent ? 'unknown' : 'none';
+  const details = { outcome, retryable: true, url, cause: plainCause(error) } as const;
+  if (scope.end !== undefined) {
+    const silence = sent && scope.end === 'timeout' ? `no answer from ${url}: ` : '';
+    return new RrmqError(silence + scope.describeEnd(), { ...details, code: scope.end });
+  }
+  const reason = reasonOf(error);
+  if (!sent) {
+    const failed = handshakeFailure(error, url);
+    if (failed !== undefined) return failed;
+    return new RrmqError(`cannot reach ${url}: ${reason}`, { ...details, code: 'unreachable' });
+  }
+  return error instanceof RequestError && error.name === 'TimeoutError'
+    ? new RrmqError(`no answer from ${url}: ${reason}`, { ...details, code: 'timeout' })
+    : new RrmqError(`lost the connection to ${url}: ${reason}`, {
+        ...details,
+        code: 'connection-lost',
+      });
+}
+
+/** Whether any byte of the request may have left: it cannot before its connection stood. */
+function maySent(error: unknown, url: string): boolean {
+  if (!(error instanceof RequestError)) return true;
+  const { timings } = error;
+  const ready = url.startsWith('https:') ? timings?.secureConnect : timings?.connect;
+  return ready !== undefined;
+}

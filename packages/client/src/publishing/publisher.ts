@@ -1,0 +1,236 @@
+import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import type { ApiCaller } from '../calls/api-caller.ts';
+import { RrmqError } from '../error.ts';
+import { Fifo } from '../fifo.ts';
+import {
+  type BatchEnd,
+  type PendingPublish,
+  ProducerSession,
+  PublishBatch,
+  SLACK_MS,
+  rejectPublish,
+} from './publish-batch.ts';
+
+/** Characters in a batch of several publishes: at most 3 MiB in UTF-8, and a few milliseconds of a node's time. */
+const BATCH_CHARS_MAX = 1024 * 1024;
+
+/** So much must wait before a further request is begun beside one under way: small ones cost more than they bring. */
+const FURTHER_MESSAGES_MIN = 250;
+const FURTHER_CHARS_MIN = 128 * 1024;
+
+export interface PublisherOptions {
+  readonly topic: string;
+  readonly api: ApiCaller;
+  /** Unique among all producers of the cluster. */
+  readonly producerId: string;
+  /** Requests under way at once; with 1 all publishes keep their order. */
+  readonly requestsMax: number;
+}
+
+/** Sends one batch at a time, as one producer. */
+interface Sender {
+  readonly producer: ProducerSession;
+  batch: PublishBatch | undefined;
+  /** Parts of a refused batch that are sent after the one under way. */
+  readonly later: (readonly PendingPublish[])[];
+  isBusy: boolean;
+}
+
+class PublishQueue extends Fifo<PendingPublish> {
+  /** How many messages are in all publishes. */
+  #messages = 0;
+  #chars = 0;
+
+  /** Whether they are worth a further request. */
+  get areMany(): boolean {
+    return this.#messages >= FURTHER_MESSAGES_MIN || this.#chars >= FURTHER_CHARS_MIN;
+  }
+
+  override push(publish: PendingPublish): void {
+    this.#messages += publish.count;
+    this.#chars += publish.chars;
+    super.push(publish);
+  }
+
+  override shift(): PendingPublish | undefined {
+    const publish = super.shift();
+    this.#messages -= publish?.count ?? 0;
+    this.#chars -= publish?.chars ?? 0;
+    return publish;
+  }
+}
+
+/**
+ * Publishes to one topic. What is given to it in one turn of the event loop, or while requests are under way, goes
+ * together, so that a request costs little for each message. Publishes with keys take the first sender only, and so keep
+ * their order.
+ */
+export class Publisher {
+  readonly #options: PublisherOptions;
+  readonly #senders: Sender[] = [];
+  readonly #keyed = new PublishQueue();
+  readonly #unkeyed = new PublishQueue();
+  #orders = 0;
+  #isPlanned = false;
+  #alarmMs = Infinity;
+  #alarm: NodeJS.Timeout | undefined;
+
+  constructor(options: PublisherOptions) {
+    this.#options = options;
+  }
+
+  /** Whether nothing waits or is under way. */
+  get isIdle(): boolean {
+    return (
+      this.#keyed.size + this.#unkeyed.size === 0 && this.#senders.every(({ isBusy }) => !isBusy)
+    );
+  }
+
+  add(publish: PendingPublish, signal: AbortSignal | undefined): void {
+    publish.order = this.#orders++;
+    if (signal !== undefined) this.#abortOn(signal, publish);
+    (publish.hasKey ? this.#keyed : this.#unkeyed).push(publish);
+    if (publish.deadlineMs < this.#alarmMs) this.#setAlarm(publish.deadlineMs);
+    this.#plan();
+  }
+
+  #plan(): void {
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
+    setImmediate(() => {
+      this.#isPlanned = false;
+      this.#start();
+    });
+  }
+
+  /** Puts idle senders to work as far as it is worth it. */
+  #start(): void {
+    for (let place = 0; place < this.#options.requestsMax; place++) {
+      const sender = (this.#senders[place] ??= this.#newSender(place));
+      if (sender.isBusy) continue;
+      const isFurther = this.#senders.some(({ isBusy }) => isBusy);
+      const isKeyed = place === 0 && this.#keyed.size > 0;
+      const isWorthIt = isFurther ? this.#unkeyed.areMany : this.#unkeyed.size > 0;
+      if (!isKeyed && !isWorthIt) continue;
+      void this.#run(sender, this.#take(place === 0));
+    }
+  }
+
+  #newSender(place: number): Sender {
+    const producer = new ProducerSession(`${this.#options.producerId}.${place}`);
+    return { producer, batch: undefined, later: [], isBusy: false };
+  }
+
+  /** The next publishes that go together, oldest first. */
+  #take(withKeyed: boolean): PendingPublish[] {
+    const publishes: PendingPublish[] = [];
+    for (let count = 0, chars = 0; ;) {
+      const from = this.#next(withKeyed);
+      const publish = from?.first();
+      if (from === undefined || publish === undefined) return publishes;
+      if (!publish.isSettled) {
+        count += publish.count;
+        chars += publish.chars;
+        const isFull = count > MESSAGES_PER_CALL_MAX || chars > BATCH_CHARS_MAX;
+        if (publishes.length > 0 && isFull) return publishes;
+        publishes.push(publish);
+      }
+      from.shift();
+    }
+  }
+
+  #next(withKeyed: boolean): PublishQueue | undefined {
+    const free = this.#unkeyed.first()?.order ?? Infinity;
+    const keyed = withKeyed ? (this.#keyed.first()?.order ?? Infinity) : Infinity;
+    if (free === Infinity && keyed === Infinity) return undefined;
+    return keyed < free ? this.#keyed : this.#unkeyed;
+  }
+
+  async #run(sender: Sender, publishes: readonly PendingPublish[]): Promise<void> {
+    sender.isBusy = true;
+    await this.#send(sender, publishes);
+    sender.isBusy = false;
+    sender.batch = undefined;
+    this.#start();
+  }
+
+  /** When one may be at fault, the halves are sent one after the other, until that one is alone. */
+  async #send(sender: Sender, publishes: readonly PendingPublish[]): Promise<BatchEnd> {
+    const wanted = publishes.filter(({ isSettled }) => !isSettled);
+    if (wanted.length === 0) return { kind: 'published' };
+    const { topic, api } = this.#options;
+    sender.batch = new PublishBatch(wanted);
+    const end = await sender.batch.send({ topic, api, session: sender.producer });
+    if (end.kind !== 'fault-of-one') return end;
+    const half = Math.ceil(wanted.length / 2);
+    const rest = wanted.slice(half);
+    sender.later.push(rest);
+    const before = await this.#send(sender, wanted.slice(0, half));
+    sender.later.pop();
+    if (before.kind === 'failed' && hasWaitedForRoom(before.error)) {
+      // One has waited for room until its time was over: so it is for those that were called at the same time.
+      const now = performance.now();
+      for (const publish of rest)
+        if (publish.deadlineMs - now < SLACK_MS) rejectPublish(publish, before.error);
+    }
+    return this.#send(sender, rest);
+  }
+
+  #abortOn(signal: AbortSignal, publish: PendingPublish): void {
+    const abort = (): void => this.#giveUp(publish, 'aborted');
+    if (signal.aborted) return abort();
+    signal.addEventListener('abort', abort, { once: true });
+    publish.onSettled = () => signal.removeEventListener('abort', abort);
+  }
+
+  #setAlarm(atMs: number): void {
+    clearTimeout(this.#alarm);
+    this.#alarmMs = atMs;
+    this.#alarm = setTimeout(
+      () => this.#expire(),
+      Math.max(1, Math.ceil(atMs - performance.now())),
+    );
+    // As long as something waits, a request or the wait for its repetition keeps the process alive.
+    this.#alarm.unref();
+  }
+
+  /** Gives up whose time is over, and finds out when that is so again. */
+  #expire(): void {
+    const now = performance.now();
+    let next = Infinity;
+    const isMoving = this.#senders.some(({ batch }) => batch?.isMoving === true);
+    const look = (publish: PendingPublish, atMs: number): void => {
+      if (atMs <= now && isMoving && publish.isSoftDeadline) {
+        publish.deadlineMs = now + publish.timeoutMs;
+        next = Math.min(next, publish.deadlineMs);
+      } else if (atMs <= now) this.#giveUp(publish, 'timeout');
+      else next = Math.min(next, atMs);
+    };
+    for (const fifo of [this.#keyed, this.#unkeyed]) {
+      for (const publish of fifo) if (!publish.isSettled) look(publish, publish.deadlineMs);
+    }
+    for (const { batch, later } of this.#senders) {
+      for (const publish of batch?.publishes ?? [])
+        look(publish, batch?.alarmOf(publish) ?? Infinity);
+      for (const publish of later.flat()) if (!publish.isSettled) look(publish, publish.deadlineMs);
+    }
+    this.#alarmMs = Infinity;
+    if (next !== Infinity) this.#setAlarm(next);
+  }
+
+  #giveUp(publish: PendingPublish, code: 'timeout' | 'aborted'): void {
+    const sender = this.#senders.find(({ batch }) => batch?.publishes.includes(publish) === true);
+    const outcome = sender === undefined ? 'none' : 'unknown';
+    const silence = sender === undefined ? 'it was not sent yet' : 'no answer came';
+    const text =
+      code === 'timeout'
+        ? `${silence}: gave up after ${publish.timeoutMs} ms`
+        : 'the call was aborted by its caller';
+    rejectPublish(publish, new RrmqError(text, { code, outcome, retryable: code === 'timeout' }));
+    sender?.batch?.abandonIfIdle();
+  }
+}
+
+function hasWaitedForRoom(error: unknown): boolean {
+  return error instanceof RrmqError && error.code === 'topic-full' && error.outcome === 'none';
+}

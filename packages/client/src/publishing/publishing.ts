@@ -1,0 +1,282 @@
+import { randomUUID } from 'node:crypto';
+import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import type { ApiCaller } from '../calls/api-caller.ts';
+import { RrmqError, plainCause, refused } from '../error.ts';
+import { type MessagesText, NONE_APART, charsOf } from '../messages/bodies-apart.ts';
+import { isPlain } from '../messages/body-json.ts';
+import {
+  type MessageFields,
+  type NewMessage,
+  type PublishReceipt,
+  encodeBodies,
+  encodeMessage,
+  encodePublish,
+} from '../messages/message-codec.ts';
+import { type CallOptions, type Settings, parseTimeoutMs } from '../options.ts';
+import type { PendingPublish } from './publish-batch.ts';
+import { Publisher, type PublisherOptions } from './publisher.ts';
+
+/** What the messages of one body may have, in bytes. */
+const MESSAGES_BYTES_MAX = BODY_BYTES_MAX - encodePublish('').length;
+
+interface PublishingOptions {
+  readonly api: ApiCaller;
+  /** Requests under way at once for each topic. */
+  readonly requestsMax: number;
+  readonly traceContext: Settings['traceContext'];
+}
+
+type Content = Pick<
+  PendingPublish,
+  'text' | 'apart' | 'count' | 'hasKey' | 'hasDedupId' | 'resolve' | 'reject'
+>;
+
+/** Several messages that go as one. */
+type Bundle = Omit<Content, 'resolve' | 'reject'>;
+
+/** Takes in what is to be published, and hands it to the publisher of its topic. */
+export class Publishing {
+  readonly #options: PublishingOptions;
+  readonly #publishers: PublisherCache;
+
+  constructor(options: PublishingOptions) {
+    this.#options = options;
+    this.#publishers = new PublisherCache(options);
+  }
+
+  publisherOf(topic: string): Publisher {
+    return this.#publishers.of(topic);
+  }
+
+  publish(
+    publisher: Publisher,
+    body: unknown,
+    options: MessageFields & CallOptions,
+  ): Promise<PublishReceipt> {
+    return new Promise((resolve, reject) => {
+      const { text, apart } = encodeMessage(body, this.#traced(options));
+      const hasKey = options.key !== undefined;
+      const hasDedupId = options.dedupId !== undefined;
+      const take: PendingPublish['resolve'] = (receipts, first) =>
+        resolve(receiptAt(receipts, first));
+      this.#add(publisher, options, {
+        text,
+        apart,
+        count: 1,
+        hasKey,
+        hasDedupId,
+        resolve: take,
+        reject,
+      });
+    });
+  }
+
+  async publishMany(
+    publisher: Publisher,
+    messages: readonly NewMessage[],
+    options: CallOptions,
+  ): Promise<PublishReceipt[]> {
+    if (!isList(messages)) throw noList();
+    const all: PublishReceipt[] = [];
+    const { traceContext } = this.#options;
+    const traced =
+      traceContext === undefined ? messages : messages.map((each) => this.#traced(each));
+    for (const bundle of bundlesOf(traced)) {
+      try {
+        const receipts = await this.#publishBundle(publisher, bundle, options);
+        for (const receipt of receipts) all.push(receipt);
+      } catch (error) {
+        throw all.length === 0 ? error : withCount(error, all.length);
+      }
+    }
+    return all;
+  }
+
+  /** Adds the trace context to the attributes; what the caller says itself holds. */
+  #traced<Fields extends MessageFields>(fields: Fields): Fields {
+    const { traceContext } = this.#options;
+    const { attributes } = fields;
+    // What is no plain object would be lost here; it is refused as it is.
+    if (traceContext === undefined || !isPlain(attributes ?? null)) return fields;
+    return { ...fields, attributes: { ...traceContext(), ...attributes } };
+  }
+
+  #publishBundle(
+    publisher: Publisher,
+    bundle: Bundle,
+    options: CallOptions,
+  ): Promise<readonly PublishReceipt[]> {
+    const { count } = bundle;
+    return new Promise((resolve, reject) => {
+      const take: PendingPublish['resolve'] = (receipts, first) =>
+        resolve(receipts.length === count ? receipts : receipts.slice(first, first + count));
+      this.#add(publisher, options, { ...bundle, resolve: take, reject });
+    });
+  }
+
+  #add(publisher: Publisher, { timeoutMs, signal }: CallOptions, content: Content): void {
+    const { pending } = this.#options.api;
+    const { text, apart, count, hasKey, hasDedupId, resolve, reject } = content;
+    const chars = charsOf(content);
+    if (chars * 3 > MESSAGES_BYTES_MAX) checkSize(Buffer.byteLength(text) + chars - text.length);
+    const limitMs = timeoutMs === undefined ? pending.timeoutMs : parseTimeoutMs(timeoutMs);
+    pending.enter(chars);
+    const publish: PendingPublish = {
+      text,
+      apart,
+      chars,
+      count,
+      hasKey,
+      hasDedupId,
+      timeoutMs: limitMs,
+      deadlineMs: performance.now() + limitMs,
+      isSoftDeadline: timeoutMs === undefined,
+      resolve,
+      reject,
+      pending,
+      order: 0,
+      isSettled: false,
+      onSettled: undefined,
+    };
+    publisher.add(publish, signal);
+  }
+}
+
+/** What these messages go in, in order. Throws when one is nothing that JSON can say. */
+function bundlesOf(messages: readonly NewMessage[]): Bundle[] {
+  const bundles: Bundle[] = [];
+  for (let from = 0; from < messages.length; from += MESSAGES_PER_CALL_MAX) {
+    const some = messages.slice(from, from + MESSAGES_PER_CALL_MAX);
+    const encode = (message: NewMessage, place: number): MessagesText =>
+      encodeMessage(message.body, message, `messages[${from + place}].body`);
+    const first = some.slice(0, 1).map(encode);
+    // Those behind a large one are large, too, more likely than not.
+    const areSmall = first.every(({ apart }) => apart.length === 0);
+    const text = areSmall ? encodeBodies(some) : undefined;
+    if (text !== undefined && text.length * 3 <= MESSAGES_BYTES_MAX) {
+      bundles.push({
+        text,
+        apart: NONE_APART,
+        count: some.length,
+        hasKey: false,
+        hasDedupId: false,
+      });
+    } else {
+      const others = some.slice(1).map((message, place) => encode(message, place + 1));
+      bundles.push(...bundlesOfAny(some, [...first, ...others]));
+    }
+  }
+  return bundles;
+}
+
+/** Puts messages into as few bundles as can be; `texts` are those of the messages. */
+function* bundlesOfAny(
+  messages: readonly NewMessage[],
+  texts: readonly MessagesText[],
+): Generator<Bundle> {
+  for (let from = 0; from < texts.length;) {
+    const count = countFitting(texts.slice(from));
+    const end = from + count;
+    const bundled = messages.slice(from, end);
+    yield {
+      text: texts
+        .slice(from, end)
+        .map(({ text }) => text)
+        .join(','),
+      apart: texts.slice(from, end).flatMap(({ apart }) => apart),
+      count,
+      hasKey: bundled.some(({ key }) => key !== undefined),
+      hasDedupId: bundled.some(({ dedupId }) => dedupId !== undefined),
+    };
+    from = end;
+  }
+}
+
+/** How many of these, from the first one on, go into one body: one at least. */
+function countFitting(texts: readonly MessagesText[]): number {
+  const chars = texts.reduce((sum, each) => sum + charsOf(each) + 1, 0);
+  // A character has three bytes at most: only what is large need be measured.
+  if (chars * 3 <= MESSAGES_BYTES_MAX) return texts.length;
+  let bytes = 0;
+  const end = texts.findIndex((each) => {
+    bytes += Buffer.byteLength(each.text) + charsOf(each) - each.text.length + 1;
+    return bytes > MESSAGES_BYTES_MAX;
+  });
+  return end === -1 ? texts.length : Math.max(end, 1);
+}
+
+/** @throws {RrmqError} `body-too-large` when no node would take so many bytes of JSON. */
+function checkSize(bytes: number): void {
+  if (bytes <= MESSAGES_BYTES_MAX) return;
+  const what = `the message has ${bytes} bytes as JSON, at most ${MESSAGES_BYTES_MAX} can be sent`;
+  throw refused('body-too-large', what);
+}
+
+const isList = (messages: unknown): boolean => Array.isArray(messages);
+
+/** A list of another kind has no length: nothing would be published, and nobody told. */
+function noList(): RrmqError {
+  const text = 'publishMany takes an array of messages, each with a body: [{ body }]';
+  return refused('invalid-body', text);
+}
+
+function receiptAt(receipts: readonly PublishReceipt[], place: number): PublishReceipt {
+  const receipt = receipts[place];
+  if (receipt === undefined) throw new TypeError('there are as many receipts as messages');
+  return receipt;
+}
+
+function withCount(error: unknown, published: number): unknown {
+  if (!(error instanceof RrmqError)) return error;
+  const { code, outcome, retryable, status, url } = error;
+  return new RrmqError(`${error.reason} (${published} messages were published before)`, {
+    code,
+    outcome,
+    retryable,
+    published,
+    ...(status === undefined ? {} : { status }),
+    ...(url === undefined ? {} : { url }),
+    cause: plainCause(error),
+  });
+}
+
+/**
+ * How many topics keep their publishers. Forgetting one that is idle costs new producers for the cluster to remember, and
+ * the fence against a publish that it gave up: by the time a thousand other topics were used, that one has long arrived
+ * or never will.
+ */
+const PUBLISHERS_MAX = 1000;
+
+/** The publishers of a client, one for each topic. */
+class PublisherCache {
+  readonly #options: Pick<PublisherOptions, 'api' | 'requestsMax'>;
+  readonly #clientId = randomUUID();
+  /** Publishers in order of last use, oldest first. */
+  readonly #publishers = new Map<string, Publisher>();
+  #made = 0;
+
+  constructor(options: Pick<PublisherOptions, 'api' | 'requestsMax'>) {
+    this.#options = options;
+  }
+
+  of(topic: string): Publisher {
+    let publisher = this.#publishers.get(topic);
+    if (publisher === undefined) {
+      const producerId = `${this.#clientId}.${++this.#made}`;
+      publisher = new Publisher({ ...this.#options, topic, producerId });
+      this.#forgetIdle();
+    } else {
+      this.#publishers.delete(topic);
+    }
+    this.#publishers.set(topic, publisher);
+    return publisher;
+  }
+
+  #forgetIdle(): void {
+    let excess = this.#publishers.size - PUBLISHERS_MAX + 1;
+    for (const [topic, publisher] of this.#publishers) {
+      if (excess-- <= 0) return;
+      if (publisher.isIdle) this.#publishers.delete(topic);
+    }
+  }
+}
