@@ -1,5 +1,13 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
-import { type HttpPort, type HttpServer, createHttpServer } from '@rrmq/http-server';
+import {
+  type HttpLimits,
+  type HttpPort,
+  type HttpServer,
+  createHttpServer,
+  defaultHttpLimits,
+} from '@rrmq/http-server';
 import {
   DueKeeper,
   NodeStoreHost,
@@ -9,7 +17,9 @@ import {
   UnbegunKeeper,
 } from '@rrmq/queue';
 import {
+  type JoiningNode,
   type Member,
+  type NewNode,
   type NodeAddress,
   NodeClock,
   NodeDisk,
@@ -20,17 +30,38 @@ import {
   NodeTimers,
   RaftNode,
 } from '@rrmq/raft';
-import { isAnyAddress } from './any-address.ts';
+import type { Logger } from 'pino';
 import { logEvent } from './event-log.ts';
 import { names } from './names.ts';
-import { NodeHealth } from './node-health.ts';
-import type { NodePlan } from './node-plan.ts';
-import { connectionLimits } from './open-files.ts';
-import { listenFailure, requireFreePort } from './ports.ts';
+import {
+  type AddressOrigin,
+  type HeldPort,
+  isAnyAddress,
+  listenFailure,
+  requireFreePort,
+} from './ports.ts';
 import type { Secrets } from './secrets.ts';
+import type { Settings } from './settings.ts';
+
+/** A node to be started. */
+export interface NodePlan {
+  readonly address: NodeAddress;
+  readonly origin: AddressOrigin;
+  /** Ports of the node that this process holds already; the others must be free. */
+  readonly held: readonly HeldPort[];
+  /** What an empty data directory becomes. */
+  readonly create: NewNode | JoiningNode;
+  readonly directory: string;
+  readonly settings: Settings;
+  readonly secrets: Secrets;
+  readonly version: string;
+  readonly logger: Logger;
+  /** The node acknowledges nothing any more: the process must end. */
+  readonly onFailure: (error: Error) => void;
+}
 
 /** A node that listens. */
-export interface RunningNode {
+interface RunningNode {
   readonly address: NodeAddress;
   readonly node: RaftNode<QueueResult>;
   /** Resolves when all that calls need is loaded, some time after the node began to listen. */
@@ -250,3 +281,73 @@ const holderOf = (held: NodePlan['held'], port: number) =>
 const distinctPorts = ({ port, internalPort }: NodeAddress): number[] => [
   ...new Set([port, internalPort]),
 ];
+
+/** Why a node that runs cannot take part, as far as its peers have told it. */
+class NodeHealth {
+  #problem: string | undefined;
+
+  /** `undefined` when nothing is known to be wrong. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  saw(event: NodeEvent): void {
+    if (event.kind === 'refused-by-peer') {
+      this.#problem = `node ${event.peer} refuses this one (${event.refusal.code}: ${event.refusal.text})`;
+    } else if (event.kind === 'stream-opened') {
+      this.#problem = undefined;
+    }
+  }
+}
+
+/**
+ * For all but clients and calls that are sent on: a node with two peers has 40 open, and each further peer takes four. The
+ * rest is for files that are opened for a moment, a snapshot that comes in, and connections that are turned away.
+ */
+const KEPT = 96;
+
+/** Where no system says how many there may be: the least that is usual. */
+const UNKNOWN = 256;
+
+/**
+ * The connections that a node may have so that descriptors are left for its log, its store and its peers: without one the
+ * log cannot go on, and the node ends. Of 20,000 files the usual 10,000 are for clients.
+ */
+function connectionLimits(
+  filesMax = openFilesMax(),
+): Pick<HttpLimits, 'connectionsMax' | 'internalConnectionsMax' | 'forwardsMax'> {
+  const { connectionsMax, internalConnectionsMax, forwardsMax } = defaultHttpLimits;
+  // Calls that are sent on count twice: after a change of leader the last ones to the old one are still on their way.
+  const part = Math.max(filesMax - KEPT, filesMax / 2) / 19;
+  return {
+    connectionsMax: Math.min(connectionsMax, Math.floor(10 * part)),
+    forwardsMax: Math.min(forwardsMax, Math.floor(4 * part)),
+    internalConnectionsMax: Math.min(internalConnectionsMax, Math.ceil(part)),
+  };
+}
+
+/** How many descriptors this process may have open: what Node.js has made of it at its start. */
+function openFilesMax(): number {
+  if (process.platform === 'win32') return Infinity;
+  const told = readLimit();
+  if (told === 'unlimited') return Infinity;
+  return Number(told) || UNKNOWN;
+}
+
+function readLimit(): string | undefined {
+  try {
+    const limits = readFileSync('/proc/self/limits', 'utf8');
+    return /^Max open files +(\S+)/m.exec(limits)?.[1];
+  } catch {
+    return askShell();
+  }
+}
+
+/** It has the limits of this process. */
+function askShell(): string | undefined {
+  try {
+    return execFileSync('sh', ['-c', 'ulimit -n'], { encoding: 'utf8' }).trim();
+  } catch {
+    return undefined;
+  }
+}

@@ -2,9 +2,7 @@ import { readFileSync } from 'node:fs';
 import { findJsonError, readFileText } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
-import { ExitCode } from './exit-code.ts';
-import { NodeFailure } from './node-failure.ts';
-import { systemErrorCode } from './system-error.ts';
+import { ExitCode, NodeFailure, systemErrorCode } from './node-failure.ts';
 
 /** A config file, parsed. */
 export interface ConfigFile {

@@ -1,7 +1,6 @@
 import { DirectoryLocked, NodeDisk, NodeRandom, forceNewCluster } from '@rrmq/raft';
 import { holdsLog } from './data-directory.ts';
-import { ExitCode } from './exit-code.ts';
-import { NodeFailure, explainFailure } from './node-failure.ts';
+import { ExitCode, NodeFailure, explainFailure } from './node-failure.ts';
 import { exitWith } from './run-node.ts';
 
 /** What the command line must say word for word. */

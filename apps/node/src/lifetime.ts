@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { ExitCode } from './exit-code.ts';
+import { ExitCode } from './node-failure.ts';
 import { endProcess, goesWithTerminal } from './output.ts';
 
 /** After SIGTERM common supervisors wait 5 s and kill then: the process ends by itself before. */

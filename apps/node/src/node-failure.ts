@@ -9,8 +9,27 @@ import {
   WentBack,
   WrongDirectory,
 } from '@rrmq/raft';
-import { ExitCode } from './exit-code.ts';
-import { systemErrorCode } from './system-error.ts';
+
+/** How the program ends, for scripts and supervisors. Numbers are never given a new meaning. */
+export const ExitCode = {
+  done: 0,
+  /** Something nobody foresaw. */
+  failure: 1,
+  /** Wrong arguments, environment or config file. */
+  usage: 2,
+  /** Another process listens on a port. */
+  portTaken: 3,
+  /** The data directory is in use, or is that of another node or cluster. */
+  dataDirectory: 4,
+  /** What stands in the log or in the store is not what was written. */
+  corruptLog: 5,
+  /** The disk or its file system failed, or denies access. */
+  diskFailure: 6,
+  /** The cluster did not take this node in. */
+  notJoined: 7,
+} as const;
+
+export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
 
 /** What its user can set right without looking into the program. */
 const CODES_OF_USERS: readonly ExitCode[] = [
@@ -40,7 +59,7 @@ export class NodeFailure extends Error {
 }
 
 /** Where things are, for the words of a failure. */
-export interface FailurePlace {
+interface FailurePlace {
   readonly directory: string;
   /** What to do when another process uses the directory, for commands other than the start of a node. */
   readonly whenLocked?: string;
@@ -150,4 +169,13 @@ function unforeseenFailure(error: unknown): NodeFailure {
 
 function wordsOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
+}
+
+/**
+ * The code of an error of the operating system, such as `ENOENT`; `undefined` for other errors. By its shape: tests have
+ * more than one class `Error`.
+ */
+export function systemErrorCode(error: unknown): string | undefined {
+  if (typeof error !== 'object' || error === null || !('errno' in error)) return undefined;
+  return 'code' in error && typeof error.code === 'string' ? error.code : undefined;
 }

@@ -1,7 +1,6 @@
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
-import type { ExitCode } from './exit-code.ts';
-import { systemErrorCode } from './system-error.ts';
+import { type ExitCode, systemErrorCode } from './node-failure.ts';
 
 /** Text that may wait for its reader, or for room on the disk; what comes beyond is dropped and counted. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;

@@ -1,8 +1,8 @@
 import { type Server, createServer } from 'node:net';
-import { ExitCode } from './exit-code.ts';
+import type { Logger } from 'pino';
+import { warnAloud } from './logger.ts';
 import { names } from './names.ts';
-import { NodeFailure } from './node-failure.ts';
-import { systemErrorCode } from './system-error.ts';
+import { ExitCode, NodeFailure, systemErrorCode } from './node-failure.ts';
 
 /**
  * The place that says where a node listens, and so where a person can say otherwise: the config file, the flags of a node that
@@ -10,7 +10,7 @@ import { systemErrorCode } from './system-error.ts';
  */
 export type AddressOrigin = 'config-file' | 'flags' | 'joined';
 
-export interface ListenAddress {
+interface ListenAddress {
   readonly ip: string;
   readonly port: number;
   readonly origin: AddressOrigin;
@@ -105,4 +105,17 @@ export function listenFailure(error: unknown, { ip, port, origin }: ListenAddres
       return new NodeFailure(message, ExitCode.failure, 'Correct the address.', error);
     }
   }
+}
+
+/** `0.0.0.0`, `::` and other ways to write them: all addresses of a machine. */
+export function isAnyAddress(ip: string): boolean {
+  return /^[0.:]+$/.test(ip);
+}
+
+/** Once, however many there are. `source` is what they stand in. */
+export function warnOfAnyAddress(logger: Logger, ips: readonly string[], source: string): void {
+  const ip = ips.find(isAnyAddress);
+  if (ip === undefined) return;
+  const text = `${source} holds the address ${ip}: others are told to call it, and whoever calls it reaches only the own machine; give the address at which this node is reached`;
+  warnAloud(logger, { event: 'any-address' }, text);
 }

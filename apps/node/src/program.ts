@@ -1,6 +1,6 @@
 import { Command, CommanderError, Option } from 'commander';
-import { ExitCode } from './exit-code.ts';
 import { readManifest } from './manifest.ts';
+import { ExitCode } from './node-failure.ts';
 import { environmentName, flagName, logFormats, logLevels } from './settings.ts';
 
 const EXAMPLES = `

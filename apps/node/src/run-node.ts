@@ -1,24 +1,23 @@
 import { isatty } from 'node:tty';
 import { type Member, type NewNode, type NodeAddress, clusterIdOf, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { warnOfAnyAddress } from './any-address.ts';
-import { startNode } from './compose.ts';
+import { type NodePlan, startNode } from './compose.ts';
 import { parseIndex, readConfigFile } from './config-file.ts';
 import {
+  type DataOwner,
   defaultDirectory,
   findEarlierData,
   noteAddresses,
-  type DataOwner,
+  warnOfRemoteDisk,
 } from './data-directory.ts';
-import type { WantedAddress } from './join/own-address.ts';
+import type { WantedAddress } from './join/join-flags.ts';
 import { Lifetime } from './lifetime.ts';
 import { openLog, warnAloud } from './logger.ts';
 import { type NodeFailure, explainFailure } from './node-failure.ts';
-import type { NodePlan } from './node-plan.ts';
 import { endProcess, standardError } from './output.ts';
-import { Renewal } from './renewal.ts';
-import { warnOfRemoteDisk } from './remote-disk.ts';
-import { type Secrets, readSecrets } from './secrets.ts';
+import { warnOfAnyAddress } from './ports.ts';
+import { readRemembered, rememberFiles, tellRemembered } from './secret-files.ts';
+import { Renewal, type Secrets, readSecrets } from './secrets.ts';
 import {
   type SettingSources,
   type Settings,
@@ -26,12 +25,6 @@ import {
   resolveSettings,
   unknownKeys,
 } from './settings.ts';
-import {
-  type RememberedFiles,
-  readRemembered,
-  rememberFiles,
-  tellRemembered,
-} from './secret-files.ts';
 
 /** What both ways of starting a node need to know of the command line. */
 interface StartCommand {
@@ -62,17 +55,15 @@ export interface JoinCommand extends StartCommand {
  * wrong before there is a log.
  */
 export async function runNode(command: NodeCommand): Promise<void> {
-  const { configPath, version } = command;
+  const { configPath } = command;
   const { addresses, settings: file, unknown } = readConfigFile(configPath);
   const index = parseIndex(command.indexText, addresses.length);
   const members = membersOf(addresses);
   const owner = { clusterId: clusterIdOf(members), addresses, index };
   const sources = sourcesOf(command, file, configPath);
   const directory = findDataDir(sources) ?? defaultDirectory(owner, process.cwd());
-  const remembered = readRemembered(directory);
-  const settings = resolveSettings({ ...sources, remembered });
-  const logger = openLog(settings, { node: index + 1 });
-  const secrets = secretsOf(settings, remembered, logger);
+  const setup = setUp(sources, directory, { node: index + 1 });
+  const { settings, logger } = setup;
   for (const key of [...unknown, ...unknownKeys(file)]) {
     warnOfUnknownKey(logger, key, configPath);
   }
@@ -85,12 +76,8 @@ export async function runNode(command: NodeCommand): Promise<void> {
     // Who names a directory knows what is in it; the default one is named after the list.
     storedWins: settings.dataDir !== undefined,
   };
-  const { keepCompiled } = command;
-  const remember = (): Promise<void> => rememberFiles(directory, settings, { configPath, logger });
-  const parts = { logger, directory, settings, secrets, remember, keepCompiled };
-  await run(parts, async (onFailure) => {
+  await run(command, setup, async (options) => {
     const address = ownAddress(addresses, index);
-    const options = { directory, settings, secrets, version, logger, onFailure };
     const plan: NodePlan = { address, origin: 'config-file', held: [], create, ...options };
     const running = await startNode(plan, () => prepareDirectory(owner, settings, logger));
     tellStoredMembership(logger, members, running.node.status().members);
@@ -101,36 +88,15 @@ export async function runNode(command: NodeCommand): Promise<void> {
 /** Runs a node that no config file lists, as `runNode` does. */
 export async function runJoinedNode(command: JoinCommand): Promise<void> {
   const { defaultJoinedDirectory, joinNode } = await import('./join/join-node.ts');
-  const configPath = 'no file';
-  const sources = sourcesOf(command, {}, configPath);
+  const sources = sourcesOf(command, {}, 'no file');
   const directory = findDataDir(sources) ?? defaultJoinedDirectory(process.cwd());
-  const remembered = readRemembered(directory);
-  const settings = resolveSettings({ ...sources, remembered });
-  const logger = openLog(settings, {});
-  const secrets = secretsOf(settings, remembered, logger);
-  const { keepCompiled } = command;
-  const remember = (): Promise<void> => rememberFiles(directory, settings, { configPath, logger });
-  const parts = { logger, directory, settings, secrets, remember, keepCompiled };
-  await run(parts, async (onFailure, lifetime) => {
-    const { adminToken, tls } = secrets;
-    const { url, wanted, as, replaces, typed } = command;
-    const ca = tls?.ca.toString();
-    const joining = {
-      url,
-      wanted,
-      as,
-      replaces,
-      typed,
-      directory,
-      adminToken,
-      ca,
-      logger,
-      remember,
-    };
+  const setup = setUp(sources, directory, {});
+  const { logger, remember, secrets } = setup;
+  await run(command, setup, async (options, lifetime) => {
+    const credentials = { adminToken: secrets.adminToken, ca: secrets.tls?.ca.toString() };
+    const joining = { ...command, ...credentials, directory, logger, remember };
     const joined = await lifetime.whileWaiting(() => joinNode(joining));
     logger.setBindings({ node: joined.create.nodeId });
-    const { version } = command;
-    const options = { directory, settings, secrets, version, logger, onFailure };
     return startNode({ ...joined, origin: 'joined', ...options }, () => undefined);
   });
 }
@@ -143,8 +109,16 @@ function sourcesOf(
   return { flags, environment: process.env, file, filePath, isTerminal: isatty(1) };
 }
 
-/** The secrets that the settings name, with warnings for what makes them worth less. */
-function secretsOf(settings: Settings, remembered: RememberedFiles, logger: Logger): Secrets {
+interface Setup extends Pick<NodePlan, 'logger' | 'directory' | 'settings' | 'secrets'> {
+  /** Writes down by which files the node was started. */
+  readonly remember: () => Promise<void>;
+}
+
+/** Resolves the settings, opens the log and reads the secrets, with warnings for what weakens them. */
+function setUp(sources: SettingSources, directory: string, logFields: object): Setup {
+  const remembered = readRemembered(directory);
+  const settings = resolveSettings({ ...sources, remembered });
+  const logger = openLog(settings, logFields);
   tellRemembered(remembered, settings, logger);
   const secrets = readSecrets(settings, (text) =>
     warnAloud(logger, { event: 'open-secret' }, text),
@@ -154,20 +128,20 @@ function secretsOf(settings: Settings, remembered: RememberedFiles, logger: Logg
       'there is TLS and no cluster secret: whoever reaches the port for peers can pass for a node';
     warnAloud(logger, { event: 'no-cluster-secret' }, text);
   }
-  return secrets;
+  const remember = (): Promise<void> =>
+    rememberFiles(directory, settings, { configPath: sources.filePath, logger });
+  return { logger, directory, settings, secrets, remember };
 }
 
-type RunParts = Pick<NodePlan, 'logger' | 'directory' | 'settings' | 'secrets'> &
-  Pick<StartCommand, 'keepCompiled'> & {
-    /** Writes down by which files the node was started. */
-    readonly remember: () => Promise<void>;
-  };
+type StartOptions = Setup & Pick<NodePlan, 'version' | 'onFailure'>;
 
 /** Starts a node and ties the process to it: whatever goes wrong ends in words and an exit code. */
 async function run(
-  { logger, directory, settings, secrets, remember, keepCompiled }: RunParts,
-  start: (onFailure: NodePlan['onFailure'], lifetime: Lifetime) => ReturnType<typeof startNode>,
+  { version, keepCompiled }: StartCommand,
+  setup: Setup,
+  start: (options: StartOptions, lifetime: Lifetime) => ReturnType<typeof startNode>,
 ): Promise<void> {
+  const { logger, directory, settings, secrets, remember } = setup;
   const crash = (error: unknown): void => {
     const failure = explainFailure(error, { directory });
     const stack = failure.isUsers ? {} : { err: failure.cause ?? failure };
@@ -176,7 +150,7 @@ async function run(
   };
   const lifetime = new Lifetime({ logger, crash });
   try {
-    const running = await start(crash, lifetime);
+    const running = await start({ ...setup, version, onFailure: crash }, lifetime);
     await remember();
     const { ip, port, internalPort } = running.address;
     const startMs = Math.round(performance.now());

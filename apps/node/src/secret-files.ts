@@ -4,11 +4,9 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import * as z from 'zod';
 import { writeWhole } from './data-directory.ts';
-import { ExitCode } from './exit-code.ts';
 import { warnAloud } from './logger.ts';
-import { NodeFailure } from './node-failure.ts';
+import { ExitCode, NodeFailure, systemErrorCode } from './node-failure.ts';
 import { type Settings, environmentName, flagName } from './settings.ts';
-import { systemErrorCode } from './system-error.ts';
 
 /** In the data directory: by which files the node was started, never what stands in them. */
 const SECRET_FILES_FILE = 'secret-files.json';

@@ -1,6 +1,5 @@
 import * as z from 'zod';
-import { ExitCode } from './exit-code.ts';
-import { NodeFailure } from './node-failure.ts';
+import { ExitCode, NodeFailure } from './node-failure.ts';
 
 export const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 export const logFormats = ['json', 'pretty'] as const;

@@ -1,7 +1,6 @@
 import { type StoreReport, verifyStore } from '@rrmq/queue';
 import { NodeDisk, verifyDirectory } from '@rrmq/raft';
-import { ExitCode } from './exit-code.ts';
-import { explainFailure } from './node-failure.ts';
+import { ExitCode, explainFailure } from './node-failure.ts';
 import { exitWith } from './run-node.ts';
 
 /** A copy has the lock's file, too, and would be taken for the directory in use. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { freeBasePort } from '../src/dev/dev-ports.ts';
+import { freeBasePort } from '../src/dev/dev-plan.ts';
 import { fitted, stateAfterDeath } from '../src/dev/dev-screen.ts';
 
 const ended = { code: null, signal: 'SIGKILL' } as const;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { formatLine } from '../src/readable-line.ts';
+import { formatLine } from '../src/logger.ts';
 
 describe('a line of the log for people', () => {
   it('has the time of day, the level, the text and what else is known', () => {

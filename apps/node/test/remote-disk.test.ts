@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { remoteName } from '../src/remote-disk.ts';
+import { remoteName } from '../src/data-directory.ts';
 
 it.each([
   [0x6969, 'NFS'],

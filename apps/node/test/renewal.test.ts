@@ -2,8 +2,7 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { pino } from 'pino';
 import { generate } from 'selfsigned';
-import { Renewal } from '../src/renewal.ts';
-import { type SecretSettings, type Secrets, readSecrets } from '../src/secrets.ts';
+import { Renewal, type SecretSettings, type Secrets, readSecrets } from '../src/secrets.ts';
 import { TempFolder } from './processes/temp-folder.ts';
 import { until } from './processes/until.ts';
 

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { fileURLToPath } from 'node:url';
-import type { DevNode } from './dev-node.ts';
 import { standardError, standardOutput } from '../output.ts';
+import type { DevNode } from './dev-cluster.ts';
 import { type DevPlan, shortPath } from './dev-plan.ts';
 import { CHECK_TOPIC } from './self-check.ts';
 

@@ -1,6 +1,5 @@
 import { headers, parseErrorHeader } from '@rrmq/contract';
-import { ExitCode } from '../exit-code.ts';
-import { NodeFailure } from '../node-failure.ts';
+import { ExitCode, NodeFailure } from '../node-failure.ts';
 
 /** The topic of the check. It stays, empty: topics cannot be removed yet. */
 export const CHECK_TOPIC = 'rrmq-check';

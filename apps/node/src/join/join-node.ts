@@ -1,10 +1,16 @@
 import { join } from 'node:path';
 import { type JoiningNode, NodeRandom, newInstanceId, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { warnOfAnyAddress } from '../any-address.ts';
 import { holdsLog } from '../data-directory.ts';
-import { ExitCode } from '../exit-code.ts';
-import { NodeFailure } from '../node-failure.ts';
+import { ExitCode, NodeFailure } from '../node-failure.ts';
+import { warnOfAnyAddress } from '../ports.ts';
+import {
+  type HeldAddress,
+  type WantedAddress,
+  chooseAddress,
+  holdAddress,
+  releaseAddress,
+} from './join-flags.ts';
 import { AddressTaken, requestMembership } from './join-request.ts';
 import {
   type Joined,
@@ -13,13 +19,6 @@ import {
   readJoined,
   writeJoined,
 } from './joined-file.ts';
-import {
-  type HeldAddress,
-  type WantedAddress,
-  chooseAddress,
-  holdAddress,
-  releaseAddress,
-} from './own-address.ts';
 
 /** Where a joined node keeps its data unless told otherwise: one in each working directory. */
 export const defaultJoinedDirectory = (workingDirectory: string): string =>

@@ -2,9 +2,8 @@ import { setTimeout } from 'node:timers/promises';
 import { type ProblemCode, isProblemCode, problemCodes, problemSchema } from '@rrmq/contract';
 import { type Method, RequestError, type Response, got } from 'got';
 import type { Logger } from 'pino';
-import { ExitCode } from '../exit-code.ts';
 import { names } from '../names.ts';
-import { NodeFailure } from '../node-failure.ts';
+import { ExitCode, NodeFailure } from '../node-failure.ts';
 import { type Joined, type Membership, membershipSchema } from './joined-file.ts';
 
 /** A cluster that elects a leader, or changes its membership for another node, is ready within seconds. */

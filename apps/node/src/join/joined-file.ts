@@ -4,9 +4,7 @@ import { configurationSchema, nodeAddressSchema } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
 import { writeWhole } from '../data-directory.ts';
-import { ExitCode } from '../exit-code.ts';
-import { NodeFailure } from '../node-failure.ts';
-import { systemErrorCode } from '../system-error.ts';
+import { ExitCode, NodeFailure, systemErrorCode } from '../node-failure.ts';
 
 /** In the data directory of a node that joined: who it is, so that it is asked for once and starts again by itself. */
 const JOINED_FILE = 'joined.json';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { NodeStoreHost, QueueMachine } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
-import { ExitCode } from '../../src/exit-code.ts';
+import { ExitCode } from '../../src/node-failure.ts';
 import { accountFor } from '../processes/accounting.ts';
 import { JoinedNode } from '../processes/joined-node.ts';
 import { Load } from '../processes/load.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ExitCode } from '../../src/exit-code.ts';
+import { ExitCode } from '../../src/node-failure.ts';
 import { Authority } from '../processes/authority.ts';
 import { freePorts } from '../processes/free-ports.ts';
 import { JoinedNode } from '../processes/joined-node.ts';

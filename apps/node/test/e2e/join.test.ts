@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
-import { ExitCode } from '../../src/exit-code.ts';
+import { ExitCode } from '../../src/node-failure.ts';
 import { accountFor } from '../processes/accounting.ts';
 import { freePorts } from '../processes/free-ports.ts';
 import { JoinedNode } from '../processes/joined-node.ts';

@@ -1,12 +1,12 @@
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { ExitCode } from '../../src/exit-code.ts';
+import { ExitCode } from '../../src/node-failure.ts';
 import { accountFor } from '../processes/accounting.ts';
 import { JoinedNode } from '../processes/joined-node.ts';
 import { Load } from '../processes/load.ts';
 import { Program } from '../processes/program.ts';
-import { settledWith } from '../processes/seen-cluster.ts';
 import { getStatus } from '../processes/seed-calls.ts';
+import { settledWith } from '../processes/seen-cluster.ts';
 import { TestCluster } from '../processes/test-cluster.ts';
 import { until } from '../processes/until.ts';
 

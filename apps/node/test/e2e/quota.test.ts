@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { ExitCode } from '../../src/exit-code.ts';
+import { ExitCode } from '../../src/node-failure.ts';
 import { preload } from '../processes/preload.ts';
 import { Program } from '../processes/program.ts';
 import { createTopic, pop, publish } from '../processes/seed-calls.ts';

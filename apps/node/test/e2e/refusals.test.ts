@@ -1,4 +1,3 @@
-import { createServer } from 'node:http';
 import { once } from 'node:events';
 import {
   cpSync,
@@ -10,15 +9,16 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { ExitCode } from '../../src/exit-code.ts';
+import { ExitCode } from '../../src/node-failure.ts';
+import { Load } from '../processes/load.ts';
 import { Program } from '../processes/program.ts';
+import { getStatus } from '../processes/seed-calls.ts';
+import { takeOne } from '../processes/take-one.ts';
 import { TempFolder } from '../processes/temp-folder.ts';
 import { TestCluster } from '../processes/test-cluster.ts';
-import { getStatus } from '../processes/seed-calls.ts';
-import { Load } from '../processes/load.ts';
-import { takeOne } from '../processes/take-one.ts';
 import { until } from '../processes/until.ts';
 
 /** What a node refuses to start with, how it says so, and what it starts with nevertheless. */
