@@ -1,18 +1,18 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { PROBLEM_MEDIA_TYPE, type Problem } from '@rrmq/contract';
 import { hopsOf } from './forwarding/hop-headers.ts';
-import { endWhenIdle } from './client-progress.ts';
-import type { Reply } from './reply.ts';
+import type { Refusal, Reply } from './reply.ts';
+import { endWhenIdle } from './slow-clients/send-queues.ts';
 
 /** After so long an `EventSource` that was left comes back: elections take less. */
 const RETRY_MS = 1000;
 
 const RETRY = `retry: ${RETRY_MS}\n\n`;
 
-const TYPE = 'text/event-stream';
+export const EVENTS_TYPE = 'text/event-stream';
 
 const HEAD = {
-  'Content-Type': TYPE,
+  'Content-Type': EVENTS_TYPE,
   'Cache-Control': 'no-store',
   // For nginx, which else keeps events until it has 4 KiB of them.
   'X-Accel-Buffering': 'no',
@@ -66,7 +66,9 @@ export class EventStream {
     this.#response.destroy();
   }
 
-  end(): void {
+  /** Ends the stream; its last event says why, if there is a reason. */
+  end(reason?: Refusal): void {
+    if (reason !== undefined) this.send('end', reason.body);
     this.#leave();
     this.#response.end();
   }
@@ -78,8 +80,8 @@ const eventText = (event: string, data: string): string => `event: ${event}\ndat
  * A refusal as a stream that ends with it, if it will pass and an `EventSource` asks: that comes back when a stream ends, and
  * never after any other answer. Nodes that ask for their clients need the status.
  */
-export function toldByEvents(request: IncomingMessage, reply: Reply): Reply {
-  const isEventSource = request.headers.accept === TYPE && hopsOf(request) === 0;
+export function forEventSource(request: IncomingMessage, reply: Reply): Reply {
+  const isEventSource = request.headers.accept === EVENTS_TYPE && hopsOf(request) === 0;
   if (!isEventSource || !reply.head.includes(PROBLEM_MEDIA_TYPE)) return reply;
   const problem = String(reply.body);
   const { retryable } = JSON.parse(problem) as Problem;

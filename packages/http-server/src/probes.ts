@@ -1,66 +1,125 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { QueueResult } from '@rrmq/queue';
-import type { Group, GroupAdmin } from '@rrmq/raft';
-import { roleOnTheWire } from './calls/status.ts';
-import { readinessChecks } from './readiness.ts';
+import { type GroupGauges, type GroupStatus, isQuorum } from '@rrmq/raft';
+import { roleOnTheWire } from './calls/seed.ts';
 import { type Reply, jsonReply } from './reply.ts';
 import { send } from './send.ts';
+import type { ServingNode } from './serving-node.ts';
 
-/** What a node says of itself. */
-export interface NodeInfo {
-  /** Version of the program, e.g. `0.1.0`. */
-  readonly version: string;
-  readonly clusterId: string;
-  /** Raised when a new cluster was forced from what was left of an old one. */
-  readonly clusterEpoch: number;
-  /** What keeps this node from serving, for people: its peers refuse it, for example. `undefined` when nothing does. */
-  readonly health?: () => string | undefined;
-}
-
-/** What the probes ask. */
-interface Probed {
-  readonly group: Group<QueueResult>;
-  readonly admin: Pick<GroupAdmin, 'gauges'>;
-  readonly node: NodeInfo;
-}
+export const PROBE_PATHS = ['/', '/livez', '/health', '/readyz'];
 
 /**
- * Tells whether the process lives, and whether it can serve. Never waits, not for Express either: whoever starts a node
- * asks here first.
+ * Tells whether the process lives, and whether it can serve; `false`, and nothing is done, when the request is no probe.
+ * Never waits, not for Express either: whoever starts a node asks here first.
  */
-export class Probes {
-  static readonly paths = ['/', '/livez', '/health', '/readyz'];
-  readonly #probed: Probed;
+export function serveProbe(
+  node: ServingNode,
+  { method, url = '' }: IncomingMessage,
+  response: ServerResponse,
+): boolean {
+  const [path = '', query] = url.split('?');
+  if ((method !== 'GET' && method !== 'HEAD') || !PROBE_PATHS.includes(path)) return false;
+  if (path === '/') send(response, greeting(node));
+  else if (path === '/readyz') send(response, readiness(node, new URLSearchParams(query)));
+  else send(response, jsonReply(200, { live: true }));
+  return true;
+}
 
-  constructor(probed: Probed) {
-    this.#probed = probed;
-  }
+function greeting({ group, info: { version } }: ServingNode): Reply {
+  const { id, role, term } = group.status();
+  return jsonReply(200, { name: 'RRMQ', version, node: id, role: roleOnTheWire[role], term });
+}
 
-  /** Answers a GET or HEAD of a probe; `false`, and nothing is done, for all others. */
-  serve({ method, url = '' }: IncomingMessage, response: ServerResponse): boolean {
-    if (method !== 'GET' && method !== 'HEAD') return false;
-    const [path = '', query] = url.split('?');
-    if (!Probes.paths.includes(path)) return false;
-    if (path === '/') send(response, jsonReply(200, this.#greeting()));
-    else if (path === '/readyz') send(response, this.#readiness(new URLSearchParams(query)));
-    else send(response, jsonReply(200, '{"live":true}'));
-    return true;
-  }
+function readiness({ group, admin, info }: ServingNode, query: URLSearchParams): Reply {
+  const checks = readinessChecks(group.status(), admin.gauges(), info.health?.());
+  const reason = checks.find(({ ok, blocks }) => !ok && blocks)?.detail;
+  const body = { ready: reason === undefined, reason };
+  return jsonReply(body.ready ? 200 : 503, query.has('verbose') ? { ...body, checks } : body);
+}
 
-  #greeting(): string {
-    const { group, node } = this.#probed;
-    const { id, role, term } = group.status();
-    const { version } = node;
-    return JSON.stringify({ name: 'RRMQ', version, node: id, role: roleOnTheWire[role], term });
-  }
+/** One question that `/readyz?verbose` answers. */
+interface Check {
+  readonly name: string;
+  readonly ok: boolean;
+  /** The node is not ready while this is wrong; the rest is for people, who have time to act. */
+  readonly blocks: boolean;
+  readonly detail: string | undefined;
+}
 
-  #readiness(query: URLSearchParams): Reply {
-    const { group, admin, node } = this.#probed;
-    const checks = readinessChecks(group.status(), admin.gauges(), node.health?.());
-    const reason = checks.find(({ ok, blocks }) => !ok && blocks)?.detail;
-    const ready = reason === undefined;
-    const verdict = ready ? { ready } : { ready, reason };
-    const body = JSON.stringify(query.has('verbose') ? { ...verdict, checks } : verdict);
-    return jsonReply(ready ? 200 : 503, body);
-  }
+/** A durable write that takes longer holds up every answer; the log tells of `slow-disk` from half a second on. */
+const SYNC_MS_MAX = 1_000;
+
+/** A member that lacks more counts as one that has not caught up. */
+const LAG_ENTRIES_MAX = 1_000;
+
+/**
+ * In the order in which they matter: the first one that blocks and fails is the reason. A full disk or a slow one does not
+ * block: the other nodes are no better then, and what gives room back must get through.
+ */
+function readinessChecks(
+  status: GroupStatus,
+  gauges: GroupGauges,
+  trouble: string | undefined,
+): Check[] {
+  return [
+    check('peers', true, trouble),
+    check('leader', true, leaderTrouble(status)),
+    check('quorum', false, quorumTrouble(status, gauges)),
+    check('log', false, logTrouble(gauges)),
+    check('disk', false, diskTrouble(gauges)),
+    check('lag', false, lagTrouble(gauges)),
+    // Not among the questions that are always answered: few nodes could.
+    ...(gauges.differingClocks.length === 0 ? [] : [check('clocks', false, clockTrouble(gauges))]),
+  ];
+}
+
+function check(name: string, blocks: boolean, trouble: string | undefined): Check {
+  return { name, ok: trouble === undefined, blocks, detail: trouble };
+}
+
+function leaderTrouble({ ready, role }: GroupStatus): string | undefined {
+  if (ready) return undefined;
+  return role === 'leader' ? 'no quorum confirms this leader' : 'no leader is known';
+}
+
+/** What only the leader sees. */
+function quorumTrouble(
+  { id, role, configuration }: GroupStatus,
+  { peers }: GroupGauges,
+): string | undefined {
+  const silent = peers.filter(({ id: peer, live }) => !live && configuration.voters.includes(peer));
+  if (role !== 'leader' || silent.length === 0) return undefined;
+  const names = silent.map((peer) => peer.id).join(', ');
+  const there = new Set([id, ...peers.filter(({ live }) => live).map((peer) => peer.id)]);
+  const mayLose = [...there].every((lost) =>
+    isQuorum(configuration, (voter) => voter !== lost && there.has(voter)),
+  );
+  const more = mayLose ? 'one more may fail' : 'if one more fails nothing is committed';
+  return `node ${names} does not answer: ${more}`;
+}
+
+function logTrouble({ syncMsMax }: GroupGauges): string | undefined {
+  if (syncMsMax <= SYNC_MS_MAX) return undefined;
+  return `a durable write took ${Math.round(syncMsMax)} ms in the last minute`;
+}
+
+function diskTrouble({ hasRoom, freeBytes }: GroupGauges): string | undefined {
+  if (hasRoom) return undefined;
+  const free = freeBytes === undefined ? '' : `: ${freeBytes} bytes are free`;
+  return `there is no room for more messages${free}`;
+}
+
+/** What only the leader sees. */
+function clockTrouble({ differingClocks }: GroupGauges): string {
+  const each = differingClocks.map(
+    ({ id, aheadMs }) => `node ${id} by ${Math.round(aheadMs / 1000)} s`,
+  );
+  return `clocks differ from those of the other nodes: ${each.join(', ')}`;
+}
+
+/** A leader sees who lags; others only that they have much to execute. */
+function lagTrouble({ committed, applied, peers }: GroupGauges): string | undefined {
+  const own = committed - applied;
+  if (own > LAG_ENTRIES_MAX) return `${own} committed entries are not executed here yet`;
+  const last = peers.find(({ live, lagEntries }) => live && lagEntries > LAG_ENTRIES_MAX);
+  return last && `node ${last.id} lacks ${last.lagEntries} entries`;
 }

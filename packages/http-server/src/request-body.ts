@@ -1,13 +1,7 @@
-import type { IncomingMessage } from 'node:http';
-import { FastHttpRequest } from './fast-http/fast-http-request.ts';
-
-/** How a body arrived. */
-export type ArrivedBody =
-  | { readonly kind: 'whole'; readonly bytes: Buffer }
-  /** Longer than allowed; the rest is not read. */
-  | { readonly kind: 'too-large' }
-  /** Too much is arriving at once; the rest is not read. */
-  | { readonly kind: 'no-room' };
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { headers } from '@rrmq/contract';
+import { FastHttpRequest } from './fast-http/request.ts';
+import { Refusal } from './reply.ts';
 
 /** Bytes of bodies that have arrived in part, over all connections of a node. */
 export interface BodyBudget {
@@ -15,80 +9,97 @@ export interface BodyBudget {
   readonly bytesMax: number;
 }
 
+export const NO_ROOM = new Refusal(
+  'overloaded',
+  'too many request bodies are arriving at once',
+  [],
+  'upload',
+);
+
+export const tooLarge = (bytesMax: number): Refusal =>
+  new Refusal('body-too-large', `the body is larger than ${bytesMax} bytes`, [], 'upload');
+
+export const limited = (body: Buffer, bytesMax: number): Buffer | Refusal =>
+  body.length > bytesMax ? tooLarge(bytesMax) : body;
+
 /**
  * Collects the body of a request and calls `done` once; never when the client goes away before it is whole. Memory is
- * bounded by `bytesMax` per request and by `bodyBudget` for all.
+ * bounded by `bytesMax` for each request and by `budget` for all: beyond either the rest is not read.
  */
-export class RequestBody {
-  readonly #request: IncomingMessage;
-  readonly #bodyBudget: BodyBudget;
-  readonly #done: (body: ArrivedBody) => void;
-  #chunks: Buffer[] = [];
-  #bytes = 0;
-  #announced: number | undefined;
-  #over = false;
-
-  constructor(request: IncomingMessage, bodyBudget: BodyBudget, done: (body: ArrivedBody) => void) {
-    this.#request = request;
-    this.#bodyBudget = bodyBudget;
-    this.#done = done;
-  }
-
-  collect(bytesMax: number): void {
-    if (this.#request instanceof FastHttpRequest) {
-      const { whole } = this.#request;
-      return this.#finish(
-        whole.length > bytesMax ? { kind: 'too-large' } : { kind: 'whole', bytes: whole },
-      );
-    }
-    const { 'content-length': length } = this.#request.headers;
-    if (length !== undefined) {
-      this.#announced = Number(length);
-      if (this.#announced > bytesMax) return this.#finish({ kind: 'too-large' });
-      if (this.#announced === 0) return this.#finish({ kind: 'whole', bytes: Buffer.alloc(0) });
-    } else {
-      this.#request.on('end', () => this.#finish({ kind: 'whole', bytes: this.#joined() }));
-    }
-    this.#request.on('data', (chunk: Buffer) => this.#take(chunk, bytesMax));
-    return undefined;
-  }
-
-  /** Mostly a body comes in one piece, and nothing more is to be waited for. */
-  #take(chunk: Buffer, bytesMax: number): void {
-    if (this.#over) return;
-    if (this.#chunks.length === 0) {
-      if (chunk.length === this.#announced) return this.#finish({ kind: 'whole', bytes: chunk });
-      this.#request.on('close', () => this.#release());
-    }
-    this.#chunks.push(chunk);
-    this.#bytes += chunk.length;
-    this.#bodyBudget.bytes += chunk.length;
-    if (this.#bytes > bytesMax) this.#finish({ kind: 'too-large' });
-    else if (this.#bodyBudget.bytes > this.#bodyBudget.bytesMax) this.#finish({ kind: 'no-room' });
-    else if (this.#bytes === this.#announced) {
-      this.#finish({ kind: 'whole', bytes: this.#joined() });
-    }
-  }
-
-  #joined(): Buffer {
-    return Buffer.concat(this.#chunks);
-  }
-
-  #finish(body: ArrivedBody): void {
-    if (this.#over) return;
-    this.#release();
-    this.#done(body);
-  }
-
-  #release(): void {
-    this.#over = true;
-    this.#bodyBudget.bytes -= this.#bytes;
-    this.#bytes = 0;
-    this.#chunks = [];
-  }
+export function readBody(
+  request: IncomingMessage,
+  budget: BodyBudget,
+  bytesMax: number,
+  done: (body: Buffer | Refusal) => void,
+): void {
+  if (request instanceof FastHttpRequest) return done(limited(request.whole, bytesMax));
+  const announced = Number(request.headers['content-length']);
+  if (announced > bytesMax) return done(tooLarge(bytesMax));
+  if (announced === 0) return done(Buffer.alloc(0));
+  let chunks: Buffer[] | undefined = [];
+  let bytes = 0;
+  const finish = (body?: Buffer | Refusal): void => {
+    if (chunks === undefined) return;
+    chunks = undefined;
+    budget.bytes -= bytes;
+    if (body !== undefined) done(body);
+  };
+  if (Number.isNaN(announced)) request.on('end', () => finish(chunks && Buffer.concat(chunks)));
+  request.on('data', (chunk: Buffer) => {
+    if (chunks === undefined) return;
+    // Most bodies come in one piece.
+    if (chunk.length === announced) return finish(chunk);
+    if (chunks.length === 0) request.on('close', () => finish());
+    chunks.push(chunk);
+    bytes += chunk.length;
+    budget.bytes += chunk.length;
+    if (bytes > bytesMax) finish(tooLarge(bytesMax));
+    else if (budget.bytes > budget.bytesMax) finish(NO_ROOM);
+    else if (bytes === announced) finish(Buffer.concat(chunks));
+  });
 }
 
+export const isArriving = (request: IncomingMessage): boolean =>
+  !request.complete && hasBody(request);
+
 /** Whether a body belongs to this request, and has perhaps not arrived yet. */
-export function hasBody({ headers }: IncomingMessage): boolean {
-  return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0;
+export function hasBody({ headers: given }: IncomingMessage): boolean {
+  return given['transfer-encoding'] !== undefined || Number(given['content-length'] ?? 0) > 0;
+}
+
+/** Between two signs that a body is arriving, in ms: clients wait for them as long as for answers, 1.5 s by default. */
+const SIGN_MS = 500;
+
+const PROGRESS = headers.progress.toLowerCase();
+
+const TOO_LATE = 'HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n';
+
+/**
+ * A body may take as long as it needs to arrive: only when nothing comes for `idleMs` is it given up. A client that asks for it is told
+ * meanwhile that the body is arriving: what it has sent may lie in buffers for long, in its own system and on the way.
+ */
+export function watchUpload(
+  request: IncomingMessage,
+  response: ServerResponse,
+  idleMs: number,
+): void {
+  const { socket } = request;
+  request.setTimeout(idleMs, () => {
+    if (response.headersSent) socket.destroy();
+    else socket.end(TOO_LATE, () => socket.destroy());
+  });
+  const signs =
+    request.headers[PROGRESS] === undefined ? undefined : setInterval(giveSign, SIGN_MS).unref();
+  let { bytesRead } = socket;
+  function giveSign(): void {
+    if (socket.bytesRead === bytesRead || response.headersSent) return;
+    ({ bytesRead } = socket);
+    response.writeProcessing();
+  }
+  request.once('end', () => {
+    clearInterval(signs);
+    // After the answer the time for the next request has begun.
+    if (!response.writableFinished) socket.setTimeout(0);
+  });
+  request.once('close', () => clearInterval(signs));
 }

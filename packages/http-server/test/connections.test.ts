@@ -1,12 +1,12 @@
-import { PEER_PROTOCOL } from '@rrmq/raft';
 import { once } from 'node:events';
 import { Agent, type ClientRequest, type IncomingMessage, get } from 'node:http';
 import { Agent as TlsAgent, get as getByTls } from 'node:https';
 import { type Socket, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { defaultHttpLimits } from '../src/http-limits.ts';
-import { HttpPort } from '../src/http-port.ts';
+import { PEER_PROTOCOL } from '@rrmq/raft';
+import { defaultHttpLimits } from '../src/limits.ts';
+import { HttpPort } from '../src/port.ts';
 import { testCertificate, testKey } from './test-certificate.ts';
 
 const LIMIT = 2;

@@ -4,9 +4,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { assert, asyncProperty, integer, uniqueArray } from 'fast-check';
 import { nodeId } from '@rrmq/raft';
-import { FastHttpRequest } from '../src/fast-http/fast-http-request.ts';
+import { assert, asyncProperty, integer, uniqueArray } from 'fast-check';
+import { FastHttpRequest } from '../src/fast-http/request.ts';
 import { type NodeUnderTest, received, startNode } from './node-under-test.ts';
 
 const STARTED = 'http.server.request.start';

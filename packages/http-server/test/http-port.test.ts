@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { type AddressInfo, type Socket, connect, createServer } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
-import { defaultHttpLimits } from '../src/http-limits.ts';
-import { HttpPort } from '../src/http-port.ts';
+import { defaultHttpLimits } from '../src/limits.ts';
+import { HttpPort } from '../src/port.ts';
 
 const TCP_TABLE = '/proc/net/tcp';
 const CLIENTS = 1_000;
@@ -57,5 +57,21 @@ onLinux('a port', () => {
     expect(await answer.text()).toBe('served');
     await port.stop();
     await expect(fetch(`http://127.0.0.3:${address.port}/`)).rejects.toThrow('fetch failed');
+  });
+
+  it('leaves nothing listening when it is stopped amid its listens, or before them', async () => {
+    const port = new HttpPort((_, response) => response.end(), defaultHttpLimits);
+    const other = new HttpPort((_, response) => response.end(), defaultHttpLimits);
+    const address = await other.listen(0, '127.0.0.1');
+    const listens = Promise.allSettled([
+      port.listen(address.port, '127.0.0.2'),
+      port.listenAlso(address.port, '127.0.0.3'),
+    ]);
+    await port.stop();
+    expect(await listens).toMatchObject([{ status: 'rejected' }, { value: false }]);
+    await expect(port.listen(address.port, '127.0.0.2')).rejects.toThrow('stopped');
+    expect(await other.listenAlso(address.port, '127.0.0.2')).toBe(true);
+    expect(await other.listenAlso(address.port, '127.0.0.3')).toBe(true);
+    await other.stop();
   });
 });

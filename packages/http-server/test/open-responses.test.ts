@@ -2,7 +2,7 @@ import { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { expect, test } from '@jest/globals';
 import * as fc from 'fast-check';
-import { OpenResponses } from '../src/open-responses.ts';
+import { OpenResponses } from '../src/connections.ts';
 
 test('Open responses are those that were added and not deleted since', () => {
   fc.assert(

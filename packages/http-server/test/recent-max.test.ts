@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { RecentMax } from '../src/metrics/recent-max.ts';
+import { RecentMax } from '../src/metrics/event-loop-watch.ts';
 
 it('the largest recent value is forgotten after a minute, and nothing before 50 s', () => {
   const recent = new RecentMax();

@@ -1,4 +1,4 @@
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, type Server, createServer } from 'node:net';
 import { type ProblemCode, type V1EndpointName, v1Endpoints } from '@rrmq/contract';
 import { CLIENT_TOKENS_MAX, encodeCommand } from '@rrmq/queue';
 import {
@@ -45,14 +45,16 @@ const broken: Trial = {
 };
 
 /** The leader is another node, which breaks off whatever it is sent. */
-async function followFaithless({ group }: NodeUnderTest): Promise<void> {
-  const leader = createServer((socket) => socket.once('data', () => socket.destroy())).unref();
+async function followFaithless({ group, server }: NodeUnderTest): Promise<Server> {
+  const leader = createServer((socket) => socket.once('data', () => socket.destroy()));
+  server.external.server.once('close', () => leader.close());
   await new Promise<void>((resolve) => {
     leader.listen(0, '127.0.0.1', resolve);
   });
   const { port } = leader.address() as AddressInfo;
   const address = { ip: '127.0.0.1', port, internalPort: port };
   group.overrides = { role: 'follower', leader: { id: nodeId(2), address } };
+  return leader;
 }
 
 /** A backup is under way into the queue itself: the group of these tests keeps restores from it. */
@@ -82,10 +84,7 @@ const common: Trials = {
   forbidden: { prepare: withToken, headers: strangerHeaders },
   'page-not-allowed': { headers: { Origin: 'https://elsewhere.example' } },
   'leader-unreachable': {
-    prepare: ({ group }) => {
-      const address = { ip: '127.0.0.1', port: 1, internalPort: 1 };
-      group.overrides = { role: 'follower', leader: { id: nodeId(2), address } };
-    },
+    prepare: async (node) => (await followFaithless(node)).close(),
     headers: { 'RRMQ-Forward': 'always', 'RRMQ-Timeout-Ms': '100' },
   },
   'admin-token-required': { headers: { Via: '1.1 proxy' } },
@@ -154,7 +153,7 @@ const membership: Trials = {
   'shutting-down': membershipRefused('stopping'),
   overloaded: {
     limits: { forwardsMax: 0 },
-    prepare: ({ group }) => group.follow(),
+    prepare: followFaithless,
     headers: { 'RRMQ-Forward': 'always' },
   },
   'not-committed-in-time': {

@@ -1,9 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { bufferOf } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { parseBySchema, parseMessage } from '../src/calls/messages/new-messages.ts';
-import { usualMessages } from '../src/calls/messages/usual-messages.ts';
+import { parseBySchema, parseMessage } from '../src/calls/new-messages.ts';
+import { usualMessages } from '../src/calls/usual-messages.ts';
 import { parsePublish } from '../src/json/parse-json.ts';
+import { Refusal } from '../src/reply.ts';
 
 const text = fc.oneof(
   { weight: 8, arbitrary: fc.string({ minLength: 1, maxLength: 70 }) },
@@ -38,7 +39,7 @@ describe('messages whose fields are usual ones', () => {
         const usual = usualMessages(messagesOf({ messages }));
         if (usual === undefined) return;
         taken += 1;
-        expect(bySchema.map(withText)).toEqual(usual.map((value) => withText({ ok: true, value })));
+        expect(bySchema.map(withText)).toEqual(usual.map(withText));
       }),
       { numRuns: 3000 },
     );
@@ -59,8 +60,8 @@ describe('messages whose fields are usual ones', () => {
 
 /** Bodies are pieces of what was sent: what stands around them does not matter. */
 function withText(result: ReturnType<typeof parseBySchema>): unknown {
-  if (!result.ok) return result;
-  return { ...result.value, body: bufferOf(result.value.body).toString() };
+  if (result instanceof Refusal) return result;
+  return { ...result, body: bufferOf(result.body).toString() };
 }
 
 function parsed(body: unknown): unknown {

@@ -53,3 +53,15 @@ describe('A parameter', () => {
     });
   });
 });
+
+describe('A patch of settings', () => {
+  it.each([
+    ['[]', 'the body must be an object'],
+    ['{"__proto__":1}', 'the body must not have "__proto__"'],
+  ])('%s is refused in words', async (body, detail) => {
+    await using topic = await TopicCalls.start();
+    const head = { 'Content-Type': 'application/json' };
+    const { text } = await topic.node.call('PATCH', '/v1/topics/orders', body, head);
+    expect(json(text)).toMatchObject({ code: 'invalid-body', detail });
+  });
+});

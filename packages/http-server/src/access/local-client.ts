@@ -1,7 +1,8 @@
+import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
-import { type Socket, isIPv4 } from 'node:net';
+import { type Socket, isIP, isIPv4 } from 'node:net';
+import { hostname } from 'node:os';
 import { type ClientProcess, clientProcessOf } from './client-process.ts';
-import { isOwnHostName } from './own-host-names.ts';
 
 /** What a proxy or a browser adds: then whoever asks may be anywhere. */
 const indirectHeaders = [
@@ -18,7 +19,7 @@ const indirectHeaders = [
  * Where a call comes from: a program on this machine that asks for itself, somebody elsewhere, or somebody through a web page or
  * a proxy. `hidden`: the first or the last of these.
  */
-export type Origin = 'local' | 'distant' | 'indirect' | 'hidden';
+type Origin = 'local' | 'distant' | 'indirect' | 'hidden';
 
 /** Tells operators on the node's own machine from everybody else, by what can be known without a token. */
 export class LocalClients {
@@ -52,4 +53,27 @@ function isFromHere({ remoteAddress = '', localAddress }: Socket): boolean {
     (isIPv4(ip) ? ip.startsWith('127.') : ip === '::1') ||
     (ip !== '' && remoteAddress === localAddress)
   );
+}
+
+/**
+ * Whether a `Host` names this machine so that no stranger can have made it do so: by an address, or by a name that was given
+ * here. Anybody can let a name of his own point here, and show a web page under it.
+ */
+export function isOwnHostName(host: string): boolean {
+  const name = host.replace(/:\d+$/, '').replace(/\.$/, '').toLowerCase();
+  const isAddress = name.startsWith('[') || isIP(name) !== 0;
+  if (isAddress || name === 'localhost' || name.endsWith('.localhost')) return true;
+  const own = hostname().toLowerCase();
+  const [short = own] = own.split('.');
+  return [own, short, `${short}.local`].includes(name) || namesOfHostsFile().includes(name);
+}
+
+/** The names in `/etc/hosts`: whoever may write that file owns the machine. */
+function namesOfHostsFile(): string[] {
+  try {
+    const lines = readFileSync('/etc/hosts', 'utf8').split('\n');
+    return lines.flatMap((line) => line.replace(/#.*/, '').toLowerCase().split(/\s+/).slice(1));
+  } catch {
+    return [];
+  }
 }

@@ -1,13 +1,23 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { type Access, headers as headerNames } from '@rrmq/contract';
 import cors from 'cors';
-import { isOwnHostName } from './own-host-names.ts';
+import { isOwnHostName } from './local-client.ts';
 
 /** Names and numbers are told to whoever asks: a page of another site cannot read them anyway. */
 const HARMLESS: ReadonlySet<Access> = new Set(['open', 'any-token']);
 
+const { error, leader, duplicate, index, preferenceApplied } = headerNames;
 /** What scripts may read of an answer, beside what browsers show them always. */
-const exposed = ['ETag', 'Location', 'Retry-After', ...answerHeaders()];
+const exposed = [
+  'ETag',
+  'Location',
+  'Retry-After',
+  error,
+  leader,
+  duplicate,
+  index,
+  preferenceApplied,
+];
 
 /** Browsers ask so often at most whether a page may call. */
 const ASKED_AGAIN_S = 600;
@@ -46,7 +56,7 @@ export class WebPages {
   }
 
   /** Whether a page asks, without a token, for what it must not have. */
-  isStrange(headers: IncomingHttpHeaders, access: Access): boolean {
+  isForeign(headers: IncomingHttpHeaders, access: Access): boolean {
     if (HARMLESS.has(access)) return false;
     const { host = '', origin, referer } = headers;
     if (origin !== undefined && this.#isAllowed(origin)) return false;
@@ -74,8 +84,3 @@ const isBrowser = (headers: IncomingHttpHeaders): boolean =>
 
 const hostOf = (url = ''): string | undefined =>
   URL.canParse(url) ? new URL(url).host : undefined;
-
-function answerHeaders(): string[] {
-  const { error, leader, duplicate, index, preferenceApplied } = headerNames;
-  return [error, leader, duplicate, index, preferenceApplied];
-}

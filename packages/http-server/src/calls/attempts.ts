@@ -1,82 +1,125 @@
-import type { QueueResult } from '@rrmq/queue';
-import type { Outcome, RefusalReason } from '@rrmq/raft';
-import { type SeedCall, NOT_COMMITTED_IN_TIME } from '../seed-call.ts';
+import {
+  type Command,
+  type PlainCommand,
+  type Publish,
+  type QueueResult,
+  commandEffect,
+  encodeCommand,
+} from '@rrmq/queue';
+import { type LogTime, NotInLog, type Outcome, type RefusalReason } from '@rrmq/raft';
+import type { Answer, Call } from '../call.ts';
+import {
+  NOT_COMMITTED_IN_TIME,
+  groupRefusal,
+  leadershipMoved,
+  queueRefusals,
+} from '../refusals.ts';
 import type { Reply } from '../reply.ts';
-import { groupRefusal } from './refusals.ts';
-import type { SeedNode } from './seed-node.ts';
 
-/** `NOT_COMMITTED_IN_TIME` as another object: the answer to a call whose outcome nobody can wait for. */
-const KNOWN_TOO_LATE: Reply = { ...NOT_COMMITTED_IN_TIME };
+/**
+ * The steps that handlers are made of. Each takes what comes next as `then`; a reply that `then` returns answers the call.
+ * They use callbacks, since promises would cost each call several turns.
+ */
 
-/** Offers a command to the group; `end` is called once, later. */
-export type Offer = (end: (outcome: Outcome<QueueResult>) => void) => void;
+type Success<Kind> = Extract<QueueResult, { readonly ok: true; readonly kind: Kind }>;
 
-/** Offers a command and answers the call: `replyTo` says how, once it was executed; `undefined`: the call goes on. */
+/** Proposes a command under the call's idempotency key. `then` gets its success, of this `kind`; a refusal is the answer. */
+export function commit<Kind extends Success<string>['kind']>(
+  call: Call,
+  command: PlainCommand,
+  kind: Kind,
+  then: (result: Success<Kind>, at: LogTime) => Answer,
+): undefined {
+  const { key } = call;
+  propose(call, key === undefined ? command : { kind: 'once', key, command }, (result, at) => {
+    if (!result.ok) return queueRefusals[result.code];
+    if (result.kind !== kind) throw new TypeError(`${command.kind} ended as ${result.kind}`);
+    return then(result as Success<Kind>, at);
+  });
+}
+
+/** Proposes a command as it is. `then` gets its result, success or refusal, and the log's time when it was applied. */
 export function propose(
-  node: SeedNode,
-  call: SeedCall,
-  offer: Offer,
-  replyTo: (result: QueueResult) => Reply | undefined,
-): void {
-  call.late = NOT_COMMITTED_IN_TIME;
+  call: Call,
+  command: Command,
+  then: (result: QueueResult, at: LogTime) => Answer,
+): undefined {
+  const { group, publishes, receives } = call.node;
   const end = (outcome: Outcome<QueueResult>): void => {
-    switch (outcome.kind) {
-      case 'committed': {
-        const reply = replyTo(outcome.result);
-        return reply === undefined ? undefined : answerDone(node, call, reply);
-      }
-      case 'unknown':
-        return call.answer(NOT_COMMITTED_IN_TIME);
-      case 'refused':
-        return refuse(node, call, outcome.reason, () => propose(node, call, offer, replyTo));
-      default:
-        return outcome satisfies never;
-    }
+    if (outcome.kind === 'committed') call.answer(then(outcome.result, outcome.at));
+    else if (outcome.kind === 'unknown') call.answer(NOT_COMMITTED_IN_TIME);
+    else retryOrRefuse(call, outcome.reason, () => propose(call, command, then));
   };
-  offer(end);
+  call.heldBy = undefined;
+  if (command.kind === 'publish') publishes.publish(command, end);
+  else group.propose(encodeCommand(command), end, commandEffect(command));
+  const plain = command.kind === 'once' ? command.command : command;
+  if (plain.kind === 'publish') receives.publishing(plain.topic, readyAtOnce(plain));
 }
 
 /**
- * Answers a call that was executed. When it was repeated, its outcome may be what another leader has done long ago: it is told
- * only if this node still leads.
+ * Goes on when a quorum has confirmed the leader after the call came, and this node, leader or not, shows all that was
+ * committed before. A refusal for what the state lacks, or has already, is given only after that.
  */
-function answerDone(node: SeedNode, call: SeedCall, reply: Reply): void {
-  if (!call.isRepeated || call.answered) return call.answer(reply);
-  call.late = KNOWN_TOO_LATE;
-  return node.group.read(({ kind }) =>
-    call.answer(kind === 'ready' ? reply : NOT_COMMITTED_IN_TIME),
-  );
-}
-
-/**
- * Goes on with `then` when this node was confirmed as the leader after the call came, and shows all that was committed
- * before. A refusal for what the state lacks, or has already, is given only after that.
- */
-export function confirm(node: SeedNode, call: SeedCall, then: () => void): void {
-  call.late = NOT_COMMITTED_IN_TIME;
-  node.group.read((outcome) => {
+export function confirm(call: Call, then: () => Answer): undefined {
+  call.heldBy = undefined;
+  call.node.group.read((outcome) => {
     // Nothing is begun for a caller who was answered.
-    if (call.answered) call.answer(NOT_COMMITTED_IN_TIME);
-    else if (outcome.kind === 'ready') then();
-    else refuse(node, call, outcome.reason, () => confirm(node, call, then));
+    if (call.isAnswered) call.onLateOutcome?.();
+    else if (outcome.kind === 'ready') call.answer(then());
+    else retryOrRefuse(call, outcome.reason, () => confirm(call, then));
   });
 }
 
-/** Tries again in a moment, unless the call was answered meanwhile; `late` is what its deadline says until then. */
-export function tryAgainSoon(node: SeedNode, call: SeedCall, late: Reply, again: () => void): void {
-  call.late = late;
-  node.leaderChanges.next(() => {
-    if (call.answered) call.answer(late);
-    else again();
-  });
+/** Refuses an unknown topic without a log entry, unless the log may remember the call's key. */
+export function withTopic(call: Call, topic: string, then: () => Answer): Answer {
+  const { queue } = call.node;
+  if (call.key !== undefined || queue.has(topic)) return then();
+  return confirm(call, () => (queue.has(topic) ? then() : queueRefusals['unknown-topic']));
 }
 
-/**
- * Nothing was appended. Where it is known in a moment who leads, clients need not ask again themselves. Other refusals are
- * final.
- */
-function refuse(node: SeedNode, call: SeedCall, reason: RefusalReason, again: () => void): void {
-  const reply = groupRefusal(reason, node.group.status(), node.scheme);
-  if (node.leaderChanges.mayHelp(reason)) tryAgainSoon(node, call, reply, again);
-  else call.answer(reply);
+/** Gives a confirmed answer about a topic that may take several turns, and no log entry. */
+export async function answerDryRun(
+  call: Call,
+  topic: string,
+  then: () => Promise<Reply>,
+): Promise<Reply> {
+  await new Promise<void>((resolve) =>
+    confirm(call, (): undefined => {
+      resolve();
+    }),
+  );
+  try {
+    return call.node.queue.has(topic) ? await then() : queueRefusals['unknown-topic'];
+  } catch (error) {
+    if (!(error instanceof NotInLog)) throw error;
+    // Since it began, this node has fallen behind another leader, whose snapshot replaces the state.
+    return leadershipMoved(call.node);
+  }
+}
+
+/** Goes on when a purge is over: it takes many entries, and what they discard is nobody's from the first one on. */
+export function afterPurge(call: Call, isPurging: () => boolean, then: () => Answer): Answer {
+  return isPurging() ? retrySoon(call, () => afterPurge(call, isPurging, then)) : then();
+}
+
+/** Tries again in a moment, if somebody still waits. `heldBy`: why not now. */
+export function retrySoon(call: Call, again: () => Answer, heldBy?: Reply): undefined {
+  call.heldBy = heldBy;
+  call.node.leaderChanges.next(() => (call.isOver ? call.onLateOutcome?.() : call.answer(again())));
+}
+
+/** The group appended nothing. A change of leader is waited for; other refusals are final. */
+function retryOrRefuse(call: Call, reason: RefusalReason, again: () => Answer): void {
+  const refusal = groupRefusal(call, reason);
+  if (call.node.leaderChanges.mayHelp(reason)) retrySoon(call, again, refusal);
+  else call.answer(refusal);
+}
+
+/** How many messages of a publish may be received as soon as it is executed. */
+export function readyAtOnce({ messages }: Publish): number {
+  return messages.reduce(
+    (sum, { delayMs = 0, deliverAt }) => sum + (delayMs > 0 || deliverAt !== undefined ? 0 : 1),
+    0,
+  );
 }

@@ -1,10 +1,10 @@
 import type { NodeEvent } from '@rrmq/raft';
-import { accessProblem } from '../access/access-refusal.ts';
+import type { Answer, Call } from '../call.ts';
 import { EventStream } from '../event-stream.ts';
-import { problem } from '../reply.ts';
-import type { V1StreamCall } from '../v1-call.ts';
-import { clusterView, memberViews } from './cluster-view.ts';
-import type { V1Node } from './v1-node.ts';
+import { groupRefusals } from '../refusals.ts';
+import { Refusal } from '../reply.ts';
+import type { ServingNode } from '../serving-node.ts';
+import { clusterView, memberViews } from './cluster.ts';
 
 /** Clients that watch one node: dashboards and alarms are few, and each event is written to all of them. */
 const WATCHERS_MAX = 100;
@@ -30,8 +30,7 @@ const told: ReadonlySet<NodeEvent['kind']> = new Set([
   'store-full',
 ] as const satisfies NodeEvent['kind'][]);
 
-const TOO_MANY = problem('overloaded', `${WATCHERS_MAX} clients watch this node already`);
-const STOPPING = problem('shutting-down', 'this node is stopping');
+const TOO_MANY = new Refusal('overloaded', `${WATCHERS_MAX} clients watch this node already`);
 
 /** `GET /v1/cluster/events`, for one node: what it sees, as it happens. */
 export class ClusterEvents {
@@ -40,22 +39,21 @@ export class ClusterEvents {
   #stopped = false;
 
   /** Begins with the event `status`, which is what `GET /v1/cluster` says. */
-  open(node: V1Node, call: V1StreamCall): void {
-    if (this.#stopped) return call.answer(STOPPING);
-    if (this.#streams.size >= WATCHERS_MAX) return call.answer(TOO_MANY);
+  open(call: Call): Answer {
+    const { node } = call;
+    if (this.#stopped) return groupRefusals.stopping;
+    if (this.#streams.size >= WATCHERS_MAX) return TOO_MANY;
     const status = JSON.stringify(clusterView(node));
-    const stream = new EventStream(call.response, node.keepAlives, node.idleMs);
+    const stream = new EventStream(call.response, node.keepAlives, node.limits.streamIdleMs);
     this.#endWatch ??= node.admin.watch((event) => this.#tell(node, event));
     this.#streams.add(stream);
-    const unwatch = node.openCalls.add(call.request, (why) => {
-      stream.send('end', String(accessProblem(why).body));
-      stream.end();
-    });
+    const unwatch = node.openCalls.add(call.request, (why) => stream.end(why));
     call.onOver(() => {
       unwatch();
       this.#leave(stream);
     });
     stream.send('status', status);
+    return undefined;
   }
 
   /** Clients come back by themselves, to a node that runs. */
@@ -64,7 +62,7 @@ export class ClusterEvents {
     for (const stream of this.#streams) stream.end();
   }
 
-  #tell(node: V1Node, event: NodeEvent): void {
+  #tell(node: ServingNode, event: NodeEvent): void {
     if (!told.has(event.kind)) return;
     const data = JSON.stringify({ at: new Date().toISOString(), ...dataOf(node, event) });
     for (const stream of this.#streams) {
@@ -82,7 +80,7 @@ export class ClusterEvents {
 }
 
 /** What clients are told of an event: its fields as in the log, but leader and members as `GET /v1/cluster` has them. */
-function dataOf(node: V1Node, event: NodeEvent): object {
+function dataOf(node: ServingNode, event: NodeEvent): object {
   const { kind, ...fields } = event;
   switch (kind) {
     case 'role-changed':

@@ -1,71 +1,124 @@
-import { headers, parseProducerHeaders } from '@rrmq/contract';
-import type { ProducerStep, QueueResult } from '@rrmq/queue';
-import type { SeedCall } from '../seed-call.ts';
-import { type Reply, SUCCESS, jsonReply, refusal } from '../reply.ts';
-import { type Offer, confirm, propose } from './attempts.ts';
-import { type Parsed, fieldsOf, parseTopicName } from './parsing.ts';
-import { queueRefusals } from './refusals.ts';
-import type { SeedNode } from './seed-node.ts';
+import { BYTES_CODING, headers, listsBytesCoding } from '@rrmq/contract';
+import { type Published, type QueueView, messageId } from '@rrmq/queue';
+import type { LogTime } from '@rrmq/raft';
+import type { Call } from '../call.ts';
+import { type Clocks, timeText } from '../json/message-text.ts';
+import { MINIMAL_APPLIED, parseProducer, wantsMinimal } from '../parameters.ts';
+import { Refusal, type Reply, invalidParameter, jsonTextReply } from '../reply.ts';
+import type { Handlers } from '../v1-dialect.ts';
+import { commit, withTopic } from './attempts.ts';
+import { checkDeliverAt, isList, parseMessages, traced } from './new-messages.ts';
+import { publishLines } from './publish-lines.ts';
 
-const DUPLICATE = jsonReply(200, '{"success":true}', [headers.duplicate, 'true']);
-const NO_TEXT = refusal('invalid-body', 'the message is missing, or is no string');
-const WITHOUT_PRODUCER: Parsed<undefined> = { ok: true, value: undefined };
+const TWO_WAYS = invalidParameter(
+  'Producer-* headers tell repetitions apart already: dedupId must not be given beside them',
+);
 
-/** `PUT /message {"topic","message"}`, and optionally the `Producer-*` headers. */
-export function publish(node: SeedNode, call: SeedCall): void {
-  const { topic, message } = fieldsOf(call.body);
-  if (typeof message !== 'string') return call.answer(NO_TEXT);
-  const producer = parseProducer(call.headers);
-  if (!producer.ok) return call.answer(producer.reply);
-  // The name of a topic that exists needs no check.
-  if (typeof topic === 'string' && node.queue.has(topic)) {
-    return propose(node, call, publishOf(node, topic, message, producer.value), replyTo);
+/** Publishes one message, several, the bytes of one, or a message for each line. */
+export const publishMessages: Handlers['publishMessages'] = (call, input) => {
+  const { topic, body } = input;
+  if (body === undefined) return publishLines(call, input);
+  const parsed = parseMessages(call, body);
+  if (parsed instanceof Refusal) return parsed;
+  const producer = parseProducer(call);
+  if (producer instanceof Refusal) return producer;
+  const messages = traced(call, parsed);
+  const late = checkDeliverAt(call.node, messages, body.kind === 'json' && isList(body.value));
+  if (late !== undefined) return late;
+  if (producer !== undefined && messages.some(({ dedupId }) => dedupId !== undefined))
+    return TWO_WAYS;
+  const { queue } = call.node;
+  return withTopic(call, topic, () =>
+    commit(call, { kind: 'publish', topic, producer, messages }, 'published', (result, time) => {
+      // Under a key this may be the result of long ago.
+      const at = call.key === undefined ? time : undefined;
+      return publishedReply(call, result, { topic, queue, count: messages.length, at });
+    }),
+  );
+};
+
+/** What was published. */
+interface PublishedWhat {
+  readonly topic: string;
+  readonly queue: QueueView;
+  /** Messages of the command, repeated ones included. */
+  readonly count: number;
+  /** When it was executed, if that is known. */
+  readonly at: LogTime | undefined;
+}
+
+/** Messages in a row whose sequences follow each other, and of which all else is the same. */
+interface Range {
+  readonly sequence: number;
+  count: number;
+  readonly publishedAt: number | undefined;
+  readonly duplicate: boolean;
+}
+
+/** The JSON of `publishedSchema`, or of `publishedRangesSchema`: 201, or 200 when all had been published before. */
+function publishedReply(call: Call, result: Published, what: PublishedWhat): Reply {
+  const { topicNumber } = result;
+  const ranges = rangesOf(result, what);
+  const status = ranges.every(({ duplicate }) => duplicate) ? 200 : 201;
+  // Who can read the coding wants to write it as well, and must know that this node takes it (RFC 9110, 12.5.3).
+  const { 'accept-encoding': codings } = call.headers;
+  const coding = listsBytesCoding(codings) ? [headers.acceptEncoding, BYTES_CODING] : [];
+  if (!wantsMinimal(call)) {
+    const texts = ranges.map((range) => messagesText(topicNumber, range, what.queue));
+    return jsonTextReply(status, `{"messages":[${texts.join(',')}]}`, coding);
   }
-  const parsed = parseTopicName(topic);
-  if (!parsed.ok) return call.answer(parsed.reply);
-  confirm(node, call, () => {
-    if (!node.queue.has(parsed.value)) return call.answer(queueRefusals['unknown-topic']);
-    propose(node, call, publishOf(node, parsed.value, message, producer.value), replyTo);
-  });
+  const texts = ranges.map((range) => rangeText(topicNumber, range, what.queue));
+  return jsonTextReply(status, `{"ranges":[${texts.join(',')}]}`, [...MINIMAL_APPLIED, ...coding]);
 }
 
-/** The text is kept as JSON, escapes of lone surrogates included: a pop sends these bytes as they are. */
-function publishOf(
-  node: SeedNode,
-  topic: string,
-  message: string,
-  producer: ProducerStep | undefined,
-): Offer {
-  const messages = [{ contentType: 'application/json', body: jsonOf(message) }];
-  return (end) => {
-    node.publishes.publish({ kind: 'publish', topic, producer, messages }, end);
-    node.receives.publishing(topic, 1);
-  };
-}
-
-/** What `JSON.stringify` escapes, and surrogates, of which it escapes the lone ones. */
-const ESCAPED = /[^ !#-[\]-\ud7ff\ue000-\uffff]/;
-
-/** A text as JSON, as `JSON.stringify` writes it, but in half the time for what needs no escapes. */
-const jsonOf = (text: string): string => (ESCAPED.test(text) ? JSON.stringify(text) : `"${text}"`);
-
-function parseProducer(fields: SeedCall['headers']): Parsed<ProducerStep | undefined> {
-  const parsed = parseProducerHeaders(fields);
-  switch (parsed.kind) {
-    case 'absent':
-      return WITHOUT_PRODUCER;
-    case 'invalid':
-      return { ok: false, reply: refusal('invalid-producer', parsed.reason) };
-    case 'present': {
-      const { producerId: id, epoch, sequence } = parsed.producer;
-      return { ok: true, value: { id, epoch, sequence } };
+function rangesOf(result: Published, { topic, queue, count, at }: PublishedWhat): Range[] {
+  const { firstSequence, duplicate: isRepeated } = result;
+  if (!isRepeated && result.repeated.length === 0 && at !== undefined) {
+    return [{ sequence: firstSequence, count, publishedAt: at, duplicate: false }];
+  }
+  const repeated = new Map(result.repeated.map(({ position, sequence }) => [position, sequence]));
+  const ranges: Range[] = [];
+  let next = firstSequence;
+  for (let position = 0; position < count; position += 1) {
+    const first = repeated.get(position);
+    const sequence = first ?? next;
+    if (first === undefined) next += 1;
+    const duplicate = isRepeated || first !== undefined;
+    const publishedAt =
+      (duplicate ? undefined : at) ?? queue.message(topic, sequence)?.message.publishedAt;
+    const last = ranges.at(-1);
+    if (
+      last !== undefined &&
+      last.sequence + last.count === sequence &&
+      last.publishedAt === publishedAt &&
+      last.duplicate === duplicate
+    ) {
+      last.count += 1;
+    } else {
+      ranges.push({ sequence, count: 1, publishedAt, duplicate });
     }
-    default:
-      return parsed satisfies never;
   }
+  return ranges;
 }
 
-function replyTo(result: QueueResult): Reply {
-  if (!result.ok) return queueRefusals[result.code];
-  return result.kind === 'published' && result.duplicate ? DUPLICATE : SUCCESS;
+function rangeText(topicNumber: number, range: Range, clocks: Clocks): string {
+  const { sequence, count } = range;
+  const id = messageId(topicNumber, sequence);
+  return `{"id":"${id}","sequence":${sequence},"count":${count}${restText(range, clocks)}`;
+}
+
+function messagesText(topicNumber: number, range: Range, clocks: Clocks): string {
+  const rest = restText(range, clocks);
+  const end = range.sequence + range.count;
+  let text = '';
+  for (let { sequence } = range; sequence < end; sequence += 1) {
+    const id = messageId(topicNumber, sequence);
+    text += `${text === '' ? '' : ','}{"id":"${id}","sequence":${sequence}${rest}`;
+  }
+  return text;
+}
+
+function restText({ publishedAt, duplicate }: Range, clocks: Clocks): string {
+  const time = publishedAt === undefined ? '' : `,"publishedAt":"${timeText(publishedAt, clocks)}"`;
+  return `${time},"duplicate":${duplicate}}`;
 }

@@ -1,28 +1,49 @@
 import { type Hash, createHash, randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import {
+  BACKUP_MEDIA_TYPE,
   BackupDecoder,
   type BackupHeader,
   BackupMalformed,
   type BackupPart,
   type ProblemCode,
 } from '@rrmq/contract';
-import { type QueueResult, type TopicStats, aheadMsOf, encodeCommand } from '@rrmq/queue';
+import {
+  type QueueResult,
+  type RestoreBegin,
+  type RestoreChunk,
+  type RestoreEnd,
+  aheadMsOf,
+  encodeCommand,
+} from '@rrmq/queue';
 import type { CommandEffect, Outcome, Term } from '@rrmq/raft';
-import { type Reply, problem, v1Reply } from '../reply.ts';
-import { type RestoreCommand, abandonedAt } from './restore-commands.ts';
-import type { V1Node } from './v1-node.ts';
-import { v1GroupRefusal } from './v1-refusals.ts';
+import { groupRefusals } from '../refusals.ts';
+import { Refusal, type Reply, jsonReply } from '../reply.ts';
+import type { ServingNode } from '../serving-node.ts';
+import type { Handlers } from '../v1-dialect.ts';
+import { messagesIn } from './topic-body.ts';
 
-const UNKNOWN = problem(
+const NOT_A_BACKUP = new Refusal(
+  'unsupported-media-type',
+  `send the backup as ${BACKUP_MEDIA_TYPE}`,
+);
+const CONFLICT = new Refusal(
+  'restore-conflict',
+  'another backup is being restored: wait for its end',
+);
+const UNKNOWN = new Refusal(
   'not-committed-in-time',
   'leadership was lost meanwhile: look at the topics; if there are none, send the backup again',
 );
-const LOST_LEAD = problem(
+const LOST_LEAD = new Refusal(
   'no-leader',
   'this node lost the lead meanwhile: send the backup again; until then the cluster takes nothing else',
 );
-const WRONG_SUM = problem('backup-malformed', 'its SHA-256 is not that of its trailer');
+const CHUNK_TOO_LARGE = new Refusal(
+  'backup-malformed',
+  'a chunk is larger than a log entry may be',
+);
+const WRONG_SUM = new Refusal('backup-malformed', 'its SHA-256 is not that of its trailer');
 
 /** Clocks agree that differ by less. */
 const AGREEING_MS = 1_000;
@@ -33,16 +54,36 @@ const AHEAD_MS_MAX = 366 * 86_400_000;
 /** A leader of a moment ago knows after 2 s whether all members can follow. */
 const CLOCK_MS_MAX = 5_000;
 
+/** Makes the handler of one node, which restores one backup at a time. */
+export function backupRestorer(): Handlers['restoreBackup'] {
+  let isUnderWay = false;
+  return async ({ node, request }) => {
+    const type = request.headers['content-type']?.split(';')[0]?.trim().toLowerCase();
+    if (type !== BACKUP_MEDIA_TYPE) return NOT_A_BACKUP;
+    if (isUnderWay) return CONFLICT;
+    isUnderWay = true;
+    try {
+      return await new Restore(node).run(request.iterator({ destroyOnReturn: false }));
+    } catch (error) {
+      if (!request.destroyed) throw error;
+      node.log.warn({ err: error }, 'the upload of a backup broke off: nothing was restored');
+      return undefined;
+    } finally {
+      isUnderWay = false;
+    }
+  };
+}
+
 /** One upload of a backup, by one leader in one term: another could mix its chunks into another's. */
-export class Restore {
-  readonly #node: V1Node;
+class Restore {
+  readonly #node: ServingNode;
   readonly #term: Term;
   readonly #hash: Hash = createHash('sha256');
   /** The queue has begun, and refuses all else. */
   #isUnderWay = false;
   #chunks = 0;
 
-  constructor(node: V1Node) {
+  constructor(node: ServingNode) {
     this.#node = node;
     this.#term = node.group.status().term;
   }
@@ -51,7 +92,7 @@ export class Restore {
    * Proposes what arrives, the next bytes being read when a chunk is committed; resolves to the answer. Rejects when the
    * upload breaks off. Whatever happens, nothing half restored is left behind as long as this node leads.
    */
-  async run(upload: AsyncIterable<Buffer> | Iterable<Buffer>): Promise<Reply> {
+  async run(upload: AsyncIterable<Buffer>): Promise<Reply> {
     try {
       return await this.#read(upload);
     } finally {
@@ -59,7 +100,7 @@ export class Restore {
     }
   }
 
-  async #read(upload: AsyncIterable<Buffer> | Iterable<Buffer>): Promise<Reply> {
+  async #read(upload: AsyncIterable<Buffer>): Promise<Reply> {
     const decoder = new BackupDecoder();
     let sum: string | undefined;
     try {
@@ -73,7 +114,7 @@ export class Restore {
       decoder.end();
     } catch (error) {
       if (!(error instanceof BackupMalformed)) throw error;
-      return problem('backup-malformed', error.message);
+      return new Refusal('backup-malformed', error.message);
     }
     return sum === this.#hash.digest('hex') ? this.#end() : WRONG_SUM;
   }
@@ -102,12 +143,12 @@ export class Restore {
    * was promised comes late by that.
    */
   async #keepTimes(aheadMs: number): Promise<void> {
-    const { admin, queue, retryMs, log } = this.#node;
+    const { admin, queue, limits, log } = this.#node;
     const isBehind = (): boolean => aheadMs - queue.aheadMs >= AGREEING_MS;
     if (!isBehind()) return;
     if (aheadMs <= AHEAD_MS_MAX) admin.beAhead(aheadMs);
     const giveUpAtMs = performance.now() + (aheadMs <= AHEAD_MS_MAX ? CLOCK_MS_MAX : 0);
-    while (isBehind() && performance.now() < giveUpAtMs) await setTimeout(retryMs);
+    while (isBehind() && performance.now() < giveUpAtMs) await setTimeout(limits.retryMs);
     if (isBehind()) {
       admin.beAhead(0);
       const lateMs = aheadMs - queue.aheadMs;
@@ -119,7 +160,7 @@ export class Restore {
     const refused = await this.#propose({ kind: 'restore-end' });
     if (refused !== undefined) return refused;
     this.#isUnderWay = false;
-    return v1Reply(200, this.#restored());
+    return jsonReply(200, this.#restored());
   }
 
   /** Resolves when the command was executed; to the answer when it was not. Waits out what is over in a moment. */
@@ -127,10 +168,10 @@ export class Restore {
     command: RestoreCommand,
     effect: CommandEffect = 'grows',
   ): Promise<Reply | undefined> {
-    const { group, retryMs, idleMs } = this.#node;
+    const { group, limits } = this.#node;
     const encoded = encodeCommand(command);
     // The client hears nothing meanwhile, and gives a silent node up as well.
-    const giveUpAtMs = performance.now() + idleMs / 2;
+    const giveUpAtMs = performance.now() + limits.streamIdleMs / 2;
     for (;;) {
       if (group.status().term !== this.#term) return LOST_LEAD;
       const outcome = await new Promise<Outcome<QueueResult>>((resolve) => {
@@ -143,22 +184,19 @@ export class Restore {
       const passes =
         reason === 'unconfirmed' || reason === 'transferring' || reason === 'overloaded';
       if (!passes || performance.now() > giveUpAtMs) {
-        return v1GroupRefusal(reason);
+        return reason === 'too-large' ? CHUNK_TOO_LARGE : groupRefusals[reason];
       }
-      await setTimeout(retryMs);
+      await setTimeout(limits.retryMs);
     }
   }
 
   #restored(): { topics: number; messages: number } {
     const { queue } = this.#node;
     const topics = queue.topics();
-    const messages = topics.reduce((sum, topic) => sum + countOf(queue.stats(topic)), 0);
+    const messages = topics.reduce((sum, topic) => sum + messagesIn(queue, topic), 0);
     return { topics: topics.length, messages };
   }
 }
-
-const countOf = (stats: TopicStats | undefined): number =>
-  stats === undefined ? 0 : stats.ready + stats.leased + stats.delayed + stats.dead;
 
 /** What the queue's refusals of a restore mean; all others say that the chunks do not make a state. */
 const refusals: Readonly<Record<string, readonly [ProblemCode, string]>> = {
@@ -170,5 +208,19 @@ function refusalOf(result: QueueResult): Reply | undefined {
   if (result.ok) return undefined;
   const { code } = result;
   const known = Object.hasOwn(refusals, code) ? refusals[code] : undefined;
-  return problem(...(known ?? (['backup-malformed', `the queue refused it: ${code}`] as const)));
+  return new Refusal(
+    ...(known ?? (['backup-malformed', `the queue refused it: ${code}`] as const)),
+  );
+}
+
+/**
+ * The commands that put a backup into a queue, in order: one `restore-begin`, which only a queue without topics takes;
+ * the backup's chunks; one `restore-end`, which makes it all visible at once. Between the two the queue refuses all
+ * else. A later `restore-begin` throws away what an earlier one left unfinished.
+ */
+type RestoreCommand = RestoreBegin | RestoreChunk | RestoreEnd;
+
+/** Ends a restore that wants chunk `number` next: what is no chunk makes the queue throw all of it away. */
+function abandonedAt(number: number): RestoreCommand {
+  return { kind: 'restore-chunk', number, chunk: new Uint8Array(0) };
 }

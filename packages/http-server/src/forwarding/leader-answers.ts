@@ -1,11 +1,10 @@
 import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { PROBLEM_MEDIA_TYPE, problemSchema } from '@rrmq/contract';
+import type { Call } from '../call.ts';
 import { parseJson } from '../json/parse-json.ts';
-import { endWhenIdle } from '../client-progress.ts';
-import { wholeOf } from '../reply-body.ts';
-import type { Reply } from '../reply.ts';
-import type { V1Exchange } from '../v1-call.ts';
+import { type Reply, wholeOf } from '../reply.ts';
+import { endWhenIdle } from '../slow-clients/send-queues.ts';
 import { headToHandBack } from './hop-headers.ts';
 import type { Relay } from './relays.ts';
 
@@ -16,7 +15,7 @@ const SMALL_BYTES_MAX = 64 * 1024;
 const STREAM_IDLE_MS = 60_000;
 
 /** Refusals by a node that does not lead, or not yet: nothing was done, and the next try may find the one that does. */
-const passing: ReadonlySet<string> = new Set([
+const transient: ReadonlySet<string> = new Set([
   'not-leader',
   'no-leader',
   'leader-unreachable',
@@ -50,25 +49,25 @@ export async function takeWhole(answer: IncomingMessage): Promise<Reply> {
 }
 
 /** Answers so, and says nothing of its own. */
-export function handBack(exchange: V1Exchange, reply: Reply, relay: Relay | undefined): void {
-  if (exchange.answered) return;
-  dropOwnHead(exchange);
-  exchange.relay(reply);
+export function handBack(call: Call, reply: Reply, relay: Relay | undefined): void {
+  if (call.isOver) return;
+  dropOwnHead(call);
+  call.relay(reply);
   relay?.sent(reply.body.length);
 }
 
 /** Hands an answer back as it comes. One that breaks off ends the client's connection: it must not look whole. */
-export async function stream(
+export async function streamBack(
   answer: IncomingMessage,
-  exchange: V1Exchange,
+  call: Call,
   relay: Relay | undefined,
 ): Promise<Tried> {
-  const { request, response } = exchange;
+  const { request, response } = call;
   // From here on it may take as long as it needs, with a sign of life now and then.
   answer.setTimeout(STREAM_IDLE_MS);
-  if (exchange.answered) return { kind: 'over' };
+  if (call.isOver) return { kind: 'over' };
   endWhenIdle(response, STREAM_IDLE_MS);
-  dropOwnHead(exchange);
+  dropOwnHead(call);
   if (!request.complete) response.shouldKeepAlive = false;
   response.writeHead(answer.statusCode ?? 0, headToHandBack(answer));
   if (relay !== undefined) {
@@ -85,15 +84,15 @@ export async function stream(
 }
 
 /** What Express had put there. */
-function dropOwnHead({ response }: V1Exchange): void {
+function dropOwnHead({ response }: Call): void {
   for (const name of response.getHeaderNames()) response.removeHeader(name);
 }
 
 /** Whether it is worth another try, since nothing was done. */
-export function isPassing({ status, head, body }: Reply): boolean {
+export function isTransient({ status, head, body }: Reply): boolean {
   if (status !== 307 && status !== 503) return false;
   if (!head.includes(PROBLEM_MEDIA_TYPE)) return false;
   const json = parseJson(Buffer.from(wholeOf(body)));
   const parsed = problemSchema.safeParse(json.kind === 'json' ? json.value : undefined);
-  return parsed.success && parsed.data.outcome === 'none' && passing.has(parsed.data.code);
+  return parsed.success && parsed.data.outcome === 'none' && transient.has(parsed.data.code);
 }

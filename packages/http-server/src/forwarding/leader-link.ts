@@ -1,9 +1,67 @@
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { Agent as TlsAgent, request as requestTls } from 'node:https';
 import type { LookupFunction } from 'node:net';
-import type { NodeAddress } from '@rrmq/raft';
-import { type Scheme, baseUrl } from '../base-url.ts';
-import { RELAYED_PATH } from '../relayed-answers.ts';
+import type { GroupStatus, NodeAddress } from '@rrmq/raft';
+import { type Scheme, type ServingNode, baseUrl } from '../serving-node.ts';
+import { RELAYED_PATH } from '../slow-clients/relayed-answers.ts';
+
+/** So often a call looks for another leader before it asks the same one again. */
+const LOOKS_MAX = 5;
+
+/** Knows whom this node follows, and keeps connections to that node only. */
+export class CurrentLeader {
+  readonly #node: ServingNode;
+  readonly #options: LinkOptions;
+  readonly #endWatch: () => void;
+  #link: LeaderLink | undefined;
+
+  constructor(node: ServingNode, options: LinkOptions) {
+    this.#node = node;
+    this.#options = options;
+    this.#endWatch = node.group.watchProgress(() => {
+      if (this.#link !== undefined) this.#urlOf(node.group.status());
+    });
+  }
+
+  /** The way to the leader; `undefined` when this node knows none, or leads itself. */
+  link(): LeaderLink | undefined {
+    const status = this.#node.group.status();
+    const url = this.#urlOf(status);
+    if (url === undefined || status.leader === undefined || status.leader.id === status.id) {
+      return undefined;
+    }
+    this.#link ??= new LeaderLink(status.leader.address, this.#options);
+    return this.#link;
+  }
+
+  /** Resolves when it is worth another try: another node than the one at `triedUrl` leads, or some time has passed. */
+  async next(triedUrl: string | undefined): Promise<void> {
+    const { group, leaderChanges } = this.#node;
+    for (let looks = 0; looks < LOOKS_MAX; looks += 1) {
+      await new Promise<void>((resolve) => leaderChanges.next(resolve));
+      const url = this.#urlOf(group.status());
+      // Without a leader the next change is waited for longer: the caller may have run out of time.
+      if (url === undefined || url !== triedUrl) return;
+    }
+  }
+
+  /** Closes all connections after `farewellMs`, those with a call on its way, too. */
+  stop(farewellMs: number): void {
+    this.#endWatch();
+    this.#link?.stop(farewellMs);
+  }
+
+  /** URL of the leader. What is kept for an earlier leader goes as soon as another is seen. */
+  #urlOf({ leader }: GroupStatus): string | undefined {
+    if (leader === undefined) return undefined;
+    const url = baseUrl(this.#options.scheme, leader.address);
+    if (this.#link !== undefined && this.#link.url !== url) {
+      this.#link.retire();
+      this.#link = undefined;
+    }
+    return url;
+  }
+}
 
 /** From dialling to the first byte of the request. A leader that is alive accepts within milliseconds. */
 const CONNECT_MS_MAX = 2_000;

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
-import type { ResponseTracker, ArrivalListener } from '../response-tracker.ts';
-import { LONG_BYTES_MIN } from '../client-progress.ts';
-import { relayLine } from '../relayed-answers.ts';
+import { relayLine } from '../slow-clients/relayed-answers.ts';
+import type { ArrivalListener, ResponseTracker } from '../slow-clients/response-tracker.ts';
+import { LONG_BYTES_MIN } from '../slow-clients/send-queues.ts';
 import type { LeaderLink } from './leader-link.ts';
 
 /** Leaders take an answer of which nobody says anything for one that has arrived: it is told early. */

@@ -1,10 +1,11 @@
+import { explainJsonError, findForeignFormat, readFileText } from '@rrmq/contract';
 import { type KnownEnd, nameEnd, spaceEnd, valueEnd } from './value-end.ts';
 
 /** Where values end that were looked at before, by where they begin. */
 export type KnownEnds = ReadonlyMap<number, KnownEnd>;
 
 /** Why a reader has failed. */
-export type JsonProblem = 'malformed' | 'too-deep' | 'too-much';
+type JsonProblem = 'malformed' | 'too-deep' | 'too-much';
 
 /** What `peek` gives where the bytes end, and after a failure. */
 const END = -1;
@@ -127,3 +128,17 @@ export const Byte = {
   openBrace: 0x7b,
   closeBrace: 0x7d,
 } as const;
+
+/** Why a line is no message in JSON, and where: goes on after "it". */
+export function explainLine(bytes: Buffer): string {
+  const foreign = findForeignFormat(bytes);
+  if (foreign !== undefined) return `${foreign.problem}; ${foreign.next}`;
+  const read = readFileText(bytes);
+  if (!read.ok) return `${read.problem}; ${read.next}`;
+  const reader = new JsonReader(bytes);
+  reader.skipValue();
+  reader.expectEnd();
+  const { column, why } = explainJsonError(read.text, bytes.toString('utf8', 0, reader.at).length);
+  const next = reader.at === bytes.length ? '; each line must hold a whole message' : '';
+  return `is not JSON from column ${column} on: ${why}${next}`;
+}

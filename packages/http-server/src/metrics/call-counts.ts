@@ -1,24 +1,14 @@
 import type { ServerResponse } from 'node:http';
+import { Durations, counter, gauge, histogram } from './exposition.ts';
 
 /** Upper ends of the ranges into which durations are sorted, in seconds: from a commit on a fast disk to a long poll. */
-export const DURATION_BOUNDS = [
-  0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 60,
-];
+const DURATION_BOUNDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 60];
 
 /** What became of the requests of one call. */
-export interface CallCount {
-  readonly call: string;
+interface Row {
   /** By the answer's status; `gone`: the client did not wait for the end of it. */
-  readonly statuses: ReadonlyMap<number | 'gone', number>;
-  /** One for each of `DURATION_BOUNDS`, and one for what is above them all. */
-  readonly durations: readonly number[];
-  readonly seconds: number;
-}
-
-interface Row extends CallCount {
   readonly statuses: Map<number | 'gone', number>;
-  readonly durations: number[];
-  seconds: number;
+  readonly durations: Durations;
 }
 
 interface Begun {
@@ -36,11 +26,6 @@ export class CallCounts {
   readonly #rows = new Map<string, Row>();
   #inFlight = 0;
 
-  /** Requests that are not answered yet. */
-  get inFlight(): number {
-    return this.#inFlight;
-  }
-
   /** Once for a response. */
   begin(call: string, response: Counted): void {
     this.#inFlight += 1;
@@ -56,22 +41,32 @@ export class CallCounts {
     const { row, atMs } = begun;
     const status = response.writableFinished ? response.statusCode : 'gone';
     row.statuses.set(status, (row.statuses.get(status) ?? 0) + 1);
-    const seconds = (performance.now() - atMs) / 1000;
-    row.seconds += seconds;
-    let place = 0;
-    while (seconds > (DURATION_BOUNDS[place] ?? Infinity)) place += 1;
-    row.durations[place] = (row.durations[place] ?? 0) + 1;
+    row.durations.add((performance.now() - atMs) / 1000);
   }
 
-  all(): readonly CallCount[] {
-    return [...this.#rows.values()];
+  metrics(): string[] {
+    const samples = [...this.#rows].flatMap(([call, { statuses }]) =>
+      [...statuses].map(([status, value]) => ({ labels: { call, status }, value })),
+    );
+    return [
+      counter(
+        'rrmq_http_requests_total',
+        'Requests that were answered, by call and status.',
+        samples,
+      ),
+      gauge('rrmq_http_requests_in_flight', 'Requests that are not answered yet.', this.#inFlight),
+    ];
+  }
+
+  histogram(): string {
+    const all = [...this.#rows.values()].map(({ durations }) => durations);
+    return histogram('rrmq_http_request_duration_seconds', 'How long requests took, by call.', all);
   }
 
   #rowOf(call: string): Row {
     const known = this.#rows.get(call);
     if (known !== undefined) return known;
-    const durations = Array.from({ length: DURATION_BOUNDS.length + 1 }, () => 0);
-    const row = { call, statuses: new Map(), durations, seconds: 0 };
+    const row = { statuses: new Map(), durations: new Durations(DURATION_BOUNDS, { call }) };
     this.#rows.set(call, row);
     return row;
   }

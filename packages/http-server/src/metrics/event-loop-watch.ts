@@ -1,7 +1,5 @@
-import { type EventLoopUtilization, performance, PerformanceObserver } from 'node:perf_hooks';
-import { type Family, gauge } from './family.ts';
-import { histogramText } from './histogram-text.ts';
-import { RecentMax } from './recent-max.ts';
+import { type EventLoopUtilization, PerformanceObserver, performance } from 'node:perf_hooks';
+import { Durations, gauge, histogram } from './exposition.ts';
 
 /** Between two looks while the loop has work, and while it has none: each one wakes the process. */
 const BUSY_MS = 10;
@@ -9,14 +7,10 @@ const IDLE_MS = 500;
 /** From this part of its time on the loop has work. */
 const BUSY_MIN = 0.1;
 
-const DELAY = {
-  name: 'rrmq_event_loop_delay_seconds',
-  help: 'How long the event loop kept waiting what was due.',
-  bounds: [
-    0.001, 0.002, 0.003, 0.005, 0.007, 0.01, 0.015, 0.02, 0.03, 0.05, 0.07, 0.1, 0.15, 0.2, 0.3,
-    0.5, 1, 3,
-  ],
-};
+const DELAY_BOUNDS = [
+  0.001, 0.002, 0.003, 0.005, 0.007, 0.01, 0.015, 0.02, 0.03, 0.05, 0.07, 0.1, 0.15, 0.2, 0.3, 0.5,
+  1, 3,
+];
 
 /**
  * Knows how long whatever came had to wait for the event loop: timers that ring now and then see by how much they are
@@ -24,11 +18,10 @@ const DELAY = {
  * of what happens under load.
  */
 export class EventLoopWatch {
-  readonly #counts = Array.from({ length: DELAY.bounds.length + 1 }, () => 0);
+  readonly #durations = new Durations(DELAY_BOUNDS);
   readonly #delays = new RecentMax();
   readonly #pauses = new RecentMax();
   readonly #collections: PerformanceObserver;
-  #seconds = 0;
   #usage: EventLoopUtilization = performance.eventLoopUtilization();
   #timer: NodeJS.Timeout | undefined;
 
@@ -46,7 +39,7 @@ export class EventLoopWatch {
     this.#collections.disconnect();
   }
 
-  families(): Family[] {
+  metrics(): string[] {
     const nowMs = performance.now();
     return [
       gauge(
@@ -62,8 +55,9 @@ export class EventLoopWatch {
     ];
   }
 
-  text(): string {
-    return histogramText(DELAY, [{ label: '', counts: this.#counts, seconds: this.#seconds }]);
+  histogram(): string {
+    const help = 'How long the event loop kept waiting what was due.';
+    return histogram('rrmq_event_loop_delay_seconds', help, [this.#durations]);
   }
 
   #wait(ms: number): void {
@@ -74,14 +68,33 @@ export class EventLoopWatch {
   #look(dueMs: number): void {
     const nowMs = performance.now();
     const seconds = Math.max(0, nowMs - dueMs) / 1000;
-    let place = 0;
-    while (seconds > (DELAY.bounds[place] ?? Infinity)) place += 1;
-    this.#counts[place] = (this.#counts[place] ?? 0) + 1;
-    this.#seconds += seconds;
+    this.#durations.add(seconds);
     this.#delays.note(seconds, nowMs);
     const usage = performance.eventLoopUtilization();
     const { utilization } = performance.eventLoopUtilization(usage, this.#usage);
     this.#usage = usage;
     this.#wait(utilization >= BUSY_MIN ? BUSY_MS : IDLE_MS);
+  }
+}
+
+const PARTS = 6;
+const PART_MS = 10_000;
+
+/** The largest value of the last 50 to 60 seconds. */
+export class RecentMax {
+  /** By tens of seconds, the newest last. */
+  readonly #parts = new Map<number, number>();
+
+  note(value: number, nowMs: number): void {
+    const part = Math.floor(nowMs / PART_MS);
+    this.#parts.set(part, Math.max(value, this.#parts.get(part) ?? 0));
+    for (const old of this.#parts.keys()) if (old <= part - PARTS) this.#parts.delete(old);
+  }
+
+  /** 0 when there was none. */
+  at(nowMs: number): number {
+    const newest = Math.floor(nowMs / PART_MS);
+    const recent = [...this.#parts].filter(([part]) => part > newest - PARTS);
+    return Math.max(0, ...recent.map(([, value]) => value));
   }
 }

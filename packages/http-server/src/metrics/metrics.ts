@@ -1,16 +1,9 @@
-import type { QueueView } from '@rrmq/queue';
-import type { Group, GroupAdmin } from '@rrmq/raft';
+import type { GroupGauges, GroupStatus, PeerGauges } from '@rrmq/raft';
 import type { Registry } from 'prom-client';
-import type { CallCounts } from './call-counts.ts';
-import { callFamily, durationText } from './call-families.ts';
-import type { EventLoopWatch } from './event-loop-watch.ts';
-import { type Family, familyText, gauge } from './family.ts';
-import { nodeFamilies } from './node-families.ts';
-import { topicFamilies } from './topic-families.ts';
-import { TopicSums } from './topic-sums.ts';
-
-/** Topics with labels of their own: 14 values each at most. */
-const TOPIC_LABELS_MAX = 100;
+import type { ServingNode } from '../serving-node.ts';
+import { EventLoopWatch } from './event-loop-watch.ts';
+import { type Sample, counter, gauge } from './exposition.ts';
+import { TopicSums, topicMetrics } from './topic-sums.ts';
 
 /**
  * Prom-client's monitor of the event loop would wake an idle node 100 times a second, for a third more of processor time.
@@ -18,19 +11,10 @@ const TOPIC_LABELS_MAX = 100;
  */
 const NEVER_MS = 1_000_000_000;
 
-export interface MetricsOptions {
-  readonly group: Pick<Group<unknown>, 'status'>;
-  readonly admin: Pick<GroupAdmin, 'gauges' | 'watch'>;
-  readonly queue: QueueView;
-  readonly counts: CallCounts;
-  readonly eventLoop: EventLoopWatch;
-  readonly version: string;
-  readonly waitingReceives: () => number;
-}
-
 /** What `/metrics` tells. Nothing is made of it, and nothing watched of the process, before somebody asks. */
 export class Metrics {
-  readonly #options: MetricsOptions;
+  readonly #node: ServingNode;
+  readonly #eventLoop = new EventLoopWatch();
   readonly #topics: TopicSums;
   #process: Registry | undefined;
   #leader = 0;
@@ -38,15 +22,19 @@ export class Metrics {
   /** The text that is being made: all who ask at the same time get the same one. */
   #reading: Promise<string> | undefined;
 
-  constructor(options: MetricsOptions) {
-    this.#options = options;
-    this.#topics = new TopicSums(options.queue, TOPIC_LABELS_MAX);
-    options.admin.watch((event) => {
+  constructor(node: ServingNode) {
+    this.#node = node;
+    this.#topics = new TopicSums(node.queue);
+    node.admin.watch((event) => {
       if (event.kind !== 'role-changed' || event.leader === 0 || event.leader === this.#leader)
         return;
       if (this.#leader !== 0) this.#leaderChanges += 1;
       this.#leader = event.leader;
     });
+  }
+
+  stop(): void {
+    this.#eventLoop.stop();
   }
 
   /** All metrics in Prometheus' text format, version 0.0.4. */
@@ -58,37 +46,114 @@ export class Metrics {
   }
 
   async #read(): Promise<string> {
-    const { Registry, collectDefaultMetrics } = (await import('prom-client')).default;
+    const client = (await import('prom-client')).default;
     if (this.#process === undefined) {
-      this.#process = new Registry();
-      collectDefaultMetrics({ register: this.#process, eventLoopMonitoringPrecision: NEVER_MS });
+      this.#process = new client.Registry();
+      client.collectDefaultMetrics({
+        register: this.#process,
+        eventLoopMonitoringPrecision: NEVER_MS,
+      });
       for (const { name } of this.#process.getMetricsAsArray()) {
         if (name.startsWith('nodejs_eventloop_lag')) this.#process.removeSingleMetric(name);
       }
     }
-    const own = (await this.#families()).map((family) => familyText(family)).join('\n');
-    const { counts, eventLoop } = this.#options;
-    const histograms = `${durationText(counts.all())}\n${eventLoop.text()}`;
-    return `${own}\n${histograms}\n${await this.#process.metrics()}`;
-  }
-
-  async #families(): Promise<Family[]> {
-    const { group, admin, queue, counts, eventLoop, version, waitingReceives } = this.#options;
     const topics = await this.#topics.read();
+    const { group, admin, queue, counts, receives, info } = this.#node;
+    const { tokens } = queue;
+    const [status, gauges] = [group.status(), admin.gauges()];
+    const labels = { version: info.version, node: status.id };
     return [
-      ...nodeFamilies({
-        version,
-        status: group.status(),
-        gauges: admin.gauges(),
-        leaderChanges: this.#leaderChanges,
-        tokens: queue.tokens,
-        waitingReceives: waitingReceives(),
-      }),
-      ...eventLoop.families(),
-      callFamily(counts.all()),
-      gauge('rrmq_http_requests_in_flight', 'Requests that are not answered yet.', counts.inFlight),
+      gauge('rrmq_info', 'Always 1; the labels say what runs.', [{ labels, value: 1 }]),
+      ...raftMetrics(status, gauges, this.#leaderChanges),
+      ...diskMetrics(gauges),
+      gauge('rrmq_receives_waiting', 'Receives that wait for messages here.', receives.count),
+      gauge('rrmq_client_tokens', 'Client tokens, expired ones included.', tokens.list().length),
+      gauge('rrmq_tokens_required', '1 when every call needs a token.', Number(tokens.required)),
+      ...this.#eventLoop.metrics(),
+      ...counts.metrics(),
       gauge('rrmq_topics', 'Topics.', queue.topicCount),
-      ...topicFamilies(topics, Math.max(queue.time, Date.now() + queue.aheadMs)),
-    ];
+      ...topicMetrics(topics, Math.max(queue.time, Date.now() + queue.aheadMs)),
+      counts.histogram(),
+      this.#eventLoop.histogram(),
+      await this.#process.metrics(),
+    ].join('\n');
   }
+}
+
+function raftMetrics(status: GroupStatus, gauges: GroupGauges, leaderChanges: number): string[] {
+  const { committed, applied, last, durable, peers } = gauges;
+  const ofPeers = (valueOf: (peer: PeerGauges) => number): Sample[] =>
+    peers.map((peer) => ({ labels: { peer: peer.id }, value: valueOf(peer) }));
+  return [
+    gauge('rrmq_raft_leader', '1 on the node that leads.', Number(status.role === 'leader')),
+    gauge(
+      'rrmq_raft_ready',
+      '1 when a leader is known, and, there, a quorum confirms it.',
+      Number(status.ready),
+    ),
+    gauge('rrmq_raft_term', 'The term.', status.term),
+    gauge('rrmq_raft_voters', 'Members that vote.', status.configuration.voters.length),
+    counter(
+      'rrmq_raft_leader_changes_total',
+      'How often this node followed another leader than before.',
+      leaderChanges,
+    ),
+    gauge('rrmq_raft_last_index', 'The last entry of the log here.', last),
+    gauge('rrmq_raft_durable_index', 'The last entry that is on the own disk.', durable),
+    gauge('rrmq_raft_committed_index', 'The last entry that is known to be committed.', committed),
+    gauge('rrmq_raft_applied_index', 'The last entry that was executed here.', applied),
+    gauge(
+      'rrmq_raft_proposals_waiting',
+      'Proposals whose outcome is not known yet.',
+      gauges.proposalsWaiting,
+    ),
+    gauge(
+      'rrmq_raft_reads_waiting',
+      'Reads that wait for a quorum, or for entries to be executed.',
+      gauges.readsWaiting,
+    ),
+    gauge(
+      'rrmq_raft_pending_bytes',
+      'Appended by this leader and not both committed and on its own disk.',
+      gauges.pendingBytes,
+    ),
+    gauge(
+      'rrmq_raft_peer_lag_entries',
+      'At the leader: entries that a peer is not known to hold.',
+      ofPeers(({ lagEntries }) => lagEntries),
+    ),
+    gauge(
+      'rrmq_raft_peer_live',
+      'At the leader: 1 for a peer that answers.',
+      ofPeers(({ live }) => Number(live)),
+    ),
+    gauge(
+      'rrmq_clock_ahead_seconds',
+      'At the leader: nodes whose clocks differ from those of the others by some seconds.',
+      gauges.differingClocks.map(({ id, aheadMs }) => ({
+        labels: { peer: id },
+        value: aheadMs / 1000,
+      })),
+    ),
+  ];
+}
+
+function diskMetrics(gauges: GroupGauges): string[] {
+  return [
+    gauge('rrmq_log_bytes', 'Files of the log.', gauges.logBytes),
+    gauge('rrmq_log_sync_seconds', 'How long the newest durable write took.', gauges.syncMs / 1000),
+    gauge(
+      'rrmq_log_sync_max_seconds',
+      'The longest durable write of the last minute.',
+      gauges.syncMsMax / 1000,
+    ),
+    gauge('rrmq_store_flushed_index', 'Entries through this one are in the store.', gauges.flushed),
+    gauge('rrmq_store_dirty_bytes', 'Executed, and not in the store yet.', gauges.dirtyBytes),
+    gauge('rrmq_disk_free_bytes', 'Free on the disk of the data directory.', gauges.freeBytes),
+    gauge(
+      'rrmq_disk_has_room',
+      '0 when this node lacks room for what makes the state grow.',
+      Number(gauges.hasRoom),
+    ),
+  ];
 }

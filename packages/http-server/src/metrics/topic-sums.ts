@@ -1,5 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import type { QueueView, TopicStats } from '@rrmq/queue';
+import { type Sample, counter, gauge } from './exposition.ts';
+
+/** Topics with labels of their own: 14 values each at most. */
+const LABELS_MAX = 100;
 
 /** The label of all topics that have none of their own. */
 const OTHERS = 'other';
@@ -14,12 +18,7 @@ const PORTION = 500;
 
 type Count = Exclude<keyof TopicStats, 'discarded'> | keyof TopicStats['discarded'];
 
-type CountedQueue = Pick<
-  QueueView,
-  'topic' | 'topicsAfter' | 'takeChangedTopics' | 'stats' | 'activity' | 'time'
->;
-
-export interface TopicSum {
+interface TopicSum {
   readonly topic: string;
   readonly counts: Readonly<Counts>;
   /** When the oldest live message was published, in ms since the Unix epoch; not known of the others together. */
@@ -50,8 +49,7 @@ const ALL = [...LIVE, ...GROWING] satisfies Count[];
  * topics are looked at once; after that only those that have changed, and those with labels.
  */
 export class TopicSums {
-  readonly #queue: CountedQueue;
-  readonly #labelsMax: number;
+  readonly #queue: QueueView;
   /** Names of topics with a label of their own, by number. */
   readonly #own = new Map<number, string>();
   /** The highest number of a topic that was summed with others. */
@@ -61,9 +59,8 @@ export class TopicSums {
   /** The sums of all others together; counts that only grow include deleted topics. */
   readonly #rest = emptyCounts();
 
-  constructor(queue: CountedQueue, labelsMax: number) {
+  constructor(queue: QueueView) {
     this.#queue = queue;
-    this.#labelsMax = labelsMax;
   }
 
   async read(): Promise<TopicSum[]> {
@@ -119,7 +116,7 @@ export class TopicSums {
   #note(number: number, name: string, stats: TopicStats): void {
     if (this.#own.has(number)) return;
     const before = this.#others.get(number);
-    const hasRoom = number > this.#lastOther && this.#own.size < this.#labelsMax;
+    const hasRoom = number > this.#lastOther && this.#own.size < LABELS_MAX;
     if (before === undefined && hasRoom && isFit(name)) {
       this.#own.set(number, name);
       return;
@@ -145,3 +142,50 @@ const countsOf = ({ discarded, ...counts }: TopicStats): Counts => ({ ...counts,
 
 const emptyCounts = (): Counts =>
   Object.fromEntries(ALL.map((count) => [count, 0])) as Record<Count, number>;
+
+const STATES = ['ready', 'leased', 'delayed', 'dead'] as const;
+const CAUSES = ['expired', 'overflow', 'purged'] as const;
+
+/** `now`: the log's time. All nodes tell the same, once they have executed the same. */
+export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
+  const of = (count: keyof TopicSum['counts']): Sample[] =>
+    sums.map(({ topic, counts }) => ({ labels: { topic }, value: counts[count] }));
+  const by = (label: string, counts: readonly (keyof TopicSum['counts'])[]): Sample[] =>
+    counts.flatMap((each) =>
+      sums.map(({ topic, counts: all }) => ({
+        labels: { topic, [label]: each },
+        value: all[each],
+      })),
+    );
+  const ages = sums.flatMap(({ topic, oldestPublishedAt }) => {
+    if (oldestPublishedAt === undefined) return [];
+    return [{ labels: { topic }, value: Math.max(0, now - oldestPublishedAt) / 1000 }];
+  });
+  return [
+    gauge('rrmq_topic_messages', 'Messages of a topic by state.', by('state', STATES)),
+    gauge(
+      'rrmq_topic_bytes',
+      'Bytes of the bodies of what is ready, leased or delayed.',
+      of('bytes'),
+    ),
+    gauge(
+      'rrmq_topic_oldest_message_age_seconds',
+      'Age of the oldest message that is no dead letter.',
+      ages,
+    ),
+    counter('rrmq_topic_published_total', 'Messages published.', of('published')),
+    counter('rrmq_topic_delivered_total', 'Deliveries of messages.', of('delivered')),
+    counter('rrmq_topic_acked_total', 'Messages acked or popped.', of('acked')),
+    counter('rrmq_topic_failed_total', 'Nacks, and leases that expired.', of('failed')),
+    counter(
+      'rrmq_topic_dead_lettered_total',
+      'Messages that became dead letters.',
+      of('deadLettered'),
+    ),
+    counter(
+      'rrmq_topic_discarded_total',
+      'Messages that disappeared otherwise, by cause.',
+      by('cause', CAUSES),
+    ),
+  ];
+}

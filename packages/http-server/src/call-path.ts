@@ -1,0 +1,128 @@
+import type { ServerResponse } from 'node:http';
+import { headers } from '@rrmq/contract';
+import { type AccessRequest, UNKNOWN_TOKEN, UNSEEN, type Verdict } from './access/guard.ts';
+import { NOBODY } from './access/tokens.ts';
+import { Call, type PathParams, type Route } from './call.ts';
+import type { Forwarder } from './forwarding/forwarder.ts';
+import type { Content } from './json/content.ts';
+import { NODE_FAILED, notLeader } from './refusals.ts';
+import { Refusal } from './reply.ts';
+import { hasBody, limited, readBody } from './request-body.ts';
+import type { ServingNode } from './serving-node.ts';
+
+/** Bodies up to this size are kept beside what was parsed of them, in case the lead is lost just then. */
+const PASSED_ON_BYTES_MAX = 64 * 1024;
+
+const FORWARD = headers.forward.toLowerCase();
+
+/** The way of every call from its route to its handler: who may call, which node answers, what the body says. */
+export class CallPath {
+  readonly #node: ServingNode;
+  readonly #forwarder: Forwarder;
+
+  constructor(node: ServingNode, forwarder: Forwarder) {
+    this.#node = node;
+    this.#forwarder = forwarder;
+  }
+
+  serve(route: Route, response: ServerResponse, params: PathParams): void {
+    const { counts, guard } = this.#node;
+    counts.begin(route.name, response);
+    const call = new Call(this.#node, route, response, params);
+    const verdict = guard.judge(askedBy(call));
+    if (verdict !== UNSEEN) this.#chooseNode(call, verdict);
+    else
+      void guard.see(call.request).then(() => this.#chooseNode(call, guard.judge(askedBy(call))));
+  }
+
+  /** A token that is unknown here may be new: the node that answers the call judges it. */
+  #chooseNode(call: Call, verdict: Verdict): void {
+    if (!(verdict instanceof Refusal)) call.grant = verdict;
+    else if (verdict !== UNKNOWN_TOKEN) return call.answer(verdict);
+    const { dialect, row } = call.route;
+    call.passOn = this.#passOn;
+    const needsLeader = dialect.forwards && row.answeredBy === 'leader';
+    if (!needsLeader || this.#node.group.status().role === 'leader') this.#admit(call);
+    else if (mayForward(call)) this.#forwarder.forward(call, (kept) => this.#admit(call, kept));
+    else this.#nameLeader(call);
+  }
+
+  /** For clients that find the leader themselves: waits for an election that is under way. */
+  #nameLeader(call: Call): void {
+    if (call.isOver) return;
+    const { group, leaderChanges } = this.#node;
+    if (group.status().role === 'leader') this.#admit(call);
+    else if (leaderChanges.isExpected) leaderChanges.next(() => this.#nameLeader(call));
+    else call.answer(notLeader(call));
+  }
+
+  /** For a call that this node began to serve before it lost the lead: nothing was done, so the next leader can. */
+  readonly #passOn = (call: Call): boolean => {
+    const isBodyLost = call.bytes === undefined && hasBody(call.request);
+    if (isBodyLost || !mayForward(call)) return false;
+    this.#forwarder.forward(call, (kept) => this.#read(call, kept));
+    return true;
+  };
+
+  /** Serves a call here. `kept`: its body, when the forwarder has read it. */
+  #admit(call: Call, kept?: Buffer): void {
+    if (call.grant !== NOBODY) return this.#read(call, kept);
+    this.#node.guard.judgeConfirmed(askedBy(call), (verdict) => {
+      if (verdict instanceof Refusal) return call.answer(verdict);
+      call.grant = verdict;
+      this.#read(call, kept);
+    });
+  }
+
+  #read(call: Call, kept?: Buffer): void {
+    const { route, request } = call;
+    const { row, bodyBytesMax } = route;
+    const refusal = route.checkHead(request);
+    if (refusal !== undefined) call.answer(refusal);
+    else if (row.body === undefined || route.isStreamed(request)) handle(call);
+    else if (kept !== undefined) this.#decode(call, limited(kept, bodyBytesMax));
+    else readBody(request, this.#node.bodyBudget, bodyBytesMax, (body) => this.#decode(call, body));
+  }
+
+  #decode(call: Call, bytes: Buffer | Refusal): void {
+    if (bytes instanceof Refusal) return call.answer(bytes);
+    call.bytes = bytes.length <= PASSED_ON_BYTES_MAX ? bytes : undefined;
+    // A call that has come back from other nodes may have to leave again.
+    call.passOn = this.#passOn;
+    const content = call.route.decode(call.request, bytes);
+    if (!(content instanceof Promise)) return handle(call, content);
+    // A large body counts as arriving until it is decoded.
+    const { bodyBudget } = this.#node;
+    bodyBudget.bytes += bytes.length;
+    content
+      .then((decoded) => (call.isOver ? undefined : handle(call, decoded)))
+      .finally(() => (bodyBudget.bytes -= bytes.length))
+      .catch((error: unknown) => fail(call, error));
+  }
+}
+
+function handle(call: Call, content?: Content | Refusal): void {
+  if (content instanceof Refusal) return call.answer(content);
+  call.content = content;
+  try {
+    const answer = call.route.handle(call);
+    // Most handlers are done, or wait for the log: to await those too would cost each call a turn of promises.
+    if (!(answer instanceof Promise)) call.answer(answer);
+    else answer.then((reply) => call.answer(reply)).catch((error: unknown) => fail(call, error));
+  } catch (error) {
+    fail(call, error);
+  }
+}
+
+function fail(call: Call, error: unknown): void {
+  call.node.log.error({ err: error, call: call.route.name }, 'a call failed');
+  call.answer(NODE_FAILED);
+}
+
+function askedBy({ request, route, params }: Call): AccessRequest {
+  return { request, access: route.access, topic: params.topic, fullAccess: route.row.access };
+}
+
+/** Clients that find the leader themselves want to hear who it is. */
+const mayForward = (call: Call): boolean =>
+  call.route.dialect.forwards && call.headers[FORWARD] !== 'never';

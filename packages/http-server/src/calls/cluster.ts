@@ -1,0 +1,193 @@
+import {
+  type ClusterView,
+  type ConfigurationBody,
+  MEMBER_IDS_MAX,
+  type MemberView,
+  type NodeAddressBody,
+} from '@rrmq/contract';
+import {
+  type Configuration,
+  type Member,
+  type MembershipChange,
+  type MembershipOutcome,
+  type MembershipRefusal,
+  type NodeId,
+  type PeerGauges,
+  type TransferRefusal,
+  nodeId,
+} from '@rrmq/raft';
+import type { Answer, Call } from '../call.ts';
+import { notLeader } from '../refusals.ts';
+import { Refusal, type Reply, invalidParameter, jsonReply } from '../reply.ts';
+import { type ServingNode, baseUrl } from '../serving-node.ts';
+import type { Handlers, Input } from '../v1-dialect.ts';
+
+const UNKNOWN = new Refusal(
+  'not-committed-in-time',
+  'leadership was lost before the change was over: GET /v1/cluster shows what is in force; asking again is safe',
+);
+const LATE = new Refusal(
+  'not-committed-in-time',
+  'the change is not over yet, and goes on: GET /v1/cluster shows it; asking again is safe',
+);
+const TIMEOUT = new Refusal(
+  'transfer-timeout',
+  'the target did not take over in time: this node leads on, or another took over; GET /v1/cluster shows who leads',
+);
+
+/** The calls that show the cluster, change its members and move its leadership. */
+export const clusterCalls = {
+  getCluster: ({ node }) => jsonReply(200, clusterView(node)),
+  addMember,
+  removeMembers: (call, { waitMs }) => changeByIds(call, 'remove', waitMs),
+  promoteMembers: (call, { waitMs }) => changeByIds(call, 'promote', waitMs),
+
+  async transferLeadership(call, { body: { target }, waitMs }) {
+    const { admin } = call.node;
+    call.setDeadline(waitMs, TIMEOUT);
+    const outcome = await admin.transfer(target === undefined ? undefined : nodeId(target));
+    if (outcome.kind === 'done') return jsonReply(200, { leader: outcome.leader });
+    return outcome.kind === 'timeout' ? TIMEOUT : refusalOf(call, outcome.reason, outcome.text);
+  },
+} satisfies Partial<Handlers>;
+
+function addMember(call: Call, { body, waitMs }: Input<'addMember'>): Answer {
+  const { node } = call;
+  const { instanceId, as = 'voter' } = body;
+  const { ip, port, internalPort = port } = body.address;
+  const address = { ip, port, internalPort };
+  const replaces = body.replaces === undefined ? undefined : nodeId(body.replaces);
+  const known = memberAt(address, node.group.status().configuration);
+  return changeMembers(call, { kind: 'add', address, instanceId, as, replaces }, waitMs, (done) => {
+    const id = done.id ?? memberAt(address, done.configuration);
+    if (id === undefined)
+      return new Refusal('internal-error', 'the change does not say who joined');
+    return jsonReply(id === known ? 200 : 201, {
+      id,
+      clusterId: node.info.clusterId,
+      clusterEpoch: node.info.clusterEpoch,
+      members: memberViews(node),
+      configuration: configurationBody(done.configuration),
+    });
+  });
+}
+
+/** The path names the members: `3` or `3,4`. */
+function changeByIds(call: Call, kind: 'remove' | 'promote', waitMs: number): Answer {
+  const parts = (call.params.ids ?? '').split(',');
+  if (parts.length > MEMBER_IDS_MAX || !parts.every((part) => /^[1-9]\d{0,14}$/.test(part))) {
+    const detail = `the path must name 1 to ${MEMBER_IDS_MAX} ids of members, with commas between them`;
+    return invalidParameter(detail);
+  }
+  const ids = [...new Set(parts.map((part) => nodeId(Number(part))))];
+  return changeMembers(call, { kind, ids }, waitMs, () => jsonReply(200, clusterView(call.node)));
+}
+
+function changeMembers(
+  call: Call,
+  change: MembershipChange,
+  waitMs: number,
+  then: (done: Extract<MembershipOutcome, { kind: 'done' }>) => Reply,
+): undefined {
+  call.setDeadline(waitMs, LATE);
+  call.node.admin.changeMembers(change, (outcome) => {
+    if (outcome.kind === 'done') call.answer(then(outcome));
+    else if (outcome.kind === 'unknown') call.answer(UNKNOWN);
+    else call.answer(refusalOf(call, outcome.reason, outcome.text));
+  });
+}
+
+/** Most of Raft's reasons are codes of problems as they stand. */
+function refusalOf(call: Call, reason: MembershipRefusal | TransferRefusal, text: string): Refusal {
+  if (reason === 'not-leader') return notLeader(call);
+  if (reason === 'stopping') return new Refusal('shutting-down', text);
+  return new Refusal(reason === 'unreachable' ? 'member-unreachable' : reason, text);
+}
+
+function memberAt(address: NodeAddressBody, { members }: Configuration): NodeId | undefined {
+  const { ip, port, internalPort } = address;
+  return members.find(
+    ({ address: its }) => its.ip === ip && its.port === port && its.internalPort === internalPort,
+  )?.id;
+}
+
+/** What this node knows, without asking anybody. */
+export function clusterView(node: ServingNode): ClusterView {
+  const status = node.group.status();
+  const gauges = node.admin.gauges();
+  const { committed, applied, last, durable, compacted, flushed } = gauges;
+  const { freeBytes = null, logBytes, dirtyBytes, syncMs } = gauges;
+  return {
+    clusterId: node.info.clusterId,
+    clusterEpoch: node.info.clusterEpoch,
+    node: status.id,
+    role: status.role,
+    term: status.term,
+    leader: status.leader?.id ?? null,
+    ready: status.ready,
+    members: memberViews(node),
+    isSettled: status.configuration.outgoing.length === 0,
+    indexes: { committed, applied, last, durable, compacted, flushed },
+    disk: { freeBytes, logBytes, dirtyBytes },
+    syncMs,
+  };
+}
+
+/** The members in the order of their ids. */
+export function memberViews({ group, admin, scheme }: ServingNode): MemberView[] {
+  const { configuration, leader } = group.status();
+  const peers = new Map(admin.gauges().peers.map((peer) => [peer.id, peer]));
+  return configuration.members
+    .toSorted((a, b) => a.id - b.id)
+    .map((member) => ({
+      id: member.id,
+      url: baseUrl(scheme, member.address),
+      address: addressOf(member),
+      role: roleOf(member, configuration),
+      isLeader: member.id === leader?.id,
+      ...promotionOf(member, configuration),
+      ...progressOf(peers.get(member.id)),
+    }));
+}
+
+/** All that a node needs to join. */
+function configurationBody(configuration: Configuration): ConfigurationBody {
+  const { members, voters, outgoing, learners, promoting, nextId } = configuration;
+  return {
+    members: members.map((member) => ({
+      id: member.id,
+      address: addressOf(member),
+      ...(member.instanceId === undefined ? {} : { instanceId: member.instanceId }),
+    })),
+    voters: [...voters],
+    outgoing: [...outgoing],
+    learners: [...learners],
+    promoting: promoting.map(({ id, replaces }) =>
+      replaces === undefined ? { id } : { id, replaces },
+    ),
+    nextId,
+  };
+}
+
+function addressOf({ address: { ip, port, internalPort } }: Member): MemberView['address'] {
+  return { ip, port, internalPort };
+}
+
+/** A voter that is not among those to come leaves with the change under way. */
+function roleOf({ id }: Member, { voters, learners }: Configuration): MemberView['role'] {
+  if (voters.includes(id)) return 'voter';
+  return learners.includes(id) ? 'learner' : 'leaving';
+}
+
+function promotionOf({ id }: Member, { promoting }: Configuration): Partial<MemberView> {
+  const promotion = promoting.find((each) => each.id === id);
+  if (promotion === undefined) return {};
+  const { replaces } = promotion;
+  return replaces === undefined ? { promoting: true } : { promoting: true, replaces };
+}
+
+function progressOf(peer: PeerGauges | undefined): Partial<MemberView> {
+  if (peer === undefined) return {};
+  const { state, match, lagEntries, live, room } = peer;
+  return { state, match, lagEntries, live, room };
+}

@@ -1,0 +1,60 @@
+import { createHash } from 'node:crypto';
+import { namesTag } from '../parameters.ts';
+import { jsonTextReply } from '../reply.ts';
+import type { Handlers } from '../v1-dialect.ts';
+import { backupSaver } from './backup.ts';
+import type { ClusterEvents } from './cluster-events.ts';
+import { clusterCalls } from './cluster.ts';
+import { getMessage, peekMessages } from './peek.ts';
+import { publishMessages } from './publish.ts';
+import { purgeTopic } from './purge.ts';
+import { receiveMessages } from './receive.ts';
+import { cancelRedrive, redriveDead } from './redrive.ts';
+import { backupRestorer } from './restore.ts';
+import { settleCalls } from './settle.ts';
+import { streamMessages } from './stream.ts';
+import { tokenCalls } from './tokens.ts';
+import { topicCalls } from './topics.ts';
+
+/** A handler for each row of the table of calls under `/v1`, for one node. */
+export const v1Calls = (events: ClusterEvents): Handlers => ({
+  ...topicCalls,
+  purgeTopic,
+  publishMessages,
+  receive: receiveMessages,
+  streamMessages,
+  ...settleCalls,
+  peekMessages,
+  getMessage,
+  redrive: redriveDead,
+  cancelRedrive,
+  ...tokenCalls,
+  ...clusterCalls,
+  clusterEvents: (call) => events.open(call),
+  saveBackup: backupSaver(),
+  restoreBackup: backupRestorer(),
+  getOpenApi: openApiSender(),
+});
+
+/** The document is made when it is first asked for, and kept. */
+function openApiSender(): Handlers['getOpenApi'] {
+  let document: ReturnType<typeof documentOf> | undefined;
+  return async (call) => {
+    document ??= documentOf(call.node.info.version);
+    const { etag, whole, unchanged } = await document;
+    return namesTag(call.headers['if-none-match'] ?? '', etag, 'If-None-Match') ? unchanged : whole;
+  };
+}
+
+async function documentOf(version: string) {
+  const { openApiDocument } = await import('@rrmq/contract/openapi');
+  const text = JSON.stringify(openApiDocument(version));
+  const etag = `"${createHash('sha256').update(text).digest('base64url').slice(0, 22)}"`;
+  // The next release may say something else.
+  const head = ['ETag', etag, 'Cache-Control', 'no-cache'];
+  return {
+    etag,
+    whole: jsonTextReply(200, text, head),
+    unchanged: { status: 304, head, body: '' },
+  };
+}

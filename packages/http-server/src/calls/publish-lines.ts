@@ -1,0 +1,272 @@
+import { PassThrough } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
+import {
+  MESSAGES_PER_CALL_MAX,
+  PROBLEM_MEDIA_TYPE,
+  type PartlyPublished,
+  type PublishedLines,
+  headers,
+  problemOf,
+} from '@rrmq/contract';
+import { type NewMessage, type Publish, type QueueResult, encodeCommand } from '@rrmq/queue';
+import type { Outcome, ReadOutcome } from '@rrmq/raft';
+import type { Answer, Call } from '../call.ts';
+import { explainLine } from '../json/json-reader.ts';
+import { parsePublish, withoutMark } from '../json/parse-json.ts';
+import { SPACES } from '../json/value-end.ts';
+import { PRODUCER_HEADERS } from '../parameters.ts';
+import { NOT_COMMITTED_IN_TIME, groupRefusal, queueRefusals } from '../refusals.ts';
+import { Refusal, type Reply, headOf, invalidBody, invalidParameter, jsonReply } from '../reply.ts';
+import { NO_ROOM } from '../request-body.ts';
+import type { Input } from '../v1-dialect.ts';
+import { readyAtOnce } from './attempts.ts';
+import { checkDeliverAt, parseMessage, traced } from './new-messages.ts';
+
+/** Bytes that are read from the client while a batch is on its way; the next one is no larger. */
+const AHEAD_BYTES = 1_048_576;
+
+const NOT_ONCE = invalidParameter(
+  `lines are many publishes: give each a dedupId, and not ${headers.idempotencyKey} or Producer-* to all`,
+);
+
+const ONCE_HEADERS = [headers.idempotencyKey.toLowerCase(), ...PRODUCER_HEADERS];
+
+/** Publishes a message for each line, any number of them. When the client goes away, what has arrived is published. */
+export async function publishLines(call: Call, input: Input<'publishMessages'>): Promise<Answer> {
+  const { request, node } = call;
+  call.clearDeadline(); // each batch has its own
+  if (ONCE_HEADERS.some((name) => call.headers[name] !== undefined)) return NOT_ONCE;
+  // An unknown topic is told before anything is read.
+  if (!node.queue.has(input.topic)) {
+    const outcome = await new Promise<ReadOutcome>((resolve) => node.group.read(resolve));
+    if (outcome.kind === 'refused') return groupRefusal(call, outcome.reason);
+    if (!node.queue.has(input.topic)) return queueRefusals['unknown-topic'];
+  }
+  const upload = new LineUpload(call, input);
+  const unwatch = node.openCalls.add(request, (why) => upload.revoke(why));
+  const ahead = new PassThrough({ highWaterMark: AHEAD_BYTES });
+  call.onOver(() => ahead.destroy());
+  try {
+    return await upload.run(request.pipe(ahead));
+  } catch (error) {
+    if (!request.destroyed) throw error;
+    return undefined;
+  } finally {
+    request.unpipe(ahead);
+    unwatch();
+  }
+}
+
+interface Batch {
+  readonly messages: readonly NewMessage[];
+  /** How many lines the batch has, empty ones included. */
+  readonly lines: number;
+  /** The refusal of the line behind the batch. */
+  readonly wrong: Refusal | undefined;
+}
+
+/**
+ * Publishes a message for each line, in order, while lines arrive: as a batch whatever has come since the last one. Of the
+ * client's bytes it holds one chunk and one line.
+ */
+class LineUpload {
+  readonly #call: Call;
+  readonly #input: Input<'publishMessages'>;
+  readonly #done: PublishedLines = { lines: 0, published: 0, duplicates: 0 };
+  /** Lines behind these whose outcome is unknown. */
+  #uncertain = 0;
+  #revoked: Refusal | undefined;
+  /** Bytes of the line that is still arriving, as counted in `BodyBudget`. */
+  #heldBytes = 0;
+
+  constructor(call: Call, input: Input<'publishMessages'>) {
+    this.#call = call;
+    this.#input = input;
+  }
+
+  /** Resolves to the answer when all is published, or something was refused. Rejects when the upload breaks off. */
+  async run(upload: AsyncIterable<Buffer>): Promise<Reply> {
+    const splitter = new LineSplitter();
+    try {
+      for await (const chunk of upload) {
+        const refused =
+          (await this.#publishAll(splitter.push(chunk))) ?? this.#hold(splitter.restBytes);
+        if (refused !== undefined) return this.#stoppedBy(refused);
+      }
+      const refused = await this.#publishAll(splitter.finish());
+      if (refused !== undefined) return this.#stoppedBy(refused);
+      return jsonReply(this.#done.published > 0 ? 201 : 200, this.#done);
+    } finally {
+      this.#hold(0);
+    }
+  }
+
+  /** The client may not go on: no further batch is published. */
+  revoke(why: Refusal): void {
+    this.#revoked = why;
+  }
+
+  /** The refusal of a line of which too much has arrived. */
+  #hold(bytes: number): Refusal | undefined {
+    const { bodyBudget, limits } = this.#call.node;
+    const bytesMax = limits.bodyBytesMax;
+    bodyBudget.bytes += bytes - this.#heldBytes;
+    this.#heldBytes = bytes;
+    if (bytes > bytesMax) {
+      const line = this.#done.lines + 1;
+      return new Refusal('body-too-large', `line ${line} is larger than ${bytesMax} bytes`);
+    }
+    return bytes > 0 && bodyBudget.bytes > bodyBudget.bytesMax ? NO_ROOM : undefined;
+  }
+
+  async #publishAll(lines: readonly Buffer[]): Promise<Refusal | undefined> {
+    for (let from = 0; from < lines.length;) {
+      if (this.#revoked !== undefined) return this.#revoked;
+      const batch = this.#gather(lines, from);
+      const refused = batch.messages.length === 0 ? undefined : await this.#publish(batch);
+      if (refused !== undefined) return refused;
+      from += batch.lines;
+      this.#done.lines += batch.lines;
+      if (batch.wrong !== undefined) return batch.wrong;
+    }
+    return undefined;
+  }
+
+  /** Lines up to the first wrong one, as many as go into one command. */
+  #gather(lines: readonly Buffer[], from: number): Batch {
+    const messages: NewMessage[] = [];
+    let count = 0;
+    for (const bytes of lines.slice(from, from + MESSAGES_PER_CALL_MAX)) {
+      const line = withoutMark(bytes);
+      if (!isEmpty(line)) {
+        const parsed = this.#parse(line);
+        if (parsed instanceof Refusal) {
+          const number = this.#done.lines + count + 1;
+          const wrong = new Refusal(parsed.code, `line ${number}: ${parsed.detail}`);
+          return { messages, lines: count, wrong };
+        }
+        messages.push(parsed);
+      }
+      count += 1;
+    }
+    return { messages: traced(this.#call, messages), lines: count, wrong: undefined };
+  }
+
+  #parse(line: Buffer): NewMessage | Refusal {
+    const json = parsePublish(line);
+    if (json.kind === 'malformed') return new Refusal('malformed-json', `it ${explainLine(line)}`);
+    if (json.kind === 'beyond') return invalidBody(json.text);
+    const message = parseMessage(json.value);
+    if (message instanceof Refusal || message.deliverAt === undefined) return message;
+    return checkDeliverAt(this.#call.node, [message], false) ?? message;
+  }
+
+  /** Publishes a batch. Waits out what is over in a moment, a state that cannot be written as fast as it grows included. */
+  async #publish({ messages, lines }: Batch): Promise<Refusal | undefined> {
+    const { topic, waitMs } = this.#input;
+    const { leaderChanges, limits } = this.#call.node;
+    const command: Publish = { kind: 'publish', topic, producer: undefined, messages };
+    const bytes = encodeCommand(command);
+    const giveUpAtMs = performance.now() + waitMs;
+    for (;;) {
+      const outcome = await this.#propose(command, bytes);
+      if (outcome.kind === 'committed') return this.#count(outcome.result);
+      if (outcome.kind === 'unknown') {
+        this.#uncertain = lines;
+        return NOT_COMMITTED_IN_TIME;
+      }
+      const { reason } = outcome;
+      const waits = leaderChanges.mayHelp(reason);
+      const isOver = performance.now() > giveUpAtMs || this.#call.isOver;
+      if (isOver || !(waits || reason === 'overloaded')) return groupRefusal(this.#call, reason);
+      if (waits) await new Promise<void>((resolve) => leaderChanges.next(resolve));
+      else await pause(limits.retryMs);
+    }
+  }
+
+  #propose(command: Publish, bytes: Buffer): Promise<Outcome<QueueResult>> {
+    const { group, receives } = this.#call.node;
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => resolve({ kind: 'unknown' }), this.#input.waitMs);
+      group.propose(bytes, (outcome) => {
+        clearTimeout(timer);
+        resolve(outcome);
+      });
+      receives.publishing(command.topic, readyAtOnce(command));
+    });
+  }
+
+  #count(result: QueueResult): Refusal | undefined {
+    if (!result.ok) return queueRefusals[result.code];
+    if (result.kind !== 'published') throw new TypeError(`a publish ended as ${result.kind}`);
+    this.#done.published += result.count;
+    this.#done.duplicates += result.repeated.length;
+    return undefined;
+  }
+
+  /** When nothing was done it is refused as other publishes are; else nobody must send the whole again. */
+  #stoppedBy(refusal: Refusal): Reply {
+    const uncertain = this.#uncertain;
+    const { published, duplicates } = this.#done;
+    if (published + duplicates + uncertain === 0) return refusal;
+    const { code: reason, outcome, detail } = problemOf(refusal.code, refusal.detail);
+    const { lines: count } = this.#done;
+    const done = count === 1 ? '1 line is done' : `${count} lines are done`;
+    const next = uncertain === 0 ? `; to go on, send what follows line ${count}` : '';
+    const body: PartlyPublished = {
+      ...problemOf('partly-published', `${done}, then: ${reason}: ${detail}${next}`),
+      outcome,
+      ...this.#done,
+      uncertain,
+      reason,
+    };
+    const text = JSON.stringify(body);
+    return { status: body.status, head: headOf(PROBLEM_MEDIA_TYPE, text), body: text };
+  }
+}
+
+/** Nothing but white space, mostly a carriage return. */
+const isEmpty = (line: Buffer): boolean => line.every((byte) => SPACES.includes(byte));
+
+const LINE_END = 0x0a;
+
+/** Cuts bytes into lines as they arrive. */
+class LineSplitter {
+  #rest: Buffer[] = [];
+  #restBytes = 0;
+
+  /** Bytes of the line whose end has not arrived. */
+  get restBytes(): number {
+    return this.#restBytes;
+  }
+
+  /** The lines that end in this chunk, without their ends. */
+  push(chunk: Buffer): Buffer[] {
+    const lines: Buffer[] = [];
+    let start = 0;
+    for (let end = chunk.indexOf(LINE_END); end !== -1; end = chunk.indexOf(LINE_END, start)) {
+      lines.push(this.#whole(chunk.subarray(start, end)));
+      start = end + 1;
+    }
+    if (start < chunk.length) this.#keep(chunk.subarray(start));
+    return lines;
+  }
+
+  /** What stands behind the last line end; nothing, mostly. */
+  finish(): Buffer[] {
+    return this.#restBytes === 0 ? [] : [this.#whole(Buffer.alloc(0))];
+  }
+
+  #keep(part: Buffer): void {
+    this.#rest.push(part);
+    this.#restBytes += part.length;
+  }
+
+  #whole(end: Buffer): Buffer {
+    if (this.#restBytes === 0) return end;
+    const line = Buffer.concat([...this.#rest, end]);
+    this.#rest = [];
+    this.#restBytes = 0;
+    return line;
+  }
+}

@@ -1,0 +1,79 @@
+import { messageStates } from '@rrmq/contract';
+import type { MessageState, Purge } from '@rrmq/queue';
+import type { Answer, Call } from '../call.ts';
+import { queueRefusals } from '../refusals.ts';
+import { type Reply, jsonReply } from '../reply.ts';
+import type { ServingNode } from '../serving-node.ts';
+import type { Handlers } from '../v1-dialect.ts';
+import { answerDryRun, commit, propose, withTopic } from './attempts.ts';
+import { countMessages } from './peek.ts';
+import { logTimeOf, messagesIn } from './topic-body.ts';
+
+/** A purge takes at most this share of the time that its client waits; then the answer says that it goes on. */
+const WAIT_SHARE = 0.8;
+
+export const purgeTopic: Handlers['purgeTopic'] = (call, { topic, query, body, waitMs }) => {
+  const command: Purge = { kind: 'purge', topic, state: 'all', ...body };
+  if (query.dryRun === 'true')
+    return answerDryRun(call, topic, () => previewPurge(call.node, command));
+  const untilMs = performance.now() + waitMs * WAIT_SHARE;
+  const purge = () =>
+    commit(call, command, 'purged', ({ topicNumber, purged, goesOn }) =>
+      goesOn
+        ? answerAtEnd(call, topic, { topicNumber, purged, untilMs })
+        : jsonReply(200, { purged, goesOn }),
+    );
+  return withTopic(call, topic, () => withoutRedrive(call, command, purge));
+};
+
+/** Ends a redrive whose dead letters are all to be purged: between two steps it would publish some of them anew. */
+function withoutRedrive(call: Call, purge: Purge, then: () => Answer): Answer {
+  const { topic, state, olderThanMs = 0 } = purge;
+  const ongoing = call.node.queue.ongoing(topic);
+  const takesAll = (state === 'all' || state === 'dead') && olderThanMs === 0;
+  if (ongoing?.redrive === undefined || ongoing.purge !== undefined || !takesAll) return then();
+  return propose(call, { kind: 'cancel-redrive', topic }, then);
+}
+
+/**
+ * A purge takes an entry for each thousand messages. It is answered when nothing is left of what it discards, so that nobody
+ * sees any of that after the answer.
+ */
+function answerAtEnd(
+  call: Call,
+  topic: string,
+  first: { readonly topicNumber: number; readonly purged: number; readonly untilMs: number },
+): undefined {
+  const { queue, group } = call.node;
+  let { purged } = first;
+  const look = (isLate: boolean): void => {
+    const isThere = queue.topic(topic)?.number === first.topicNumber;
+    if (isThere) purged = queue.purged(topic) ?? purged;
+    const goesOn = isThere && queue.ongoing(topic)?.purge !== undefined;
+    if (isLate || !goesOn) call.answer(jsonReply(200, { purged, goesOn }));
+  };
+  const endWatch = group.watchProgress(() => look(false));
+  const timer = setTimeout(() => look(true), first.untilMs - performance.now());
+  call.onOver(() => {
+    endWatch();
+    clearTimeout(timer);
+  });
+  look(false);
+}
+
+/** How much a purge would discard in the end. `goesOn`: it is more than anybody has counted. */
+async function previewPurge(node: ServingNode, purge: Purge): Promise<Reply> {
+  const { queue } = node;
+  const { topic, state, olderThanMs = 0 } = purge;
+  if (queue.ongoing(topic)?.purge !== undefined) return queueRefusals['in-progress'];
+  const states: readonly MessageState[] = state === 'all' ? messageStates : [state];
+  if (olderThanMs === 0) {
+    return jsonReply(200, { purged: messagesIn(queue, topic, states), goesOn: false });
+  }
+  const publishedBy = logTimeOf(node) - olderThanMs;
+  // A message that was published later has a higher sequence.
+  const { count, isWhole } = await countMessages(queue, topic, states, ({ message }) =>
+    message.publishedAt <= publishedBy ? 'yes' : 'over',
+  );
+  return jsonReply(200, { purged: count, goesOn: !isWhole });
+}

@@ -1,0 +1,85 @@
+import { type QueueView, RECEIVE_BYTES_MAX, type Redrive } from '@rrmq/queue';
+import { forbidden } from '../access/guard.ts';
+import type { Answer } from '../call.ts';
+import { queueRefusals } from '../refusals.ts';
+import { type Reply, invalidBody, jsonReply } from '../reply.ts';
+import type { Handlers } from '../v1-dialect.ts';
+import { afterPurge, answerDryRun, commit, withTopic } from './attempts.ts';
+import { countMessages, parseMessageId } from './peek.ts';
+
+export const redriveDead: Handlers['redrive'] = (call, { topic, query, body }) => {
+  const { queue } = call.node;
+  const { ids: given = [], ...rest } = body;
+  if (body.to !== undefined && !call.grant.may('publish', body.to))
+    return forbidden('publish', body.to);
+  const ids = given.map(parseMessageId);
+  const wrong = ids.indexOf(undefined);
+  if (wrong !== -1) return invalidBody(`ids.${wrong} must be the id of a message, like 7-1041`);
+  const commandNow = (): Redrive => {
+    // An id of another topic, such as an earlier one of this name, names no dead letter of this one. Under a key the
+    // topic may be gone.
+    const number = queue.topic(topic)?.number ?? ids[0]?.topicNumber;
+    const sequences = ids.flatMap((id) => (id && id.topicNumber === number ? [id.sequence] : []));
+    return { kind: 'redrive', topic, ...rest, ...(ids.length === 0 ? {} : { sequences }) };
+  };
+  if (query.dryRun === 'true')
+    return answerDryRun(call, topic, () => previewRedrive(queue, commandNow()));
+  const isPurging = (): boolean => {
+    const state = queue.ongoing(topic)?.purge?.state;
+    return state === 'all' || state === 'dead';
+  };
+  const begin = (): Answer => {
+    const command = commandNow();
+    return command.sequences?.length === 0
+      ? finished(0)
+      : commit(call, command, 'redriven', progress);
+  };
+  return withTopic(call, topic, () => afterPurge(call, isPurging, begin));
+};
+
+export const cancelRedrive: Handlers['cancelRedrive'] = (call, { topic }) =>
+  withTopic(call, topic, () =>
+    commit(call, { kind: 'cancel-redrive', topic }, 'redriven', progress),
+  );
+
+const progress = ({ moved, remaining }: { moved: number; remaining: number }): Reply =>
+  jsonReply(200, { moved, remaining });
+
+const finished = (moved: number): Reply => progress({ moved, remaining: 0 });
+
+/** What a redrive would come to in the end, if nothing else happened to the dead letters and their target. */
+async function previewRedrive(queue: QueueView, command: Redrive): Promise<Reply> {
+  const { topic, to = topic, sequences, max = Infinity } = command;
+  const target = queue.topic(to);
+  if (target === undefined) return queueRefusals['unknown-target'];
+  const { maxBytes = Infinity, maxMessageBytes = Infinity } = target.settings.limits;
+  const bytesMax = Math.min(maxBytes, maxMessageBytes);
+  if (sequences !== undefined) return finished(countByIds(queue, command, bytesMax));
+  if (queue.ongoing(topic)?.redrive !== undefined) return queueRefusals['in-progress'];
+  const dead = queue.stats(topic)?.dead ?? 0;
+  if (bytesMax === Infinity) return finished(Math.min(dead, max));
+  const { count, isWhole } = await countMessages(queue, topic, ['dead'], ({ message }) =>
+    message.body.length <= bytesMax ? 'yes' : 'no',
+  );
+  // When there are too many to look at, all count as if there were no limit.
+  return finished(Math.min(isWhole ? count : dead, max));
+}
+
+/** Like the command itself: no more once bodies reach 4 MiB. */
+function countByIds(
+  queue: QueueView,
+  { topic, sequences = [] }: Redrive,
+  bytesMax: number,
+): number {
+  let count = 0;
+  let bytes = 0;
+  for (const sequence of new Set(sequences.toSorted((a, b) => a - b))) {
+    if (bytes >= RECEIVE_BYTES_MAX) break;
+    const peeked = queue.message(topic, sequence);
+    if (peeked?.state !== 'dead') continue;
+    const { length } = peeked.message.body;
+    bytes += length;
+    if (length <= bytesMax) count += 1;
+  }
+  return count;
+}

@@ -1,0 +1,130 @@
+import { isUtf8 } from 'node:buffer';
+import { type Role, headers } from '@rrmq/contract';
+import type { Message, QueueResult, QueueView } from '@rrmq/queue';
+import { type RoleName, assert } from '@rrmq/raft';
+import type { Answer, Call } from '../call.ts';
+import { JSON_TYPE } from '../json/content.ts';
+import { COPIED_BYTES_MIN } from '../json/message-text.ts';
+import { NOT_COMMITTED_IN_TIME, groupRefusals, queueRefusals } from '../refusals.ts';
+import { type Reply, jsonReply, jsonTextReply } from '../reply.ts';
+import { type SeedHandlers, seedRefusal } from '../seed-dialect.ts';
+import { confirm, propose, retrySoon, withTopic } from './attempts.ts';
+
+const SUCCESS = jsonReply(200, { success: true });
+const DUPLICATE = jsonReply(200, { success: true }, [headers.duplicate, 'true']);
+const EMPTY = seedRefusal('no-message', 'the topic has no message left');
+const NOT_NOW = seedRefusal('no-message', 'nothing can be popped now');
+const PURGING = seedRefusal('no-message', 'nothing can be popped before the end of a purge');
+/** To a client of the root API a paused topic has no message. */
+const PAUSED = seedRefusal('paused', 'receiving from the topic is paused', [], 404);
+
+/** The calls at the root. */
+export const seedCalls: SeedHandlers = {
+  createTopic(call, { topic }) {
+    const { queue } = call.node;
+    const create = () =>
+      propose(call, { kind: 'create-topic', topic }, (result) => done(call, result));
+    if (!queue.has(topic)) return create();
+    return confirm(call, () => (queue.has(topic) ? queueRefusals['topic-exists'] : create()));
+  },
+
+  /** What this node knows; a leader waits until it has applied all that was committed before its term. */
+  listTopics(call, input) {
+    const { grant, node } = call;
+    const { role, ready } = node.group.status();
+    if (role === 'leader' && !ready) {
+      return retrySoon(call, () => seedCalls.listTopics(call, input), groupRefusals.unconfirmed);
+    }
+    const all = node.queue.topics();
+    const topics = grant.hasToken ? all.filter((topic) => grant.may('any-token', topic)) : all;
+    return jsonReply(200, { success: true, topics });
+  },
+
+  /** The text is kept as JSON, escapes of lone surrogates included: a pop sends these bytes as they are. */
+  publish(call, { topic, message, producer }) {
+    const messages = [{ contentType: JSON_TYPE, body: jsonOf(message) }];
+    return withTopic(call, topic, () =>
+      propose(call, { kind: 'publish', topic, producer, messages }, (result) => done(call, result)),
+    );
+  },
+
+  pop: (call, { topic }) => pop(call, topic),
+
+  status({ node }) {
+    const { role, term } = node.group.status();
+    return jsonReply(200, { role: roleOnTheWire[role], term });
+  },
+};
+
+/** A pre-candidate has not asked for votes yet: to its clients it follows. */
+export const roleOnTheWire: Readonly<Record<RoleName, Role>> = {
+  leader: 'Leader',
+  candidate: 'Candidate',
+  'pre-candidate': 'Follower',
+  follower: 'Follower',
+};
+
+function done(call: Call, result: QueueResult): Answer {
+  if (!result.ok) return ifStillLeading(call, queueRefusals[result.code]);
+  return ifStillLeading(
+    call,
+    result.kind === 'published' && result.duplicate ? DUPLICATE : SUCCESS,
+  );
+}
+
+/** The outcome of a call that was repeated may be what another leader did long ago: only a node that still leads tells it. */
+function ifStillLeading(call: Call, reply: Reply): Answer {
+  if (call.expiredMs === undefined || call.isOver) return reply;
+  call.heldBy = NOT_COMMITTED_IN_TIME;
+  call.node.group.read(({ kind }) => call.answer(kind === 'ready' ? reply : NOT_COMMITTED_IN_TIME));
+  return undefined;
+}
+
+/** What `JSON.stringify` escapes, and surrogates, of which it escapes the lone ones. */
+const ESCAPED = /[^ !#-[\]-\ud7ff\ue000-\uffff]/;
+
+/** A text as JSON, as `JSON.stringify` writes it, but in half the time for what needs no escapes. */
+const jsonOf = (text: string): string => (ESCAPED.test(text) ? JSON.stringify(text) : `"${text}"`);
+
+/** Nothing enters the log when there is nothing to pop. */
+function pop(call: Call, topic: string): Answer {
+  const { queue } = call.node;
+  // What the purge discards may still be there.
+  if (queue.isPurging(topic)) return retrySoon(call, () => pop(call, topic), PURGING);
+  if (!queue.poppable(topic)) {
+    return confirm(call, () =>
+      queue.poppable(topic) ? pop(call, topic) : whyNothing(queue, topic),
+    );
+  }
+  return propose(call, { kind: 'pop', topic }, (result) => {
+    // All that one pop may touch had expired, and there is more behind.
+    const isNone = !result.ok && result.code === 'no-message';
+    if (isNone && !call.isOver && queue.poppable(topic)) return pop(call, topic);
+    return ifStillLeading(call, isNone ? whyNothing(queue, topic) : popReply(result));
+  });
+}
+
+function whyNothing(queue: QueueView, topic: string): Reply {
+  const stats = queue.stats(topic);
+  if (stats === undefined) return queueRefusals['unknown-topic'];
+  if (queue.topic(topic)?.paused.receiving === true) return PAUSED;
+  return stats.ready + stats.leased + stats.delayed === 0 ? EMPTY : NOT_NOW;
+}
+
+function popReply(result: QueueResult): Reply {
+  if (!result.ok) return result.code === 'paused' ? PAUSED : queueRefusals[result.code];
+  assert(result.kind === 'popped', 'a pop pops');
+  return jsonTextReply(200, popped(result.message));
+}
+
+const BEFORE = '{"success":true,"message":';
+const AFTER = '}';
+
+function popped({ contentType, body }: Message): Buffer | string {
+  if (contentType !== JSON_TYPE) return BEFORE + JSON.stringify(textOf(body)) + AFTER;
+  if (body.length < COPIED_BYTES_MIN) return BEFORE + body.toString() + AFTER;
+  return Buffer.concat([Buffer.from(BEFORE), body, Buffer.from(AFTER)]);
+}
+
+/** For bytes that were not published through this API: the text they are, or else base64. */
+const textOf = (body: Buffer): string => body.toString(isUtf8(body) ? 'utf8' : 'base64');

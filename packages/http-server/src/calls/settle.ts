@@ -1,0 +1,127 @@
+import {
+  REASON_BYTES_MAX,
+  type SettleBody,
+  TOKEN_LENGTH,
+  deliveriesOf,
+  partOfToken,
+  tokensOf,
+} from '@rrmq/contract';
+import { type Settled, type Settlement, aheadLeaseMs, handledLeaseMs } from '@rrmq/queue';
+import type { Answer, Call } from '../call.ts';
+import { type Clocks, timeText } from '../json/message-text.ts';
+import { fetchesAhead } from '../parameters.ts';
+import { invalidBody, jsonTextReply } from '../reply.ts';
+import type { Handlers } from '../v1-dialect.ts';
+import { commit, withTopic } from './attempts.ts';
+
+const NOTHING = invalidBody('the body must have at least one settlement');
+
+/** `settle`, and its short forms. */
+export const settleCalls = {
+  settle: (call, { topic, body }) => settle(call, topic, body),
+  ack: (call, { topic, body }) => settle(call, topic, { ack: body.tokens }),
+  nack: (call, { topic, body }) => settle(call, topic, { nack: perToken(body) }),
+  release: (call, { topic, body }) => settle(call, topic, { release: body.tokens }),
+  reject: (call, { topic, body }) => settle(call, topic, { reject: perToken(body) }),
+  extend: (call, { topic, body }) => settle(call, topic, { extend: perToken(body) }),
+} satisfies Partial<Handlers>;
+
+const perToken = <Body extends { tokens: string[] }>({ tokens, ...how }: Body) =>
+  tokens.map((token) => ({ token, ...how }));
+
+function settle(call: Call, topic: string, body: SettleBody): Answer {
+  const { queue } = call.node;
+  const aheadMs = fetchesAhead(call) ? queue.topic(topic)?.settings.leaseMs : undefined;
+  const settlements = settlementsOf(body, aheadMs);
+  if (settlements.length === 0) return NOTHING;
+  return withTopic(call, topic, () =>
+    commit(call, { kind: 'settle', topic, settle: settlements }, 'settled', ({ settled }) =>
+      jsonTextReply(200, `{"settled":${settledText(tokensOf(body), settled, queue)}}`),
+    ),
+  );
+}
+
+/**
+ * The settlements of a body, in the order in which they are done. `aheadMs`: nobody handles yet what is extended; so long are
+ * the leases that name no time.
+ */
+export function settlementsOf(body: SettleBody, aheadMs?: number): Settlement[] {
+  const extendedMs = (leaseMs: number | undefined): number | undefined => {
+    const wantedMs = leaseMs ?? aheadMs;
+    if (wantedMs === undefined) return undefined;
+    return aheadMs === undefined ? handledLeaseMs(wantedMs) : aheadLeaseMs(wantedMs);
+  };
+  const { ack = [], nack = [], release = [], reject = [], extend = [] } = body;
+  return [
+    ...ack.map((token): Settlement => ({ action: 'ack', ...provenBy(token) })),
+    ...nack.map(({ token, reason, ...delay }): Settlement => ({
+      action: 'nack',
+      ...provenBy(token),
+      ...delay,
+      ...reasonOf(reason),
+    })),
+    ...release.map((token): Settlement => ({ action: 'release', ...provenBy(token) })),
+    ...reject.map(({ token, reason }): Settlement => ({
+      action: 'reject',
+      ...provenBy(token),
+      ...reasonOf(reason),
+    })),
+    ...extend.map(({ token, leaseMs: given }): Settlement => {
+      const leaseMs = extendedMs(given);
+      const lease = leaseMs === undefined ? {} : { leaseMs };
+      return { action: 'extend', ...provenBy(token), ...lease };
+    }),
+  ];
+}
+
+/**
+ * What came of them: the JSON of a list of settlements, written by hand since there may be a thousand. `settled` has one
+ * for each delivery; of those of one token neighbours that say the same are told together.
+ */
+export function settledText(
+  tokens: readonly string[],
+  settled: readonly Settled[],
+  clocks: Clocks,
+): string {
+  let text = '';
+  let next = 0;
+  for (const token of tokens) {
+    const end = Math.min(next + deliveriesOf(token), settled.length);
+    while (next < end) {
+      const more = moreText(settled[next], clocks);
+      const first = next;
+      do next += 1;
+      while (next < end && moreText(settled[next], clocks) === more);
+      const count = next - first === 1 ? '' : `,"count":${next - first}`;
+      text += `${text === '' ? '' : ','}{"token":"${token}"${count}${more}}`;
+    }
+  }
+  return `[${text}]`;
+}
+
+function moreText(settled: Settled | undefined, clocks: Clocks): string {
+  if (settled === undefined) return '';
+  if (!settled.ok) return `,"ok":false,"code":"${settled.code}"`;
+  const { already, leaseExpiresAt } = settled;
+  const until =
+    leaseExpiresAt === undefined ? '' : `,"leaseExpiresAt":"${timeText(leaseExpiresAt, clocks)}"`;
+  return already ? `,"ok":true,"already":true${until}` : `,"ok":true${until}`;
+}
+
+function provenBy(text: string): Pick<Settlement, 'token' | 'part'> {
+  const part = partOfToken(text);
+  if (part === undefined) return { token: Buffer.from(text, 'base64url') };
+  return { token: Buffer.from(text.slice(0, TOKEN_LENGTH), 'base64url'), part };
+}
+
+const reasonOf = (reason: string | undefined) =>
+  reason === undefined ? {} : { reason: cut(reason) };
+
+/** At most `REASON_BYTES_MAX` bytes, well-formed, no character cut in two. */
+function cut(text: string): string {
+  const bytes = Buffer.from(text);
+  let end = Math.min(bytes.length, REASON_BYTES_MAX);
+  // A byte of this form continues a character.
+  while (end < bytes.length && end > 0 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
+  return bytes.toString('utf8', 0, end);
+}

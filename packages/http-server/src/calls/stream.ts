@@ -1,0 +1,124 @@
+import { STREAM_CREDIT_DEFAULT } from '@rrmq/contract';
+import type { Delivery, MessageStream, StreamEnd, StreamRequest, StreamSink } from '@rrmq/queue';
+import type { Answer, Call } from '../call.ts';
+import { EventStream } from '../event-stream.ts';
+import { type Clocks, JsonText } from '../json/message-text.ts';
+import { leadershipMoved } from '../refusals.ts';
+import { Refusal, wholeOf } from '../reply.ts';
+import type { Input } from '../v1-dialect.ts';
+import { withTopic } from './attempts.ts';
+import { receiveRefusal } from './receive.ts';
+
+const UNATTENDED = new Refusal(
+  'nothing-settled',
+  'as many leases as the stream has credit expired in a row, and nothing was settled',
+);
+
+export function streamMessages(call: Call, { topic, query }: Input<'streamMessages'>): Answer {
+  const request = { topic, credit: STREAM_CREDIT_DEFAULT, ...query };
+  return withTopic(call, topic, () => new MessageFeed(call, request).open());
+}
+
+/**
+ * Brings the messages of a stream to one client. While the client does not read, nothing more is leased for it, so that
+ * little of it lies here.
+ */
+class MessageFeed implements StreamSink {
+  readonly #call: Call;
+  readonly #request: StreamRequest;
+  #stream: MessageStream | undefined;
+  #events: EventStream | undefined;
+  /** The client has not taken all that was leased. */
+  #isBusy = false;
+  #end: StreamEnd | undefined;
+
+  constructor(call: Call, request: StreamRequest) {
+    this.#call = call;
+    this.#request = request;
+  }
+
+  open(): Answer {
+    const { keepAlives, limits, streams, openCalls } = this.#call.node;
+    if (this.#call.isOver) return undefined;
+    const stream = streams.open(this.#request, this);
+    if (this.#end !== undefined) return this.#reasonOf(this.#end);
+    this.#stream = stream;
+    this.#events = new EventStream(this.#call.response, keepAlives, limits.streamIdleMs);
+    const unwatch = openCalls.add(this.#call.request, (why) => this.#revoke(why));
+    this.#call.onOver(() => {
+      unwatch();
+      stream.close();
+    });
+    return undefined;
+  }
+
+  deliver(topicNumber: number, deliveries: readonly Delivery[]): void {
+    const events = deliveries.map((delivery) =>
+      eventOf(topicNumber, delivery, this.#call.node.queue),
+    );
+    const isText = events.every((event) => typeof event === 'string');
+    const text = isText ? events.join('') : Buffer.concat(events.map((each) => Buffer.from(each)));
+    this.#isBusy = true;
+    this.#events?.write(text, () => this.#sent());
+    const { topic, leaseMs } = this.#request;
+    const ends = endsOf(events, Buffer.byteLength(text));
+    const writtenBytes = this.#events?.writtenBytes ?? 0;
+    const endsAt = () => writtenBytes;
+    const handles = deliveries.map(({ message: { sequence }, deliveries: times, token }) => ({
+      message: { sequence },
+      deliveries: times,
+      token,
+    }));
+    const leased = { topic, leaseMs, handles: () => handles, endsAt, ends };
+    this.#call.node.leaseRenewer.sent(this.#call.request, text.length, leased);
+  }
+
+  end(why: StreamEnd): void {
+    this.#end = why;
+    if (!this.#isBusy) this.#events?.end(this.#reasonOf(why));
+  }
+
+  /** The client may not go on: what is on its way to it goes back. */
+  #revoke(why: Refusal): void {
+    const { response } = this.#call;
+    this.#stream?.close();
+    if (response.writableEnded) return;
+    if (this.#isBusy) response.destroy();
+    else this.#events?.end(why);
+  }
+
+  /** What was leased is sent also when the stream has ended meanwhile: it is the client's. */
+  #sent(): void {
+    this.#isBusy = false;
+    if (this.#end === undefined) this.#stream?.next();
+    else this.#events?.end(this.#reasonOf(this.#end));
+  }
+
+  #reasonOf(end: StreamEnd): Refusal {
+    if (end.kind === 'unattended') return UNATTENDED;
+    // What was perhaps leased then comes again when that lease is over.
+    if (end.kind === 'unknown') return leadershipMoved(this.#call.node);
+    return receiveRefusal(this.#call, end);
+  }
+}
+
+/** Where events end, in bytes before the end of all `bytes`. */
+function endsOf(events: readonly (Buffer | string)[], bytes: number): number[] {
+  let left = bytes;
+  return events.map((event) => (left -= Buffer.byteLength(event)));
+}
+
+const EVENT_START = 'event: message\ndata: ';
+const EVENT_END = '\n\n';
+
+/** Ends of lines stand in JSON only between values, where a space means the same; here they would end the data. */
+function eventOf(topicNumber: number, delivery: Delivery, clocks: Clocks): Buffer | string {
+  const json = wholeOf(new JsonText(clocks).addDelivery(topicNumber, delivery).finish());
+  if (typeof json === 'string') {
+    return `${EVENT_START}${json.replaceAll(/[\r\n]/g, ' ')}${EVENT_END}`;
+  }
+  for (const end of ['\r', '\n']) {
+    for (let at = json.indexOf(end); at !== -1; at = json.indexOf(end, at + 1)) json.write(' ', at);
+  }
+  return Buffer.concat([Buffer.from(EVENT_START), json, Buffer.from(EVENT_END)]);
+}

@@ -1,0 +1,98 @@
+import type { AccessBody, ClientTokenBody, CreateTokenBody, TokenCreated } from '@rrmq/contract';
+import type { ClientToken } from '@rrmq/queue';
+import { newToken } from '../access/tokens.ts';
+import { queueRefusals } from '../refusals.ts';
+import { Refusal, type Reply, invalidBody, jsonReply } from '../reply.ts';
+import type { Handlers } from '../v1-dialect.ts';
+import { confirm, propose } from './attempts.ts';
+import { pageOf } from './reads.ts';
+
+const PAST = invalidBody('expiresAt must be in the future');
+const LOCKS_OUT = new Refusal(
+  'would-lock-out',
+  'come with a token that allows admin, or with the admin token: so that somebody gets in afterwards',
+);
+
+/** The calls that show and change who may call. */
+export const tokenCalls = {
+  listTokens(call, { query }) {
+    const { after, limit } = pageOf(query);
+    return confirm(call, () => {
+      const { tokens, time, aheadMs } = call.node.queue;
+      const rest = tokens.list().filter(({ order }) => order > after);
+      const shown = rest.slice(0, limit);
+      return jsonReply(200, {
+        tokens: shown.map((token) => tokenBody(token, time - aheadMs)),
+        nextCursor: rest.length > limit ? String(shown.at(-1)?.order) : null,
+      });
+    });
+  },
+
+  /** Takes no idempotency key: the log does not know the secret, so nobody could be told it again. */
+  createToken(call, { body }) {
+    const { group, queue } = call.node;
+    const { name, scopes } = body;
+    // The leader's time is the log's once a quorum has confirmed it.
+    return confirm(call, () => {
+      const now = (group.logTime() ?? queue.time) - queue.aheadMs;
+      const expiresAt = expiryOf(body, now);
+      if (expiresAt !== undefined && expiresAt <= now) return PAST;
+      const { id, text, digest } = newToken();
+      const until = expiresAt === undefined ? {} : { expiresAt };
+      const command = { kind: 'create-token', id, name, digest, scopes, ...until } as const;
+      return propose(call, command, (result, at) => {
+        if (!result.ok) return queueRefusals[result.code];
+        const createdAt = at - queue.aheadMs;
+        const shown = tokenBody({ id, name, scopes, createdAt, expiresAt }, createdAt);
+        return jsonReply(201, { ...shown, token: text } satisfies TokenCreated);
+      });
+    });
+  },
+
+  deleteToken(call) {
+    const { queue } = call.node;
+    const { id = '' } = call.params;
+    return confirm(call, () => {
+      const token = queue.tokens.find(id);
+      if (token === undefined) return queueRefusals['unknown-token'];
+      return propose(call, { kind: 'delete-token', id }, (result, at) => {
+        if (!result.ok) return queueRefusals[result.code];
+        return jsonReply(200, tokenBody(token, at - queue.aheadMs));
+      });
+    });
+  },
+
+  getAccess: (call) => confirm(call, () => accessReply(call.node.queue.tokens.required)),
+
+  putAccess(call, { body: { tokensRequired: required } }) {
+    if (required && !call.grant.hasToken) return LOCKS_OUT;
+    return propose(call, { kind: 'require-tokens', required }, (result) =>
+      result.ok ? accessReply(required) : queueRefusals[result.code],
+    );
+  },
+} satisfies Partial<Handlers>;
+
+function expiryOf({ ttlMs, expiresAt }: CreateTokenBody, now: number): number | undefined {
+  if (ttlMs !== undefined) return now + ttlMs;
+  return expiresAt === undefined ? undefined : Date.parse(expiresAt);
+}
+
+type Shown = Pick<ClientToken, 'id' | 'name' | 'scopes' | 'createdAt' | 'expiresAt'>;
+
+function tokenBody(
+  { id, name, scopes, createdAt, expiresAt }: Shown,
+  now: number,
+): ClientTokenBody {
+  return {
+    id,
+    name,
+    scopes: [...scopes],
+    createdAt: new Date(createdAt).toISOString(),
+    expiresAt: expiresAt === undefined ? null : new Date(expiresAt).toISOString(),
+    expired: (expiresAt ?? Infinity) <= now,
+  };
+}
+
+function accessReply(tokensRequired: boolean): Reply {
+  return jsonReply(200, { tokensRequired } satisfies AccessBody);
+}

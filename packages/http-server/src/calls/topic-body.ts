@@ -1,0 +1,210 @@
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type PutTopicBody,
+  type TopicBody,
+  type TopicSettingsBody,
+  type TopicStatsBody,
+  messageStates,
+  parseBody,
+  putTopicBodySchema,
+} from '@rrmq/contract';
+import {
+  type MessageState,
+  type OngoingView,
+  type QueueView,
+  type TopicSettings,
+  type TopicView,
+  defaultTopicSettings,
+} from '@rrmq/queue';
+import { assert } from '@rrmq/raft';
+import { timeText } from '../json/message-text.ts';
+import { isObject } from '../json/parse-json.ts';
+import { queueRefusals } from '../refusals.ts';
+import { type Refusal, type Reply, invalidBody, jsonReply } from '../reply.ts';
+import type { ServingNode } from '../serving-node.ts';
+
+/** The answer that shows a topic. */
+export function topicReply(status: number, node: ServingNode, name: string): Reply {
+  const topic = node.queue.topic(name);
+  if (topic === undefined) return queueRefusals['unknown-topic'];
+  return jsonReply(status, topicBody(node, topic), ['ETag', etagOf(topic)]);
+}
+
+/** Names a topic and the version of its settings. */
+export const etagOf = ({ number, version }: TopicView): string => `"${number}-${version}"`;
+
+function topicBody(node: ServingNode, topic: TopicView): TopicBody {
+  const { name, number, version, createdAt, paused, settings } = topic;
+  return {
+    name,
+    number,
+    version,
+    createdAt: createdAt === 0 ? null : timeText(createdAt, node.queue),
+    settings: settingsBody(settings),
+    paused,
+    ...ongoingBody(node.queue.ongoing(name)),
+    stats: statsBody(node, name),
+  };
+}
+
+function ongoingBody(ongoing: OngoingView | undefined): Pick<TopicBody, 'purge' | 'redrive'> {
+  const { purge, redrive } = ongoing ?? {};
+  const purging = purge === undefined ? {} : { purge };
+  if (redrive === undefined) return purging;
+  const { to, moved, remaining, ratePerSecond, waiting } = redrive;
+  const rate = ratePerSecond === undefined ? {} : { ratePerSecond };
+  return { ...purging, redrive: { to, moved, remaining, ...rate, waiting } };
+}
+
+/** How many messages a topic has in these states. */
+export function messagesIn(
+  queue: QueueView,
+  topic: string,
+  states: readonly MessageState[] = messageStates,
+): number {
+  const stats = queue.stats(topic);
+  return states.reduce((sum, state) => sum + (stats?.[state] ?? 0), 0);
+}
+
+/** Only a leader tells the log's time; elsewhere the clock of the wall is near enough. */
+export const logTimeOf = ({ queue, group }: ServingNode): number =>
+  group.logTime() ?? Date.now() + queue.aheadMs;
+
+export function statsBody(node: ServingNode, topic: string): TopicStatsBody {
+  const { queue } = node;
+  const stats = queue.stats(topic);
+  const activity = queue.activity(topic, logTimeOf(node));
+  assert(stats !== undefined && activity !== undefined, 'every topic has counts');
+  const { oldestPublishedAt: oldest, rates } = activity;
+  const { ready, leased, delayed, dead, bytes, deadBytes, discarded } = stats;
+  const { published, acked, delivered, failed, deadLettered, redriven } = stats;
+  const { expired, overflow, purged } = discarded;
+  return {
+    ready,
+    leased,
+    delayed,
+    dead,
+    bytes,
+    deadBytes,
+    published,
+    acked,
+    delivered,
+    failed,
+    deadLettered,
+    redriven,
+    discarded: { expired, overflow, purged },
+    oldestPublishedAt: oldest === undefined ? null : timeText(oldest, queue),
+    rates: {
+      published: rounded(rates.publishedPerSecond),
+      delivered: rounded(rates.deliveredPerSecond),
+      acked: rounded(rates.ackedPerSecond),
+    },
+  };
+}
+
+/** One message in a minute is 0.017 a second, and not 0. */
+const rounded = (rate: number): number => Math.round(rate * 1000) / 1000;
+
+const NO_STATS: TopicStatsBody = {
+  ready: 0,
+  leased: 0,
+  delayed: 0,
+  dead: 0,
+  bytes: 0,
+  deadBytes: 0,
+  published: 0,
+  acked: 0,
+  delivered: 0,
+  failed: 0,
+  deadLettered: 0,
+  redriven: 0,
+  discarded: { expired: 0, overflow: 0, purged: 0 },
+  oldestPublishedAt: null,
+  rates: { published: 0, delivered: 0, acked: 0 },
+};
+
+/** The topic as these settings would make it, whether it is there or not. It has no `ETag`: there is no such version. */
+export function previewTopic(node: ServingNode, name: string, settings: TopicSettings): Reply {
+  const { queue } = node;
+  const found = queue.topic(name);
+  if (found !== undefined) {
+    const isSame = isDeepStrictEqual(settingsBody(found.settings), settingsBody(settings));
+    const version = found.version + (isSame ? 0 : 1);
+    return jsonReply(200, topicBody(node, { ...found, settings, version }));
+  }
+  const body: TopicBody = {
+    name,
+    number: queue.topicsCreated + 1,
+    version: 1,
+    createdAt: timeText(logTimeOf(node), queue),
+    settings: settingsBody(settings),
+    paused: { publishing: false, receiving: false },
+    stats: NO_STATS,
+  };
+  return jsonReply(201, body);
+}
+
+/** Settings as JSON. */
+export function settingsBody(settings: TopicSettings): TopicSettingsBody {
+  const { leaseMs, maxFailures, backoff, ttlMs = null, onExpiry, dedupMs, limits } = settings;
+  const { maxMessages = null, maxBytes = null, maxMessageBytes = null } = limits;
+  const { maxInFlight, overflow } = limits;
+  return {
+    ordering: 'fifo',
+    leaseMs,
+    maxFailures,
+    backoff,
+    ttlMs,
+    onExpiry,
+    dedupMs,
+    limits: { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow },
+  };
+}
+
+/** Settings from JSON; what is left out has its default. */
+export function settingsOf(body: PutTopicBody): TopicSettings | Refusal {
+  const defaults = settingsBody(defaultTopicSettings);
+  const { leaseMs, maxFailures, ttlMs, onExpiry, dedupMs } = { ...defaults, ...body };
+  const limits = { ...defaults.limits, ...body.limits };
+  const backoff = { ...defaults.backoff, ...body.backoff };
+  // The one rule that shows only when the defaults are filled in.
+  if (backoff.initialMs > backoff.maxMs) {
+    return invalidBody(
+      `backoff.initialMs must not be above backoff.maxMs, which is ${backoff.maxMs}`,
+    );
+  }
+  return {
+    leaseMs,
+    maxFailures,
+    backoff,
+    ttlMs: ttlMs ?? undefined,
+    onExpiry,
+    dedupMs,
+    limits: {
+      maxMessages: limits.maxMessages ?? undefined,
+      maxBytes: limits.maxBytes ?? undefined,
+      maxMessageBytes: limits.maxMessageBytes ?? undefined,
+      maxInFlight: limits.maxInFlight,
+      overflow: limits.overflow,
+    },
+  };
+}
+
+export function patchedSettings(settings: TopicSettings, patch: unknown): TopicSettings | Refusal {
+  const body = parseBody(putTopicBodySchema, mergePatch(settingsBody(settings), patch));
+  return body.ok ? settingsOf(body.value) : invalidBody(body.text);
+}
+
+/** Settings are nested so deep; anything deeper is left to the schema to refuse. */
+const DEPTH_MAX = 2;
+
+/** A merge patch (RFC 7396): what `patch` leaves out stays, what is `null` in it goes. */
+export function mergePatch(target: unknown, patch: unknown, depthMax = DEPTH_MAX): unknown {
+  if (depthMax === 0 || !isObject(patch)) return patch;
+  const merged = new Map(isObject(target) ? Object.entries(target) : []);
+  for (const [name, value] of Object.entries(patch)) {
+    if (value === null) merged.delete(name);
+    else merged.set(name, mergePatch(merged.get(name), value, depthMax - 1));
+  }
+  return Object.fromEntries(merged);
+}

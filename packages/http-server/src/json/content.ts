@@ -1,0 +1,206 @@
+import type { IncomingMessage } from 'node:http';
+import { setImmediate } from 'node:timers/promises';
+import { BYTES_CODING, type V1Endpoint, headers, readApart } from '@rrmq/contract';
+import { Refusal, invalidBody } from '../reply.ts';
+import { hasBody } from '../request-body.ts';
+import type { KnownEnds } from './json-reader.ts';
+import {
+  JsonBytes,
+  LARGE_BYTES,
+  type ParsedJson,
+  SLICE_BYTES,
+  findEnds,
+  isJson,
+  isObject,
+  parseJson,
+  parsePublish,
+  withoutMark,
+} from './parse-json.ts';
+
+/** What the body of a request holds. */
+export type Content =
+  | { readonly kind: 'json'; readonly value: unknown; readonly bodies?: BodiesApart }
+  /** The bytes of one message. */
+  | { readonly kind: 'raw'; readonly bytes: Buffer; readonly contentType: string };
+
+/** Bodies of messages that stood behind the JSON: see `BYTES_CODING`. */
+interface BodiesApart {
+  readonly bytes: Buffer;
+  /** Where those begin that are JSON, when they were scanned before. */
+  readonly json?: ReadonlySet<number>;
+}
+
+export const JSON_TYPE = 'application/json';
+export const OCTETS_TYPE = 'application/octet-stream';
+
+const ANY_JSON = /^application\/(?:[\w.-]+\+)?json *(?:;|$)/i;
+/** In a publish only this type describes messages: other JSON is the content of one. */
+const PLAIN_JSON = /^application\/json *(?:;|$)/i;
+/** Any number of messages, one in a line. */
+const NDJSON = /^application\/(?:x-)?(?:nd-?json|jsonl)(?:ines)? *(?:;|$)/i;
+/** What curl calls data whose type it was not told: hardly ever what anybody means. */
+const FORM = /^application\/x-www-form-urlencoded *(?:;|$)/i;
+
+const NOT_JSON = new Refusal('unsupported-media-type', 'send the body as application/json');
+const MALFORMED_JSON = new Refusal('malformed-json', 'the body is not JSON in UTF-8');
+const NO_BODY = invalidBody('the body is empty: send JSON, or bytes and their type');
+const WRONG_LENGTH = invalidBody(
+  `a body with the Content-Encoding ${BYTES_CODING} begins with a line that says how long its JSON is, in bytes`,
+);
+
+const typeOf = (request: IncomingMessage): string => request.headers['content-type'] ?? OCTETS_TYPE;
+
+const codingOf = (request: IncomingMessage): string =>
+  request.headers['content-encoding']?.trim().toLowerCase() ?? 'identity';
+
+export const hasLines = (row: V1Endpoint, request: IncomingMessage): boolean =>
+  row.linesReply !== undefined && NDJSON.test(typeOf(request));
+
+/** Refuses a body by its type and coding. Consumers would get compressed bytes, and not hear how to read them. */
+export function checkContent(
+  { body, rawBody }: V1Endpoint,
+  request: IncomingMessage,
+): Refusal | undefined {
+  if (typeof body !== 'object') return undefined;
+  const type = typeOf(request);
+  const coding = codingOf(request);
+  if (coding !== 'identity' && !(rawBody && coding === BYTES_CODING && PLAIN_JSON.test(type))) {
+    const detail = 'send the body as it is: this Content-Encoding is not understood';
+    const taken = rawBody ? [headers.acceptEncoding, BYTES_CODING] : [];
+    return new Refusal('unsupported-media-type', detail, taken);
+  }
+  const isTaken = rawBody ? !FORM.test(type) : ANY_JSON.test(type);
+  return isTaken || !hasBody(request) ? undefined : NOT_JSON;
+}
+
+/** Decodes the body of a call under `/v1`; an empty one is `{}`. Large JSON is scanned while others have their turn. */
+export function decodeContent(
+  row: V1Endpoint,
+  request: IncomingMessage,
+  bytes: Buffer,
+): Content | Refusal | Promise<Content | Refusal> {
+  const contentType = typeOf(request);
+  if (row.rawBody && !PLAIN_JSON.test(contentType)) {
+    const isNothing = bytes.length === 0 && request.headers['content-type'] === undefined;
+    return isNothing ? NO_BODY : { kind: 'raw', bytes, contentType };
+  }
+  const parts = codingOf(request) === BYTES_CODING ? readApart(bytes) : { json: bytes };
+  if (parts === undefined) return WRONG_LENGTH;
+  return bytes.length < LARGE_BYTES ? decodeJson(row, parts) : decodeLargeJson(row, parts);
+}
+
+interface BodyParts {
+  readonly json: Buffer;
+  readonly bodies?: Buffer;
+}
+
+function decodeJson(row: V1Endpoint, parts: BodyParts, ends?: KnownEnds): Content | Refusal {
+  const json = withoutMark(parts.json);
+  if (json.length === 0) return { kind: 'json', value: {} };
+  const parsed = row.rawBody ? parsePublish(json, ends) : parseJson(json);
+  if (parsed.kind !== 'json' || parts.bodies === undefined) return contentOf(parsed);
+  return { ...parsed, bodies: { bytes: parts.bodies } };
+}
+
+async function decodeLargeJson(row: V1Endpoint, parts: BodyParts): Promise<Content | Refusal> {
+  const ends = await findEnds(withoutMark(parts.json));
+  const content = 'kind' in ends ? contentOf(ends) : decodeJson(row, parts, ends);
+  if (!('bodies' in content)) return content;
+  const { bytes } = content.bodies;
+  return { ...content, bodies: { bytes, json: await findJson(content.value, bytes) } };
+}
+
+export function contentOf(parsed: ParsedJson): Content | Refusal {
+  if (parsed.kind === 'json') return parsed;
+  return parsed.kind === 'malformed' ? MALFORMED_JSON : invalidBody(parsed.text);
+}
+
+/** The JSON of a publish, and the bodies that stood behind it and are no JSON; by the indexes of their messages. */
+export interface SentBodies {
+  readonly body: unknown;
+  readonly bodies: ReadonlyMap<number, Buffer>;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Gives each message that has `bodyBytes` so many of the bytes that came behind the JSON: see `BYTES_CODING`. */
+export function takeBodies(body: unknown, { bytes, json }: BodiesApart): SentBodies | Refusal {
+  const isMany = isObject(body) && Array.isArray(body['messages']);
+  const bodies = new Map<number, Buffer>();
+  let taken = 0;
+  const messages: unknown[] = [];
+  for (const [place, message] of messagesOf(body).entries()) {
+    if (!isObject(message) || !Object.hasOwn(message, 'bodyBytes')) {
+      messages.push(message);
+      continue;
+    }
+    const { bodyBytes: size, ...rest } = message;
+    const problemText = checkSize(size, rest, bytes.length - taken);
+    if (problemText !== undefined) {
+      return invalidBody(`${isMany ? `messages.${place}.` : ''}${problemText}`);
+    }
+    const sent = bytes.subarray(taken, taken + Number(size));
+    const isKnown = json?.has(taken);
+    taken += sent.length;
+    if (saysJson(rest) && (isKnown ?? isJson(withoutMark(sent)))) {
+      messages.push(withJson(rest, sent));
+      continue;
+    }
+    bodies.set(place, sent);
+    // To the schema it is a message that has bytes.
+    messages.push({ ...rest, bodyBase64: '' });
+  }
+  if (taken < bytes.length) {
+    return invalidBody(`${bytes.length - taken} bytes stand behind the last body`);
+  }
+  return { body: isMany ? { ...body, messages } : messages[0], bodies };
+}
+
+/** Looks at large bodies while others have their turn; says where those begin that are JSON. */
+async function findJson(body: unknown, bytes: Buffer): Promise<ReadonlySet<number>> {
+  const found = new Set<number>();
+  let [taken, looked] = [0, 0];
+  for (const message of messagesOf(body)) {
+    if (!isObject(message) || !Object.hasOwn(message, 'bodyBytes')) continue;
+    const size = Number(message['bodyBytes']);
+    // What is wrong with it is told by `takeBodies`.
+    if (checkSize(size, message, bytes.length - taken) !== undefined) break;
+    if (saysJson(message)) {
+      const sent = withoutMark(bytes.subarray(taken, taken + size));
+      const ends = await findEnds(sent);
+      if (!('kind' in ends) && isJson(sent, ends)) found.add(taken);
+      looked += size;
+    }
+    taken += size;
+    if (looked < SLICE_BYTES) continue;
+    looked = 0;
+    await setImmediate();
+  }
+  return found;
+}
+
+/** What is wrong with the size of a body; `left`: bytes that are there for it. */
+function checkSize(size: unknown, message: Fields, left: number): string | undefined {
+  if (typeof size !== 'number' || !Number.isInteger(size) || size < 0) {
+    return 'bodyBytes must be a whole number';
+  }
+  if (Object.hasOwn(message, 'bodyBase64')) {
+    return 'bodyBytes must not be given together with bodyBase64';
+  }
+  return size > left ? `bodyBytes is more than the ${left} bytes that are left` : undefined;
+}
+
+/** The message as it would be if its body had stood in the JSON. */
+function withJson(message: Fields, sent: Buffer): Fields {
+  const { contentType: _, ...rest } = message;
+  const text = withoutMark(sent);
+  const start = sent.length - text.length;
+  return { ...rest, body: new JsonBytes(sent, start, sent.length) };
+}
+
+const messagesOf = (body: unknown): readonly unknown[] =>
+  isObject(body) && Array.isArray(body['messages']) ? (body['messages'] as unknown[]) : [body];
+
+/** Whether a message says that its bytes are JSON. One that has a `body` as well is refused by the schema. */
+const saysJson = (message: Fields): boolean =>
+  message['contentType'] === JSON_TYPE && !Object.hasOwn(message, 'body');

@@ -1,0 +1,71 @@
+/** Metrics in Prometheus' text format, version 0.0.4. */
+
+type Labels = Readonly<Record<string, string | number>>;
+
+export interface Sample {
+  readonly labels: Labels;
+  readonly value: number;
+}
+
+/** A value that may fall. One that is not known has no line: a 0 would be a claim. */
+export const gauge = (name: string, help: string, value: Sample[] | number = []): string =>
+  metricHead(name, help, 'gauge') + sampleLines(name, value);
+
+/** A value that only grows while the process runs. */
+export const counter = (name: string, help: string, value: Sample[] | number): string =>
+  metricHead(name, help, 'counter') + sampleLines(name, value);
+
+export const histogram = (name: string, help: string, all: readonly Durations[]): string =>
+  metricHead(name, help, 'histogram') + all.map((each) => each.lines(name)).join('');
+
+/** Durations, sorted into buckets. Prom-client's histogram would cost a request more than all else that is counted. */
+export class Durations {
+  readonly #bounds: readonly number[];
+  readonly #labels: Labels;
+  /** One for each bound, and one for what is above them all. */
+  readonly #counts: number[];
+  #seconds = 0;
+
+  /** `bounds`: the upper ends of the buckets, in seconds. */
+  constructor(bounds: readonly number[], labels: Labels = {}) {
+    this.#bounds = bounds;
+    this.#labels = labels;
+    this.#counts = Array.from({ length: bounds.length + 1 }, () => 0);
+  }
+
+  add(seconds: number): void {
+    let bucket = 0;
+    while (seconds > (this.#bounds[bucket] ?? Infinity)) bucket += 1;
+    this.#counts[bucket] = (this.#counts[bucket] ?? 0) + 1;
+    this.#seconds += seconds;
+  }
+
+  lines(name: string): string {
+    const labels = this.#labels;
+    let [text, total] = ['', 0];
+    for (const [bucket, count] of this.#counts.entries()) {
+      total += count;
+      text += line(`${name}_bucket`, { ...labels, le: this.#bounds[bucket] ?? '+Inf' }, total);
+    }
+    return text + line(`${name}_sum`, labels, this.#seconds) + line(`${name}_count`, labels, total);
+  }
+}
+
+const metricHead = (name: string, help: string, type: string): string =>
+  `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
+
+function sampleLines(name: string, samples: Sample[] | number): string {
+  if (typeof samples === 'number') return line(name, {}, samples);
+  return samples.map(({ labels, value }) => line(name, labels, value)).join('');
+}
+
+function line(name: string, labels: Labels, value: number): string {
+  const pairs = Object.entries(labels).map(([label, of]) => `${label}="${escaped(String(of))}"`);
+  return `${name}${pairs.length === 0 ? '' : `{${pairs.join(',')}}`} ${value}\n`;
+}
+
+const escaped = (text: string): string =>
+  text
+    .replaceAll('\\', String.raw`\\`)
+    .replaceAll('\n', String.raw`\n`)
+    .replaceAll('"', String.raw`\"`);

@@ -1,0 +1,177 @@
+import { createHash } from 'node:crypto';
+import {
+  type Endpoint,
+  type EndpointName,
+  type ErrorCode,
+  endpoints,
+  errorCodes,
+  formatErrorHeader,
+  headers,
+  isErrorCode,
+} from '@rrmq/contract';
+import type { ProducerStep } from '@rrmq/queue';
+import { forbidden } from './access/guard.ts';
+import type { Answer, Call, Dialect, Route } from './call.ts';
+import { contentOf } from './json/content.ts';
+import { isObject, parseJson, withoutMark } from './json/parse-json.ts';
+import type { HttpLimits } from './limits.ts';
+import { PRODUCER_HEADERS, parseProducer, parseTopic } from './parameters.ts';
+import { NOT_COMMITTED_IN_TIME, WRONG_RESULT, groupRefusals } from './refusals.ts';
+import { type Head, RETRY_SOON, Refusal, type Reply, invalidBody, jsonTextReply } from './reply.ts';
+import { isArriving, tooLarge } from './request-body.ts';
+import { CLOSE, answerEarly, send } from './send.ts';
+
+/**
+ * The API at the root, which never changes: a refusal is `{"success":false}` with its reason in a header, followers do
+ * not forward, and every call is answered within a second.
+ */
+export const seedDialect: Dialect = {
+  forwards: false,
+  // Its client may repeat it: see `TimedOutCalls`.
+  outlivesClient: true,
+  send(request, response, reply) {
+    if (!(reply instanceof Refusal)) return send(response, reply);
+    const isEarly = reply.cause === 'upload' || (reply.cause === 'access' && isArriving(request));
+    if (isEarly) answerEarly(request, response, reworded(reply));
+    else send(response, reworded(reply));
+  },
+};
+
+/** A refusal in the form of the root, with `text` for people. */
+export function seedRefusal(
+  code: ErrorCode,
+  text: string,
+  extra: Head = [],
+  status: number = errorCodes[code].status,
+): Reply {
+  const error = [headers.error, formatErrorHeader(code, text)];
+  const retry = status === 503 ? RETRY_SOON : [];
+  return jsonTextReply(status, '{"success":false}', [...error, ...retry, ...extra]);
+}
+
+/** Where the root has other words than `/v1`. */
+const seedWords: Readonly<Partial<Record<ErrorCode, string>>> = {
+  paused: 'the topic is paused',
+  'topic-full': 'the limits of the topic leave no room for the message',
+  'message-too-large': 'the message is larger than the topic takes',
+  'producer-step-reused': 'this step of the producer was a publish of several messages',
+  'unknown-path': 'nothing is found under this path',
+};
+
+function reworded({ code, detail, extra, cause }: Refusal): Reply {
+  if (code === 'transferring') return reworded(groupRefusals.unconfirmed);
+  if (!isErrorCode(code)) return reworded(WRONG_RESULT);
+  // The root names the leader, but does not redirect.
+  const head = code === 'not-leader' ? extra.slice(extra.indexOf(headers.leader)) : extra;
+  return seedRefusal(code, seedWords[code] ?? detail, cause === 'upload' ? CLOSE : head);
+}
+
+/** What a call at the root says, parsed; texts that it does not take are empty. */
+export interface SeedInput {
+  readonly topic: string;
+  readonly message: string;
+  readonly producer: ProducerStep | undefined;
+}
+
+export type SeedHandlers = Readonly<Record<EndpointName, (call: Call, input: SeedInput) => Answer>>;
+
+export function seedRoutes(handlers: SeedHandlers, limits: HttpLimits): Route[] {
+  const { bodyBytesMax, commitTimeoutMs } = limits;
+  return (Object.keys(endpoints) as EndpointName[]).map((name) => {
+    const row: Endpoint = endpoints[name];
+    const handler = handlers[name];
+    const timedOut = new TimedOutCalls();
+    return {
+      name: `seed.${name}`,
+      row,
+      dialect: seedDialect,
+      // The topic of a call with a body stands there: until it has come any token will do.
+      access: row.body === undefined ? row.access : 'any-token',
+      answersHead: row.method === 'GET' && row.repeatable === 'yes',
+      showsIndex: false,
+      bodyBytesMax,
+      isStreamed: () => false,
+      checkHead: (request) =>
+        row.body === undefined && Number(request.headers['content-length']) > bodyBytesMax
+          ? tooLarge(bodyBytesMax)
+          : undefined,
+      decode: (_, bytes) => contentOf(parseJson(withoutMark(bytes))),
+      handle(call) {
+        const input = parseInput(call, row);
+        if ('status' in input) return input;
+        const earlier = timedOut.take(call);
+        earlier?.reopen(call.response);
+        (earlier ?? call).setDeadline(commitTimeoutMs, timedOut.expire);
+        return earlier === undefined ? handler(call, input) : undefined;
+      },
+    };
+  });
+}
+
+const NO_INPUT: SeedInput = { topic: '', message: '', producer: undefined };
+const NO_TEXT = invalidBody('the message is missing, or is no string');
+
+function parseInput(call: Call, row: Endpoint): SeedInput | Reply {
+  if (row.body === undefined && row.params === undefined) return NO_INPUT;
+  const fields = call.content?.kind === 'json' ? call.content.value : call.params;
+  const { topic: name, message: text } = isObject(fields) ? fields : {};
+  if (typeof name === 'string' && !call.grant.may(row.access, name)) {
+    return reworded(forbidden(row.access, name));
+  }
+  const isPublish = row === endpoints.publish;
+  const message = isPublish ? text : '';
+  if (typeof message !== 'string') return NO_TEXT;
+  const producer = isPublish ? parseProducer(call) : undefined;
+  if (producer instanceof Refusal) return seedRefusal('invalid-producer', producer.detail);
+  const topic = parseTopic(call, name);
+  if (topic instanceof Refusal) return seedRefusal('invalid-topic-name', topic.detail);
+  return { topic, message, producer };
+}
+
+/** A leader without a quorum gives up far earlier: a call that would have to wait longer is served anew. */
+const OPEN_MS_MAX = 10_000;
+
+/**
+ * Calls of one endpoint that were answered 408 before their outcome was known. Many clients repeat such a call by
+ * themselves (RFC 9110, 15.5.9): the repetition waits for that outcome, in place of one of its own. Otherwise each
+ * repetition without a quorum would be one message more, or one less, as soon as there is a quorum again.
+ */
+class TimedOutCalls {
+  readonly #calls = new Map<string, Set<Call>>();
+
+  /** The answer at a call's deadline. The call is remembered until its outcome comes. */
+  readonly expire = (call: Call): Reply => {
+    if (call.heldBy !== undefined) return call.heldBy;
+    const key = keyOf(call);
+    this.#calls.set(key, (this.#calls.get(key) ?? new Set<Call>()).add(call));
+    call.onLateOutcome = () => this.#delete(key, call);
+    return NOT_COMMITTED_IN_TIME;
+  };
+
+  /** Takes out the oldest call that this one repeats. */
+  take(call: Call): Call | undefined {
+    if (this.#calls.size === 0) return undefined;
+    const key = keyOf(call);
+    for (const earlier of this.#calls.get(key) ?? []) {
+      this.#delete(key, earlier);
+      if (performance.now() - (earlier.expiredMs ?? 0) < OPEN_MS_MAX) return earlier;
+    }
+    return undefined;
+  }
+
+  #delete(key: string, call: Call): void {
+    const same = this.#calls.get(key);
+    same?.delete(call);
+    if (same?.size === 0) this.#calls.delete(key);
+  }
+}
+
+/** A key that calls share when they cannot be told apart. */
+function keyOf(call: Call): string {
+  const said = [
+    call.params.topic,
+    call.content,
+    PRODUCER_HEADERS.map((name) => call.headers[name]),
+  ];
+  return createHash('sha256').update(JSON.stringify(said)).digest('base64');
+}

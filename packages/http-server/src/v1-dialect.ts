@@ -1,0 +1,156 @@
+import type { IncomingMessage } from 'node:http';
+import {
+  BACKUP_MEDIA_TYPE,
+  type V1BodyOf,
+  type V1Endpoint,
+  type V1EndpointName,
+  type V1ParameterName,
+  type V1ParameterValue,
+  V1_BODY_BYTES_MAX,
+  V1_TIMEOUT_MS,
+  parseBody,
+  v1Endpoints,
+  v1Parameters,
+} from '@rrmq/contract';
+import type { Answer, Call, Dialect, Route } from './call.ts';
+import { EVENTS_TYPE, forEventSource } from './event-stream.ts';
+import { type Content, JSON_TYPE, checkContent, decodeContent, hasLines } from './json/content.ts';
+import type { HttpLimits } from './limits.ts';
+import { accepts, parseGiven, parseTopic, queryOf } from './parameters.ts';
+import { NOT_COMMITTED_IN_TIME } from './refusals.ts';
+import { Refusal, invalidBody, invalidParameter } from './reply.ts';
+import { isArriving } from './request-body.ts';
+import { answerEarly, send } from './send.ts';
+
+/** The API under `/v1`: refusals are problems (RFC 9457), any node takes any call, the client says how long it waits. */
+export const v1Dialect: Dialect = {
+  forwards: true,
+  outlivesClient: false,
+  send(request, response, reply) {
+    if (isArriving(request)) answerEarly(request, response, reply);
+    else send(response, forEventSource(request, reply));
+  },
+};
+
+type Row<Name extends V1EndpointName> = (typeof v1Endpoints)[Name];
+
+type QueryOf<Name extends V1EndpointName> =
+  Row<Name> extends { parameters: readonly (infer Taken extends V1ParameterName)[] }
+    ? { readonly [Each in Taken as InQuery<Each>]?: V1ParameterValue<Each> }
+    : unknown;
+
+type InQuery<Name extends V1ParameterName> = (typeof v1Parameters)[Name]['in'] extends 'query'
+  ? Exclude<Name, 'timeoutMs'>
+  : never;
+
+/** What a call says, parsed by its row of the endpoint table. */
+export interface Input<Name extends V1EndpointName> {
+  /** The `:topic` of the path; empty when it has none. */
+  readonly topic: string;
+  readonly query: QueryOf<Name>;
+  /** Messages come in several forms, and their schema is slow: see `new-messages.ts`. */
+  readonly body: Row<Name> extends { rawBody: true } ? Content | undefined : V1BodyOf<Name>;
+  /** How long the client says that it waits; `Infinity` when it does not. */
+  readonly timeoutMs: number;
+  /** How long the call may take: `timeoutMs`, but `V1_TIMEOUT_MS` at most. */
+  readonly waitMs: number;
+}
+
+export type Handlers = {
+  readonly [Name in V1EndpointName]: (call: Call, input: Input<Name>) => Answer | Promise<Answer>;
+};
+
+export function v1Routes(handlers: Handlers, limits: HttpLimits): Route[] {
+  const names = Object.keys(v1Endpoints) as V1EndpointName[];
+  return names.map((name) => v1Route(name, handlers, limits));
+}
+
+function v1Route<Name extends V1EndpointName>(
+  name: Name,
+  handlers: Pick<Handlers, Name>,
+  limits: HttpLimits,
+): Route {
+  const row: V1Endpoint = v1Endpoints[name];
+  const handler = handlers[name] as (call: Call, input: Input<Name>) => Answer | Promise<Answer>;
+  const { method, path, access, parameters = [], body, replies } = row;
+  const inQuery = parameters.filter((each) => v1Parameters[each].in === 'query');
+  const takesTimeout = parameters.includes('timeoutMs');
+  const takesKey = parameters.includes('idempotencyKey');
+  // Calls on the queue refuse a malformed key even where they need none.
+  const checksKey = takesTimeout && !path.startsWith('/v1/cluster');
+  return {
+    name,
+    row,
+    dialect: v1Dialect,
+    access,
+    answersHead: method === 'GET' && typeof replies[200] !== 'string',
+    showsIndex: path.startsWith('/v1/topics'),
+    bodyBytesMax: access === 'admin' ? V1_BODY_BYTES_MAX : limits.bodyBytesMax,
+    isStreamed: (request) => body === 'backup' || hasLines(row, request),
+    checkHead: (request) =>
+      checkAccept(row, request) ?? checkQuery(inQuery, request) ?? checkContent(row, request),
+    decode: (request, bytes) => decodeContent(row, request, bytes),
+    handle(call) {
+      const topic = call.params.topic === undefined ? '' : parseTopic(call, call.params.topic);
+      if (topic instanceof Refusal) return topic;
+      const query = parseQuery(call, inQuery);
+      if (query instanceof Refusal) return query;
+      const parsed = parseContent(row, call.content);
+      if (parsed instanceof Refusal) return parsed;
+      const timeoutMs = (takesTimeout ? parseGiven(call, 'timeoutMs') : undefined) ?? Infinity;
+      if (timeoutMs instanceof Refusal) return timeoutMs;
+      const key = checksKey ? parseGiven(call, 'idempotencyKey') : undefined;
+      if (key instanceof Refusal) return key;
+      if (takesKey) call.key = key;
+      const waitMs = Math.min(timeoutMs, V1_TIMEOUT_MS);
+      if (takesTimeout) call.setDeadline(waitMs, NOT_COMMITTED_IN_TIME);
+      return handler(call, { topic, query, body: parsed, timeoutMs, waitMs } as Input<Name>);
+    },
+  };
+}
+
+/** Only a success must be of a type that is accepted: refusals are always problems. */
+function checkAccept({ replies }: V1Endpoint, request: IncomingMessage): Refusal | undefined {
+  const streamType = replies[200] === 'events' ? EVENTS_TYPE : BACKUP_MEDIA_TYPE;
+  const type = typeof replies[200] === 'string' ? streamType : JSON_TYPE;
+  if (accepts(request.headers.accept, type)) return undefined;
+  return new Refusal('not-acceptable', `the answer is ${type}: Accept must not exclude it`);
+}
+
+/** Refuses what stands twice, or is not taken: a misspelt `state` would show other messages than were asked for. */
+function checkQuery(
+  taken: readonly V1ParameterName[],
+  request: IncomingMessage,
+): Refusal | undefined {
+  const query = queryOf(request);
+  if (query === undefined) return undefined;
+  const names: string[] = taken.map((each) => v1Parameters[each].name);
+  const seen = new Set<string>();
+  for (const given of query.keys()) {
+    if (!names.includes(given)) {
+      const all = names.length === 0 ? 'none' : names.join(', ');
+      const detail = `the query must not have ${JSON.stringify(given)}; of parameters this call takes ${all}`;
+      return invalidParameter(detail);
+    }
+    if (seen.has(given)) return invalidParameter(`${given} must stand in the query only once`);
+    seen.add(given);
+  }
+  return undefined;
+}
+
+function parseQuery(call: Call, names: readonly V1ParameterName[]): object | Refusal {
+  const query: Record<string, unknown> = {};
+  for (const name of names) {
+    if (name === 'timeoutMs') continue;
+    const value = parseGiven(call, name);
+    if (value instanceof Refusal) return value;
+    if (value !== undefined) query[name] = value;
+  }
+  return query;
+}
+
+function parseContent({ body, rawBody }: V1Endpoint, content: Content | undefined): unknown {
+  if (typeof body !== 'object' || rawBody === true || content?.kind !== 'json') return content;
+  const parsed = parseBody(body, content.value);
+  return parsed.ok ? parsed.value : invalidBody(parsed.text);
+}
