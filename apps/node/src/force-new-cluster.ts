@@ -39,7 +39,7 @@ export async function forceNewClusterCommand(
   }
 }
 
-/** Said before the words that are asked for: who sees a node run may not want this at all. */
+/** Checked before the confirmation is asked for: an operator who learns that the node runs may not want this at all. */
 async function requireStopped(directory: string): Promise<void> {
   const lock = await new NodeDisk().lock(directory);
   if (lock === undefined) throw new DirectoryLocked(directory);

@@ -73,7 +73,7 @@ export async function runNode(command: NodeCommand): Promise<void> {
     nodeId: nodeId(index + 1),
     clusterId: owner.clusterId,
     members,
-    // Who names a directory knows what is in it; the default one is named after the list.
+    // A directory that the operator named is trusted; the default one is named after the list.
     storedWins: settings.dataDir !== undefined,
   };
   await run(command, setup, async (options) => {
@@ -201,7 +201,7 @@ export function exitWith({ message, advice, exitCode }: NodeFailure): never {
   endProcess(exitCode);
 }
 
-/** For the default place only: who names a directory knows what is in it. */
+/** Prepares the default directory; one that the operator named is left alone. */
 function prepareDirectory(owner: DataOwner, { dataDir }: Settings, logger: Logger): void {
   if (dataDir !== undefined) return;
   const workingDirectory = process.cwd();

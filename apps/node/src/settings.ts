@@ -35,7 +35,7 @@ export interface Settings {
   readonly heartbeatMs: number;
   /** The shortest time without a heartbeat after which a follower campaigns; the longest is twice that. */
   readonly electionTimeoutMs: number;
-  /** Bytes of the log that stay for nodes that were away for a while; who was away for longer gets the whole state. */
+  /** Bytes of the log that stay for nodes that were away for a while; one that was away for longer gets the whole state. */
   readonly keepLogBytes: number;
   /** With less than this free on the disk, the node has no room for new messages. */
   readonly reserveBytes: number;

@@ -13,7 +13,7 @@ import type { CallOptions } from './options.ts';
 /** Tokens asked for at a time. */
 const PAGE_LIMIT = 200;
 
-/** A client token; its secret has only who got it when it was created. */
+/** A client token; its secret is shown only when it is created. */
 export type TokenInfo = ClientTokenBody;
 
 /**

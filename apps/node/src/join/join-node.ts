@@ -105,7 +105,7 @@ async function ask(
     logger.info({ event: 'joined', id }, `is node ${id} of the cluster`);
     return joinedNode(joined, membership, held.ports);
   } catch (error) {
-    // Who asks again must not ask for an address that another has.
+    // The next try must not ask for an address that another node has.
     if (error instanceof AddressTaken) forgetJoined(directory);
     await releaseAddress(held);
     throw error;

@@ -44,7 +44,7 @@ export interface V1Request<Name extends V1EndpointName> {
   readonly isOnce?: boolean;
 }
 
-/** A call that carries messages: who makes it writes and reads the bodies. */
+/** A call that carries messages: its caller encodes and decodes the bodies. */
 export interface DataRequest<Value> {
   readonly name: V1EndpointName;
   readonly topic: string;
