@@ -35,7 +35,8 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
       {
         file: QUORUM,
         find: 'return Math.min(incoming, majorityValue(configuration.outgoing, valueOf));',
-        replace: 'return majorityValue(votersOf(configuration), valueOf);',
+        replace:
+          'return majorityValue([...new Set([...configuration.voters, ...configuration.outgoing])], valueOf);',
       },
     ],
   },

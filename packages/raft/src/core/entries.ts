@@ -267,8 +267,12 @@ export interface ClockStep {
 }
 
 /**
- * A no-op entry: a leader's first one, or one about clocks. | v1 | gap ms | stepped ms | ahead ms | | u8 | u64 | u64 |
- * u64 | `gap`: how long the group had no leader. The last two stand in clock entries only, whose gap is 0. Releases
+ * A no-op entry: a leader's first one, or a clock entry.
+ *
+ *   | v1 | gap ms | stepped ms | ahead ms |
+ *   | u8 | u64    | u64        | u64      |
+ *
+ * `gap`: how long the group had no leader. The last two stand in clock entries only, whose gap is 0. Releases
  * before them read a gap of 0 and nothing else.
  */
 export function encodeNoOp(gapMs: number): Buffer {
