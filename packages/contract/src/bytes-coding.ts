@@ -5,7 +5,7 @@
  *
  *     bytes of the JSON, decimal | \n | the JSON | the bodies, in the order of their messages
  *
- * Who can read it says so by `Accept-Encoding`, a client in a request and a node in an answer to a publish.
+ * Support is announced by `Accept-Encoding`: by a client in a request, by a node in an answer to a publish.
  */
 export const BYTES_CODING = 'rrmq-bytes';
 

@@ -1,23 +1,12 @@
 export {
-  type AccessBody,
-  accessSchema,
-  type ClientTokenBody,
-  type ClientTokenPage,
-  clientTokenPageSchema,
-  clientTokenSchema,
-  type CreateTokenBody,
-  createTokenBodySchema,
-  putAccessBodySchema,
-  type TokenCreated,
-  tokenCreatedSchema,
-} from './access-bodies.ts';
-export { BackupDecoder, BackupMalformed, type BackupPart } from './backup-decoder.ts';
-export {
   BACKUP_CHUNK_BYTES_MAX,
   BACKUP_FORMAT,
   BACKUP_MEDIA_TYPE,
+  BackupDecoder,
   type BackupHeader,
   backupHeaderSchema,
+  BackupMalformed,
+  type BackupPart,
   type BackupTrailer,
   encodeBackupChunkHead,
   encodeBackupStart,
@@ -32,8 +21,8 @@ export {
 } from './bytes-coding.ts';
 export {
   addMemberBodySchema,
-  clusterViewSchema,
   type ClusterView,
+  clusterViewSchema,
   type ConfigurationBody,
   configurationSchema,
   leadershipSchema,
@@ -44,25 +33,67 @@ export {
   memberViewSchema,
   type NodeAddressBody,
   nodeAddressSchema,
-  type Restored,
-  restoredSchema,
   transferBodySchema,
-} from './cluster-bodies.ts';
-export { crc32 } from './crc32.ts';
+} from './calls/cluster.ts';
 export {
-  ackBodySchema,
+  messagePageSchema,
+  type PeekedBody,
+  peekedSchema,
+  redriveBodySchema,
+  redrivenSchema,
+} from './calls/messages.ts';
+export {
+  attributesSchema,
+  contentTypeSchema,
+  type NewMessageBody,
+  newMessageSchema,
+  type PartlyPublished,
+  partlyPublishedSchema,
+  type PublishedBody,
+  type PublishedLines,
+  publishedLinesSchema,
+  type PublishedRanges,
+  publishedRangesSchema,
+  publishedSchema,
+  publishManySchema,
+  publishMessagesSchema,
+} from './calls/publishing.ts';
+export {
   type DeliveryBody,
   type DeliveryRun,
   deliveryRunSchema,
   deliverySchema,
-  extendBodySchema,
-  nackBodySchema,
   type ReceiveBody,
   receiveBodySchema,
   type ReceivedBody,
   type ReceivedRuns,
   receivedRunsSchema,
   receivedSchema,
+} from './calls/receiving.ts';
+export {
+  createTopicBodySchema,
+  type Endpoint,
+  type EndpointName,
+  endpoints,
+  messageTextSchema,
+  type NodeStatus,
+  poppedSchema,
+  publishBodySchema,
+  refusalSchema,
+  type ReplyOf,
+  type RequestOf,
+  type Role,
+  roleSchema,
+  type StatusOf,
+  statusSchema,
+  successSchema,
+  topicParamsSchema,
+  topicsSchema,
+} from './calls/seed.ts';
+export {
+  ackBodySchema,
+  extendBodySchema,
+  nackBodySchema,
   rejectBodySchema,
   releaseBodySchema,
   type SettleBody,
@@ -70,15 +101,49 @@ export {
   type SettledBody,
   settledSchema,
   tokensOf,
-} from './delivery-bodies.ts';
+} from './calls/settling.ts';
 export {
-  type Endpoint,
-  type EndpointName,
-  endpoints,
-  type ReplyOf,
-  type RequestOf,
-  type StatusOf,
-} from './endpoints.ts';
+  type AccessBody,
+  accessSchema,
+  type ClientTokenBody,
+  type ClientTokenPage,
+  clientTokenPageSchema,
+  clientTokenSchema,
+  type CreateTokenBody,
+  createTokenBodySchema,
+  parseScope,
+  putAccessBodySchema,
+  type Scope,
+  type ScopeKind,
+  scopeKinds,
+  type TokenCreated,
+  tokenCreatedSchema,
+} from './calls/tokens.ts';
+export {
+  emptyTopicStats,
+  patchTopicBodySchema,
+  pausedSchema,
+  type PutTopicBody,
+  putTopicBodySchema,
+  type TopicBody,
+  topicSchema,
+  type TopicSettingsBody,
+  topicSettingsSchema,
+  type TopicStatsBody,
+  topicStatsSchema,
+} from './calls/topic-body.ts';
+export {
+  pauseBodySchema,
+  pauseReplySchema,
+  type PurgeBody,
+  purgeBodySchema,
+  purgedSchema,
+  topicDeletedSchema,
+  type TopicPage,
+  topicPageSchema,
+} from './calls/topics.ts';
+export { crc32 } from './crc32.ts';
+export { type Access, type V1Endpoint } from './endpoint.ts';
 export {
   type ErrorCode,
   type ErrorCodeInfo,
@@ -90,16 +155,17 @@ export {
   outcomeOfStatus,
   parseErrorHeader,
 } from './error-codes.ts';
+export { messageStates, parseBody, type ParsedBody, topicNameSchema } from './fields.ts';
 export {
   type FileText,
   findForeignFormat,
   type NoText,
   placeAtEnd,
   readFileText,
+  readPemBlocks,
   utf16Decoder,
 } from './file-text.ts';
 export { headers } from './headers.ts';
-export { idempotencyKeySchema } from './idempotency-key.ts';
 export { explainJsonError, findJsonError, type JsonError } from './json-error.ts';
 export {
   deliveriesOf,
@@ -109,48 +175,57 @@ export {
   tokenSchema,
 } from './lease-token.ts';
 export {
+  ATTRIBUTES_BYTES_MAX,
+  ATTRIBUTES_MAX,
   BODY_BYTES_MAX,
+  CLIENT_TOKENS_MAX,
+  CONTENT_TYPE_LENGTH_MAX,
+  DEDUP_MS_MAX,
+  DELAY_MS_MAX,
   ERROR_TEXT_LENGTH_MAX,
+  FAILURES_MAX,
+  IN_FLIGHT_MAX,
+  KEY_BYTES_MAX,
+  LEASE_MS_MAX,
+  LEASE_MS_MIN,
+  MESSAGES_PER_CALL_MAX,
+  PAGE_LIMIT_DEFAULT,
+  PRIORITY_MAX,
   PRODUCER_ID_LENGTH_MAX,
   PRODUCER_NUMBER_MAX,
+  REASON_BYTES_MAX,
+  RECEIVE_WAIT_MS_DEFAULT,
+  RECEIVE_WAIT_MS_MAX,
+  SCOPES_BYTES_MAX,
+  SCOPES_MAX,
   SEED_ANSWER_MAX_MS,
   SEED_COMMIT_TIMEOUT_MS,
+  STREAM_CREDIT_DEFAULT,
+  TOKEN_LENGTH,
+  TOKEN_TTL_MS_MAX,
   TOPIC_NAME_BYTES_MAX,
+  TTL_MS_MAX,
   V1_BODY_BYTES_MAX,
   V1_TIMEOUT_MS,
 } from './limits.ts';
 export {
-  attributesSchema,
-  contentTypeSchema,
-  messagePageSchema,
-  messageStates,
-  type NewMessageBody,
-  newMessageSchema,
-  type PeekedBody,
-  peekedSchema,
-  type PartlyPublished,
-  partlyPublishedSchema,
-  type PublishedBody,
-  type PublishedLines,
-  publishedLinesSchema,
-  type PublishedRanges,
-  publishedRangesSchema,
-  publishedSchema,
-  publishManySchema,
-  publishMessagesSchema,
-  redriveBodySchema,
-  redrivenSchema,
-} from './message-bodies.ts';
-export { parseBody, type ParsedBody } from './parse-body.ts';
-export { parseParameter, type V1ParameterValue } from './parse-parameter.ts';
-export { readPemBlocks } from './pem.ts';
+  idempotencyKeySchema,
+  parseParameter,
+  type V1Parameter,
+  type V1ParameterName,
+  v1Parameters,
+  type V1ParameterValue,
+} from './parameters.ts';
 export {
   isProblemCode,
+  type Problem,
+  PROBLEM_MEDIA_TYPE,
   type ProblemCode,
   type ProblemCodeInfo,
   problemCodes,
-} from './problem-codes.ts';
-export { type Problem, PROBLEM_MEDIA_TYPE, problemOf, problemSchema } from './problem.ts';
+  problemOf,
+  problemSchema,
+} from './problems.ts';
 export {
   formatProducerHeaders,
   parseProducerHeaders,
@@ -160,67 +235,11 @@ export {
   type RequestHeaders,
 } from './producer-identity.ts';
 export {
-  ATTRIBUTES_BYTES_MAX,
-  ATTRIBUTES_MAX,
-  CLIENT_TOKENS_MAX,
-  CONTENT_TYPE_LENGTH_MAX,
-  DEDUP_MS_MAX,
-  DELAY_MS_MAX,
-  FAILURES_MAX,
-  IN_FLIGHT_MAX,
-  KEY_BYTES_MAX,
-  LEASE_MS_MAX,
-  LEASE_MS_MIN,
-  MESSAGES_PER_CALL_MAX,
-  PAGE_LIMIT_DEFAULT,
-  PRIORITY_MAX,
-  REASON_BYTES_MAX,
-  RECEIVE_WAIT_MS_DEFAULT,
-  RECEIVE_WAIT_MS_MAX,
-  SCOPES_BYTES_MAX,
-  SCOPES_MAX,
-  STREAM_CREDIT_DEFAULT,
-  TOKEN_LENGTH,
-  TOKEN_TTL_MS_MAX,
-  TTL_MS_MAX,
-} from './queue-limits.ts';
-export { parseScope, type Scope, type ScopeKind, scopeKinds } from './scope.ts';
-export {
-  createTopicBodySchema,
-  messageTextSchema,
-  type NodeStatus,
-  poppedSchema,
-  publishBodySchema,
-  refusalSchema,
-  type Role,
-  roleSchema,
-  statusSchema,
-  successSchema,
-  topicParamsSchema,
-  topicsSchema,
-} from './seed-bodies.ts';
-export {
-  patchTopicBodySchema,
-  pauseBodySchema,
-  pausedSchema,
-  pauseReplySchema,
-  type PurgeBody,
-  purgeBodySchema,
-  purgedSchema,
-  type PutTopicBody,
-  putTopicBodySchema,
-  type TopicBody,
-  topicDeletedSchema,
-  type TopicPage,
-  topicPageSchema,
-  topicSchema,
-  type TopicSettingsBody,
-  topicSettingsSchema,
-  type TopicStatsBody,
-  topicStatsSchema,
-} from './topic-bodies.ts';
-export { topicNameSchema } from './topic-name.ts';
-export { type Access, type V1Endpoint } from './v1-endpoint.ts';
-export { type V1BodyOf, type V1EndpointName, v1Endpoints, type V1ReplyOf } from './v1-endpoints.ts';
-export { type V1Parameter, type V1ParameterName, v1Parameters } from './v1-parameters.ts';
-export { problemCodesOf } from './v1-problems.ts';
+  problemCodesOf,
+  type Restored,
+  restoredSchema,
+  type V1BodyOf,
+  type V1EndpointName,
+  v1Endpoints,
+  type V1ReplyOf,
+} from './v1-endpoints.ts';

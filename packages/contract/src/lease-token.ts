@@ -1,11 +1,11 @@
 import * as z from 'zod';
-import { TOKEN_LENGTH } from './queue-limits.ts';
+import { TOKEN_LENGTH } from './limits.ts';
 
 const text = `must be a lease token: ${TOKEN_LENGTH} characters of base64url`;
 
 /**
  * Proof of one delivery, or of some of a run: its token, and which messages of it, counted from 0, as in `<token>.7` and
- * `<token>.0-499`. Of the token's last character four bits are left over: they are 0, so that it has one spelling.
+ * `<token>.0-499`. The token's last character has four spare bits: they are 0, so that it has one spelling.
  */
 export const tokenSchema = z
   .string(text)

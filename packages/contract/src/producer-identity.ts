@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { decimal } from './decimal.ts';
+import { decimal } from './fields.ts';
 import { headers } from './headers.ts';
 import { PRODUCER_ID_LENGTH_MAX, PRODUCER_NUMBER_MAX } from './limits.ts';
 

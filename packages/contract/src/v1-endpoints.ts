@@ -1,16 +1,22 @@
 import * as z from 'zod';
-import { accessEndpoints } from './access-endpoints.ts';
-import {
-  addMemberBodySchema,
-  clusterViewSchema,
-  leadershipSchema,
-  memberAddedSchema,
-  restoredSchema,
-  transferBodySchema,
-} from './cluster-bodies.ts';
-import { messageEndpoints } from './message-endpoints.ts';
-import { topicEndpoints } from './topic-endpoints.ts';
-import type { V1Endpoint } from './v1-endpoint.ts';
+import { clusterEndpoints } from './calls/cluster.ts';
+import { messageEndpoints } from './calls/messages.ts';
+import { publishingEndpoints } from './calls/publishing.ts';
+import { receivingEndpoints } from './calls/receiving.ts';
+import { settlingEndpoints } from './calls/settling.ts';
+import { tokenEndpoints } from './calls/tokens.ts';
+import { topicEndpoints } from './calls/topics.ts';
+import type { V1Endpoint } from './endpoint.ts';
+import { integer, object } from './fields.ts';
+import { type ProblemCode, problemCodes } from './problems.ts';
+
+/** What the cluster holds after a restore. */
+export const restoredSchema = object({
+  topics: [integer, 'That the cluster has now.'],
+  messages: [integer, 'In all of them.'],
+});
+
+export type Restored = z.infer<typeof restoredSchema>;
 
 /** The OpenAPI document: its own standard says what it has. */
 const openApiSchema = z.looseObject({ openapi: z.string() });
@@ -23,125 +29,33 @@ const openApiSchema = z.looseObject({ openapi: z.string() });
  */
 export const v1Endpoints = {
   ...topicEndpoints,
+  ...publishingEndpoints,
+  ...receivingEndpoints,
+  ...settlingEndpoints,
   ...messageEndpoints,
-  ...accessEndpoints,
-  /** How this node sees the cluster; the leader's view says most. */
-  getCluster: {
-    method: 'GET',
-    path: '/v1/cluster',
-    summary: 'Shows how this node sees the cluster; the leader knows most.',
-    access: 'any-token',
-    answeredBy: 'any-node',
-    body: undefined,
-    replies: { 200: clusterViewSchema },
-    errors: [],
-  },
-  /** Server-sent events: first `status`, which is the body of `getCluster`, then what happens at this node. */
-  clusterEvents: {
-    method: 'GET',
-    path: '/v1/cluster/events',
-    summary: 'Tells what this node sees of the cluster, as it happens.',
-    access: 'any-token',
-    answeredBy: 'any-node',
-    body: undefined,
-    replies: { 200: 'events' },
-    errors: ['overloaded', 'shutting-down'],
-  },
-  /** Adds a node: 201, or 200 when it was a member already. */
-  addMember: {
-    method: 'POST',
-    path: '/v1/cluster/members',
-    summary: 'Adds a node to the cluster.',
-    access: 'admin',
-    answeredBy: 'leader',
-    parameters: ['timeoutMs'],
-    body: addMemberBodySchema,
-    replies: { 200: memberAddedSchema, 201: memberAddedSchema },
-    errors: [
-      'invalid-change',
-      'unknown-member',
-      'address-taken',
-      'change-in-progress',
-      'unconfirmed',
-      'transferring',
-      'not-committed-in-time',
-    ],
-  },
-  /** Removes members, several ids with commas, the leader perhaps among them. */
-  removeMembers: {
-    method: 'DELETE',
-    path: '/v1/cluster/members/:ids',
-    summary: 'Removes nodes from the cluster, the leader perhaps among them.',
-    access: 'admin',
-    answeredBy: 'leader',
-    parameters: ['timeoutMs'],
-    body: undefined,
-    replies: { 200: clusterViewSchema },
-    errors: [
-      'invalid-change',
-      'unknown-member',
-      'change-in-progress',
-      'would-lose-quorum',
-      'unconfirmed',
-      'transferring',
-      'not-committed-in-time',
-    ],
-  },
-  /** Makes learners voters, several ids with commas. */
-  promoteMembers: {
-    method: 'POST',
-    path: '/v1/cluster/members/:ids/promote',
-    summary: 'Makes learners voters.',
-    access: 'admin',
-    answeredBy: 'leader',
-    parameters: ['timeoutMs'],
-    body: undefined,
-    replies: { 200: clusterViewSchema },
-    errors: [
-      'unknown-member',
-      'change-in-progress',
-      'would-lose-quorum',
-      'not-caught-up',
-      'unconfirmed',
-      'transferring',
-      'not-committed-in-time',
-    ],
-  },
-  /** Hands leadership over. */
-  transferLeadership: {
-    method: 'POST',
-    path: '/v1/cluster/leadership',
-    summary: 'Hands leadership over.',
-    access: 'admin',
-    answeredBy: 'leader',
-    parameters: ['timeoutMs'],
-    body: transferBodySchema,
-    replies: { 200: leadershipSchema },
-    errors: [
-      'unknown-member',
-      'not-caught-up',
-      'not-voter',
-      'member-unreachable',
-      'transferring',
-      'transfer-timeout',
-    ],
-  },
-  /** All that was committed when this was called, as one stream. */
+  ...tokenEndpoints,
+  ...clusterEndpoints,
   saveBackup: {
     method: 'GET',
     path: '/v1/backup',
+    title: 'Save a backup',
     summary: 'Streams all that was committed when it was called.',
+    notes:
+      'Any node can stream it, while all others go on. A backup that was cut off has no end mark, and is refused when it is restored: `rrmq backup verify` tells beforehand.',
     access: 'admin',
     answeredBy: 'any-node',
     body: undefined,
     replies: { 200: 'backup' },
     errors: ['backup-unavailable', 'overloaded'],
+    examples: [{}],
   },
-  /** Fills an empty cluster. */
   restoreBackup: {
     method: 'POST',
     path: '/v1/backup',
+    title: 'Restore a backup',
     summary: 'Fills an empty cluster with a backup.',
+    notes:
+      'Only a cluster without topics takes it. Until it is over nothing else is taken; if it fails, nothing of it stays.',
     access: 'admin',
     answeredBy: 'leader',
     body: 'backup',
@@ -156,11 +70,17 @@ export const v1Endpoints = {
       'not-committed-in-time',
       'disk-full',
     ],
+    examples: [
+      {
+        headers: { 'Content-Type': 'application/vnd.rrmq.backup' },
+        answer: { topics: 1, messages: 3 },
+      },
+    ],
   },
-  /** This table, as OpenAPI 3.1. */
   getOpenApi: {
     method: 'GET',
     path: '/v1/openapi.json',
+    title: 'Get the OpenAPI document',
     summary: 'Describes all calls, as OpenAPI 3.1.',
     access: 'any-token',
     answeredBy: 'any-node',
@@ -189,3 +109,53 @@ type ReplyIn<Replies> =
     : Replies extends Readonly<Record<201, infer Body extends z.ZodType>>
       ? z.infer<Body>
       : undefined;
+
+/**
+ * All codes with which a call can be refused, in the order of `problemCodes`. Not among them is what no call does:
+ * `unknown-path` and `method-not-allowed`.
+ */
+export function problemCodesOf(name: V1EndpointName): readonly ProblemCode[] {
+  const endpoint: V1Endpoint = v1Endpoints[name];
+  const codes = new Set([...implied(endpoint), ...endpoint.errors]);
+  return (Object.keys(problemCodes) as ProblemCode[]).filter((code) => codes.has(code));
+}
+
+/** What follows from the fields of a row. */
+function implied(endpoint: V1Endpoint): ProblemCode[] {
+  const { method, path, access, answeredBy, parameters, body } = endpoint;
+  const isRead = parameters?.includes('consistency') === true;
+  return [
+    'invalid-parameter',
+    'internal-error',
+    'not-acceptable',
+    ...when(path.includes(':'), 'malformed-path'),
+    // Whether a token is known is asked of a quorum before it is refused.
+    ...when(access !== 'open', 'unauthorized', 'no-leader'),
+    // Without a topic any token will do.
+    ...when(access === 'admin' || /:topic\b/.test(path), 'forbidden'),
+    ...when(access === 'admin', 'admin-token-required'),
+    ...when(['publish', 'receive', 'manage'].includes(access), 'page-not-allowed'),
+    ...when(
+      answeredBy === 'leader' || isRead,
+      'not-leader',
+      'no-leader',
+      'leader-unreachable',
+      'shutting-down',
+      'overloaded',
+    ),
+    ...when(isRead, 'index-not-reached'),
+    // The answer of a leader that was asked by another node may get lost.
+    ...when(answeredBy === 'leader' && method !== 'GET', 'not-committed-in-time'),
+    ...when(body !== undefined, 'unsupported-media-type'),
+    ...when(
+      body !== undefined && body !== 'backup',
+      'malformed-json',
+      'invalid-body',
+      'body-too-large',
+      'overloaded',
+    ),
+  ];
+}
+
+const when = (condition: boolean, ...codes: readonly ProblemCode[]): readonly ProblemCode[] =>
+  condition ? codes : [];

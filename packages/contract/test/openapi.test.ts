@@ -1,7 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { endpoints, v1Endpoints } from '@rrmq/contract';
 import { type JsonSchema, openApiDocument } from '@rrmq/contract/openapi';
-import { fieldWords } from '../src/openapi/field-words.ts';
 import { Validator } from '@seriousme/openapi-schema-validator';
 
 const document = openApiDocument('1.2.3');
@@ -14,15 +13,6 @@ function* within(schema: JsonSchema): Generator<JsonSchema> {
   const { properties = {}, items, anyOf = [], additionalProperties } = schema;
   const inner = [...Object.values(properties), ...anyOf, items, additionalProperties];
   for (const each of inner) if (typeof each === 'object') yield* within(each);
-}
-
-/** The places of all fields, as `field-words.ts` names them. */
-function* fieldsOf({ properties = {}, items }: JsonSchema, at = ''): Generator<string> {
-  for (const [name, field] of Object.entries(properties)) {
-    yield at + name;
-    yield* fieldsOf(field, `${at}${name}.`);
-  }
-  if (items !== undefined) yield* fieldsOf(items, at);
 }
 
 describe('The OpenAPI document', () => {
@@ -61,25 +51,17 @@ describe('The OpenAPI document', () => {
     ]);
   });
 
-  it('says what each field of a request means, and nothing of fields that are not there', () => {
-    const places = new Map(
-      Object.entries(components.schemas).map(([name, schema]) => [name, [...fieldsOf(schema)]]),
-    );
-    const inVain = Object.entries(fieldWords).flatMap(([name, words]) =>
-      Object.keys(words)
-        .filter((place) => places.get(name)?.includes(place) !== true)
-        .map((place) => `${name}.${place}`),
-    );
-    expect(inVain).toEqual([]);
+  it('says what each field of a request means', () => {
     const requests = operations.flatMap(({ requestBody }) =>
       [...JSON.stringify(requestBody ?? {}).matchAll(/schemas\/(\w+)/g)].map(
         ([, name = '']) => name,
       ),
     );
     const silent = requests.flatMap((name) =>
-      (places.get(name) ?? [])
-        .filter((place) => fieldWords[name]?.[place] === undefined)
-        .map((place) => `${name}.${place}`),
+      [...within(components.schemas[name] ?? {})]
+        .flatMap(({ properties = {} }) => Object.entries(properties))
+        .filter(([, { description }]) => description === undefined)
+        .map(([field]) => `${name}.${field}`),
     );
     expect(silent).toEqual([]);
   });

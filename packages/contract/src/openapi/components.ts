@@ -1,40 +1,29 @@
 import * as z from 'zod';
-import { clusterViewSchema, configurationSchema, memberViewSchema } from '../cluster-bodies.ts';
+import { clusterViewSchema, configurationSchema, memberViewSchema } from '../calls/cluster.ts';
+import { messagePageSchema, peekedSchema, redrivenSchema } from '../calls/messages.ts';
+import {
+  attributesSchema,
+  newMessageSchema,
+  publishManySchema,
+  publishedLinesSchema,
+  publishedRangesSchema,
+  publishedSchema,
+} from '../calls/publishing.ts';
 import {
   deliveryRunSchema,
   deliverySchema,
   receivedRunsSchema,
   receivedSchema,
-  settleBodySchema,
-  settledSchema,
-} from '../delivery-bodies.ts';
-import { endpoints } from '../endpoints.ts';
-import {
-  attributesSchema,
-  messagePageSchema,
-  newMessageSchema,
-  peekedSchema,
-  publishManySchema,
-  publishedLinesSchema,
-  publishedRangesSchema,
-  publishedSchema,
-  redrivenSchema,
-} from '../message-bodies.ts';
-import { problemSchema } from '../problem.ts';
-import { ATTRIBUTES_MAX } from '../queue-limits.ts';
-import { refusalSchema, successSchema } from '../seed-bodies.ts';
-import {
-  pauseBodySchema,
-  pauseReplySchema,
-  topicPageSchema,
-  topicSchema,
-  topicSettingsSchema,
-  topicStatsSchema,
-} from '../topic-bodies.ts';
-import type { V1Endpoint } from '../v1-endpoint.ts';
-import { v1Endpoints } from '../v1-endpoints.ts';
-import { fieldWords } from './field-words.ts';
-import type { JsonSchema } from './json-schema.ts';
+} from '../calls/receiving.ts';
+import { refusalSchema, successSchema } from '../calls/seed.ts';
+import { settleBodySchema, settledSchema } from '../calls/settling.ts';
+import { topicSchema, topicSettingsSchema, topicStatsSchema } from '../calls/topic-body.ts';
+import { pauseBodySchema, pauseReplySchema, topicPageSchema } from '../calls/topics.ts';
+import { fieldMeanings } from '../fields.ts';
+import { ATTRIBUTES_MAX } from '../limits.ts';
+import { problemSchema } from '../problems.ts';
+import { capitalized, rowsById } from './examples.ts';
+import type { JsonSchema } from './specification.ts';
 
 /** Schemas that several calls share, or that are worth a name of their own. All others are named after their call. */
 const named: Readonly<Record<string, z.ZodType>> = {
@@ -68,45 +57,31 @@ const named: Readonly<Record<string, z.ZodType>> = {
 
 const PREFIX = '#/components/schemas/';
 
-/** Names the schemas of all bodies, and says where in the document each stands. */
-export class Components {
-  readonly #registry = z.registry<{ id: string }>();
+const names = z.registry<{ id: string }>();
 
-  constructor() {
-    for (const [id, schema] of Object.entries(named)) this.#registry.add(schema, { id });
-    for (const [name, row] of Object.entries(v1Endpoints)) this.#addOf(titled(name), row);
-    for (const [name, row] of Object.entries(endpoints)) this.#addOf(`Seed${titled(name)}`, row);
-  }
+function addName(id: string, schema: z.ZodType | string | undefined): void {
+  if (typeof schema === 'object' && !names.has(schema)) names.add(schema, { id });
+}
 
-  refTo(schema: z.ZodType): JsonSchema {
-    return { $ref: `${PREFIX}${this.#registry.get(schema)?.id}` };
-  }
+for (const [id, schema] of Object.entries(named)) addName(id, schema);
+for (const [id, { body, replies }] of rowsById) {
+  addName(`${capitalized(id)}Request`, body);
+  for (const reply of Object.values(replies)) addName(`${capitalized(id)}Reply`, reply);
+}
 
-  /** All of them, by name. Answers may have further fields; requests may not where it says so. */
-  schemas(): Readonly<Record<string, JsonSchema>> {
-    const { schemas } = z.toJSONSchema(this.#registry, {
-      io: 'input',
-      uri: (id) => PREFIX + id,
-      unrepresentable: ({ zodSchema }) => (zodSchema === attributesSchema ? ATTRIBUTES : undefined),
-      override: ({ zodSchema, jsonSchema }) => simplify(zodSchema, jsonSchema),
-    });
-    return Object.fromEntries(
-      Object.entries(schemas).map(([id, schema]) => [
-        id,
-        withWords(plain(schema), fieldWords[id] ?? {}),
-      ]),
-    );
-  }
+export const refTo = (schema: z.ZodType): JsonSchema => ({
+  $ref: `${PREFIX}${names.get(schema)?.id}`,
+});
 
-  #addOf(name: string, { body, replies }: Pick<V1Endpoint, 'body' | 'replies'>): void {
-    this.#add(`${name}Request`, body);
-    for (const reply of Object.values(replies)) this.#add(`${name}Reply`, reply);
-  }
-
-  #add(id: string, schema: z.ZodType | string | undefined): void {
-    if (schema === undefined || typeof schema === 'string') return;
-    if (!this.#registry.has(schema)) this.#registry.add(schema, { id });
-  }
+/** The schemas of all bodies, by name. Answers may have further fields; requests may not where it says so. */
+export function componentSchemas(): Readonly<Record<string, JsonSchema>> {
+  const { schemas } = z.toJSONSchema(names, {
+    io: 'input',
+    uri: (id) => PREFIX + id,
+    unrepresentable: ({ zodSchema }) => (zodSchema === attributesSchema ? ATTRIBUTES : undefined),
+    override: ({ zodSchema, jsonSchema }) => amend(zodSchema, jsonSchema),
+  });
+  return Object.fromEntries(Object.entries(schemas).map(([id, schema]) => [id, plain(schema)]));
 }
 
 /** The JSON Schema of what stands outside of bodies. */
@@ -114,7 +89,7 @@ export function schemaOf(schema: z.ZodType): JsonSchema {
   return plain(
     z.toJSONSchema(schema, {
       io: 'input',
-      override: ({ zodSchema, jsonSchema }) => simplify(zodSchema, jsonSchema),
+      override: ({ zodSchema, jsonSchema }) => amend(zodSchema, jsonSchema),
     }),
   );
 }
@@ -122,13 +97,11 @@ export function schemaOf(schema: z.ZodType): JsonSchema {
 /** Without what a schema says of itself when it stands alone. */
 function plain(schema: object): JsonSchema {
   const rules = Object.entries(schema).filter(([rule]) => rule !== '$schema' && rule !== '$id');
-  return Object.fromEntries(rules);
+  return withMeanings(Object.fromEntries(rules));
 }
 
 /** The name of the schema that `$ref` stands for. */
 export const nameOfRef = ($ref: string): string => $ref.slice(PREFIX.length);
-
-const titled = (name: string): string => name.charAt(0).toUpperCase() + name.slice(1);
 
 const ATTRIBUTES = {
   type: 'object',
@@ -136,37 +109,29 @@ const ATTRIBUTES = {
   maxProperties: ATTRIBUTES_MAX,
 } as const;
 
-/** Leaves out what zod says of every number and time, and adds what it cannot know of a message. */
-function simplify(schema: z.core.$ZodType, json: z.core.JSONSchema.BaseSchema): void {
+/** Leaves out what zod says of every number and time, and adds what it does not know. */
+function amend(schema: z.core.$ZodType, json: z.core.JSONSchema.BaseSchema): void {
   if (json.minimum === Number.MIN_SAFE_INTEGER) delete json.minimum;
   if (json.maximum === Number.MAX_SAFE_INTEGER) delete json.maximum;
   if (json.format === 'date-time') delete json.pattern;
   if (schema === newMessageSchema) {
     json.oneOf = [{ required: ['body'] }, { required: ['bodyBase64'] }];
   }
+  // Zod has not finished the fields yet, and objects share them: see `withMeanings`.
+  if (json.properties !== undefined) json['meanings'] ??= fieldMeanings.get(schema);
 }
 
-/** Adds what `words` say of fields; a field within another, or within a list's items, is `outer.inner`. */
-function withWords(schema: JsonSchema, words: Readonly<Record<string, string>>): JsonSchema {
-  const inner = (field: JsonSchema, path: string): JsonSchema => {
-    const { properties, items, ...rest } = field;
-    return {
-      ...rest,
-      ...(items === undefined ? {} : { items: inner(items, path) }),
-      ...(properties === undefined ? {} : { properties: mapped(properties, path) }),
-    };
+/** Moves what `amend` has noted at each object to its fields. */
+function withMeanings(schema: JsonSchema & { meanings?: Record<string, string> }): JsonSchema {
+  const { meanings, properties, items, anyOf, ...rest } = schema;
+  const fields = Object.entries(properties ?? {}).map(([name, field]) => {
+    const description = meanings?.[name];
+    return [name, { ...(description && { description }), ...withMeanings(field) }] as const;
+  });
+  return {
+    ...rest,
+    ...(anyOf && { anyOf: anyOf.map(withMeanings) }),
+    ...(items && { items: withMeanings(items) }),
+    ...(properties && { properties: Object.fromEntries(fields) }),
   };
-  const mapped = (
-    properties: NonNullable<JsonSchema['properties']>,
-    path: string,
-  ): NonNullable<JsonSchema['properties']> =>
-    Object.fromEntries(
-      Object.entries(properties).map(([name, field]) => {
-        const place = path === '' ? name : `${path}.${name}`;
-        const description = words[place];
-        const said = inner(field, place);
-        return [name, description === undefined ? said : { description, ...said }];
-      }),
-    );
-  return inner(schema, '');
 }

@@ -1,10 +1,7 @@
-import { type EndpointName, endpoints } from '../endpoints.ts';
-import { type V1EndpointName, v1Endpoints } from '../v1-endpoints.ts';
-import { Components } from './components.ts';
-import type { OpenApiDocument, Operation } from './operation.ts';
-import { seedOperation } from './seed-operations.ts';
-import { templateOf, v1Operation } from './v1-operations.ts';
-import { withExample } from './with-example.ts';
+import { componentSchemas } from './components.ts';
+import { rowsById } from './examples.ts';
+import { operationOf } from './operations.ts';
+import type { OpenApiDocument, Operation } from './specification.ts';
 
 const DESCRIPTION = `A replicated message queue over HTTP. Any node answers any call, or names the one that does.
 
@@ -22,17 +19,10 @@ const tags: Readonly<Record<string, string>> = {
 
 /** The OpenAPI document of all calls, made from the two tables. `version`: that of the node's program. */
 export function openApiDocument(version: string): OpenApiDocument {
-  const components = new Components();
   const paths: Record<string, Record<string, Operation>> = {};
-  const add = (row: { method: string; path: string }, operation: Operation): void => {
-    const path = templateOf(row.path);
-    paths[path] = { ...paths[path], [row.method.toLowerCase()]: withExample(operation) };
-  };
-  for (const name of Object.keys(v1Endpoints) as V1EndpointName[]) {
-    add(v1Endpoints[name], v1Operation(name, components));
-  }
-  for (const name of Object.keys(endpoints) as EndpointName[]) {
-    add(endpoints[name], seedOperation(name, components));
+  for (const [id, row] of rowsById) {
+    const path = row.path.replaceAll(/:(\w+)/g, '{$1}');
+    paths[path] = { ...paths[path], [row.method.toLowerCase()]: operationOf(id, row) };
   }
   return {
     openapi: '3.1.0',
@@ -46,7 +36,7 @@ export function openApiDocument(version: string): OpenApiDocument {
     tags: Object.entries(tags).map(([name, description]) => ({ name, description })),
     paths,
     components: {
-      schemas: components.schemas(),
+      schemas: componentSchemas(),
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
     },
   };

@@ -1,7 +1,12 @@
 export { openApiDocument } from './document.ts';
-export type { Example } from './examples/example.ts';
-export { examples } from './examples/index.ts';
-export type { JsonSchema } from './json-schema.ts';
-export type { OpenApiDocument, Operation, Parameter, Response } from './operation.ts';
-export { markdownReference } from './markdown/reference.ts';
-export { type Place, placesOf } from './markdown/place.ts';
+export { type Example, examples } from './examples.ts';
+export { markdownReference } from './markdown.ts';
+export {
+  type JsonSchema,
+  type OpenApiDocument,
+  type Operation,
+  type Parameter,
+  type Place,
+  placesOf,
+  type Response,
+} from './specification.ts';

@@ -1,24 +1,55 @@
-import type * as z from 'zod';
-import type { ErrorCode } from './error-codes.ts';
-import type { Access } from './v1-endpoint.ts';
-import {
-  createTopicBodySchema,
-  poppedSchema,
-  publishBodySchema,
-  refusalSchema,
-  statusSchema,
-  successSchema,
-  topicParamsSchema,
-  topicsSchema,
-} from './seed-bodies.ts';
+import * as z from 'zod';
+import type { Access, CallDocs } from '../endpoint.ts';
+import type { ErrorCode } from '../error-codes.ts';
+import { object, topicNameSchema } from '../fields.ts';
+
+/**
+ * Bodies of the seed API. Requests may carry further keys, which are ignored; replies carry exactly the
+ * keys shown, in this order, without spaces.
+ */
+
+/** A message's text: any string that JSON can hold, also an empty one; what is popped equals what was published. */
+export const messageTextSchema = z.string('the message is missing, or is no string');
+
+/** `{"topic":"orders"}` */
+export const createTopicBodySchema = object({ topic: [topicNameSchema, 'Its name.'] });
+
+/** `{"topic":"orders","message":"hello"}` */
+export const publishBodySchema = object({
+  topic: [topicNameSchema, 'Its name.'],
+  message: [messageTextSchema, 'Any text.'],
+});
+
+/** `/message/:topic`, percent-decoded. */
+export const topicParamsSchema = object({ topic: topicNameSchema });
+
+/** `{"success":true}` */
+export const successSchema = object({ success: z.literal(true) });
+
+/** `{"success":false}`: why stands in the `RRMQ-Error` header. */
+export const refusalSchema = object({ success: z.literal(false) });
+
+/** `{"success":true,"topics":["orders"]}` in creation order. */
+export const topicsSchema = object({ success: z.literal(true), topics: z.array(z.string()) });
+
+/** `{"success":true,"message":"hello"}`; a message that was published under `/v1` may be any JSON value. */
+export const poppedSchema = object({ success: z.literal(true), message: z.unknown() });
+
+/** A node's role as the wire says it; a pre-candidate shows as `Follower`. */
+export const roleSchema = z.enum(['Leader', 'Follower', 'Candidate']);
+
+export type Role = z.infer<typeof roleSchema>;
+
+/** `{"role":"Leader","term":3}` */
+export const statusSchema = object({ role: roleSchema, term: z.number().int().min(0) });
+
+export type NodeStatus = z.infer<typeof statusSchema>;
 
 /** One row of the endpoint table: a call that a node answers. */
-export interface Endpoint {
+export interface Endpoint extends CallDocs {
   readonly method: 'GET' | 'PUT';
   /** Express style: `:name` is one percent-encoded path segment. */
   readonly path: string;
-  /** What it does, in one line for people. */
-  readonly summary: string;
   /** The parameters in the path, or `undefined` when there are none. */
   readonly params: z.ZodType | undefined;
   /** The JSON body of the request, or `undefined` when there is none. */
@@ -69,13 +100,14 @@ const reading = [
 /** Errors of all calls. */
 const any = ['body-too-large', 'internal-error'] as const satisfies ErrorCode[];
 
-/** Every call of RRMQ, by name. Servers mount this table, clients call by it, documents are made from it. */
+/** Every call at the root, by name. Servers mount this table, clients call by it, documents are made from it. */
 export const endpoints = {
-  /** Creates a topic. Refused with `topic-exists` when it is there already. */
   createTopic: {
     method: 'PUT',
     path: '/topic',
+    title: 'Create a topic, at the root',
     summary: 'Creates a topic.',
+    notes: 'One that exists is refused.',
     params: undefined,
     body: createTopicBodySchema,
     replies: { 200: successSchema, ...refusals, 507: refusalSchema },
@@ -83,13 +115,15 @@ export const endpoints = {
     answeredBy: 'leader',
     repeatable: 'yes',
     errors: [...reading, 'topic-exists', ...leading, ...any, 'restoring', 'disk-full'],
+    examples: [{ body: { topic: 'mails' }, answer: { success: true } }],
   },
-  /** The names of all topics in creation order, as the answering node knows them. */
   listTopics: {
     method: 'GET',
     path: '/topic',
+    title: 'List topics, at the root',
     summary:
       'Lists the names of all topics in the order of their creation, as this node knows them.',
+    notes: 'Any node answers, from what it knows itself.',
     params: undefined,
     body: undefined,
     replies: {
@@ -103,12 +137,14 @@ export const endpoints = {
     answeredBy: 'any-node',
     repeatable: 'yes',
     errors: ['unconfirmed', ...any],
+    examples: [{ answer: { success: true, topics: ['orders', 'mails'] } }],
   },
-  /** Appends a message to a topic. */
   publish: {
     method: 'PUT',
     path: '/message',
+    title: 'Publish, at the root',
     summary: 'Publishes a message.',
+    notes: `With the headers \`Producer-Id\`, \`Producer-Epoch\` and \`Producer-Sequence\` it may be repeated safely: a repetition adds nothing, and is answered with \`RRMQ-Duplicate: true\`.`,
     params: undefined,
     body: publishBodySchema,
     replies: { 200: successSchema, 404: refusalSchema, ...refusals, 507: refusalSchema },
@@ -129,12 +165,15 @@ export const endpoints = {
       ...any,
       'disk-full',
     ],
+    examples: [{ body: { topic: 'mails', message: 'hello' }, answer: { success: true } }],
   },
-  /** Takes a topic's first message, at most once: after an unknown outcome it may be gone. */
   pop: {
     method: 'GET',
     path: '/message/:topic',
+    title: 'Pop',
     summary: 'Takes the first message of a topic, at most once.',
+    notes:
+      'The message is gone when the answer comes. After 408, 500 or a lost connection it may be gone, too.',
     params: topicParamsSchema,
     body: undefined,
     replies: { 200: poppedSchema, 404: refusalSchema, ...refusals },
@@ -150,12 +189,14 @@ export const endpoints = {
       ...leading,
       ...any,
     ],
+    examples: [{ params: { topic: 'mails' }, answer: { success: true, message: 'hello' } }],
   },
-  /** The node's role and term, never waiting for anything. */
   status: {
     method: 'GET',
     path: '/status',
+    title: 'Status of a node',
     summary: "Tells this node's role and term.",
+    notes: 'Never waits for anything.',
     params: undefined,
     body: undefined,
     replies: { 200: statusSchema, 413: refusalSchema, 500: refusalSchema },
@@ -163,6 +204,7 @@ export const endpoints = {
     answeredBy: 'any-node',
     repeatable: 'yes',
     errors: [...any],
+    examples: [{ answer: { role: 'Leader', term: 3 } }],
   },
 } as const satisfies Record<string, Endpoint>;
 

@@ -1,6 +1,6 @@
 import type * as z from 'zod';
-import type { ProblemCode } from './problem-codes.ts';
-import type { V1ParameterName } from './v1-parameters.ts';
+import type { V1ParameterName } from './parameters.ts';
+import type { ProblemCode } from './problems.ts';
 
 /** What a token must allow for a call, where tokens are required. `admin` always needs more than any other call. */
 export type Access =
@@ -15,12 +15,10 @@ export type Access =
   | 'admin';
 
 /** One row of the table of calls under `/v1`. Every refusal has the body `problemSchema`. */
-export interface V1Endpoint {
+export interface V1Endpoint extends CallDocs {
   readonly method: 'GET' | 'PUT' | 'PATCH' | 'POST' | 'DELETE';
   /** Express style: `:name` is one percent-encoded path segment. */
   readonly path: string;
-  /** What it does, in one line for people. */
-  readonly summary: string;
   readonly access: Access;
   /** `leader`: other nodes ask it, or, on `RRMQ-Forward: never`, answer 307 with its `Location`. */
   readonly answeredBy: 'leader' | 'any-node';
@@ -38,4 +36,34 @@ export interface V1Endpoint {
   readonly replies: Readonly<Record<number, z.ZodType | 'backup' | 'events' | 'nothing'>>;
   /** How it can refuse, beside what follows from the fields above: `problemCodesOf` tells all. */
   readonly errors: readonly ProblemCode[];
+}
+
+/** What the OpenAPI document and the API reference say of a call. */
+export interface CallDocs {
+  /** The heading of its section; by default its name in words. */
+  readonly title?: string;
+  /** What it does, in one line. */
+  readonly summary: string;
+  /** What else there is to know, in Markdown. */
+  readonly notes?: string;
+  readonly examples?: readonly CallExample[];
+}
+
+/** A call as somebody would send it, and what came back. A test plays all of them: see `openapi/examples.ts`. */
+export interface CallExample {
+  /** What is special about this one. */
+  readonly title?: string;
+  /** The parameters of the path; the topic is `orders` by default. */
+  readonly params?: Readonly<Record<string, string>>;
+  readonly query?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** JSON; `text` in its place: any other content. */
+  readonly body?: unknown;
+  readonly text?: string;
+  /** Default 200. */
+  readonly status?: number;
+  /** JSON. */
+  readonly answer?: unknown;
+  /** The answer has the form of that operation's, and would say nothing new here. */
+  readonly like?: string;
 }

@@ -1,5 +1,3 @@
-import type { JsonSchema } from './json-schema.ts';
-
 /** OpenAPI 3.1, as far as the document uses it. */
 
 interface Content {
@@ -55,4 +53,48 @@ export interface OpenApiDocument {
     readonly schemas: Readonly<Record<string, JsonSchema>>;
     readonly securitySchemes: Readonly<Record<string, object>>;
   };
+}
+
+/** JSON Schema 2020-12, as far as the document uses it. */
+export interface JsonSchema {
+  readonly $ref?: string;
+  readonly type?: string | readonly string[];
+  readonly description?: string;
+  readonly enum?: readonly unknown[];
+  readonly const?: unknown;
+  readonly format?: string;
+  readonly pattern?: string;
+  readonly minimum?: number;
+  readonly maximum?: number;
+  readonly minLength?: number;
+  readonly maxLength?: number;
+  readonly minItems?: number;
+  readonly maxItems?: number;
+  readonly maxProperties?: number;
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly required?: readonly string[];
+  readonly additionalProperties?: boolean | JsonSchema;
+  readonly items?: JsonSchema;
+  readonly anyOf?: readonly JsonSchema[];
+  readonly oneOf?: readonly JsonSchema[];
+}
+
+/** An operation and where it is found. */
+export interface Place {
+  /** In upper case. */
+  readonly method: string;
+  /** With `{name}` for what is to be filled in. */
+  readonly path: string;
+  readonly operation: Operation;
+}
+
+/** All operations, in the document's order. */
+export function placesOf({ paths }: OpenApiDocument): Place[] {
+  return Object.entries(paths).flatMap(([path, methods]) =>
+    Object.entries(methods).map(([method, operation]) => ({
+      method: method.toUpperCase(),
+      path,
+      operation,
+    })),
+  );
 }

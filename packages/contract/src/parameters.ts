@@ -1,10 +1,13 @@
 import * as z from 'zod';
-import { oneOf, shortText, wholeNumber } from './fields.ts';
+import {
+  type ParsedBody,
+  decimal,
+  messageStates,
+  oneOf,
+  shortText,
+  wholeNumber,
+} from './fields.ts';
 import { headers } from './headers.ts';
-import { idempotencyKeySchema } from './idempotency-key.ts';
-import { PRODUCER_ID_LENGTH_MAX, V1_TIMEOUT_MS } from './limits.ts';
-import { messageStates } from './message-bodies.ts';
-import { producerIdentitySchema } from './producer-identity.ts';
 import {
   DELAY_MS_MAX,
   KEY_BYTES_MAX,
@@ -13,9 +16,23 @@ import {
   MESSAGES_PER_CALL_MAX,
   PAGE_LIMIT_DEFAULT,
   PRIORITY_MAX,
+  PRODUCER_ID_LENGTH_MAX,
   STREAM_CREDIT_DEFAULT,
   TTL_MS_MAX,
-} from './queue-limits.ts';
+  V1_TIMEOUT_MS,
+} from './limits.ts';
+import { producerIdentitySchema } from './producer-identity.ts';
+
+/**
+ * An `Idempotency-Key`: for five minutes the command that was executed under it is not executed again; who sends it again
+ * gets the answer that it had. One for the whole cluster: take a UUID.
+ */
+export const idempotencyKeySchema = z
+  .string()
+  .regex(
+    new RegExp(`^[\\x21-\\x7e]{1,${KEY_BYTES_MAX}}$`),
+    `must be 1 to ${KEY_BYTES_MAX} visible ASCII characters`,
+  );
 
 /** One parameter of calls under `/v1` that is no part of the path. */
 export interface V1Parameter {
@@ -196,3 +213,30 @@ export const v1Parameters = {
 } as const satisfies Record<string, V1Parameter>;
 
 export type V1ParameterName = keyof typeof v1Parameters;
+
+/** What a parameter says once it is parsed. */
+export type V1ParameterValue<Name extends V1ParameterName> = z.output<
+  (typeof v1Parameters)[Name]['schema']
+>;
+
+/** Parses the text that a request has for a parameter; the words name the parameter and where it stands. */
+export function parseParameter<Name extends V1ParameterName>(
+  name: Name,
+  text: string,
+): ParsedBody<V1ParameterValue<Name>>;
+export function parseParameter(name: V1ParameterName, text: string): ParsedBody<unknown> {
+  const row: V1Parameter = v1Parameters[name];
+  // What is no number gets its refusal from the schema, in its words.
+  const value = row.schema instanceof z.ZodNumber ? (decimal(text) ?? text) : text;
+  const parsed = row.schema.safeParse(value);
+  if (parsed.success) return { ok: true, value: parsed.data };
+  const message = parsed.error.issues[0]?.message ?? 'is not understood';
+  return { ok: false, text: `${placeOf(row)} ${message}` };
+}
+
+function placeOf({ in: place, name, orHeader }: V1Parameter): string {
+  if (place === 'header') return `the header ${name}`;
+  return orHeader === undefined
+    ? `${name} in the query`
+    : `${name} in the query, or the header ${orHeader},`;
+}

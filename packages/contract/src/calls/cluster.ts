@@ -1,0 +1,350 @@
+import * as z from 'zod';
+import type { V1Endpoint } from '../endpoint.ts';
+import { integer, object } from '../fields.ts';
+
+/** The calls under `/v1/cluster`. Requests may carry further keys, which are ignored. */
+
+/** Ids given in one call; more voters than any cluster should have. */
+export const MEMBER_IDS_MAX = 32;
+
+const port = z.number('must be a port').int('must be a port').min(1).max(65_535, 'must be a port');
+
+/** A member's id, from 1. */
+const memberIdSchema = z
+  .number('must be the id of a member')
+  .int('must be the id of a member')
+  .min(1, 'must be the id of a member');
+
+const ADDRESS_ERROR = 'must be an address: ip, port and internalPort';
+const addressFields = {
+  ip: [
+    z
+      .string('must be a host name or an IP address')
+      .regex(/^[A-Za-z0-9._:-]{1,255}$/, 'must be a host name or an IP address'),
+    'Host name or IP address.',
+  ],
+  port: [port, 'For clients.'],
+  internalPort: [port, 'For the other nodes.'],
+} as const;
+
+/** Where a node can be reached. */
+export const nodeAddressSchema = object(addressFields, ADDRESS_ERROR);
+
+export type NodeAddressBody = z.infer<typeof nodeAddressSchema>;
+
+const newAddressSchema = object(
+  {
+    ...addressFields,
+    internalPort: [
+      port.exactOptional(),
+      'For the other nodes; unless it is given, the same as `port`.',
+    ],
+  },
+  ADDRESS_ERROR,
+);
+
+/** `POST /v1/cluster/members` */
+export const addMemberBodySchema = object(
+  {
+    address: [newAddressSchema, 'Where it can be reached.'],
+    instanceId: [
+      z
+        .string('must be 32 hex digits')
+        .regex(/^[0-9a-f]{32}$/, 'must be 32 hex digits')
+        .exactOptional(),
+      "Of the new node's data directory.",
+    ],
+    as: [
+      z.enum(['voter', 'learner'], 'must be voter or learner').exactOptional(),
+      'A `voter`, unless it is given, begins as a learner, too, until it has caught up.',
+    ],
+    replaces: [memberIdSchema.exactOptional(), 'The member that leaves when the new one votes.'],
+  },
+  'must be an object',
+);
+
+/** `POST /v1/cluster/leadership` */
+export const transferBodySchema = object(
+  {
+    target: [
+      memberIdSchema.exactOptional(),
+      'The member; unless it is given, who has caught up best.',
+    ],
+  },
+  'must be an object',
+);
+
+/** A member as the answering node knows it. The last five are known to the leader only, and not of itself. */
+export const memberViewSchema = object({
+  id: [integer, 'Given when it was added, and never again.'],
+  url: [z.string(), 'Where clients reach it.'],
+  address: [nodeAddressSchema, 'Where it can be reached.'],
+  role: [
+    z.enum(['voter', 'learner', 'leaving']),
+    '`leaving`: a voter until the change under way is over.',
+  ],
+  isLeader: [z.boolean(), 'As the answering node knows it.'],
+  promoting: [
+    z.literal(true).exactOptional(),
+    'A learner that becomes a voter once it has caught up.',
+  ],
+  replaces: [integer.exactOptional(), 'Whom it replaces then.'],
+  /** `probe`: the leader asks where its log ends. `snapshot`: it gets the whole state. */
+  state: [
+    z.enum(['probe', 'replicate', 'snapshot']).exactOptional(),
+    'Known to the leader, as all that follows. `snapshot`: it gets the whole state.',
+  ],
+  match: [integer.exactOptional(), 'The last entry of the log that it is known to hold.'],
+  lagEntries: [integer.exactOptional(), 'Entries that it is not known to hold.'],
+  live: [z.boolean().exactOptional(), 'It answers heartbeats.'],
+  room: [z.boolean().exactOptional(), 'It has room on its disk for more.'],
+});
+
+export type MemberView = z.infer<typeof memberViewSchema>;
+
+const identityFields = {
+  clusterId: [z.string(), 'Of the cluster, for ever.'],
+  clusterEpoch: [integer, 'Raised when a new cluster was forced from what was left of an old one.'],
+} as const;
+
+/** `GET /v1/cluster`: how one node sees the cluster, without asking anybody. */
+export const clusterViewSchema = object({
+  ...identityFields,
+  node: [integer, 'The one that answers.'],
+  role: z.enum(['leader', 'follower', 'candidate', 'pre-candidate']),
+  term: integer,
+  leader: [integer.nullable(), '`null` when it knows none.'],
+  ready: [z.boolean(), 'A leader: a majority answers it. Others: a leader is known.'],
+  members: z.array(memberViewSchema),
+  isSettled: [z.boolean(), 'No change of the voters is under way.'],
+  indexes: [
+    object({
+      committed: integer,
+      applied: integer,
+      last: integer,
+      durable: integer,
+      compacted: integer,
+      flushed: integer,
+    }),
+    'Places in the log.',
+  ],
+  disk: object({
+    /** `null` before it was first asked. */
+    freeBytes: z.number().nullable(),
+    logBytes: z.number(),
+    /** Executed and not yet in the store. */
+    dirtyBytes: z.number(),
+  }),
+  syncMs: [z.number(), 'How long the newest durable write took.'],
+});
+
+export type ClusterView = z.infer<typeof clusterViewSchema>;
+
+/** The members of the cluster, and which of them vote: all that a node needs to join. */
+export const configurationSchema = object({
+  members: z.array(
+    object({
+      id: integer,
+      address: nodeAddressSchema,
+      instanceId: z.string().exactOptional(),
+    }),
+  ),
+  voters: z.array(integer),
+  outgoing: z.array(integer),
+  learners: z.array(integer),
+  promoting: z.array(object({ id: integer, replaces: integer.exactOptional() })),
+  nextId: integer,
+});
+
+export type ConfigurationBody = z.infer<typeof configurationSchema>;
+
+/** What a new member is told. */
+export const memberAddedSchema = object({
+  id: [integer, 'Of the new member.'],
+  ...identityFields,
+  members: z.array(memberViewSchema),
+  configuration: configurationSchema,
+});
+
+export type MemberAdded = z.infer<typeof memberAddedSchema>;
+
+/** The member that leads now. */
+export const leadershipSchema = object({ leader: [integer, 'The member that leads now.'] });
+
+const exampleMembers = [1, 2, 3].map((id) => ({
+  id,
+  url: `http://127.0.0.1:${7000 + id}`,
+  address: { ip: '127.0.0.1', port: 7000 + id, internalPort: 8000 + id },
+  role: 'voter',
+  isLeader: id === 1,
+  ...(id === 1 ? {} : { state: 'replicate', match: 30, lagEntries: 0, live: true, room: true }),
+}));
+
+/** How any change of the members can end when leadership is in doubt. */
+const inDoubt = ['unconfirmed', 'transferring', 'not-committed-in-time'] as const;
+
+export const clusterEndpoints = {
+  getCluster: {
+    method: 'GET',
+    path: '/v1/cluster',
+    title: 'Show the cluster',
+    summary: 'Shows how this node sees the cluster; the leader knows most.',
+    notes: 'Asks no other node, so that it works while there is no leader.',
+    access: 'any-token',
+    answeredBy: 'any-node',
+    body: undefined,
+    replies: { 200: clusterViewSchema },
+    errors: [],
+    examples: [
+      {
+        answer: {
+          clusterId: '88e29157f1bd86244815468016b01c3c',
+          clusterEpoch: 1,
+          node: 1,
+          role: 'leader',
+          term: 4,
+          leader: 1,
+          ready: true,
+          members: exampleMembers,
+          isSettled: true,
+          indexes: { committed: 30, applied: 30, last: 30, durable: 30, compacted: 0, flushed: 26 },
+          disk: { freeBytes: 78363439104, logBytes: 1048576, dirtyBytes: 25941 },
+          syncMs: 1.4,
+        },
+      },
+    ],
+  },
+  /** Server-sent events: first `status`, which is the body of `getCluster`, then what happens at this node. */
+  clusterEvents: {
+    method: 'GET',
+    path: '/v1/cluster/events',
+    summary: 'Tells what this node sees of the cluster, as it happens.',
+    access: 'any-token',
+    answeredBy: 'any-node',
+    body: undefined,
+    replies: { 200: 'events' },
+    errors: ['overloaded', 'shutting-down'],
+  },
+  addMember: {
+    method: 'POST',
+    path: '/v1/cluster/members',
+    title: 'Add a member',
+    summary: 'Adds a node to the cluster.',
+    notes:
+      'A node that is started with `--join` calls this by itself. 201: it was added. 200: it was a member.',
+    access: 'admin',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: addMemberBodySchema,
+    replies: { 200: memberAddedSchema, 201: memberAddedSchema },
+    errors: ['invalid-change', 'unknown-member', 'address-taken', 'change-in-progress', ...inDoubt],
+    examples: [
+      {
+        body: { address: { ip: '10.0.0.4', port: 7001, internalPort: 8001 }, as: 'learner' },
+        status: 201,
+        answer: {
+          id: 4,
+          clusterId: '88e29157f1bd86244815468016b01c3c',
+          clusterEpoch: 1,
+          members: [
+            ...exampleMembers,
+            {
+              id: 4,
+              url: 'http://10.0.0.4:7001',
+              address: { ip: '10.0.0.4', port: 7001, internalPort: 8001 },
+              role: 'learner',
+              isLeader: false,
+              state: 'probe',
+              match: 30,
+              lagEntries: 0,
+              live: false,
+              room: true,
+            },
+          ],
+          configuration: {
+            members: [
+              {
+                id: 1,
+                address: { ip: '127.0.0.1', port: 7001, internalPort: 8001 },
+                instanceId: 'de17ff49a6800f7e8050de24a5fc8c0c',
+              },
+              {
+                id: 2,
+                address: { ip: '127.0.0.1', port: 7002, internalPort: 8002 },
+                instanceId: 'b652a902f94f263cd4667a6f72148f38',
+              },
+              {
+                id: 3,
+                address: { ip: '127.0.0.1', port: 7003, internalPort: 8003 },
+                instanceId: 'a21d455b492c697d1043ccee82bbc5bb',
+              },
+              { id: 4, address: { ip: '10.0.0.4', port: 7001, internalPort: 8001 } },
+            ],
+            voters: [1, 2, 3],
+            outgoing: [],
+            learners: [4],
+            promoting: [],
+            nextId: 5,
+          },
+        },
+      },
+    ],
+  },
+  removeMembers: {
+    method: 'DELETE',
+    path: '/v1/cluster/members/:ids',
+    summary: 'Removes nodes from the cluster, the leader perhaps among them.',
+    notes: 'Several ids with commas between them. It is over when the answer comes.',
+    access: 'admin',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: undefined,
+    replies: { 200: clusterViewSchema },
+    errors: [
+      'invalid-change',
+      'unknown-member',
+      'change-in-progress',
+      'would-lose-quorum',
+      ...inDoubt,
+    ],
+    examples: [{ params: { ids: '4' }, like: 'getCluster' }],
+  },
+  promoteMembers: {
+    method: 'POST',
+    path: '/v1/cluster/members/:ids/promote',
+    summary: 'Makes learners voters.',
+    notes: 'Several ids with commas between them. Who votes already stays as it is.',
+    access: 'admin',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: undefined,
+    replies: { 200: clusterViewSchema },
+    errors: [
+      'unknown-member',
+      'change-in-progress',
+      'would-lose-quorum',
+      'not-caught-up',
+      ...inDoubt,
+    ],
+    examples: [{ params: { ids: '2' }, like: 'getCluster' }],
+  },
+  transferLeadership: {
+    method: 'POST',
+    path: '/v1/cluster/leadership',
+    summary: 'Hands leadership over.',
+    access: 'admin',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: transferBodySchema,
+    replies: { 200: leadershipSchema },
+    errors: [
+      'unknown-member',
+      'not-caught-up',
+      'not-voter',
+      'member-unreachable',
+      'transferring',
+      'transfer-timeout',
+    ],
+    examples: [{ body: { target: 2 }, answer: { leader: 2 } }],
+  },
+} as const satisfies Record<string, V1Endpoint>;

@@ -1,0 +1,214 @@
+import * as z from 'zod';
+import type { V1Endpoint } from '../endpoint.ts';
+import {
+  integer,
+  messageStates,
+  object,
+  strictObject,
+  timeSchema,
+  wholeNumber,
+} from '../fields.ts';
+import { MESSAGES_PER_CALL_MAX } from '../limits.ts';
+import { attributesSchema } from './publishing.ts';
+
+/** What everybody sees of a message. */
+export const messageFields = {
+  id: [z.string(), 'Names the message for ever: the number of its topic, and its `sequence`.'],
+  sequence: [integer, 'Its place in the order of publishing, from 1.'],
+  body: [z.unknown().exactOptional(), 'The message, when its `contentType` is `application/json`.'],
+  bodyBase64: [z.string().exactOptional(), 'The bytes of the message, when it has another type.'],
+  contentType: [z.string(), 'The type of the content.'],
+  key: [z.string().exactOptional(), 'Messages of one key come one at a time, in order.'],
+  priority: [integer, 'The highest comes first.'],
+  attributes: [attributesSchema, 'What the producer said of it, by name.'],
+  publishedAt: [timeSchema, 'When it was published.'],
+  expiresAt: [timeSchema.exactOptional(), 'When its time to live is over.'],
+  dedupId: [z.string().exactOptional(), 'What told repetitions apart.'],
+} as const;
+
+/** A message and what has become of it. */
+export const peekedSchema = object({
+  ...messageFields,
+  state: [z.enum(messageStates), 'What has become of it.'],
+  deliveries: [integer, 'How often it was delivered, from 1.'],
+  failures: [integer, 'How often it has failed so far.'],
+  history: [
+    z.array(
+      object({
+        at: timeSchema,
+        kind: z.enum(['nack', 'lease-expired', 'rejected']),
+        /** Given by the consumer; may be empty. */
+        reason: z.string(),
+      }),
+    ),
+    'Its last failures, the oldest first.',
+  ],
+  until: [timeSchema.exactOptional(), 'When its lease ends, or its delay.'],
+  death: [
+    object({
+      at: timeSchema,
+      reason: z.enum(['failures', 'rejected', 'expired', 'overflow']),
+    }).exactOptional(),
+    'When and why it became a dead letter.',
+  ],
+});
+
+export type PeekedBody = z.infer<typeof peekedSchema>;
+
+/** `GET /v1/topics/{topic}/messages`: messages in one state, by sequence. */
+export const messagePageSchema = object({
+  messages: [z.array(peekedSchema), 'In the order of publishing.'],
+  /** The `cursor` of the next page; `null` at the end. A page may hold less than asked for, nothing even. */
+  nextCursor: [z.string().nullable(), 'The `cursor` of the next page; `null` at the end.'],
+});
+
+/** `POST /v1/topics/{topic}/dead/redrive`: some dead letters by their ids, or up to `max`, the oldest first. */
+export const redriveBodySchema = strictObject({
+  ids: [
+    z
+      .array(z.string('must be the id of a message'), 'must be a list of ids')
+      .min(1, 'must not be empty')
+      .max(MESSAGES_PER_CALL_MAX, `must have at most ${MESSAGES_PER_CALL_MAX} ids`)
+      .exactOptional(),
+    'Those; unless it is given, all, the oldest first.',
+  ],
+  max: [wholeNumber(1).exactOptional(), 'At most so many.'],
+  to: [
+    z.string('must be the name of a topic').min(1, 'must not be empty').exactOptional(),
+    'The topic that gets them; unless it is given, their own.',
+  ],
+  ratePerSecond: [wholeNumber(1).exactOptional(), 'Not more in a second.'],
+}).superRefine(({ ids, max, ratePerSecond }, context) => {
+  if (ids === undefined) return;
+  const message = 'must not be given together with ids';
+  if (max !== undefined) context.addIssue({ code: 'custom', path: ['max'], message });
+  if (ratePerSecond === undefined) return;
+  context.addIssue({ code: 'custom', path: ['ratePerSecond'], message });
+});
+
+/** How far the redrive is. */
+export const redrivenSchema = object({
+  /**
+   * Messages moved by this call, or by the redrive that it cancelled. With `ids`, those without room or beyond 4 MiB
+   * stay.
+   */
+  moved: [integer, 'Published again so far.'],
+  /** Messages still to move, or left behind by a cancel. */
+  remaining: [integer, 'Those that come later, step by step.'],
+});
+
+export const exampleMessage = {
+  id: '1-1',
+  sequence: 1,
+  contentType: 'application/json',
+  key: 'customer-7',
+  priority: 4,
+  attributes: {},
+  publishedAt: '2026-12-18T04:57:11.900Z',
+  expiresAt: '2026-12-19T04:57:11.900Z',
+};
+
+/** The calls that look at messages, and redrive dead letters. */
+export const messageEndpoints = {
+  peekMessages: {
+    method: 'GET',
+    path: '/v1/topics/:topic/messages',
+    title: 'Look at messages',
+    summary: 'Shows messages in one state, without effect on them.',
+    notes:
+      'Dead letters are messages in the state `dead`. A page may have fewer than `limit`, or none: only a `nextCursor` that is `null` ends the list.',
+    access: 'receive',
+    answeredBy: 'any-node',
+    parameters: ['state', 'limit', 'cursor', 'consistency', 'minIndex', 'timeoutMs'],
+    body: undefined,
+    replies: { 200: messagePageSchema },
+    errors: ['unknown-topic', 'overloaded', 'not-committed-in-time'],
+    examples: [
+      {
+        query: 'state=ready&limit=1',
+        answer: {
+          messages: [
+            {
+              ...exampleMessage,
+              state: 'ready',
+              deliveries: 0,
+              failures: 0,
+              history: [],
+              body: { item: 'tea', count: 2 },
+            },
+          ],
+          nextCursor: '1',
+        },
+      },
+    ],
+  },
+  getMessage: {
+    method: 'GET',
+    path: '/v1/topics/:topic/messages/:id',
+    title: 'Look at one message',
+    summary: 'Shows one message, in whatever state, without effect on it.',
+    access: 'receive',
+    answeredBy: 'any-node',
+    parameters: ['consistency', 'minIndex', 'timeoutMs'],
+    body: undefined,
+    replies: { 200: peekedSchema },
+    errors: ['unknown-topic', 'unknown-message', 'overloaded', 'not-committed-in-time'],
+    examples: [
+      {
+        params: { id: '1-4' },
+        answer: {
+          id: '1-4',
+          sequence: 4,
+          contentType: 'text/plain',
+          priority: 4,
+          attributes: {},
+          publishedAt: '2026-12-18T04:57:12.066Z',
+          expiresAt: '2026-12-19T04:57:12.066Z',
+          state: 'delayed',
+          deliveries: 0,
+          failures: 0,
+          history: [],
+          until: '2026-12-18T05:57:12.066Z',
+          bodyBase64: 'Y2FsbCB0aGUgc2hvcA==',
+        },
+      },
+    ],
+  },
+  redrive: {
+    method: 'POST',
+    path: '/v1/topics/:topic/dead/redrive',
+    title: 'Redrive dead letters',
+    summary: 'Publishes dead letters again.',
+    notes:
+      'They are published anew: with new ids, at the end of the topic. Many go step by step; `redrive` of the topic tells how far it is.',
+    access: 'manage',
+    answeredBy: 'leader',
+    parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],
+    body: redriveBodySchema,
+    replies: { 200: redrivenSchema },
+    errors: [
+      'unknown-topic',
+      'unknown-target',
+      'in-progress',
+      'key-reused',
+      'restoring',
+      'not-committed-in-time',
+      'disk-full',
+    ],
+    examples: [{ body: { max: 100 }, answer: { moved: 1, remaining: 0 } }],
+  },
+  cancelRedrive: {
+    method: 'DELETE',
+    path: '/v1/topics/:topic/dead/redrive',
+    title: 'Cancel a redrive',
+    summary: 'Ends the redrive that goes on.',
+    notes: 'What was moved stays moved.',
+    access: 'manage',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: undefined,
+    replies: { 200: redrivenSchema },
+    errors: ['unknown-topic', 'no-redrive', 'overloaded', 'not-committed-in-time'],
+    examples: [{ answer: { moved: 0, remaining: 1 } }],
+  },
+} as const satisfies Record<string, V1Endpoint>;

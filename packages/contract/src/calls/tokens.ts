@@ -1,0 +1,224 @@
+import * as z from 'zod';
+import type { V1Endpoint } from '../endpoint.ts';
+import {
+  fitsBytes,
+  isWellFormed,
+  object,
+  shortText,
+  strictObject,
+  timeSchema,
+  wholeNumber,
+} from '../fields.ts';
+import {
+  KEY_BYTES_MAX,
+  SCOPES_BYTES_MAX,
+  SCOPES_MAX,
+  TOKEN_TTL_MS_MAX,
+  TOPIC_NAME_BYTES_MAX,
+} from '../limits.ts';
+
+/** What a scope may be about: messages that are put in, messages that are taken or looked at, the topic itself. */
+export const scopeKinds = ['publish', 'receive', 'manage'] as const;
+
+export type ScopeKind = (typeof scopeKinds)[number];
+
+/** What a token allows, parsed. */
+export type Scope =
+  /** Everything. */
+  | { readonly kind: 'admin' }
+  | {
+      readonly kind: ScopeKind;
+      /** The name of a topic, or what it begins with. */
+      readonly topic: string;
+      readonly isPrefix: boolean;
+    };
+
+/** Parses `admin` or `<kind>:<topic>`, where the topic may end in `*`; `undefined` for anything else. */
+export function parseScope(text: string): Scope | undefined {
+  if (text === 'admin') return { kind: 'admin' };
+  const colon = text.indexOf(':');
+  const kind = scopeKinds.find((each) => each === text.slice(0, colon));
+  const pattern = text.slice(colon + 1);
+  const isTopic =
+    pattern !== '' && isWellFormed(pattern) && fitsBytes(pattern, TOPIC_NAME_BYTES_MAX);
+  if (kind === undefined || !isTopic) return undefined;
+  const isPrefix = pattern.endsWith('*');
+  return { kind, topic: isPrefix ? pattern.slice(0, -1) : pattern, isPrefix };
+}
+
+const scopeSchema = z
+  .string('must be a string')
+  .refine(
+    (text) => parseScope(text) !== undefined,
+    'must be admin, publish:<topic>, receive:<topic> or manage:<topic>; the topic may end in *',
+  );
+
+const scopesText = `must be 1 to ${SCOPES_MAX} scopes`;
+const scopesSchema = z
+  .array(scopeSchema, scopesText)
+  .min(1, scopesText)
+  .max(SCOPES_MAX, scopesText)
+  .refine((scopes) => new Set(scopes).size === scopes.length, 'must not name a scope twice')
+  .refine(
+    (scopes) => fitsBytes(scopes.join(''), SCOPES_BYTES_MAX),
+    `must have at most ${SCOPES_BYTES_MAX} bytes in UTF-8, all together`,
+  );
+
+/** `POST /v1/tokens`. A token without `ttlMs` and `expiresAt` is valid until it is deleted. */
+export const createTokenBodySchema = strictObject({
+  name: [shortText(KEY_BYTES_MAX), 'Who will have it, for people.'],
+  scopes: [
+    scopesSchema,
+    '`publish:<topic>`, `receive:<topic>`, `manage:<topic>`, or `admin`; the topic may end in `*`.',
+  ],
+  ttlMs: [
+    wholeNumber(1, TOKEN_TTL_MS_MAX).optional(),
+    'It is valid for so long; unless it is given, until it is deleted.',
+  ],
+  expiresAt: [timeSchema.optional(), 'Or until then.'],
+}).refine(({ ttlMs, expiresAt }) => ttlMs === undefined || expiresAt === undefined, {
+  path: ['ttlMs'],
+  error: 'must not stand beside expiresAt',
+});
+
+export type CreateTokenBody = z.infer<typeof createTokenBodySchema>;
+
+/** A client token, without its secret: nobody knows that but whoever has the token. */
+export const clientTokenSchema = object({
+  id: z.string(),
+  name: z.string(),
+  scopes: z.array(z.string()),
+  createdAt: timeSchema,
+  /** `null`: never. */
+  expiresAt: timeSchema.nullable(),
+  /** The token is there, and is refused. */
+  expired: z.boolean(),
+});
+
+export type ClientTokenBody = z.infer<typeof clientTokenSchema>;
+
+/** The only answer that ever holds a token. */
+export const tokenCreatedSchema = clientTokenSchema.extend({
+  /** `rrmq_<id>_<secret>`, to be sent as `Authorization: Bearer <token>`. */
+  token: z.string(),
+});
+
+export type TokenCreated = z.infer<typeof tokenCreatedSchema>;
+
+export const clientTokenPageSchema = object({
+  tokens: z.array(clientTokenSchema),
+  /** The `cursor` of the next page; `null` on the last one. */
+  nextCursor: z.string().nullable(),
+});
+
+export type ClientTokenPage = z.infer<typeof clientTokenPageSchema>;
+
+/** `PUT /v1/access` */
+export const putAccessBodySchema = strictObject({
+  tokensRequired: [
+    z.boolean('must be true or false'),
+    'Every call needs a token, those at the root, too.',
+  ],
+});
+
+/** `GET /v1/access` */
+export const accessSchema = object({ tokensRequired: z.boolean() });
+
+export type AccessBody = z.infer<typeof accessSchema>;
+
+const exampleToken = {
+  id: '3f9a1c0b77de',
+  name: 'billing',
+  scopes: ['publish:orders.*', 'receive:invoices'],
+  createdAt: '2026-12-18T04:57:12.107Z',
+  expiresAt: '2027-03-18T04:57:12.106Z',
+  expired: false,
+};
+
+/** The calls that show and change who may call. */
+export const tokenEndpoints = {
+  /** Client tokens in the order of their creation, those that have expired, too. */
+  listTokens: {
+    method: 'GET',
+    path: '/v1/tokens',
+    summary: 'Lists client tokens, without their secrets.',
+    access: 'admin',
+    answeredBy: 'leader',
+    parameters: ['limit', 'cursor', 'timeoutMs'],
+    body: undefined,
+    replies: { 200: clientTokenPageSchema },
+    errors: ['overloaded', 'not-committed-in-time'],
+    examples: [{ answer: { tokens: [exampleToken], nextCursor: null } }],
+  },
+  /** The token stands in this answer and nowhere else. Without an outcome: look whether it is there, and delete it. */
+  createToken: {
+    method: 'POST',
+    path: '/v1/tokens',
+    title: 'Create a token',
+    summary: 'Creates a client token, and shows it once.',
+    notes:
+      'Only this answer has the token: nobody can be told it again. It is sent as `Authorization: Bearer <token>`.',
+    access: 'admin',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: createTokenBodySchema,
+    replies: { 201: tokenCreatedSchema },
+    errors: ['too-many-tokens', 'restoring', 'not-committed-in-time', 'disk-full'],
+    examples: [
+      {
+        body: {
+          name: 'billing',
+          scopes: ['publish:orders.*', 'receive:invoices'],
+          ttlMs: 7776000000,
+        },
+        status: 201,
+        answer: {
+          ...exampleToken,
+          token: 'rrmq_3f9a1c0b77de_8d1e5c7a90b2f3468d1e5c7a90b2f3468d1e5c7a',
+        },
+      },
+    ],
+  },
+  /** The token lets nobody in any more, and what waits with it ends. */
+  deleteToken: {
+    method: 'DELETE',
+    path: '/v1/tokens/:id',
+    title: 'Delete a token',
+    summary: 'Deletes a client token: it lets nobody in any more.',
+    access: 'admin',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: undefined,
+    replies: { 200: clientTokenSchema },
+    errors: ['unknown-token', 'restoring', 'overloaded', 'not-committed-in-time'],
+    examples: [{ params: { id: '3f9a1c0b77de' }, answer: exampleToken }],
+  },
+  getAccess: {
+    method: 'GET',
+    path: '/v1/access',
+    title: 'Show whether tokens are required',
+    summary: 'Shows whether every call needs a token.',
+    access: 'any-token',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: undefined,
+    replies: { 200: accessSchema },
+    errors: ['overloaded', 'not-committed-in-time'],
+    examples: [{ answer: { tokensRequired: false } }],
+  },
+  putAccess: {
+    method: 'PUT',
+    path: '/v1/access',
+    title: 'Require tokens, or not',
+    summary: 'Says whether every call needs a token.',
+    notes:
+      'Only whoever comes with a token that allows `admin`, or with the admin token, may lock the others out.',
+    access: 'admin',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: putAccessBodySchema,
+    replies: { 200: accessSchema },
+    errors: ['would-lock-out', 'restoring', 'not-committed-in-time'],
+    examples: [{ body: { tokensRequired: false }, answer: { tokensRequired: false } }],
+  },
+} as const satisfies Record<string, V1Endpoint>;

@@ -1,0 +1,287 @@
+import { errorCodes, isErrorCode } from '../error-codes.ts';
+import { headers } from '../headers.ts';
+import { type ProblemCode, isProblemCode, problemCodes } from '../problems.ts';
+import { nameOfRef } from './components.ts';
+import { type Example, capitalized, examplesOf, rowsById } from './examples.ts';
+import {
+  type JsonSchema,
+  type OpenApiDocument,
+  type Operation,
+  type Parameter,
+  type Place,
+  placesOf,
+} from './specification.ts';
+
+/** The document as Markdown, for people: its calls by subject, each with an example, and all codes of refusals. */
+export function markdownReference(document: OpenApiDocument): string {
+  const places = placesOf(document);
+  const { schemas } = document.components;
+  const chapters = document.tags.flatMap(({ name, description }) => [
+    `## ${name}`,
+    description,
+    ...places
+      .filter(({ operation }) => operation.tags[0] === name)
+      .flatMap((place) => sectionOf(place, schemas)),
+  ]);
+  return [...chapters, '## Refusals', ...refusalTables()].join('\n\n');
+}
+
+type Schemas = OpenApiDocument['components']['schemas'];
+
+/** What is told once for all calls, and where. */
+const common: Readonly<Record<string, string>> = {
+  'Idempotency-Key': 'sending-a-call-again',
+  timeoutMs: 'deadlines',
+};
+const COMMON = [...Object.keys(common), headers.timeoutMs];
+
+/** What there is to know of one call. */
+function sectionOf(place: Place, schemas: Schemas): string[] {
+  const { method, path, operation } = place;
+  const { operationId, summary, description = '' } = operation;
+  return [
+    `### ${titleOf(operationId)}`,
+    `\`${method} ${path}\``,
+    ...wrapped([summary, description].join(' ').trim()),
+    ...parameterTable(operation, schemas),
+    ...bodyTable(operation, schemas),
+    ...commonParameters(operation),
+    ...examplesOf(operationId).flatMap((example) => exampleOf(place, example)),
+    ...refusalsOf(operation),
+  ];
+}
+
+function parameterTable({ parameters = [] }: Operation, schemas: Schemas): string[] {
+  const own = parameters.filter(
+    ({ name, in: where }) => where !== 'path' && !COMMON.includes(name),
+  );
+  if (own.length === 0) return [];
+  const rows = own.map((parameter) => [
+    `\`${parameter.name}\``,
+    wordsOf(parameter, schemas),
+    parameter.description,
+  ]);
+  return [table(['parameter', 'value', 'meaning'], rows)];
+}
+
+const wordsOf = ({ in: where, schema }: Parameter, schemas: Schemas): string =>
+  `${where === 'query' ? 'in the query' : 'header'}: ${valueWords(schema, schemas)}`;
+
+/**
+ * The fields of a request's body. When the body may be one of several, these are the fields of the last, which the
+ * others are made of.
+ */
+function bodyTable({ requestBody }: Operation, schemas: Schemas): string[] {
+  const schema = requestBody?.content['application/json']?.schema;
+  if (schema === undefined) return [];
+  const one = resolved(schema, schemas).anyOf?.at(-1) ?? schema;
+  const rows = fieldRows(one, schemas);
+  return rows.length === 0 ? [] : [table(['field of the body', 'value', 'meaning'], rows)];
+}
+
+function commonParameters({ parameters = [] }: Operation): string[] {
+  const names = new Set(parameters.map(({ name }) => name));
+  const taken = Object.entries(common).filter(([name]) => names.has(name));
+  if (taken.length === 0) return [];
+  return [`Takes ${taken.map(([name, anchor]) => `[\`${name}\`](#${anchor})`).join(' and ')}.`];
+}
+
+function exampleOf(place: Place, example: Example): string[] {
+  const { title = '', answer, like, status } = example;
+  const head = title === '' ? [] : [title];
+  const call = ['```sh', curlOf(place, example), '```'].join('\n');
+  if (like !== undefined) {
+    const other = titleOf(like);
+    return [...head, call, `${status}, and what [${other}](#${anchorOf(other)}) answers.`];
+  }
+  if (answer === undefined) return [...head, call];
+  return [...head, call, ['```json', JSON.stringify(answer), '```'].join('\n')];
+}
+
+/** The fields of a schema, those within others as `outer.inner`, those of a list's items as `list[].inner`. */
+function fieldRows(schema: JsonSchema, schemas: Schemas, at = ''): string[][] {
+  const { properties = {}, required = [] } = resolved(schema, schemas);
+  return Object.entries(properties).flatMap(([name, field]) => {
+    const place = at + name;
+    const words = `${required.includes(name) && at === '' ? '**Required.** ' : ''}${field.description ?? ''}`;
+    // What has a table of its own elsewhere is not told again.
+    const inner = field.$ref === undefined ? innerRows(field, schemas, place) : [];
+    return [[quoted(place), valueWords(field, schemas), words], ...inner];
+  });
+}
+
+function innerRows(field: JsonSchema, schemas: Schemas, place: string): string[][] {
+  const { items, properties } = field;
+  if (properties !== undefined) return fieldRows(field, schemas, `${place}.`);
+  if (items === undefined) return [];
+  return fieldRows(items, schemas, `${place}[].`);
+}
+
+/** What a value may be, in a few words. */
+function valueWords(schema: JsonSchema, schemas: Schemas): string {
+  const { enum: choices, anyOf, const: only, items } = schema;
+  if (only !== undefined) return quoted(only);
+  if (choices !== undefined) return choices.map(quoted).join(', ');
+  if (anyOf !== undefined) return anyOf.map((each) => valueWords(each, schemas)).join(', or ');
+  const { type } = resolved(schema, schemas);
+  if (Array.isArray(type)) return type.join(' or ');
+  switch (type) {
+    case 'null':
+      return '`null`';
+    case 'array':
+      return `list of ${plural(items === undefined ? 'value' : valueWords(items, schemas))}`;
+    case 'integer':
+      return `whole number${rangeWords(schema)}`;
+    case 'string':
+      return schema.format === 'date-time' ? 'time' : 'text';
+    case undefined:
+      return 'any JSON';
+    default:
+      return String(type);
+  }
+}
+
+function rangeWords({ minimum, maximum }: JsonSchema): string {
+  if (minimum === undefined) return '';
+  const from = ` from ${minimum.toLocaleString('en')}`;
+  return maximum === undefined ? from : `${from} to ${maximum.toLocaleString('en')}`;
+}
+
+const quoted = (value: unknown): string => `\`${String(value)}\``;
+const plural = (word: string): string => (word.startsWith('`') ? word : `${word}s`);
+
+/** A schema, or the one that it names. */
+function resolved(schema: JsonSchema, schemas: Schemas): JsonSchema {
+  return schema.$ref === undefined ? schema : (schemas[nameOfRef(schema.$ref)] ?? schema);
+}
+
+/** The node of the examples: that of `npm start`. */
+const BASE = 'http://127.0.0.1:7001';
+const LINE_MAX = 100;
+
+/** An example as somebody types it. */
+function curlOf({ method, path }: Place, example: Example): string {
+  const { params = {}, query, body, text } = example;
+  const url = BASE + path.replaceAll(/\{(\w+)\}/g, (_, name: string) => params[name] ?? '');
+  const data = body === undefined ? text : JSON.stringify(body);
+  const isImplied = method === (data === undefined ? 'GET' : 'POST');
+  const type = body === undefined ? {} : { 'Content-Type': 'application/json' };
+  const target = query === undefined ? url : `'${url}?${query}'`;
+  const parts = [
+    `curl ${isImplied ? '' : `-X ${method} `}${target}`,
+    ...Object.entries({ ...type, ...example.headers }).map(
+      ([name, value]) => `-H '${name}: ${value}'`,
+    ),
+    ...(data === undefined ? [] : [`-d '${data}'`]),
+    ...(example.operation === 'saveBackup' ? ['-o rrmq.backup'] : []),
+    ...(example.operation === 'restoreBackup' ? ['-T rrmq.backup -X POST'] : []),
+  ];
+  const line = parts.join(' ');
+  return line.length <= LINE_MAX ? line : parts.join(' \\\n  ');
+}
+
+/** Codes that tell of any call, and so nothing of one. */
+const USUAL: ReadonlySet<string> = new Set<ProblemCode>([
+  'not-leader',
+  'malformed-json',
+  'invalid-body',
+  'invalid-parameter',
+  'malformed-path',
+  'unauthorized',
+  'unknown-path',
+  'method-not-allowed',
+  'not-acceptable',
+  'body-too-large',
+  'unsupported-media-type',
+  'internal-error',
+  'no-leader',
+  'shutting-down',
+  'overloaded',
+  'not-committed-in-time',
+]);
+
+/** Texts for codes that only the calls at the root have. */
+const seedWords: Readonly<Record<string, string>> = {
+  'invalid-topic-name': 'The name of the topic is empty, too long, or not well-formed',
+  'invalid-producer': 'A `Producer-*` header is missing, or has a wrong form',
+  'no-message': 'Nothing can be popped now',
+};
+
+/** How one call can be refused, beside what any call can. */
+function refusalsOf({ responses }: Operation): string[] {
+  const own = Object.entries(responses).flatMap(([status, { description }]) =>
+    [...description.matchAll(/`([a-z-]+)`/g)]
+      .filter(([, code = '']) => !USUAL.has(code))
+      .map(([code]) => `${code} (${status})`),
+  );
+  const usual = '[as any call](#refusals)';
+  if (own.length === 0) return [`Refused ${usual}.`];
+  return wrapped(`Refused with ${own.join(', ')}, and ${usual}.`);
+}
+
+/** Every code there is, under `/v1` and at the root. */
+function refusalTables(): string[] {
+  const rows = Object.entries({ ...errorCodes, ...problemCodes }).toSorted(
+    ([, a], [, b]) => a.status - b.status,
+  );
+  const any = rows.filter(([code]) => USUAL.has(code));
+  const some = rows.filter(([code]) => !USUAL.has(code));
+  return [
+    ...wrapped(
+      'Any call can give these, if it has what they speak of: a body, a parameter, a leader that answers it. The status at the root is another for some, for the API there knows few.',
+    ),
+    codeTable(any),
+    'These are named with the calls that give them:',
+    codeTable(some),
+  ];
+}
+
+function codeTable(
+  codes: readonly (readonly [string, { retryable: boolean; outcome: string }])[],
+): string {
+  const rows = codes.map(([code, { retryable, outcome }]) => [
+    `\`${code}\``,
+    isProblemCode(code) ? String(problemCodes[code].status) : '',
+    isErrorCode(code) ? String(errorCodes[code].status) : '',
+    retryable ? 'yes' : 'no',
+    `\`${outcome}\``,
+    isProblemCode(code) ? problemCodes[code].title : (seedWords[code] ?? ''),
+  ]);
+  return table(['code', '`/v1`', 'root', '`retryable`', '`outcome`', 'meaning'], rows);
+}
+
+/** What the section of a call is called; `listTopics` for one is `List topics`. */
+function titleOf(operationId: string): string {
+  const words = operationId.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+  return rowsById.get(operationId)?.title ?? capitalized(words);
+}
+
+/** Where links find the section of this title. */
+const anchorOf = (title: string): string =>
+  title
+    .toLowerCase()
+    .replaceAll(/[^\w -]/g, '')
+    .replaceAll(' ', '-');
+
+/** Lines of other documents are no longer. */
+const PROSE_MAX = 120;
+
+/** Paragraphs, which blank lines separate, in lines of common length. */
+function wrapped(text: string): string[] {
+  return text.split('\n\n').map((paragraph) => {
+    const lines = [''];
+    for (const word of paragraph.split(/\s+/)) {
+      const line = lines.at(-1) ?? '';
+      if (line.length + word.length >= PROSE_MAX) lines.push(word);
+      else lines[lines.length - 1] = line === '' ? word : `${line} ${word}`;
+    }
+    return lines.join('\n');
+  });
+}
+
+/** A Markdown table. */
+function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|').replaceAll('\n', ' ')).join(' | ')} |`;
+  return [line(head), line(head.map(() => '---')), ...rows.map(line)].join('\n');
+}

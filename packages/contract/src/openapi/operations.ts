@@ -1,0 +1,171 @@
+import * as z from 'zod';
+import { BACKUP_MEDIA_TYPE } from '../backup-format.ts';
+import { type Endpoint, endpoints, refusalSchema } from '../calls/seed.ts';
+import type { V1Endpoint } from '../endpoint.ts';
+import { type ErrorCode, errorCodes } from '../error-codes.ts';
+import { topicNameSchema } from '../fields.ts';
+import { headers } from '../headers.ts';
+import { type V1Parameter, v1Parameters } from '../parameters.ts';
+import { PROBLEM_MEDIA_TYPE, type ProblemCode, problemCodes, problemSchema } from '../problems.ts';
+import { type V1EndpointName, problemCodesOf } from '../v1-endpoints.ts';
+import { refTo, schemaOf } from './components.ts';
+import { type Example, capitalized, examplesOf } from './examples.ts';
+import type { ContentByType, JsonSchema, Operation, Parameter, Response } from './specification.ts';
+
+/** What rows of both tables say of their bodies. */
+type Bodies = Pick<V1Endpoint, 'body' | 'rawBody' | 'replies' | 'linesReply' | 'minimalReply'>;
+
+const PRODUCER = ['producerId', 'producerEpoch', 'producerSequence'] as const;
+
+/** A row of either table as an operation, with its first example. */
+export function operationOf(id: string, row: V1Endpoint | Endpoint): Operation {
+  const isSeed = 'repeatable' in row;
+  const names = isSeed
+    ? row.repeatable === 'with-producer'
+      ? PRODUCER
+      : []
+    : (row.parameters ?? []);
+  const parameters = [...pathParameters(row.path), ...names.flatMap(parameterOf)];
+  const [example] = examplesOf(id);
+  const refusals = isSeed ? seedRefusals(row) : v1Refusals(id as V1EndpointName);
+  return {
+    operationId: id,
+    tags: [isSeed ? 'Seed' : tagOf(row.path)],
+    summary: row.summary,
+    ...(row.notes === undefined ? {} : { description: row.notes }),
+    ...(parameters.length === 0 ? {} : { parameters }),
+    ...requestOf(row, example),
+    responses: { ...successes(row, example), ...refusals },
+    // A token or nothing: callers without one are served where none is required.
+    ...(row.access === 'open' ? {} : { security: [{ token: [] }, {}] }),
+  };
+}
+
+/** Meanings of the parameters that stand in paths. */
+const pathWords: Readonly<Record<string, string>> = {
+  topic: 'The name of the topic, percent-encoded.',
+  id: 'The id of a message, like `1-3`.',
+  ids: 'The ids of members, with commas between them.',
+};
+
+function pathParameters(path: string): Parameter[] {
+  return [...path.matchAll(/:(\w+)/g)].map(([, name = '']) => ({
+    name,
+    in: 'path',
+    required: true,
+    description: pathWords[name] ?? '',
+    schema: schemaOf(name === 'topic' ? topicNameSchema : z.string().min(1)),
+  }));
+}
+
+function parameterOf(name: keyof typeof v1Parameters): Parameter[] {
+  const row: V1Parameter = v1Parameters[name];
+  const common = { description: row.summary, schema: schemaOf(row.schema) };
+  const parameter = { name: row.name, in: row.in, ...common };
+  if (row.orHeader === undefined) return [parameter];
+  const description = `The same as \`${row.name}\`, which counts before it.`;
+  return [parameter, { ...common, name: row.orHeader, in: 'header', description }];
+}
+
+const tags: Readonly<Record<string, string>> = {
+  backup: 'Backups',
+  access: 'Tokens',
+  'openapi.json': 'Documents',
+};
+
+/** Calls belong to the messages of a topic, or to what their path begins with. */
+function tagOf(path: string): string {
+  if (/:topic\/(?!pause|resume|purge)/.test(path)) return 'Messages';
+  const [, , first = ''] = path.split('/');
+  return tags[first] ?? capitalized(first);
+}
+
+const jsonContent = (schema: JsonSchema, example?: unknown): ContentByType => ({
+  'application/json': example === undefined ? { schema } : { schema, example },
+});
+
+const otherContent = {
+  nothing: {},
+  backup: { content: { [BACKUP_MEDIA_TYPE]: {} } },
+  events: { content: { 'text/event-stream': { schema: { type: 'string' } } } },
+};
+
+/** An empty body says the same as `{}`: where that is refused, there must be one. */
+function requestOf(row: Bodies, example?: Example): Pick<Operation, 'requestBody'> {
+  const { body, rawBody, linesReply } = row;
+  if (body === undefined) return {};
+  if (body === 'backup') return { requestBody: { required: true, ...otherContent.backup } };
+  const content = {
+    ...jsonContent(refTo(body), example?.body),
+    ...(linesReply && { 'application/x-ndjson': {} }),
+    ...(rawBody && { '*/*': {} }),
+  };
+  return { requestBody: body.safeParse({}).success ? { content } : { required: true, content } };
+}
+
+const successWords: Readonly<Record<string, string>> = { 201: 'Created.', 304: 'Unchanged.' };
+
+function successes(row: Bodies, example?: Example): Record<string, Response> {
+  const others = [row.linesReply, row.minimalReply].filter((reply) => reply !== undefined);
+  const answer = example?.answer ?? examplesOf(example?.like ?? '')[0]?.answer;
+  const replies = Object.entries(row.replies).filter(([status]) => Number(status) < 400);
+  return Object.fromEntries(
+    replies.map(([status, reply]) => {
+      const description = successWords[status] ?? 'Done.';
+      if (typeof reply === 'string') return [status, { description, ...otherContent[reply] }];
+      const schema = others.length === 0 ? refTo(reply) : { anyOf: [reply, ...others].map(refTo) };
+      const shown = Number(status) === example?.status ? answer : undefined;
+      return [status, { description, content: jsonContent(schema, shown) }];
+    }),
+  );
+}
+
+/** One response for each status, made of the codes that it can have. */
+function byStatus<Code>(
+  all: readonly Code[],
+  statusOf: (code: Code) => number,
+  responseOf: (codes: Code[], status: number) => Response,
+): Record<string, Response> {
+  const codesOf = (status: number) => all.filter((code) => statusOf(code) === status);
+  const statuses = [...new Set(all.map(statusOf))];
+  return Object.fromEntries(statuses.map((each) => [each, responseOf(codesOf(each), each)]));
+}
+
+const header = (description: string) => ({ description, schema: { type: 'string' } });
+const RETRY = { 'Retry-After': header('Seconds until it is worth to ask again.') };
+const REDIRECT = {
+  Location: header('The same call at the leader.'),
+  [headers.leader]: header('The base URL of the leader.'),
+};
+
+function v1Refusals(name: V1EndpointName): Record<string, Response> {
+  const statusOf = (code: ProblemCode) => problemCodes[code].status;
+  return byStatus(problemCodesOf(name), statusOf, (codes, status) => {
+    const schema = { ...refTo(problemSchema), properties: { code: { enum: codes } } };
+    return {
+      description: codes.map((code) => `\`${code}\`: ${problemCodes[code].title}.`).join(' '),
+      ...(status === 307 ? { headers: REDIRECT } : {}),
+      ...(status === 429 || status === 503 ? { headers: RETRY } : {}),
+      content: { [PROBLEM_MEDIA_TYPE]: { schema } },
+    };
+  });
+}
+
+function seedRefusals(row: Endpoint): Record<string, Response> {
+  // To a pop a paused topic has no message.
+  const statusOf = (code: ErrorCode) =>
+    row === endpoints.pop && code === 'paused' ? 404 : errorCodes[code].status;
+  return byStatus([...accessCodes(row.access), ...row.errors], statusOf, (codes) => ({
+    description: codes.map((code) => `\`${code}\``).join(', '),
+    headers: { [headers.error]: header('The code, and what happened, for people.') },
+    content: jsonContent(refTo(refusalSchema)),
+  }));
+}
+
+/** How a caller without a fitting token is refused. */
+function accessCodes(access: Endpoint['access']): ErrorCode[] {
+  if (access === 'open') return [];
+  return access === 'any-token'
+    ? ['unauthorized']
+    : ['unauthorized', 'forbidden', 'page-not-allowed'];
+}

@@ -1,0 +1,178 @@
+import * as z from 'zod';
+import type { ErrorCodeInfo } from './error-codes.ts';
+import { integer, object } from './fields.ts';
+import { PROBLEM_DETAIL_LENGTH_MAX } from './limits.ts';
+
+/** One row of `problemCodes`. */
+export interface ProblemCodeInfo extends ErrorCodeInfo {
+  /** Tells people what is wrong, in the same words for every problem of this code. */
+  readonly title: string;
+}
+
+const none = (status: number, retryable: boolean, title: string) =>
+  ({ status, outcome: 'none', retryable, title }) as const satisfies ProblemCodeInfo;
+
+const unknown = (status: number, retryable: boolean, title: string) =>
+  ({ status, outcome: 'unknown', retryable, title }) as const satisfies ProblemCodeInfo;
+
+/**
+ * Every way in which the calls under `/v1` refuse, mapped to HTTP here and nowhere else; the calls at the root have
+ * `errorCodes`. Codes are added, never renamed; a caller must treat a code that it does not know by its HTTP status
+ * (`outcomeOfStatus`).
+ */
+export const problemCodes = {
+  /** Another node leads; `Location` and `RRMQ-Leader` name it. */
+  'not-leader': none(307, true, 'Another node leads'),
+  'malformed-json': none(400, false, 'The body is not JSON'),
+  /** The body is JSON, and not what this call takes; `detail` names the field. */
+  'invalid-body': none(400, false, 'The body is not what this call takes'),
+  /** A part of the path, of the query or a header has a wrong form; `detail` names it. */
+  'invalid-parameter': none(400, false, 'A parameter has a wrong form'),
+  /** The path is not valid percent-encoded UTF-8. */
+  'malformed-path': none(400, false, 'The path is not percent-encoded UTF-8'),
+  /** The change makes no sense for these members. */
+  'invalid-change': none(400, false, 'The change makes no sense'),
+  /** What was uploaded is no whole backup. What was restored of it is dropped. */
+  'backup-malformed': none(400, false, 'The backup is damaged or not whole'),
+  /** The token is missing, not known (any more), or has expired. */
+  unauthorized: none(401, false, 'A valid token is needed'),
+  /** The token allows other things. */
+  forbidden: none(403, false, 'The token does not allow this'),
+  /** A browser asks for a page of another site, whose origin the node does not allow, and without a token. */
+  'page-not-allowed': none(403, false, 'Web pages of other sites may not do this'),
+  /** The node has no admin token and serves this call to clients on its own machine only. */
+  'admin-token-required': none(403, false, 'This call needs an admin token'),
+  'unknown-path': none(404, false, 'No call has this path'),
+  'unknown-topic': none(404, false, 'No topic has this name'),
+  'unknown-message': none(404, false, 'The topic does not hold this message'),
+  /** The topic that the dead letters should go to does not exist. */
+  'unknown-target': none(404, false, 'The target topic does not exist'),
+  'unknown-token': none(404, false, 'No token has this id'),
+  /** No redrive of the topic goes on. */
+  'no-redrive': none(404, false, 'No redrive goes on'),
+  'unknown-member': none(404, false, 'No member has this id'),
+  /** The path exists, with another method; `Allow` names them. */
+  'method-not-allowed': none(405, false, 'The path does not take this method'),
+  /** `Accept` excludes the type of the answer. */
+  'not-acceptable': none(406, false, 'The answer would have another type than is accepted'),
+  'address-taken': none(409, false, 'Another member has this address'),
+  /** There are as many tokens as there may be, and none has expired. */
+  'too-many-tokens': none(409, false, 'There are too many tokens'),
+  /** The caller asks that tokens be required, and has come without one: that might lock everybody out. */
+  'would-lock-out': none(409, false, 'This could lock everybody out'),
+  /** An earlier change of the membership is not over. */
+  'change-in-progress': none(409, true, 'An earlier change is not over'),
+  /** Too few of the voters to be can be reached and have caught up. */
+  'would-lose-quorum': none(409, false, 'The change would lose the quorum'),
+  /** The member lags behind, or is getting a snapshot. */
+  'not-caught-up': none(409, true, 'The member has not caught up'),
+  /** The member is a learner, or leaves: it cannot lead. */
+  'not-voter': none(409, false, 'The member is no voter'),
+  /** The leader cannot reach the member. */
+  'member-unreachable': none(409, true, 'The member cannot be reached'),
+  /** The cluster holds topics: a backup is restored into an empty one only. */
+  'not-empty': none(409, false, 'The cluster is not empty'),
+  /** Publishing to the topic, or receiving from it, is paused. */
+  paused: none(409, true, 'The topic is paused'),
+  /** Another redrive, or another purge, of the topic goes on. */
+  'in-progress': none(409, true, 'Another one is in progress'),
+  /**
+   * The producer's sequence skips at least one number, or the cluster remembers nothing of this producer and the sequence
+   * is not 1. Whether *earlier* tries of the same publish were applied stays as it was.
+   */
+  'producer-sequence-gap': none(409, false, 'Steps of the producer are missing'),
+  /** A higher epoch of the producer has published, or the step was published so long ago that its answer is forgotten. */
+  'producer-fenced': none(409, false, 'The producer is over'),
+  /** Everything that a stream had leased expired: whoever reads it settles nothing, or is not there any more. */
+  'nothing-settled': none(409, true, 'Nothing of the stream was settled'),
+  /** Another restore is under way, or has taken this one's place. */
+  'restore-conflict': none(409, false, 'Another restore is under way'),
+  /** `If-None-Match: *` was asked for, and the topic exists. */
+  'topic-exists': none(412, false, 'The topic exists'),
+  /** `If-Match` names another version than the topic has. */
+  'version-mismatch': none(412, false, 'The topic has another version'),
+  /** A message is larger than the topic takes. */
+  'message-too-large': none(413, false, 'A message is too large for the topic'),
+  /** The body is larger than this call takes. */
+  'body-too-large': none(413, false, 'The body is too large'),
+  /** The body is announced as something that this call does not take. */
+  'unsupported-media-type': none(415, false, 'The body has an unsupported type'),
+  /** Only the first lines of a stream were published: see `partlyPublishedSchema`. */
+  'partly-published': none(422, false, 'Some of the lines were published'),
+  /** Another command was executed under this `Idempotency-Key`. */
+  'key-reused': none(422, false, 'The idempotency key was used for another command'),
+  /** The producer published this step before, with another number of messages. */
+  'producer-step-reused': none(422, false, 'The step of the producer was another publish'),
+  /** The topic's limits leave no room for all messages of the publish, though `overflow` may have removed older ones. */
+  'topic-full': none(429, true, 'The topic is full'),
+  /** The node failed in a way nobody foresaw. */
+  'internal-error': unknown(500, true, 'The node failed'),
+  /** This node does not lead and knows no leader. */
+  'no-leader': none(503, true, 'No leader is elected'),
+  /** This node knows who leads, and cannot reach it. */
+  'leader-unreachable': none(503, true, 'The leader cannot be reached'),
+  /** This node was elected but no quorum has confirmed it yet, or it has lost its quorum. */
+  unconfirmed: none(503, true, 'No quorum confirms the leader'),
+  /** The node that was asked is behind `minIndex`. */
+  'index-not-reached': none(503, true, 'The node is behind that index'),
+  /** Leadership moved while the call waited; `RRMQ-Leader` names the new leader, when it is known. */
+  'leadership-moved': none(503, true, 'Leadership moved'),
+  transferring: none(503, true, 'Leadership is being handed over'),
+  /** This node is stopping and accepts nothing more. */
+  'shutting-down': none(503, true, 'The node is stopping'),
+  /** The node cannot begin a backup now; it, or another node, can later. */
+  'backup-unavailable': none(503, true, 'No backup can be made now'),
+  /** A backup is being restored into the cluster; until its end nothing else is taken. */
+  restoring: none(503, true, 'A backup is being restored'),
+  /** Too much is waiting to be committed, or is arriving, or too many wait for messages. */
+  overloaded: none(503, true, 'The node is overloaded'),
+  /** It was proposed, and nobody knows yet, or ever will here, whether it is committed. */
+  'not-committed-in-time': unknown(504, true, 'Not confirmed in time'),
+  /** The target did not take over in time: this node leads on, or another took over. */
+  'transfer-timeout': unknown(504, true, 'The target did not take over in time'),
+  /** A quorum has too little disk space left for what makes the state grow. */
+  'disk-full': none(507, false, 'The disks are full'),
+} as const satisfies Record<string, ProblemCodeInfo>;
+
+/** A code of `problemCodes`. */
+export type ProblemCode = keyof typeof problemCodes;
+
+/** Whether `text` is a code of `problemCodes`. */
+export function isProblemCode(text: string): text is ProblemCode {
+  return Object.hasOwn(problemCodes, text);
+}
+
+/** The media type of refusals under `/v1` (RFC 9457). */
+export const PROBLEM_MEDIA_TYPE = 'application/problem+json';
+
+/** The body of every refusal under `/v1`. Its `code` may be one that this version does not know. */
+export const problemSchema = object({
+  type: [z.string(), '`urn:rrmq:problem:` and the code.'],
+  title: [z.string(), 'The same for every problem of this code.'],
+  status: [integer, 'That of the answer.'],
+  code: [z.string(), 'What to decide by.'],
+  retryable: [
+    z.boolean(),
+    'Whether the same call may succeed later, with nothing changed by a human.',
+  ],
+  outcome: [
+    z.enum(['none', 'unknown']),
+    '`none`: nothing was done, and will not be. `unknown`: it may have been done.',
+  ],
+  detail: [z.string(), 'What happened this time, for people.'],
+});
+
+export type Problem = z.infer<typeof problemSchema>;
+
+/** The body that says `code`, and `detail` for people; cut at `PROBLEM_DETAIL_LENGTH_MAX` characters. */
+export function problemOf(code: ProblemCode, detail: string): Problem {
+  const { title, status, retryable, outcome } = problemCodes[code];
+  const type = `urn:rrmq:problem:${code}`;
+  return { type, title, status, code, retryable, outcome, detail: shortened(detail) };
+}
+
+function shortened(text: string): string {
+  if (text.length <= PROBLEM_DETAIL_LENGTH_MAX) return text;
+  // Not in the middle of a character.
+  return `${text.slice(0, PROBLEM_DETAIL_LENGTH_MAX - 1).replace(/[\uD800-\uDBFF]$/, '')}…`;
+}
