@@ -44,10 +44,13 @@ export interface Route {
 /** Links a response to its call for the port's one listener: a listener for each call costs more than its deadline. */
 const CALL = Symbol('call');
 
-type LinkedResponse = ServerResponse & { [CALL]?: Call };
+type LinkedResponse = ServerResponse & { [CALL]?: Call | undefined };
 
-/** For each response that is over: its deadline must not keep the call in memory. */
-export const releaseCall = (response: LinkedResponse): void => response[CALL]?.clearDeadline();
+/** For each response that is over: neither its deadline nor its idle connection must keep the call in memory. */
+export function releaseCall(response: LinkedResponse): void {
+  response[CALL]?.clearDeadline();
+  response[CALL] = undefined;
+}
 
 /** A request and its response. It is answered at most once: by its handler, by the leader, or at its deadline. */
 export class Call implements Waiting {

@@ -2,17 +2,17 @@ import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
 /**
- * So many connections beyond the limit are heard for a moment: a peer gets through to a port that clients have filled, a
+ * So many connections beyond the limit are served for a moment: a peer gets through to a port that clients have filled, a
  * probe is answered, and a client is told why it must go.
  */
-const HEARD_MAX = 16;
-const HEARD_MS = 1_000;
+const SURPLUS_MAX = 16;
+const SURPLUS_MS = 1_000;
 
-/** After a look at all connections that found none at rest, in ms: it may take one. */
+/** Pause after a search that found no idle connection, in ms: a search may take a millisecond. */
 const LOOK_AGAIN_MS = 100;
 
-/** A connection by its other end: with TLS one is two objects. */
-const placeOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
+/** Identifies a connection by its remote end: with TLS two socket objects stand for it. */
+const keyOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
 const USE = Symbol('use');
 
@@ -22,12 +22,12 @@ interface Use {
   /** Calls that are not over. */
   calls: number;
   /** When the last call was over, or the connection came. */
-  restsSinceMs: number;
+  idleSinceMs: number;
 }
 
 type Used = Socket & { [USE]?: Use };
 
-/** What clients have open at a port: up to a limit, so that descriptors are left for what keeps their data. */
+/** The connections of clients at a port. They are limited, so that file descriptors are left for the log and the store. */
 export class Connections {
   /** Called when a connection has to go, because there are too many. */
   onSurplus: () => void = () => undefined;
@@ -36,38 +36,38 @@ export class Connections {
   readonly #limit: number;
   readonly #restMs: number;
   readonly #open = new Map<string, Use>();
-  readonly #heard = new Map<string, NodeJS.Timeout>();
-  /** Found by the last look, the one that has rested longest at the end. */
-  #resting: Use[] = [];
+  readonly #surplus = new Map<string, NodeJS.Timeout>();
+  /** Found by the last look, the one that has been idle longest at the end. */
+  #idle: Use[] = [];
   #lookAgainMs = 0;
 
-  /** A connection that has rested for `restMs` makes way when there are `limit`. */
+  /** A connection that has been idle for `restMs` makes way when there are `limit`. */
   constructor(limit: number, restMs: number) {
     this.#limit = limit;
     this.#restMs = restMs;
   }
 
   get size(): number {
-    return this.#open.size + this.#heard.size;
+    return this.#open.size + this.#surplus.size;
   }
 
   /** Takes in each new connection of the port, or destroys it. */
   add(socket: Used): void {
-    const place = placeOf(socket);
+    const key = keyOf(socket);
     if (this.#open.size >= this.#limit) this.#makeRoom();
     if (this.#open.size < this.#limit) {
-      const use: Use = { socket, calls: 0, restsSinceMs: performance.now() };
+      const use: Use = { socket, calls: 0, idleSinceMs: performance.now() };
       socket[USE] = use;
-      this.#open.set(place, use);
-    } else if (this.#heard.size < HEARD_MAX) this.#hear(socket, place);
+      this.#open.set(key, use);
+    } else if (this.#surplus.size < SURPLUS_MAX) this.#tolerate(socket, key);
     else socket.destroy();
-    if (!this.#open.has(place)) this.onSurplus();
-    socket.on('close', () => this.#forget(place));
+    if (!this.#open.has(key)) this.onSurplus();
+    socket.on('close', () => this.#forget(key));
   }
 
   /** A TLS connection is set up: its calls come by this object from now on. */
   secured(socket: Used): void {
-    const use = this.#open.get(placeOf(socket));
+    const use = this.#open.get(keyOf(socket));
     if (use !== undefined) socket[USE] = use;
   }
 
@@ -80,80 +80,80 @@ export class Connections {
   end({ [USE]: use }: Used): void {
     if (use === undefined) return;
     use.calls -= 1;
-    use.restsSinceMs = performance.now();
+    use.idleSinceMs = performance.now();
   }
 
   /** Forgets a connection that is no client's, and has another owner from now on. */
   release(socket: Socket): void {
-    this.#forget(placeOf(socket));
+    this.#forget(keyOf(socket));
   }
 
   /** Whether a connection is one too many, and must go after its first call. */
   isSurplus(socket: Socket): boolean {
-    return this.#heard.size > 0 && this.#heard.has(placeOf(socket));
+    return this.#surplus.size > 0 && this.#surplus.has(keyOf(socket));
   }
 
-  /** Ends the connection that has rested longest, if any has for long enough: its client finds that out, and comes anew. */
+  /** Ends the connection that has been idle longest, if any has for long enough: its client finds that out, and comes anew. */
   #makeRoom(): void {
     const now = performance.now();
-    const rests = ({ socket, calls, restsSinceMs }: Use): boolean =>
-      calls === 0 && now - restsSinceMs >= this.#restMs && !socket.destroyed;
-    if (this.#resting.length === 0 && now >= this.#lookAgainMs) {
-      this.#resting = [...this.#open.values()]
-        .filter(rests)
-        .toSorted((one, other) => other.restsSinceMs - one.restsSinceMs);
+    const isIdle = ({ socket, calls, idleSinceMs }: Use): boolean =>
+      calls === 0 && now - idleSinceMs >= this.#restMs && !socket.destroyed;
+    if (this.#idle.length === 0 && now >= this.#lookAgainMs) {
+      this.#idle = [...this.#open.values()]
+        .filter(isIdle)
+        .toSorted((one, other) => other.idleSinceMs - one.idleSinceMs);
     }
-    if (this.#resting.length === 0) this.#lookAgainMs = now + LOOK_AGAIN_MS;
-    let use = this.#resting.pop();
-    while (use !== undefined && !rests(use)) use = this.#resting.pop();
+    if (this.#idle.length === 0) this.#lookAgainMs = now + LOOK_AGAIN_MS;
+    let use = this.#idle.pop();
+    while (use !== undefined && !isIdle(use)) use = this.#idle.pop();
     if (use === undefined) return;
-    this.#open.delete(placeOf(use.socket));
+    this.#open.delete(keyOf(use.socket));
     use.socket.destroy();
   }
 
-  #hear(socket: Socket, place: string): void {
-    const timer = setTimeout(() => socket.destroy(), HEARD_MS);
-    this.#heard.set(place, timer);
+  #tolerate(socket: Socket, key: string): void {
+    const timer = setTimeout(() => socket.destroy(), SURPLUS_MS);
+    this.#surplus.set(key, timer);
   }
 
-  #forget(place: string): void {
-    clearTimeout(this.#heard.get(place));
-    this.#heard.delete(place);
-    this.#open.delete(place);
+  #forget(key: string): void {
+    clearTimeout(this.#surplus.get(key));
+    this.#surplus.delete(key);
+    this.#open.delete(key);
     this.onClosed();
   }
 }
 
-const PLACE = Symbol('place');
+const INDEX = Symbol('index');
 
-type Placed = ServerResponse & { [PLACE]?: number | undefined };
+type Indexed = ServerResponse & { [INDEX]?: number | undefined };
 
 /**
  * Responses that are not over. They are in no `Set`: whenever one makes room, its old table points to the new one. Once
  * one of them is old, V8 keeps all later ones until its next full collection, and copies the responses they hold.
  */
 export class OpenResponses {
-  readonly #all: Placed[] = [];
+  readonly #all: Indexed[] = [];
 
   get size(): number {
     return this.#all.length;
   }
 
-  /** One that is not there. */
-  add(response: Placed): void {
-    response[PLACE] = this.#all.length;
+  /** The response must not be in the list yet. */
+  add(response: Indexed): void {
+    response[INDEX] = this.#all.length;
     this.#all.push(response);
   }
 
   /** The last one takes its place. */
-  delete(response: Placed): void {
-    const place = response[PLACE];
-    if (place === undefined) return;
-    response[PLACE] = undefined;
+  delete(response: Indexed): void {
+    const index = response[INDEX];
+    if (index === undefined) return;
+    response[INDEX] = undefined;
     const last = this.#all.pop();
     if (last === undefined || last === response) return;
-    last[PLACE] = place;
-    this.#all[place] = last;
+    last[INDEX] = index;
+    this.#all[index] = last;
   }
 
   /** Answers in flight are the last ones of their connections. */

@@ -75,9 +75,9 @@ export function accepts(accept: string | undefined, type: string): boolean {
   let isTaken = accept.trim() === '';
   for (const part of accept.split(',')) {
     const [range = '', ...parameters] = part.split(';').map((each) => each.trim().toLowerCase());
-    const place = ranges.indexOf(range);
-    if (place === -1 || place >= closest) continue;
-    closest = place;
+    const index = ranges.indexOf(range);
+    if (index === -1 || index >= closest) continue;
+    closest = index;
     isTaken = !parameters.some((parameter) => /^q *= *0(?:\.0*)?$/.test(parameter));
   }
   return isTaken;

@@ -36,17 +36,21 @@ export function readBody(
   const announced = Number(request.headers['content-length']);
   if (announced > bytesMax) return done(tooLarge(bytesMax));
   if (announced === 0) return done(Buffer.alloc(0));
-  let chunks: Buffer[] | undefined = [];
+  const chunks: Buffer[] = [];
   let bytes = 0;
+  // Dropped at the end: an idle connection keeps its last request, and must not keep that call's body.
+  let pending: typeof done | undefined = done;
   const finish = (body?: Buffer | Refusal): void => {
-    if (chunks === undefined) return;
-    chunks = undefined;
+    const callback = pending;
+    if (callback === undefined) return;
+    pending = undefined;
+    chunks.length = 0;
     budget.bytes -= bytes;
-    if (body !== undefined) done(body);
+    if (body !== undefined) callback(body);
   };
-  if (Number.isNaN(announced)) request.on('end', () => finish(chunks && Buffer.concat(chunks)));
+  if (Number.isNaN(announced)) request.on('end', () => finish(Buffer.concat(chunks)));
   request.on('data', (chunk: Buffer) => {
-    if (chunks === undefined) return;
+    if (pending === undefined) return;
     // Most bodies come in one piece.
     if (chunk.length === announced) return finish(chunk);
     if (chunks.length === 0) request.on('close', () => finish());

@@ -11,8 +11,8 @@ import { send } from './send.ts';
 import { RELAYED_PATH } from './slow-clients/relayed-answers.ts';
 
 /**
- * Routes that are found without Express. Those that carry messages: Express takes five times as long for one as all else
- * together. And those that clients begin with: a connection that left `fast-http` does not come back, and Express is not
+ * Routes that are found without Express. Some carry messages: Express takes five times as long for one as all else
+ * together. With the others clients begin: a connection that left `fast-http` does not come back, and Express is not
  * loaded yet when a node begins to listen.
  */
 const DIRECT: readonly (V1EndpointName | `seed.${EndpointName}`)[] = [

@@ -67,7 +67,7 @@ function reworded({ code, detail, extra, cause }: Refusal): Reply {
 }
 
 /** What a call at the root says, parsed; texts that it does not take are empty. */
-export interface SeedInput {
+interface SeedInput {
   readonly topic: string;
   readonly message: string;
   readonly producer: ProducerStep | undefined;

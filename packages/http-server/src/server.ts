@@ -58,7 +58,7 @@ export interface HttpServer {
   readonly waitingReceives: number;
   /** Streams of messages that clients have open. */
   readonly openStreams: number;
-  /** Loads what serves all calls but publish and pop; otherwise the first of these calls waits for it. */
+  /** Loads Express; otherwise the first call that needs it waits for that. */
   warmUp(): Promise<void>;
   /**
    * What is there from the beginning, an admin token or TLS, may be renewed: calls that are shown the old token end, and

@@ -35,7 +35,7 @@ export function answerMalformed(server: Server): void {
 const ofOffer = new Set(['upgrade', 'http2-settings', 'connection']);
 
 /**
- * Clients of other protocols offer them with their first request, HTTP/2 mostly; who does not want to change answers as if
+ * Clients of other protocols offer them with their first request, HTTP/2 mostly; a server that declines answers as if
  * nothing had been offered (RFC 9110, 7.8). Node.js has stopped reading HTTP on such a connection: `serve` begins anew with
  * what came, without the offer.
  */
@@ -58,9 +58,9 @@ function headWithoutOffer({ method, url, httpVersion, headers, rawHeaders }: Inc
   const { connection = '' } = headers;
   const kept = connection.split(',').filter((name) => !ofOffer.has(name.trim().toLowerCase()));
   const lines = [`${method} ${url} HTTP/${httpVersion}`];
-  for (let place = 0; place < rawHeaders.length; place += 2) {
-    const name = rawHeaders[place] ?? '';
-    if (!ofOffer.has(name.toLowerCase())) lines.push(`${name}: ${rawHeaders[place + 1]}`);
+  for (let index = 0; index < rawHeaders.length; index += 2) {
+    const name = rawHeaders[index] ?? '';
+    if (!ofOffer.has(name.toLowerCase())) lines.push(`${name}: ${rawHeaders[index + 1]}`);
   }
   if (kept.length > 0) lines.push(`Connection: ${kept.join(',')}`);
   return `${lines.join('\r\n')}\r\n\r\n`;

@@ -29,7 +29,7 @@ const IN_IPV6 = /^0{16}(?:FFFF0000|0000FFFF)/;
 /** The inode of a socket that no process has open. The system says that it is root's. */
 const ORPHAN = '0';
 
-/** SSH is no proxy: whoever comes in over it has logged in to this machine, and asks for himself. */
+/** SSH is no proxy: its users have logged in to this machine, and ask for themselves. */
 const SSH_PORT = 22;
 const SSH = /^sshd/;
 

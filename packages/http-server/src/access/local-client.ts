@@ -56,8 +56,8 @@ function isFromHere({ remoteAddress = '', localAddress }: Socket): boolean {
 }
 
 /**
- * Whether a `Host` names this machine so that no stranger can have made it do so: by an address, or by a name that was given
- * here. Anybody can let a name of his own point here, and show a web page under it.
+ * Whether a `Host` names this machine by an address, or by a name that was given here. Anybody can point a name of their
+ * own at it, and serve a web page under that name.
  */
 export function isOwnHostName(host: string): boolean {
   const name = host.replace(/:\d+$/, '').replace(/\.$/, '').toLowerCase();

@@ -157,9 +157,9 @@ export function checkDeliverAt(
   const now = group.logTime();
   if (now === undefined) return undefined;
   const latest = now - queue.aheadMs + DELAY_MS_MAX + CLOCK_SLACK_MS;
-  const place = messages.findIndex(({ deliverAt = 0 }) => deliverAt > latest);
-  if (place === -1) return undefined;
-  const field = isInList ? `messages.${place}.deliverAt` : 'deliverAt';
+  const index = messages.findIndex(({ deliverAt = 0 }) => deliverAt > latest);
+  if (index === -1) return undefined;
+  const field = isInList ? `messages.${index}.deliverAt` : 'deliverAt';
   return invalidBody(`${field} must be at most ${DELAY_MS_MAX} ms from now`);
 }
 

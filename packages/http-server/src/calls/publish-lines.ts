@@ -66,8 +66,8 @@ interface Batch {
 }
 
 /**
- * Publishes a message for each line, in order, while lines arrive: as a batch whatever has come since the last one. Of the
- * client's bytes it holds one chunk and one line.
+ * Publishes a message for each line, in order, while lines arrive: each batch is whatever has come since the last one.
+ * It holds one chunk and one line in memory.
  */
 class LineUpload {
   readonly #call: Call;

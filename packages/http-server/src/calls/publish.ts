@@ -60,7 +60,7 @@ function publishedReply(call: Call, result: Published, what: PublishedWhat): Rep
   const { topicNumber } = result;
   const ranges = rangesOf(result, what);
   const status = ranges.every(({ duplicate }) => duplicate) ? 200 : 201;
-  // Who can read the coding wants to write it as well, and must know that this node takes it (RFC 9110, 12.5.3).
+  // A client that reads the coding wants to write it too, and must know that this node takes it (RFC 9110, 12.5.3).
   const { 'accept-encoding': codings } = call.headers;
   const coding = listsBytesCoding(codings) ? [headers.acceptEncoding, BYTES_CODING] : [];
   if (!wantsMinimal(call)) {

@@ -4,6 +4,7 @@ import {
   type TopicBody,
   type TopicSettingsBody,
   type TopicStatsBody,
+  emptyTopicStats,
   messageStates,
   parseBody,
   putTopicBodySchema,
@@ -105,24 +106,6 @@ export function statsBody(node: ServingNode, topic: string): TopicStatsBody {
 /** One message in a minute is 0.017 a second, and not 0. */
 const rounded = (rate: number): number => Math.round(rate * 1000) / 1000;
 
-const NO_STATS: TopicStatsBody = {
-  ready: 0,
-  leased: 0,
-  delayed: 0,
-  dead: 0,
-  bytes: 0,
-  deadBytes: 0,
-  published: 0,
-  acked: 0,
-  delivered: 0,
-  failed: 0,
-  deadLettered: 0,
-  redriven: 0,
-  discarded: { expired: 0, overflow: 0, purged: 0 },
-  oldestPublishedAt: null,
-  rates: { published: 0, delivered: 0, acked: 0 },
-};
-
 /** The topic as these settings would make it, whether it is there or not. It has no `ETag`: there is no such version. */
 export function previewTopic(node: ServingNode, name: string, settings: TopicSettings): Reply {
   const { queue } = node;
@@ -139,13 +122,13 @@ export function previewTopic(node: ServingNode, name: string, settings: TopicSet
     createdAt: timeText(logTimeOf(node), queue),
     settings: settingsBody(settings),
     paused: { publishing: false, receiving: false },
-    stats: NO_STATS,
+    stats: emptyTopicStats,
   };
   return jsonReply(201, body);
 }
 
 /** Settings as JSON. */
-export function settingsBody(settings: TopicSettings): TopicSettingsBody {
+function settingsBody(settings: TopicSettings): TopicSettingsBody {
   const { leaseMs, maxFailures, backoff, ttlMs = null, onExpiry, dedupMs, limits } = settings;
   const { maxMessages = null, maxBytes = null, maxMessageBytes = null } = limits;
   const { maxInFlight, overflow } = limits;
@@ -199,7 +182,7 @@ export function patchedSettings(settings: TopicSettings, patch: unknown): TopicS
 const DEPTH_MAX = 2;
 
 /** A merge patch (RFC 7396): what `patch` leaves out stays, what is `null` in it goes. */
-export function mergePatch(target: unknown, patch: unknown, depthMax = DEPTH_MAX): unknown {
+function mergePatch(target: unknown, patch: unknown, depthMax = DEPTH_MAX): unknown {
   if (depthMax === 0 || !isObject(patch)) return patch;
   const merged = new Map(isObject(target) ? Object.entries(target) : []);
   for (const [name, value] of Object.entries(patch)) {

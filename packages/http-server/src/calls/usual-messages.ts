@@ -1,7 +1,7 @@
 import { DELAY_MS_MAX, PRIORITY_MAX, TTL_MS_MAX } from '@rrmq/contract';
 import type { NewMessage } from '@rrmq/queue';
 import { JSON_TYPE } from '../json/content.ts';
-import { JsonBytes } from '../json/parse-json.ts';
+import { JsonBytes, isObject } from '../json/parse-json.ts';
 
 /** Far below `KEY_BYTES_MAX`; longer ones are left to the schema. */
 const USUAL_TEXT = /^[\x20-\x7e]{1,64}$/;
@@ -30,14 +30,12 @@ export function usualMessages(messages: unknown): readonly NewMessage[] | undefi
 
 /** One message whose fields are all usual ones; `undefined`: the schema must say. */
 export function usualMessage(message: unknown): NewMessage | undefined {
-  if (typeof message !== 'object' || message === null) return undefined;
-  const { body } = message as { readonly body?: unknown };
+  if (!isObject(message)) return undefined;
+  const { body } = message;
   if (!(body instanceof JsonBytes)) return undefined;
   const draft: Draft = { contentType: JSON_TYPE, body };
   for (const name in message) {
-    if (name !== 'body' && !takeField(draft, name, (message as Record<string, unknown>)[name])) {
-      return undefined;
-    }
+    if (name !== 'body' && !takeField(draft, name, message[name])) return undefined;
   }
   return draft;
 }

@@ -142,9 +142,9 @@ let newest: { readonly head: readonly string[]; readonly status: number; readonl
 function headText(status: number, head: readonly string[]): string {
   if (newest?.head === head && newest.status === status) return newest.text;
   let text = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\n`;
-  for (let place = 0; place < head.length; place += 2) {
-    const name = head[place] ?? '';
-    const value = head[place + 1] ?? '';
+  for (let index = 0; index < head.length; index += 2) {
+    const name = head[index] ?? '';
+    const value = head[index + 1] ?? '';
     validateHeaderValue(name, value);
     text += `${name}: ${value}\r\n`;
   }

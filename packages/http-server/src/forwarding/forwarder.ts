@@ -34,7 +34,7 @@ const KEPT_BYTES_IN_ALL = 64 * 1024 * 1024;
 
 const PROGRESS = headers.progress.toLowerCase();
 
-/** A leader has said so much later, whatever happened, that it is too late. */
+/** A live leader has answered at most so long after a call's deadline. */
 const SLACK_MS = 1_000;
 
 const LOOP = new Refusal('no-leader', 'the nodes do not agree yet on who leads');

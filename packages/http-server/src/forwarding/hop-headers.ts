@@ -4,6 +4,8 @@ import { headers } from '@rrmq/contract';
 /** So often is a call sent on: to the leader, and once more when that has just lost the lead. */
 export const HOPS_MAX = 2;
 
+const HOPS = headers.hops.toLowerCase();
+
 /** What belongs to one connection, not to the message (RFC 9110, 7.6.1), and what each connection says anew. */
 const ofConnection = [
   'connection',
@@ -18,13 +20,7 @@ const ofConnection = [
 ];
 
 /** `Expect` is fulfilled by the node that was asked: it said "100 Continue" itself. */
-const ofRequest = [
-  'host',
-  'content-length',
-  'expect',
-  headers.hops.toLowerCase(),
-  headers.relay.toLowerCase(),
-];
+const ofRequest = ['host', 'content-length', 'expect', HOPS, headers.relay.toLowerCase()];
 
 /** What browsers say of the page that asks: the node that was asked has let it in. */
 const ofPage = [
@@ -38,9 +34,8 @@ const ofPage = [
 ];
 
 /** How often a call was sent on already; 0 when a client sent it. */
-export function hopsOf({
-  headers: { [headers.hops.toLowerCase()]: hops },
-}: IncomingMessage): number {
+export function hopsOf(request: IncomingMessage): number {
+  const hops = request.headers[HOPS];
   if (hops === undefined) return 0;
   return typeof hops === 'string' && /^\d{1,3}$/.test(hops) ? Number(hops) : HOPS_MAX;
 }
@@ -67,8 +62,8 @@ function namedByConnection({ headers: { connection = '' } }: IncomingMessage): s
 }
 
 function without(dropped: ReadonlySet<string>, head: readonly string[]): string[] {
-  return head.filter((_, place) => {
-    const name = head[place - (place % 2)] ?? '';
+  return head.filter((_, index) => {
+    const name = head[index - (index % 2)] ?? '';
     return !dropped.has(name.toLowerCase());
   });
 }

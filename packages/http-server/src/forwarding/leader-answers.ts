@@ -48,7 +48,7 @@ export async function takeWhole(answer: IncomingMessage): Promise<Reply> {
   };
 }
 
-/** Answers so, and says nothing of its own. */
+/** Sends the leader's answer unchanged. */
 export function handBack(call: Call, reply: Reply, relay: Relay | undefined): void {
   if (call.isOver) return;
   dropOwnHead(call);
@@ -83,7 +83,7 @@ export async function streamBack(
   return { kind: 'over' };
 }
 
-/** What Express had put there. */
+/** Removes the headers that Express has set. */
 function dropOwnHead({ response }: Call): void {
   for (const name of response.getHeaderNames()) response.removeHeader(name);
 }

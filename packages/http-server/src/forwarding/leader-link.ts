@@ -45,10 +45,10 @@ export class CurrentLeader {
     }
   }
 
-  /** Closes all connections after `farewellMs`, those with a call on its way, too. */
-  stop(farewellMs: number): void {
+  /** Closes all connections after `drainMs`, those with a call on its way, too. */
+  stop(drainMs: number): void {
     this.#endWatch();
-    this.#link?.stop(farewellMs);
+    this.#link?.stop(drainMs);
   }
 
   /** URL of the leader. What is kept for an earlier leader goes as soon as another is seen. */
@@ -69,8 +69,8 @@ const CONNECT_MS_MAX = 2_000;
 /** Far below the idle time after which a port closes its side: no request is written into a connection that ends. */
 const IDLE_MS_MAX = 20_000;
 
-/** A node that has lost the lead tells those who wait at once. Who has said nothing for so long hangs, or is cut off. */
-const FAREWELL_MS = 2_000;
+/** A node that has lost the lead tells waiting callers at once. One that is silent for so long hangs, or is cut off. */
+const RETIRED_SILENCE_MS = 2_000;
 
 export interface LinkOptions {
   readonly scheme: Scheme;
@@ -119,11 +119,11 @@ export class LeaderLink {
     const kept = { keepAlive: true, timeout: IDLE_MS_MAX };
     const isSecure = scheme === 'https';
     const agent = isSecure ? new TlsAgent(kept) : new Agent(kept);
-    const place = { host: ip, port, agent, lookup };
+    const destination = { host: ip, port, agent, lookup };
     this.#agent = agent;
     this.#opened = isSecure ? 'secureConnect' : 'connect';
     this.#request = ({ method, path, silenceMsMax: timeout }, headers) => {
-      const options = { ...place, method, path, headers, timeout };
+      const options = { ...destination, method, path, headers, timeout };
       // A connection that another authority vouched for is not used again: the agent keeps them apart.
       return isSecure ? requestTls({ ...options, ca: ca() }) : request(options);
     };
@@ -196,16 +196,16 @@ export class LeaderLink {
   /** Somebody else leads: idle connections are closed at once, and those in use when they are silent for a while. */
   retire(): void {
     this.#closeIdle();
-    for (const outgoing of this.#underWay) outgoing.setTimeout(FAREWELL_MS);
+    for (const outgoing of this.#underWay) outgoing.setTimeout(RETIRED_SILENCE_MS);
   }
 
   /** Closes idle connections at once, and those in use when their time is over. */
-  stop(farewellMs: number): void {
+  stop(drainMs: number): void {
     this.#closeIdle();
     const end = (): void => {
       for (const outgoing of this.#underWay) outgoing.destroy(new Error('this node stops'));
     };
-    setTimeout(end, farewellMs).unref();
+    setTimeout(end, drainMs).unref();
   }
 
   #closeIdle(): void {

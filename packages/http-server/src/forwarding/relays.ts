@@ -5,15 +5,15 @@ import type { ArrivalListener, ResponseTracker } from '../slow-clients/response-
 import { LONG_BYTES_MIN } from '../slow-clients/send-queues.ts';
 import type { LeaderLink } from './leader-link.ts';
 
-/** Leaders take an answer of which nobody says anything for one that has arrived: it is told early. */
+/** Leaders count an answer as arrived unless they hear otherwise, so slowness is reported early. */
 const SLOW_MS = 250;
 
 /** Tells leaders how much of the answers that this node hands on has reached its clients. */
 export class Relays {
   readonly responses: ResponseTracker;
   readonly #lines = new Map<LeaderLink, string>();
-  /** Leaders of an earlier release, which do not want to hear it. */
-  readonly #deaf = new WeakSet<LeaderLink>();
+  /** Leaders of an earlier release, which take no reports. */
+  readonly #unsupported = new WeakSet<LeaderLink>();
 
   constructor(responses: ResponseTracker) {
     this.responses = responses;
@@ -21,7 +21,7 @@ export class Relays {
 
   /** Tells a leader a line; one call carries all lines of a turn. */
   tell(link: LeaderLink, line: string): void {
-    if (this.#deaf.has(link)) return;
+    if (this.#unsupported.has(link)) return;
     if (this.#lines.size === 0) setImmediate(() => this.#send());
     this.#lines.set(link, `${this.#lines.get(link) ?? ''}${line}`);
   }
@@ -33,7 +33,7 @@ export class Relays {
 
   async #report(link: LeaderLink, lines: string): Promise<void> {
     const isHeard = await link.report(lines);
-    if (!isHeard) this.#deaf.add(link);
+    if (!isHeard) this.#unsupported.add(link);
   }
 }
 
@@ -110,10 +110,7 @@ export class Relay implements ArrivalListener {
     if (this.#isBehind) this.#tell(0, false);
   }
 
-  /**
-   * The connection has broken. When all was written the client may have every byte: his messages are not given to others while he
-   * acks them.
-   */
+  /** The connection has broken. When all was written the client may have every byte, so its messages stay leased. */
   lost(leftBytes: number): void {
     if (this.#isWhole) this.#tell(0, false);
     else this.#tell(leftBytes, true);

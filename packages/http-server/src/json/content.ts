@@ -129,7 +129,7 @@ export function takeBodies(body: unknown, { bytes, json }: BodiesApart): SentBod
   const bodies = new Map<number, Buffer>();
   let taken = 0;
   const messages: unknown[] = [];
-  for (const [place, message] of messagesOf(body).entries()) {
+  for (const [index, message] of messagesOf(body).entries()) {
     if (!isObject(message) || !Object.hasOwn(message, 'bodyBytes')) {
       messages.push(message);
       continue;
@@ -137,7 +137,7 @@ export function takeBodies(body: unknown, { bytes, json }: BodiesApart): SentBod
     const { bodyBytes: size, ...rest } = message;
     const problemText = checkSize(size, rest, bytes.length - taken);
     if (problemText !== undefined) {
-      return invalidBody(`${isMany ? `messages.${place}.` : ''}${problemText}`);
+      return invalidBody(`${isMany ? `messages.${index}.` : ''}${problemText}`);
     }
     const sent = bytes.subarray(taken, taken + Number(size));
     const isKnown = json?.has(taken);
@@ -146,7 +146,7 @@ export function takeBodies(body: unknown, { bytes, json }: BodiesApart): SentBod
       messages.push(withJson(rest, sent));
       continue;
     }
-    bodies.set(place, sent);
+    bodies.set(index, sent);
     // To the schema it is a message that has bytes.
     messages.push({ ...rest, bodyBase64: '' });
   }

@@ -58,8 +58,8 @@ export class JsonReader {
   /** Passes over these bytes if they stand right here. */
   takeBytes(bytes: Buffer): boolean {
     if (this.#problem !== undefined) return false;
-    for (let place = 0; place < bytes.length; place += 1) {
-      if ((this.#bytes[this.#at + place] ?? 0) !== bytes[place]) return false;
+    for (let index = 0; index < bytes.length; index += 1) {
+      if ((this.#bytes[this.#at + index] ?? 0) !== bytes[index]) return false;
     }
     this.#at += bytes.length;
     return true;

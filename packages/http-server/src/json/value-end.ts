@@ -184,8 +184,8 @@ const plainEnd: PartEnd = (bytes, at) => {
 
 function wordEnd(bytes: Buffer, at: number, word: Buffer | undefined): number {
   const length = word?.length ?? 0;
-  for (let place = 0; place < length; place += 1) {
-    if (bytes[at + place] !== word?.[place]) return ~at;
+  for (let index = 0; index < length; index += 1) {
+    if (bytes[at + index] !== word?.[index]) return ~at;
   }
   return at + length;
 }

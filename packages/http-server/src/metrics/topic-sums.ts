@@ -101,8 +101,8 @@ export class TopicSums {
 
   /** Topics by ascending number, also deleted ones. */
   async #lookAt(topics: readonly (readonly [number, string])[]): Promise<void> {
-    for (const [place, [number, name]] of topics.entries()) {
-      if (place % PORTION === PORTION - 1) await setImmediate();
+    for (const [index, [number, name]] of topics.entries()) {
+      if (index % PORTION === PORTION - 1) await setImmediate();
       const stats = this.#statsOf(number, name);
       if (stats === undefined) this.#remove(number);
       else this.#note(number, name, stats);

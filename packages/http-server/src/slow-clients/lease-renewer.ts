@@ -48,9 +48,9 @@ export interface LeasedMessages {
 }
 
 /**
- * Sees to it that a lease begins when its holder can have the message. While bytes of an answer are on their way the leases
- * in it are renewed; when the connection breaks before they arrived, or nothing moves any more, the messages go back at
- * once, and no failure is counted. Of an answer that another node hands on, that node says how far it is.
+ * Makes a lease begin when its holder can have the message. While an answer is on its way its leases are renewed; when
+ * the connection breaks or stalls before it has arrived, the messages go back at once, and no failure is counted. A node
+ * that relays an answer reports how far it is.
  */
 export class LeaseRenewer {
   readonly relayed = new RelayedAnswers();
@@ -95,10 +95,7 @@ class RenewedLeases implements ArrivalListener {
     this.slowMs = Math.min(SLOW_MS, leaseMs / 5);
   }
 
-  /**
-   * Renews leases whose messages are on their way. A client that has extended a lease himself has the message, and keeps what he
-   * asked for.
-   */
+  /** Renews leases whose messages are on their way. A lease that its client has extended further stays as it is. */
   underWay(leftBytes: number): void {
     const now = performance.now();
     const leaseMs = this.#leaseMs;
@@ -134,6 +131,6 @@ class RenewedLeases implements ArrivalListener {
     this.#leased ??= handles();
     return ends === undefined
       ? this.#leased
-      : this.#leased.filter((_, place) => (ends[place] ?? 0) < leftBytes + BEYOND_BYTES);
+      : this.#leased.filter((_, index) => (ends[index] ?? 0) < leftBytes + BEYOND_BYTES);
   }
 }

@@ -1,6 +1,6 @@
 import { type ArrivalListener, BEYOND_BYTES } from './response-tracker.ts';
 
-/** Where nodes tell each other how far answers are. It needs no token: who does not know an id can do nothing. */
+/** Where nodes report how far answers are. It needs no token: nothing can be done without the id of an answer. */
 export const RELAYED_PATH = '/v1/relayed';
 
 /** A node that hands an answer on says several times a second how far it is, as long as that takes. */
@@ -26,7 +26,7 @@ interface RelayedAnswer {
   readonly silence: NodeJS.Timeout;
 }
 
-/** Answers of this node that others hand on to their clients. Of one of which nobody says anything the client has all. */
+/** Answers of this node that others relay to their clients. One that nobody reports on counts as arrived. */
 export class RelayedAnswers {
   readonly #answers = new Map<string, RelayedAnswer>();
 
@@ -51,7 +51,7 @@ export class RelayedAnswers {
 
   #begin(id: string): RelayedAnswer {
     const silence = setTimeout(() => {
-      // Who has said that something was on its way, and says no more, is gone.
+      // A node that reported bytes on their way, and then fell silent, is gone.
       if (answer.isTold) this.#lose(id, answer);
       else this.#answers.delete(id);
     }, SILENT_MS).unref();

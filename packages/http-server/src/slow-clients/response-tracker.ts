@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { TLSSocket } from 'node:tls';
 import { type Connection, SendQueues, connectionOf } from './send-queues.ts';
 
-/** An answer is on its way for longer than others after so long, in ms. */
+/** An answer counts as slow after so long, in ms. */
 export const SLOW_MS = 1000;
 
 /** Between two looks, in ms. */
@@ -21,9 +21,9 @@ const DEAD_MS = 15_000;
 
 /** Hears how far something is that was written for a client. */
 export interface ArrivalListener {
-  /** It takes longer than others after so long, in ms. */
+  /** The answer counts as slow after so long, in ms. */
   readonly slowMs: number;
-  /** Called now and then when it does: its last `leftBytes` have not arrived. */
+  /** Called now and then while it is slow: its last `leftBytes` have not arrived. */
   underWay(leftBytes: number): void;
   /** Called at the end, if anything had been told: all has arrived. */
   arrived(): void;
@@ -108,7 +108,7 @@ export class ResponseTracker {
     if (tracked === undefined) return void socket.end();
     const now = performance.now();
     tracked.leftMs = now;
-    // Who had to wait for it has it now.
+    // A client that had to wait for its answer has only just got it.
     for (const response of tracked.responses) {
       if (now - response.sinceMs > SLOW_MS) response.listener.underWay(leftOf(response, tracked));
     }
@@ -170,11 +170,11 @@ export class ResponseTracker {
     if (this.#connections.get(tracked.socket) !== tracked) return;
     const { socket } = tracked;
     const queue = queues.of(tracked.connection);
-    // Of a connection that we have closed the system tells until all has arrived, and for a while after.
+    // The system lists a connection that we have closed until all has arrived, and for a while after.
     if (queue === undefined && socket.destroyed && queues.areKnown) return this.#lost(tracked);
     const arrived = socket.bytesWritten - socket.writableLength - (queue?.unsentBytes ?? 0);
     const now = performance.now();
-    // Of what Node.js has not got rid of nobody knows how much is left: then it is too small, but changes all the same.
+    // Node.js does not say how much of a pending write is left: the estimate is too small then, but still changes.
     if (arrived !== tracked.seenBytes) {
       tracked.movedMs = now;
       // Node.js takes the connection for an idle one.
@@ -196,7 +196,7 @@ export class ResponseTracker {
     for (const response of tracked.responses) response.listener.underWay(leftOf(response, tracked));
   }
 
-  /** The others have arrived. */
+  /** Keeps the responses that are on their way; the others have arrived. */
   #keep(tracked: TrackedConnection, isOnItsWay: (response: TrackedResponse) => boolean): void {
     const there = tracked.responses.filter((response) => !isOnItsWay(response));
     if (there.length > 0) tracked.responses = tracked.responses.filter(isOnItsWay);
@@ -215,7 +215,7 @@ export class ResponseTracker {
     const { readableEnded, writableFinished } = tracked.socket;
     const isCut = tracked.responses.some(({ endsAt }) => endsAt === undefined);
     if (hasFailed || isCut || !(readableEnded || writableFinished)) this.#lost(tracked);
-    // Who has ended his side first, and was not reset, has read all.
+    // A client that ended its side first, and was not reset, has read all.
     else if (readableEnded) this.#keep(tracked, () => false);
   }
 

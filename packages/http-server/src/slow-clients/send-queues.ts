@@ -3,7 +3,7 @@ import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { endianness } from 'node:os';
 
-/** What is shorter arrives within a second on any line that can be worked with: it is not looked after. */
+/** Shorter answers arrive within a second on any usable line, and are not tracked. */
 export const LONG_BYTES_MIN = 16 * 1024;
 
 /**
@@ -26,7 +26,7 @@ export class ClientProgress {
     const queue = (await SendQueues.read()).of(connection);
     const before = this.#arrivedBytes;
     this.#arrivedBytes = socket.bytesWritten - socket.writableLength - (queue?.unsentBytes ?? 0);
-    // Of what Node.js has not got rid of nobody knows how much is left: what is seen may fall, too.
+    // Node.js does not say how much of a pending write is left, so the estimate may fall, too.
     return this.#arrivedBytes !== before;
   }
 }
