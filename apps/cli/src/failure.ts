@@ -1,7 +1,35 @@
 import { RrmqError, type RrmqErrorCode } from '@rrmq/client';
-import { type ExitCode, exitCodes } from './exit-code.ts';
-import { OutputFailed } from './io.ts';
-import { reasonOf } from './reason.ts';
+import { OutputFailed, reasonOf } from './io.ts';
+
+/** How the program ends. These numbers are a promise to scripts: they are added to, never changed. */
+export const exitCodes = {
+  ok: 0,
+  /** It failed, and no other code says how. */
+  failure: 1,
+  /** The command line is wrong; nothing was sent. */
+  usage: 2,
+  /** The topic is unknown, or there was no message to take. */
+  notFound: 3,
+  /** No node can be reached, or none leads; certainly nothing happened. */
+  unavailable: 4,
+  /** The call may have taken effect, or not. */
+  unknown: 5,
+  /** It was stopped by a signal before it was done. */
+  interrupted: 130,
+} as const;
+
+export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
+
+/** The codes as `--help` shows them. */
+export const exitCodesHelp = `
+Exit codes:
+  0    done
+  1    failed, or refused
+  2    wrong usage; nothing was sent
+  3    the topic is unknown, or there was no message to take
+  4    no node can be reached, or none leads; nothing happened
+  5    outcome unknown: it may have taken effect, or not
+  130  stopped by a signal before it was done`;
 
 /** How a command failed, in words for a person: what happened, and what to do about it. */
 export class Failure extends Error {
@@ -9,7 +37,7 @@ export class Failure extends Error {
   readonly exitCode: ExitCode;
   readonly next: string;
 
-  constructor(what: string, next: string, exitCode: ExitCode) {
+  constructor(what: string, next: string, exitCode: ExitCode = exitCodes.failure) {
     super(what);
     this.next = next;
     this.exitCode = exitCode;
@@ -27,10 +55,10 @@ export function toFailure(error: unknown): Failure {
   if (error instanceof RrmqError) return ofCall(error);
   if (error instanceof OutputFailed) {
     const what = `the output could not be written: ${error.message}`;
-    return new Failure(what, 'choose an output that has room', exitCodes.failure);
+    return new Failure(what, 'choose an output that has room');
   }
   const next = 'run it again; if it lasts, report it with this message';
-  return new Failure(reasonOf(error), next, exitCodes.failure);
+  return new Failure(reasonOf(error), next);
 }
 
 function ofCall(error: RrmqError): Failure {
@@ -52,7 +80,7 @@ export function nextStepAfter(error: RrmqError): string {
   return nextSteps[error.code] ?? 'see `rrmq status`';
 }
 
-/** A port that speaks TLS hangs up on who does not; so does a node that ends just then. */
+/** A port that speaks TLS hangs up on a client that does not; so does a node that ends just then. */
 function isHangUp({ url, cause }: { url?: string | undefined; cause?: unknown }): boolean {
   if (url?.startsWith('http:') !== true) return false;
   if (cause instanceof RrmqError) return isHangUp(cause);

@@ -1,5 +1,6 @@
 import type { Readable, Writable } from 'node:stream';
-import { reasonOf } from './reason.ts';
+import { setTimeout } from 'node:timers/promises';
+import { types } from 'node:util';
 
 /** Everything the program has of its surroundings. Tests pass their own. */
 export interface Io {
@@ -52,6 +53,43 @@ export function write(stream: Writable, text: string | Uint8Array): Promise<void
   });
 }
 
+/** Writes a notice. If the stream fails, there is nowhere to report that. */
+export function tryWrite(stream: Writable, text: string): Promise<void> {
+  return write(stream, text).catch(() => undefined);
+}
+
+/** A chunk of a readable stream as bytes. */
+export function toBytes(chunk: unknown): Buffer {
+  return Buffer.isBuffer(chunk) ? chunk : Buffer.from(String(chunk));
+}
+
 function isClosed(error: NodeJS.ErrnoException): boolean {
   return error.code === 'EPIPE' || error.code === 'ERR_STREAM_DESTROYED';
+}
+
+/**
+ * Why something failed, for a person. Errors of the system are told without the call and the path that failed: whoever
+ * reports them names what was asked for, not files of our own.
+ */
+export function reasonOf(error: unknown): string {
+  if (!types.isNativeError(error)) return String(error);
+  const [, code, text] = /^([A-Z0-9]+): ([^,]+), /.exec(error.message) ?? [];
+  return code === undefined ? error.message : `${text} (${code})`;
+}
+
+/** Calls `show` again and again, `intervalMs` after it was done, until the program is asked to stop. */
+export async function repeatedly(
+  io: Io,
+  intervalMs: number,
+  show: () => Promise<void>,
+): Promise<void> {
+  while (!io.stop.aborted) {
+    await show();
+    await pause(intervalMs, io.stop);
+  }
+}
+
+/** Resolves after `ms`, or when `signal` is aborted. */
+export function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return setTimeout(ms, undefined, { signal }).catch(() => undefined);
 }

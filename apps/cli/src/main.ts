@@ -1,9 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import { fstatSync, readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
-import { exitCodes } from './exit-code.ts';
+import { exitCodes } from './failure.ts';
 import { run } from './program.ts';
-import { endWith, goesWithTerminal, openOutput } from './standard-streams.ts';
+import { endWith, endsOnHangUp, openOutput } from './standard-streams.ts';
 
 const stop = new AbortController();
 const stopNow = new AbortController();
@@ -25,7 +25,7 @@ const onSignal = (): void => {
 };
 process.on('SIGINT', onSignal).on('SIGTERM', onSignal);
 process.on('SIGHUP', () => {
-  if (goesWithTerminal) onSignal();
+  if (endsOnHangUp) onSignal();
 });
 
 const stdout = openOutput(process.stdout, stop.signal);

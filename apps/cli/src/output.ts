@@ -1,7 +1,6 @@
 import { type Io, write } from './io.ts';
-import { type Colors, colorsOf } from './terminal/colors.ts';
-import { type Column, gridLines } from './terminal/grid.ts';
-import { onOneLine, printable } from './terminal/printable.ts';
+import { type Column, gridLines } from './terminal/drawing.ts';
+import { type Colors, colorsOf, onOneLine, printable } from './terminal/text.ts';
 
 /** What `-o` takes. */
 export const outputFormats = ['table', 'json', 'jsonl'] as const;
@@ -44,9 +43,7 @@ export class Output {
     if (this.#format === 'jsonl') {
       return this.text(rows.map((row) => `${json(row)}\n`).join(''));
     }
-    if (this.isTable) {
-      return this.#line(this.#table(rows, columns));
-    }
+    if (this.isTable) return this.#line(this.#table(rows, columns));
     const line = (row: Row): string => columns.map((c) => onOneLine(c.text(row))).join('\t');
     return this.text(rows.map((row) => `${line(row)}\n`).join(''));
   }
@@ -60,6 +57,18 @@ export class Output {
     if (this.#format === 'json') return this.#line(json(value, 2));
     if (this.#format === 'jsonl') return this.#line(json(value));
     await this.records(rows, columns);
+  }
+
+  /** Writes one object that is its own row. */
+  record<Row extends object>(row: Row, columns: readonly Column<Row>[]): Promise<void> {
+    return this.object(row, [row], columns);
+  }
+
+  /** Writes one object: as it is for programs, else as a table of `facts` under `titles`. Undefined facts are left out. */
+  facts(value: object, titles: readonly [string, string], facts: Facts): Promise<void> {
+    const rows = facts.filter(([, text]) => text !== undefined);
+    const columns = titles.map((title, i) => ({ title, text: (row: Facts[0]) => row[i] ?? '' }));
+    return this.object(value, rows, columns);
   }
 
   /** Home, and clear to the end: what follows is drawn over what was there. Only for a person. */
@@ -84,7 +93,20 @@ export class Output {
   }
 
   #list<Row>(text: (row: Row) => string): RecordList<Row> {
-    return new RecordList((chunk) => this.text(chunk), { format: this.#format, text });
+    let isEmpty = true;
+    const encode = (row: Row): string => {
+      if (this.#format === 'json') return `${isEmpty ? '[\n' : ',\n'}  ${json(row)}`;
+      return `${this.#format === 'jsonl' ? json(row) : text(row)}\n`;
+    };
+    return {
+      add: async (row) => {
+        await this.text(encode(row));
+        isEmpty = false;
+      },
+      end: async () => {
+        if (this.#format === 'json') await this.#line(isEmpty ? '[]' : '\n]');
+      },
+    };
   }
 
   /** A sentence for a person; says nothing to a program. */
@@ -112,37 +134,14 @@ export class Output {
 }
 
 /** A list under way; see `Output.list`. */
-export class RecordList<Row> {
-  readonly #write: (chunk: string) => Promise<void>;
-  readonly #format: OutputFormat | undefined;
-  readonly #text: (row: Row) => string;
-  #isEmpty = true;
-
-  constructor(
-    writeChunk: (chunk: string) => Promise<void>,
-    how: { format: OutputFormat | undefined; text: (row: Row) => string },
-  ) {
-    this.#write = writeChunk;
-    this.#format = how.format;
-    this.#text = how.text;
-  }
-
-  /** Resolves when the record was taken by the output. */
-  async add(row: Row): Promise<void> {
-    await this.#write(this.#encode(row));
-    this.#isEmpty = false;
-  }
-
+export interface RecordList<Row> {
+  /** Resolves when the output has taken the record. */
+  add(row: Row): Promise<void>;
   /** Closes the list, also after a failure: what was written stays readable. */
-  async end(): Promise<void> {
-    if (this.#format === 'json') await this.#write(this.#isEmpty ? '[]\n' : '\n]\n');
-  }
-
-  #encode(row: Row): string {
-    if (this.#format === 'json') return `${this.#isEmpty ? '[\n' : ',\n'}  ${json(row)}`;
-    return this.#format === 'jsonl' ? `${json(row)}\n` : `${this.#text(row)}\n`;
-  }
+  end(): Promise<void>;
 }
+
+export type Facts = readonly (readonly [name: string, text: string | undefined])[];
 
 /** The escapes of control characters are JSON's: a parser reads the same value. */
 function json(value: unknown, indent?: number): string {

@@ -1,28 +1,26 @@
-import { Command, CommanderError, Option } from 'commander';
-import { addBackupCommands } from './backup-commands.ts';
-import { addBenchCommands } from './bench/bench-commands.ts';
-import { addClusterCommands } from './cluster-commands.ts';
-import { addCompletionCommands } from './completion/completion-command.ts';
-import { addDevCommand } from './dev/dev-command.ts';
-import { parseDuration } from './duration.ts';
-import { type ExitCode, exitCodes, exitCodesHelp } from './exit-code.ts';
-import { Failure, toFailure } from './failure.ts';
-import { type Io, OutputClosed, write } from './io.ts';
+import type { Command } from 'commander';
+import { CommanderError, Option } from 'commander';
+import { RrmqCommand } from './command.ts';
+import { addBackupCommands } from './commands/backup.ts';
+import { addBenchCommands } from './commands/bench/bench.ts';
+import { addClusterCommands } from './commands/cluster.ts';
+import { addCompletionCommands } from './commands/completion.ts';
+import { addConsumeCommand, addPopCommand } from './commands/consume.ts';
+import { addDeadCommands } from './commands/dead.ts';
+import { addDevCommand } from './commands/dev.ts';
+import { addPeekCommand, addTailCommand } from './commands/peek.ts';
+import { addPublishCommand } from './commands/publish/publish.ts';
+import { addReceiveCommand, addSettleCommands } from './commands/receive.ts';
+import { addStatusCommand } from './commands/status.ts';
+import { addTokenCommands } from './commands/token.ts';
+import { addTopCommand } from './commands/top/top.ts';
+import { addTopicCommands } from './commands/topic.ts';
+import { addWorkCommand } from './commands/work/work.ts';
+import { type ExitCode, Failure, exitCodes, exitCodesHelp, toFailure } from './failure.ts';
+import { type Io, OutputClosed, tryWrite } from './io.ts';
 import { outputFormats } from './output.ts';
-import { addConsumeCommand } from './messages/consume-command.ts';
-import { addDeadCommands } from './messages/dead-commands.ts';
-import { addPeekCommand } from './messages/peek-command.ts';
-import { addPopCommand } from './messages/pop-command.ts';
-import { addReceiveCommand } from './messages/receive-command.ts';
-import { addSettleCommands } from './messages/settle-commands.ts';
-import { addTailCommand } from './messages/tail-command.ts';
-import { addPublishCommand } from './publish/publish-command.ts';
-import { addStatusCommand } from './status-command.ts';
-import { printable } from './terminal/printable.ts';
-import { addTokenCommands } from './token-commands.ts';
-import { addTopCommand } from './top/top-command.ts';
-import { addTopicCommands } from './topic/topic-commands.ts';
-import { addWorkCommand } from './work/work-command.ts';
+import { printable } from './terminal/text.ts';
+import { parseDuration } from './units.ts';
 
 /**
  * Runs the `rrmq` command. Never rejects and never ends the process: all output is written when the exit
@@ -49,25 +47,24 @@ interface HelpText {
   command: string;
 }
 
-/** Help is set for the usual terminal, also on a wider one: the texts that follow the options have their lines. */
+/** Help keeps this width on a wider terminal: the notes after the options have fixed line breaks. */
 const HELP_COLUMNS_MAX = 80;
 
 /** Beside the names of options some room is left on a terminal of 80 columns: less than commander wants to wrap. */
 const WRAP_COLUMNS_MIN = 20;
 
 function buildProgram(io: Io, version: string, help: HelpText): Command {
-  const program = new Command('rrmq')
+  const program = new RrmqCommand(io, 'rrmq')
     .description('Topics, messages and clusters of RRMQ')
     .version(version)
     .option(
       '--url <urls>',
       'nodes, with commas (env: RRMQ_URL; default: ports 7001 to 7003 of this machine)',
     )
-    .addOption(
-      new Option(
-        '-o, --output <format>',
-        'default: a table on a terminal, else plain lines',
-      ).choices(outputFormats),
+    .choice(
+      '-o, --output <format>',
+      'default: a table on a terminal, else plain lines',
+      outputFormats,
     )
     .addOption(
       new Option('--timeout <duration>', 'for each call, e.g. 500ms, 5s, 1m')
@@ -79,7 +76,7 @@ function buildProgram(io: Io, version: string, help: HelpText): Command {
       'a file that holds your token, or the admin token (env: RRMQ_TOKEN is the token itself)',
     )
     .option('--ca <file>', 'certificates by which nodes with https URLs are trusted, in PEM')
-    .addHelpText('after', `${exitCodesHelp}\n\n${examples}`)
+    .details(`${exitCodesHelp}\n\n${examples}`)
     .showSuggestionAfterError()
     .configureHelp({ minWidthToWrap: WRAP_COLUMNS_MIN })
     .configureOutput({
@@ -93,29 +90,29 @@ function buildProgram(io: Io, version: string, help: HelpText): Command {
       },
       getOutHasColors: () => false,
     });
-  addTopicCommands(program, io);
-  addPublishCommand(program, io);
-  addConsumeCommand(program, io);
-  addWorkCommand(program, io);
-  addReceiveCommand(program, io);
-  addSettleCommands(program, io);
-  addPopCommand(program, io);
-  addPeekCommand(program, io);
-  addTailCommand(program, io);
-  addDeadCommands(program, io);
-  addStatusCommand(program, io);
-  addTopCommand(program, io);
-  addClusterCommands(program, io);
-  addTokenCommands(program, io);
-  addBackupCommands(program, io);
-  addBenchCommands(program, io);
-  addDevCommand(program, io);
-  addCompletionCommands(program, io);
+  addTopicCommands(program);
+  addPublishCommand(program);
+  addConsumeCommand(program);
+  addWorkCommand(program);
+  addReceiveCommand(program);
+  addSettleCommands(program);
+  addPopCommand(program);
+  addPeekCommand(program);
+  addTailCommand(program);
+  addDeadCommands(program);
+  addStatusCommand(program);
+  addTopCommand(program);
+  addClusterCommands(program);
+  addTokenCommands(program);
+  addBackupCommands(program);
+  addBenchCommands(program);
+  addDevCommand(program);
+  addCompletionCommands(program);
   rememberCommand(program, 'rrmq', help);
   return program;
 }
 
-/** Each command, when it ends the parsing, says which one it is: its help is what helps. */
+/** Records which command ended the parsing, so that an error can point to its help. */
 function rememberCommand(command: Command, path: string, help: HelpText): void {
   command.exitOverride((error) => {
     help.command = path;
@@ -137,11 +134,11 @@ async function fail(io: Io, error: unknown, help: HelpText): Promise<ExitCode> {
 /** Commander ends by an error, also after `--help` and `--version`. */
 async function endParsing(io: Io, error: CommanderError, help: HelpText): Promise<ExitCode> {
   if (error.exitCode === 0) {
-    await write(io.stdout, help.out).catch(() => undefined);
+    await tryWrite(io.stdout, help.out);
     return exitCodes.ok;
   }
   if (error.code === 'commander.help') {
-    await write(io.stderr, help.err).catch(() => undefined);
+    await tryWrite(io.stderr, help.err);
   } else {
     const what = error.message.replace(/^error: /, '').replaceAll('\n', ' ');
     await report(io, what, `see \`${help.command} --help\``);
@@ -149,10 +146,10 @@ async function endParsing(io: Io, error: CommanderError, help: HelpText): Promis
   return exitCodes.usage;
 }
 
-/** Two lines on standard error: what failed, and what to do. When nobody reads them, so be it. */
-async function report(io: Io, what: string, next: Failure['next']): Promise<void> {
+/** Two lines on standard error: what failed, and what to do. A closed stream is ignored. */
+async function report(io: Io, what: string, next: string): Promise<void> {
   const text = printable(`error: ${what}\nnext: ${next}\n`);
-  await write(io.stderr, text).catch(() => undefined);
+  await tryWrite(io.stderr, text);
 }
 
 const examples = `Examples:

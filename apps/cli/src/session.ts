@@ -1,27 +1,24 @@
+import { setMaxListeners } from 'node:events';
+import { readFileSync } from 'node:fs';
 import {
   type CallOptions,
-  connect,
   type ConnectOptions,
   type Retry,
   type RrmqClient,
   RrmqError,
+  connect,
 } from '@rrmq/client';
 import { readFileText } from '@rrmq/contract';
-import { setMaxListeners } from 'node:events';
-import { readFileSync } from 'node:fs';
-import type { Command } from 'commander';
 import { usageFailure } from './failure.ts';
-import type { Io } from './io.ts';
+import { type Io, reasonOf } from './io.ts';
 import { Output, type OutputFormat } from './output.ts';
-import { reasonOf } from './reason.ts';
-import { onOneLine } from './terminal/printable.ts';
-import { namingTopic } from './topic/naming.ts';
+import { onOneLine } from './terminal/text.ts';
 
 /** The nodes of `rrmq dev`, so that a first try needs no option. */
 const defaultUrls = 'http://127.0.0.1:7001,http://127.0.0.1:7002,http://127.0.0.1:7003';
 
 /** Options that every command takes, parsed. */
-interface GlobalOptions {
+export interface GlobalOptions {
   readonly url?: string;
   readonly output?: OutputFormat;
   /** In ms. */
@@ -30,50 +27,45 @@ interface GlobalOptions {
   readonly ca?: string;
 }
 
-/** What a command works with. */
-export interface Session {
+/** What every command works with. */
+export interface Context {
   readonly io: Io;
+  readonly output: Output;
+  /** Opens a session with the chosen cluster. It is closed when the command ends. */
+  readonly connect: (options?: ConnectOptions) => Session;
+}
+
+/** A connection to the cluster that the global options name. */
+export interface Session extends Omit<Context, 'connect'> {
   readonly client: RrmqClient;
   /** URLs of the nodes, with commas, as `--url` takes them. */
   readonly urls: string;
-  readonly output: Output;
   /** For every call: it ends when the program is asked to stop. */
   readonly call: CallOptions;
   /** For calls that are better finished than broken off: they get a little more time then. */
   readonly lastCall: CallOptions;
 }
 
-/** Runs `work` with a client of the chosen cluster, and closes the client whatever happens. */
-export async function withSession(
-  io: Io,
-  command: Command,
-  work: (session: Session) => Promise<void>,
-  options: ConnectOptions = {},
-): Promise<void> {
-  const { url, output, timeout, tokenFile, ca } = command.optsWithGlobals<GlobalOptions>();
+/** @throws {Failure} when a URL, a token or a certificate is unusable. */
+export function openSession(io: Io, globals: GlobalOptions, options: ConnectOptions = {}): Session {
+  const { url, output, timeout, tokenFile, ca } = globals;
   const urls = url ?? (io.env['RRMQ_URL'] || defaultUrls);
   const client = connectTo(urls, {
     timeoutMs: timeout,
     ...tokens(io, tokenFile),
     ca: authorities(ca),
-    onRetry: tellWaiting(io),
+    onRetry: retryNotice(io),
     ...options,
   });
-  try {
-    const parts = { io, client, urls, output: new Output(io, output) };
-    await work({ ...parts, call: { signal: io.stop }, lastCall: { signal: late(io.stop) } });
-  } catch (error) {
-    throw namingTopic(command, error);
-  } finally {
-    await client.close();
-  }
+  const calls = { call: { signal: io.stop }, lastCall: { signal: withGrace(io.stop) } };
+  return { io, client, urls, output: new Output(io, output), ...calls };
 }
 
-/** How long a person waits without a word, in ms. */
+/** Retries are silent for this long. */
 const SILENCE_MS = 1000;
 
-/** Tells a person, once, what a call that is tried again and again waits for. */
-function tellWaiting(io: Io): (retry: Retry) => void {
+/** Says once, on a terminal, why a call keeps being retried. */
+function retryNotice(io: Io): (retry: Retry) => void {
   let sinceMs: number | undefined;
   let isTold = !io.isTerminal.stderr;
   return ({ tries, error }) => {
@@ -88,7 +80,7 @@ function tellWaiting(io: Io): (retry: Retry) => void {
 const FINISH_MS = 2000;
 
 /** Aborted `FINISH_MS` after `signal`. */
-function late(signal: AbortSignal): AbortSignal {
+function withGrace(signal: AbortSignal): AbortSignal {
   const end = new AbortController();
   setMaxListeners(0, end.signal); // as many as there are calls under way
   signal.addEventListener('abort', () => setTimeout(() => end.abort(), FINISH_MS).unref());
@@ -98,19 +90,19 @@ function late(signal: AbortSignal): AbortSignal {
 /** The tokens, by file or by environment, never by argument: other users of the machine can read arguments. */
 function tokens(io: Io, file: string | undefined): Pick<ConnectOptions, 'token' | 'adminToken'> {
   if (file !== undefined) {
-    const read = readFileText(contentOf(file, '--token-file'));
+    const read = readFileText(readOptionFile(file, '--token-file'));
     if (!read.ok) throw usageFailure(`--token-file ${file} ${read.problem}`, read.next);
-    return { token: checked(io, read.text.trim(), `--token-file ${file} holds`) };
+    return { token: checkToken(io, read.text.trim(), `--token-file ${file} holds`) };
   }
   return { token: tokenIn(io, 'RRMQ_TOKEN'), adminToken: tokenIn(io, 'RRMQ_ADMIN_TOKEN') };
 }
 
 function tokenIn(io: Io, name: string): string | undefined {
-  const token = (io.env[name] ?? '').trim(); // a file of Windows leaves its returns behind
-  return token === '' ? undefined : checked(io, token, `${name} is`);
+  const token = (io.env[name] ?? '').trim(); // a Windows file leaves carriage returns
+  return token === '' ? undefined : checkToken(io, token, `${name} is`);
 }
 
-function checked(io: Io, token: string, source: string): string {
+function checkToken(io: Io, token: string, source: string): string {
   if (isAccepted({ token })) {
     // `echo "…" > file` writes them in Windows.
     const isQuoted = /^(["']).*\1$/.test(token);
@@ -124,7 +116,7 @@ function checked(io: Io, token: string, source: string): string {
 
 function authorities(file: string | undefined): Buffer | undefined {
   if (file === undefined) return undefined;
-  const ca = contentOf(file, '--ca');
+  const ca = readOptionFile(file, '--ca');
   if (isAccepted({ ca })) return ca;
   const what = `--ca ${file} holds no certificates in PEM`;
   throw usageFailure(
@@ -133,7 +125,7 @@ function authorities(file: string | undefined): Buffer | undefined {
   );
 }
 
-/** What an option may be, the client decides alone; here it is asked, to lay a refusal to the right file. */
+/** Lets the SDK check one option alone, so that a refusal can name the right file. */
 function isAccepted(options: ConnectOptions): boolean {
   try {
     connect(defaultUrls, options);
@@ -143,7 +135,7 @@ function isAccepted(options: ConnectOptions): boolean {
   }
 }
 
-function contentOf(file: string, option: string): Buffer {
+function readOptionFile(file: string, option: string): Buffer {
   try {
     return readFileSync(file);
   } catch (error) {

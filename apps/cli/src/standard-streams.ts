@@ -3,10 +3,10 @@ import { Writable } from 'node:stream';
 import { type WriteStream, isatty } from 'node:tty';
 
 /** A terminal that takes nothing is tried again after this. */
-const BEHIND_MS = 20;
+const RETRY_MS = 20;
 
 /** A reader that takes nothing for so long, once the program was asked to stop, is given up. */
-const PATIENCE_MS = 1000;
+const STALL_MS_MAX = 1000;
 
 const hasTerminal = (): boolean => [0, 1, 2].some((fd) => isatty(fd));
 
@@ -16,48 +16,48 @@ const hadTerminal = hasTerminal();
  * Whether SIGHUP, which a terminal sends when it is closed, ends this process. `nohup` leaves it no terminal, or one as
  * standard input; shells say in `_` what they started. Node.js resets at its start that the signal was to be ignored.
  */
-export const goesWithTerminal = hadTerminal && !/(^|\/)nohup$/.test(process.env['_'] ?? '');
+export const endsOnHangUp = hadTerminal && !/(^|\/)nohup$/.test(process.env['_'] ?? '');
 
 /**
- * Standard output or error that keeps nobody: Node's own stream lets the whole program stand still with a terminal that
- * does (Ctrl-S). After `stop` a reader that takes nothing counts as one that has gone.
+ * Standard output or error that never blocks: Node's own stream stops the whole program when the terminal is stopped
+ * (Ctrl-S). After `stop`, a reader that stalls counts as gone.
  */
 export function openOutput(
   standard: WriteStream & { readonly fd: number },
   stop: AbortSignal,
 ): Writable {
   const terminal = openTerminal(standard.fd);
-  let underWay: UnderWay | undefined;
-  const settle = (write: UnderWay | undefined, error?: Error | null): void => {
-    if (write === undefined || write !== underWay) return;
-    underWay = undefined;
+  let pending: PendingWrite | undefined;
+  const settle = (write: PendingWrite | undefined, error?: Error | null): void => {
+    if (write === undefined || write !== pending) return;
+    pending = undefined;
     write.done(error);
   };
   const giveUp = (): void => {
-    if (underWay === undefined || performance.now() - underWay.sinceMs < PATIENCE_MS) return;
-    settle(underWay, Object.assign(new Error('nobody reads the output'), { code: 'EPIPE' }));
+    if (pending === undefined || performance.now() - pending.sinceMs < STALL_MS_MAX) return;
+    settle(pending, Object.assign(new Error('nobody reads the output'), { code: 'EPIPE' }));
   };
-  stop.addEventListener('abort', () => setInterval(giveUp, PATIENCE_MS / 4).unref());
+  stop.addEventListener('abort', () => setInterval(giveUp, STALL_MS_MAX / 4).unref());
   const output = new Writable({
     write: (chunk: Buffer, _encoding, done) => {
-      const write: UnderWay = { sinceMs: performance.now(), done };
-      underWay = write;
+      const write: PendingWrite = { sinceMs: performance.now(), done };
+      pending = write;
       const taken = (error?: Error | null): void => settle(write, error);
       if (terminal === undefined) standard.write(chunk, taken);
       else writeTo(terminal, chunk, taken);
     },
   });
-  // Each write tells its own; without a listener it would end the process with a trace.
+  // Each write reports its own error; without a listener that would end the process with a trace.
   for (const stream of [standard, output]) stream.on('error', () => undefined);
   return output;
 }
 
-interface UnderWay {
+interface PendingWrite {
   readonly sinceMs: number;
   readonly done: (error?: Error | null) => void;
 }
 
-/** Ends the process when the outputs have all, or were given up. */
+/** Ends the process when the outputs are flushed, or were given up. */
 export async function endWith(outputs: readonly Writable[]): Promise<never> {
   await Promise.all(outputs.map((output) => new Promise<void>((end) => output.end(() => end()))));
   if (hadTerminal && !hasTerminal()) {
@@ -81,14 +81,14 @@ function openTerminal(fd: number): number | undefined {
   return undefined;
 }
 
-function writeTo(fd: number, bytes: Buffer, done: UnderWay['done']): void {
+function writeTo(fd: number, bytes: Buffer, done: PendingWrite['done']): void {
   let rest = bytes;
   try {
     while (rest.length > 0) rest = rest.subarray(writeSync(fd, rest));
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     if (!('code' in error) || error.code !== 'EAGAIN') return done(error);
-    setTimeout(() => writeTo(fd, rest, done), BEHIND_MS);
+    setTimeout(() => writeTo(fd, rest, done), RETRY_MS);
     return undefined;
   }
   return done();

@@ -1,15 +1,15 @@
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { encodeBackupChunkHead, encodeBackupStart, encodeBackupTrailer } from '@rrmq/contract';
-import { formatBytes } from '../src/bytes.ts';
-import { countingBytes } from '../src/progress.ts';
-import { noColors } from '../src/terminal/colors.ts';
+import { countingBytes } from '../src/terminal/progress.ts';
+import { noColors } from '../src/terminal/text.ts';
+import { formatBytes } from '../src/units.ts';
 import { SeedNode } from './seed-node.ts';
-import { ClosedPipe, type Ran, rrmq, type Surroundings } from './shell.ts';
+import { ClosedPipe, type Ran, type Surroundings, rrmq } from './shell.ts';
 
 let node: SeedNode;
 let folder: string;

@@ -1,13 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
-import { histogramLines, percentileLine } from '../src/bench/histogram.ts';
-import { Latencies } from '../src/bench/latencies.ts';
-import { formatBytes, parseBytes } from '../src/bytes.ts';
-import { formatDuration } from '../src/duration.ts';
-import { noColors } from '../src/terminal/colors.ts';
-import { bar, sparkline } from '../src/terminal/drawing.ts';
-import { gridLines } from '../src/terminal/grid.ts';
-import { formatAge, formatCount, formatMs } from '../src/terminal/quantities.ts';
-import { fit, widthOf } from '../src/terminal/width.ts';
+import { Latencies, histogramLines, percentileLine } from '../src/commands/bench/latencies.ts';
+import { bar, gridLines, sparkline } from '../src/terminal/drawing.ts';
+import { fit, noColors, widthOf } from '../src/terminal/text.ts';
+import {
+  formatAge,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatMs,
+  parseBytes,
+} from '../src/units.ts';
 
 const frame = { colors: noColors, width: 80 };
 

@@ -4,7 +4,7 @@ import {
   type HandlerCall,
   HandlerNotStarted,
   HandlerProcess,
-} from '../src/work/handler-process.ts';
+} from '../src/commands/work/handler-process.ts';
 
 interface Written {
   stdout: string;
@@ -33,7 +33,7 @@ describe('a handler', () => {
       input: 'hello',
       env: { ...process.env, WHOM: 'you' },
     });
-    expect(await handler.ended).toEqual({ code: 3, signal: null, lastWords: 'to you' });
+    expect(await handler.ended).toEqual({ code: 3, signal: null, lastLine: 'to you' });
     expect(written).toEqual({ stdout: 'hello\n', stderr: 'to you\n' });
   });
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { batchesOf } from '../src/publish/batches.ts';
+import { batchesOf } from '../src/commands/publish/batches.ts';
 import { RealNodes } from './real-nodes.ts';
 
 let real: RealNodes;

@@ -1,7 +1,7 @@
-import { connect, type RrmqClient } from '@rrmq/client';
 import { createServer } from 'node:net';
-import { LocalNodes } from '../src/dev/local-nodes.ts';
-import { type Ran, rrmq, type Surroundings } from './shell.ts';
+import { type RrmqClient, connect } from '@rrmq/client';
+import { LocalNodes } from '../src/commands/bench/local-nodes.ts';
+import { type Ran, type Surroundings, rrmq } from './shell.ts';
 
 /** Below the range from which systems take ports for outgoing connections. */
 const PORT_MIN = 26_000;

@@ -1,17 +1,21 @@
 import { PassThrough } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { failoverLines } from '../src/bench/failover-report.ts';
-import { Latencies } from '../src/bench/latencies.ts';
-import { noColors } from '../src/terminal/colors.ts';
-import { widthOf } from '../src/terminal/width.ts';
-import { type History, noHistory, withSample } from '../src/top/history.ts';
-import type { NodeLook, TopicLook } from '../src/top/sample.ts';
-import { type Frame, topScreen } from '../src/top/screen.ts';
+import { failoverLines } from '../src/commands/bench/failover.ts';
+import { Latencies } from '../src/commands/bench/latencies.ts';
+import {
+  type History,
+  type NodeSample,
+  type TopicSample,
+  noHistory,
+  withSample,
+} from '../src/commands/top/samples.ts';
+import { type Frame, topScreen } from '../src/commands/top/screen.ts';
+import { noColors, widthOf } from '../src/terminal/text.ts';
 import { RealNodes, until } from './real-nodes.ts';
 import { Captured } from './shell.ts';
 
 const url = 'http://127.0.0.1:7001';
-const nodes: readonly NodeLook[] = [
+const nodes: readonly NodeSample[] = [
   {
     id: 1,
     url,
@@ -26,16 +30,17 @@ const nodes: readonly NodeLook[] = [
   { id: 3, url, role: 'silent' },
 ];
 
-function topic(number: number, more: Partial<TopicLook> = {}): TopicLook {
+function topic(number: number, more: Partial<TopicSample> = {}): TopicSample {
   const counts = { ready: 0, leased: 0, delayed: 0, dead: 0, published: 0, acked: 0 };
   const paused = { publishing: false, receiving: false };
   return { name: `topic-${number}`, number, paused, ...counts, ...more };
 }
 
 /** A look each second. */
-function historyOf(...looks: readonly (readonly TopicLook[])[]): History {
+function historyOf(...looks: readonly (readonly TopicSample[])[]): History {
   return looks.reduce(
-    (history, topics, at) => withSample(history, { atMs: at * 1000, nodes, topics, isCut: false }),
+    (history, topics, at) =>
+      withSample(history, { atMs: at * 1000, nodes, topics, isTruncated: false }),
     noHistory,
   );
 }
@@ -97,7 +102,7 @@ describe('the screen of rrmq top', () => {
   });
 
   it('keeps what was seen last when the cluster cannot be asked', () => {
-    const lines = topScreen(history, { ...frame, trouble: 'no node can be reached' });
+    const lines = topScreen(history, { ...frame, error: 'no node can be reached' });
     expect(lines.slice(1, 3)).toEqual(['no node can be reached', '']);
     expect(lines.join('\n')).toContain('注文');
   });

@@ -1,7 +1,7 @@
-import { describe, expect, it } from '@jest/globals';
-import { parseDuration } from '../src/duration.ts';
-import { readLines } from '../src/input.ts';
 import { Readable } from 'node:stream';
+import { describe, expect, it } from '@jest/globals';
+import { readLines } from '../src/commands/publish/input.ts';
+import { parseDuration } from '../src/units.ts';
 import { rrmq } from './shell.ts';
 
 describe('usage', () => {

@@ -1,0 +1,181 @@
+import { type ClusterView, type RrmqClient, type Topic, connect } from '@rrmq/client';
+import { Failure } from '../../failure.ts';
+import { type Io, pause } from '../../io.ts';
+import type { Context } from '../../session.ts';
+import { bar } from '../../terminal/drawing.ts';
+import { type Colors, colorsOf, pad } from '../../terminal/text.ts';
+import { formatMs, formatWhole } from '../../units.ts';
+import { Latencies } from './latencies.ts';
+import { LocalNodes } from './local-nodes.ts';
+
+export interface FailoverOptions {
+  readonly rounds: number;
+  readonly nodes: number;
+  readonly basePort: number;
+}
+
+/** Publishers, and the pause of each between two publishes: steady traffic, not a load. */
+const PUBLISHERS = 8;
+const PAUSE_MS = 2;
+
+/** Calm between two kills, in ms. */
+const CALM_MS = 500;
+
+/** The longest wait for a leader, or for a node that restarts. */
+const TIMEOUT_MS = 30_000;
+
+const POLL_MS = 20;
+
+/** `rrmq bench failover`: kills the leader of a cluster of its own, again and again, under traffic. */
+export async function benchFailover(context: Context, options: FailoverOptions): Promise<void> {
+  const { io } = context;
+  const nodes = new LocalNodes(options.nodes, options.basePort);
+  const client = connect(nodes.urls, { timeoutMs: TIMEOUT_MS });
+  try {
+    showStatus(io, `starting ${options.nodes} nodes`);
+    await untilHealthy(io, client, nodes);
+    const failovers = await new Run({ io, client, nodes }).rounds(options.rounds);
+    showStatus(io, '');
+    await reportFailovers(context, failovers);
+  } finally {
+    showStatus(io, '');
+    await nodes.end();
+    await client.close();
+  }
+}
+
+interface Parts {
+  readonly io: Io;
+  readonly client: RrmqClient;
+  readonly nodes: LocalNodes;
+}
+
+/** Traffic, and what the kills do to it. */
+class Run {
+  readonly #parts: Parts;
+  readonly #latencies = new Latencies();
+  #failed = 0;
+  #isOver = false;
+  /** Called with the time of the call of each publish that was acked. */
+  #onAck: (calledMs: number) => void = () => undefined;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  async rounds(count: number): Promise<Failovers> {
+    const { io, client } = this.#parts;
+    await client.topics.create('traffic', {}, { signal: io.stop });
+    const traffic = Array.from({ length: PUBLISHERS }, () =>
+      this.#publish(client.topic('traffic')),
+    );
+    const outagesMs: number[] = [];
+    try {
+      while (outagesMs.length < count && !io.stop.aborted) {
+        showStatus(io, `killing the leader: ${outagesMs.length + 1} of ${count}`);
+        outagesMs.push(await this.#killLeader());
+      }
+    } finally {
+      this.#isOver = true;
+      await Promise.all(traffic);
+    }
+    return { outagesMs, latencies: this.#latencies, failed: this.#failed };
+  }
+
+  async #publish(topic: Topic): Promise<void> {
+    while (!this.#isOver) {
+      const calledMs = performance.now();
+      try {
+        await topic.publish('x');
+        this.#latencies.add(performance.now() - calledMs);
+        this.#onAck(calledMs);
+      } catch {
+        this.#failed += 1;
+      }
+      await pause(PAUSE_MS, this.#parts.io.stop);
+    }
+  }
+
+  /** Resolves with the time in ms until a publish was acked that began after the death. */
+  async #killLeader(): Promise<number> {
+    const { io, client, nodes } = this.#parts;
+    const { leader } = await untilHealthy(io, client, nodes);
+    await pause(CALM_MS, io.stop);
+    const index = (leader ?? 1) - 1;
+    const killedMs = performance.now();
+    const acked = new Promise<number>((resolve) => {
+      this.#onAck = (calledMs) => {
+        if (calledMs >= killedMs) resolve(performance.now() - killedMs);
+      };
+    });
+    await nodes.kill(index);
+    const outageMs = await acked;
+    nodes.start(index);
+    return outageMs;
+  }
+}
+
+/** Waits until all nodes follow one leader: the next death must leave a majority. */
+async function untilHealthy(io: Io, client: RrmqClient, nodes: LocalNodes): Promise<ClusterView> {
+  const giveUpMs = performance.now() + TIMEOUT_MS;
+  while (performance.now() < giveUpMs) {
+    io.stop.throwIfAborted();
+    nodes.check();
+    const view = await client.cluster.status({ timeoutMs: 1000 }).catch(() => undefined);
+    const others = view?.members.filter(({ isLeader }) => !isLeader) ?? [];
+    if (view?.leader && others.every(({ live, lagEntries = 1 }) => live && lagEntries < 100)) {
+      return view;
+    }
+    await pause(POLL_MS, io.stop);
+  }
+  const next = 'see `rrmq dev`, which shows what the nodes say';
+  throw new Failure('the nodes found no leader in time', next);
+}
+
+/** Replaces the status line on a terminal; an empty text removes it. */
+function showStatus(io: Io, text: string): void {
+  if (io.isTerminal.stderr) io.stderr.write(`\r\u001b[K${text}`);
+}
+
+/** What the deaths of leaders did to those who published meanwhile. */
+interface Failovers {
+  /** From each death until a publish was acked that began after it. */
+  readonly outagesMs: readonly number[];
+  /** Latencies of all publishes. */
+  readonly latencies: Latencies;
+  readonly failed: number;
+}
+
+const BAR_WIDTH = 40;
+
+/** A bar for each death. */
+export function failoverLines(
+  { outagesMs, latencies, failed }: Failovers,
+  colors: Colors,
+): string[] {
+  if (outagesMs.length === 0) return [];
+  const sorted = outagesMs.toSorted((a, b) => a - b);
+  const worst = sorted.at(-1) ?? 0;
+  const median = sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
+  const errors = failed === 0 ? 'none failed' : `${formatWhole(failed)} failed`;
+  return [
+    ...outagesMs.map(
+      (ms, at) =>
+        `${pad(String(at + 1), 4, 'right')}  ${colors.cyan(pad(bar(ms / worst, BAR_WIDTH), BAR_WIDTH))}  ${formatMs(ms)}`,
+    ),
+    `median ${formatMs(median)}   worst ${formatMs(worst)}`,
+    `${formatWhole(latencies.count)} publishes meanwhile, ${errors}; the slowest took ${formatMs(latencies.maxMs)}`,
+  ];
+}
+
+async function reportFailovers({ io, output }: Context, failovers: Failovers): Promise<void> {
+  const { outagesMs, latencies, failed } = failovers;
+  if (output.isForPrograms) {
+    const figures = { outagesMs, publishes: latencies.count, failed, slowestMs: latencies.maxMs };
+    return output.record({ bench: 'failover', ...figures }, []);
+  }
+  const colors = colorsOf(io);
+  const title = colors.bold(`failover: the leader killed ${outagesMs.length} times`);
+  const lines = [title, 'until publishes were acked again:', ...failoverLines(failovers, colors)];
+  await output.text(`${lines.join('\n')}\n`);
+}

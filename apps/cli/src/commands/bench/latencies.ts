@@ -1,0 +1,115 @@
+import { bar } from '../../terminal/drawing.ts';
+import { type Colors, pad } from '../../terminal/text.ts';
+import { formatMs, formatWhole } from '../../units.ts';
+
+/** Buckets of one power of two: each is at most 3 % wide. */
+const STEPS = 32;
+
+/** The shortest time told apart, in ms. */
+const MS_MIN = 2 ** -10;
+
+/** Times up to 18 minutes; longer ones count as that. */
+const BUCKETS = 30 * STEPS;
+
+/** Any number of latencies in little memory; what comes out is exact to 3 %. */
+export class Latencies {
+  readonly #counts = new Uint32Array(BUCKETS);
+  #count = 0;
+  #sumMs = 0;
+  #maxMs = 0;
+
+  get count(): number {
+    return this.#count;
+  }
+
+  get meanMs(): number {
+    return this.#count === 0 ? 0 : this.#sumMs / this.#count;
+  }
+
+  /** Exact. */
+  get maxMs(): number {
+    return this.#maxMs;
+  }
+
+  add(ms: number): void {
+    const index = Math.floor(Math.log2(Math.max(MS_MIN, ms) / MS_MIN) * STEPS);
+    const bucket = Math.min(BUCKETS - 1, index);
+    this.#counts[bucket] = (this.#counts[bucket] ?? 0) + 1;
+    this.#count += 1;
+    this.#sumMs += ms;
+    this.#maxMs = Math.max(this.#maxMs, ms);
+  }
+
+  /** What `percent` % of the latencies do not exceed; 0 when there are none. */
+  percentileMs(percent: number): number {
+    const rank = Math.max(1, Math.ceil((percent / 100) * this.#count));
+    let seen = 0;
+    for (const [bucket, count] of this.#counts.entries()) {
+      seen += count;
+      if (count > 0 && seen >= rank) return Math.min(this.#maxMs, upperMs(bucket));
+    }
+    return 0;
+  }
+
+  /** How many are in each of the buckets that end at `limits` (ascending), and, last, above them. */
+  within(limits: readonly number[]): number[] {
+    const found = Array.from({ length: limits.length + 1 }, () => 0);
+    for (const [bucket, count] of this.#counts.entries()) {
+      if (count === 0) continue;
+      const middle = upperMs(bucket - 0.5);
+      const at = limits.findIndex((limit) => middle <= limit);
+      const index = at === -1 ? limits.length : at;
+      found[index] = (found[index] ?? 0) + count;
+    }
+    return found;
+  }
+}
+
+function upperMs(bucket: number): number {
+  return MS_MIN * 2 ** ((bucket + 1) / STEPS);
+}
+
+/** Where the bars of a histogram may end, in ms: round numbers, each about half as much again as the one before. */
+const LIMITS_MS = [0.01, 0.1, 1, 10, 100, 1000, 10_000, 100_000].flatMap((power) =>
+  [1, 1.5, 2, 3, 5, 7].map((step) => step * power),
+);
+
+/** A bar longer than this says no more. */
+const BAR_WIDTH_MAX = 60;
+
+/** Beside the bar: its limit, its share and its count. */
+const WORDS_WIDTH = 34;
+
+/**
+ * Latencies as bars, one for each range from the fastest to the slowest:
+ * ```text
+ *   ≤ 0.50 ms  ████████████            31.2%     12,480
+ *   ≤ 1.00 ms  ██████████████████████  58.0%     23,200
+ * ```
+ */
+export function histogramLines(
+  latencies: Latencies,
+  { columns, colors }: { readonly columns: number; readonly colors: Colors },
+): string[] {
+  const counts = latencies.within(LIMITS_MS);
+  const first = counts.findIndex((count) => count > 0);
+  if (first === -1) return [];
+  const last = counts.findLastIndex((count) => count > 0);
+  const most = Math.max(...counts);
+  const width = Math.max(8, Math.min(BAR_WIDTH_MAX, columns - WORDS_WIDTH));
+  return counts.slice(first, last + 1).map((count, at) => {
+    const limit = LIMITS_MS[first + at];
+    const label = limit === undefined ? 'more' : `≤ ${formatMs(limit)}`;
+    const share = `${((100 * count) / latencies.count).toFixed(1)}%`;
+    const drawn = colors.cyan(pad(bar(count / most, width), width));
+    return `${pad(label, 10, 'right')}  ${drawn}  ${pad(share, 6, 'right')} ${pad(formatWhole(count), 11, 'right')}`;
+  });
+}
+
+/** `p50 0.81 ms   p90 1.40 ms   p99 3.20 ms   p99.9 8.00 ms   max 21.0 ms` */
+export function percentileLine(latencies: Latencies): string {
+  const percentiles = [50, 90, 99, 99.9].map(
+    (percent) => `p${percent} ${formatMs(latencies.percentileMs(percent))}`,
+  );
+  return [...percentiles, `max ${formatMs(latencies.maxMs)}`].join('   ');
+}

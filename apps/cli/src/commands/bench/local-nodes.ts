@@ -1,0 +1,68 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Failure } from '../../failure.ts';
+import { nodeProgram } from '../dev.ts';
+
+/** Distance between a node's port for clients and the one for peers. */
+const PEER_OFFSET = 100;
+
+/** Nodes of this machine that may be killed: their data lies in a folder that goes with them. */
+export class LocalNodes {
+  readonly urls: readonly string[];
+  readonly #folder = mkdtempSync(join(tmpdir(), 'rrmq-nodes-'));
+  readonly #config = join(this.#folder, 'config.json');
+  readonly #nodes: ChildProcess[] = [];
+
+  constructor(count: number, basePort: number) {
+    const ports = Array.from({ length: count }, (_, index) => basePort + index);
+    const addresses = ports.map((port) => ({
+      ip: '127.0.0.1',
+      port,
+      internal_port: port + PEER_OFFSET,
+    }));
+    writeFileSync(this.#config, JSON.stringify({ addresses }));
+    this.urls = ports.map((port) => `http://127.0.0.1:${port}`);
+    for (const index of ports.keys()) this.start(index);
+  }
+
+  /** Starts a node, also again. It ends with us: by the IPC channel it sees when we are gone. */
+  start(index: number): void {
+    const data = join(this.#folder, `node-${index}`);
+    const args = [...nodeProgram(), this.#config, String(index), '--data-dir', data];
+    this.#nodes[index] = spawn(process.execPath, args, {
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+      cwd: this.#folder,
+      detached: true, // Ctrl-C is for us alone
+    });
+  }
+
+  /** @throws {Failure} when a node has ended that nobody has killed. */
+  check(): void {
+    const ended = this.#nodes.find(({ exitCode }) => exitCode !== null);
+    if (ended === undefined) return;
+    const isPortTaken = ended.exitCode === 3;
+    const what = isPortTaken
+      ? `one of these ports is taken: ${this.urls.join(', ')}, or ${PEER_OFFSET} above`
+      : `a node ended with exit code ${ended.exitCode}`;
+    const next = isPortTaken ? 'choose others with --base-port' : 'see `rrmq dev`, which shows why';
+    throw new Failure(what, next);
+  }
+
+  /** Kills a node as a power failure does: nothing is handed over. */
+  async kill(index: number): Promise<void> {
+    const node = this.#nodes[index];
+    if (node === undefined || node.exitCode !== null || node.signalCode !== null) return;
+    const ended = once(node, 'exit');
+    node.kill('SIGKILL');
+    await ended;
+  }
+
+  /** Ends all nodes, and removes their data. */
+  async end(): Promise<void> {
+    await Promise.all(this.#nodes.map((_node, index) => this.kill(index)));
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,171 @@
+import { randomUUID } from 'node:crypto';
+import type { Topic } from '@rrmq/client';
+import { pause } from '../../io.ts';
+import type { Session } from '../../session.ts';
+import { Progress, progressLine } from '../../terminal/progress.ts';
+import { colorsOf } from '../../terminal/text.ts';
+import { formatBytes, formatMs, formatWhole } from '../../units.ts';
+import { Latencies, histogramLines, percentileLine } from './latencies.ts';
+
+/** Messages in one publish and in one receive. */
+const BATCH = 500;
+
+/** Messages on their way at once: with more the latency would only tell how long the queue is. */
+const IN_FLIGHT_MAX = 10_000;
+
+/** How long a receive waits when nothing is there, in ms. */
+const WAIT_MS = 500;
+
+/** How long the deletion of the topic may take: a cluster that is gone must not hold up the exit. */
+const DELETE_MS = 5000;
+
+/** The options of a benchmark. */
+export interface Load {
+  readonly concurrency: number;
+  /** In ms. */
+  readonly duration: number;
+  /** Bytes of a message. */
+  readonly size: number;
+}
+
+/** `rrmq bench put`: publishes one by one, many at once. */
+export async function benchPut(session: Session, load: Load): Promise<void> {
+  const { concurrency, size } = load;
+  const body = 'x'.repeat(size);
+  const figures = await measure(session, load, 'publishing', ({ topic, isOver, record }) =>
+    inParallel(concurrency, async () => {
+      while (!isOver()) {
+        const calledMs = performance.now();
+        await topic.publish(body, session.lastCall);
+        record([calledMs]);
+      }
+    }),
+  );
+  const title = `put: ${concurrency} publishes at once, ${size} B each`;
+  const measured = 'from the call until it is on disk on a majority:';
+  await report(session, { bench: 'put', title, measured }, figures);
+}
+
+/** `rrmq bench pipeline`: producers and consumers at once, until every message was acked. */
+export async function benchPipeline(session: Session, load: Load): Promise<void> {
+  const { io, lastCall } = session;
+  const { concurrency, size } = load;
+  const filling = 'x'.repeat(Math.max(0, size - '{"atMs":1000000.000000000,"filling":""}'.length));
+  const flow = { inFlight: 0, isProducing: true };
+  const produce = async ({ topic, isOver }: Run<Stamped>): Promise<void> => {
+    while (!isOver()) {
+      if (flow.inFlight > IN_FLIGHT_MAX) {
+        await pause(1, io.stop);
+        continue;
+      }
+      const body = { atMs: performance.now(), filling };
+      const batch = Array.from({ length: BATCH }, () => ({ body }));
+      await topic.publishMany(batch, lastCall);
+      flow.inFlight += BATCH;
+    }
+  };
+  const consume = async ({ topic, record }: Run<Stamped>): Promise<void> => {
+    while (flow.isProducing || flow.inFlight > 0) {
+      const deliveries = await topic.receive({ ...lastCall, max: BATCH, waitMs: WAIT_MS });
+      record(deliveries.map(({ body }) => body.atMs));
+      await Promise.all(deliveries.map((delivery) => delivery.ack()));
+      flow.inFlight -= deliveries.length;
+    }
+  };
+  const figures = await measure<Stamped>(session, load, 'passing on', (run) =>
+    Promise.all([
+      inParallel(concurrency, () => produce(run)).finally(() => (flow.isProducing = false)),
+      inParallel(concurrency, () => consume(run)),
+    ]),
+  );
+  const title = `pipeline: ${concurrency} producers, ${concurrency} consumers, ${size} B each`;
+  const measured = 'from the publish until a consumer has it:';
+  await report(session, { bench: 'pipeline', title, measured }, figures);
+}
+
+/** A body that says when it was published. */
+interface Stamped {
+  readonly atMs: number;
+}
+
+const inParallel = (count: number, work: () => Promise<void>): Promise<unknown> =>
+  Promise.all(Array.from({ length: count }, work));
+
+interface Run<Body> {
+  readonly topic: Topic<Body>;
+  readonly isOver: () => boolean;
+  /** Counts messages that have arrived, by the times at which they were sent. */
+  readonly record: (sentMs: readonly number[]) => void;
+}
+
+interface Figures {
+  readonly seconds: number;
+  readonly bytesEach: number;
+  readonly latencies: Latencies;
+}
+
+/** Runs `work` on a temporary topic, with a bar that is full when the time is over. */
+async function measure<Body>(
+  { io, client, call }: Session,
+  { duration, size }: Load,
+  activity: string,
+  work: (run: Run<Body>) => Promise<unknown>,
+): Promise<Figures> {
+  const name = `rrmq-bench-${randomUUID().slice(0, 8)}`;
+  await client.topics.create(name, {}, call);
+  try {
+    const latencies = new Latencies();
+    using progress = new Progress(io, ({ count, seconds }, colors) => {
+      const done = `${formatWhole(count / seconds)}/s  p99 ${formatMs(latencies.percentileMs(99))}`;
+      const share = (seconds * 1000) / duration;
+      return progressLine(activity, done, { count, seconds, share }, colors);
+    });
+    const startedMs = performance.now();
+    await work({
+      topic: client.topic<Body>(name),
+      isOver: () => io.stop.aborted || performance.now() - startedMs >= duration,
+      record: (sentMs) => {
+        const nowMs = performance.now();
+        for (const ms of sentMs) latencies.add(nowMs - ms);
+        progress.step(sentMs.length);
+      },
+    });
+    return { seconds: (performance.now() - startedMs) / 1000, bytesEach: size, latencies };
+  } finally {
+    // Also after Ctrl-C. If this fails, the name of the topic says what it was.
+    await client.topics.delete(name, { timeoutMs: DELETE_MS }).catch(() => undefined);
+  }
+}
+
+/** The width of the histogram without a terminal. */
+const PIPE_COLUMNS = 80;
+
+/** A picture for people and pipes, figures for programs. */
+async function report(
+  { io, output }: Session,
+  { bench, title, measured }: Record<'bench' | 'title' | 'measured', string>,
+  { seconds, bytesEach, latencies }: Figures,
+): Promise<void> {
+  const messages = latencies.count;
+  const perSecond = Math.round(messages / seconds);
+  const { meanMs, maxMs } = latencies;
+  const [p50Ms, p90Ms, p99Ms, p999Ms] = [50, 90, 99, 99.9].map((percent) =>
+    latencies.percentileMs(percent),
+  );
+  const latency = { meanMs, p50Ms, p90Ms, p99Ms, p999Ms, maxMs };
+  if (output.isForPrograms) {
+    return output.record({ bench, messages, seconds, perSecond, bytesEach, latency }, []);
+  }
+  const colors = colorsOf(io);
+  const columns = io.isTerminal.stdout ? io.size().columns : PIPE_COLUMNS;
+  const lines = [
+    colors.bold(title),
+    `${formatWhole(messages)} messages in ${seconds.toFixed(1)} s: ` +
+      `${colors.bold(`${formatWhole(perSecond)}/s`)}, ${formatBytes(perSecond * bytesEach)}/s`,
+    '',
+    measured,
+    ...histogramLines(latencies, { columns, colors }),
+    percentileLine(latencies),
+  ];
+  await output.text(`${lines.join('\n')}\n`);
+}

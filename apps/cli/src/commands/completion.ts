@@ -1,0 +1,215 @@
+import { Argument, type Command, type Option } from 'commander';
+import type { RrmqCommand } from '../command.ts';
+import { write } from '../io.ts';
+import type { Context } from '../session.ts';
+import { onOneLine } from '../terminal/text.ts';
+
+/** Printed in index of candidates where file names fit: each shell has its own way with them. */
+const FILES = ':files';
+
+/** The hidden command that the scripts call. */
+const COMPLETE = '__complete';
+
+/** Shells write variables as templates do. */
+const $ = '$';
+
+/** What a shell runs to complete `rrmq`: the program itself says how a line can go on. */
+const SCRIPTS = {
+  bash: String.raw`# bash completion of rrmq
+_rrmq() {
+  local value rest file current="${$}{COMP_WORDS[COMP_CWORD]}"
+  COMPREPLY=()
+  while IFS=$'\t' read -r value rest; do
+    if [ "$value" = ${FILES} ]; then
+      compopt -o filenames 2>/dev/null
+      while IFS= read -r file; do COMPREPLY+=("$file"); done < <(compgen -f -- "$current")
+    else
+      COMPREPLY+=("$(printf '%q' "$value")")
+    fi
+  done < <(rrmq ${COMPLETE} -- "${$}{COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
+}
+complete -F _rrmq rrmq
+`,
+  zsh: String.raw`#compdef rrmq
+_rrmq() {
+  local line files
+  local -a found
+  while IFS= read -r line; do
+    if [[ $line == ${FILES} ]]; then
+      files=1
+    else
+      found+=("${$}{${$}{line%%$'\t'*}//:/\\:}:${$}{line#*$'\t'}")
+    fi
+  done < <(rrmq ${COMPLETE} -- "${$}{(@Q)words[2,CURRENT]}" 2>/dev/null)
+  (( $#found )) && _describe rrmq found
+  [[ -n $files ]] && _files
+}
+if [[ ${$}{funcstack[1]} == _rrmq ]]; then _rrmq "$@"; else compdef _rrmq rrmq; fi
+`,
+  fish: String.raw`# fish completion of rrmq
+function __rrmq_complete
+    set -l before (commandline -opc)
+    set -l current (commandline -ct)
+    for line in (rrmq ${COMPLETE} -- $before[2..-1] "$current" 2>/dev/null)
+        if test "$line" = ${FILES}
+            __fish_complete_path "$current"
+        else
+            echo $line
+        end
+    end
+end
+complete -c rrmq -f -a '(__rrmq_complete)'
+`,
+} as const;
+
+/** How long names of topics are waited for, in ms: a person has pressed a key. */
+const TOPICS_MS = 1000;
+
+/** Nobody reads more than that. */
+const TOPICS_MAX = 1000;
+
+/** `rrmq completion`, and the hidden command that its scripts call. */
+export function addCompletionCommands(program: RrmqCommand): void {
+  program
+    .command('completion')
+    .description('print a script that lets the shell complete commands, options and topics')
+    .addArgument(new Argument('<shell>').choices(['bash', 'zsh', 'fish']))
+    .details(`
+Examples:
+  $ rrmq completion bash >> ~/.bashrc
+  $ rrmq completion zsh >> ~/.zshrc                             behind compinit
+  $ rrmq completion fish > ~/.config/fish/completions/rrmq.fish`)
+    .run(({ output }, shell: keyof typeof SCRIPTS) => output.text(SCRIPTS[shell]));
+  program
+    .command(COMPLETE, { hidden: true })
+    .argument('[word...]')
+    .run(async (context, words: string[]) => {
+      const urls = words.indexOf('--url') + 1;
+      if (urls > 0) program.setOptionValue('url', words[urls]);
+      const { candidates, also } = complete(program, words);
+      const topics = also === 'topics' ? await topicsStartingWith(context, words.at(-1) ?? '') : [];
+      const lines = [...candidates, ...topics].map(
+        ({ value, description }) => `${onOneLine(value)}\t${onOneLine(description)}\n`,
+      );
+      await write(
+        context.io.stdout,
+        [...lines, ...(also === 'files' ? [`${FILES}\n`] : [])].join(''),
+      );
+    });
+}
+
+async function topicsStartingWith({ connect }: Context, typed: string): Promise<Candidate[]> {
+  const found: Candidate[] = [];
+  try {
+    const { client } = connect({ timeoutMs: TOPICS_MS });
+    for await (const { name, stats } of client.topics.list()) {
+      if (!name.startsWith(typed)) continue;
+      found.push({ value: name, description: `${stats.ready} ready` });
+      if (found.length === TOPICS_MAX) break;
+    }
+  } catch {
+    // Without a cluster there are none: pressing Tab must not print an error.
+  }
+  return found;
+}
+
+interface Candidate {
+  readonly value: string;
+  readonly description: string;
+}
+
+/** What may stand in state of the last word: words of the program, and what only others know. */
+interface Completion {
+  readonly candidates: readonly Candidate[];
+  /** Names of topics fit, or files. */
+  readonly also?: 'topics' | 'files' | undefined;
+}
+
+const nothing: Completion = { candidates: [] };
+
+/**
+ * Completes a command line.
+ * @param words all behind the program's name; the last one is being typed, and may be empty
+ */
+function complete(program: Command, words: readonly string[]): Completion {
+  const current = words.at(-1) ?? '';
+  const start = { command: program, operands: 0, pending: undefined, isAfterDashes: false };
+  const { command, operands, pending, isAfterDashes } = words.slice(0, -1).reduce(parseWord, start);
+  if (pending !== undefined) return withPrefix(current, valuesOf(pending));
+  if (!isAfterDashes && current.startsWith('-')) return withPrefix(current, optionsOf(command));
+  const commands = command.createHelp().visibleCommands(command);
+  if (commands.length > 0 && operands === 0) {
+    return withPrefix(current, {
+      candidates: commands.map((each) => ({
+        value: each.name(),
+        description: each.description(),
+      })),
+    });
+  }
+  return withPrefix(current, operandAt(command, operands));
+}
+
+interface ParseState {
+  readonly command: Command;
+  /** Operands given to it so far. */
+  readonly operands: number;
+  /** The option whose value comes next. */
+  readonly pending: Option | undefined;
+  /** Behind `--` there are operands only. */
+  readonly isAfterDashes: boolean;
+}
+
+function parseWord(state: ParseState, word: string): ParseState {
+  const { command, operands, pending, isAfterDashes } = state;
+  if (pending !== undefined) return { ...state, pending: undefined };
+  if (word === '--' && !isAfterDashes) return { ...state, isAfterDashes: true };
+  if (!isAfterDashes && word.startsWith('-')) {
+    const option = lineage(command)
+      .flatMap((each) => each.options)
+      .find(({ short, long }) => word === short || word === long);
+    return option?.required === true ? { ...state, pending: option } : state;
+  }
+  const next = command.commands.find((each) => each.name() === word);
+  if (operands === 0 && next !== undefined) return { ...state, command: next };
+  return { ...state, operands: operands + 1 };
+}
+
+/** Options of the program hold for all of its commands. */
+function lineage(command: Command): Command[] {
+  return command.parent === null ? [command] : [command, ...lineage(command.parent)];
+}
+
+function optionsOf(command: Command): Completion {
+  const options = lineage(command).flatMap((each) => each.createHelp().visibleOptions(each));
+  const long = options.flatMap(({ long: value, description }) =>
+    typeof value === 'string' ? [{ value, description }] : [],
+  );
+  return { candidates: [...new Map(long.map((each) => [each.value, each])).values()] };
+}
+
+function valuesOf({ argChoices, flags }: Option): Completion {
+  if (argChoices !== undefined) return choices(argChoices);
+  return byName(/<([^>]*)>/.exec(flags)?.[1] ?? '');
+}
+
+function operandAt(command: Command, index: number): Completion {
+  const all = command.registeredArguments;
+  const last = all.at(-1);
+  const operand = all[index] ?? (last?.variadic === true ? last : undefined);
+  if (operand === undefined) return nothing;
+  return operand.argChoices === undefined ? byName(operand.name()) : choices(operand.argChoices);
+}
+
+/** Arguments are named parseWord what they take: this is the one state that relies on it. */
+function byName(name: string): Completion {
+  if (/^(topic|target)$/.test(name)) return { candidates: [], also: 'topics' };
+  return /^(file|dir|handler)$/.test(name) ? { candidates: [], also: 'files' } : nothing;
+}
+
+function choices(values: readonly string[]): Completion {
+  return { candidates: values.map((value) => ({ value, description: '' })) };
+}
+
+function withPrefix(typed: string, { candidates, also }: Completion): Completion {
+  return { candidates: candidates.filter(({ value }) => value.startsWith(typed)), also };
+}

@@ -1,0 +1,200 @@
+import type { StoredMessage, Topic } from '@rrmq/client';
+import type { RrmqCommand } from '../command.ts';
+import { repeatedly, write } from '../io.ts';
+import {
+  MESSAGE_STATES,
+  type MessageRecord,
+  type MessageState,
+  recordOf,
+  recordText,
+  textOf,
+} from '../message-content.ts';
+import type { Facts } from '../output.ts';
+import type { Session } from '../session.ts';
+import { type Column, field, numeric } from '../terminal/drawing.ts';
+import { formatAge, formatWhole, parseDuration, parseWhole } from '../units.ts';
+
+interface PeekOptions {
+  readonly number: number;
+  readonly state: MessageState;
+  readonly id?: string;
+}
+
+/** `rrmq peek TOPIC` */
+export function addPeekCommand(program: RrmqCommand): void {
+  program
+    .command('peek')
+    .description('show messages of a topic without taking them')
+    .argument('<topic>')
+    .option('-n, --number <n>', 'at most so many', parseWhole(1, 1e12), 10)
+    .choice('--state <state>', 'those that are in this state', MESSAGE_STATES, 'ready')
+    .option('--id <id>', 'this message alone, with all that has become of it')
+    .details(`
+The oldest come first. On a terminal each message takes one line; into a pipe
+goes its content alone.
+
+Examples:
+  $ rrmq peek orders
+  $ rrmq peek orders --state delayed -n 100
+  $ rrmq peek orders --id 7-1041
+  $ rrmq peek orders -n 1000000 -o jsonl > orders.jsonl`)
+    .runConnected(async (session, topic: string, options: PeekOptions) =>
+      options.id === undefined
+        ? peek(session, topic, options)
+        : showMessage(session, topic, options.id),
+    );
+}
+
+/** Messages of one state, oldest first. */
+export async function peek(session: Session, topic: string, options: PeekOptions): Promise<void> {
+  const { state, number } = options;
+  const { client, output, call } = session;
+  const found = client.topic(topic).peek({ ...call, state });
+  if (output.isTable) {
+    const rows: StoredMessage[] = [];
+    for await (const message of take(found, number)) rows.push(message);
+    if (rows.length === 0) return output.note(`${topic} has no ${state} messages`);
+    return output.records(rows, state === 'dead' ? deadColumns : columns);
+  }
+  // Written as they come: a million of them need no memory.
+  const list = output.messages<MessageRecord<StoredMessage>>(recordText);
+  try {
+    for await (const message of take(found, number)) await list.add(recordOf(message));
+  } finally {
+    await list.end();
+  }
+}
+
+async function* take<Item>(items: AsyncIterable<Item>, count: number): AsyncGenerator<Item> {
+  let left = count;
+  for await (const item of items) {
+    yield item;
+    left -= 1;
+    if (left === 0) return;
+  }
+}
+
+const ageOf = (time: string): string => formatAge(Date.now() - Date.parse(time));
+
+const idColumn: Column<StoredMessage> = { ...field('id'), isWhole: true };
+const bodyColumn: Column<StoredMessage> = { title: 'body', text: ({ body }) => textOf(body) };
+const failuresColumn: Column<StoredMessage> = {
+  ...numeric('failures'),
+  color: ({ failures }) => failures > 0 && 'yellow',
+};
+
+const columns: readonly Column<StoredMessage>[] = [
+  idColumn,
+  { title: 'age', text: ({ publishedAt }) => ageOf(publishedAt), align: 'right' },
+  failuresColumn,
+  field('key'),
+  bodyColumn,
+];
+
+const deadColumns: readonly Column<StoredMessage>[] = [
+  idColumn,
+  { title: 'died', text: ({ death }) => (death ? ageOf(death.at) : '-'), align: 'right' },
+  {
+    title: 'why',
+    text: ({ death, history }) => history.at(-1)?.reason || death?.reason || '-',
+    color: () => 'red',
+  },
+  failuresColumn,
+  bodyColumn,
+];
+
+/** Shows one message with all that is known of it; for a person its content comes last, as it is. */
+export async function showMessage(session: Session, topic: string, id: string): Promise<void> {
+  const { client, output, call } = session;
+  const message = await client.topic(topic).message(id, call);
+  await output.facts(recordOf(message), ['message', message.id], factsOf(message));
+  if (!output.isForPeople) return;
+  const content = output.messages<string>((text) => text);
+  await content.add(`\n${textOf(message.body)}`);
+}
+
+function factsOf(message: StoredMessage): Facts {
+  const { state, until, death, history, attributes } = message;
+  return [
+    ['state', until === undefined ? state : `${state} until ${until}`],
+    ['published', message.publishedAt],
+    ['expires', message.expiresAt],
+    ['deliveries', String(message.deliveries)],
+    ['failures', String(message.failures)],
+    ['died', death && `${death.at} of ${death.reason}`],
+    ['key', message.key],
+    ['priority', String(message.priority)],
+    ['dedup id', message.dedupId],
+    ['content type', message.contentType],
+    ...Object.entries(attributes).map(([name, value]) => [`attribute ${name}`, value] as const),
+    ...history.map(
+      ({ at, kind, reason }) => [kind, reason === '' ? at : `${at} ${reason}`] as const,
+    ),
+  ];
+}
+
+interface TailOptions {
+  readonly number: number;
+  readonly interval: number;
+}
+
+/** `rrmq tail TOPIC` */
+export function addTailCommand(program: RrmqCommand): void {
+  program
+    .command('tail')
+    .description('follow what is published to a topic, without taking anything')
+    .argument('<topic>')
+    .option('-n, --number <n>', 'begin with the last so many', parseWhole(0, 1e6), 10)
+    .option('--interval <duration>', 'between two looks (default: 500ms)', parseDuration, 500)
+    .details(`
+Runs until stopped. Consumers take their messages as if nobody looked on; what
+they finish between two looks cannot be shown, and is counted on standard error.
+
+Examples:
+  $ rrmq tail orders
+  $ rrmq tail orders -n 0 -o jsonl | jq .key`)
+    .runConnected(tail);
+}
+
+async function tail(session: Session, name: string, options: TailOptions): Promise<void> {
+  const { io, client, output, call } = session;
+  const first = await client.topics.get(name, call);
+  let number = first.number;
+  // Sequences are given without gaps, so the count of what was published is the last one.
+  let through = Math.max(0, first.stats.published - options.number);
+  const list = output.messages<MessageRecord<StoredMessage>>(recordText, headOf);
+  await repeatedly(io, options.interval, async () => {
+    const info = await client.topics.get(name, call);
+    if (info.number !== number) [number, through] = [info.number, 0]; // deleted, and created anew
+    const last = info.stats.published;
+    if (last === through) return;
+    const found = await messagesBetween(session, client.topic(name), { after: through, last });
+    for (const message of found) await list.add(recordOf(message));
+    const gone = last - through - found.length;
+    through = last;
+    if (gone > 0)
+      await write(io.stderr, `(${formatWhole(gone)} were gone before they could be shown)\n`);
+  });
+}
+
+/** `04:31:07 7-1041 customer-7` */
+function headOf({ publishedAt, id, key }: MessageRecord<StoredMessage>): string {
+  const time = new Date(publishedAt).toTimeString().slice(0, 8);
+  return key === undefined ? `${time} ${id}` : `${time} ${id} ${key}`;
+}
+
+/** The messages of a range in any state, by sequence. One that changes its state between two of these calls may be seen in both. */
+async function messagesBetween(
+  { call }: Session,
+  topic: Topic,
+  { after, last }: { readonly after: number; readonly last: number },
+): Promise<StoredMessage[]> {
+  const found = new Map<number, StoredMessage>();
+  for (const state of MESSAGE_STATES) {
+    for await (const message of topic.peek({ ...call, state, after })) {
+      if (message.sequence > last) break;
+      found.set(message.sequence, message);
+    }
+  }
+  return [...found.values()].toSorted((a, b) => a.sequence - b.sequence);
+}

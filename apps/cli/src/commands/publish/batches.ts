@@ -1,0 +1,149 @@
+import { type NewMessage, RrmqError } from '@rrmq/client';
+import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import { Failure, exitCodes, toFailure } from '../../failure.ts';
+import type { Session } from '../../session.ts';
+import { Progress, counting } from '../../terminal/progress.ts';
+import { formatWhole } from '../../units.ts';
+import type { Source } from './source.ts';
+
+/** Publishes all messages in order; stops at the first that fails, and says how far it got. */
+export async function publishAll(
+  session: Session,
+  topic: string,
+  source: Source,
+  skipped: number,
+): Promise<void> {
+  const { io, output } = session;
+  const progress = new Progress(io, counting('published', source.share));
+  const startedMs = performance.now();
+  let error: unknown;
+  try {
+    for await (const batch of batchesOf(source.messages)) {
+      await publishBatch(session, topic, batch, progress);
+      if (io.stop.aborted) break;
+    }
+  } catch (thrown) {
+    error = thrown;
+  }
+  progress.end();
+  const through = skipped + progress.count;
+  const resume = `published before: ${formatWhole(through)}; go on with --skip ${through}`;
+  if (error !== undefined) {
+    if (through === 0) throw error;
+    const { message, next, exitCode } = toFailure(error);
+    throw new Failure(message, `${resume}; ${next}`, exitCode);
+  }
+  if (io.stop.aborted) {
+    const next = through === 0 ? 'run it again' : resume;
+    throw new Failure('stopped before all was published', next, exitCodes.interrupted);
+  }
+  const seconds = (performance.now() - startedMs) / 1000;
+  const rate = seconds > 1 ? ` in ${seconds.toFixed(1)} s` : '';
+  await output.note(`published ${formatWhole(progress.count)} to ${topic}${rate}`);
+}
+
+/** One refused message fails its whole batch, which is then halved until that message is alone. */
+async function publishBatch(
+  session: Session,
+  topic: string,
+  batch: readonly NewMessage[],
+  progress: Progress,
+): Promise<void> {
+  try {
+    await session.client.topic(topic).publishMany(batch, session.lastCall);
+    progress.step(batch.length);
+  } catch (error) {
+    if (batch.length === 1 || !isOfOneMessage(error)) throw error;
+    const middle = Math.ceil(batch.length / 2);
+    await publishBatch(session, topic, batch.slice(0, middle), progress);
+    await publishBatch(session, topic, batch.slice(middle), progress);
+  }
+}
+
+function isOfOneMessage(error: unknown): boolean {
+  if (!(error instanceof RrmqError) || error.outcome !== 'none') return false;
+  return ['invalid-body', 'message-too-large', 'body-too-large'].includes(error.code);
+}
+
+/** Bytes of one batch, roughly: large enough to be fast, and small enough that progress is seen. */
+const BATCH_BYTES = 1024 * 1024;
+
+/**
+ * Messages as they go out, in order: whatever has come while the last batch was under way is the next one. So a slow
+ * input is published at once, message by message, and a fast one in batches. Not more than one batch waits in memory.
+ */
+export async function* batchesOf(
+  messages: AsyncIterable<NewMessage>,
+): AsyncGenerator<NewMessage[]> {
+  const next = new NextBatch();
+  const reading = fill(next, messages);
+  reading.catch(() => undefined);
+  try {
+    for (;;) {
+      const batch = await next.take();
+      if (batch.length === 0) break;
+      yield batch;
+    }
+    await reading; // an error in the input is thrown once all before it is published
+  } finally {
+    next.end();
+  }
+}
+
+async function fill(next: NextBatch, messages: AsyncIterable<NewMessage>): Promise<void> {
+  try {
+    for await (const message of messages) {
+      if (!(await next.add(message))) return;
+    }
+  } finally {
+    next.end();
+  }
+}
+
+/** The batch that the reader fills and the sender takes; at most one of them waits. */
+class NextBatch {
+  #batch: NewMessage[] = [];
+  #bytes = 0;
+  #isOver = false;
+  #wake: () => void = () => undefined;
+
+  /** Waits for room. `false`: nobody takes any more. */
+  async add(message: NewMessage): Promise<boolean> {
+    const size = sizeOf(message);
+    const hasRoom = (): boolean =>
+      this.#batch.length < MESSAGES_PER_CALL_MAX &&
+      (this.#batch.length === 0 || this.#bytes + size <= BATCH_BYTES);
+    while (!this.#isOver && !hasRoom()) await this.#change();
+    if (this.#isOver) return false;
+    this.#batch.push(message);
+    this.#bytes += size;
+    this.#wake();
+    return true;
+  }
+
+  /** Waits for a message. `[]`: no more come. */
+  async take(): Promise<NewMessage[]> {
+    while (!this.#isOver && this.#batch.length === 0) await this.#change();
+    const batch = this.#batch;
+    this.#batch = [];
+    this.#bytes = 0;
+    this.#wake();
+    return batch;
+  }
+
+  end(): void {
+    this.#isOver = true;
+    this.#wake();
+  }
+
+  #change(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+}
+
+function sizeOf({ body }: NewMessage): number {
+  if (typeof body === 'string' || body instanceof Uint8Array) return body.length;
+  return JSON.stringify(body).length;
+}

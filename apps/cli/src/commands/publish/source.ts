@@ -1,0 +1,187 @@
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import type { NewMessage } from '@rrmq/client';
+import { findJsonError } from '@rrmq/contract';
+import { Failure, exitCodes, usageFailure } from '../../failure.ts';
+import { type Io, reasonOf, toBytes, tryWrite } from '../../io.ts';
+import { contentOf, isJson, jsonOf } from '../../message-content.ts';
+import { readAll, readBytes, readLines } from './input.ts';
+
+const JSON_TYPE = 'application/json';
+
+const ONE_A_LINE =
+  "write each message on one line, with jq -c . for example, or jq -c '.[]' for a list";
+
+/** How input becomes messages. */
+export type Format = 'whole' | 'bytes' | 'lines' | 'jsonl' | 'messages';
+
+/** Messages and how far their reading is. */
+export interface Source {
+  readonly messages: AsyncIterable<NewMessage>;
+  /** From 0 to 1; `undefined` when nobody knows how much comes. */
+  readonly share: () => number | undefined;
+}
+
+export interface SourceOptions {
+  readonly format: Format;
+  /** Default: standard input. */
+  readonly file?: string | undefined;
+  /** Content type of a message that is read as bytes. */
+  readonly contentType?: string | undefined;
+}
+
+/** Messages that stand in the command line. */
+export function fromArguments(io: Io, texts: readonly string[]): Source {
+  const messages = (async function* messagesOf() {
+    const toMessage = textParser(io);
+    for (const [at, text] of texts.entries()) {
+      // `"$(cat file)"` brings the byte order mark of the file along.
+      yield toMessage(text.replace(/^\uFEFF/, ''), `message ${at + 1}`);
+    }
+  })();
+  return { messages, share: () => undefined };
+}
+
+/** Messages of a file, or of standard input. */
+export async function fromInput(io: Io, options: SourceOptions): Promise<Source> {
+  const { file, format } = options;
+  const total = file === undefined ? io.stdinBytes : await sizeOf(file);
+  let read = 0;
+  const input = file === undefined ? io.stdin : createReadStream(file);
+  const counted = (async function* count() {
+    try {
+      for await (const chunk of input) {
+        const bytes = toBytes(chunk);
+        read += bytes.length;
+        yield bytes;
+      }
+    } catch (error) {
+      if (file !== undefined) throw unreadable(file, error);
+      if (!io.stop.aborted) throw error;
+    }
+  })();
+  if (file === undefined) await prompt(io, format);
+  return {
+    messages: parse(counted, io, options),
+    share: () => (total === undefined || total === 0 ? undefined : read / total),
+  };
+}
+
+/** Says on a terminal what input is expected. */
+async function prompt(io: Io, format: Format): Promise<void> {
+  if (!io.isTerminal.stdin) return;
+  const isOne = format === 'whole' || format === 'bytes';
+  const what = isOne
+    ? 'one message from standard input'
+    : 'messages from standard input, one a line';
+  await tryWrite(io.stderr, `reading ${what}, to its end (Ctrl-D)\n`);
+}
+
+async function* parse(
+  input: AsyncIterable<Buffer>,
+  io: Io,
+  { format, file, contentType }: SourceOptions,
+): AsyncGenerator<NewMessage> {
+  if (format === 'bytes' && contentType !== JSON_TYPE) {
+    yield { body: await readBytes(input), contentType };
+    return;
+  }
+  const toMessage = textParser(io);
+  if (format === 'whole' || format === 'bytes') {
+    const text = await readAll(input);
+    if (text === '' && io.stop.aborted) return;
+    if (text === '') throw emptyInput(file);
+    const isNamedJson = file !== undefined && /\.(?:json|jsonl|ndjson)$/i.test(file);
+    if ((isNamedJson || format === 'bytes') && !isJson(text)) throw noJson(text, file);
+    yield format === 'bytes' ? jsonOf(text) : toMessage(text, 'the input');
+    return;
+  }
+  let number = 0;
+  for await (const line of readLines(input)) {
+    number += 1;
+    if (format === 'lines') yield toMessage(line, `line ${number}`);
+    else if (line.trim() === '') continue;
+    else if (!isJson(line)) throw noJsonLine(line, number);
+    else yield format === 'jsonl' ? jsonOf(line) : parseRecord(line, number);
+  }
+}
+
+/**
+ * An object, or a list of them; also with other quotes than those of JSON, or none, as shells of Windows take them away.
+ * For text without white space before it: to pass over that here, too, would take seconds when there is much of it.
+ */
+const LIKE_JSON = /^'?\[?\s*\{\s*(?:["'“][^"'”]*["'”]|[\w$-]+)\s*:/;
+
+/** Turns texts into messages, and warns once about a text that looks like JSON and is not. */
+function textParser(io: Io): (text: string, what: string) => NewMessage {
+  let hasWarned = false;
+  return (text, what) => {
+    const content = contentOf(text);
+    if (content.body === text && !hasWarned && LIKE_JSON.test(text.trimStart())) {
+      hasWarned = true;
+      const { line, column, why } = findJsonError(text);
+      const clear = io.isTerminal.stderr ? '\r\u001b[K' : ''; // progress may stand there
+      io.stderr.write(
+        `${clear}warning: ${what} is published as text: it is not JSON from line ${line}, column ${column} on: ${why}\n`,
+      );
+    }
+    return content;
+  };
+}
+
+function emptyInput(file: string | undefined): Failure {
+  if (file !== undefined) return usageFailure(`${file} is empty`, 'name a file with a message');
+  return usageFailure(
+    'standard input is empty',
+    "give the message as an argument or by a pipe; '' as an argument is an empty one",
+  );
+}
+
+/** The refusal of input that was to be JSON as a whole. */
+function noJson(text: string, file = 'the input'): Failure {
+  const { line, column, why } = findJsonError(text);
+  const what = `${file} is not JSON from line ${line}, column ${column} on: ${why}`;
+  const next =
+    'correct it, add --jsonl if each line is a message, or publish text by standard input';
+  return new Failure(what, next);
+}
+
+function noJsonLine(line: string, number: number): Failure {
+  const { column, why } = findJsonError(line);
+  const goesOn = /^\s*[[{]/.test(line) && column > line.length;
+  const next = goesOn ? ONE_A_LINE : 'correct it, or publish lines as text with --lines';
+  const what = `line ${number} is not JSON from column ${column} on: ${why}`;
+  return new Failure(what, next);
+}
+
+/** The fields that are published again; id, times and counts belong to the original. */
+const fields = ['key', 'priority', 'delayMs', 'deliverAt', 'ttlMs', 'dedupId', 'attributes'];
+
+/** A line that is a message with its fields, as `-o jsonl` prints it. */
+function parseRecord(line: string, number: number): NewMessage {
+  const message = JSON.parse(line) as Record<string, unknown> | null;
+  const { body, bodyBase64, contentType } = message ?? {};
+  if (message === null || (body === undefined) === (typeof bodyBase64 !== 'string')) {
+    throw new Failure(
+      `line ${number} is no message: an object with body or bodyBase64`,
+      Array.isArray(message) ? ONE_A_LINE : 'publish lines of other JSON with --jsonl',
+    );
+  }
+  // The node checks them, and says which one is wrong.
+  const kept = Object.fromEntries(fields.map((field) => [field, message[field]]));
+  if (typeof bodyBase64 !== 'string') return { ...kept, body };
+  const type = typeof contentType === 'string' ? { contentType } : {};
+  return { ...kept, ...type, body: Buffer.from(bodyBase64, 'base64') };
+}
+
+async function sizeOf(file: string): Promise<number | undefined> {
+  const found = await stat(file).catch((error: unknown) => {
+    throw unreadable(file, error);
+  });
+  return found.isFile() ? found.size : undefined;
+}
+
+function unreadable(file: string, error: unknown): Failure {
+  const what = `cannot read ${file}: ${reasonOf(error)}`;
+  return new Failure(what, 'name a file that you may read', exitCodes.usage);
+}

@@ -1,0 +1,136 @@
+import { createInterface } from 'node:readline/promises';
+import type { RrmqCommand } from '../command.ts';
+import { Failure, usageFailure } from '../failure.ts';
+import { type Io, pause } from '../io.ts';
+import { MESSAGE_STATES, type MessageState } from '../message-content.ts';
+import type { Session } from '../session.ts';
+import { field } from '../terminal/drawing.ts';
+import { Progress, countingTo } from '../terminal/progress.ts';
+import { onOneLine } from '../terminal/text.ts';
+import { formatWhole, parseLongDuration } from '../units.ts';
+
+interface DestroyOptions {
+  readonly yes?: true;
+  readonly dryRun?: true;
+}
+
+/** `rrmq topic delete` */
+export function addDelete(topic: RrmqCommand): void {
+  topic
+    .command('delete')
+    .description('delete topics with all that is in them')
+    .argument('<topic...>')
+    .option('--yes', 'do not ask')
+    .option('--dry-run', 'say what would be lost, and do nothing')
+    .details(`
+Examples:
+  $ rrmq topic delete orders
+  $ rrmq topic delete orders invoices --yes
+  $ rrmq topic delete orders --dry-run`)
+    .runConnected(async (session, names: string[], options: DestroyOptions) => {
+      for (const name of names) await deleteOne(session, name, options);
+    });
+}
+
+async function deleteOne(session: Session, name: string, options: DestroyOptions): Promise<void> {
+  const { io, client, output, call } = session;
+  const { yes, dryRun } = options;
+  const found = await client.topics.get(name, call);
+  const would = await client.topics.delete(name, { ...call, ifMatch: found, dryRun: true });
+  const what = `${name} with ${formatWhole(would.messages)} messages`;
+  if (!dryRun && !yes) await confirm(io, `delete ${what}?`);
+  // Only the topic that was confirmed is deleted: not a new topic of this name, nor one with other settings.
+  const gone = dryRun ? would : await client.topics.delete(name, { ...call, ifMatch: found });
+  // The answer that said how many may have been lost.
+  const messages = Number.isNaN(gone.messages) ? would.messages : gone.messages;
+  if (output.isForPeople) return output.note(`${dryRun ? 'would delete' : 'deleted'} ${what}`);
+  return output.record({ topic: name, messages }, [field('topic'), field('messages')]);
+}
+
+/** `rrmq topic purge` */
+export function addPurge(topic: RrmqCommand): void {
+  const command = topic
+    .command('purge')
+    .description('discard messages of a topic; the topic stays')
+    .argument('<topic>')
+    .choice('--state <state>', 'only those that are in this state', MESSAGE_STATES);
+  addPurgeOptions(command)
+    .details(`
+Without --state all messages go, dead letters too. Ends when all is done; Ctrl-C
+ends the waiting, the purge goes on.
+
+Examples:
+  $ rrmq topic purge orders
+  $ rrmq topic purge orders --state ready --older-than 1d --dry-run`)
+    .runConnected(purge);
+}
+
+export function addPurgeOptions(command: RrmqCommand): RrmqCommand {
+  return command
+    .option('--older-than <duration>', 'only those published so long ago', parseLongDuration)
+    .option('--yes', 'do not ask')
+    .option('--dry-run', 'say how many it would be, and discard none');
+}
+
+export interface PurgeOptions extends DestroyOptions {
+  readonly state?: MessageState;
+  readonly olderThan?: number;
+}
+
+/** How often a running purge or redrive is polled. */
+export const POLL_MS = 200;
+
+/** Counts, asks, discards, and waits until all is gone. */
+export async function purge(session: Session, topic: string, options: PurgeOptions): Promise<void> {
+  const { io, client, output, call } = session;
+  const { state, olderThan: olderThanMs, yes, dryRun } = options;
+  const which = {
+    ...(state === undefined ? {} : { state }),
+    ...(olderThanMs === undefined ? {} : { olderThanMs }),
+  };
+  const would = await client.topics.purge(topic, { ...call, ...which, dryRun: true });
+  const what = `${would.goesOn ? 'more than ' : ''}${formatWhole(would.purged)} messages of ${topic}`;
+  if (!dryRun && !yes) await confirm(io, `discard ${what}?`);
+  const purged = dryRun ? would.purged : await discard(session, topic, which, would.purged);
+  if (output.isForPeople) {
+    return output.note(
+      dryRun ? `would discard ${what}` : `discarded ${formatWhole(purged)} messages of ${topic}`,
+    );
+  }
+  return output.record({ topic, purged }, [field('purged')]);
+}
+
+/** Resolves to the number of messages discarded. */
+async function discard(session: Session, topic: string, which: object, total: number) {
+  const { io, client, call } = session;
+  const before = (await client.topics.get(topic, call)).stats.discarded.purged;
+  using progress = new Progress(io, countingTo('discarded', total));
+  const { purged, goesOn } = await client.topics.purge(topic, { ...call, ...which });
+  if (!goesOn) return purged;
+  for (;;) {
+    const { stats, purge: going } = await client.topics.get(topic, call);
+    progress.reach(stats.discarded.purged - before);
+    if (going === undefined) return stats.discarded.purged - before;
+    await pause(POLL_MS, io.stop);
+  }
+}
+
+/**
+ * Asks before something is destroyed.
+ * @throws {Failure} when the answer is no, and without a person to ask.
+ */
+async function confirm(io: Io, question: string): Promise<void> {
+  if (!io.isTerminal.stdin || !io.isTerminal.stderr) {
+    throw usageFailure('this destroys messages, and nobody can be asked', 'pass --yes to do it');
+  }
+  const lines = createInterface({ input: io.stdin, output: io.stderr, terminal: false });
+  try {
+    const answer = await lines.question(`${onOneLine(question)} [y/N] `, { signal: io.stop });
+    if (/^y(es)?$/i.test(answer.trim())) return;
+  } catch {
+    // Ctrl-C, Ctrl-D
+  } finally {
+    lines.close();
+  }
+  throw new Failure('nothing was changed', 'answer y, or pass --yes');
+}

@@ -1,0 +1,182 @@
+import type { ClusterView, MemberView, NodeReport, RrmqError } from '@rrmq/client';
+import { Option } from 'commander';
+import type { RrmqCommand } from '../command.ts';
+import { Failure, exitCodes, nextStepAfter } from '../failure.ts';
+import { reasonOf, repeatedly } from '../io.ts';
+import type { Session } from '../session.ts';
+import { type Column, field, numeric } from '../terminal/drawing.ts';
+import { parseDuration } from '../units.ts';
+
+/** A node as `rrmq status` shows it. */
+interface NodeRow {
+  /** Its id in the cluster; `null` when it did not say. */
+  readonly node: number | null;
+  readonly url: string;
+  readonly reachable: boolean;
+  readonly role: string | null;
+  readonly term: number | null;
+  readonly latencyMs: number | null;
+  readonly error: string | null;
+}
+
+/** What the nodes said. */
+interface Poll {
+  readonly rows: readonly NodeRow[];
+  /** Why nodes said nothing; the one that helps most is first. */
+  readonly errors: readonly RrmqError[];
+  /** The leader, by what a node said. */
+  readonly leader: MemberView | undefined;
+}
+
+export interface WatchOptions {
+  readonly watch?: true;
+  readonly interval: number;
+}
+
+export const watchOption = new Option('--watch', 'show it again and again, until stopped');
+export const intervalOption = new Option('--interval <duration>', 'between two looks of --watch')
+  .argParser(parseDuration)
+  .default(1000, '1s');
+
+/** `rrmq status` */
+export function addStatusCommand(program: RrmqCommand): void {
+  program
+    .command('status')
+    .description('show the role and term of every node')
+    .addOption(watchOption)
+    .addOption(intervalOption)
+    .details(`
+Shows the nodes named by --url, and the other members of their cluster. Exits
+with 4 when no node answers, or when no leader can be reached.
+
+Examples:
+  $ rrmq status
+  $ rrmq status --watch --interval 500ms
+  $ rrmq status -o json | jq -r '.[] | select(.role == "Leader").url'`)
+    .runConnected(async (session, options: WatchOptions) =>
+      options.watch === true ? watch(session, options.interval) : showOnce(session),
+    );
+}
+
+async function showOnce(session: Session): Promise<void> {
+  const { rows, errors, leader } = await poll(session);
+  await session.output.records(rows, columns);
+  const [error] = errors;
+  if (error !== undefined && !rows.some(({ reachable }) => reachable)) {
+    const what = `no node can be reached: ${error.reason}`;
+    throw new Failure(what, nextStepAfter(error), exitCodes.unavailable);
+  }
+  if (rows.some(({ role }) => role === 'Leader')) return;
+  if (leader !== undefined) {
+    const what = `the leader, node ${leader.id} at ${leader.url}, cannot be reached from here`;
+    throw new Failure(what, 'check the way to it, or wait for an election', exitCodes.unavailable);
+  }
+  const next =
+    'name all nodes with --url, or wait for an election: it needs a majority of all nodes';
+  throw new Failure('none of the nodes asked leads', next, exitCodes.unavailable);
+}
+
+async function watch(session: Session, intervalMs: number): Promise<void> {
+  const { output, io } = session;
+  await repeatedly(io, intervalMs, async () => {
+    const { rows } = await poll(session);
+    if (io.stop.aborted) return;
+    await output.clear();
+    await output.records(rows, columns);
+  });
+}
+
+async function poll(session: Session): Promise<Poll> {
+  const reports = await reportsOf(session);
+  const views = await Promise.all(
+    reports.map(async ({ url, reachable }) => (reachable ? viewFrom(session, url) : undefined)),
+  );
+  const named = reports.map((report, i) => toRow(report, views[i]?.node ?? null));
+  const errors = reports
+    .flatMap((report) => (report.reachable ? [] : [report.error]))
+    .toSorted((a, b) => Number(a.retryable) - Number(b.retryable));
+  const members = membersBy(views);
+  const others = await Promise.all(
+    othersThan(named, members).map((member) => memberRow(session, member)),
+  );
+  return { rows: [...named, ...others], errors, leader: members.find(({ isLeader }) => isLeader) };
+}
+
+/** The members by the newest view that has a leader: a node that was removed, or is cut off, knows none. */
+function membersBy(views: readonly (ClusterView | undefined)[]): readonly MemberView[] {
+  const [newest] = views
+    .filter((view) => view !== undefined)
+    .toSorted((a, b) => Number(b.leader !== null) - Number(a.leader !== null) || b.term - a.term);
+  return newest?.members ?? [];
+}
+
+/** Members that `--url` does not name, if they use one of its protocols: a token meant for https must not go by http. */
+function othersThan(named: readonly NodeRow[], members: readonly MemberView[]): MemberView[] {
+  const protocols = named.map(({ url }) => new URL(url).protocol);
+  return members
+    .filter(({ id, url }) => !named.some((row) => row.node === id || row.url === url))
+    .filter(({ url }) => URL.canParse(url) && protocols.includes(new URL(url).protocol));
+}
+
+/** Asks twice: the latency of the first answer includes connecting. */
+async function reportsOf({ client, call }: Session): Promise<NodeReport[]> {
+  const first = await client.status(call);
+  return first.every(({ reachable }) => reachable) ? client.status(call) : first;
+}
+
+/** How the node sees the cluster; `undefined` when it cannot say, as nodes of earlier versions. */
+async function viewFrom({ client, call }: Session, url: string): Promise<ClusterView | undefined> {
+  return client.cluster.status({ ...call, from: url }).catch(() => undefined);
+}
+
+/** Roles of a cluster view in the words that the reports of other nodes have. */
+const ROLES = {
+  leader: 'Leader',
+  follower: 'Follower',
+  candidate: 'Candidate',
+  'pre-candidate': 'Follower',
+} as const;
+
+async function memberRow({ client, call }: Session, { id, url }: MemberView): Promise<NodeRow> {
+  const startedMs = performance.now();
+  try {
+    const { role, term } = await client.cluster.status({ ...call, from: url });
+    return answered(id, { url, role: ROLES[role], term, latencyMs: performance.now() - startedMs });
+  } catch (error) {
+    return unreachable(id, url, reasonOf(error));
+  }
+}
+
+function toRow(report: NodeReport, node: number | null): NodeRow {
+  return report.reachable
+    ? answered(node, report)
+    : unreachable(node, report.url, report.error.reason);
+}
+
+type Answer = Pick<NodeRow, 'url' | 'role' | 'term'> & { readonly latencyMs: number };
+
+function answered(node: number | null, { url, role, term, latencyMs: ms }: Answer): NodeRow {
+  const latencyMs = Math.round(ms * 10) / 10;
+  return { node, url, reachable: true, role, term, latencyMs, error: null };
+}
+
+function unreachable(node: number | null, url: string, error: string): NodeRow {
+  return { node, url, reachable: false, role: null, term: null, latencyMs: null, error };
+}
+
+const columns: readonly Column<NodeRow>[] = [
+  numeric('node'),
+  { ...field('url'), isWhole: true },
+  { ...field('role'), color: ({ role }) => role === 'Leader' && 'green' },
+  numeric('term'),
+  {
+    title: 'state',
+    text: ({ reachable }) => (reachable ? 'reachable' : 'unreachable'),
+    color: ({ reachable }) => !reachable && 'red',
+  },
+  {
+    title: 'latency',
+    text: ({ latencyMs }) => (latencyMs === null ? '-' : `${latencyMs.toFixed(1)} ms`),
+    align: 'right',
+  },
+];

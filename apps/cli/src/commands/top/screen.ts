@@ -1,0 +1,170 @@
+import type { MessageState } from '../../message-content.ts';
+import { type Column, field, gridLines, numeric, sparkline } from '../../terminal/drawing.ts';
+import { type Colors, fit, onOneLine, widthOf } from '../../terminal/text.ts';
+import { formatBytes, formatCount, formatMs, formatWhole } from '../../units.ts';
+import {
+  type History,
+  type NodeSample,
+  type Sample,
+  type TopicSample,
+  ratesOf,
+} from './samples.ts';
+
+/** What topics can be sorted by, in the order in which a key goes through them. */
+export const topicOrders = ['busiest', 'deepest', 'name', 'oldest'] as const;
+
+type TopicOrder = (typeof topicOrders)[number];
+
+/** What the person chose, and what the terminal offers. */
+export interface Frame {
+  readonly columns: number;
+  /** `undefined`: as many lines as it takes. */
+  readonly rows: number | undefined;
+  readonly colors: Colors;
+  readonly order: TopicOrder;
+  /** Topics passed over at the top. */
+  readonly offset: number;
+  /** Why the last sample failed; what is shown is older. */
+  readonly error?: string | undefined;
+  /** The last line, of the keys that do something. */
+  readonly keys?: string | undefined;
+}
+
+/** The whole screen of `rrmq top` as lines; never more than the terminal shows. */
+export function topScreen(history: History, frame: Frame): string[] {
+  const { columns, rows, colors, error, keys } = frame;
+  const { last } = history;
+  const errors = error === undefined ? [] : [colors.red(fit(onOneLine(error), columns))];
+  const foot = keys === undefined ? [] : ['', colors.dim(fit(keys, columns))];
+  if (last === undefined) return [...errors, ...foot];
+  const head = [summary(history, last, frame), ...errors, '', ...nodeLines(last, frame), ''];
+  const room = rows === undefined ? undefined : Math.max(1, rows - head.length - foot.length);
+  const lines = [...head, ...topicLines(history, last, { ...frame, rows: room }), ...foot];
+  return rows === undefined ? lines : lines.slice(0, rows);
+}
+
+function summary(history: History, { nodes, topics }: Sample, { colors, columns }: Frame): string {
+  const leader = nodes.find(({ role }) => role === 'leader');
+  const sum = (count: (topic: TopicSample) => number): number =>
+    topics.reduce((total, topic) => total + count(topic), 0);
+  const now = (kind: 'published' | 'acked'): string =>
+    `${formatCount(sum((topic) => ratesOf(history, topic)[kind].at(-1) ?? 0))}/s ${kind}`;
+  const led = leader === undefined ? 'no leader' : `node ${leader.id} leads in term ${leader.term}`;
+  const rest = `${formatWhole(sum(({ ready }) => ready))} ready, ${now('published')}, ${now('acked')}`;
+  const text = fit(`${led}   ${rest}`, columns);
+  return (leader === undefined ? colors.red : colors.green)(text.slice(0, led.length)).concat(
+    text.slice(led.length),
+  );
+}
+
+function nodeLines({ nodes }: Sample, { colors, columns }: Frame): string[] {
+  return gridLines(nodes, nodeColumns, { colors, width: columns });
+}
+
+const nodeColumns: readonly Column<NodeSample>[] = [
+  numeric('id', 'node'),
+  { title: 'url', text: ({ url }) => onOneLine(url), isWhole: true },
+  { ...field('role'), color: ({ role }) => ROLE_COLORS[role] },
+  numeric('term'),
+  numeric('appliedIndex', 'applied'),
+  { ...numeric('lagEntries', 'lag'), color: ({ lagEntries = 0 }) => lagEntries > 1000 && 'yellow' },
+  {
+    title: 'sync',
+    text: ({ syncMs }) => (syncMs === undefined ? '-' : formatMs(syncMs)),
+    align: 'right',
+  },
+  {
+    title: 'disk free',
+    text: ({ freeBytes, room }) => {
+      if (room === false) return 'full';
+      return typeof freeBytes === 'number' ? formatBytes(freeBytes) : '-';
+    },
+    align: 'right',
+    color: ({ room }) => room === false && 'red',
+  },
+];
+
+const ROLE_COLORS = {
+  leader: 'green',
+  candidate: 'yellow',
+  silent: 'red',
+  follower: false,
+  learner: false,
+} as const;
+
+/** Columns of a sparkline: fewer say nothing. */
+const SPARK_WIDTH_MIN = 11;
+/** Two minutes of samples each second. */
+const SPARK_WIDTH_MAX = 120;
+/** What all other columns of the table of topics take beside names, and the widest name that is not cut. */
+const COUNTS_WIDTH = 47;
+const NAME_WIDTH_MAX = 32;
+
+function topicLines(history: History, last: Sample, frame: Frame): string[] {
+  const { colors, columns, rows = Number.POSITIVE_INFINITY, offset } = frame;
+  if (last.topics.length === 0) return [colors.dim('no topics yet: rrmq topic create NAME')];
+  const sorted = last.topics.toSorted(comparing(history, frame.order));
+  const from = sorted.slice(Math.min(offset, sorted.length - 1));
+  // One line is the heading, and one counts the topics that do not fit.
+  const fits = from.length + 1 <= rows && !last.isTruncated;
+  const shownTopics = fits ? from : from.slice(0, Math.max(1, rows - 2));
+  const names = shownTopics.map(({ name }) => Math.min(NAME_WIDTH_MAX, widthOf(onOneLine(name))));
+  const room = columns - COUNTS_WIDTH - Math.max(5, ...names);
+  const width = Math.min(SPARK_WIDTH_MAX, Math.max(SPARK_WIDTH_MIN, room));
+  const lines = gridLines(shownTopics, topicColumns(history, width), { colors, width: columns });
+  if (fits) return lines;
+  const left = formatWhole(from.length - shownTopics.length);
+  return [...lines, colors.dim(`… ${left}${last.isTruncated ? ' and' : ''} more`)];
+}
+
+function comparing(
+  history: History,
+  order: TopicOrder,
+): (a: TopicSample, b: TopicSample) => number {
+  const busy = (topic: TopicSample): number => {
+    const { published, acked } = ratesOf(history, topic);
+    return (published.at(-1) ?? 0) + (acked.at(-1) ?? 0);
+  };
+  switch (order) {
+    case 'busiest':
+      return (a, b) => busy(b) - busy(a) || b.ready - a.ready || a.number - b.number;
+    case 'deepest':
+      return (a, b) => b.ready - a.ready || a.number - b.number;
+    case 'name':
+      return (a, b) => (a.name < b.name ? -1 : 1);
+    case 'oldest':
+      return (a, b) => a.number - b.number;
+    default:
+      return order satisfies never;
+  }
+}
+
+function topicColumns(history: History, sparkWidth: number): Column<TopicSample>[] {
+  const rate = (topic: TopicSample, kind: 'published' | 'acked'): string =>
+    formatCount(ratesOf(history, topic)[kind].at(-1) ?? 0);
+  const count = (title: MessageState): Column<TopicSample> => ({
+    title,
+    text: (topic) => formatCount(topic[title]),
+    align: 'right',
+  });
+  return [
+    { title: 'topic', text: ({ name }) => fit(onOneLine(name), NAME_WIDTH_MAX) },
+    count('ready'),
+    count('leased'),
+    count('delayed'),
+    { ...count('dead'), color: ({ dead }) => dead > 0 && 'red' },
+    { title: 'in/s', text: (topic) => rate(topic, 'published'), align: 'right' },
+    { title: 'out/s', text: (topic) => rate(topic, 'acked'), align: 'right' },
+    {
+      title: 'in',
+      text: (topic) => pausedOr(topic, sparkline(ratesOf(history, topic).published, sparkWidth)),
+      color: ({ paused }) => (paused.publishing || paused.receiving ? 'yellow' : 'cyan'),
+    },
+  ];
+}
+
+function pausedOr({ paused }: TopicSample, line: string): string {
+  if (paused.publishing && paused.receiving) return 'paused';
+  if (paused.publishing) return 'paused: in';
+  return paused.receiving ? 'paused: out' : line;
+}

@@ -1,0 +1,147 @@
+import { setMaxListeners } from 'node:events';
+import type { RrmqCommand } from '../../command.ts';
+import { toFailure } from '../../failure.ts';
+import { type Io, pause, write } from '../../io.ts';
+import type { Session } from '../../session.ts';
+import { colorsOf } from '../../terminal/text.ts';
+import { parseDuration } from '../../units.ts';
+import { type History, noHistory, takeSample, withSample } from './samples.ts';
+import { type Frame, topScreen, topicOrders } from './screen.ts';
+
+/** `rrmq top` */
+export function addTopCommand(program: RrmqCommand): void {
+  program
+    .command('top')
+    .description('watch nodes and topics live')
+    .option('--interval <duration>', 'between two looks (default: 1s)', parseDuration, 1000)
+    .details(`
+Nodes with their role, term, lag and disk; topics with what is in them and how
+fast it moves. The last column draws what was published since the start of this
+command. Keys: q ends it, s sorts otherwise, up and down scroll. Into a pipe it
+writes one picture, after two looks, and ends.
+
+Examples:
+  $ rrmq top
+  $ rrmq top --interval 5s
+  $ rrmq top | head -8`)
+    .runConnected(async (session, { interval }: { interval: number }) =>
+      session.io.isTerminal.stdout ? watch(session, interval) : showOnce(session, interval),
+    );
+}
+
+/** Writes one picture, after two samples: rates need two. */
+async function showOnce(session: Session, intervalMs: number): Promise<void> {
+  const { io, output } = session;
+  const first = withSample(noHistory, await takeSample(session));
+  await pause(intervalMs, io.stop);
+  const history = withSample(first, await takeSample(session));
+  const frame = { columns: PIPE_COLUMNS, rows: undefined, colors: colorsOf(io), offset: 0 };
+  await output.text(`${topScreen(history, { ...frame, order: 'busiest' }).join('\n')}\n`);
+}
+
+/** Columns of the picture for a pipe: as many as a wide terminal has. */
+const PIPE_COLUMNS = 120;
+
+/**
+ * Switches to another screen, so that what was there before comes back; without a cursor, and long lines are cut, not continued.
+ */
+const ENTER = '\u001b[?1049h\u001b[?25l\u001b[?7l';
+const LEAVE = '\u001b[?7h\u001b[?25h\u001b[?1049l';
+
+async function watch(session: Session, intervalMs: number): Promise<void> {
+  const { io } = session;
+  const screen = new Screen(session);
+  const stopKeys = onKeys(io, (key) => screen.press(key));
+  const leave = (): void => void io.stdout.write(LEAVE);
+  io.stopNow.addEventListener('abort', leave);
+  await write(io.stdout, ENTER);
+  try {
+    while (!screen.isOver.aborted) {
+      await screen.refresh();
+      await pause(intervalMs, screen.isOver);
+    }
+  } finally {
+    stopKeys();
+    await write(io.stdout, LEAVE);
+  }
+}
+
+/** What is shown, and what the person chose. */
+class Screen {
+  readonly #session: Session;
+  readonly #end = new AbortController();
+  /** Aborted when the person, or a signal, ends the command. */
+  readonly isOver: AbortSignal;
+  #history: History = noHistory;
+  #error: string | undefined;
+  #order = 0;
+  #offset = 0;
+
+  constructor(session: Session) {
+    this.#session = session;
+    this.isOver = AbortSignal.any([session.io.stop, this.#end.signal]);
+    setMaxListeners(0, this.isOver); // as many as there are nodes to ask
+  }
+
+  /** If the cluster does not answer, the error is shown above the last sample. */
+  async refresh(): Promise<void> {
+    try {
+      const sample = await takeSample({ ...this.#session, call: { signal: this.isOver } });
+      this.#history = withSample(this.#history, sample);
+      this.#error = undefined;
+    } catch (error) {
+      this.#error = toFailure(error).message;
+    }
+    if (!this.isOver.aborted) this.#draw();
+  }
+
+  press(key: string): void {
+    if (key === 'q' || key === '\u0003') return this.#end.abort();
+    if (key === 's') this.#order = (this.#order + 1) % topicOrders.length;
+    const last = (this.#history.last?.topics.length ?? 1) - 1;
+    if (key === '\u001b[B' || key === 'j') this.#offset = Math.min(last, this.#offset + 1);
+    if (key === '\u001b[A' || key === 'k') this.#offset = Math.max(0, this.#offset - 1);
+    this.#draw();
+  }
+
+  #draw(): void {
+    const { io } = this.#session;
+    if (io.stdout.writableNeedDrain) return; // the terminal stands still: frames would only pile up
+    const order = topicOrders[this.#order] ?? 'busiest';
+    const keys = io.isTerminal.stdin ? `q quit   s sort: ${order}   ↑↓ scroll` : undefined;
+    const frame: Frame = {
+      ...io.size(),
+      colors: colorsOf(io),
+      order,
+      offset: this.#offset,
+      error: this.#error,
+      keys,
+    };
+    // Each line takes the place of the old one, and what is below goes: nothing flickers.
+    const lines = topScreen(this.#history, frame).map((line) => `${line}\u001b[K`);
+    io.stdout.write(`\u001b[H${lines.join('\r\n')}\u001b[J`);
+  }
+}
+
+/** Calls `press` for each key typed on a terminal, until the returned function is called. */
+function onKeys(io: Io, press: (key: string) => void): () => void {
+  if (!io.isTerminal.stdin) return () => undefined;
+  const take = (chunk: Buffer | string): void => {
+    for (const key of keysIn(chunk.toString())) press(key);
+  };
+  io.readKeys(true);
+  io.stdin.on('data', take);
+  return () => {
+    io.stdin.off('data', take).pause();
+    io.readKeys(false);
+  };
+}
+
+/** Keys that come fast, or late, come together. An arrow is three characters: `ESC [ A`. */
+function keysIn(typed: string): string[] {
+  const keys: string[] = [];
+  for (let at = 0; at < typed.length; at += keys.at(-1)?.length ?? 1) {
+    keys.push(typed.slice(at, at + (typed.startsWith('\u001b[', at) ? 3 : 1)));
+  }
+  return keys;
+}

@@ -1,0 +1,124 @@
+import type { TopicInfo, TopicPatch } from '@rrmq/client';
+import type { RrmqCommand } from '../command.ts';
+import type { Facts } from '../output.ts';
+import {
+  formatBytes,
+  formatDuration,
+  parseBytes,
+  parseDuration,
+  parseLongDuration,
+  parseWhole,
+} from '../units.ts';
+
+/** Brings the default of a setting back, which for bounds is none. */
+const DEFAULT = 'default';
+
+type Given = number | typeof DEFAULT;
+
+/** The settings of a topic as options of a command. */
+export interface SettingOptions {
+  readonly lease?: Given;
+  readonly maxFailures?: Given;
+  readonly ttl?: Given;
+  readonly onExpiry?: 'dead-letter' | 'discard';
+  readonly dedup?: Given;
+  readonly backoff?: Given;
+  readonly backoffMax?: Given;
+  readonly maxMessages?: Given;
+  readonly maxBytes?: Given;
+  readonly maxMessageBytes?: Given;
+  readonly maxInFlight?: Given;
+  readonly overflow?: 'reject' | 'drop-oldest' | 'dead-letter';
+}
+
+const parseCount = parseWhole(1, 1e15);
+
+const numbers: readonly [flags: string, description: string, parse: (text: string) => number][] = [
+  ['--lease <duration>', 'how long a consumer has for a message, e.g. 30s', parseDuration],
+  ['--max-failures <n>', 'a message that failed so often is a dead letter', parseCount],
+  ['--ttl <duration>', 'how long messages live, e.g. 7d', parseLongDuration],
+  ['--dedup <duration>', 'how long ids of messages are remembered', parseLongDuration],
+  ['--backoff <duration>', 'the rest after a first failure; it doubles', parseLongDuration],
+  ['--backoff-max <duration>', 'the longest such rest', parseLongDuration],
+  ['--max-messages <n>', 'most messages in the topic', parseCount],
+  ['--max-bytes <size>', 'most bytes in the topic, e.g. 1GiB', parseBytes],
+  ['--max-message-bytes <size>', 'largest message, e.g. 256KiB', parseBytes],
+  ['--max-in-flight <n>', 'most messages leased at once', parseCount],
+];
+
+/** Adds an option for each setting. */
+export function addSettingOptions(command: RrmqCommand): RrmqCommand {
+  for (const [flags, description, parse] of numbers) {
+    const parser = (text: string): Given =>
+      text === 'none' || text === DEFAULT ? DEFAULT : parse(text);
+    command.option(flags, description, parser);
+  }
+  return command
+    .choice('--on-expiry <what>', 'what becomes of a message that is too old', [
+      'dead-letter',
+      'discard',
+    ])
+    .choice('--overflow <what>', 'what a publish to a full topic does', [
+      'reject',
+      'drop-oldest',
+      'dead-letter',
+    ]);
+}
+
+/** The options that were given, as a change of settings. */
+export function patchOf(options: SettingOptions): TopicPatch {
+  const backoff = given({ initialMs: options.backoff, maxMs: options.backoffMax });
+  const limits = given({
+    maxMessages: options.maxMessages,
+    maxBytes: options.maxBytes,
+    maxMessageBytes: options.maxMessageBytes,
+    maxInFlight: options.maxInFlight,
+    overflow: options.overflow,
+  });
+  return given({
+    leaseMs: options.lease,
+    maxFailures: options.maxFailures,
+    ttlMs: options.ttl,
+    onExpiry: options.onExpiry,
+    dedupMs: options.dedup,
+    backoff: isEmpty(backoff) ? undefined : backoff,
+    limits: isEmpty(limits) ? undefined : limits,
+  });
+}
+
+export function isEmpty(patch: object): boolean {
+  return Object.keys(patch).length === 0;
+}
+
+type Patched<Fields> = {
+  [Name in keyof Fields]?: Exclude<Fields[Name], undefined | typeof DEFAULT> | null;
+};
+
+/** The fields that were given; `null` resets one to its default. */
+function given<Fields extends object>(fields: Fields): Patched<Fields> {
+  const entries = Object.entries(fields)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]: [string, unknown]) => [name, value === DEFAULT ? null : value] as const);
+  return Object.fromEntries(entries) as Patched<Fields>;
+}
+
+/** All settings, in the order of the options. */
+export function settingFacts({ settings }: Pick<TopicInfo, 'settings'>): Facts {
+  const { backoff, limits } = settings;
+  const bound = (value: number | null, show: (value: number) => string): string =>
+    value === null ? 'none' : show(value);
+  return [
+    ['lease', formatDuration(settings.leaseMs)],
+    ['max failures', String(settings.maxFailures)],
+    ['backoff', formatDuration(backoff.initialMs)],
+    ['backoff max', formatDuration(backoff.maxMs)],
+    ['ttl', bound(settings.ttlMs, formatDuration)],
+    ['on expiry', settings.onExpiry],
+    ['dedup', formatDuration(settings.dedupMs)],
+    ['max messages', bound(limits.maxMessages, String)],
+    ['max bytes', bound(limits.maxBytes, formatBytes)],
+    ['max message bytes', bound(limits.maxMessageBytes, formatBytes)],
+    ['max in flight', String(limits.maxInFlight)],
+    ['overflow', limits.overflow],
+  ];
+}

@@ -1,0 +1,251 @@
+import type { Delivery } from '@rrmq/client';
+import { Failure, toFailure } from '../../failure.ts';
+import { OutputClosed, write } from '../../io.ts';
+import { HeldLeases, log, receiveBatches } from '../../receive-loop.ts';
+import type { Session } from '../../session.ts';
+import { Progress } from '../../terminal/progress.ts';
+import { formatCount, formatWhole } from '../../units.ts';
+import { type HandlerEnd, HandlerNotStarted, HandlerProcess, TERM_MS } from './handler-process.ts';
+
+/** What a handler says with this exit code: not now (EX_TEMPFAIL). */
+const RETRY_LATER = 75;
+
+/** The options of `rrmq work`; times are in ms. */
+export interface WorkOptions {
+  readonly concurrency: number;
+  readonly retryAfter: number;
+  readonly grace: number;
+  readonly untilEmpty?: true;
+}
+
+interface Work extends WorkOptions {
+  readonly topic: string;
+  /** The program and its arguments. */
+  readonly handler: readonly string[];
+}
+
+/** Between two updates of the progress line: handlers may be silent for long. */
+const PROGRESS_MS = 500;
+
+/** For giving messages back, once their handlers have been killed, in ms: a cluster that answers takes far less. */
+const GIVE_BACK_MS = 2000;
+
+/** Runs the handler for each message, until stopped. */
+export async function work(session: Session, options: Work): Promise<void> {
+  const { io, client, output, call } = session;
+  const { settings } = await client.topics.get(options.topic, call);
+  const worker = new Worker(session, options, new HeldLeases(settings.leaseMs));
+  const stop = (): void => worker.stop();
+  const kill = (): void => worker.kill();
+  io.stop.addEventListener('abort', stop);
+  io.stopNow.addEventListener('abort', kill);
+  try {
+    await worker.run();
+  } finally {
+    io.stop.removeEventListener('abort', stop);
+    io.stopNow.removeEventListener('abort', kill);
+  }
+  await output.note(worker.summary);
+}
+
+/** A message whose handler runs. */
+interface Running {
+  /** It is settled, or was given up. */
+  readonly over: Promise<void>;
+  readonly giveUp: () => void;
+}
+
+/** Handlers at work, and how their messages are settled. */
+class Worker {
+  readonly #session: Session;
+  readonly #options: Work;
+  readonly #leases: HeldLeases;
+  readonly #running = new Map<HandlerProcess, Running>();
+  readonly #counts = { done: 0, failed: 0, later: 0 };
+  readonly #progress: Progress;
+  /** Aborted when no more messages are to be received. */
+  readonly #end = new AbortController();
+  #grace: NodeJS.Timeout | undefined;
+  /** The handlers are being killed: their exit codes say nothing about their messages. */
+  #isCutOff = false;
+  /** Why no handler can go on. */
+  #failure: unknown;
+
+  constructor(session: Session, options: Work, leases: HeldLeases) {
+    this.#session = session;
+    this.#options = options;
+    this.#leases = leases;
+    this.#progress = new Progress(
+      session.io,
+      ({ seconds }) =>
+        `${this.summary}, ${this.#running.size} at work  ${formatCount(this.#counts.done / seconds)}/s`,
+    );
+  }
+
+  get summary(): string {
+    const { done, failed, later } = this.#counts;
+    const counts = [`${formatWhole(done)} done`, `${formatWhole(failed)} failed`];
+    return [...counts, ...(later === 0 ? [] : [`${formatWhole(later)} for later`])].join(', ');
+  }
+
+  /** Takes no more messages than there are handlers free: others can have them. */
+  async run(): Promise<void> {
+    const { topic, concurrency, untilEmpty = false } = this.#options;
+    const room = (): number => concurrency - this.#running.size;
+    const { signal } = this.#end;
+    const ticker = setInterval(() => this.#progress.step(0), PROGRESS_MS);
+    try {
+      for await (const batch of receiveBatches(this.#session, {
+        topic,
+        room,
+        untilEmpty,
+        signal,
+      })) {
+        for (const delivery of batch) this.#begin(delivery);
+        while (room() === 0) await Promise.race(this.#allOver());
+      }
+    } finally {
+      await Promise.all(this.#allOver());
+      clearTimeout(this.#grace);
+      clearInterval(ticker);
+      this.#leases.end();
+      this.#progress.end();
+    }
+    if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  /** Takes no more messages; handlers have `grace` to finish. */
+  stop(): void {
+    this.#end.abort();
+    this.#grace ??= setTimeout(() => {
+      this.#isCutOff = true;
+      for (const handler of this.#running.keys()) void handler.stop();
+      this.#grace = setTimeout(() => {
+        for (const { giveUp } of this.#running.values()) giveUp();
+      }, TERM_MS + GIVE_BACK_MS);
+    }, this.#options.grace);
+    if (this.#running.size > 0) {
+      this.#log(`finishing ${this.#running.size} at work; Ctrl-C again kills them`);
+    }
+  }
+
+  /** Kills the handlers, and releases their messages. */
+  kill(): void {
+    this.#isCutOff = true;
+    for (const handler of this.#running.keys()) handler.kill();
+    this.#session.io.endAfter(Promise.all(this.#allOver()));
+  }
+
+  #begin(delivery: Delivery): void {
+    const { io, urls } = this.#session;
+    const { body } = delivery;
+    const handler = new HandlerProcess({
+      command: this.#options.handler,
+      env: { ...io.env, RRMQ_URL: urls, ...environmentOf(this.#options.topic, delivery) },
+      input: typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body),
+      onOutput: (stream, lines) => this.#pass(stream, lines),
+    });
+    this.#leases.hold(delivery);
+    let giveUp = (): void => undefined;
+    const settled = new Promise<void>((resolve) => {
+      giveUp = resolve;
+      void this.#conclude(delivery, handler).finally(resolve);
+    });
+    const over = settled.finally(() => {
+      this.#leases.letGo(delivery);
+      this.#running.delete(handler);
+      this.#progress.step();
+    });
+    this.#running.set(handler, { over, giveUp });
+  }
+
+  #allOver(): Promise<void>[] {
+    return [...this.#running.values()].map(({ over }) => over);
+  }
+
+  /** Never rejects. */
+  async #conclude(delivery: Delivery, handler: HandlerProcess): Promise<void> {
+    try {
+      await this.#settle(delivery, await handler.ended);
+    } catch (error) {
+      if (error instanceof HandlerNotStarted) await this.#giveUp(delivery, error);
+      // The message comes again when its lease is over; the others can go on.
+      else this.#log(`${delivery.id} was handled, but not settled: ${toFailure(error).message}`);
+    }
+  }
+
+  async #settle(delivery: Delivery, end: HandlerEnd): Promise<void> {
+    const { code, signal, lastLine } = end;
+    if (code === 0) {
+      await delivery.ack();
+      this.#counts.done += 1;
+      return;
+    }
+    if (this.#isCutOff) return delivery.release();
+    const how = code === null ? `ended by ${signal}` : `exit code ${code}`;
+    const reason = lastLine === undefined ? how : `${how}: ${lastLine}`;
+    if (code === RETRY_LATER) {
+      await delivery.nack({ delayMs: this.#options.retryAfter, reason });
+      this.#counts.later += 1;
+      return;
+    }
+    await delivery.nack({ reason });
+    this.#counts.failed += 1;
+    this.#log(`${delivery.id} failed: ${how}`);
+  }
+
+  /** No message is to blame when the program is gone. */
+  async #giveUp(delivery: Delivery, error: HandlerNotStarted): Promise<void> {
+    const what = `${this.#options.handler[0]} cannot be run: ${error.message}`;
+    this.#failure ??= new Failure(what, 'put it back, then run this again');
+    this.#end.abort();
+    await delivery.release().catch(() => undefined);
+  }
+
+  async #pass(stream: 'stdout' | 'stderr', lines: Buffer): Promise<void> {
+    this.#progress.end();
+    try {
+      await write(this.#session.io[stream], lines);
+    } catch (error) {
+      // Whoever read along has gone: the handlers at work are finished, and no more are begun.
+      if (!(error instanceof OutputClosed)) this.#failure ??= error;
+      this.#end.abort();
+    }
+  }
+
+  #log(sentence: string): void {
+    this.#progress.end();
+    void log(this.#session.io, sentence);
+  }
+}
+
+/** The variables that describe a message to its handler. */
+function environmentOf(topic: string, delivery: Delivery): Record<string, string> {
+  const { attributes } = delivery;
+  const all: Record<string, string | undefined> = {
+    ...Object.fromEntries(
+      Object.entries(attributes).map(([name, value]) => [
+        `RRMQ_ATTRIBUTE_${variableName(name)}`,
+        value,
+      ]),
+    ),
+    RRMQ_TOPIC: topic,
+    RRMQ_ID: delivery.id,
+    RRMQ_KEY: delivery.key,
+    RRMQ_CONTENT_TYPE: delivery.contentType,
+    RRMQ_PUBLISHED_AT: delivery.publishedAt,
+    RRMQ_DELIVERIES: String(delivery.deliveries),
+    RRMQ_FAILURES: String(delivery.failures),
+    RRMQ_ATTRIBUTES: JSON.stringify(attributes),
+  };
+  // No environment can hold a NUL; in RRMQ_ATTRIBUTES it is an escape.
+  const entries = Object.entries(all).filter(
+    (entry): entry is [string, string] => entry[1] !== undefined && !entry[1].includes('\0'),
+  );
+  return Object.fromEntries(entries);
+}
+
+/** `trace-id` as shells can name it: `TRACE_ID`. */
+function variableName(name: string): string {
+  return name.toUpperCase().replaceAll(/[^A-Z0-9]/g, '_');
+}
