@@ -1,14 +1,10 @@
 import { availableParallelism } from 'node:os';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { runCampaign } from './campaign/campaign.ts';
-import type { SeedOptions } from './campaign/tally.ts';
+import type { MutantFlags } from './campaign/mutant-campaign.ts';
 import { serveParent } from './campaign/worker.ts';
-import { FAMILY_NAMES } from './faults/families.ts';
-import type { MutantFlags } from './mutants-command.ts';
+import { FAMILY_NAMES } from './faults/schedule.ts';
 import { runOneSeed } from './one-seed.ts';
-
-/** What seeds are run with, told to each worker. */
-type RunFlags = Pick<Flags, 'short' | 'families'>;
 
 interface Flags {
   readonly seed?: number;
@@ -55,34 +51,33 @@ const program = new Command('simulate')
   )
   .action(async (flags: Flags) => {
     if (flags.families !== undefined) requireFamilies(flags.families);
-    const runs = runsOf(flags);
+    const length = flags.short ? 'short' : 'full';
     const passed =
       flags.seed === undefined
-        ? await runCampaign({ ...flags, ...whichSeeds(flags), runs, out: flags.out })
-        : await runOneSeed(flags.seed, { ...flags, runs });
+        ? await runCampaign({ ...flags, ...whichSeeds(flags), length })
+        : await runOneSeed(flags.seed, { ...flags, length });
     process.exitCode = passed ? 0 : 1;
   });
 
-program
-  .command('worker', { hidden: true })
-  .option('--short', '', false)
-  .option('--families <names>', '', list)
-  .action((flags: RunFlags) => serveParent(runsOf(flags)));
+program.command('worker', { hidden: true }).action(serveParent);
 
 program
   .command('mutants')
   .description('re-injects famous bugs one by one; each must make a seed fail')
-  .option('--from <n>', 'the first seed', whole, 1)
+  .option('--from <n>', 'the first seed (default: the one known to catch it, then 1)', whole)
   .option('--seeds <n>', 'give up after so many', whole, 10_000)
   .option('--only <names>', 'these, parted by commas', list)
   .option('--workers <n>', 'mutants at a time', whole, 2)
   .option('--minutes <n>', 'begin no further one after so long', positive)
   .option('--short', '20 simulated seconds and 100 calls a seed, not 60 and 500', false)
+  .addOption(
+    new Option('--record', 'keep the seeds that catch them in known-seeds.json').conflicts('short'),
+  )
   .option('--markdown', 'print the table as docs/TESTING.md has it', false)
   .option('--list', 'print what there is, and run nothing', false)
   .option('--build', 'only build each one: its patches must fit the source', false)
   .action(async (flags: MutantFlags) => {
-    const { runMutants } = await import('./mutants-command.ts');
+    const { runMutants } = await import('./campaign/mutant-campaign.ts');
     process.exitCode = (await runMutants(flags)) ? 0 : 1;
   });
 
@@ -90,11 +85,6 @@ function whichSeeds({ seeds, from, minutes }: Flags) {
   if (minutes === undefined) return { from: from ?? 1, seeds: seeds ?? SEEDS, minutes: Infinity };
   const first = from ?? Math.floor(Math.random() * RANDOM_SEED_MAX);
   return { from: first, seeds: seeds ?? Infinity, minutes };
-}
-
-/** How each seed is run, wherever. */
-function runsOf({ short, families }: RunFlags): SeedOptions {
-  return { length: short ? 'short' : 'full', ...(families === undefined ? {} : { families }) };
 }
 
 function requireFamilies(names: readonly string[]): void {

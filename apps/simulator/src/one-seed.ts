@@ -1,11 +1,11 @@
-import { SeedFailed } from './seed-failed.ts';
-import type { SeedOptions } from './campaign/tally.ts';
-import { type Report, type SeedLength, runSeed } from './scenario.ts';
-import { shrinkSeed } from './shrinking/shrink-seed.ts';
-import { Timeline } from './timeline/timeline.ts';
+import { type Report, SeedFailed } from './report.ts';
+import { type SeedLength, runSeed } from './scenario.ts';
+import { shrinkSeed } from './shrink.ts';
+import { Timeline, firstLine, showStatus } from './timeline.ts';
 
 export interface OneSeedOptions {
-  readonly runs: SeedOptions;
+  readonly length: SeedLength;
+  readonly families?: readonly string[];
   readonly verbose: boolean;
   readonly twice: boolean;
   readonly shrink: boolean;
@@ -14,19 +14,19 @@ export interface OneSeedOptions {
 
 /** Runs one seed as a person wants to look at it. False: it failed. */
 export async function runOneSeed(seed: number, options: OneSeedOptions): Promise<boolean> {
-  const { runs, verbose, twice } = options;
-  if (options.shrink) return showShrunk(seed, runs.length);
+  const { length, families, verbose, twice } = options;
+  if (options.shrink) return showShrunk(seed, length);
   const timeline = new Timeline({
     write: (text) => process.stdout.write(text),
     columns: process.stdout.isTTY ? process.stdout.columns : undefined,
   });
   try {
     const log = verbose ? { log: timeline.add.bind(timeline) } : {};
-    const report = await runSeed(seed, { ...runs, ...log });
+    const report = await runSeed(seed, { length, families, ...log });
     timeline.end();
     print(report, options.output);
     if (!twice) return true;
-    const again = await runSeed(seed, runs);
+    const again = await runSeed(seed, { length, families });
     const isSame = again.traceHash === report.traceHash;
     console.log(isSame ? 'a second run was the same' : 'A SECOND RUN WAS ANOTHER ONE');
     return isSame;
@@ -69,11 +69,10 @@ const countsOf = (counts: Readonly<Record<string, number>>): string =>
     .join(', ');
 
 async function showShrunk(seed: number, length: SeedLength): Promise<boolean> {
-  const isTerminal = process.stderr.isTTY;
-  const shrunk = await shrinkSeed(seed, length, (kept, run) => {
-    if (isTerminal) process.stderr.write(`\r\u001B[Kattempt ${run}: ${kept} faults`);
-  });
-  if (isTerminal) process.stderr.write('\r\u001B[K');
+  const shrunk = await shrinkSeed(seed, length, (kept, run) =>
+    showStatus(`attempt ${run}: ${kept} faults`),
+  );
+  showStatus('');
   if (shrunk === undefined) {
     console.log(`seed ${seed} does not fail`);
     return true;
@@ -82,7 +81,7 @@ async function showShrunk(seed: number, length: SeedLength): Promise<boolean> {
   console.log(`seed ${seed}: ${error}`);
   console.log(`needs ${needed.length} of ${drawn} faults:`);
   for (const { number, name } of needed) console.log(`  ${number} ${name}`);
-  const found = error.split('\n')[0] ?? '';
+  const found = firstLine(error);
   console.log('as a regression case:');
   console.log(
     JSON.stringify({

@@ -1,13 +1,28 @@
-import type { History } from './history.ts';
-import type { Faults } from './faults/faults.ts';
-import type { Marks } from './marks.ts';
-import type { Members } from './faults/members.ts';
-import type { Audit } from './audit/audit.ts';
-import type { Reads } from './clients/reads.ts';
-import type { Cluster } from './cluster.ts';
 import type { Searched } from './linearizability/lease-monitor.ts';
 
-/** What one seed came to. */
+/** Clients, or the log, saw what no queue does: a message was lost, invented, handed out twice or out of order. */
+export class AccountWrong extends Error {
+  override readonly name = 'AccountWrong';
+}
+
+/** A seed broke a promise. */
+export class SeedFailed extends Error {
+  override readonly name = 'SeedFailed';
+
+  /** Simulated time at which it was noticed. */
+  readonly atMs: number;
+  /** Names of the faults that had been drawn by then, by number. */
+  readonly drawn: readonly string[];
+
+  constructor(atMs: number, drawn: readonly string[], cause: unknown) {
+    const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+    super(what, { cause });
+    this.atMs = atMs;
+    this.drawn = drawn;
+  }
+}
+
+/** The result of a seed that passed. */
 export interface Report {
   readonly seed: number;
   /** The kinds of faults that this seed has. */
@@ -28,58 +43,10 @@ export interface Report {
   readonly faults: Readonly<Record<string, number>>;
   /** Changes of membership and transfers of leadership, by how they ended. */
   readonly changes: Readonly<Record<string, number>>;
-  /** How often rare things happened: a campaign that never comes by them proves nothing about them. */
+  /** How often each rare path was taken. */
   readonly seen: Readonly<Record<string, number>>;
   /** Windows of what clients saw of topics with leases, and whether an order was found for them. */
   readonly searched: Readonly<Record<keyof Searched, number>>;
   /** Hash of all that happened: equal for equal runs. */
   readonly traceHash: number;
-}
-
-/** What the parts of a run have counted. */
-export interface Told {
-  readonly clients: readonly Client[];
-  readonly history: History;
-  readonly reads: Reads;
-  readonly faults: Faults;
-  readonly members: Members;
-  readonly marks: Marks;
-  readonly audit: Audit;
-  readonly searched: Searched;
-}
-
-/** A simulated client, which calls the cluster. */
-export interface Client {
-  /** Calls begun; a repeated one is one call. */
-  readonly calls: number;
-  start(): void;
-  stop(): void;
-}
-
-export function reportOf(
-  cluster: Cluster,
-  { clients, history, reads, faults, members, marks, audit, searched }: Told,
-): Omit<Report, 'seed' | 'families'> {
-  return {
-    injections: faults.drawn.length,
-    nodes: cluster.ids.length,
-    simulatedMs: cluster.world.now(),
-    events: cluster.world.events,
-    calls: clients.reduce((sum, { calls }) => sum + calls, 0),
-    acked: history.acked,
-    popped: history.popped,
-    empty: history.empty,
-    reads: reads.served,
-    committed: cluster.safety.committed,
-    faults: Object.fromEntries(faults.counts),
-    changes: Object.fromEntries(members.counts),
-    seen: {
-      ...Object.fromEntries(marks.counts),
-      ...Object.fromEntries(audit.sightings.counts),
-      'read-refused': reads.refused,
-      'read-refused-after-deposition': reads.refusedAfterDeposition,
-    },
-    searched,
-    traceHash: cluster.world.traceHash,
-  };
 }

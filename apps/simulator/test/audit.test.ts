@@ -9,6 +9,7 @@ import {
 } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
 import { Audit } from '../src/audit/audit.ts';
+import { Coverage } from '../src/coverage.ts';
 
 const SECRET = Buffer.from('sixteen bytes ..');
 const LEASE_MS = 30_000;
@@ -29,9 +30,10 @@ const ack = (token: Uint8Array): Command => ({
 
 /** A machine and an audit that is told what it does, or something else. */
 class Told {
+  readonly coverage = new Coverage();
   readonly audit = new Audit((error) => {
     throw error;
-  });
+  }, this.coverage);
   readonly #machine: QueueMachine;
   #index = 0;
 
@@ -83,8 +85,8 @@ describe('an audit', () => {
     told.run(receive, 5);
     told.run({ kind: 'advance' }, LEASE_MS + 5);
     told.run(receive, LEASE_MS + 5);
-    expect(told.audit.sightings.counts.get('redelivered')).toBe(1);
-    expect(told.audit.sightings.counts.get('settled-again')).toBe(1);
+    expect(told.coverage.counts.get('redelivered')).toBe(1);
+    expect(told.coverage.counts.get('settled-again')).toBe(1);
   });
 
   it('sees two valid tokens of one message', async () => {

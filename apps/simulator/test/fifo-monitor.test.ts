@@ -5,8 +5,8 @@ import {
   type FifoHistory,
   type Pop,
   type Publish,
-} from '../src/linearizability/fifo-history.ts';
-import { findViolation } from '../src/linearizability/fifo-monitor.ts';
+  findViolation,
+} from '../src/linearizability/fifo-monitor.ts';
 import { isExplained } from './fifo-search.ts';
 
 /** What one operation was, before it has a place in time. `at` is filled with two numbers of an order of all ends. */

@@ -3,7 +3,7 @@ import {
   type FifoHistory,
   type Pop,
   type Publish,
-} from '../src/linearizability/fifo-history.ts';
+} from '../src/linearizability/fifo-monitor.ts';
 
 type Operation =
   | { readonly kind: 'publish'; readonly publish: Publish }

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Settled } from '@rrmq/queue';
 import { SimRandom } from '@rrmq/raft/testing';
-import type { Group, GroupOperation, Part } from '../src/linearizability/group-state.ts';
 import { specificationOf } from '../src/linearizability/lease-specification.ts';
+import type { Group, GroupOperation, Part } from '../src/linearizability/lease-state.ts';
 import { searchHistory } from '../src/linearizability/search.ts';
 import { hasOrder } from './every-order.ts';
 
@@ -36,7 +36,7 @@ const settle = (action: 'ack' | 'nack' | 'release', answer: Settled | undefined)
 });
 
 const add = (sequence: number): Kind => ({
-  part: { kind: 'add', sequence, delayMs: 0, mayRest: false },
+  part: { kind: 'add', sequence, delayMs: 0, mayBeDelayed: false },
   at: 0,
   isAnswered: true,
 });
@@ -72,7 +72,7 @@ type Ends = readonly [beganAt: number, endedAt: number];
 const groupOf = (operations: readonly GroupOperation[]): Group => ({
   name: 'key k',
   operations,
-  fates: new Map(),
+  lifetimes: new Map(),
   failuresMin: 5,
   steppedMs: 0,
   backoffMs: () => 0,

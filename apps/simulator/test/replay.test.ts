@@ -30,7 +30,7 @@ async function replayed(log: readonly (readonly [Command, Command?])[]): Promise
     const result: QueueResult = machine.apply(encodeCommand(executed), time, index);
     replay.executed({ index, at: time, command: encodeCommand(told), result });
   }
-  replay.settle(machine);
+  replay.finish(machine);
   return replay;
 }
 

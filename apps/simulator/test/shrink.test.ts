@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { shrink } from '../src/shrinking/shrink.ts';
+import { shrink } from '../src/shrink.ts';
 
 const all = Array.from({ length: 100 }, (_, number) => number);
 

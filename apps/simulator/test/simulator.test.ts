@@ -1,8 +1,9 @@
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { type Report, runSeed } from '../src/scenario.ts';
-import { readRegressions, replay } from '../src/shrinking/regression.ts';
-import type { Moment } from '../src/timeline/moment.ts';
+import type { Report } from '../src/report.ts';
+import { runSeed } from '../src/scenario.ts';
+import { readRegressions, replay } from '../src/shrink.ts';
+import type { Moment } from '../src/timeline.ts';
 
 // All that runs seeds stands in this file: the first ones of a process take several times as long as the others.
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Timeline } from '../src/timeline/timeline.ts';
+import { Timeline } from '../src/timeline.ts';
 
 function printed(columns: number | undefined, ...moments: readonly [string, string][]): string[] {
   let text = '';

@@ -7,7 +7,7 @@ import {
 } from '@rrmq/queue';
 import { ReferenceModel } from '@rrmq/queue/testing';
 import { logIndex, logTime } from '@rrmq/raft';
-import { Calls } from '../src/linearizability/calls.ts';
+import { Calls } from '../src/linearizability/lease-history.ts';
 import { type LeaseFindings, searchLeases } from '../src/linearizability/lease-monitor.ts';
 
 export const TOPIC = 't';

@@ -8,15 +8,20 @@ import {
   defaultTopicSettings,
 } from '@rrmq/queue';
 import type { ClocksSet, ExecutedEntry, TermStart } from '@rrmq/raft/testing';
-import { AccountWrong } from '../account-wrong.ts';
-import { Bodies } from './bodies.ts';
-import { wrongContents, wrongCounts, wrongFill } from './counter-rules.ts';
-import { type Grant, type LogMoment, isValid } from './life.ts';
-import { Sightings } from './sightings.ts';
-import { TopicAudit } from './topic-audit.ts';
+import type { Coverage } from '../coverage.ts';
+import { AccountWrong } from '../report.ts';
+import {
+  type Lease,
+  type LogPosition,
+  isValid,
+  wrongContents,
+  wrongCounts,
+  wrongFill,
+} from './rules.ts';
+import { type Shared, TopicAudit } from './topic-audit.ts';
 
-/** Between two looks at all that a machine holds, in entries: such a look takes time. */
-const LOOK_EVERY = 50;
+/** Entries between two checks of the whole state, which are slow. */
+const INVARIANTS_EVERY = 50;
 
 type Entry = ExecutedEntry<QueueResult>;
 
@@ -30,23 +35,24 @@ interface Request {
 /**
  * Follows the log as nodes execute it, each entry once, and knows by commands and results alone what becomes of each
  * message. Fails with `AccountWrong` at the entry at which a promise of the queue is broken; what it promises is in
- * `docs/SEMANTICS.md`. That all nodes answer alike is `safety.ts`'s business.
+ * `docs/SEMANTICS.md`. `Safety` checks that all nodes agree.
  */
 export class Audit {
   readonly #topics = new Map<string, TopicAudit>();
-  readonly #surroundings = { bodies: new Bodies(), grants: new Map<string, Grant>() };
+  readonly #shared: Shared = { byBody: new Map(), leases: new Map() };
   readonly #requests = new Map<string, Request>();
-  /** What each entry did, for those who are told of it. */
+  /** The entries by index, to check the answers that clients get. */
   readonly #entries = new Map<number, Entry>();
-  #now: LogMoment = { index: 0, at: 0, gapMs: 0 };
+  #now: LogPosition = { index: 0, at: 0, gapMs: 0 };
   #topicsCreated = 0;
   #steppedMs = 0;
   readonly #failed: (error: unknown) => void;
-  readonly sightings = new Sightings();
+  readonly #coverage: Coverage;
 
-  /** `fail`: called for what is wrong while entries are executed. Whoever executes goes on: it is not to blame. */
-  constructor(fail: (error: unknown) => void) {
+  /** `fail` gets each violation. Nothing is thrown at the node that applies the entry. */
+  constructor(fail: (error: unknown) => void, coverage: Coverage) {
     this.#failed = fail;
+    this.#coverage = coverage;
   }
 
   /** A node has executed an entry on this machine. */
@@ -55,9 +61,9 @@ export class Audit {
     this.#guard(() => this.#execute(machine, entry));
   }
 
-  #guard(look: () => void): void {
+  #guard(check: () => void): void {
     try {
-      look();
+      check();
     } catch (error) {
       this.#failed(error);
     }
@@ -70,7 +76,7 @@ export class Audit {
     this.#entries.set(index, { ...entry, command });
     const decoded = decodeCommand(command);
     if (decoded === undefined) return this.#fail('the command is malformed');
-    this.sightings.result(result);
+    this.#coverage.result(result);
     switch (decoded.kind) {
       case 'once':
         if (this.#isNew(decoded.key, decoded.bytes, result)) {
@@ -78,7 +84,6 @@ export class Audit {
         }
         break;
       case 'compare-states':
-        break;
       case 'create-token':
       case 'delete-token':
       case 'require-tokens':
@@ -90,25 +95,26 @@ export class Audit {
       default:
         this.#done(machine, decoded, result);
     }
-    return this.#look(machine, index);
+    const violations = index % INVARIANTS_EVERY === 0 ? machine.violations() : [];
+    if (violations.length > 0) this.#fail(violations.join('; '));
   }
 
   termStarted({ index, at, gapMs }: TermStart): void {
     if (index <= this.#now.index) return;
     this.#now = { index, at, gapMs: this.#now.gapMs + gapMs };
-    const isHeld = (grant: Grant): boolean => isValid(grant, this.#now);
+    const isHeld = (lease: Lease): boolean => isValid(lease, this.#now);
     if (gapMs > 0)
-      this.sightings.add('put-off', [...this.#surroundings.grants.values()].filter(isHeld).length);
+      this.#coverage.add('put-off', [...this.#shared.leases.values()].filter(isHeld).length);
   }
 
-  /** Leases end so much later. */
+  /** A step of the log's time postpones all leases. */
   clocksSet({ index, at, steppedMs, aheadMs }: ClocksSet): void {
     if (index <= this.#now.index) return;
     this.#now = { ...this.#now, index, at };
     this.#steppedMs += steppedMs;
-    for (const grant of this.#surroundings.grants.values()) grant.deadline += steppedMs;
-    if (steppedMs > 0) this.sightings.add('clocks-stepped');
-    if (aheadMs > 0) this.sightings.add('clocks-set-back');
+    for (const lease of this.#shared.leases.values()) lease.deadline += steppedMs;
+    if (steppedMs > 0) this.#coverage.add('clocks-stepped');
+    if (aheadMs > 0) this.#coverage.add('clocks-set-back');
   }
 
   /** By how much the log's time was stepped forward, all in all. */
@@ -129,8 +135,8 @@ export class Audit {
     });
   }
 
-  /** At the end, on a machine that has executed all. */
-  settle(machine: QueueMachine): void {
+  /** The final check, on a machine that has applied the whole log. */
+  finish(machine: QueueMachine): void {
     for (const topic of this.#topics.values()) {
       const wrong = wrongContents(machine, topic.name);
       if (wrong !== undefined) this.#fail(`${topic.name}: ${wrong}`);
@@ -142,11 +148,11 @@ export class Audit {
   #account(topic: TopicAudit, machine: QueueMachine): void {
     const stats = machine.stats(topic.name);
     if (stats === undefined) return;
-    this.sightings.add('dead-lettered', stats.deadLettered);
-    this.sightings.add('expired-discarded', stats.discarded.expired);
-    this.sightings.add('dropped', stats.discarded.overflow);
+    this.#coverage.add('dead-lettered', stats.deadLettered);
+    this.#coverage.add('expired-discarded', stats.discarded.expired);
+    this.#coverage.add('dropped', stats.discarded.overflow);
     let missing = 0;
-    for (const { sequence, end } of topic.lives.values()) {
+    for (const { sequence, end } of topic.messages.values()) {
       const isThere = machine.message(topic.name, sequence) !== undefined;
       if (end === 'acked' && isThere)
         this.#fail(`${topic.name}: ${sequence} was acked, and is there`);
@@ -154,7 +160,7 @@ export class Audit {
     }
     const { expired, overflow, purged } = stats.discarded;
     const counted = expired + overflow + purged + stats.redriven;
-    // Of what redrives brought only that is known which was delivered.
+    // A redriven message is tracked only once it is delivered, so more may be counted.
     if (missing > counted) {
       this.#fail(`${topic.name}: ${missing} messages are gone, ${counted} by a named cause`);
     }
@@ -172,7 +178,7 @@ export class Audit {
       if (!result.ok && result.code === 'key-reused') return false;
       this.#fail(`another command under the idempotency key ${key} is executed`);
     }
-    this.sightings.add('once-repeated');
+    this.#coverage.add('once-repeated');
     if (isDeepStrictEqual(before.result, result)) return false;
     return this.#fail(`the request under the idempotency key ${key} is executed a second time`);
   }
@@ -201,13 +207,8 @@ export class Audit {
     return this.#countAll(machine);
   }
 
-  #created(
-    {
-      topic: name,
-      settings = defaultTopicSettings,
-    }: DecodedPlainCommand & { kind: 'create-topic' },
-    result: QueueResult,
-  ): void {
+  #created(command: DecodedPlainCommand & { kind: 'create-topic' }, result: QueueResult): void {
+    const { topic: name, settings = defaultTopicSettings } = command;
     if (!result.ok) return;
     if (this.#topics.has(name)) this.#fail(`${name} is created though it is there`);
     if (result.kind !== 'topic-created') this.#fail(`a creation ends ${result.kind}`);
@@ -215,7 +216,7 @@ export class Audit {
     const { topicNumber: number } = result;
     if (number !== this.#topicsCreated)
       this.#fail(`topic ${this.#topicsCreated} is called ${number}`);
-    this.#topics.set(name, new TopicAudit({ number, name, settings }, this.#surroundings));
+    this.#topics.set(name, new TopicAudit({ number, name, settings }, this.#shared));
   }
 
   #inTopic(topic: TopicAudit, { command, result, machine }: Done): void {
@@ -271,12 +272,6 @@ export class Audit {
         `${topic.name}: ${stats.discarded.overflow} were dropped, its overflow is ${overflow}`,
       );
     }
-  }
-
-  #look(machine: QueueMachine, index: number): void {
-    if (index % LOOK_EVERY !== 0) return;
-    const violations = machine.violations();
-    if (violations.length > 0) this.#fail(violations.join('; '));
   }
 
   #fail(what: string): never {

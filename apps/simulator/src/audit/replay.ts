@@ -2,11 +2,12 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import type { MessageState, PeekedMessage, QueueResult, QueueView } from '@rrmq/queue';
 import { ReferenceModel, commandOf } from '@rrmq/queue/testing';
 import type { ClocksSet, ExecutedEntry, TermStart } from '@rrmq/raft/testing';
-import { AccountWrong } from '../account-wrong.ts';
+import { AccountWrong } from '../report.ts';
+import { peekAll } from './rules.ts';
 
 const STATES: readonly MessageState[] = ['ready', 'leased', 'delayed', 'dead'];
 
-/** Messages that are looked at in one go. */
+/** Messages of one peek. */
 const PAGE = 100;
 
 /**
@@ -18,7 +19,7 @@ export class Replay {
   readonly #failed: (error: unknown) => void;
   #index = 0;
 
-  /** `failed`: called for what is wrong while entries are executed. Whoever executes goes on: it is not to blame. */
+  /** `failed` gets each violation. Nothing is thrown at the node that applies the entry. */
   constructor(failed: (error: unknown) => void) {
     this.#failed = failed;
   }
@@ -30,7 +31,7 @@ export class Replay {
     if (known === undefined) return;
     const expected = this.#model.run(known, at);
     if (isDeepStrictEqual(result, expected)) return;
-    // From here on everything may be otherwise.
+    // Later differences would only follow from this one.
     this.#index = Infinity;
     const text = `${textOf(result)}, in the reference model ${textOf(expected)}`;
     this.#failed(new AccountWrong(`entry ${index}: ${known.kind} ends ${text}`));
@@ -48,8 +49,8 @@ export class Replay {
     this.#model.clocksSet(at, step);
   }
 
-  /** At the end, on a machine that has executed all. */
-  settle(machine: QueueView): void {
+  /** The final check, on a machine that has applied the whole log. */
+  finish(machine: QueueView): void {
     if (!isDeepStrictEqual(machine.topics(), this.#model.topics())) {
       throw new AccountWrong('the reference model has other topics');
     }
@@ -69,13 +70,6 @@ const textOf = (result: QueueResult): string =>
 
 /** All that a topic holds, by sequence. */
 function messagesOf(view: QueueView, topic: string): PeekedMessage[] {
-  const all: PeekedMessage[] = [];
-  for (const state of STATES) {
-    for (let after: number | undefined = 0; after !== undefined;) {
-      const page = view.peek(topic, { state, after, limit: PAGE });
-      all.push(...(page?.messages ?? []));
-      after = page?.next;
-    }
-  }
+  const all = STATES.flatMap((state) => peekAll(view, topic, state, PAGE));
   return all.toSorted((a, b) => a.message.sequence - b.message.sequence);
 }

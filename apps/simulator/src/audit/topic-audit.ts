@@ -10,37 +10,49 @@ import {
   type TopicSettings,
   tokenWords,
 } from '@rrmq/queue';
-import { AccountWrong } from '../account-wrong.ts';
-import type { Bodies } from './bodies.ts';
-import type { Grant, Life, LogMoment } from './life.ts';
-import { wrongDelivery } from './delivery-rules.ts';
-import { wrongOrder } from './order-rules.ts';
-import { wrongSettlement } from './settle-rules.ts';
+import { AccountWrong } from '../report.ts';
+import {
+  type LogPosition,
+  type Lease,
+  type Tracked,
+  wrongDelivery,
+  wrongOrder,
+  wrongSettlement,
+} from './rules.ts';
 
 /** What topics of an audit share. */
-export interface AuditSurroundings {
-  readonly bodies: Bodies;
+export interface Shared {
+  /** Messages by their bodies: a redrive publishes one again, in any topic. */
+  readonly byBody: Map<string, Tracked[]>;
   /** Deliveries by the words of their tokens. */
-  readonly grants: Map<string, Grant>;
+  readonly leases: Map<string, Lease>;
 }
 
 /** An entry that was executed, and the state after it. */
-interface Step extends LogMoment {
+interface Step extends LogPosition {
   readonly view: QueueView;
 }
 
-/** The lives of one topic's messages, told by commands and their results alone. Throws when one is not as it must be. */
+const UNDELIVERED = {
+  blocksKey: false,
+  deliveries: 0,
+  failures: 0,
+  lease: undefined,
+  end: undefined,
+};
+
+/** Tracks the messages of one topic by commands and their results alone. Throws when a rule is broken. */
 export class TopicAudit {
   readonly number: number;
   readonly name: string;
   settings: TopicSettings;
-  readonly lives = new Map<number, Life>();
-  readonly #byKey = new Map<string, Life[]>();
+  readonly messages = new Map<number, Tracked>();
+  readonly #byKey = new Map<string, Tracked[]>();
   /** The last message of each dedup id. */
-  readonly #byDedupId = new Map<string, Life>();
+  readonly #byDedupId = new Map<string, Tracked>();
   /** What the first execution of each producer step answered. */
   readonly #steps = new Map<string, Published>();
-  readonly #surroundings: AuditSurroundings;
+  readonly #shared: Shared;
   /** Messages of publish commands; acks and pops; deliveries; nacks. */
   readonly counts = { published: 0, acked: 0, delivered: 0, nacked: 0 };
   /** Messages may have disappeared by a purge. */
@@ -50,12 +62,12 @@ export class TopicAudit {
 
   constructor(
     { number, name, settings }: Pick<TopicAudit, 'number' | 'name' | 'settings'>,
-    surroundings: AuditSurroundings,
+    shared: Shared,
   ) {
     this.number = number;
     this.name = name;
     this.settings = settings;
-    this.#surroundings = surroundings;
+    this.#shared = shared;
   }
 
   published(command: DecodedPublish, result: Published, now: Step): void {
@@ -81,7 +93,7 @@ export class TopicAudit {
       if (earlier === undefined) {
         this.#add(sequence, message, now);
         sequence += 1;
-      } else if (this.lives.get(earlier)?.dedupId !== message.dedupId) {
+      } else if (this.messages.get(earlier)?.dedupId !== message.dedupId) {
         this.#fail(now, `message ${earlier} is named for dedup id ${message.dedupId}`);
       }
     }
@@ -90,40 +102,27 @@ export class TopicAudit {
   #add(sequence: number, message: DecodedMessage, now: Step): void {
     const { at } = now;
     const { body, key, priority, dedupId, delayMs, ttlMs = this.settings.ttlMs } = message;
-    if (this.lives.has(sequence)) this.#fail(now, `sequence ${sequence} is given twice`);
+    if (this.messages.has(sequence)) this.#fail(now, `sequence ${sequence} is given twice`);
     const before = dedupId === undefined ? undefined : this.#byDedupId.get(dedupId);
     if (before !== undefined) this.#requireForgotten(before, now);
-    const restsUntil = delayMs === undefined ? (message.deliverAt ?? 0) : at + delayMs;
-    const life: Life = {
-      sequence,
-      body,
-      key,
-      priority,
-      expiresAt: ttlMs === undefined ? undefined : at + ttlMs,
-      dedupId,
-      rememberedUntil: at + this.settings.dedupMs,
-      restsUntil,
-      blocksKey: false,
-      deliveries: 0,
-      failures: 0,
-      grant: undefined,
-      end: undefined,
-    };
-    this.#keep(life);
+    const notBefore = delayMs === undefined ? (message.deliverAt ?? 0) : at + delayMs;
+    const expiresAt = ttlMs === undefined ? undefined : at + ttlMs;
+    const rememberedUntil = at + this.settings.dedupMs;
+    const fields = { sequence, body, key, priority, expiresAt };
+    const tracked = this.#track({ ...fields, dedupId, rememberedUntil, notBefore });
     this.counts.published += 1;
-    if (dedupId !== undefined) this.#byDedupId.set(dedupId, life);
+    if (dedupId !== undefined) this.#byDedupId.set(dedupId, tracked);
   }
 
-  #keep(life: Life): void {
-    this.lives.set(life.sequence, life);
-    this.#surroundings.bodies.add(life);
-    if (life.key === undefined) return;
-    const others = this.#byKey.get(life.key);
-    if (others === undefined) this.#byKey.set(life.key, [life]);
-    else others.push(life);
+  #track(fields: Omit<Tracked, keyof typeof UNDELIVERED>): Tracked {
+    const tracked: Tracked = { ...fields, ...UNDELIVERED };
+    this.messages.set(tracked.sequence, tracked);
+    append(this.#shared.byBody, tracked.body.toString('latin1'), tracked);
+    if (tracked.key !== undefined) append(this.#byKey, tracked.key, tracked);
+    return tracked;
   }
 
-  #requireForgotten(before: Life, now: Step): void {
+  #requireForgotten(before: Tracked, now: Step): void {
     const leftMs = before.rememberedUntil - now.at;
     const isThere = now.view.message(this.name, before.sequence) !== undefined;
     if (leftMs <= 0 && !isThere) return;
@@ -134,106 +133,101 @@ export class TopicAudit {
 
   received(deliveries: readonly Delivery[], now: Step): void {
     for (const delivery of deliveries) this.#lease(delivery, now);
-    this.#requireOrder(
-      deliveries.map(({ message }) => message),
-      now,
-    );
+    const messages = deliveries.map(({ message }) => message);
+    this.#requireOrder(messages, now);
   }
 
-  #lease({ message, token, deliveries, failures, leaseExpiresAt }: Delivery, now: LogMoment): void {
-    const life = this.#deliver(message, now);
-    const isCounted = deliveries === life.deliveries && failures === life.failures;
+  #lease(
+    { message, token, deliveries, failures, leaseExpiresAt }: Delivery,
+    now: LogPosition,
+  ): void {
+    const tracked = this.#deliver(message, now);
+    const isCounted = deliveries === tracked.deliveries && failures === tracked.failures;
     if (!isCounted) {
-      const counted = `${life.deliveries} and ${life.failures}`;
+      const counted = `${tracked.deliveries} and ${tracked.failures}`;
       const text = `says ${deliveries} deliveries and ${failures} failures, the log has ${counted}`;
-      this.#fail(now, `message ${life.sequence} ${text}`);
+      this.#fail(now, `message ${tracked.sequence} ${text}`);
     }
     const lengthMs = leaseExpiresAt - now.at;
-    const grant: Grant = {
+    const lease: Lease = {
       topicNumber: this.number,
-      life,
+      tracked,
       delivery: deliveries,
       deadline: leaseExpiresAt,
       lengthMs,
       gapMsBefore: now.gapMs,
       settledAs: undefined,
     };
-    life.grant = grant;
-    this.#surroundings.grants.set(tokenWords(token).join(), grant);
+    tracked.lease = lease;
+    this.#shared.leases.set(tokenWords(token).join(), lease);
   }
 
   popped(message: Message, now: Step): void {
-    const life = this.#deliver(message, now);
-    life.end = 'acked';
+    const tracked = this.#deliver(message, now);
+    tracked.end = 'acked';
     this.counts.acked += 1;
     this.#requireOrder([message], now);
   }
 
   #requireOrder(messages: readonly Message[], now: Step): void {
-    const wrong = wrongOrder(
-      { name: this.name, byKey: this.#byKey, view: now.view },
-      messages,
-      now,
-    );
+    const topic = { name: this.name, byKey: this.#byKey, view: now.view };
+    const wrong = wrongOrder(topic, messages, now);
     if (wrong !== undefined) this.#fail(now, wrong);
   }
 
   /** The message is handed out now. */
-  #deliver(message: Message, now: LogMoment): Life {
-    const life = this.lives.get(message.sequence) ?? this.#adopt(message, now);
-    const wrong = wrongDelivery(life, message, now);
-    if (wrong !== undefined) this.#fail(now, `message ${life.sequence} is delivered ${wrong}`);
-    const { grant } = life;
+  #deliver(message: Message, now: LogPosition): Tracked {
+    const tracked = this.messages.get(message.sequence) ?? this.#adopt(message, now);
+    const wrong = wrongDelivery(tracked, message, now);
+    if (wrong !== undefined) this.#fail(now, `message ${tracked.sequence} is delivered ${wrong}`);
+    const { lease } = tracked;
     // A delivery that nobody settled has failed, or the message would not be here again.
-    if (grant !== undefined && grant.settledAs === undefined) life.failures += 1;
-    if (!this.isUpdated && life.failures >= this.settings.maxFailures) {
-      this.#fail(now, `message ${life.sequence} is delivered after ${life.failures} failures`);
+    if (lease !== undefined && lease.settledAs === undefined) tracked.failures += 1;
+    if (!this.isUpdated && tracked.failures >= this.settings.maxFailures) {
+      this.#fail(
+        now,
+        `message ${tracked.sequence} is delivered after ${tracked.failures} failures`,
+      );
     }
-    life.deliveries += 1;
-    life.blocksKey = false;
-    life.grant = undefined;
+    tracked.deliveries += 1;
+    tracked.blocksKey = false;
+    tracked.lease = undefined;
     this.counts.delivered += 1;
-    return life;
+    return tracked;
   }
 
-  /** A message that no publish tells of: a redrive published it, which says only how many it moves. */
-  #adopt({ sequence, body, key, priority, expiresAt }: Message, now: LogMoment): Life {
-    const wrong = this.#surroundings.bodies.move(body);
-    if (wrong !== undefined) this.#fail(now, `message ${sequence} ${wrong}`);
-    const life: Life = {
-      sequence,
-      body: Buffer.from(body),
-      key,
-      priority,
-      expiresAt,
-      dedupId: undefined,
-      rememberedUntil: 0,
-      restsUntil: 0,
-      blocksKey: false,
-      deliveries: 0,
-      failures: 0,
-      grant: undefined,
-      end: undefined,
-    };
-    this.#keep(life);
-    return life;
+  /** Tracks a message that a redrive published: its result says only how many it moved. */
+  #adopt({ sequence, body, key, priority, expiresAt }: Message, now: LogPosition): Tracked {
+    const copies = this.#shared.byBody.get(body.toString('latin1'));
+    if (copies === undefined) this.#fail(now, `message ${sequence} was published by nobody`);
+    const origin = copies.find(({ end }) => end !== 'acked' && end !== 'moved');
+    if (origin === undefined) {
+      this.#fail(now, `message ${sequence} is back, though it was acked, or came back before`);
+    }
+    origin.end = 'moved';
+    const fields = { sequence, body: Buffer.from(body), key, priority, expiresAt };
+    return this.#track({ ...fields, dedupId: undefined, rememberedUntil: 0, notBefore: 0 });
   }
 
-  settled(items: readonly DecodedSettlement[], answers: readonly Settled[], now: LogMoment): void {
+  settled(
+    items: readonly DecodedSettlement[],
+    answers: readonly Settled[],
+    now: LogPosition,
+  ): void {
     if (items.length !== answers.length) this.#fail(now, 'not each settlement has an answer');
-    for (const [place, item] of items.entries()) {
-      const answer = answers[place];
+    for (const [index, item] of items.entries()) {
+      const answer = answers[index];
       if (answer !== undefined) this.#settle(item, answer, now);
     }
   }
 
-  #settle(item: DecodedSettlement, answer: Settled, now: LogMoment): void {
-    const grant = this.#surroundings.grants.get(item.token.join());
-    const own = grant?.topicNumber === this.number ? grant : undefined;
-    const wrong = wrongSettlement({ item, answer, grant: own, mayBeGone: this.isPurged }, now);
+  #settle(item: DecodedSettlement, answer: Settled, now: LogPosition): void {
+    const lease = this.#shared.leases.get(item.token.join());
+    const own = lease?.topicNumber === this.number ? lease : undefined;
+    const wrong = wrongSettlement({ item, answer, lease: own, mayBeGone: this.isPurged }, now);
     if (wrong !== undefined) {
       const which =
-        own === undefined ? '' : ` of message ${own.life.sequence}, delivery ${own.delivery},`;
+        own === undefined ? '' : ` of message ${own.tracked.sequence}, delivery ${own.delivery},`;
       this.#fail(now, `${item.action}${which} ${wrong}`);
     }
     if (!answer.ok || answer.already || own === undefined) return;
@@ -241,38 +235,39 @@ export class TopicAudit {
     else this.#end(own, item, now);
   }
 
-  #extend(
-    grant: Grant,
-    { leaseMs = this.settings.leaseMs }: DecodedSettlement,
-    now: LogMoment,
-  ): void {
-    grant.deadline = now.at + leaseMs;
-    grant.lengthMs = leaseMs;
-    grant.gapMsBefore = now.gapMs;
+  #extend(lease: Lease, item: DecodedSettlement, now: LogPosition): void {
+    const { leaseMs = this.settings.leaseMs } = item;
+    lease.deadline = now.at + leaseMs;
+    lease.lengthMs = leaseMs;
+    lease.gapMsBefore = now.gapMs;
   }
 
-  #end(grant: Grant, { action, delayMs }: DecodedSettlement, { at }: LogMoment): void {
-    const { life } = grant;
-    grant.settledAs = action;
+  #end(lease: Lease, { action, delayMs }: DecodedSettlement, { at }: LogPosition): void {
+    const { tracked } = lease;
+    lease.settledAs = action;
     if (action === 'ack') {
-      life.end = 'acked';
+      tracked.end = 'acked';
       this.counts.acked += 1;
     }
-    if (action === 'reject') life.end = 'rejected';
+    if (action === 'reject') tracked.end = 'rejected';
     if (action !== 'nack') return;
-    life.failures += 1;
+    tracked.failures += 1;
     this.counts.nacked += 1;
-    if (life.failures >= this.settings.maxFailures) {
-      life.end = 'failed';
+    if (tracked.failures >= this.settings.maxFailures) {
+      tracked.end = 'failed';
       return;
     }
     const { initialMs, maxMs } = this.settings.backoff;
-    const backoffMs = Math.min(initialMs * 2 ** (life.failures - 1), maxMs);
-    life.restsUntil = at + (delayMs ?? backoffMs);
-    life.blocksKey = true;
+    const backoffMs = Math.min(initialMs * 2 ** (tracked.failures - 1), maxMs);
+    tracked.notBefore = at + (delayMs ?? backoffMs);
+    tracked.blocksKey = true;
   }
 
-  #fail(now: LogMoment, what: string): never {
+  #fail(now: LogPosition, what: string): never {
     throw new AccountWrong(`entry ${now.index}, ${this.name}: ${what}`);
   }
+}
+
+function append(index: Map<string, Tracked[]>, key: string, tracked: Tracked): void {
+  index.set(key, [...(index.get(key) ?? []), tracked]);
 }

@@ -1,106 +1,149 @@
 import { writeFile } from 'node:fs/promises';
-import { WorkerPool } from './pool.ts';
-import { Progress, type Share } from './progress.ts';
-import { printTally } from './print-tally.ts';
-import { type SeedOptions, type Tally, addSeed, addTally, emptyTally } from './tally.ts';
+import type { Report } from '../report.ts';
+import { firstLine, showStatus } from '../timeline.ts';
+import { type Job, Worker, runJob } from './worker.ts';
 
-export interface CampaignOptions {
-  readonly runs: SeedOptions;
+/** Progress is one line that changes on a terminal, and an occasional line elsewhere. */
+const PROGRESS_MS = process.stderr.isTTY ? 500 : 30_000;
+
+interface CampaignOptions extends Omit<Job, 'seed'> {
   readonly from: number;
   /** `Infinity`: until time is up. */
   readonly seeds: number;
-  /** No seed is begun after so long. */
+  /** No seed starts after this time. */
   readonly minutes: number;
   readonly workers: number;
   readonly untilFailure: boolean;
   /** File that gets the tally as JSON. */
-  readonly out: string | undefined;
+  readonly out?: string;
 }
 
-/** Runs many seeds and prints what came of them; Ctrl-C ends it early, with what was found so far. False: some failed. */
+/** Runs many seeds and prints their tally; Ctrl-C ends it early, with the results so far. False: some failed. */
 export async function runCampaign(options: CampaignOptions): Promise<boolean> {
-  const total = emptyTally();
-  const progress = new Progress(shareOf(options));
-  const stop = { asked: false };
-  const interrupted = (): void => {
-    if (stop.asked) process.exit(130);
-    stop.asked = true;
-    process.stderr.write('\nends when the seeds under way have ended; again to end at once\n');
-  };
-  process.on('SIGINT', interrupted);
-  if (options.minutes < Infinity) console.log(`from seed ${options.from} on`);
-  const isOver = (): boolean =>
-    stop.asked ||
-    progress.elapsedMs > options.minutes * 60_000 ||
-    (options.untilFailure && total.failures.length > 0);
-  if (options.workers === 1) await runHere(total, options, { isOver, progress });
-  else await runInPool(total, options, { isOver, progress });
-  process.off('SIGINT', interrupted);
-  progress.end();
-  const tookMs = progress.elapsedMs;
-  total.failures.sort((a, b) => a.seed - b.seed);
-  printTally(total, { tookMs, workers: options.workers });
-  if (options.out !== undefined) {
-    await writeFile(options.out, `${JSON.stringify({ ...total, tookMs }, undefined, 2)}\n`);
-  }
-  return total.failures.length === 0;
-}
-
-interface Course {
-  readonly isOver: () => boolean;
-  readonly progress: Progress;
-}
-
-async function runHere(
-  total: Tally,
-  { from, seeds, runs }: CampaignOptions,
-  { isOver, progress }: Course,
-): Promise<void> {
-  for (let seed = from; seed < from + seeds && !isOver(); seed += 1) {
-    await addSeed(total, seed, runs);
-    progress.show(total);
-  }
-}
-
-async function runInPool(
-  total: Tally,
-  { from, seeds, workers, runs }: CampaignOptions,
-  { isOver, progress }: Course,
-): Promise<void> {
-  let seed = from;
-  const next = (): number | undefined => {
-    if (seed >= from + seeds || isOver()) return undefined;
-    seed += 1;
-    return seed - 1;
-  };
-  const pool = new WorkerPool({
-    workers,
-    args: workerArguments(runs),
-    next,
-    onTally: (tally) => {
-      addTally(total, tally);
-      progress.show(total);
-    },
-    onLost: (lost, why) => {
-      total.seeds += 1;
-      total.failures.push({ seed: lost, error: why });
-      progress.show(total);
-    },
+  const { from, seeds, minutes, workers, untilFailure, out, length, families } = options;
+  const tally = new Tally();
+  const startedMs = performance.now();
+  const elapsedMs = (): number => performance.now() - startedMs;
+  let isInterrupted = false;
+  process.on('SIGINT', () => {
+    if (isInterrupted) process.exit(130);
+    isInterrupted = true;
+    console.error('\nends when the seeds under way have ended; again to end at once');
   });
-  process.once('exit', () => pool.kill());
-  await pool.run();
+  const isOver = (): boolean =>
+    isInterrupted || elapsedMs() > minutes * 60_000 || (untilFailure && tally.failures.length > 0);
+
+  let next = from;
+  const work = async (): Promise<void> => {
+    using worker = new Worker();
+    while (next < from + seeds && !isOver()) {
+      const job = { seed: next++, length, families };
+      // A single worker is this process, where a debugger or a profiler sees it.
+      const result = await (workers === 1 ? runJob(job) : worker.run(job));
+      if (result.ok) {
+        tally.addReport(result.report);
+      } else {
+        tally.addFailure(job.seed, result.error);
+        // Printed at once: the end may be hours away.
+        showStatus('');
+        console.error(`seed ${job.seed}: ${firstLine(result.error)}`);
+      }
+    }
+  };
+
+  if (minutes < Infinity) console.log(`from seed ${from} on`);
+  const show = process.stderr.isTTY ? showStatus : console.error;
+  const progress = setInterval(() => show(progressLine(tally, elapsedMs(), options)), PROGRESS_MS);
+  await Promise.all(Array.from({ length: workers }, work));
+  clearInterval(progress);
+  showStatus('');
+  const tookMs = elapsedMs();
+  tally.print(tookMs, workers);
+  const json = JSON.stringify(Object.assign(tally, { tookMs }), undefined, 2);
+  if (out !== undefined) await writeFile(out, `${json}\n`);
+  return tally.failures.length === 0;
 }
 
-/** Tells a worker process how to run its seeds. */
-export function workerArguments({ length, families }: SeedOptions): string[] {
-  return [
-    'worker',
-    ...(length === 'short' ? ['--short'] : []),
-    ...(families === undefined ? [] : ['--families', families.join(',')]),
-  ];
+function progressLine(tally: Tally, tookMs: number, { seeds, minutes }: CampaignOptions): string {
+  const share = Math.min(1, Math.max(tally.seeds / seeds, tookMs / (minutes * 60_000)));
+  const left = share > 0 ? formatSeconds(((tookMs / share) * (1 - share)) / 1_000) : '?';
+  const rate = tally.simulatedMs / tookMs;
+  return (
+    `${String(Math.floor(share * 100)).padStart(3)} %  ${tally.seeds} seeds, ` +
+    `${rate.toFixed(0)} simulated s a second, ${tally.failures.length} failed, ${left} left`
+  );
 }
 
-const shareOf =
-  ({ seeds, minutes }: CampaignOptions): Share =>
-  (tally, elapsedMs) =>
-    Math.max(seeds === Infinity ? 0 : tally.seeds / seeds, elapsedMs / (minutes * 60_000));
+const formatSeconds = (seconds: number): string =>
+  seconds < 90 ? `${Math.ceil(seconds)} s` : `${Math.ceil(seconds / 60)} min`;
+
+/** Further failures are only counted. */
+const FAILURES_PRINTED = 20;
+
+const SUMS = ['events', 'calls', 'acked', 'popped', 'empty', 'reads', 'committed'] as const;
+const COUNTS = ['faults', 'changes', 'seen', 'searched'] as const;
+
+/** The reports of many seeds, added up. The order in which they ran makes no difference. */
+class Tally {
+  seeds = 0;
+  simulatedMs = 0;
+  traceHash = 0;
+  events = 0;
+  calls = 0;
+  acked = 0;
+  popped = 0;
+  empty = 0;
+  reads = 0;
+  committed = 0;
+  readonly faults: Record<string, number> = {};
+  readonly changes: Record<string, number> = {};
+  readonly seen: Record<string, number> = {};
+  readonly searched: Record<string, number> = {};
+  readonly failures: { readonly seed: number; readonly error: string }[] = [];
+
+  addReport(report: Report): void {
+    this.seeds += 1;
+    // In whole ms: sums of fractions depend on their order.
+    this.simulatedMs += Math.round(report.simulatedMs);
+    this.traceHash = (this.traceHash + report.traceHash) >>> 0;
+    for (const sum of SUMS) this[sum] += report[sum];
+    for (const counts of COUNTS) {
+      for (const [name, count] of Object.entries(report[counts])) {
+        this[counts][name] = (this[counts][name] ?? 0) + count;
+      }
+    }
+  }
+
+  addFailure(seed: number, error: string): void {
+    this.seeds += 1;
+    this.failures.push({ seed, error });
+    this.failures.sort((a, b) => a.seed - b.seed);
+  }
+
+  print(tookMs: number, workers: number): void {
+    const hours = this.simulatedMs / 3_600_000;
+    const rate = this.simulatedMs / tookMs;
+    const each = workers === 1 ? '' : `, ${(rate / workers).toFixed(0)} a process`;
+    console.log(
+      `${this.seeds} seeds, ${hours.toFixed(2)} simulated hours in ${(tookMs / 1_000).toFixed(1)} s ` +
+        `(${rate.toFixed(0)} simulated seconds a second${each}), ${this.events} events`,
+    );
+    console.log(
+      `${this.calls} client calls, ${this.acked} messages acked, ${this.popped} popped, ` +
+        `${this.empty} pops of an empty topic, ${this.reads} reads, ` +
+        `${this.committed} entries committed`,
+    );
+    for (const what of ['faults', 'changes', 'seen'] as const) {
+      const counts = Object.entries(this[what]).toSorted(([, a], [, b]) => b - a);
+      console.log(`${what}: ${counts.map(([name, count]) => `${name} ${count}`).join(', ')}`);
+    }
+    const { windows = 0, ok = 0, unknown = 0 } = this.searched;
+    console.log(`searched: ${windows} windows, ${ok} ok, ${unknown} unknown`);
+    for (const { seed, error } of this.failures.slice(0, FAILURES_PRINTED)) {
+      console.log(`seed ${seed}: ${error}`);
+    }
+    const more = this.failures.length - FAILURES_PRINTED;
+    if (more > 0) console.log(`and ${more} more`);
+    console.log(this.failures.length === 0 ? 'no failure' : `${this.failures.length} seeds failed`);
+  }
+}

@@ -1,26 +1,28 @@
 import type { Command, NewMessage, Publish, QueueResult } from '@rrmq/queue';
-import { Work, type WorkWorld, requireResult } from './work-client.ts';
+import { pick } from '../random.ts';
+import type { Client } from './client.ts';
+import { requireResult } from './client.ts';
 import type { WorkTopic, WorkTraits } from './work-topics.ts';
 
-/** A rest after a publish, up to so many ms. */
-const REST_MS = 900;
+/** The longest pause after a publish. */
+const THINK_MS = 900;
 
 const KEYS = ['red', 'green', 'blue'] as const;
 const PRIORITIES = [0, 4, 9] as const;
 const BATCH_MAX = 4;
 const PADDING_BYTES = 300;
 
-/** The part of the dedup ids that were used before, and how far back. */
+/** The share of the dedup ids that were used before, and how far back. */
 const REUSED = 0.15;
 const REUSED_BACK_MAX = 12;
 
-/** The part of the publishes that is sent again though it succeeded. */
+/** The share of the publishes that is sent again though it succeeded. */
 const DOUBLED = 0.1;
 
-/** How a publish is told from a repetition. `nothing`: it is sent once, whatever comes of it. */
-const MANNERS = ['dedup', 'once', 'producer', 'nothing'] as const;
+/** How the queue recognizes a retry. `nothing`: it is sent once, whatever comes of it. */
+const RETRY_MODES = ['dedup', 'once', 'producer', 'nothing'] as const;
 
-type Manner = (typeof MANNERS)[number];
+type RetryMode = (typeof RETRY_MODES)[number];
 
 /** Refusals that a publish may meet: limits, pauses, and a topic that admins delete. */
 const REFUSALS = [
@@ -34,61 +36,51 @@ const REFUSALS = [
 
 /** Publishes to topics with leases: with keys, priorities, delays, times to live, dedup ids; repeats what is unknown. */
 export class Producer {
-  readonly #work: Work;
+  readonly #client: Client;
+  readonly #topics: readonly WorkTopic[];
   /** The next producer step, by topic. */
   readonly #steps = new Map<string, { epoch: number; sequence: number }>();
   #messages = 0;
   #epochs = 0;
 
-  constructor(name: string, world: WorkWorld) {
-    this.#work = new Work(name, world);
-  }
-
-  get calls(): number {
-    return this.#work.calls;
+  constructor(client: Client, topics: readonly WorkTopic[]) {
+    this.#client = client;
+    this.#topics = topics;
   }
 
   start(): void {
-    const { caller, stopped } = this.#work;
-    if (stopped) return;
-    this.#work.calls += 1;
-    const topic = this.#work.pickTopic();
-    const manner = caller.random.pick(MANNERS);
-    const publish = this.#publish(topic, manner);
-    const command = manner === 'once' ? this.#work.once(publish) : publish;
-    if (manner === 'nothing') caller.offer(command, () => this.#rest());
-    else this.#work.insist(command, (result) => this.#told({ manner, command, publish }, result));
+    if (!this.#client.startCall()) return;
+    const topic = pick(this.#client.random, this.#topics);
+    const mode = this.#client.random.pick(RETRY_MODES);
+    const publish = this.#publish(topic, mode);
+    const command = mode === 'once' ? this.#client.once(publish) : publish;
+    if (mode === 'nothing') this.#client.propose(command, () => this.#think());
+    else this.#client.retry(command, (result) => this.#answered(mode, command, topic.name, result));
   }
 
-  stop(): void {
-    this.#work.stop();
-  }
-
-  #told({ manner, command, publish }: Sent, result: QueueResult): void {
-    const { caller } = this.#work;
-    const { topic } = publish;
+  #answered(mode: RetryMode, command: Command, topic: string, result: QueueResult): void {
     requireResult(`a publish to ${topic}`, result, REFUSALS);
-    caller.tell(topic, `publish by ${manner}: ${result.ok ? 'acked' : result.code}`);
-    if (manner === 'producer') this.#step(topic, result.ok);
-    if (!result.ok || !caller.random.chance(DOUBLED)) return this.#rest();
-    return this.#work.insist(command, () => this.#rest());
+    this.#client.log(topic, `publish by ${mode}: ${result.ok ? 'acked' : result.code}`);
+    if (mode === 'producer') this.#step(topic, result.ok);
+    if (!result.ok || !this.#client.random.chance(DOUBLED)) return this.#think();
+    return this.#client.retry(command, () => this.#think());
   }
 
-  #rest(): void {
-    this.#work.caller.later(() => this.start(), REST_MS);
+  #think(): void {
+    this.#client.later(() => this.start(), THINK_MS);
   }
 
-  #publish({ name: topic, traits }: WorkTopic, manner: Manner): Publish {
-    const { random } = this.#work.caller;
+  #publish({ name: topic, traits }: WorkTopic, mode: RetryMode): Publish {
+    const { random } = this.#client;
     const count = random.chance(0.6) ? 1 : random.between(2, BATCH_MAX);
-    const messages = Array.from({ length: count }, () => this.#message(traits, manner));
+    const messages = Array.from({ length: count }, () => this.#message(traits, mode));
     const producer =
-      manner === 'producer' ? { id: this.#work.caller.name, ...this.#stepOf(topic) } : undefined;
+      mode === 'producer' ? { id: this.#client.name, ...this.#stepOf(topic) } : undefined;
     return { kind: 'publish', topic, producer, messages };
   }
 
-  #message({ keys, priorities, delays, ttls }: WorkTraits, manner: Manner): NewMessage {
-    const { random, name } = this.#work.caller;
+  #message({ keys, priorities, delays, ttls }: WorkTraits, mode: RetryMode): NewMessage {
+    const { random, name } = this.#client;
     this.#messages += 1;
     const number = this.#messages;
     const padding = '.'.repeat(random.chance(0.3) ? random.between(0, PADDING_BYTES) : 0);
@@ -101,7 +93,7 @@ export class Producer {
       ...(priorities && random.chance(0.5) ? { priority: random.pick(PRIORITIES) } : {}),
       ...(delays && random.chance(0.3) ? { delayMs: random.between(0, 2_500) } : {}),
       ...(ttls && random.chance(0.3) ? { ttlMs: random.between(1, 6_000) } : {}),
-      ...(manner === 'dedup' ? { dedupId: `${name}:${dedupNumber}` } : {}),
+      ...(mode === 'dedup' ? { dedupId: `${name}:${dedupNumber}` } : {}),
     };
   }
 
@@ -120,10 +112,4 @@ export class Producer {
     if (!isDone || known === undefined) this.#steps.delete(topic);
     else this.#steps.set(topic, { ...known, sequence: known.sequence + 1 });
   }
-}
-
-interface Sent {
-  readonly manner: Manner;
-  readonly command: Command;
-  readonly publish: Publish;
 }

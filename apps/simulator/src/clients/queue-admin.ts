@@ -1,9 +1,11 @@
 import type { PlainCommand, QueueResult } from '@rrmq/queue';
-import { Work, type WorkWorld, requireResult } from './work-client.ts';
+import { pick } from '../random.ts';
+import type { Client } from './client.ts';
+import { requireResult } from './client.ts';
 import { type WorkTopic, settingsOf } from './work-topics.ts';
 
-/** Between two acts, up to so many ms: they are rare, so that messages live their lives. */
-const REST_MS = 9_000;
+/** The longest time between two actions: they are rare, so that most messages are left alone. */
+const THINK_MS = 9_000;
 /** A pause lasts up to so long. */
 const PAUSE_MS = 1_500;
 
@@ -26,88 +28,81 @@ const ACTS = [
 
 /** Purges, redrives, pauses, changes settings, deletes and creates again. */
 export class QueueAdmin {
-  readonly #work: Work;
+  readonly #client: Client;
+  readonly #topics: readonly WorkTopic[];
 
-  constructor(name: string, world: WorkWorld) {
-    this.#work = new Work(name, world);
-  }
-
-  get calls(): number {
-    return this.#work.calls;
+  constructor(client: Client, topics: readonly WorkTopic[]) {
+    this.#client = client;
+    this.#topics = topics;
   }
 
   start(): void {
-    this.#work.caller.later(() => this.#next(), REST_MS);
-  }
-
-  stop(): void {
-    this.#work.stop();
+    this.#client.later(() => this.#next(), THINK_MS);
   }
 
   #next(): void {
-    const { stopped, caller } = this.#work;
-    if (stopped) return;
-    this.#work.calls += 1;
-    const topic = this.#work.pickTopic();
-    const act = caller.random.pick(ACTS);
+    if (!this.#client.startCall()) return;
+    const topic = pick(this.#client.random, this.#topics);
+    const act = this.#client.random.pick(ACTS);
     switch (act) {
       case 'redrive':
-        return this.#do([this.#redrive(topic)]);
+        return this.#sendAll([this.#redrive(topic)]);
       case 'redrive-some':
-        return this.#do([{ kind: 'redrive', topic: topic.name, sequences: this.#sequences() }]);
+        return this.#sendAll([
+          { kind: 'redrive', topic: topic.name, sequences: this.#sequences() },
+        ]);
       case 'purge':
-        return this.#do([this.#purge(topic)]);
+        return this.#sendAll([this.#purge(topic)]);
       case 'pause':
         return this.#pause(topic);
       case 'update': {
-        const settings = settingsOf(caller.random);
-        return this.#do([{ kind: 'update-topic', topic: topic.name, settings }]);
+        const settings = settingsOf(this.#client.random);
+        return this.#sendAll([{ kind: 'update-topic', topic: topic.name, settings }]);
       }
       case 'recreate':
-        return this.#do([
+        return this.#sendAll([
           { kind: 'delete-topic', topic: topic.name },
-          { kind: 'create-topic', topic: topic.name, settings: settingsOf(caller.random) },
+          { kind: 'create-topic', topic: topic.name, settings: settingsOf(this.#client.random) },
         ]);
       default:
         return act satisfies never;
     }
   }
 
-  /** One after the other, each until it is known what became of it. */
-  #do([first, ...rest]: readonly PlainCommand[]): void {
+  /** Sends commands one after the other, each until its outcome is known. */
+  #sendAll([first, ...rest]: readonly PlainCommand[]): void {
     if (first === undefined) return this.start();
-    const { caller } = this.#work;
-    const command = caller.random.chance(0.5) ? this.#work.once(first) : first;
-    return this.#work.insist(command, (result) => {
-      this.#told(first, result);
-      this.#do(rest);
+    const command = this.#client.random.chance(0.5) ? this.#client.once(first) : first;
+    return this.#client.retry(command, (result) => {
+      this.#answered(first, result);
+      this.#sendAll(rest);
     });
   }
 
-  #told(command: PlainCommand, result: QueueResult): void {
+  #answered(command: PlainCommand, result: QueueResult): void {
     requireResult(`a ${command.kind}`, result, REFUSALS);
     const topic = 'topic' in command ? command.topic : '';
-    this.#work.caller.tell(topic, `${command.kind}: ${result.ok ? 'done' : result.code}`);
+    this.#client.log(topic, `${command.kind}: ${result.ok ? 'done' : result.code}`);
   }
 
   #redrive({ name: topic }: WorkTopic): PlainCommand {
-    const { random } = this.#work.caller;
+    const { random } = this.#client;
     return {
       kind: 'redrive',
       topic,
       ...(random.chance(0.4) ? { max: random.between(1, 5) } : {}),
-      ...(random.chance(0.3) ? { to: this.#work.pickTopic().name } : {}),
+      ...(random.chance(0.3) ? { to: pick(this.#client.random, this.#topics).name } : {}),
       ...(random.chance(0.4) ? { ratePerSecond: random.between(1, 20) } : {}),
     };
   }
 
   #sequences(): number[] {
-    const { random } = this.#work.caller;
+    const { random } = this.#client;
     return Array.from({ length: 20 }, () => random.between(1, 60));
   }
 
   #purge({ name: topic }: WorkTopic): PlainCommand {
-    const { random } = this.#work.caller;
+    const { random } = this.#client;
     const olderThanMs = random.between(0, 3_000);
     return {
       kind: 'purge',
@@ -118,12 +113,11 @@ export class QueueAdmin {
   }
 
   #pause({ name: topic }: WorkTopic): void {
-    const { caller } = this.#work;
-    const publishing = caller.random.chance(0.5);
-    const receiving = !publishing || caller.random.chance(0.3);
-    this.#work.insist({ kind: 'pause-topic', topic, publishing, receiving }, () => {
+    const publishing = this.#client.random.chance(0.5);
+    const receiving = !publishing || this.#client.random.chance(0.3);
+    this.#client.retry({ kind: 'pause-topic', topic, publishing, receiving }, () => {
       const goOn = { kind: 'pause-topic', topic, publishing: false, receiving: false } as const;
-      caller.later(() => this.#do([goOn]), PAUSE_MS);
+      this.#client.later(() => this.#sendAll([goOn]), PAUSE_MS);
     });
   }
 }

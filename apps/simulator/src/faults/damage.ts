@@ -1,10 +1,44 @@
-import type { NodeId } from '@rrmq/raft';
+import { LogCorrupt, type NodeId } from '@rrmq/raft';
 import { DIRECTORY, type SimRandom, lastFrame } from '@rrmq/raft/testing';
-import type { Cluster } from '../cluster.ts';
-import type { Marks } from '../marks.ts';
-import type { SimQueueHost } from '../sim-queue-host.ts';
-import type { Ends } from './ends.ts';
+import type { Boot, Cluster, Core, SimQueueHost } from '../cluster.ts';
+import type { Coverage } from '../coverage.ts';
+import { maybePick, pick } from '../random.ts';
 import type { Members } from './members.ts';
+
+/** The time until a process that ended is restarted. */
+const RESTART_MS = 300;
+
+/** Restarts processes that ended because of a fault. Any other end of a process is a bug. */
+export class Supervisor {
+  readonly #cluster: Cluster;
+  readonly #coverage: Coverage;
+  /** Nodes whose disk has too little room. */
+  readonly full = new Set<NodeId>();
+  /** The file with a flipped bit, by node. */
+  readonly flipped = new Map<NodeId, string>();
+  /** Nodes that reported the damage; they are not restarted. */
+  readonly refusing = new Set<NodeId>();
+
+  constructor(cluster: Cluster, coverage: Coverage) {
+    this.#cluster = cluster;
+    this.#coverage = coverage;
+  }
+
+  isExpected(id: NodeId, error: unknown): boolean {
+    if (error instanceof LogCorrupt && this.flipped.get(id) === error.file) {
+      if (!this.refusing.has(id)) this.#coverage.add('corruption-refused');
+      this.refusing.add(id);
+      return true;
+    }
+    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    // Only simulated faults make such an error.
+    if (code === 'EIO') this.#coverage.add('write-failed');
+    else if (code === 'ENOSPC' && this.full.has(id)) this.#coverage.add('no-room-to-go-on');
+    else return false;
+    this.#cluster.world.after(RESTART_MS, () => this.#cluster.start(id));
+    return true;
+  }
+}
 
 /** Until operators see to a node whose disk is bad, in ms. */
 const NOTICED_MS = [100, 3_000] as const;
@@ -13,21 +47,18 @@ const NOTICED_MS = [100, 3_000] as const;
 const ATTEMPTS = 50;
 const ATTEMPT_MS = 100;
 
-/** Places that are drawn until one may be damaged. */
+/** Offsets that are drawn until one may be damaged. */
 const FLIPS_TRIED = 16;
 
 /** Part of the flips that may hit a place where nothing was written. */
 const EMPTY = 0.2;
 
-type Boot = Cluster['running'][number];
-type Core = Boot['core'];
-
-/** What it needs of `Trouble`. */
-export interface Site {
+/** What `Damage` needs of `Nemesis`. */
+interface Site {
   readonly cluster: Cluster;
   readonly members: Members;
-  readonly marks: Marks;
-  readonly ends: Ends;
+  readonly coverage: Coverage;
+  readonly supervisor: Supervisor;
   readonly leader: Boot | undefined;
   /** Unless all faults are over by then. */
   later(ms: number, act: () => void): void;
@@ -47,24 +78,24 @@ interface Damaged {
  * quorum of the others includes one of those.
  */
 export class Damage {
-  readonly #trouble: Site;
+  readonly #nemesis: Site;
   #damaged: Damaged | undefined;
 
-  constructor(trouble: Site) {
-    this.#trouble = trouble;
+  constructor(nemesis: Site) {
+    this.#nemesis = nemesis;
   }
 
   /** The disk of a node is replaced by an empty one. Under its old id it is refused; a new node takes its place. */
   wipe(random: SimRandom): void {
-    this.#whenBearable(random, ATTEMPTS, ({ id }) => {
-      const { cluster } = this.#trouble;
+    this.#whenSurvivable(random, ATTEMPTS, ({ id }) => {
+      const { cluster } = this.#nemesis;
       const [founder, ...others] = cluster.founders;
       // With an empty disk, the one node of a config file begins that cluster of one anew, and there is nobody whom it
       // could ask: its operators must know.
       if (id === founder && others.length === 0) return this.#over();
-      this.#trouble.end(id, 'crash');
+      this.#nemesis.end(id, 'crash');
       cluster.wipe(id);
-      this.#trouble.storeOf(id)?.wipe();
+      this.#nemesis.storeOf(id)?.wipe();
       cluster.world.after(random.between(...NOTICED_MS), () => cluster.start(id));
       cluster.world.after(2 * random.between(...NOTICED_MS), () => this.#replace(id, random));
       return undefined;
@@ -72,92 +103,91 @@ export class Damage {
   }
 
   /**
-   * One bit of a file turns while its node is down. Nothing may be turned in the last frame of the log: that is the one
+   * Flips one bit of a file while its node is down, but never in the last frame of the log: that is the one
    * place where damage cannot be told from a write that was cut off by a loss of power, so the product does not
    * promise to notice it.
    */
   flip(random: SimRandom): void {
-    this.#whenBearable(random, ATTEMPTS, (damaged) => {
+    this.#whenSurvivable(random, ATTEMPTS, (damaged) => {
       const { id } = damaged;
-      this.#trouble.end(id, random.chance(0.5) ? 'crash' : 'kill');
+      this.#nemesis.end(id, random.chance(0.5) ? 'crash' : 'kill');
       void this.#flipOne(id, random);
+      const { cluster } = this.#nemesis;
       const downMs = random.between(...NOTICED_MS);
-      this.#trouble.cluster.world.after(downMs, () => this.#trouble.cluster.start(id));
-      this.#trouble.cluster.world.after(downMs + random.between(...NOTICED_MS), () =>
-        this.#judge(damaged, random),
+      cluster.world.after(downMs, () => cluster.start(id));
+      cluster.world.after(downMs + random.between(...NOTICED_MS), () =>
+        this.#inspect(damaged, random),
       );
     });
   }
 
   /** A node has read its whole log, and found nothing wrong. */
   opened(id: NodeId): void {
-    const { ends, marks } = this.#trouble;
-    if (!ends.flipped.has(id) || ends.refusing.has(id)) return;
-    ends.flipped.delete(id);
+    const { supervisor, coverage } = this.#nemesis;
+    if (!supervisor.flipped.has(id) || supervisor.refusing.has(id)) return;
+    supervisor.flipped.delete(id);
     this.#over();
-    marks.add('flip-without-effect');
+    coverage.add('flip-without-effect');
   }
 
   async #flipOne(id: NodeId, random: SimRandom): Promise<void> {
-    const disk = this.#trouble.cluster.diskOf(id);
+    const disk = this.#nemesis.cluster.diskOf(id);
     const last = await lastFrame(disk.mount(), DIRECTORY);
     const files = [...(disk.image().get(DIRECTORY) ?? [])].filter(([, { length }]) => length > 0);
-    const [first, ...others] = files;
-    if (last === undefined || first === undefined) return this.#over();
+    if (last === undefined || files.length === 0) return this.#over();
     for (let attempt = 0; attempt < FLIPS_TRIED; attempt += 1) {
-      const [name, contents] = random.pick([first, ...others]);
+      const [name, contents] = pick(random, files);
       const offset = someOffset(contents, random);
       if (name === last.file && offset >= last.from && offset < last.to) continue;
       disk.flipBit(`${DIRECTORY}/${name}`, offset, random.between(0, 7));
-      this.#trouble.ends.flipped.set(id, name);
+      this.#nemesis.supervisor.flipped.set(id, name);
       return undefined;
     }
     return this.#over();
   }
 
-  /** Operators look after a node that was damaged: it refuses to start, or it did not mind. */
-  #judge(damaged: Damaged, random: SimRandom): void {
-    const { ends, cluster } = this.#trouble;
+  /** Replaces a damaged node once it refuses to start. */
+  #inspect(damaged: Damaged, random: SimRandom): void {
+    const { supervisor, cluster } = this.#nemesis;
     if (this.#damaged !== damaged) return;
-    if (ends.refusing.has(damaged.id)) return this.#replace(damaged.id, random);
+    if (supervisor.refusing.has(damaged.id)) return this.#replace(damaged.id, random);
     // Paused, or down for another reason: it has not been able to tell.
-    cluster.world.after(NOTICED_MS[1], () => this.#judge(damaged, random));
+    cluster.world.after(NOTICED_MS[1], () => this.#inspect(damaged, random));
   }
 
   #replace(id: NodeId, random: SimRandom): void {
-    const { members, marks, ends } = this.#trouble;
+    const { members, coverage, supervisor } = this.#nemesis;
     members.replace(id, random, () => {
-      marks.add('node-replaced');
-      ends.flipped.delete(id);
-      ends.refusing.delete(id);
+      coverage.add('node-replaced');
+      supervisor.flipped.delete(id);
+      supervisor.refusing.delete(id);
       this.#over();
     });
   }
 
   #over(): void {
     this.#damaged = undefined;
-    this.#trouble.members.goOn();
+    this.#nemesis.members.isOnHold = false;
   }
 
-  #whenBearable(random: SimRandom, attempts: number, strike: (damaged: Damaged) => void): void {
-    const ids = this.#bearable();
-    const [first, ...others] = ids;
-    if (first !== undefined) {
-      const damaged = { id: random.pick([first, ...others]) };
+  #whenSurvivable(random: SimRandom, attempts: number, inject: (damaged: Damaged) => void): void {
+    const id = maybePick(random, this.#candidates());
+    if (id !== undefined) {
+      const damaged = { id };
       this.#damaged = damaged;
-      this.#trouble.members.wait();
-      strike(damaged);
+      this.#nemesis.members.isOnHold = true;
+      inject(damaged);
     } else if (attempts > 0) {
-      this.#trouble.later(ATTEMPT_MS, () => this.#whenBearable(random, attempts - 1, strike));
+      this.#nemesis.later(ATTEMPT_MS, () => this.#whenSurvivable(random, attempts - 1, inject));
     }
   }
 
   /** The members of which one may lose its disk now. */
-  #bearable(): readonly NodeId[] {
-    const { cluster, members } = this.#trouble;
+  #candidates(): readonly NodeId[] {
+    const { cluster, members } = this.#nemesis;
     if (this.#damaged !== undefined || !members.isQuiet) return [];
     const cores = cluster.running.map(({ core }) => core);
-    const leader = this.#trouble.leader?.core;
+    const leader = this.#nemesis.leader?.core;
     if (leader === undefined || cores.length < cluster.ids.length) return [];
     const { configuration } = leader;
     const { voters, promoting } = configuration;
@@ -171,7 +201,7 @@ function agrees(core: Core, leader: Core): boolean {
   return core.isSettled && core.configurationIndex === leader.configurationIndex;
 }
 
-/** Mostly where something stands: much of a segment is prepared and empty. */
+/** Prefers bytes that were written: much of a segment is preallocated and empty. */
 function someOffset(contents: Buffer, random: SimRandom): number {
   const offset = random.between(0, contents.length - 1);
   if (random.chance(EMPTY)) return offset;

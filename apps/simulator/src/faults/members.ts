@@ -1,6 +1,7 @@
 import type { MembershipChange, MembershipOutcome, NodeId } from '@rrmq/raft';
 import type { SimRandom } from '@rrmq/raft/testing';
-import type { Cluster } from '../cluster.ts';
+import type { Boot, Cluster } from '../cluster.ts';
+import { pick } from '../random.ts';
 
 /** More nodes than this are not simulated at one time, and fewer voters are not left. */
 const NODES_MAX = 7;
@@ -10,9 +11,8 @@ const VOTERS_MIN = 1;
 const RETRY_MS = 200;
 
 /** Without an answer for so long, the outcome of a change is called unknown. */
-const PATIENCE_MS = 3_000;
+const TIMEOUT_MS = 3_000;
 
-type Boot = Cluster['running'][number];
 type Add = Extract<MembershipChange, { kind: 'add' }>;
 type Done = Extract<MembershipOutcome, { kind: 'done' }>;
 
@@ -22,7 +22,8 @@ export class Members {
   readonly counts = new Map<string, number>();
   readonly #cluster: Cluster;
   #stopped = false;
-  #waits = false;
+  /** No change starts: operators are dealing with a damaged node first. */
+  isOnHold = false;
   /** Changes that were asked for and are neither done nor given up. */
   #underWay = 0;
 
@@ -32,16 +33,7 @@ export class Members {
 
   /** No change is under way any more. */
   get isQuiet(): boolean {
-    return this.#underWay === 0 && !this.#waits;
-  }
-
-  /** Begins no changes until `goOn`: operators have seen that a node is bad, and see to that first. */
-  wait(): void {
-    this.#waits = true;
-  }
-
-  goOn(): void {
-    this.#waits = false;
+    return this.#underWay === 0 && !this.isOnHold;
   }
 
   /** Begins no more changes; those under way are brought to their end. */
@@ -52,25 +44,23 @@ export class Members {
   /** One more node, perhaps in the place of another. */
   join(random: SimRandom): void {
     if (!this.#mayBegin || this.#cluster.ids.length >= NODES_MAX) return;
-    const address = this.#cluster.newAddress();
-    const instanceId = newInstanceId(random);
-    const replaces = random.chance(0.3) ? this.#anybody(random) : undefined;
+    const node = this.#newNode(random);
+    const member = random.chance(0.3) ? pick(random, this.#cluster.ids) : undefined;
     const as = random.chance(0.8) ? 'voter' : 'learner';
-    const change: Add = {
-      kind: 'add',
-      address,
-      instanceId,
-      as,
-      replaces: as === 'voter' ? replaces : undefined,
-    };
+    const change: Add = { ...node, as, replaces: as === 'voter' ? member : undefined };
     this.#change(change, (outcome, leader) => {
       if (outcome.id === undefined) return;
-      this.#count(replaces === undefined || as === 'learner' ? `join as ${as}` : 'replace');
+      this.#count(change.replaces === undefined ? `join as ${as}` : 'replace');
       this.#joined(outcome, leader, change);
     });
   }
 
-  /** The node that was added begins, unless it did already. */
+  #newNode(random: SimRandom) {
+    const instanceId = Array.from({ length: 32 }, () => random.between(0, 9)).join('');
+    return { kind: 'add', address: this.#cluster.newAddress(), instanceId } as const;
+  }
+
+  /** Starts the node that was added, unless it runs already. */
   #joined({ id, configuration }: Done, leader: Boot, { instanceId, address }: Add): void {
     if (id === undefined || instanceId === undefined || this.#cluster.ids.includes(id)) return;
     const { clusterId, clusterEpoch } = leader.node.identity;
@@ -80,10 +70,10 @@ export class Members {
   /** One or two nodes leave, the leader perhaps among them. */
   leave(random: SimRandom): void {
     if (!this.#mayBegin) return;
-    const voters = this.#leader()?.core.configuration.voters ?? [];
+    const voters = this.#cluster.leader?.core.configuration.voters ?? [];
     const count = random.chance(0.3) ? 2 : 1;
     if (voters.length - count < VOTERS_MIN) return;
-    const ids = Array.from({ length: count }, () => this.#anybody(random));
+    const ids = Array.from({ length: count }, () => pick(random, this.#cluster.ids));
     this.#change({ kind: 'remove', ids }, () => this.#count('leave'));
   }
 
@@ -93,39 +83,33 @@ export class Members {
    */
   replace(id: NodeId, random: SimRandom, done: () => void): void {
     this.#underWay += 1;
-    const isVoter = this.#leader()?.core.configuration.voters.includes(id) !== false;
+    const isVoter = this.#cluster.leader?.core.configuration.voters.includes(id) !== false;
     const change: MembershipChange = isVoter
-      ? {
-          kind: 'add',
-          address: this.#cluster.newAddress(),
-          instanceId: newInstanceId(random),
-          as: 'voter',
-          replaces: id,
-        }
+      ? { ...this.#newNode(random), as: 'voter', replaces: id }
       : { kind: 'remove', ids: [id] };
     let asked = false;
-    const look = (): void => {
-      const leader = this.#leader();
+    const poll = (): void => {
+      const leader = this.#cluster.leader;
       if (leader !== undefined && this.#isRemoved(leader, id)) {
         this.#cluster.retire(id);
         this.#underWay -= 1;
         this.#count('repair');
         return done();
       }
-      if (leader === undefined || asked) return this.#later(look);
+      if (leader === undefined || asked) return this.#later(poll);
       return this.#ask(leader, change, (outcome) => {
         if (outcome.kind === 'done' && change.kind === 'add' && !asked) {
           this.#joined(outcome, leader, change);
           asked = true;
         }
-        this.#later(look);
+        this.#later(poll);
       });
     };
-    look();
+    poll();
   }
 
   get #mayBegin(): boolean {
-    return !this.#stopped && !this.#waits && this.#underWay === 0;
+    return !this.#stopped && !this.isOnHold && this.#underWay === 0;
   }
 
   #later(act: () => void): void {
@@ -138,37 +122,33 @@ export class Members {
   }
 
   promote(): void {
-    const learners = this.#leader()?.core.configuration.learners ?? [];
+    const learners = this.#cluster.leader?.core.configuration.learners ?? [];
     if (!this.#mayBegin || learners.length === 0) return;
     this.#change({ kind: 'promote', ids: learners }, () => this.#count('promote'));
   }
 
   transfer(random: SimRandom): void {
     if (this.#stopped) return;
-    const target = random.chance(0.5) ? this.#anybody(random) : undefined;
-    void this.#leader()
-      ?.node.admin.transfer(target)
+    const target = random.chance(0.5) ? pick(random, this.#cluster.ids) : undefined;
+    void this.#cluster.leader?.node.admin
+      .transfer(target)
       .then(({ kind }) => this.#count(`transfer ${kind}`));
   }
 
   /** Nodes that were removed end; a real operator stops them, too. */
   retireRemoved(): void {
-    const leader = this.#leader();
-    if (leader === undefined || !leader.core.isSettled) return;
-    const { members, nextId } = leader.core.configuration;
-    for (const id of this.#cluster.ids) {
-      if (id < nextId && !members.some((member) => member.id === id)) this.#cluster.retire(id);
-    }
+    const leader = this.#cluster.leader;
+    if (leader === undefined) return;
+    for (const id of this.#cluster.ids) if (this.#isRemoved(leader, id)) this.#cluster.retire(id);
   }
 
   #change(change: MembershipChange, done: (outcome: Done, leader: Boot) => void): void {
     this.#underWay += 1;
-    const again = (): void => void this.#cluster.world.after(RETRY_MS, attempt);
     const attempt = (): void => {
-      const leader = this.#leader();
-      if (leader === undefined) return again();
+      const leader = this.#cluster.leader;
+      if (leader === undefined) return this.#later(attempt);
       return this.#ask(leader, change, (outcome) => {
-        if (outcome.kind === 'unknown' || isPassing(outcome)) return again();
+        if (outcome.kind === 'unknown' || isTransient(outcome)) return this.#later(attempt);
         this.#underWay -= 1;
         if (outcome.kind === 'done') done(outcome, leader);
         else this.#count(`refused ${outcome.reason}`);
@@ -187,17 +167,7 @@ export class Members {
       done(outcome);
     };
     leader.process.run(() => leader.node.admin.changeMembers(change, answer));
-    this.#cluster.world.after(PATIENCE_MS, () => answer({ kind: 'unknown' }));
-  }
-
-  #leader(): Boot | undefined {
-    return this.#cluster.leader;
-  }
-
-  #anybody(random: SimRandom): NodeId {
-    const [first, ...others] = this.#cluster.ids;
-    if (first === undefined) throw new RangeError('a cluster has nodes');
-    return random.pick([first, ...others]);
+    this.#cluster.world.after(TIMEOUT_MS, () => answer({ kind: 'unknown' }));
   }
 
   #count(what: string): void {
@@ -205,11 +175,8 @@ export class Members {
   }
 }
 
-const newInstanceId = (random: SimRandom): string =>
-  Array.from({ length: 32 }, () => random.between(0, 9)).join('');
-
-/** Refusals that a moment may end. */
-const PASSING: ReadonlySet<string> = new Set([
+/** Refusals that are worth a retry. */
+const TRANSIENT: ReadonlySet<string> = new Set([
   'not-leader',
   'unconfirmed',
   'transferring',
@@ -217,5 +184,5 @@ const PASSING: ReadonlySet<string> = new Set([
   'stopping',
 ]);
 
-const isPassing = (outcome: MembershipOutcome): boolean =>
-  outcome.kind === 'refused' && PASSING.has(outcome.reason);
+const isTransient = (outcome: MembershipOutcome): boolean =>
+  outcome.kind === 'refused' && TRANSIENT.has(outcome.reason);

@@ -1,4 +1,26 @@
-import { EMPTY, type FifoHistory, type Interval, type Pop } from './fifo-history.ts';
+import type { Operation } from './search.ts';
+
+/**
+ * What clients saw of one FIFO queue. Times are of one clock; an operation took effect at one instant of its interval.
+ * Of two operations that overlap or touch either may have been first. Each value is published once.
+ */
+export interface FifoHistory {
+  readonly publishes: readonly Publish[];
+  readonly pops: readonly Pop[];
+}
+
+/** The values entered together, in this order. */
+export interface Publish extends Operation {
+  readonly values: readonly string[];
+}
+
+export interface Pop extends Operation {
+  /** `undefined`: unknown, with `endedAt` infinite. */
+  readonly got: string | typeof EMPTY | undefined;
+}
+
+/** A pop that found nothing. */
+export const EMPTY = Symbol('empty');
 
 /** Why a history is not one of a FIFO queue; `values` take part in it. */
 export interface Violation {
@@ -16,11 +38,11 @@ type ViolationKind =
   | 'empty though something was inside';
 
 /** One value's time in the queue, as far as the clients saw it. */
-interface Life {
+interface Item {
   readonly value: string;
-  readonly publish: Interval;
+  readonly publish: Operation;
   /** `undefined`: no pop that was answered got it. */
-  readonly pop: Interval | undefined;
+  readonly pop: Operation | undefined;
 }
 
 /** Entered by `from` at the latest and left at `to` at the earliest: it was inside in between, whatever the order. */
@@ -65,74 +87,74 @@ export function findViolation(history: FifoHistory): Violation | undefined {
   );
 }
 
-/** The lives of all values that were certainly published. */
-function matchValues({ publishes, pops }: FifoHistory): Life[] | Violation {
+/** The items of all values that were certainly published. */
+function matchValues({ publishes, pops }: FifoHistory): Item[] | Violation {
   const popOf = new Map<string, Pop>();
   for (const pop of pops) {
     if (typeof pop.got !== 'string') continue;
     if (popOf.has(pop.got)) return { kind: 'popped twice', values: [pop.got] };
     popOf.set(pop.got, pop);
   }
-  const lives = new Map<string, Life>();
+  const items = new Map<string, Item>();
   for (const publish of publishes) {
     for (const value of publish.values) {
       const pop = popOf.get(value);
-      if (lives.has(value)) return { kind: 'published twice', values: [value] };
+      if (items.has(value)) return { kind: 'published twice', values: [value] };
       // Atomic: one value of a batch that was seen tells of the others.
       const happened = publish.endedAt < Infinity || publish.values.some((each) => popOf.has(each));
       if (!happened) continue;
       if (pop !== undefined && pop.endedAt < publish.beganAt) {
         return { kind: 'popped before it was published', values: [value] };
       }
-      lives.set(value, { value, publish, pop });
+      items.set(value, { value, publish, pop });
     }
   }
   for (const value of popOf.keys()) {
-    if (!lives.has(value)) return { kind: 'invented', values: [value] };
+    if (!items.has(value)) return { kind: 'invented', values: [value] };
   }
-  return [...lives.values()];
+  return [...items.values()];
 }
 
-const leftAtOnce = ({ pop }: Life): number => pop?.endedAt ?? Infinity;
+const popEnded = ({ pop }: Item): number => pop?.endedAt ?? Infinity;
 
 /** a was published before b, and b was popped before a: both by pops that were answered. */
-function findOvertaken(lives: readonly Life[]): Violation | undefined {
-  const popped = lives.filter(({ pop }) => pop !== undefined);
+function findOvertaken(items: readonly Item[]): Violation | undefined {
+  const popped = items.filter(({ pop }) => pop !== undefined);
   const byEnd = popped.toSorted((a, b) => a.publish.endedAt - b.publish.endedAt);
   const byBegin = popped.toSorted((a, b) => a.publish.beganAt - b.publish.beganAt);
   let before = 0;
   /** The value whose pop began last, among those that were published before. */
-  let latest: Life | undefined;
-  for (const life of byBegin) {
+  let latest: Item | undefined;
+  for (const item of byBegin) {
     for (; before < byEnd.length; before += 1) {
       const earlier = byEnd[before];
-      if (earlier === undefined || earlier.publish.endedAt >= life.publish.beganAt) break;
+      if (earlier === undefined || earlier.publish.endedAt >= item.publish.beganAt) break;
       if (popBegan(earlier) > popBegan(latest)) latest = earlier;
     }
-    if (latest !== undefined && popBegan(latest) > leftAtOnce(life)) {
-      return { kind: 'overtaken', values: [latest.value, life.value] };
+    if (latest !== undefined && popBegan(latest) > popEnded(item)) {
+      return { kind: 'overtaken', values: [latest.value, item.value] };
     }
   }
   return undefined;
 }
 
-const popBegan = (life: Life | undefined): number => life?.pop?.beganAt ?? -Infinity;
+const popBegan = (item: Item | undefined): number => item?.pop?.beganAt ?? -Infinity;
 
 /** Finds two values of one batch that were popped in the wrong order: a batch has an order though it happens at once. */
 function findOvertakenInBatch(
   { publishes }: FifoHistory,
-  lives: readonly Life[],
+  items: readonly Item[],
 ): Violation | undefined {
-  const byValue = new Map(lives.map((life) => [life.value, life]));
+  const byValue = new Map(items.map((item) => [item.value, item]));
   for (const { values } of publishes) {
-    let latest: Life | undefined;
+    let latest: Item | undefined;
     for (const value of values) {
-      const life = byValue.get(value);
-      if (life === undefined) break;
-      if (latest !== undefined && popBegan(latest) > leftAtOnce(life)) {
+      const item = byValue.get(value);
+      if (item === undefined) break;
+      if (latest !== undefined && popBegan(latest) > popEnded(item)) {
         return { kind: 'overtaken', values: [latest.value, value] };
       }
-      if (popBegan(life) > popBegan(latest)) latest = life;
+      if (popBegan(item) > popBegan(latest)) latest = item;
     }
   }
   return undefined;
@@ -140,28 +162,28 @@ function findOvertakenInBatch(
 
 /** More orphans had to leave by some time than pops without an answer had begun by then. */
 function findLost(
-  lives: readonly Life[],
+  items: readonly Item[],
   empties: readonly Pop[],
   unknownPops: readonly number[],
 ): Violation | undefined {
-  const deadlines = deadlinesOf(lives, empties);
+  const deadlines = deadlinesOf(items, empties);
   const due = [...deadlines].toSorted(([, a], [, b]) => a - b);
-  for (const [place, [value, deadline]] of due.entries()) {
+  for (const [index, [value, deadline]] of due.entries()) {
     if (deadline === Infinity) return undefined;
-    if ((unknownPops[place] ?? Infinity) > deadline) return { kind: 'lost', values: [value] };
+    if ((unknownPops[index] ?? Infinity) > deadline) return { kind: 'lost', values: [value] };
   }
   return undefined;
 }
 
 /** By when each orphan must have left: the first end of a pop that proves it. */
-function deadlinesOf(lives: readonly Life[], empties: readonly Pop[]): Map<string, number> {
+function deadlinesOf(items: readonly Item[], empties: readonly Pop[]): Map<string, number> {
   /** What proves that all that was published before `at` had left by `by`. */
   const proofs = [
-    ...lives.map((life) => ({ at: life.publish.beganAt, by: leftAtOnce(life) })),
+    ...items.map((item) => ({ at: item.publish.beganAt, by: popEnded(item) })),
     ...empties.map(({ beganAt, endedAt }) => ({ at: beganAt, by: endedAt })),
   ].toSorted((a, b) => b.at - a.at);
   const deadlines = new Map<string, number>();
-  const orphans = lives
+  const orphans = items
     .filter(({ pop }) => pop === undefined)
     .toSorted((a, b) => b.publish.endedAt - a.publish.endedAt);
   let taken = 0;
@@ -174,35 +196,35 @@ function deadlinesOf(lives: readonly Life[], empties: readonly Pop[]): Map<strin
     }
     deadlines.set(value, earliest);
   }
-  dueInBatches(lives, deadlines);
+  dueInBatches(items, deadlines);
   return deadlines;
 }
 
 /** An orphan leaves before what follows it in its batch. */
-function dueInBatches(lives: readonly Life[], deadlines: Map<string, number>): void {
-  const batches = new Map<Interval, Life[]>();
-  for (const life of lives) {
-    const batch = batches.get(life.publish);
-    if (batch === undefined) batches.set(life.publish, [life]);
-    else batch.push(life);
+function dueInBatches(items: readonly Item[], deadlines: Map<string, number>): void {
+  const batches = new Map<Operation, Item[]>();
+  for (const item of items) {
+    const batch = batches.get(item.publish);
+    if (batch === undefined) batches.set(item.publish, [item]);
+    else batch.push(item);
   }
   for (const batch of batches.values()) {
     let earliest = Infinity;
-    for (const life of batch.toReversed()) {
-      const deadline = deadlines.get(life.value);
-      if (deadline === undefined) earliest = Math.min(earliest, leftAtOnce(life));
-      else deadlines.set(life.value, Math.min(deadline, earliest));
+    for (const item of batch.toReversed()) {
+      const deadline = deadlines.get(item.value);
+      if (deadline === undefined) earliest = Math.min(earliest, popEnded(item));
+      else deadlines.set(item.value, Math.min(deadline, earliest));
     }
   }
 }
 
 /** `orphansLeave`: when the first pop that may have taken an orphan began. */
 function findFalseEmpty(
-  lives: readonly Life[],
+  items: readonly Item[],
   empties: readonly Pop[],
   orphansLeave: number,
 ): Violation | undefined {
-  const stays = lives
+  const stays = items
     .map(({ value, publish, pop }) => ({
       from: publish.endedAt,
       to: pop?.beganAt ?? orphansLeave,
@@ -210,10 +232,10 @@ function findFalseEmpty(
     }))
     .filter(({ from, to }) => from < to);
   const merged = merge(stays);
-  let place = 0;
+  let index = 0;
   for (const { beganAt, endedAt } of empties.toSorted((a, b) => a.beganAt - b.beganAt)) {
-    while (place < merged.length && (merged[place]?.to ?? Infinity) <= beganAt) place += 1;
-    const stay = merged[place];
+    while (index < merged.length && (merged[index]?.to ?? Infinity) <= beganAt) index += 1;
+    const stay = merged[index];
     if (stay !== undefined && stay.from < beganAt && stay.to > endedAt) {
       return { kind: 'empty though something was inside', values: [stay.value] };
     }

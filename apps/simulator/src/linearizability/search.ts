@@ -93,7 +93,7 @@ function windowsOf<Op extends Operation>(operations: readonly Op[]): Window<Op>[
 }
 
 /** Where a search is: which of the answered operations are done, besides. */
-interface Place<State> extends Start<State> {
+interface SearchNode<State> extends Start<State> {
   readonly done: bigint;
 }
 
@@ -113,39 +113,39 @@ class WindowSearch<State, Op extends Operation> {
     const all = (1n << BigInt(this.#window.answered.length)) - 1n;
     const seen = new Set<string>();
     const ends: Start<State>[] = [];
-    const stack: Place<State>[] = starts.map((start) => ({ ...start, done: 0n }));
-    for (let place = stack.pop(); place !== undefined; place = stack.pop()) {
-      const { state, used, done } = place;
+    const stack: SearchNode<State>[] = starts.map((start) => ({ ...start, done: 0n }));
+    for (let node = stack.pop(); node !== undefined; node = stack.pop()) {
+      const { state, used, done } = node;
       const key = `${done} ${used} ${this.#specification.keyOf(state)}`;
       if (seen.has(key)) continue;
       seen.add(key);
       // What has no answer and was not used by now may still be used in a later window.
       if (done === all) ends.push({ state, used });
-      else stack.push(...this.#after(place));
+      else stack.push(...this.#after(node));
       if (this.#stepsLeft < 0) return undefined;
     }
     return ends;
   }
 
-  #after({ state, used, done }: Place<State>): Place<State>[] {
+  #after({ state, used, done }: SearchNode<State>): SearchNode<State>[] {
     const { answered, open } = this.#window;
     const left = answered.filter((_, at) => !has(done, at));
     const firstEnd = left.reduce((least, { endedAt }) => Math.min(least, endedAt), Infinity);
-    const places: Place<State>[] = [];
+    const nodes: SearchNode<State>[] = [];
     for (const [at, operation] of open.entries()) {
       if (has(used, at) || operation.beganAt > firstEnd) continue;
       for (const next of this.#steps(state, operation)) {
-        places.push({ state: next, used: used | (1n << BigInt(at)), done });
+        nodes.push({ state: next, used: used | (1n << BigInt(at)), done });
       }
     }
     for (const [at, operation] of answered.entries()) {
       // Nothing goes before what had ended when it began.
       if (has(done, at) || operation.beganAt > firstEnd) continue;
       for (const next of this.#steps(state, operation)) {
-        places.push({ state: next, used, done: done | (1n << BigInt(at)) });
+        nodes.push({ state: next, used, done: done | (1n << BigInt(at)) });
       }
     }
-    return places;
+    return nodes;
   }
 
   #steps(state: State, operation: Op): readonly State[] {

@@ -1,0 +1,279 @@
+import type {
+  DecodedSettlement,
+  Message,
+  MessageState,
+  PeekedMessage,
+  QueueView,
+  Settled,
+  Settlement,
+  TopicSettings,
+  TopicStats,
+} from '@rrmq/queue';
+
+type Action = Settlement['action'];
+
+/** One message of a topic, as far as the log shows it. */
+export interface Tracked {
+  readonly sequence: number;
+  readonly body: Buffer;
+  readonly key: string | undefined;
+  readonly priority: number;
+  /** When its time to live is over, in ms since the Unix epoch. */
+  readonly expiresAt: number | undefined;
+  readonly dedupId: string | undefined;
+  /** Until then its dedup id is remembered in any case. */
+  readonly rememberedUntil: number;
+  /** Not to be delivered before, in ms since the Unix epoch: published with a delay, or nacked. */
+  notBefore: number;
+  /** It was nacked, so its key waits for it during the backoff. */
+  blocksKey: boolean;
+  deliveries: number;
+  /** Not counting the last delivery, if that was never settled. */
+  failures: number;
+  /** The last delivery that was leased. */
+  lease: Lease | undefined;
+  /** How it ended, if that is known. `moved`: published anew by a redrive. */
+  end: 'acked' | 'rejected' | 'failed' | 'moved' | undefined;
+}
+
+/** One delivery that was leased. */
+export interface Lease {
+  readonly topicNumber: number;
+  readonly tracked: Tracked;
+  /** Counts the deliveries of the message, from 1. */
+  readonly delivery: number;
+  deadline: number;
+  lengthMs: number;
+  /** Time without a leader before it was granted, or extended. */
+  gapMsBefore: number;
+  settledAs: Action | undefined;
+}
+
+/** When the lease is over: later by the time without a leader, by its own length at most (`docs/SEMANTICS.md`, "Time"). */
+function endOf({ deadline, lengthMs, gapMsBefore }: Lease, gapMs: number): number {
+  return deadline + Math.min(gapMs - gapMsBefore, lengthMs);
+}
+
+/** Somebody may settle this delivery at this time. */
+export function isValid(lease: Lease, { at, gapMs }: LogPosition): boolean {
+  return lease.settledAs === undefined && lease.tracked.lease === lease && endOf(lease, gapMs) > at;
+}
+
+/** Where the log is. */
+export interface LogPosition {
+  readonly index: number;
+  /** The log's time, in ms since the Unix epoch. */
+  readonly at: number;
+  /** Time without a leader so far, all in all. */
+  readonly gapMs: number;
+}
+
+/** What is wrong with handing out a message now; `undefined`: nothing. */
+export function wrongDelivery(
+  tracked: Tracked,
+  message: Message,
+  now: LogPosition,
+): string | undefined {
+  const { end, lease, notBefore, expiresAt } = tracked;
+  const { at, gapMs } = now;
+  if (!message.body.equals(tracked.body)) return 'with another body than it was published with';
+  if (message.key !== tracked.key || message.priority !== tracked.priority) {
+    return 'with another key or priority than it was published with';
+  }
+  if (end === 'acked') return 'again, though it was acked';
+  if (end !== undefined) return `again, though it is a dead letter (${end})`;
+  if (lease !== undefined && isValid(lease, now)) {
+    return `again, though somebody holds it for ${endOf(lease, gapMs) - at} ms more: two valid tokens`;
+  }
+  if (notBefore > at) return `${notBefore - at} ms before its time`;
+  if (expiresAt !== undefined && expiresAt <= at) {
+    return `${at - expiresAt} ms after its time to live was over`;
+  }
+  return undefined;
+}
+
+/** So many ready messages are looked at: more than there are in a topic with leases. */
+const READY_MAX = 100;
+
+/** A topic as the rules of order see it. */
+interface OrderedTopic {
+  readonly name: string;
+  /** Messages by their keys. */
+  readonly byKey: ReadonlyMap<string, readonly Tracked[]>;
+  readonly view: QueueView;
+}
+
+/**
+ * What is wrong with the order in which messages were handed out just now; `undefined`: nothing. Nothing that is ready
+ * may have been overtaken, neither among those of a priority that have no key nor among those of a key, and nobody may
+ * hold another one of their keys.
+ */
+export function wrongOrder(
+  topic: OrderedTopic,
+  messages: readonly Message[],
+  now: LogPosition,
+): string | undefined {
+  if (messages.length === 0) return undefined;
+  const { view, name } = topic;
+  const page = view.peek(name, { state: 'ready', after: 0, limit: READY_MAX });
+  for (const message of messages) {
+    const { sequence, key } = message;
+    const overtaken = page?.messages.find((ready) => isBefore(ready, message));
+    const ofKey = key === undefined ? '' : ` of key ${key}`;
+    if (overtaken !== undefined) {
+      return `message ${sequence}${ofKey} overtakes ${overtaken.message.sequence}`;
+    }
+    const holder = key === undefined ? undefined : findHolder(topic, message, now);
+    if (holder !== undefined) {
+      const text = `message ${sequence}${ofKey} is delivered while ${holder.sequence}`;
+      return `${text} of the same key is held, or rests after a nack`;
+    }
+  }
+  return undefined;
+}
+
+function isBefore({ message: ready }: PeekedMessage, message: Message): boolean {
+  const { sequence, key, priority } = message;
+  if (ready.sequence >= sequence || ready.key !== key) return false;
+  return key !== undefined || ready.priority === priority;
+}
+
+/** The message for which the key of this one should wait. */
+function findHolder(
+  { name, byKey, view }: OrderedTopic,
+  { key = '', sequence }: Message,
+  now: LogPosition,
+): Tracked | undefined {
+  for (const tracked of byKey.get(key) ?? []) {
+    if (tracked.sequence === sequence || !holdsKey(tracked, now)) continue;
+    const peeked = view.message(name, tracked.sequence);
+    // It may have been purged, or have died otherwise.
+    if (peeked !== undefined && peeked.death === undefined) return tracked;
+  }
+  return undefined;
+}
+
+function holdsKey({ end, lease, blocksKey, notBefore }: Tracked, now: LogPosition): boolean {
+  if (end !== undefined) return false;
+  if (lease !== undefined && isValid(lease, now)) return true;
+  return blocksKey && notBefore > now.at;
+}
+
+/** One settlement and what was answered. */
+interface Settling {
+  readonly item: DecodedSettlement;
+  readonly answer: Settled;
+  /** The delivery that the token belongs to, if it is one of this topic. */
+  readonly lease: Lease | undefined;
+  /** A purge may have taken the message away. */
+  readonly mayBeGone: boolean;
+}
+
+/** What is wrong with the answer to a settlement; `undefined`: nothing. */
+export function wrongSettlement(settling: Settling, now: LogPosition): string | undefined {
+  const { answer, lease } = settling;
+  if (lease === undefined) {
+    if (!answer.ok && answer.code === 'invalid-token') return undefined;
+    return 'is not refused, though the token is none of this topic';
+  }
+  if (answer.ok) return wrongSuccess(settling, lease, now);
+  return wrongRefusal(settling, lease, answer.code, now);
+}
+
+function wrongSuccess(
+  { item, answer }: Settling,
+  lease: Lease,
+  { at, gapMs }: LogPosition,
+): string | undefined {
+  const { tracked, settledAs } = lease;
+  if (answer.ok && answer.already) {
+    if (settledAs === item.action) return undefined;
+    return `was done before, it is said, and what was done was ${settledAs ?? 'nothing'}`;
+  }
+  if (settledAs !== undefined) return `succeeds after the delivery was settled by ${settledAs}`;
+  if (tracked.lease !== lease) return 'succeeds though the message was delivered again since';
+  const end = endOf(lease, gapMs);
+  if (end <= at) return `succeeds ${at - end} ms after the lease was over`;
+  return undefined;
+}
+
+function wrongRefusal(
+  { item, mayBeGone }: Settling,
+  lease: Lease,
+  code: string,
+  now: LogPosition,
+): string | undefined {
+  const { settledAs } = lease;
+  if (code === 'invalid-token') return 'is refused, as if nobody had got this token';
+  if (code === 'settled-otherwise') {
+    if (settledAs !== undefined && settledAs !== item.action) return undefined;
+    return `is refused, as settled otherwise: it was settled by ${settledAs ?? 'nobody'}`;
+  }
+  if (settledAs !== undefined) return `is refused (${code}), though ${settledAs} was done before`;
+  if (mayBeGone || !isValid(lease, now)) return undefined;
+  return `is refused (${code}), ${endOf(lease, now.gapMs) - now.at} ms before the lease is over`;
+}
+
+/** What the log tells of a topic's counters. */
+interface Counted {
+  readonly published: number;
+  readonly acked: number;
+  readonly delivered: number;
+  readonly nacked: number;
+}
+
+/** What is wrong with the counters of a topic; `undefined`: nothing. */
+export function wrongCounts(stats: TopicStats, counted: Counted): string | undefined {
+  const { published, acked, delivered, failed, dead, deadLettered, redriven } = stats;
+  const { expired, overflow, purged } = stats.discarded;
+  const live = stats.ready + stats.leased + stats.delayed;
+  const gone = acked + expired + overflow + purged + redriven;
+  const lettersGone = deadLettered - dead - redriven;
+  if (acked !== counted.acked) return `${acked} acked are counted, the log has ${counted.acked}`;
+  if (delivered !== counted.delivered) {
+    return `${delivered} deliveries are counted, the log has ${counted.delivered}`;
+  }
+  if (published < counted.published) {
+    return `${published} published are counted, the log has ${counted.published}`;
+  }
+  if (failed < counted.nacked) {
+    return `${failed} failures are counted, the log has ${counted.nacked} nacks`;
+  }
+  if (published !== live + dead + gone) {
+    return `of ${published} published ${live} are live, ${dead} dead, ${gone} gone by a named cause`;
+  }
+  if (lettersGone >= 0 && lettersGone <= purged) return undefined;
+  return `of ${deadLettered} dead letters ${dead} are left, ${redriven} were published anew, ${purged} purged at most`;
+}
+
+/** What is wrong with a topic right after a publish, by its limits; `undefined`: nothing. */
+export function wrongFill(stats: TopicStats, { limits }: TopicSettings): string | undefined {
+  const { maxMessages = Infinity, maxBytes = Infinity } = limits;
+  const live = stats.ready + stats.leased + stats.delayed;
+  if (live > maxMessages) return `${live} messages are live after a publish, ${maxMessages} may be`;
+  if (stats.bytes > maxBytes)
+    return `${stats.bytes} bytes are live after a publish, ${maxBytes} may be`;
+  return undefined;
+}
+
+/** Where the messages of a topic, read in small pages, differ from its counters; `undefined`: nowhere. */
+export function wrongContents(view: QueueView, topic: string): string | undefined {
+  const stats = view.stats(topic);
+  if (stats === undefined) return 'is not there';
+  for (const state of ['ready', 'leased', 'delayed', 'dead'] as const) {
+    const count = peekAll(view, topic, state, 7).length;
+    if (count !== stats[state]) return `${stats[state]} ${state} are counted, ${count} are seen`;
+  }
+  return undefined;
+}
+
+/** All messages of a topic in one state. */
+export function peekAll(view: QueueView, topic: string, state: MessageState, limit: number) {
+  const all: PeekedMessage[] = [];
+  for (let after: number | undefined = 0; after !== undefined;) {
+    const page = view.peek(topic, { state, after, limit });
+    all.push(...(page?.messages ?? []));
+    after = page?.next;
+  }
+  return all;
+}

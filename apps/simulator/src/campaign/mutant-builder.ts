@@ -1,0 +1,111 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync } from 'node:fs';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { type Plugin, build } from 'esbuild';
+import type { Mutant, Patch } from '../mutants/mutant.ts';
+
+/** CommonJS dependencies call require() for Node's own modules. */
+const REQUIRE =
+  "import { createRequire as __createRequire } from 'node:module';\nconst require = __createRequire(import.meta.url);";
+
+/** The only rule for a bundle, which also holds the code of others. */
+const LINT = {
+  categories: { correctness: 'off' },
+  env: { node: true, es2024: true },
+  rules: { 'no-undef': 'error' },
+};
+
+/** Bundles the simulator from source with a mutant in it. The bundles are removed when this is disposed of. */
+export class MutantBuilder implements AsyncDisposable {
+  readonly #root: string;
+  readonly #folder: string;
+
+  /** `root`: the folder of the repository. */
+  constructor(root: string) {
+    this.#root = root;
+    // Beside the program, so that its external packages are found from there.
+    this.#folder = mkdtempSync(join(root, 'apps/simulator/dist/mutants-'));
+  }
+
+  /** Resolves to the path of the bundle. Rejects when a patch does not fit the source exactly once. */
+  async build({ name, patches }: Mutant): Promise<string> {
+    const outfile = join(this.#folder, `${name}.mjs`);
+    const unused = new Set(patches);
+    await build({
+      entryPoints: [join(this.#root, 'apps/simulator/src/main.ts')],
+      outfile,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      target: 'node20',
+      logLevel: 'silent',
+      conditions: ['@rrmq/source'],
+      external: ['esbuild'],
+      banner: { js: REQUIRE },
+      plugins: [patchPlugin(join(this.#root, 'packages'), unused)],
+    });
+    const [patch] = unused;
+    if (patch !== undefined) throw new Error(`${name}: ${patch.file} is not part of the simulator`);
+    return outfile;
+  }
+
+  /** Rejects when a mutant does not build, or uses a name that the source lacks and would fail for that alone. */
+  async check(mutants: readonly Mutant[]): Promise<void> {
+    const programs: string[] = [];
+    for (const several of combine(mutants)) programs.push(await this.build(several));
+    const config = join(this.#folder, 'lint.json');
+    await writeFile(config, JSON.stringify(LINT));
+    const linter = join(this.#root, 'node_modules/oxlint/bin/oxlint');
+    const args = [linter, '--config', config, '--format', 'unix', ...programs];
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+    const found = [...stdout.matchAll(/^(.*?)\.mjs:\d+:\d+: '(.*)' is not defined/gm)];
+    if (status !== 0 && found.length === 0) throw new Error(`oxlint failed: ${stdout}${stderr}`);
+    const names = found.map(([, path = '', name = '']) => `${name} in ${basename(path)}`);
+    if (names.length > 0) throw new Error(`patches name what is not defined: ${names.join(', ')}`);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await rm(this.#folder, { recursive: true });
+  }
+}
+
+/** Applies patches to files as they are loaded, and takes each one out of `unused`. */
+function patchPlugin(packages: string, unused: Set<Patch>): Plugin {
+  // Other files need not pass through this process.
+  const filter = new RegExp([...unused].map(({ file }) => basename(file)).join('|'));
+  return {
+    name: 'mutant',
+    setup(hooks) {
+      hooks.onLoad({ filter }, async ({ path }) => {
+        const patches = [...unused].filter(({ file }) => join(packages, file) === path);
+        for (const patch of patches) unused.delete(patch);
+        return { contents: patches.reduce(patched, await readFile(path, 'utf8')), loader: 'ts' };
+      });
+    },
+  };
+}
+
+function patched(source: string, { file, find, replace }: Patch): string {
+  const parts = source.split(find);
+  if (parts.length === 2) return parts.join(replace);
+  throw new Error(`"${find}" stands ${parts.length - 1} times in ${file}`);
+}
+
+/** Combines mutants that change different files, so that a few builds check them all. */
+function combine(mutants: readonly Mutant[]): Mutant[] {
+  const groups: [Mutant, ...Mutant[]][] = [];
+  for (const mutant of mutants) {
+    const files = new Set(filesOf(mutant));
+    const group = groups.find((others) => !others.flatMap(filesOf).some((file) => files.has(file)));
+    if (group === undefined) groups.push([mutant]);
+    else group.push(mutant);
+  }
+  return groups.map(([first, ...others]) => ({
+    name: others.length === 0 ? first.name : `${first.name}-and-${others.length}-more`,
+    what: first.what,
+    patches: [...first.patches, ...others.flatMap(({ patches }) => patches)],
+  }));
+}
+
+const filesOf = ({ patches }: Mutant): string[] => patches.map(({ file }) => file);

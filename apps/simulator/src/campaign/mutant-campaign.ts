@@ -1,0 +1,188 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { MUTANTS } from '../mutants.ts';
+import type { Mutant } from '../mutants/mutant.ts';
+import { firstLine, showStatus } from '../timeline.ts';
+import { MutantBuilder } from './mutant-builder.ts';
+import { type JobResult, Worker } from './worker.ts';
+
+/** The repository, seen from `dist`. */
+const ROOT = join(import.meta.dirname, '../../..');
+
+/** A full seed that catches each mutant, by name. It is only a hint: if it passes, the search starts at seed 1. */
+const KNOWN_SEEDS = join(ROOT, 'apps/simulator/known-seeds.json');
+
+/** Errors that name a broken guarantee. Any other error may be the fault of the patch alone. */
+const VIOLATIONS =
+  /^(SafetyViolated|ReadStale|AccountWrong|FalseClaim|WentBack|StoreMismatch|StoreCorrupt|LogCorrupt|NotInLog): /;
+
+/** Longer errors are cut off in a table. */
+const ERROR_LENGTH_MAX = 100;
+
+export interface MutantFlags {
+  readonly from?: number;
+  readonly seeds: number;
+  readonly only?: readonly string[];
+  readonly workers: number;
+  readonly minutes?: number;
+  readonly short: boolean;
+  readonly record: boolean;
+  readonly markdown: boolean;
+  readonly list: boolean;
+  readonly build: boolean;
+}
+
+interface Verdict {
+  readonly mutant: Mutant;
+  /** `broken`: it failed in a way that proves nothing, by a clumsy patch or on a machine that was too busy. */
+  readonly kind: 'caught' | 'survived' | 'broken';
+  /** The error, or what the table says in its place. */
+  readonly text: string;
+  /** Seeds tried, the failing one included. */
+  readonly seeds: number;
+  readonly cpuMs: number;
+}
+
+/** Runs every mutant until a seed fails. False: one was not caught, or a seed fails without a mutant, too. */
+export async function runMutants(flags: MutantFlags): Promise<boolean> {
+  const mutants = select(flags.only);
+  if (flags.list) {
+    for (const { name, what } of mutants) console.log(`${name.padEnd(40)} ${what}`);
+    return true;
+  }
+  await using builder = new MutantBuilder(ROOT);
+  if (flags.build) {
+    await builder.check(mutants);
+    console.log(`${mutants.length} mutants fit the source`);
+    return true;
+  }
+  using campaign = new MutantCampaign(mutants, builder, flags);
+  const verdicts = await campaign.run();
+  if (flags.markdown) console.log(markdownTable(verdicts));
+  const untried = mutants.length - verdicts.length;
+  if (untried > 0) console.error(`${untried} were not tried: the time was over`);
+  const missed = verdicts.filter(({ kind }) => kind !== 'caught');
+  console.error(`${verdicts.length - missed.length} of ${verdicts.length} mutants caught`);
+  for (const { mutant, seeds, kind } of missed) {
+    const how = kind === 'survived' ? 'SURVIVED' : 'is broken after';
+    console.error(`${mutant.name} ${how} ${seeds} seeds: ${mutant.what}`);
+  }
+  const failing = [...campaign.failingSeeds].toSorted((a, b) => a - b).join(', ');
+  if (failing !== '') console.error(`seeds that fail without a mutant, too: ${failing}`);
+  return missed.length === 0 && failing === '';
+}
+
+function select(only: readonly string[] | undefined): readonly Mutant[] {
+  if (only === undefined) return MUTANTS;
+  return only.map((wanted) => {
+    const mutant = MUTANTS.find(({ name }) => name === wanted);
+    if (mutant === undefined) throw new Error(`there is no mutant "${wanted}"`);
+    return mutant;
+  });
+}
+
+class MutantCampaign implements Disposable {
+  /** Seeds that fail without a mutant, too: they have found a real bug. */
+  readonly failingSeeds = new Set<number>();
+  readonly #mutants: readonly Mutant[];
+  readonly #builder: MutantBuilder;
+  readonly #flags: MutantFlags;
+  readonly #knownSeeds = JSON.parse(readFileSync(KNOWN_SEEDS, 'utf8')) as Record<string, number>;
+  /** Runs seeds without a mutant. Most mutants fail with the same few, so the results are kept. */
+  readonly #control = new Worker();
+  readonly #controlResults = new Map<number, Promise<JobResult>>();
+  /** The current seed of each running mutant. */
+  readonly #running = new Map<Mutant, number>();
+  readonly #verdicts = new Map<Mutant, Verdict>();
+
+  constructor(mutants: readonly Mutant[], builder: MutantBuilder, flags: MutantFlags) {
+    this.#mutants = mutants;
+    this.#builder = builder;
+    this.#flags = flags;
+  }
+
+  /** Tries as many mutants as there is time for; the verdicts are in the order of the mutants. */
+  async run(): Promise<Verdict[]> {
+    const { workers, minutes = Infinity, markdown } = this.#flags;
+    const endMs = performance.now() + minutes * 60_000;
+    // A Markdown table has standard output to itself.
+    const print = markdown ? console.error : console.log;
+    const waiting = this.#mutants.values();
+    const work = async (): Promise<void> => {
+      for (const mutant of waiting) {
+        if (performance.now() >= endMs) return;
+        const verdict = await this.#judge(mutant);
+        this.#verdicts.set(mutant, verdict);
+        this.#running.delete(mutant);
+        showStatus('');
+        print([mutant.name.padEnd(40), ...cellsOf(verdict)].join('  '));
+      }
+    };
+    await Promise.all(Array.from({ length: workers }, work));
+    return this.#mutants.flatMap((mutant) => this.#verdicts.get(mutant) ?? []);
+  }
+
+  /** Runs a mutant until a seed fails that passes without it. */
+  async #judge(mutant: Mutant): Promise<Verdict> {
+    using worker = new Worker(await this.#builder.build(mutant));
+    const length = this.#flags.short ? 'short' : 'full';
+    const tried = { mutant, seeds: 0, cpuMs: 0 };
+    for (const seed of this.#seedsFor(mutant)) {
+      this.#showProgress(mutant, seed);
+      const result = await worker.run({ seed, length });
+      tried.seeds += 1;
+      tried.cpuMs += result.cpuMs;
+      if (result.ok) continue;
+      const { error } = result;
+      if (!VIOLATIONS.test(error)) return { ...tried, kind: 'broken', text: `BROKEN: ${error}` };
+      const control = this.#controlResults.get(seed) ?? this.#control.run({ seed, length });
+      this.#controlResults.set(seed, control);
+      if ((await control).ok) {
+        if (this.#flags.record) this.#record(mutant, seed);
+        return { ...tried, kind: 'caught', text: error };
+      }
+      this.failingSeeds.add(seed);
+    }
+    return { ...tried, kind: 'survived', text: 'SURVIVED' };
+  }
+
+  *#seedsFor({ name }: Mutant): Generator<number> {
+    const { from, seeds, short } = this.#flags;
+    const known = from === undefined && !short ? this.#knownSeeds[name] : undefined;
+    if (known !== undefined) yield known;
+    const first = from ?? 1;
+    for (let seed = first; seed < first + seeds; seed += 1) if (seed !== known) yield seed;
+  }
+
+  /** Writes at once, so that an interrupted search is not lost, and leaves out names that no mutant has. */
+  #record(mutant: Mutant, seed: number): void {
+    this.#knownSeeds[mutant.name] = seed;
+    const names = MUTANTS.map(({ name }) => name);
+    writeFileSync(KNOWN_SEEDS, `${JSON.stringify(this.#knownSeeds, names, 2)}\n`);
+  }
+
+  #showProgress(mutant: Mutant, seed: number): void {
+    this.#running.set(mutant, seed);
+    const running = [...this.#running].map(([{ name }, at]) => `${name} at seed ${at}`);
+    showStatus(`${this.#verdicts.size} of ${this.#mutants.length}; ${running.join(', ')}`);
+  }
+
+  [Symbol.dispose](): void {
+    this.#control[Symbol.dispose]();
+  }
+}
+
+function markdownTable(verdicts: readonly Verdict[]): string {
+  const head = ['mutant', 'the bug', 'seeds', 'CPU s', 'caught by'];
+  const rows = verdicts.map((row) => [`\`${row.mutant.name}\``, row.mutant.what, ...cellsOf(row)]);
+  return [head, head.map(() => '---'), ...rows]
+    .map((cells) => `| ${cells.map((cell) => cell.trim().replaceAll('|', '\\|')).join(' | ')} |`)
+    .join('\n');
+}
+
+function cellsOf({ seeds, cpuMs, text }: Verdict): string[] {
+  // Bodies of messages are padded with dots.
+  const line = firstLine(text).replaceAll(/\.{4,}/g, '…');
+  const error = line.length > ERROR_LENGTH_MAX ? `${line.slice(0, ERROR_LENGTH_MAX)}…` : line;
+  return [String(seeds).padStart(6), (cpuMs / 1_000).toFixed(1).padStart(7), error];
+}

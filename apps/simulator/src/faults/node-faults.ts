@@ -1,0 +1,131 @@
+import type { SimRandom } from '@rrmq/raft/testing';
+import { type Family, MOMENT_MS, type Nemesis, crashOn, fault } from './nemesis.ts';
+
+export const PROCESSES: Family = {
+  name: 'processes',
+  chance: 0.6,
+  faults: [
+    fault('crash', 3, (nemesis, random) => nemesis.down(random, nemesis.anyNode(random), 'crash')),
+    fault('kill', 3, (nemesis, random) => nemesis.down(random, nemesis.anyNode(random), 'kill')),
+    fault('kill-leader', 3, endLeader),
+    // Rarer than the others: it ends what they began.
+    fault('crash-all', 1, (nemesis, random) => {
+      for (const id of nemesis.cluster.ids) nemesis.down(random, id, 'crash');
+    }),
+  ],
+};
+
+export const PAUSES: Family = {
+  name: 'pauses',
+  chance: 0.5,
+  faults: [
+    fault('pause', 2, (nemesis, random) => nemesis.pause(random, nemesis.anyNode(random))),
+    fault('pause-leader', 1, (nemesis, random) => {
+      const id = nemesis.leader?.core.id;
+      if (id !== undefined) nemesis.pause(random, id);
+    }),
+  ],
+};
+
+function endLeader(nemesis: Nemesis, random: SimRandom): void {
+  const end = random.chance(0.5) ? 'kill' : 'crash';
+  const id = nemesis.leader?.core.id;
+  if (id !== undefined) nemesis.down(random, id, end);
+}
+
+/** Each fault lasts this long, until the next one. */
+const USURPED_MS = 1_000;
+const USURP = 0.8;
+
+/** Some of these leaders write slowly, so that their entries are replaced during the write (R10). */
+const WRITES_SLOWLY = 0.3;
+const SLOW_MS = [200, 2_000] as const;
+
+/** Elections are where Raft is delicate: a node whose role changes crashes a moment later. */
+export const ELECTIONS: Family = {
+  name: 'elections',
+  chance: 0.5,
+  faults: [fault('crash-in-election', 1, crashOn('role-changed'))],
+};
+
+/**
+ * Leaders rarely last: most of them are cut off a moment after their election, and those before them are let in again.
+ * That is how the logs of figure 8 come about, where an entry of an old term is on a majority.
+ */
+export const USURPATION: Family = {
+  name: 'usurpation',
+  chance: 0.2,
+  everyMs: USURPED_MS,
+  faults: [
+    fault('cut-off-leaders', 1, (nemesis, random) => {
+      nemesis.trigger((id, event) => {
+        const isElected = event.kind === 'role-changed' && event.role === 'leader';
+        if (!isElected || !random.chance(USURP)) return false;
+        if (random.chance(WRITES_SLOWLY)) nemesis.slowDisk(random, id, SLOW_MS);
+        nemesis.later(random.next() * MOMENT_MS, () => {
+          nemesis.cluster.network.heal();
+          if (nemesis.has(id)) nemesis.isolate(id);
+        });
+        return false;
+      }, USURPED_MS);
+    }),
+  ],
+};
+
+/** Somebody sets a wall clock wrong by up to so much, or right again. */
+const JUMP_MS = 180_000;
+
+/** Clocks of real machines are wrong by less than a hundredth of this; nothing may depend on it. */
+const DRIFT = 0.05;
+
+/** In such a cluster clocks differ from the start on, too. */
+export const CLOCKS: Family = {
+  name: 'clocks',
+  chance: 0.5,
+  faults: [
+    fault('clock-jump', 2, (nemesis, random) => {
+      const id = nemesis.anyNode(random);
+      nemesis.cluster.clockOf(id).jump(random.between(-JUMP_MS, JUMP_MS));
+    }),
+    fault('clocks-jump-together', 1, (nemesis, random) => {
+      const ms = random.between(-JUMP_MS, JUMP_MS);
+      for (const id of nemesis.cluster.ids) nemesis.cluster.clockOf(id).jump(ms);
+    }),
+    fault('clock-drift', 1, (nemesis, random) => {
+      const id = nemesis.anyNode(random);
+      nemesis.cluster.clockOf(id).drift(1 + (random.next() * 2 - 1) * DRIFT);
+    }),
+  ],
+};
+
+/** What operators do. */
+export const MEMBERSHIP: Family = {
+  name: 'membership',
+  chance: 0.5,
+  faults: [
+    fault('join', 2, ({ members }, random) => members.join(random)),
+    fault('leave', 2, ({ members }, random) => members.leave(random)),
+    fault('promote', 1, ({ members }) => members.promote()),
+    fault('crash-in-change', 2, crashInChange),
+    fault('retire', 1, ({ members }) => members.retireRemoved()),
+  ],
+};
+
+export const TRANSFERS: Family = {
+  name: 'transfers',
+  chance: 0.4,
+  faults: [fault('transfer', 1, ({ members }, random) => members.transfer(random))],
+};
+
+/** A node, or the leader, loses power while two majorities decide together. */
+function crashInChange(nemesis: Nemesis, random: SimRandom): void {
+  const ofLeader = random.chance(0.7);
+  nemesis.trigger((id, event) => {
+    if (event.kind !== 'configuration-changed' || event.configuration.outgoing.length === 0) {
+      return false;
+    }
+    const leader = nemesis.leader?.core.id;
+    nemesis.crashSoon(random, ofLeader ? (leader ?? id) : id);
+    return true;
+  });
+}

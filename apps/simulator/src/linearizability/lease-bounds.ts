@@ -1,0 +1,187 @@
+import {
+  type QueueResult,
+  type Settled,
+  type Settlement,
+  type TopicSettings,
+  defaultTopicSettings,
+} from '@rrmq/queue';
+import type { Call, SeenMessages } from './lease-history.ts';
+import type { LogTimes } from './lease-state.ts';
+
+/** Settings that somebody asked for. */
+interface Asked {
+  readonly settings: TopicSettings;
+  readonly beganAt: number;
+}
+
+/** What calls to a topic of one name tell about all of its messages, whichever settings are in force when. */
+export class TopicFacts {
+  readonly #asked: Asked[];
+  readonly #purges: Call[] = [];
+  readonly #poppedFrom: number[] = [];
+  readonly #unseen: number[] = [];
+
+  /** `settings`: those that it is created with at first. */
+  constructor(settings: TopicSettings, calls: readonly Call[]) {
+    this.#asked = [{ settings, beganAt: 0 }];
+    for (const call of calls) this.#add(call);
+  }
+
+  #add(call: Call): void {
+    const { command, beganAt, result } = call;
+    switch (command.kind) {
+      case 'create-topic':
+      case 'update-topic':
+        this.#asked.push({ settings: command.settings ?? defaultTopicSettings, beganAt });
+        break;
+      case 'purge':
+      case 'delete-topic':
+        if (result?.ok !== false) this.#purges.push(call);
+        break;
+      case 'pop':
+        if (result === undefined) this.#poppedFrom.push(beganAt);
+        break;
+      case 'receive':
+        if (result === undefined) this.#unseen.push(beganAt);
+        break;
+      default:
+    }
+  }
+
+  /** How long a lease may last: the shortest and the longest, in ms. */
+  leaseMs(given: number | undefined): readonly [number, number] {
+    const all = this.#asked.map(({ settings }) => given ?? settings.leaseMs);
+    return [Math.min(...all), Math.max(...all)];
+  }
+
+  get failuresMin(): number {
+    return Math.min(...this.#asked.map(({ settings }) => settings.maxFailures));
+  }
+
+  /** The shortest time to live of a message that says none; `Infinity`: it may have none. */
+  get ttlMs(): number {
+    return Math.min(...this.#asked.map(({ settings }) => settings.ttlMs ?? Infinity));
+  }
+
+  /** The shortest backoff after so many failures. */
+  backoffMs(failures: number): number {
+    const all = this.#asked.map(({ settings: { backoff } }) =>
+      Math.min(backoff.initialMs * 2 ** (failures - 1), backoff.maxMs),
+    );
+    return Math.min(...all);
+  }
+
+  /** From when on a purge or a deletion may take away a message that was added after `addedAt`. */
+  purgedFrom(addedAt: number): number {
+    const purges = this.#purges.filter(({ endedAt }) => endedAt >= addedAt);
+    return Math.min(Infinity, ...purges.map(({ beganAt }) => beganAt));
+  }
+
+  /** From when on an overflow, or a pop without an answer, may take away what is ready. */
+  get droppedFrom(): number {
+    const drops = this.#asked.filter(({ settings: { limits } }) => {
+      const isLimited = limits.maxMessages !== undefined || limits.maxBytes !== undefined;
+      return isLimited && limits.overflow !== 'reject';
+    });
+    return Math.min(Infinity, ...this.#poppedFrom, ...drops.map(({ beganAt }) => beganAt));
+  }
+
+  /** Receives without an answer that had begun by then. */
+  unseenBy(at: number): number {
+    return this.#unseen.filter((beganAt) => beganAt <= at).length;
+  }
+}
+
+/**
+ * Between which times of the log each call took effect, by what calls tell of their own time: it never goes back, so that
+ * a call comes after what had ended before it began, and before what began after it had ended.
+ */
+export function logTimesOf(
+  calls: readonly Call[],
+  ownTimes: (call: Call) => LogTimes,
+): ReadonlyMap<Call, LogTimes> {
+  const own = new Map(calls.map((call) => [call, ownTimes(call)]));
+  const from = lowerBounds(own, ({ beganAt, endedAt }, at) => [beganAt, endedAt, at.from]);
+  // Upper bounds are lower bounds with time reversed.
+  const to = lowerBounds(own, ({ beganAt, endedAt }, at) => [-endedAt, -beganAt, -at.to]);
+  return new Map(
+    calls.map((call) => [call, { from: from.get(call) ?? 0, to: -(to.get(call) ?? -Infinity) }]),
+  );
+}
+
+/** For each call, the highest of its own bound and the bounds of the calls that ended before it began. */
+function lowerBounds(
+  own: ReadonlyMap<Call, LogTimes>,
+  spanOf: (call: Call, at: LogTimes) => [begin: number, end: number, bound: number],
+): Map<Call, number> {
+  const spans = [...own].map(([call, at]) => {
+    const [begin, end, bound] = spanOf(call, at);
+    return { call, begin, end, bound };
+  });
+  // Only a call that was answered has certainly happened.
+  const ended = spans
+    .filter(({ call }) => call.endedAt < Infinity)
+    .toSorted((a, b) => b.end - a.end);
+  const bounds = new Map<Call, number>();
+  let highest = -Infinity;
+  for (const { call, begin, bound } of spans.toSorted((a, b) => a.begin - b.begin)) {
+    while ((ended.at(-1)?.end ?? Infinity) < begin) {
+      highest = Math.max(highest, ended.pop()?.bound ?? highest);
+    }
+    bounds.set(call, Math.max(highest, bound));
+  }
+  return bounds;
+}
+
+/** What a call tells of the log's time at which it took effect: by the ends of leases, and by when messages were published. */
+export function ownTimesOf(call: Call, messages: SeenMessages, facts: TopicFacts): LogTimes {
+  const { command, result } = call;
+  if (result?.ok !== true) return ANY_TIME;
+  const times: LogTimes[] = [];
+  if (result.kind === 'received' && command.kind === 'receive') {
+    const [least, most] = facts.leaseMs(command.leaseMs);
+    for (const { leaseExpiresAt, message } of result.deliveries) {
+      times.push({ from: leaseExpiresAt - most, to: leaseExpiresAt - least });
+      times.push({ from: message.publishedAt, to: Infinity });
+    }
+    times.push(...extensions(command.settle, result.settled, facts));
+  }
+  if (result.kind === 'settled' && command.kind === 'settle') {
+    times.push(...extensions(command.settle, result.settled, facts));
+  }
+  if (result.kind === 'published') times.push(...publishedAt(result, messages));
+  return times.reduce(
+    (a, b) => ({ from: Math.max(a.from, b.from), to: Math.min(a.to, b.to) }),
+    ANY_TIME,
+  );
+}
+
+const ANY_TIME: LogTimes = { from: 0, to: Infinity };
+
+function extensions(
+  settle: readonly Settlement[],
+  answers: readonly Settled[],
+  facts: TopicFacts,
+): LogTimes[] {
+  return settle.flatMap((settlement, index) => {
+    const answer = answers[index];
+    if (settlement.action !== 'extend' || !answer?.ok) return [];
+    const { leaseExpiresAt } = answer;
+    if (leaseExpiresAt === undefined) return [];
+    const [least, most] = facts.leaseMs(settlement.leaseMs);
+    return [{ from: leaseExpiresAt - most, to: leaseExpiresAt - least }];
+  });
+}
+
+function publishedAt(
+  result: Extract<QueueResult, { kind: 'published' }>,
+  messages: SeenMessages,
+): LogTimes[] {
+  const { topicNumber, firstSequence, count, duplicate } = result;
+  return Array.from({ length: count }, (_, index) => {
+    const seen = messages.seen.get(`${topicNumber}-${firstSequence + index}`);
+    if (seen === undefined) return ANY_TIME;
+    const at = seen.message.publishedAt;
+    return { from: at, to: duplicate ? Infinity : at };
+  });
+}

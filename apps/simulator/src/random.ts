@@ -1,0 +1,26 @@
+import type { SimRandom } from '@rrmq/raft/testing';
+
+/** One of `items`; `undefined`, without drawing a number, if there are none. */
+export function maybePick<T>(random: SimRandom, items: readonly T[]): T | undefined {
+  return items.length === 0 ? undefined : items[random.between(0, items.length - 1)];
+}
+
+export function pick<T>(random: SimRandom, items: readonly T[]): T {
+  return maybePick(random, items) ?? nothingToPick();
+}
+
+export function pickWeighted<T extends { readonly weight: number }>(
+  random: SimRandom,
+  items: readonly T[],
+): T {
+  let left = random.next() * items.reduce((sum, { weight }) => sum + weight, 0);
+  for (const item of items) {
+    left -= item.weight;
+    if (left < 0) return item;
+  }
+  return items.at(-1) ?? nothingToPick();
+}
+
+function nothingToPick(): never {
+  throw new RangeError('there is nothing to pick from');
+}
