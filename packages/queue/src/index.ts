@@ -1,45 +1,54 @@
-export { BytePiece } from './bytes/byte-slice.ts';
-export { type Bytes, bufferOf } from './bytes/byte-writer.ts';
+export { BytePiece, type Bytes, bufferOf } from './bytes/byte-writer.ts';
+export { sipHash } from './bytes/sip-hash.ts';
+export type { Advance } from './commands/advance.ts';
+export type { CancelRedrive } from './commands/cancel-redrive.ts';
+export type {
+  AccessCommand,
+  CreateToken,
+  DeleteToken,
+  RequireTokens,
+} from './commands/client-tokens.ts';
 export {
-  type DecodedChunk,
+  type Command,
   type DecodedCommand,
-  type DecodedOnce,
-  type DecodedPlainCommand,
+  commandEffect,
   decodeCommand,
   encodeCommand,
-} from './commands/command-encoding.ts';
-export {
-  type AccessCommand,
-  type Advance,
-  type Command,
-  type CreateToken,
-  type CreateTopic,
-  type DeleteToken,
-  type DeleteTopic,
-  type MessageState,
-  type Once,
-  type PauseTopic,
-  type PlainCommand,
-  type Pop,
-  type ProducerStep,
-  type Publish,
-  type Purge,
-  type Receive,
-  type Redrive,
-  type RequireTokens,
-  type RestoreBegin,
-  type RestoreChunk,
-  type RestoreEnd,
-  type RunPart,
-  type Settle,
-  type Settlement,
-  type TopicVersion,
-  type UpdateTopic,
-  commandEffect,
 } from './commands/command.ts';
-export { type DecodedReceive } from './commands/receive-encoding.ts';
-export type { DecodedSettle, DecodedSettlement } from './commands/settlement-encoding.ts';
-export { type DecodedPublish } from './commands/publish-encoding.ts';
+export { type CompareStates, StateDiverged } from './commands/compare-states.ts';
+export type { CreateTopic } from './commands/create-topic.ts';
+export type { DeleteTopic } from './commands/delete-topic.ts';
+export type { DecodedOnce, Once } from './commands/once.ts';
+export type { PauseTopic } from './commands/pause-topic.ts';
+export type { DecodedPlainCommand, PlainCommand } from './commands/plain-commands.ts';
+export type { Pop } from './commands/pop.ts';
+export type { DecodedPublish, Publish } from './commands/publish.ts';
+export type { Purge } from './commands/purge.ts';
+export type { DecodedReceive, Receive } from './commands/receive.ts';
+export type { Redrive } from './commands/redrive.ts';
+export type { DecodedChunk, RestoreBegin, RestoreChunk, RestoreEnd } from './commands/restore.ts';
+export type {
+  DecodedSettle,
+  DecodedSettlement,
+  RunPart,
+  Settle,
+  Settlement,
+} from './commands/settle.ts';
+export type { TopicVersion, UpdateTopic } from './commands/update-topic.ts';
+export { DueKeeper, type DueKeeperOptions } from './leader/due-keeper.ts';
+export { GatheredPublishes } from './leader/gathered-publishes.ts';
+export {
+  type MessageStream,
+  MessageStreams,
+  type MessageStreamsOptions,
+  type StreamEnd,
+  type StreamRequest,
+  type StreamSink,
+} from './leader/message-streams.ts';
+export type { ReceiveOutcome, ReceiveRequest } from './leader/receive-request.ts';
+export { StateComparer, type StateComparerOptions } from './leader/state-comparer.ts';
+export { UnbegunKeeper, type UnbegunKeeperOptions } from './leader/unbegun-keeper.ts';
+export { WaitingReceives, type WaitingReceivesOptions } from './leader/waiting-receives.ts';
 export {
   type LeasedRun,
   SECRET_BYTES,
@@ -48,14 +57,8 @@ export {
   TokenSigner,
   type TokenWords,
   tokenWords,
-} from './commands/lease-token.ts';
-export { sipHash } from './commands/sip-hash.ts';
-export {
-  type Overflow,
-  type TopicLimits,
-  type TopicSettings,
-  defaultTopicSettings,
-} from './commands/topic-settings.ts';
+} from './lifecycle/lease-token.ts';
+export { AHEAD_RESERVE_MS, aheadLeaseMs, handledLeaseMs } from './lifecycle/prefetch.ts';
 export {
   ANSWERS_PER_PRODUCER_MAX,
   ATTRIBUTES_BYTES_MAX,
@@ -83,57 +86,34 @@ export {
   SETTLEMENTS_MAX,
   TOKEN_ID_LENGTH_MAX,
   TTL_MS_MAX,
-} from './commands/limits.ts';
-export { AHEAD_RESERVE_MS, aheadLeaseMs, handledLeaseMs } from './commands/ahead-lease.ts';
-export {
-  type Attributes,
-  type DecodedMessage,
-  type Message,
-  type NewMessage,
+} from './limits.ts';
+export type {
+  Attributes,
+  DecodedMessage,
+  Message,
+  MessageState,
+  NewMessage,
 } from './message/message.ts';
-export { StateComparer, type StateComparerOptions } from './leader/state-comparer.ts';
-export { GatheredPublishes } from './leader/gathered-publishes.ts';
-export { DueKeeper, type DueKeeperOptions } from './leader/due-keeper.ts';
-export { UnbegunKeeper, type UnbegunKeeperOptions } from './leader/unbegun-keeper.ts';
-export { type ReceiveOutcome, type ReceiveRequest } from './leader/receive-request.ts';
-export {
-  type MessageStream,
-  MessageStreams,
-  type MessageStreamsOptions,
-  type StreamEnd,
-  type StreamRequest,
-  type StreamSink,
-} from './leader/message-streams.ts';
-export { WaitingReceives, type WaitingReceivesOptions } from './leader/waiting-receives.ts';
-export {
-  MemoryStoreHost,
-  type MemoryStoreOptions,
-  type StoreOperation,
-  type StoreOperationKind,
-} from './store/memory-store.ts';
-export { NodeStoreHost } from './store/node-store-host.ts';
-export { verifyStore } from './store/node-verify-store.ts';
 export { QueueMachine, type QueueMachineOptions } from './queue-machine.ts';
-export {
-  type ClientToken,
-  type ClientTokensView,
-  type Death,
-  type DeathReason,
-  type FailureEvent,
-  type LeasedDelivery,
-  type PeekPage,
-  type PeekRange,
-  type PeekedMessage,
-  type QueueView,
-  type RestoreStatus,
-  type OngoingView,
-  type RedriveView,
-  type TopicActivity,
-  type TopicRates,
-  type TopicStats,
-  type TopicView,
+export type {
+  ClientToken,
+  ClientTokensView,
+  Death,
+  DeathReason,
+  FailureEvent,
+  LeasedDelivery,
+  OngoingView,
+  PeekPage,
+  PeekRange,
+  PeekedMessage,
+  QueueView,
+  RedriveView,
+  RestoreStatus,
+  TopicActivity,
+  TopicRates,
+  TopicStats,
+  TopicView,
 } from './queue-view.ts';
-export { StateDiverged } from './results/recent-hashes.ts';
 export { type Success, decodeResult, encodeResult } from './results/result-encoding.ts';
 export {
   type Advanced,
@@ -162,11 +142,24 @@ export {
   type TopicUpdated,
   messageId,
 } from './results/result.ts';
-export { aheadMsOf } from './snapshot/snapshot-stream.ts';
 export { CHUNK_BYTES_MAX, RECORDS_PER_CHUNK_MAX, decodeChunk } from './snapshot/snapshot-chunk.ts';
 export { SnapshotRejected } from './snapshot/snapshot-sink.ts';
-export { type StoreReport } from './store/store-walk.ts';
-export { type ReceivingStore, type Store, type StoreHost } from './store/store.ts';
+export { aheadMsOf } from './snapshot/snapshot-stream.ts';
+export type { ProducerStep } from './state/producers.ts';
+export {
+  type Overflow,
+  type TopicLimits,
+  type TopicSettings,
+  defaultTopicSettings,
+} from './state/topic-settings.ts';
+export {
+  MemoryStoreHost,
+  type MemoryStoreOptions,
+  type StoreOperation,
+  type StoreOperationKind,
+} from './store/memory-store.ts';
+export { NodeStoreHost } from './store/node-store-host.ts';
+export { verifyStore } from './store/node-verify-store.ts';
 export {
   type Change,
   type RangeLimit,
@@ -176,3 +169,5 @@ export {
   type StoreView,
   type WriteLevels,
 } from './store/store-map.ts';
+export type { StoreReport } from './store/store-walk.ts';
+export type { ReceivingStore, Store, StoreHost } from './store/store.ts';

@@ -11,14 +11,12 @@ import {
   assert,
   logIndex,
 } from '@rrmq/raft';
-import { decodeCommand } from './commands/command-encoding.ts';
-import { nextDue } from './execution/advancing.ts';
-import { executeCommand } from './execution/execution.ts';
-import { ongoingOf } from './execution/redriving.ts';
-import { dirtyBytesOf, planFlush } from './state/flush-plan.ts';
-import { findViolations } from './state/invariants.ts';
-import { PRODUCERS_MAX } from './commands/limits.ts';
-import { leaseEndsAt, setClocks } from './state/clocks.ts';
+import { nextDue } from './commands/advance.ts';
+import { applyCommand } from './commands/command.ts';
+import { ongoingOf } from './commands/redrive.ts';
+import { leaseEndsAt } from './lifecycle/lease.ts';
+import { findUnbegunMessages, nextRelease } from './lifecycle/prefetch.ts';
+import { PRODUCERS_MAX } from './limits.ts';
 import type {
   ClientTokensView,
   LeaseWatcher,
@@ -34,19 +32,20 @@ import type {
   TopicView,
   UnbegunMessages,
 } from './queue-view.ts';
-import { loadState } from './state/loading.ts';
-import type { QueueState } from './state/queue-state.ts';
-import { Sweeper } from './state/sweeper.ts';
 import type { QueueResult } from './results/result.ts';
+import { hashClocksSet, hashResult, hashTermStart } from './results/state-hash.ts';
 import { StoreSink } from './snapshot/snapshot-sink.ts';
 import { openView } from './snapshot/snapshot-stream.ts';
-import { RecentHashes } from './results/recent-hashes.ts';
-import { hashClocksSet, hashResult, hashTermStart } from './results/state-hash.ts';
-import type { Store, StoreHost } from './store/store.ts';
-import { StoreCorrupt } from './store/store-map.ts';
+import { setClocks } from './state/clocks.ts';
+import { dirtyBytesOf, planFlush } from './state/flush-plan.ts';
+import { findViolations } from './state/invariants.ts';
+import { loadState } from './state/loading.ts';
 import { peekMessage, peekTopic } from './state/peeking.ts';
-import { activityOf, availableIn, isPoppable, statsOf, viewOf } from './state/topic.ts';
-import { findUnbegunMessages, nextRelease } from './state/unbegun-messages.ts';
+import type { QueueState } from './state/queue-state.ts';
+import { Sweeper } from './state/sweeper.ts';
+import { activityOf, availableIn, isPoppable, statsOf, topicViewOf } from './state/topic.ts';
+import { StoreCorrupt } from './store/store-map.ts';
+import type { Store, StoreHost } from './store/store.ts';
 
 export interface QueueMachineOptions {
   /** Where the state is kept. */
@@ -76,7 +75,6 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
   readonly #options: QueueMachineOptions;
   readonly #host: StoreHost;
   #log: LoggedCommands | undefined;
-  #recent = new RecentHashes();
   #opened: Opened | undefined;
   #flushedIndex = logIndex(0);
   #timeSetAt = 0;
@@ -106,15 +104,9 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
 
   apply(command: Buffer, at: LogTime, index: LogIndex): QueueResult {
     const state = this.#advance(at, index);
-    state.command = command;
-    const decoded = decodeCommand(command);
-    if (decoded?.kind === 'compare-states') this.#recent.compare(decoded);
-    const result: QueueResult =
-      decoded === undefined
-        ? { ok: false, code: 'malformed-command' }
-        : executeCommand(state, decoded);
+    const result = applyCommand(state, command);
     hashResult(state.hash, index, result);
-    this.#recent.note(index, state.hash.value);
+    state.recentHashes.note(index, state.hash.value);
     return result;
   }
 
@@ -123,7 +115,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
     state.gapMs += gapMs;
     this.#timeSetAt = index;
     hashTermStart(state.hash, index, gapMs);
-    this.#recent.note(index, state.hash.value);
+    state.recentHashes.note(index, state.hash.value);
   }
 
   clocksSet(at: LogTime, step: ClockStep, index: LogIndex): void {
@@ -131,7 +123,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
     setClocks(state, step);
     this.#timeSetAt = index;
     hashClocksSet(state.hash, index, step);
-    this.#recent.note(index, state.hash.value);
+    state.recentHashes.note(index, state.hash.value);
   }
 
   get timeSetAt(): number {
@@ -216,7 +208,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
 
   /** What `stateHash` was after an entry; `undefined` when it is not known any more, or was not seen by this process. */
   stateHashAt(index: LogIndex): number | undefined {
-    return this.#recent.at(index);
+    return this.#opened?.state.recentHashes.at(index);
   }
 
   topics(): string[] {
@@ -228,7 +220,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
   }
 
   *topicsAfter(number: number): Generator<TopicView> {
-    for (const topic of this.#state().numbers.above({ number })) yield viewOf(topic);
+    for (const topic of this.#state().numbers.above({ number })) yield topicViewOf(topic);
   }
 
   takeChangedTopics(): ReadonlyMap<number, string> | undefined {
@@ -248,7 +240,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
 
   topic(topic: string): TopicView | undefined {
     const found = this.#state().topics.get(topic);
-    return found && viewOf(found);
+    return found && topicViewOf(found);
   }
 
   stats(topic: string): TopicStats | undefined {
@@ -362,8 +354,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
     const sweeper = new Sweeper({ store, state, rest, onFailure });
     this.#opened = { store, state, sweeper };
     this.#flushedIndex = logIndex(state.index);
-    this.#recent = new RecentHashes();
-    this.#recent.note(state.index, state.hash.value);
+    state.recentHashes.note(state.index, state.hash.value);
   }
 
   async #flush(logged: Promise<void> | undefined): Promise<LogIndex> {

@@ -1,6 +1,5 @@
-import type { MessageState } from './commands/command.ts';
-import type { TopicSettings } from './commands/topic-settings.ts';
-import type { Message } from './message/message.ts';
+import type { Message, MessageState } from './message/message.ts';
+import type { TopicSettings } from './state/topic-settings.ts';
 
 /** Reads of a queue, as this node has executed it so far. */
 export interface QueueView {

@@ -1,7 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type QueueRefusal, type QueueResult, refused } from '../src/results/result.ts';
-import { RunningHash } from '../src/results/running-hash.ts';
-import { hashLease, hashResult, hashTermStart } from '../src/results/state-hash.ts';
+import { RunningHash, hashLease, hashResult, hashTermStart } from '../src/results/state-hash.ts';
 import { goldenResults } from './golden-results.ts';
 
 const ENTRY = 7;

@@ -1,10 +1,6 @@
 import type { Mutant } from './mutant.ts';
 
-const ADVANCING = 'queue/src/execution/advancing.ts';
-const PUBLISHING = 'queue/src/execution/publishing.ts';
-const RECEIVING = 'queue/src/execution/receiving.ts';
-const SETTLING = 'queue/src/execution/settling.ts';
-const TRANSITIONS = 'queue/src/execution/transitions.ts';
+const TRANSITIONS = 'queue/src/lifecycle/transitions.ts';
 
 /** Bugs of the queue's rules, alike on every node: leases, keys, delays, dead letters, dedup. */
 export const LEASING_MUTANTS: readonly Mutant[] = [
@@ -13,7 +9,7 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'a settlement counts though the lease is over, as long as nobody else got the message',
     patches: [
       {
-        file: SETTLING,
+        file: 'queue/src/lifecycle/lease.ts',
         find: 'lease?.history.deliveries === delivery && leaseEnd(lease, gapMs) > at;',
         replace: 'lease?.history.deliveries === delivery;',
       },
@@ -24,7 +20,7 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'a lease ends at its deadline, however long the group was without a leader',
     patches: [
       {
-        file: ADVANCING,
+        file: 'queue/src/lifecycle/extend-lease.ts',
         find: 'const end = leaseEnd(lease, gapMs);',
         replace: 'const end = lease.deadline;',
       },
@@ -46,7 +42,7 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'a nacked message rests and its key does not wait for it',
     patches: [
       {
-        file: SETTLING,
+        file: 'queue/src/lifecycle/retry.ts',
         find: 'blocks: true, history };',
         replace: 'blocks: false, history };\n  topic.ready.unblock(meta);',
       },
@@ -57,7 +53,7 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'an extension is answered, and the lease ends when it would have ended: the message is leased twice',
     patches: [
       {
-        file: SETTLING,
+        file: 'queue/src/lifecycle/extend-lease.ts',
         find: 'topic.leases.set({ ...lease, deadline, lengthMs, gapMsBefore: state.gapMs });',
         replace: '',
       },
@@ -68,7 +64,7 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'a message that becomes a dead letter is counted as two',
     patches: [
       {
-        file: TRANSITIONS,
+        file: 'queue/src/lifecycle/dead-letter.ts',
         find: 'topic.counters.deadLettered += 1;',
         replace: 'topic.counters.deadLettered += 2;',
       },
@@ -79,7 +75,7 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'a publish to a full topic drops the oldest messages, whatever the topic says',
     patches: [
       {
-        file: PUBLISHING,
+        file: 'queue/src/commands/publish.ts',
         find: "if (refusal !== 'topic-full' || topic.settings.limits.overflow === 'reject') return refusal;",
         replace: "if (refusal !== 'topic-full') return refusal;",
       },
@@ -108,7 +104,7 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'the time to live of a leased message takes it away from its holder',
     patches: [
       {
-        file: RECEIVING,
+        file: 'queue/src/lifecycle/lease.ts',
         find: 'topic.ready.serve(meta, true);\n  unwatchExpiry(state, topic, meta);',
         replace: 'topic.ready.serve(meta, true);',
       },
@@ -130,10 +126,10 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'a release counts as a failure',
     patches: [
       {
-        file: SETTLING,
-        find: 'return makeReadyAgain(state, topic, lease);\n    case',
+        file: 'queue/src/commands/settle.ts',
+        find: 'makeReadyAgain(state, topic, lease);',
         replace:
-          'return makeReadyAgain(state, topic, { meta, history: { ...history, failures: history.failures + 1 } });\n    case',
+          'makeReadyAgain(state, topic, { meta, history: { ...history, failures: history.failures + 1 } });',
       },
     ],
   },

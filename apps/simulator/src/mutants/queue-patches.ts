@@ -28,7 +28,7 @@ export const ACCEPT_REPEATED_ENTRY: Patch = {
 };
 
 export const USE_LOCAL_CLOCK: Patch = {
-  file: 'queue/src/execution/advancing.ts',
+  file: 'queue/src/lifecycle/lease.ts',
   find: 'if (lease === undefined || lease.deadline > leaseTime(state)) return;',
   replace:
     'if (lease === undefined || lease.deadline > Reflect.get(globalThis, "localMs")) return;',

@@ -1,6 +1,6 @@
 import type { Mutant, Patch } from './mutant.ts';
 
-const PUBLISHING = 'queue/src/execution/publishing.ts';
+const PUBLISHING = 'queue/src/commands/publish.ts';
 const FLUSH_PLAN = 'queue/src/state/flush-plan.ts';
 const SNAPSHOT = 'queue/src/snapshot/snapshot-stream.ts';
 const SINK = 'queue/src/snapshot/snapshot-sink.ts';
@@ -56,7 +56,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     what: 'what a pop answers depends on whether this node is flushing',
     patches: [
       {
-        file: 'queue/src/execution/receiving.ts',
+        file: 'queue/src/commands/pop.ts',
         find: 'for (let touched = 0; touched < MESSAGES_PER_COMMAND_MAX; touched += 1) {',
         replace:
           'for (let touched = state.rows.dirtyBytes > 20_000 ? 1000 : 0; touched < 1000; touched += 1) {',

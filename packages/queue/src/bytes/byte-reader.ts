@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 
-const TWO_32 = 0x1_0000_0000;
+export const TWO_32 = 0x1_0000_0000;
 const ASCII_MAX = 0x7f;
 const SHORT_BYTES = 64;
 const NOTHING = Buffer.alloc(0);
@@ -63,22 +63,18 @@ export class ByteReader {
   }
 
   u32(): number {
-    const at = this.#take(4);
-    return at < 0 ? 0 : this.#word(at) >>> 0;
+    return this.i32() >>> 0;
   }
 
   /** A whole number below 2^53. */
   u64(): number {
-    const value = this.u32() + this.u32() * TWO_32;
-    if (value <= Number.MAX_SAFE_INTEGER) return value;
-    this.#failed = true;
-    return 0;
+    return this.#within(this.u32() + this.u32() * TWO_32, 0, Number.MAX_SAFE_INTEGER);
   }
 
   /** The bytes of a `u32` as a signed number: that is never an object. */
   i32(): number {
     const at = this.#take(4);
-    return at < 0 ? 0 : this.#word(at);
+    return at < 0 ? 0 : u32At(this.#bytes, at) | 0;
   }
 
   /** A `u32` within `min … max`. */
@@ -121,8 +117,7 @@ export class ByteReader {
 
   /** All bytes that are left; a view. */
   rest(): Buffer {
-    const at = this.#take(this.#end - this.#offset);
-    return at < 0 ? NOTHING : this.#bytes.subarray(at, this.#end);
+    return this.view(this.left);
   }
 
   /** A field that holds well-formed UTF-8. */
@@ -150,12 +145,6 @@ export class ByteReader {
 
   #byte(at: number): number {
     return this.#bytes[at] ?? 0;
-  }
-
-  /** What `readInt32LE` does, in half the time. */
-  #word(at: number): number {
-    const high = (this.#byte(at + 2) << 16) | (this.#byte(at + 3) << 24);
-    return this.#byte(at) | (this.#byte(at + 1) << 8) | high;
   }
 
   #isLastText(start: number, length: number): boolean {
@@ -190,4 +179,10 @@ export class ByteReader {
     this.#offset = at + length;
     return at;
   }
+}
+
+/** What `readUInt32LE` does, in half the time. The bytes must be there. */
+export function u32At(bytes: Uint8Array, at: number): number {
+  const high = ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
+  return ((bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | high) >>> 0;
 }

@@ -1,14 +1,39 @@
 import { assert } from '@rrmq/raft';
-import { BytePiece, viewOf } from './byte-slice.ts';
+import { TWO_32 } from './byte-reader.ts';
 import { checksumOf } from './checksum.ts';
-
-const TWO_32 = 0x1_0000_0000;
 
 /** Size of the length that stands before every variable field, in bytes. */
 export const LENGTH_BYTES = 4;
 
 /** Size of the count that stands before what is repeated, in bytes. */
 export const COUNT_BYTES = 4;
+
+/** Bytes `start … end - 1`, which nobody changes: a `Buffer` for each would cost several times as much. */
+export interface ByteSlice {
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** A `ByteSlice` as an object that says how long it is. */
+export class BytePiece implements ByteSlice {
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+
+  constructor(bytes: Buffer, start: number, end: number) {
+    this.bytes = bytes;
+    this.start = start;
+    this.end = end;
+  }
+
+  get length(): number {
+    return this.end - this.start;
+  }
+}
+
+/** The bytes themselves, not a copy. */
+export const viewOf = ({ bytes, start, end }: ByteSlice): Buffer => bytes.subarray(start, end);
 
 /** Text stands for its UTF-8 bytes. */
 export type Bytes = Uint8Array | BytePiece | string;
@@ -33,60 +58,47 @@ function isShortAscii(text: string): boolean {
   return true;
 }
 
-/** Size of a field, its length included, in bytes. */
-const fieldBytes = (bytes: Bytes): number => LENGTH_BYTES + byteLength(bytes);
+/** What fields are written to: a `ByteWriter`, or the counter that sizes its buffer. */
+export type ByteSink = {
+  [Method in 'u8' | 'u16' | 'u32' | 'u32s' | 'u64' | 'bytes' | 'field']: (
+    ...value: Parameters<ByteWriter[Method]>
+  ) => ByteSink;
+};
 
-/** What fields are written to, front to back, little-endian: a `ByteWriter`, or who counts their bytes before. */
-export interface ByteSink {
-  u8(value: number): this;
-  u16(value: number): this;
-  u32(value: number): this;
-  /** Each as a u32. */
-  u32s(values: readonly number[]): this;
-  /** A whole number below 2^53. */
-  u64(value: number): this;
-  /** The bytes alone, without their length. */
-  bytes(bytes: Bytes): this;
-  /** The length of the bytes, and then the bytes. */
-  field(bytes: Bytes): this;
-}
-
-/** Counts what a `ByteWriter` would write: so nobody says twice how large an encoding is, and what is in it. */
+/** Counts what a `ByteWriter` would write, so that no encoding has to state its size. */
 export class ByteCounter implements ByteSink {
   size = 0;
 
-  u8(_value: number): this {
-    this.size += 1;
-    return this;
+  u8(): this {
+    return this.#add(1);
   }
 
-  u16(_value: number): this {
-    this.size += 2;
-    return this;
+  u16(): this {
+    return this.#add(2);
   }
 
-  u32(_value: number): this {
-    this.size += 4;
-    return this;
+  u32(): this {
+    return this.#add(4);
   }
 
   u32s(values: readonly number[]): this {
-    this.size += 4 * values.length;
-    return this;
+    return this.#add(4 * values.length);
   }
 
-  u64(_value: number): this {
-    this.size += 8;
-    return this;
+  u64(): this {
+    return this.#add(8);
   }
 
   bytes(bytes: Bytes): this {
-    this.size += byteLength(bytes);
-    return this;
+    return this.#add(byteLength(bytes));
   }
 
   field(bytes: Bytes): this {
-    this.size += fieldBytes(bytes);
+    return this.#add(LENGTH_BYTES + byteLength(bytes));
+  }
+
+  #add(bytes: number): this {
+    this.size += bytes;
     return this;
   }
 }
@@ -98,7 +110,7 @@ const SHORT_BYTES = 32;
  * Fills one buffer of a size known beforehand, from front to back, little-endian. `finish` asserts that it is full:
  * the size and the layout of an encoding cannot drift apart.
  */
-export class ByteWriter implements ByteSink {
+export class ByteWriter {
   readonly #target: Buffer;
   #offset: number;
 
@@ -141,15 +153,7 @@ export class ByteWriter implements ByteSink {
     return this.u32(low).u32((value - low) / TWO_32);
   }
 
-  /** A `u64` whose bytes have the order of the number line: for keys. */
-  u64BigEndian(value: number): this {
-    assert(Number.isSafeInteger(value) && value >= 0, 'a u64 holds 0 … 2^53 - 1');
-    const low = value >>> 0;
-    this.#offset = this.#target.writeUInt32BE((value - low) / TWO_32, this.#offset);
-    this.#offset = this.#target.writeUInt32BE(low, this.#offset);
-    return this;
-  }
-
+  /** The bytes alone, without their length. */
   bytes(bytes: Bytes): this {
     this.#offset += this.#copy(bytes, this.#offset);
     return this;
@@ -178,6 +182,7 @@ export class ByteWriter implements ByteSink {
     return this.u32(checksumOf(this.#target, 0, this.#offset));
   }
 
+  /** The length of the bytes, and then the bytes. */
   field(bytes: Bytes): this {
     const start = this.#offset + LENGTH_BYTES;
     const length = this.#copy(bytes, start);

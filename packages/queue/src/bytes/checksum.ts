@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { u32At } from './u32-at.ts';
+import { u32At } from './byte-reader.ts';
 
 /** Up to here loops take less time than a view of the bytes and a call of zlib. */
 const SHORT_BYTES = 256;

@@ -1,6 +1,6 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
-import { PRIORITY_MAX } from '../commands/limits.ts';
+import { PRIORITY_MAX } from '../limits.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic, TopicRecord } from '../state/topic.ts';

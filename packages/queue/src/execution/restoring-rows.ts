@@ -1,4 +1,4 @@
-import { LEASE_MS_MAX } from '../commands/limits.ts';
+import { LEASE_MS_MAX } from '../limits.ts';
 import { TokenPart } from '../state/client-tokens.ts';
 import { DueKind, type DueRowKind } from '../state/due-items.ts';
 import { leaseEnd } from '../state/leases.ts';

@@ -1,10 +1,10 @@
-import { KEY_BYTES_MAX, PRIORITY_MAX } from '../commands/limits.ts';
+import { KEY_BYTES_MAX, PRIORITY_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
+import type { DeliveryHistory } from '../state/delivery-history.ts';
 import { rangesFit } from '../state/invariants.ts';
 import type { ReadyRecord } from '../state/ready.ts';
-import { type Topic, type TopicRecord, liveCountOf } from '../state/topic.ts';
 import { goneOf } from '../state/topic-counters.ts';
-import type { DeliveryHistory } from '../state/delivery-history.ts';
+import { type Topic, type TopicRecord, liveCountOf } from '../state/topic.ts';
 
 /** A million messages a second for 35 years; sums of a few larger ones would not be exact. */
 export const COUNTER_MAX = 2 ** 50;

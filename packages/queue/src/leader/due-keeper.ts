@@ -1,6 +1,6 @@
 import type { Group, Outcome, Ports } from '@rrmq/raft';
-import { encodeCommand } from '../commands/command-encoding.ts';
-import { MESSAGES_PER_COMMAND_MAX } from '../commands/limits.ts';
+import { encodeCommand } from '../commands/command.ts';
+import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
 import { LogTimeAlarm } from './log-time-alarm.ts';

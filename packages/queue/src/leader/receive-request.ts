@@ -1,5 +1,5 @@
 import type { RefusalReason } from '@rrmq/raft';
-import type { Settlement } from '../commands/command.ts';
+import type { Settlement } from '../commands/settle.ts';
 import type { Delivery, LeasedNow, QueueRefusal, Settled } from '../results/result.ts';
 
 /** What a consumer asks for. */

@@ -8,8 +8,8 @@ import {
   type StateReached,
   isQuorum,
 } from '@rrmq/raft';
-import { encodeCommand } from '../commands/command-encoding.ts';
-import { StateDiverged } from '../results/recent-hashes.ts';
+import { encodeCommand } from '../commands/command.ts';
+import { StateDiverged } from '../commands/compare-states.ts';
 import type { QueueResult } from '../results/result.ts';
 
 /** While something happens, states are compared so often. */

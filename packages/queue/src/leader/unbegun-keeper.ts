@@ -1,6 +1,6 @@
 import type { Group, LogTime, Outcome, Ports } from '@rrmq/raft';
-import { encodeCommand } from '../commands/command-encoding.ts';
-import type { Settlement } from '../commands/command.ts';
+import { encodeCommand } from '../commands/command.ts';
+import type { Settlement } from '../commands/settle.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
 import { LogTimeAlarm } from './log-time-alarm.ts';

@@ -7,10 +7,10 @@ import {
   type Term,
   assert,
 } from '@rrmq/raft';
-import { aheadLeaseMs, handledLeaseMs } from '../commands/ahead-lease.ts';
-import { encodeCommand } from '../commands/command-encoding.ts';
-import type { Settlement } from '../commands/command.ts';
-import { MESSAGES_PER_COMMAND_MAX } from '../commands/limits.ts';
+import { encodeCommand } from '../commands/command.ts';
+import type { Settlement } from '../commands/settle.ts';
+import { aheadLeaseMs, handledLeaseMs } from '../lifecycle/prefetch.ts';
+import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { Delivery, QueueRefusal, QueueResult } from '../results/result.ts';
 import type { ReceiveOutcome, ReceiveRequest } from './receive-request.ts';

@@ -1,6 +1,5 @@
-import { ByteReader } from '../bytes/byte-reader.ts';
-import { type ByteSink, LENGTH_BYTES } from '../bytes/byte-writer.ts';
-import { u32At } from '../bytes/u32-at.ts';
+import { ByteReader, u32At } from '../bytes/byte-reader.ts';
+import { type ByteSink, type ByteSlice, LENGTH_BYTES, byteLength } from '../bytes/byte-writer.ts';
 import {
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
@@ -9,7 +8,7 @@ import {
   PRIORITY_DEFAULT,
   PRIORITY_MAX,
   TTL_MS_MAX,
-} from '../commands/limits.ts';
+} from '../limits.ts';
 import {
   type Attributes,
   type DecodedMessage,
@@ -56,9 +55,6 @@ const Kept = {
 const ALL_IN_COMMAND = 127;
 const ALL_KEPT = 15;
 const DELAY_AND_TIME = InCommand.delayMs | InCommand.deliverAt;
-
-/** Whether nothing is said of a message but its content. */
-export const isPlain = (message: NewMessage): boolean => flagsInCommand(message) === 0;
 
 function flagsInCommand(message: NewMessage): number {
   const { key, priority, delayMs, deliverAt, ttlMs, dedupId, attributes } = message;
@@ -270,4 +266,91 @@ function readAttributes(reader: ByteReader, countBytes: 2 | 4): Attributes {
   }
   if (start - reader.left - 2 * LENGTH_BYTES * count > ATTRIBUTES_BYTES_MAX) reader.fail();
   return attributes;
+}
+
+/**
+ * A run in a publish command: messages with one content type and no optional field. It stays in the command's bytes, so
+ * that a thousand messages need no object each.
+ *
+ *     | field content type | count × u32 end | bodies |          ends count from where the first body begins
+ */
+export interface NewRun {
+  readonly contentType: string;
+  /** At least 2. */
+  readonly bodies: RunBodies;
+}
+
+/** Where each body ends, if the messages are a run. */
+export function endsOfRun(messages: readonly NewMessage[]): number[] | undefined {
+  const contentType = messages[0]?.contentType;
+  const fits = (each: NewMessage) => each.contentType === contentType && flagsInCommand(each) === 0;
+  if (messages.length < 2 || !messages.every(fits)) return undefined;
+  let end = 0;
+  return messages.map(({ body }) => (end += byteLength(body)));
+}
+
+export function writeRun(
+  to: ByteSink,
+  messages: readonly NewMessage[],
+  ends: readonly number[],
+): void {
+  to.field(messages[0]?.contentType ?? '').u32s(ends);
+  for (const { body } of messages) to.bytes(body);
+}
+
+export function readRun(reader: ByteReader, count: number): NewRun {
+  if (count < 2) reader.fail();
+  return { contentType: reader.text(), bodies: new RunBodies(reader, count) };
+}
+
+/** Size of the number that says where a body ends. */
+export const END_BYTES = 4;
+
+/** The bodies of a run where they lie in its command. */
+class RunBodies {
+  readonly count: number;
+  /** The table of ends, and the bodies behind it. */
+  readonly ends: Buffer;
+  readonly all: Buffer;
+  /** Size of all bodies, and of the largest one, in bytes. */
+  readonly bytes: number = 0;
+  readonly largest: number = 0;
+  /** Where the last body ends in the command. */
+  readonly end: number;
+  readonly #command: Buffer;
+
+  constructor(reader: ByteReader, count: number) {
+    this.count = count;
+    this.ends = reader.view(count * END_BYTES);
+    for (let at = 0; at < this.ends.length; at += END_BYTES) {
+      const size = u32At(this.ends, at) - this.bytes;
+      if (size < 0) reader.fail();
+      this.largest = Math.max(this.largest, size);
+      this.bytes += size;
+    }
+    this.all = reader.view(this.bytes);
+    this.end = reader.at;
+    this.#command = reader.bytes;
+  }
+
+  startOf(index: number): number {
+    return this.endOf(index - 1);
+  }
+
+  endOf(index: number): number {
+    return this.end - this.bytes + (index < 0 ? 0 : u32At(this.ends, index * END_BYTES));
+  }
+
+  sizeOf(index: number): number {
+    return this.endOf(index) - this.startOf(index);
+  }
+
+  /** Size of some bodies and their ends, in bytes. */
+  bytesOf(first: number, count: number): number {
+    return count * END_BYTES + this.endOf(first + count - 1) - this.startOf(first);
+  }
+
+  get(index: number): ByteSlice {
+    return { bytes: this.#command, start: this.startOf(index), end: this.endOf(index) };
+  }
 }

@@ -1,5 +1,5 @@
 import type { Bytes } from '../bytes/byte-writer.ts';
-import { PRIORITY_DEFAULT } from '../commands/limits.ts';
+import { PRIORITY_DEFAULT } from '../limits.ts';
 
 /** Names and values, in this order. */
 export type Attributes = readonly (readonly [name: string, value: string])[];
@@ -79,3 +79,5 @@ export function metaOf(message: Message): MessageMeta {
   const { sequence, key, priority, body, expiresAt, dedupId } = message;
   return { sequence, key, priority, bytes: body.length, expiresAt, dedupId };
 }
+
+export type MessageState = 'ready' | 'leased' | 'delayed' | 'dead';

@@ -1,4 +1,4 @@
-import type { ByteSlice } from '../bytes/byte-slice.ts';
+import type { ByteSlice } from '../bytes/byte-writer.ts';
 import type { Message } from '../message/message.ts';
 
 /** What came of a command. Plain values; nobody changes them. */

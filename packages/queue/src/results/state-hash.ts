@@ -1,4 +1,5 @@
 import { type ClockStep, assert } from '@rrmq/raft';
+import { TWO_32 } from '../bytes/byte-reader.ts';
 import type { DeliveryHistory } from '../state/delivery-history.ts';
 import type {
   Popped,
@@ -6,10 +7,61 @@ import type {
   QueueRefusal,
   QueueResult,
   Received,
-  Settled,
   SettleRefusal,
+  Settled,
 } from './result.ts';
-import type { RunningHash } from './running-hash.ts';
+
+/** Odd constants of MurmurHash3 and xxHash, which spread small differences over all bits. */
+const SPREAD_A = 0x9e3779b1;
+const SPREAD_B = 0x85ebca77;
+
+/**
+ * A hash over a sequence of numbers, order included, for finding replicas that went different ways. Two lanes of 32
+ * bits; not against attackers.
+ */
+export class RunningHash {
+  #a: number;
+  #b: number;
+
+  constructor(value = 0) {
+    this.#a = value | 0;
+    this.#b = (value / TWO_32) | 0;
+  }
+
+  /** A whole number below 2^53, from which a hash can be continued. */
+  get value(): number {
+    return (this.#a >>> 0) + (this.#b & 0x1f_ffff) * TWO_32;
+  }
+
+  add(number: number): void {
+    const a = Math.imul(this.#a ^ number, SPREAD_A);
+    const b = Math.imul((this.#b ^ (number / TWO_32)) + a, SPREAD_B);
+    this.#a = a ^ (a >>> 15) ^ (b >>> 7);
+    // Only the bits that `value` shows, so that a hash continued from it goes on alike.
+    this.#b = (b ^ (b >>> 13)) & 0x1f_ffff;
+  }
+}
+
+/** A proposal that compares states is executed at most so many entries after what it speaks of, or else ignored. */
+const ENTRIES = 16_384;
+
+/** The state hashes after the last entries, to be compared with those of other nodes. 256 KiB. */
+export class RecentHashes {
+  readonly #indexes = new Float64Array(ENTRIES);
+  readonly #hashes = new Float64Array(ENTRIES);
+
+  note(index: number, hash: number): void {
+    const at = index % ENTRIES;
+    this.#indexes[at] = index;
+    this.#hashes[at] = hash;
+  }
+
+  /** `undefined` when it is not known any more, or was not seen by this process. */
+  at(index: number): number | undefined {
+    const at = index % ENTRIES;
+    return this.#indexes[at] === index ? this.#hashes[at] : undefined;
+  }
+}
 
 /** Numbers in the hash: nodes of different releases compare hashes, so never change or reuse one. */
 const ResultCode = {

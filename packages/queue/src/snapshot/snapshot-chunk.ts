@@ -19,7 +19,7 @@ export const RECORDS_PER_CHUNK_MAX = 1000;
 
 export const CHUNK_PAYLOAD_BYTES_MAX = CHUNK_BYTES_MAX - HEADER_BYTES;
 
-export interface Chunk {
+interface Chunk {
   readonly number: number;
   readonly last: boolean;
   readonly payload: Buffer;

@@ -1,12 +1,12 @@
 import { type LogIndex, type LogTime, type SnapshotSink, logIndex, logTime } from '@rrmq/raft';
-import { type RecordStreamState, STREAM_START, readRecords } from './record-stream.ts';
-import { decodeChunk } from './snapshot-chunk.ts';
 import { rowKindOf } from '../store/row-check.ts';
 import { META_KEY, parseKey } from '../store/store-keys.ts';
+import type { StoreEntry } from '../store/store-map.ts';
 import { storedMeta } from '../store/store-records.ts';
 import { walkStore } from '../store/store-walk.ts';
 import type { ReceivingStore, StoreHost } from '../store/store.ts';
-import type { StoreEntry } from '../store/store-map.ts';
+import { type RecordStreamState, STREAM_START, readRecords } from './record-stream.ts';
+import { decodeChunk } from './snapshot-chunk.ts';
 
 /** The chunks are no snapshot of a queue, or not all of one; says why. */
 export class SnapshotRejected extends Error {

@@ -3,17 +3,11 @@ import { type MachineSnapshot, logIndex, logTime } from '@rrmq/raft';
 import { Arena } from '../bytes/arena.ts';
 import { COUNT_BYTES } from '../bytes/byte-writer.ts';
 import { leaseKey } from '../state/leases.ts';
-import { portionsOf } from '../store/store-entries.ts';
-import { STREAM_START, encodeEnd, encodeRecord, readRecords } from './record-stream.ts';
-import {
-  CHUNK_PAYLOAD_BYTES_MAX,
-  RECORDS_PER_CHUNK_MAX,
-  decodeChunk,
-  encodeChunk,
-} from './snapshot-chunk.ts';
 import { deletedTopicsIn } from '../store/deleted-topics.ts';
 import { checkRow, placeAt, rowKindOf } from '../store/row-check.ts';
 import { FIRST_ROW_KIND, RowKind, readU64Text } from '../store/row-keys.ts';
+import { openRow, sealRow } from '../store/row-values.ts';
+import { portionsOf } from '../store/store-entries.ts';
 import {
   END_KEY,
   KeyKind,
@@ -24,10 +18,16 @@ import {
   parseKey,
   placeKey,
 } from '../store/store-keys.ts';
-import { openRow, sealRow } from '../store/row-values.ts';
+import { StoreCorrupt, type StoreEntry, type StoreReader } from '../store/store-map.ts';
 import { decodeMeta, sentMeta } from '../store/store-records.ts';
 import type { Store } from '../store/store.ts';
-import { StoreCorrupt, type StoreEntry, type StoreReader } from '../store/store-map.ts';
+import { STREAM_START, encodeEnd, encodeRecord, readRecords } from './record-stream.ts';
+import {
+  CHUNK_PAYLOAD_BYTES_MAX,
+  RECORDS_PER_CHUNK_MAX,
+  decodeChunk,
+  encodeChunk,
+} from './snapshot-chunk.ts';
 
 /** What a store holds now. `read` hears of damage that is met; chunks carry `payloadBytes` at most. */
 export function openView(

@@ -1,7 +1,22 @@
 import { encode } from '../bytes/byte-writer.ts';
-import type { ByteReader } from '../bytes/byte-reader.ts';
-import { DIGEST_BYTES, readScopes, writeScopes } from '../commands/access-encoding.ts';
-import { CLIENT_TOKENS_MAX, KEY_BYTES_MAX } from '../commands/limits.ts';
+import {
+  U64,
+  U64_OR_NONE,
+  fixedBytes,
+  listOf,
+  struct,
+  textWithin,
+  u32Within,
+  u64From,
+  where,
+} from '../bytes/layout.ts';
+import {
+  CLIENT_TOKENS_MAX,
+  KEY_BYTES_MAX,
+  SCOPES_BYTES_MAX,
+  SCOPES_MAX,
+  TOKEN_ID_LENGTH_MAX,
+} from '../limits.ts';
 import type { ClientToken, ClientTokensView } from '../queue-view.ts';
 import { RowKind, kindPrefix, u8Text } from '../store/row-keys.ts';
 import type { Rows } from './rows.ts';
@@ -136,7 +151,8 @@ export class ClientTokens implements ClientTokensView {
 
   #put(part: TokenPart, token: ClientToken): void {
     this.load(part, token);
-    this.#rows.put(keyOf(part, token.id), encodeToken(token));
+    const value = encode((to) => TOKEN_ROW.write(to, token));
+    this.#rows.put(keyOf(part, token.id), value);
   }
 
   #partOf(part: TokenPart): Map<string, ClientToken> {
@@ -163,20 +179,22 @@ const byOrder = (a: ClientToken, b: ClientToken): number => a.order - b.order;
 const keyOf = (part: TokenPart, id: string): string =>
   kindPrefix(RowKind.clientToken) + u8Text(part) + id;
 
-/** | u64 order | u64 created at | u64 expires at, 0: never | SHA-256 of the secret | field name | scopes, as in commands */
-function encodeToken(token: ClientToken): Buffer {
-  const { order, name, digest, scopes, createdAt, expiresAt = 0 } = token;
-  return encode((to) => {
-    to.u64(order).u64(createdAt).u64(expiresAt).bytes(digest).field(name);
-    writeScopes(to, scopes);
-  });
-}
+export const isTokenId = (id: string): boolean =>
+  /^[A-Za-z0-9]+$/.test(id) && id.length <= TOKEN_ID_LENGTH_MAX;
 
-export function readToken(reader: ByteReader, id: string): ClientToken {
-  const [order, createdAt, expiresAt] = [reader.u64From(1), reader.u64(), reader.u64()];
-  const digest = Buffer.from(reader.view(DIGEST_BYTES));
-  const name = reader.textWithin(1, KEY_BYTES_MAX);
-  const scopes = readScopes(reader);
-  const until = expiresAt === 0 ? undefined : expiresAt;
-  return { id, order, name, digest, scopes, createdAt, expiresAt: until };
-}
+export const TOKEN_ID = where(textWithin(1, TOKEN_ID_LENGTH_MAX), isTokenId);
+export const TOKEN_NAME = textWithin(1, KEY_BYTES_MAX);
+export const SHA_256 = fixedBytes(32);
+export const SCOPES = where(
+  listOf(u32Within(1, SCOPES_MAX), textWithin(1, SCOPES_BYTES_MAX)),
+  (scopes) => Buffer.byteLength(scopes.join('')) <= SCOPES_BYTES_MAX,
+);
+
+export const TOKEN_ROW = struct<Omit<ClientToken, 'id'>>({
+  order: u64From(1),
+  createdAt: U64,
+  expiresAt: U64_OR_NONE,
+  digest: SHA_256,
+  name: TOKEN_NAME,
+  scopes: SCOPES,
+});

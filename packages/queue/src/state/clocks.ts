@@ -1,6 +1,4 @@
 import type { ClockStep } from '@rrmq/raft';
-import type { LeasedDelivery } from '../queue-view.ts';
-import { leaseEnd } from './leases.ts';
 import type { QueueState } from './queue-state.ts';
 
 /*
@@ -21,16 +19,4 @@ export function setClocks(state: QueueState, step: ClockStep): void {
   state.steppedMs += step.steppedMs;
   state.aheadMs = step.aheadMs;
   state.tokens.clocksSet();
-}
-
-/** When the lease of a delivery ends, by the log's time; `undefined` when it is over. */
-export function leaseEndsAt(
-  state: QueueState,
-  topic: string,
-  { message, deliveries }: LeasedDelivery,
-): number | undefined {
-  const lease = state.topics.get(topic)?.leases.get(message.sequence);
-  if (lease?.history.deliveries !== deliveries) return undefined;
-  const end = leaseEnd(lease, state.gapMs) + state.steppedMs;
-  return end > state.at ? end : undefined;
 }

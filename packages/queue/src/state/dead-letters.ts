@@ -1,13 +1,13 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
-import type { Death, DeathReason } from '../queue-view.ts';
-import type { Message, MessageMeta } from '../message/message.ts';
 import { readStored, writeHead } from '../message/message-encoding.ts';
+import type { Message, MessageMeta } from '../message/message.ts';
+import type { Death, DeathReason } from '../queue-view.ts';
 import { RowKind, placePrefix, readU64Text, u64Text } from '../store/row-keys.ts';
-import { OrderedRows } from './ordered-rows.ts';
 import type { Row } from '../store/store-map.ts';
-import type { Rows } from './rows.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
+import { OrderedRows } from './ordered-rows.ts';
+import type { Rows } from './rows.ts';
 
 export interface DeadLetter {
   readonly message: Message;

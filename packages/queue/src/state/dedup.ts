@@ -1,8 +1,8 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
+import type { MessageMeta } from '../message/message.ts';
 import { RowKind, nameText, placePrefix } from '../store/row-keys.ts';
 import { type DueItems, DueKind } from './due-items.ts';
-import type { MessageMeta } from '../message/message.ts';
 import type { Rows } from './rows.ts';
 
 /** What is remembered of a dedup id. */

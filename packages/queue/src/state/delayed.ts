@@ -1,9 +1,9 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
 import { RowKind, placePrefix, readU64Text, u64Text } from '../store/row-keys.ts';
+import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 import { OrderedRows } from './ordered-rows.ts';
 import type { Rows } from './rows.ts';
-import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 
 /** A message that rests. */
 export interface DelayedRow {

@@ -1,6 +1,6 @@
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSink } from '../bytes/byte-writer.ts';
-import { HISTORY_MAX } from '../commands/limits.ts';
+import { HISTORY_MAX } from '../limits.ts';
 import type { FailureEvent } from '../queue-view.ts';
 
 /** What has become of a message so far. Immutable. */

@@ -1,7 +1,7 @@
 import { KeyKind, RESTORE_KEY, placeKey } from '../store/store-keys.ts';
+import type { Change, RowChange } from '../store/store-map.ts';
 import { encodeMeta, encodeProducer, encodeRestore, producerKey } from '../store/store-records.ts';
 import type { AnyChange } from '../store/store.ts';
-import type { Change, RowChange } from '../store/store-map.ts';
 import { encodeTopic } from '../store/topic-record.ts';
 import { type LeaseRow, leaseKey } from './leases.ts';
 import type { QueueState } from './queue-state.ts';
@@ -9,7 +9,7 @@ import { CHANGE_BYTES, ROW_BYTES } from './rows.ts';
 import { type Topic, recordOf } from './topic.ts';
 
 /** One transaction that brings the store to the state's index. */
-export interface FlushPlan {
+interface FlushPlan {
   readonly index: number;
   readonly changes: readonly AnyChange[];
   readonly rows: Iterable<RowChange>;

@@ -1,12 +1,12 @@
-import { PRIORITY_MAX } from '../commands/limits.ts';
+import { PRIORITY_MAX } from '../limits.ts';
 import type { KeyRecord } from './key-records.ts';
-import type { PriorityQueueRecord } from './priority-queue.ts';
 import { leaseEnd } from './leases.ts';
+import type { PriorityQueueRecord } from './priority-queue.ts';
 import type { ProducerMemory } from './producers.ts';
 import type { QueueState } from './queue-state.ts';
 import type { ReadyRecord } from './ready.ts';
-import { type Topic, liveCount, stateOf } from './topic.ts';
 import { goneOf } from './topic-counters.ts';
+import { type Topic, liveCount, stateOf } from './topic.ts';
 
 /**
  * What is true of every state, in plain words; the answer lists what is not. Costs time in proportion to the contents,

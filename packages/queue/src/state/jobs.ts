@@ -1,8 +1,8 @@
-import type { Purge } from '../commands/command.ts';
+import type { MessageState } from '../message/message.ts';
 
 /** A purge that goes on, step by step. Replaced as a whole. */
 export interface PurgeJob {
-  readonly state: Purge['state'];
+  readonly state: MessageState | 'all';
   /** Only messages that were published by then, in ms since the Unix epoch. */
   readonly publishedBy: number;
   /** Only these sequences: those that the topic had when it began. */

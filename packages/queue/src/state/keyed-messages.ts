@@ -1,5 +1,7 @@
 import { assert } from '@rrmq/raft';
+import type { MessageMeta } from '../message/message.ts';
 import { RowKind, endOf, placePrefix, readU64Text, u64Text, u8Text } from '../store/row-keys.ts';
+import type { DeliveryHistory } from './delivery-history.ts';
 import {
   type KeyRecord,
   type KeyRecords,
@@ -8,9 +10,7 @@ import {
   encodeKeyedRow,
 } from './key-records.ts';
 import { OrderedRows } from './ordered-rows.ts';
-import type { MessageMeta } from '../message/message.ts';
 import type { Rows } from './rows.ts';
-import type { DeliveryHistory } from './delivery-history.ts';
 
 const NOTHING = Buffer.alloc(0);
 

@@ -1,6 +1,6 @@
 import type { MessageMeta } from '../message/message.ts';
-import { SortedList } from './sorted-list.ts';
 import { DELIVERED_ONCE, type DeliveryHistory } from './delivery-history.ts';
+import { SortedList } from './sorted-list.ts';
 
 /** What the leases have in common that one command grants. */
 export interface Grant {

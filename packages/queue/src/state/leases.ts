@@ -1,16 +1,16 @@
-import type { LeaseWatcher } from '../queue-view.ts';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
-import { MESSAGES_PER_COMMAND_MAX } from '../commands/limits.ts';
+import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import type { LeaseWatcher } from '../queue-view.ts';
 import { RowKind, placePrefix, u64Text } from '../store/row-keys.ts';
-import { type Grant, LeaseRun, LeaseRuns, type PlainRun, type Lease } from './lease-runs.ts';
-import { SortedList } from './sorted-list.ts';
 import {
   type DeliveryHistory,
   isDeliveredOnce,
   readHistory,
   writeHistory,
 } from './delivery-history.ts';
+import { type Grant, type Lease, LeaseRun, LeaseRuns, type PlainRun } from './lease-runs.ts';
+import { SortedList } from './sorted-list.ts';
 
 /**
  * The deadline of a lease that was settled, whose message is to become a dead letter: the next `advance` sees to it. What

@@ -1,7 +1,8 @@
 import { assert } from '@rrmq/raft';
+import { END_BYTES } from '../message/message-encoding.ts';
 import type { MessageRun } from '../store/message-run.ts';
-import type { AnyChange } from '../store/store.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
+import type { AnyChange } from '../store/store.ts';
 import type { Added, Origin } from './message-slab.ts';
 import { RecentMessages } from './recent-messages.ts';
 import { ROW_BYTES } from './rows.ts';
@@ -60,9 +61,9 @@ export class LiveMessages {
    * where they are, in the command or elsewhere.
    */
   add(sequence: number, added: Added, origin: Origin): void {
-    const { body } = added;
+    const { ends } = added;
     assert(sequence > this.#newest, 'messages are added in order');
-    this.#newest = sequence + (body instanceof Uint8Array ? 0 : body.count - 1);
+    this.#newest = sequence + (ends === undefined ? 0 : ends.length / END_BYTES - 1);
     this.#recent.add(sequence, added, origin);
   }
 

@@ -1,6 +1,8 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
-import { RowKind, readU64Text } from '../store/row-keys.ts';
+import type { MessageMeta } from '../message/message.ts';
+import { RunningHash } from '../results/state-hash.ts';
 import { checkRow } from '../store/row-check.ts';
+import { RowKind, readU64Text } from '../store/row-keys.ts';
 import { openRow } from '../store/row-values.ts';
 import { portionsOf } from '../store/store-entries.ts';
 import {
@@ -12,6 +14,7 @@ import {
   kindRange,
   parseKey,
 } from '../store/store-keys.ts';
+import { StoreCorrupt, type StoreEntry } from '../store/store-map.ts';
 import {
   type StoredAccess,
   decodeMeta,
@@ -19,18 +22,15 @@ import {
   decodeRestore,
 } from '../store/store-records.ts';
 import type { Store, StoreHost } from '../store/store.ts';
-import { StoreCorrupt, type StoreEntry } from '../store/store-map.ts';
 import { decodeTopic } from '../store/topic-record.ts';
 import { readLeases } from './leases.ts';
-import type { MessageMeta } from '../message/message.ts';
 import type { ProducerMemory } from './producers.ts';
 import { type QueueState, emptyState, showTopic } from './queue-state.ts';
-import { RunningHash } from '../results/running-hash.ts';
 import type { RestoreProgress } from './restore-progress.ts';
 import { type Topic, type TopicRecord, topicOf } from './topic.ts';
 
 /** From where a state is loaded. */
-export interface LoadSource {
+interface LoadSource {
   readonly store: Store;
   readonly producersMax: number;
   readonly turn: StoreHost['turn'];

@@ -1,5 +1,5 @@
 import { ByteCounter, ByteWriter } from '../bytes/byte-writer.ts';
-import type { PackedBytes } from '../bytes/packed-bytes.ts';
+import { END_BYTES } from '../message/message-encoding.ts';
 import type { Lifetime, Said } from '../message/message.ts';
 import { writePrefix } from '../store/message-record.ts';
 import { Records, beginLogged, loggedBytes } from '../store/records.ts';
@@ -21,7 +21,10 @@ export interface Origin {
 export interface Added {
   readonly said: Said;
   readonly lifetime: Lifetime;
-  readonly body: Buffer | PackedBytes;
+  /** The body, or all bodies of a run. */
+  readonly body: Buffer;
+  /** Where each body of a run ends: see `NewRun`. */
+  readonly ends?: Buffer;
 }
 
 /**
@@ -34,11 +37,10 @@ export class MessageSlab {
   #used = 0;
 
   /** The records of new messages. */
-  add({ said, lifetime, body }: Added, { entry, command }: Origin): Records {
-    const isOne = body instanceof Uint8Array;
-    const count = isOne ? 1 : body.count;
-    const first = isOne ? { bytes: body, start: 0 } : body.get(0);
-    const offset = offsetIn(command, first.bytes, first.start);
+  add({ said, lifetime, body, ends }: Added, { entry, command }: Origin): Records {
+    const isOne = ends === undefined;
+    const count = isOne ? 1 : ends.length / END_BYTES;
+    const offset = offsetIn(command, body);
     const isThere = offset >= 0;
     const counter = new ByteCounter();
     writePrefix(counter, said, lifetime);
@@ -47,12 +49,12 @@ export class MessageSlab {
     const bytes = isShared ? this.#room(size) : Buffer.allocUnsafe(size);
     const start = isShared ? this.#used - size : 0;
     const writer = new ByteWriter(bytes, start);
-    beginLogged(writer, isThere ? entry : 0, isThere ? offset : first.start);
+    beginLogged(writer, isThere ? entry : 0, isThere ? offset : 0);
     if (isOne) writer.u32(body.length);
-    else body.writeEnds(writer);
+    else writer.bytes(ends);
     writePrefix(writer, said, lifetime);
     const slice = { bytes, start, end: start + size };
-    return new Records(slice, count, isThere ? command : first.bytes);
+    return new Records(slice, count, isThere ? command : body);
   }
 
   /** Begins with a small slab again. */
@@ -74,8 +76,8 @@ export class MessageSlab {
 }
 
 /** Where bytes lie in a command that are a view into it; -1: they lie elsewhere. */
-function offsetIn(command: Buffer, bytes: Buffer, start: number): number {
+function offsetIn(command: Buffer, bytes: Buffer): number {
   if (bytes.buffer !== command.buffer) return -1;
-  const offset = bytes.byteOffset + start - command.byteOffset;
+  const offset = bytes.byteOffset - command.byteOffset;
   return offset <= command.length ? offset : -1;
 }

@@ -1,6 +1,6 @@
-import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../commands/limits.ts';
-import type { PeekPage, PeekRange, PeekedMessage } from '../queue-view.ts';
+import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
 import { type Message, metaOf } from '../message/message.ts';
+import type { PeekPage, PeekRange, PeekedMessage } from '../queue-view.ts';
 import type { DeadLetter } from './dead-letters.ts';
 import type { DeliveryHistory } from './delivery-history.ts';
 import { leaseEnd } from './leases.ts';

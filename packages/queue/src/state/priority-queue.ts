@@ -3,11 +3,11 @@ import { encode } from '../bytes/byte-writer.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { RowKind, placePrefix, readU64Text, u64Text, u8Text } from '../store/row-keys.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
+import { type DeliveryHistory, UNTOUCHED, readHistory, writeHistory } from './delivery-history.ts';
 import type { PlainRun } from './lease-runs.ts';
 import type { LiveMessages } from './live-messages.ts';
 import { OrderedRows } from './ordered-rows.ts';
 import type { Rows } from './rows.ts';
-import { type DeliveryHistory, UNTOUCHED, readHistory, writeHistory } from './delivery-history.ts';
 
 /** Sequences `from … to`, some of which may be gone. In a row the first one is there. */
 interface Range {

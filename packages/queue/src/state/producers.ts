@@ -1,6 +1,17 @@
 import { assert } from '@rrmq/raft';
-import type { ProducerStep } from '../commands/command.ts';
-import { ANSWERS_PER_PRODUCER_MAX, PRODUCERS_MAX } from '../commands/limits.ts';
+import { ANSWERS_PER_PRODUCER_MAX, PRODUCERS_MAX } from '../limits.ts';
+
+/**
+ * One publish command among those of a producer to one topic. A command that is sent again carries the same step; a
+ * producer that lost its count takes a higher epoch.
+ */
+export interface ProducerStep {
+  /** Unique among producers; 1 … `PRODUCER_ID_BYTES_MAX` bytes. */
+  readonly id: string;
+  readonly epoch: number;
+  /** Counts publish commands (not messages) within the epoch, from 1, without gaps. */
+  readonly sequence: number;
+}
 
 /** The sequences that a publish gave to its messages: `first … first + count - 1`. */
 export interface Answer {
@@ -9,7 +20,7 @@ export interface Answer {
 }
 
 /** What a step is: the next one, a repetition with the answer it had, or one that is refused. */
-export type ProducerDecision =
+type ProducerDecision =
   | { readonly kind: 'next' }
   | { readonly kind: 'duplicate'; readonly answer: Answer }
   | { readonly kind: 'refused'; readonly code: 'producer-gap' | 'stale-producer' };

@@ -1,17 +1,17 @@
+import { RecentHashes, RunningHash } from '../results/state-hash.ts';
 import { RowKind } from '../store/row-keys.ts';
 import type { Store } from '../store/store.ts';
-import { RunningHash } from '../results/running-hash.ts';
+import { ClientTokens } from './client-tokens.ts';
 import { Dedup } from './dedup.ts';
 import { Dirty } from './dirty.ts';
 import { DueItems } from './due-items.ts';
-import type { Origin } from './message-slab.ts';
 import { KeyRecords } from './key-records.ts';
 import { AllLeases } from './leases.ts';
+import type { Origin } from './message-slab.ts';
 import { Producers } from './producers.ts';
 import { Requests } from './requests.ts';
 import type { RestoreProgress } from './restore-progress.ts';
 import { Rows } from './rows.ts';
-import { ClientTokens } from './client-tokens.ts';
 import { SortedList } from './sorted-list.ts';
 import { StoredMessages } from './stored-messages.ts';
 import type { Topic } from './topic.ts';
@@ -25,6 +25,8 @@ export interface QueueState {
   /** The command that is being executed, as the log has it. */
   command: Buffer;
   hash: RunningHash;
+  /** The hashes after the last entries that this process applied. */
+  readonly recentHashes: RecentHashes;
   /** Bytes of the bodies that the command being executed has made dead letters. */
   deadLetteredBytes: number;
   /** Time without a leader so far, all in all, in ms. */
@@ -107,6 +109,7 @@ export function emptyState(
     command: Buffer.alloc(0),
     deadLetteredBytes: 0,
     hash: new RunningHash(),
+    recentHashes: new RecentHashes(),
     gapMs: 0,
     steppedMs: 0,
     aheadMs: 0,

@@ -1,18 +1,18 @@
 import { assert } from '@rrmq/raft';
-import { PRIORITY_MAX } from '../commands/limits.ts';
+import { PRIORITY_MAX } from '../limits.ts';
+import type { MessageMeta } from '../message/message.ts';
+import type { MessageRun } from '../store/message-run.ts';
+import { type DeliveryHistory, UNTOUCHED } from './delivery-history.ts';
+import type { KeyRecords } from './key-records.ts';
+import { KeyedMessages, type KeysRecord, NO_KEYS } from './keyed-messages.ts';
 import {
   EMPTY_QUEUE,
   type Found,
-  type ServedRun,
   PriorityQueue,
   type PriorityQueueOrigin,
   type PriorityQueueRecord,
+  type ServedRun,
 } from './priority-queue.ts';
-import type { KeyRecords } from './key-records.ts';
-import { KeyedMessages, type KeysRecord, NO_KEYS } from './keyed-messages.ts';
-import type { MessageRun } from '../store/message-run.ts';
-import type { MessageMeta } from '../message/message.ts';
-import { type DeliveryHistory, UNTOUCHED } from './delivery-history.ts';
 
 /** What the store keeps of what is ready in a topic, beside rows. */
 export interface ReadyRecord {
@@ -27,7 +27,7 @@ export interface ReadyRecord {
 
 export const NOTHING_READY: ReadyRecord = { turns: 0, bytes: 0, queues: [], keys: NO_KEYS };
 
-export interface ReadyOrigin extends PriorityQueueOrigin {
+interface ReadyOrigin extends PriorityQueueOrigin {
   readonly keyRecords: KeyRecords;
 }
 

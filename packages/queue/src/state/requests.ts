@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
-import { REQUESTS_MAX, REQUEST_MS } from '../commands/limits.ts';
+import { REQUESTS_MAX, REQUEST_MS } from '../limits.ts';
 import { RowKind, kindPrefix, nameText, readU64Text, u64Text } from '../store/row-keys.ts';
 import { OrderedRows } from './ordered-rows.ts';
 import type { Rows } from './rows.ts';
@@ -25,7 +25,7 @@ export interface RequestOrder {
 
 const FINGERPRINT_BYTES = 32;
 
-export type RequestDecision =
+type RequestDecision =
   | { readonly kind: 'new' }
   | { readonly kind: 'repeated'; readonly result: Buffer }
   | { readonly kind: 'key-reused' };

@@ -1,6 +1,6 @@
 import { assert } from '@rrmq/raft';
-import type { Row, RowChange, RowReader } from '../store/store-map.ts';
 import { endOf, isOrderedKey } from '../store/row-keys.ts';
+import type { Row, RowChange, RowReader } from '../store/store-map.ts';
 import { SortedList, byCodeUnits } from './sorted-list.ts';
 
 /** What one change is counted as, beside its bytes: see `docs/decisions/0008-lmdb-write-back.md`. */

@@ -1,4 +1,5 @@
-import { SETTLEMENTS_MAX } from '../commands/limits.ts';
+import { TWO_32 } from '../bytes/byte-reader.ts';
+import { SETTLEMENTS_MAX } from '../limits.ts';
 import { RowKind, placePrefix, u64Text } from '../store/row-keys.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
 import type { Rows } from './rows.ts';
@@ -40,8 +41,6 @@ const ENTRY_BYTES = 13;
 /** A page is 3.3 KiB: a flush writes the last one again. */
 const PAGE_ENTRIES = 256;
 export const SETTLEMENTS_PAGE_BYTES = ENTRY_BYTES * PAGE_ENTRIES;
-
-const TWO_32 = 0x1_0000_0000;
 
 /**
  * The last settlements of a topic, so that a repeated one is known for what it is: pages of rows, the last one in

@@ -2,7 +2,7 @@
 const CHUNK_ITEMS_MAX = 512;
 
 /** Negative, 0 or positive, as for `Array.sort`. */
-export type Compare<Item> = (a: Item, b: Item) => number;
+type Compare<Item> = (a: Item, b: Item) => number;
 
 /**
  * Items in ascending order, no two equal; `Key` is what of them tells their order, and is enough to look for one. Adding

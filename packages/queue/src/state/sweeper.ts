@@ -1,14 +1,14 @@
 import { codeOf } from '../bytes/error-code.ts';
 import { PLACED_KINDS, RowKind } from '../store/row-keys.ts';
 import { KeyKind, placeKey } from '../store/store-keys.ts';
-import type { Store, StoreHost } from '../store/store.ts';
 import type { Change, StoreReader } from '../store/store-map.ts';
+import type { Store, StoreHost } from '../store/store.ts';
 import type { QueueState } from './queue-state.ts';
 
 /** What one transaction takes out: some ms of LMDB's thread, and 1 or 2 of the event loop. */
 const STEP = { entries: 4096, bytes: 1_048_576 };
 
-export interface SweeperOptions {
+interface SweeperOptions {
   readonly state: QueueState;
   readonly store: Store;
   readonly rest: StoreHost['rest'];

@@ -1,18 +1,18 @@
-import type { TopicCounters } from './topic-counters.ts';
-import type { MessageState } from '../commands/command.ts';
-import { type TopicSettings, defaultTopicSettings } from '../commands/topic-settings.ts';
+import type { MessageState } from '../message/message.ts';
 import type { TopicActivity, TopicStats, TopicView } from '../queue-view.ts';
-import { LiveMessages } from './live-messages.ts';
 import { type DeadCounts, DeadLetters } from './dead-letters.ts';
 import { Delayed } from './delayed.ts';
 import type { PurgeJob, RedriveJob } from './jobs.ts';
 import type { KeyRecords } from './key-records.ts';
 import { type AllLeases, Leases } from './leases.ts';
+import { LiveMessages } from './live-messages.ts';
 import { Rates } from './rates.ts';
 import { NOTHING_READY, Ready, type ReadyRecord } from './ready.ts';
 import type { Rows } from './rows.ts';
 import { Settlements } from './settlements.ts';
 import type { StoredMessages } from './stored-messages.ts';
+import type { TopicCounters } from './topic-counters.ts';
+import { type TopicSettings, defaultTopicSettings } from './topic-settings.ts';
 
 /** What a topic is, and what it counts by itself. */
 interface TopicFields {
@@ -61,7 +61,7 @@ export interface Topic extends TopicFields {
 }
 
 /** What topics share. */
-export interface TopicSurroundings {
+interface TopicSurroundings {
   readonly rows: Rows;
   readonly keyRecords: KeyRecords;
   readonly stored: StoredMessages;
@@ -181,7 +181,7 @@ export function activityOf({ live, rates, counters }: Topic, now: number): Topic
   };
 }
 
-export function viewOf(topic: Topic): TopicView {
+export function topicViewOf(topic: Topic): TopicView {
   const { name, number, version, settings, paused, createdAt } = topic;
   return { name, number, version, settings, paused, createdAt };
 }
@@ -192,7 +192,7 @@ export function stateOf({ leases, delayed }: Topic, sequence: number): LiveState
   return delayed.find(sequence) === undefined ? 'ready' : 'delayed';
 }
 
-export type LiveState = Exclude<MessageState, 'dead'>;
+type LiveState = Exclude<MessageState, 'dead'>;
 
 /** Live messages that a topic has by its record. */
 export function liveCountOf({ ready, leases, delayed }: TopicRecord): number {

@@ -3,11 +3,11 @@ import { codeOf } from '../bytes/error-code.ts';
 import type { LogReferences, PlacedReference, Reference } from './log-references.ts';
 import { blockOf } from './message-block.ts';
 import { isPageKey, pageKeyOf } from './message-page.ts';
-import { storedPage } from './page-remainder.ts';
 import type { MessageRun } from './message-run.ts';
+import { storedPage } from './page-remainder.ts';
 import { keyAfter, messageKey } from './store-keys.ts';
-import type { AnyChange, BodyMove } from './store.ts';
 import type { StoreReader, WriteLevels } from './store-map.ts';
+import type { AnyChange, BodyMove } from './store.ts';
 
 /** What one transaction moves: the next flush waits for no more than that. */
 const STEP_BYTES = 2_097_152;
@@ -24,7 +24,7 @@ const RESTS_WITHOUT_ROOM = 20;
 /** What one read looks at. */
 const PORTION = { entries: 32, bytes: 65_536 };
 
-export interface BodyMoverOptions {
+interface BodyMoverOptions {
   /** The store as it lies below the pages. */
   readonly store: StoreReader;
   readonly references: LogReferences;

@@ -41,7 +41,7 @@ const CHANGES_MAX = 65_536;
 /** Changes between two turns of others: 2 ms or so. */
 const TURN_CHANGES = 1024;
 
-export interface JournaledOptions {
+interface JournaledOptions {
   /** Resolves after other work of this process had a turn. */
   readonly turn: () => Promise<void>;
   /** From so many changes in the journal on they are moved. */

@@ -1,7 +1,6 @@
-import { assert, type LoggedCommands } from '@rrmq/raft';
+import { type LoggedCommands, assert } from '@rrmq/raft';
 import { MemoryImage } from './memory-image.ts';
 import { PagedStore } from './paged-store.ts';
-import type { ReceivingStore, Store, StoreHost } from './store.ts';
 import {
   type Change,
   type RangeLimit,
@@ -11,6 +10,7 @@ import {
   type StoreView,
   type WriteLevels,
 } from './store-map.ts';
+import type { ReceivingStore, Store, StoreHost } from './store.ts';
 
 /** What a store in memory is asked to do, seen by the `delay` hook. */
 export type StoreOperationKind =

@@ -1,8 +1,8 @@
+import type { LoggedCommands } from '@rrmq/raft';
 import type { Arena } from '../bytes/arena.ts';
 import { ByteReader } from '../bytes/byte-reader.ts';
-import type { ByteSlice } from '../bytes/byte-slice.ts';
+import type { ByteSlice } from '../bytes/byte-writer.ts';
 import { BLOCK_MESSAGES } from './block-positions.ts';
-import type { LoggedCommands } from '@rrmq/raft';
 import { MessageRun } from './message-run.ts';
 import { Records, isLoggedVersion } from './records.ts';
 import { CHECKSUM_BYTES, VERSION_BYTES, begin, openValue, seal } from './sealing.ts';

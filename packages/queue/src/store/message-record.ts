@@ -1,9 +1,16 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
-import { type ByteSink, ByteWriter, encode } from '../bytes/byte-writer.ts';
+import { type ByteSink, encode } from '../bytes/byte-writer.ts';
 import { readStored, writeHead } from '../message/message-encoding.ts';
 import type { Lifetime, Message, Said } from '../message/message.ts';
-import { CHECKSUM_BYTES, VERSION_BYTES, ensureComplete, openValue, seal } from './sealing.ts';
-import { MESSAGE_KEY_BYTES, writeMessageKey } from './store-keys.ts';
+import {
+  CHECKSUM_BYTES,
+  VERSION_BYTES,
+  begin,
+  ensureComplete,
+  openValue,
+  seal,
+} from './sealing.ts';
+import { MESSAGE_KEY_BYTES, messageKey } from './store-keys.ts';
 import type { StoreEntry } from './store-map.ts';
 
 /**
@@ -49,7 +56,6 @@ export function pagedValueIn(entry: StoreEntry): Buffer {
 
 /** The entry of a message that is on no page, by its value on one. */
 export function sealAlone(place: number, sequence: number, paged: Buffer): StoreEntry {
-  const size = MESSAGE_KEY_BYTES + paged.length + CHECKSUM_BYTES;
-  const writer = writeMessageKey(new ByteWriter(size), place, sequence).u8(VERSION);
+  const writer = begin(messageKey(place, sequence), paged.length - VERSION_BYTES, VERSION);
   return seal(writer.copy(paged, VERSION_BYTES, paged.length), MESSAGE_KEY_BYTES);
 }

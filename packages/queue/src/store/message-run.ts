@@ -1,4 +1,4 @@
-import type { ByteSlice } from '../bytes/byte-slice.ts';
+import type { ByteSlice } from '../bytes/byte-writer.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
 import type { Records } from './records.ts';
 

@@ -1,12 +1,12 @@
 import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { NodeDisk, type LoggedCommands } from '@rrmq/raft';
+import { type LoggedCommands, NodeDisk } from '@rrmq/raft';
 import { openLmdb } from './node-lmdb-file.ts';
 import { LmdbStore } from './node-lmdb-store.ts';
 import { PagedStore } from './paged-store.ts';
-import type { ReceivingStore, Store, StoreHost } from './store.ts';
 import { StoreCorrupt } from './store-map.ts';
+import type { ReceivingStore, Store, StoreHost } from './store.ts';
 
 /** A state that is whole. */
 const STATE = /^state-\d+\.mdb$/;

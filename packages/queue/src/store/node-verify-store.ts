@@ -3,10 +3,10 @@ import { setImmediate } from 'node:timers/promises';
 import { LogCorrupt, type LoggedCommands, NotInLog } from '@rrmq/raft';
 import { openLmdb } from './node-lmdb-file.ts';
 import { LmdbStore } from './node-lmdb-store.ts';
-import { PagedStore } from './paged-store.ts';
 import { stateFile } from './node-store-host.ts';
-import { type StoreReport, walkStore } from './store-walk.ts';
+import { PagedStore } from './paged-store.ts';
 import { StoreCorrupt } from './store-map.ts';
+import { type StoreReport, walkStore } from './store-walk.ts';
 
 /**
  * Reads all of the store of a generation, which nobody may have open, and changes no record. `undefined` when there is

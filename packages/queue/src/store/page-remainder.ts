@@ -1,7 +1,6 @@
 import type { LoggedCommands } from '@rrmq/raft';
-import { ByteReader } from '../bytes/byte-reader.ts';
+import { ByteReader, u32At } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
-import { u32At } from '../bytes/u32-at.ts';
 import { BlockPositions } from './block-positions.ts';
 import { type MessageLocation, blockOfPage, openPage, runsOn } from './message-page.ts';
 import type { MessageRun } from './message-run.ts';

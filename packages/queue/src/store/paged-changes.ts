@@ -1,11 +1,11 @@
+import type { LoggedCommands } from '@rrmq/raft';
 import type { Arena } from '../bytes/arena.ts';
 import { BlockPositions } from './block-positions.ts';
-import { nameOf } from './page-cache.ts';
 import { MessageBlock, blockOf } from './message-block.ts';
-import type { LoggedCommands } from '@rrmq/raft';
-import { PAGED_BYTES_MAX, messageLocationOf, encodePage, pageKeyOf } from './message-page.ts';
+import { PAGED_BYTES_MAX, encodePage, messageLocationOf, pageKeyOf } from './message-page.ts';
 import { sealAlone } from './message-record.ts';
 import { MessageRun } from './message-run.ts';
+import { nameOf } from './page-cache.ts';
 import {
   type PageRemainder,
   checksumIn,
@@ -15,10 +15,10 @@ import {
 } from './page-remainder.ts';
 import { Records } from './records.ts';
 import { messageKey } from './store-keys.ts';
-import type { AnyChange } from './store.ts';
 import type { Change, RowChange, StoreEntry, StoreReader } from './store-map.ts';
+import type { AnyChange } from './store.ts';
 
-export interface PagesOrigin {
+interface PagesOrigin {
   /** The store as it is before the changes. */
   readonly store: StoreReader;
   /** Where bodies may stay; `undefined`: they all come into the store. */

@@ -1,10 +1,10 @@
 import type { LoggedCommands } from '@rrmq/raft';
 import { BLOCK_MESSAGES } from './block-positions.ts';
 import { REFERENCES_KEY } from './log-references.ts';
-import { PageCache } from './page-cache.ts';
 import { blockOf } from './message-block.ts';
-import { blockOfPage, messageLocationOf, isPageKey, pageKeyOf } from './message-page.ts';
+import { blockOfPage, isPageKey, messageLocationOf, pageKeyOf } from './message-page.ts';
 import type { MessageRun } from './message-run.ts';
+import { PageCache } from './page-cache.ts';
 import { storedPage } from './page-remainder.ts';
 import { asPaged, pagedRun } from './reading-runs.ts';
 import { KeyKind, keyAfter, messageKey } from './store-keys.ts';

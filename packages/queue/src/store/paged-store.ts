@@ -1,13 +1,12 @@
 import type { CommandPart, LogIndex, LoggedCommands } from '@rrmq/raft';
 import { Arena } from '../bytes/arena.ts';
+import { type Batch, BodyMover } from './body-mover.ts';
 import { JournaledMap } from './journaled-map.ts';
 import { LogReferences, type Reference, referenceChange } from './log-references.ts';
 import type { MessageRun } from './message-run.ts';
-import { type Batch, BodyMover } from './body-mover.ts';
 import { PagedChanges } from './paged-changes.ts';
 import { PagedReader } from './paged-reader.ts';
 import { readRuns } from './reading-runs.ts';
-import type { AnyChange, MessageRange, Store } from './store.ts';
 import type {
   RangeLimit,
   Row,
@@ -17,6 +16,7 @@ import type {
   StoreView,
   WriteLevels,
 } from './store-map.ts';
+import type { AnyChange, MessageRange, Store } from './store.ts';
 
 /**
  * A store that keeps small messages in pages (`message-page.ts`) on another one. Nobody above knows of them: it reads and
@@ -168,7 +168,7 @@ export class PagedStore implements Store {
   }
 }
 
-export interface PagedOptions {
+interface PagedOptions {
   /** Where the bodies of messages may stay; without it all come into the store. */
   readonly log: LoggedCommands | undefined;
   /** Resolves after a while in which the disk was left to others. */

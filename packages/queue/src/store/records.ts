@@ -1,11 +1,9 @@
-import { assert, type LoggedCommands, logIndex } from '@rrmq/raft';
-import { ByteReader } from '../bytes/byte-reader.ts';
-import type { ByteSlice } from '../bytes/byte-slice.ts';
+import { type LoggedCommands, assert, logIndex } from '@rrmq/raft';
+import { ByteReader, TWO_32, u32At } from '../bytes/byte-reader.ts';
+import { type ByteSlice, ByteWriter } from '../bytes/byte-writer.ts';
 import { checksumOf } from '../bytes/checksum.ts';
-import { ByteWriter } from '../bytes/byte-writer.ts';
-import { END_BYTES } from '../bytes/packed-bytes.ts';
-import { u32At } from '../bytes/u32-at.ts';
 import {
+  END_BYTES,
   headEnd,
   isFreeHead,
   isPlainHead,
@@ -30,7 +28,6 @@ const OFFSET_AT = 9;
 const ENDS_AT = 13;
 /** Where the checksum of a single body lies: behind the only end. */
 const CHECKSUM_AT = ENDS_AT + END_BYTES;
-const TWO_32 = 0x1_0000_0000;
 
 /** Size of records whose bodies lie in the log, up to the prefix, in bytes. */
 export const loggedBytes = (count: number): number => ENDS_AT + count * END_BYTES;

@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer';
 import { ByteReader } from '../bytes/byte-reader.ts';
-import { isTokenId } from '../commands/access-encoding.ts';
-import { KEY_BYTES_MAX } from '../commands/limits.ts';
+import { KEY_BYTES_MAX } from '../limits.ts';
 import type { ClientToken } from '../queue-view.ts';
-import { TokenPart, readToken } from '../state/client-tokens.ts';
+import { TOKEN_ROW, TokenPart, isTokenId } from '../state/client-tokens.ts';
 import { type DeadLetter, readDeadLetter } from '../state/dead-letters.ts';
 import { type DedupRecord, readDedupRecord } from '../state/dedup.ts';
 import { type DelayedRow, readDelayedRow } from '../state/delayed.ts';
+import { readHistory } from '../state/delivery-history.ts';
 import {
   DUE_KEY_BYTES,
   type DueItem,
@@ -28,10 +28,9 @@ import {
   readRequest,
 } from '../state/requests.ts';
 import { SETTLEMENTS_PAGE_BYTES } from '../state/settlements.ts';
-import { readHistory } from '../state/delivery-history.ts';
 import { RowKind, readU64Text } from './row-keys.ts';
 import { openRow } from './row-values.ts';
-import { type StoreEntry, StoreCorrupt } from './store-map.ts';
+import { StoreCorrupt, type StoreEntry } from './store-map.ts';
 
 /** What a row says. */
 export type CheckedRow =
@@ -227,7 +226,7 @@ function readClientToken(key: KeyReader, reader: ByteReader): CheckedRow {
   return {
     kind: RowKind.clientToken,
     part: part === TokenPart.inForce ? part : TokenPart.restoring,
-    token: readToken(reader, id),
+    token: { id, ...TOKEN_ROW.read(reader) },
   };
 }
 

@@ -1,3 +1,5 @@
+import { TWO_32 } from '../bytes/byte-reader.ts';
+
 /**
  * The keys of rows, as Latin-1 text: a character a byte, in the order of the bytes. Numbers are big-endian. A *row* is
  * what the queue keeps beside topics, messages and producers (`store-keys.ts`); its values: `row-values.ts`.
@@ -70,8 +72,6 @@ const ORDERED =
   (1 << RowKind.due) |
   (1 << RowKind.dueByClock) |
   (1 << RowKind.requestOrder);
-
-const TWO_32 = 0x1_0000_0000;
 
 /** Whether rows of this kind are looked for by the order of their keys. */
 export const isOrderedKey = (key: string): boolean => ((ORDERED >>> key.charCodeAt(0)) & 1) === 1;

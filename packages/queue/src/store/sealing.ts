@@ -2,7 +2,7 @@ import type { Arena } from '../bytes/arena.ts';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteCounter, type ByteSink, ByteWriter } from '../bytes/byte-writer.ts';
 import { checksumOf } from '../bytes/checksum.ts';
-import { type StoreEntry, StoreCorrupt } from './store-map.ts';
+import { StoreCorrupt, type StoreEntry } from './store-map.ts';
 
 /** Every value of the store: `| u8 version | fields | u32 crc32 of the key and all before |`. */
 export const VERSION_BYTES = 1;
@@ -29,7 +29,7 @@ export function seal(writer: ByteWriter, keyBytes: number): StoreEntry {
   return { key: bytes.subarray(0, keyBytes), value: bytes.subarray(keyBytes) };
 }
 
-export interface OpenValue {
+interface OpenValue {
   readonly version: number;
   /** Reads the fields of the value. */
   readonly reader: ByteReader;

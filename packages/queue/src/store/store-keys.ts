@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
-import type { ByteWriter } from '../bytes/byte-writer.ts';
-import { PRODUCER_ID_BYTES_MAX } from '../commands/limits.ts';
+import { TWO_32 } from '../bytes/byte-reader.ts';
+import { PRODUCER_ID_BYTES_MAX } from '../limits.ts';
 import { RowKind } from './row-keys.ts';
 
 /**
@@ -27,8 +27,6 @@ export const RESTORE_KEY = Buffer.from([KeyKind.restore]);
 export const FIRST_KEY = Buffer.from([0]);
 export const END_KEY = Buffer.from([RowKind.dueByClock + 1]);
 
-const TWO_32 = 0x1_0000_0000;
-
 /** The key of a topic; also where the keys of this kind at a place begin. */
 export function placeKey(kind: number, place: number): Buffer {
   const key = Buffer.allocUnsafe(PLACE_KEY_BYTES);
@@ -45,10 +43,6 @@ export function messageKey(place: number, sequence: number): Buffer {
   return key;
 }
 
-export function writeMessageKey(writer: ByteWriter, place: number, sequence: number): ByteWriter {
-  return writer.u8(KeyKind.message).u64BigEndian(place).u64BigEndian(sequence);
-}
-
 /** All keys of a kind above `discardedThrough`. */
 export function kindRange(kind: number, discardedThrough: number): [from: Buffer, to: Buffer] {
   return [placeKey(kind, discardedThrough + 1), Buffer.from([kind + 1])];
@@ -60,7 +54,7 @@ export function keyAfter(key: Buffer): Buffer {
 }
 
 /** What a key of the store names; `undefined` for any other bytes. */
-export type ParsedKey =
+type ParsedKey =
   | { readonly kind: 'meta' | 'restore' }
   | { readonly kind: 'topic'; readonly place: number }
   | { readonly kind: 'message'; readonly place: number; readonly sequence: number }

@@ -1,11 +1,11 @@
-import { SECRET_BYTES } from '../commands/lease-token.ts';
 import type { ByteReader } from '../bytes/byte-reader.ts';
-import { ANSWERS_PER_PRODUCER_MAX, CLIENT_TOKENS_MAX } from '../commands/limits.ts';
+import { SECRET_BYTES } from '../lifecycle/lease-token.ts';
+import { ANSWERS_PER_PRODUCER_MAX, CLIENT_TOKENS_MAX } from '../limits.ts';
 import type { Answer, ProducerMemory } from '../state/producers.ts';
 import type { RestoreProgress } from '../state/restore-progress.ts';
 import { ensureComplete, openValue, sealed } from './sealing.ts';
 import { KeyKind, META_KEY, PLACE_KEY_BYTES, RESTORE_KEY, placeKey } from './store-keys.ts';
-import { type StoreEntry, StoreCorrupt } from './store-map.ts';
+import { StoreCorrupt, type StoreEntry } from './store-map.ts';
 
 /**
  * The values of the store, little-endian; a *field* is `| u32 length | as many bytes |`, text is UTF-8. They stand in

@@ -1,5 +1,5 @@
-import { DueKind } from '../state/due-items.ts';
 import { TokenPart } from '../state/client-tokens.ts';
+import { DueKind } from '../state/due-items.ts';
 import { answersFit } from '../state/invariants.ts';
 import { deletedTopicsIn } from './deleted-topics.ts';
 import { decodeMessage } from './message-record.ts';
@@ -7,9 +7,9 @@ import { type CheckedRow, type TopicRow, checkRow, isDueRow, rowKindOf } from '.
 import { RowKind, kindPrefix, u64Text, u8Text } from './row-keys.ts';
 import { portionsOf } from './store-entries.ts';
 import { END_KEY, FIRST_KEY, META_KEY, RESTORE_KEY, messageKey, parseKey } from './store-keys.ts';
+import { StoreCorrupt, type StoreEntry, type StoreReader, ensure } from './store-map.ts';
 import { type StoreMeta, decodeMeta, decodeProducer, decodeRestore } from './store-records.ts';
 import type { StoreHost } from './store.ts';
-import { type StoreEntry, type StoreReader, StoreCorrupt, ensure } from './store-map.ts';
 import { decodeTopic } from './topic-record.ts';
 import { MessageStates } from './walk/message-states.ts';
 import { WalkedRequests } from './walk/walked-requests.ts';

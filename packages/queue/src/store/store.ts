@@ -1,7 +1,7 @@
-import type { StoreMap, RowReader, RowChange, WriteLevels, Change } from './store-map.ts';
 import type { LoggedCommands } from '@rrmq/raft';
 import type { BlockPositions } from './block-positions.ts';
 import type { MessageRun } from './message-run.ts';
+import type { Change, RowChange, RowReader, StoreMap, WriteLevels } from './store-map.ts';
 
 /**
  * Where the queue keeps its state: an ordered map from keys to values, both bytes, in the order of the keys' bytes.

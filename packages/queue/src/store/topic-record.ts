@@ -1,11 +1,11 @@
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSink } from '../bytes/byte-writer.ts';
-import { PRIORITY_MAX } from '../commands/limits.ts';
-import { readSettings, writeSettings } from '../commands/settings-encoding.ts';
+import { PRIORITY_MAX } from '../limits.ts';
 import type { PurgeJob, RedriveJob } from '../state/jobs.ts';
-import type { PriorityQueueRecord } from '../state/priority-queue.ts';
 import type { KeysRecord } from '../state/keyed-messages.ts';
+import type { PriorityQueueRecord } from '../state/priority-queue.ts';
 import type { ReadyRecord } from '../state/ready.ts';
+import { readSettings, writeSettings } from '../state/topic-settings.ts';
 import type { TopicRecord } from '../state/topic.ts';
 import { ensureComplete, openValue, sealed } from './sealing.ts';
 import { KeyKind, placeKey } from './store-keys.ts';

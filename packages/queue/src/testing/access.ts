@@ -1,9 +1,7 @@
-import {
-  type AccessCommand,
-  CLIENT_TOKENS_MAX,
-  type ClientToken,
-  type QueueResult,
-} from '../index.ts';
+import type { AccessCommand } from '../commands/client-tokens.ts';
+import { CLIENT_TOKENS_MAX } from '../limits.ts';
+import type { ClientToken } from '../queue-view.ts';
+import type { QueueResult } from '../results/result.ts';
 import { type ReferenceState, refused } from './state.ts';
 
 /** Changes who may call. */

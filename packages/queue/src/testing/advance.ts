@@ -1,4 +1,5 @@
-import { type QueueResult, MESSAGES_PER_COMMAND_MAX, REQUEST_MS } from '../index.ts';
+import { MESSAGES_PER_COMMAND_MAX, REQUEST_MS } from '../limits.ts';
+import type { QueueResult } from '../results/result.ts';
 import { expiries } from './access.ts';
 import { isWaiting, stepOfPurge, stepOfRedrive } from './ongoing.ts';
 import { expireLease } from './settling.ts';

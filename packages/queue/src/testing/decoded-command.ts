@@ -1,15 +1,8 @@
-import {
-  type Command,
-  type DecodedCommand,
-  type DecodedMessage,
-  type DecodedPlainCommand,
-  type DecodedSettlement,
-  type NewMessage,
-  PRIORITY_DEFAULT,
-  type PlainCommand,
-  type Settlement,
-  decodeCommand,
-} from '../index.ts';
+import { type Command, type DecodedCommand, decodeCommand } from '../commands/command.ts';
+import type { DecodedPlainCommand, PlainCommand } from '../commands/plain-commands.ts';
+import type { DecodedSettlement, Settlement } from '../commands/settle.ts';
+import { PRIORITY_DEFAULT } from '../limits.ts';
+import type { DecodedMessage, NewMessage } from '../message/message.ts';
 
 /** The command that bytes say, without what is there by default; `undefined` when they are malformed. */
 export function commandOf(bytes: Buffer): Command | undefined {

@@ -1,10 +1,8 @@
-import {
-  MESSAGES_PER_COMMAND_MAX,
-  type OngoingView,
-  type Purge,
-  type QueueResult,
-  type Redrive,
-} from '../index.ts';
+import type { Purge } from '../commands/purge.ts';
+import type { Redrive } from '../commands/redrive.ts';
+import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import type { OngoingView } from '../queue-view.ts';
+import type { QueueResult } from '../results/result.ts';
 import { hasRoom } from './publishing.ts';
 import { type ReferenceState, refused } from './state.ts';
 import { type Held, type Redriving, type ReferenceTopic, isLive } from './topic.ts';

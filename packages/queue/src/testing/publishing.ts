@@ -1,17 +1,9 @@
-import {
-  ANSWERS_PER_PRODUCER_MAX,
-  DELAY_MS_MAX,
-  MESSAGES_PER_COMMAND_MAX,
-  type Message,
-  type NewMessage,
-  type ProducerStep,
-  type Publish,
-  type QueueRefusal,
-  type QueueResult,
-  type Repeated,
-  bufferOf,
-} from '../index.ts';
-import { PLAIN } from '../message/message.ts';
+import { bufferOf } from '../bytes/byte-writer.ts';
+import type { Publish } from '../commands/publish.ts';
+import { ANSWERS_PER_PRODUCER_MAX, DELAY_MS_MAX, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import { type Message, type NewMessage, PLAIN } from '../message/message.ts';
+import type { QueueRefusal, QueueResult, Repeated } from '../results/result.ts';
+import type { ProducerStep } from '../state/producers.ts';
 import { type Answer, type KnownProducer, type ReferenceState, refused } from './state.ts';
 import { type MessageStatus, type ReferenceTopic, bytesOf } from './topic.ts';
 

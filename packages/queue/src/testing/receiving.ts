@@ -1,11 +1,7 @@
-import {
-  type Delivery,
-  MESSAGES_PER_COMMAND_MAX,
-  type QueueResult,
-  RECEIVE_BYTES_MAX,
-  type Receive,
-  TokenSigner,
-} from '../index.ts';
+import type { Receive } from '../commands/receive.ts';
+import { TokenSigner } from '../lifecycle/lease-token.ts';
+import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
+import type { Delivery, QueueResult } from '../results/result.ts';
 import { settle } from './settling.ts';
 import { type ReferenceState, refused } from './state.ts';
 import { type Held, type ReferenceTopic, bytesOf, leaseEnd } from './topic.ts';

@@ -1,26 +1,22 @@
-import {
-  type ClientTokensView,
-  type Command,
-  type CreateTopic,
-  type DeleteTopic,
-  type Once,
-  type OngoingView,
-  PRODUCERS_MAX,
-  type PauseTopic,
-  type PeekedMessage,
-  type PlainCommand,
-  type QueueResult,
-  REQUESTS_MAX,
-  REQUEST_MS,
-  type TopicStats,
-  type TopicVersion,
-  type TopicView,
-  type UpdateTopic,
-  defaultTopicSettings,
-  encodeCommand,
-} from '../index.ts';
 import { isDeepStrictEqual } from 'node:util';
 import type { ClockStep } from '@rrmq/raft';
+import { type Command, encodeCommand } from '../commands/command.ts';
+import type { CreateTopic } from '../commands/create-topic.ts';
+import type { DeleteTopic } from '../commands/delete-topic.ts';
+import type { Once } from '../commands/once.ts';
+import type { PauseTopic } from '../commands/pause-topic.ts';
+import type { PlainCommand } from '../commands/plain-commands.ts';
+import type { TopicVersion, UpdateTopic } from '../commands/update-topic.ts';
+import { PRODUCERS_MAX, REQUESTS_MAX, REQUEST_MS } from '../limits.ts';
+import type {
+  ClientTokensView,
+  OngoingView,
+  PeekedMessage,
+  TopicStats,
+  TopicView,
+} from '../queue-view.ts';
+import type { QueueResult } from '../results/result.ts';
+import { defaultTopicSettings } from '../state/topic-settings.ts';
 import { changeAccess } from './access.ts';
 import { advance, dueTimes, nextDue } from './advance.ts';
 import { cancelRedrive, ongoingOf, purge, redrive } from './ongoing.ts';

@@ -1,13 +1,8 @@
-import {
-  type FailureEvent,
-  HISTORY_MAX,
-  SETTLEMENTS_MAX,
-  type Settled,
-  type Settlement,
-  TOKEN_BYTES,
-  TokenSigner,
-  tokenWords,
-} from '../index.ts';
+import type { Settlement } from '../commands/settle.ts';
+import { TOKEN_BYTES, TokenSigner, tokenWords } from '../lifecycle/lease-token.ts';
+import { HISTORY_MAX, SETTLEMENTS_MAX } from '../limits.ts';
+import type { FailureEvent } from '../queue-view.ts';
+import type { Settled } from '../results/result.ts';
 import { delayedUntil } from './publishing.ts';
 import type { ReferenceState } from './state.ts';
 import {

@@ -1,4 +1,5 @@
-import type { ClientToken, QueueRefusal, QueueResult, Refused } from '../index.ts';
+import type { ClientToken } from '../queue-view.ts';
+import type { QueueRefusal, QueueResult, Refused } from '../results/result.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 /** All that the model knows. */

@@ -1,14 +1,8 @@
-import type {
-  Death,
-  DeathReason,
-  FailureEvent,
-  Message,
-  PeekedMessage,
-  Purge,
-  Settlement,
-  TopicSettings,
-  TopicStats,
-} from '../index.ts';
+import type { Purge } from '../commands/purge.ts';
+import type { Settlement } from '../commands/settle.ts';
+import type { Message } from '../message/message.ts';
+import type { Death, DeathReason, FailureEvent, PeekedMessage, TopicStats } from '../queue-view.ts';
+import type { TopicSettings } from '../state/topic-settings.ts';
 
 /** A message as the model holds it. */
 export interface Held {
@@ -45,14 +39,14 @@ export interface Lease {
 }
 
 /** A dedup id. It is due, once, at `until`; kept beyond that while its message is there. The last one of an id counts. */
-export interface Remembered {
+interface Remembered {
   readonly id: string;
   readonly sequence: number;
   readonly until: number;
   isDue: boolean;
 }
 
-export interface Purging {
+interface Purging {
   readonly state: Purge['state'];
   /** Whether a message, when it is met, is one of those to be discarded. */
   readonly takes: (held: Held) => boolean;

@@ -1,4 +1,4 @@
-const { imul } = Math;
+export const { imul } = Math;
 
 /**
  * Whether two lists, each in an order of its own, hold the same things, without keeping either: what should be there

@@ -9,7 +9,7 @@ import type { StoreReader } from '../store-map.ts';
 import { RowCursor } from './row-cursor.ts';
 
 /** In which state a message is, by the rows and ranges of its topic. */
-export type StateFound =
+type StateFound =
   | { readonly kind: 'leased' | 'returned' | 'fresh' | 'keyed' }
   | { readonly kind: 'delayed'; readonly delayed: DelayedRow };
 

@@ -1,4 +1,4 @@
-import { REQUEST_MS } from '../../commands/limits.ts';
+import { REQUEST_MS } from '../../limits.ts';
 import type { RequestOrder, RequestRecord } from '../../state/requests.ts';
 import { type CheckedRow, checkRow } from '../row-check.ts';
 import { RowKind, kindPrefix, nameText, u64Text } from '../row-keys.ts';

@@ -1,17 +1,38 @@
-import type { Purge } from '../commands/command.ts';
+import { U64, oneOf, optional } from '../bytes/layout.ts';
+import { removeDeadLetter } from '../lifecycle/dead-letter.ts';
+import { leaveState, removeMessage } from '../lifecycle/transitions.ts';
+import { type Budget, hasBudget, newBudget } from '../limits.ts';
+import { type MessageMeta, type MessageState, metaOf } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { PurgeJob } from '../state/jobs.ts';
-import { type MessageMeta, metaOf } from '../message/message.ts';
 import { type QueueState, noteJobs } from '../state/queue-state.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
 import { type Topic, stateOf } from '../state/topic.ts';
-import { type Budget, hasRest, newBudget } from './budget.ts';
-import { lookAgain } from './republishing.ts';
-import { removeMessage, leaveState } from './transitions.ts';
+import { defineCommand, onTopic } from './definition.ts';
+
+/** Discards messages that are in the topic now. */
+export interface Purge {
+  readonly kind: 'purge';
+  readonly topic: string;
+  readonly state: MessageState | 'all';
+  /** Only those that were published so long ago; from 0. */
+  readonly olderThanMs?: number;
+}
+
+export const PURGE = defineCommand<Purge>({
+  kind: 'purge',
+  number: 13,
+  effect: 'shrinks',
+  fields: {
+    topic: TOPIC_NAME,
+    state: oneOf(['all', 'ready', 'leased', 'delayed', 'dead']),
+    olderThanMs: optional(1, U64),
+  },
+  apply: onTopic(purge),
+});
 
 /** Begins a purge, and does its first step. */
-export function purge(state: QueueState, command: Purge): QueueResult {
-  const topic = state.topics.get(command.topic);
-  if (topic === undefined) return refused('unknown-topic');
+function purge(state: QueueState, topic: Topic, command: Purge): QueueResult {
   if (topic.purge !== undefined) return refused('in-progress');
   const { olderThanMs = 0 } = command;
   topic.purge = {
@@ -33,7 +54,7 @@ export function purge(state: QueueState, command: Purge): QueueResult {
 /** Looks at some more messages; bodies that are large make a step smaller. */
 export function purgeStep(state: QueueState, topic: Topic, budget: Budget): void {
   let job = topic.purge;
-  while (job !== undefined && hasRest(budget)) {
+  while (job !== undefined && hasBudget(budget)) {
     const message = nextOf(topic, job);
     if (message === undefined) {
       job = isAtEnd(job) ? undefined : { ...job, looksAt: 'dead', after: 0 };
@@ -42,7 +63,7 @@ export function purgeStep(state: QueueState, topic: Topic, budget: Budget): void
     budget.left -= 1;
     budget.bytes += message.bytes;
     job = { ...job, after: message.sequence };
-    if (matches(topic, job, message)) discard(state, topic, { job, message });
+    if (matches(topic, job, message)) discard(state, topic, job, message);
   }
   topic.purge = job && { ...job, nextAt: state.at };
   noteJobs(state, topic);
@@ -70,18 +91,9 @@ function matches(topic: Topic, job: PurgeJob, { sequence, publishedAt }: Looked)
   return job.looksAt === 'dead' || job.state === 'all' || stateOf(topic, sequence) === job.state;
 }
 
-function discard(
-  state: QueueState,
-  topic: Topic,
-  { job, message }: { readonly job: PurgeJob; readonly message: MessageMeta },
-): void {
+function discard(state: QueueState, topic: Topic, job: PurgeJob, message: MessageMeta): void {
   topic.counters.discardedPurged += 1;
-  if (job.looksAt === 'dead') {
-    topic.dead.remove(message);
-    lookAgain(topic);
-    state.dedup.left(topic.place, message, state.at);
-    return;
-  }
+  if (job.looksAt === 'dead') return removeDeadLetter(state, topic, message);
   leaveState(state, topic, message);
   removeMessage(state, topic, message);
 }

@@ -1,17 +1,12 @@
-import type { NewRun } from '../commands/publish-encoding.ts';
-import { RECEIVE_BYTES_MAX } from '../commands/limits.ts';
-import { plainMessage } from '../message/message-encoding.ts';
+import { type NewRun, plainMessage } from '../message/message-encoding.ts';
 import type { Lifetime, Message, MessageMeta, Said } from '../message/message.ts';
-import type { DeathReason } from '../queue-view.ts';
 import { wallTime } from '../state/clocks.ts';
 import type { DelayedRow } from '../state/delayed.ts';
+import { type DeliveryHistory, UNTOUCHED } from '../state/delivery-history.ts';
 import { DueKind } from '../state/due-items.ts';
-import { SETTLED } from '../state/leases.ts';
-import type { Lease } from '../state/lease-runs.ts';
 import { MESSAGE_BYTES } from '../state/live-messages.ts';
 import { type QueueState, originOf } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';
-import { type DeliveryHistory, UNTOUCHED } from '../state/delivery-history.ts';
 
 /*
  * How a message goes from state to state. Each of these keeps everything that is known of it in step: the topic's
@@ -19,7 +14,7 @@ import { type DeliveryHistory, UNTOUCHED } from '../state/delivery-history.ts';
  */
 
 /** A message that is about to be published. */
-export interface Publishable extends Lifetime {
+interface Publishable extends Lifetime {
   readonly message: Said & Pick<Message, 'body'>;
   /** Until then it is delayed, if that is in the future. */
   readonly deliverAt: number;
@@ -50,20 +45,18 @@ export function addMessage(state: QueueState, topic: Topic, published: Publishab
 
 /** Publishes messages that are ready at once, and have nothing but a body each. */
 export function addRun(state: QueueState, topic: Topic, { contentType, bodies }: NewRun): void {
-  const { bytes, count } = bodies;
+  const { count, bytes, ends, all: body } = bodies;
   const sequence = topic.lastSequence + 1;
   const last = topic.lastSequence + count;
-  const said = plainMessage(contentType, NO_BODY);
+  const said = plainMessage(contentType, body);
   const lifetime = { publishedAt: state.at, expiresAt: undefined };
   topic.lastSequence = last;
-  topic.live.add(sequence, { said, lifetime, body: bodies }, originOf(state));
+  topic.live.add(sequence, { said, lifetime, body, ends }, originOf(state));
   topic.bytes += bytes;
   topic.counters.published += count;
   state.dirty.added(topic, count, bytes);
   topic.ready.appendAll({ sequence, last, count }, { priority: said.priority, bytes });
 }
-
-const NO_BODY = Buffer.alloc(0);
 
 /** The message rests until a time; what it was before is over. */
 export function delayMessage(
@@ -96,23 +89,6 @@ export function endDelay(state: QueueState, topic: Topic, sequence: number): num
   return meta.bytes;
 }
 
-/** A message that is in no state any more, and what has become of it. */
-type Stateless = Pick<Lease, 'meta' | 'history'>;
-
-/** A lease is over, and the message is live: it is ready again, or its time to live is over, too. */
-export function makeReadyAgain(state: QueueState, topic: Topic, message: Stateless): void {
-  const { meta, history } = message;
-  const { expiresAt } = meta;
-  const hasExpired = expiresAt !== undefined && expiresAt <= state.at;
-  // Else its expiry is due.
-  if (hasExpired && mayDeadLetter(state)) expire(state, topic, message);
-  else {
-    watchExpiry(state, topic, meta);
-    topic.ready.putBack(meta, history);
-  }
-  topic.ready.unblock(meta);
-}
-
 /** What has become of a live message is over, in whatever state it is; its history. What follows is the caller's. */
 export function leaveState(state: QueueState, topic: Topic, meta: MessageMeta): DeliveryHistory {
   const { sequence } = meta;
@@ -142,48 +118,6 @@ export function leaveState(state: QueueState, topic: Topic, meta: MessageMeta): 
 export function removeMessage(state: QueueState, topic: Topic, meta: MessageMeta): void {
   removeBodies(state, topic, meta.sequence, [meta.bytes]);
   state.dedup.left(topic.place, meta, state.at);
-}
-
-/** A lease is over, and the message is to become a dead letter: now, or with the next `advance`. */
-export function deadLetter(
-  state: QueueState,
-  topic: Topic,
-  lease: Lease,
-  reason: DeathReason,
-): void {
-  if (!mayDeadLetter(state)) {
-    const { gapMs: gapMsBefore } = state;
-    topic.leases.set({ ...lease, deadline: SETTLED, lengthMs: 0, gapMsBefore });
-    return;
-  }
-  addDeadLetter(state, topic, lease, reason);
-  topic.ready.unblock(lease.meta);
-}
-
-/** Dead letters are copies, and wait for the next flush: a thousand of 8 MiB would be more than memory takes. */
-export const mayDeadLetter = ({ deadLetteredBytes }: QueueState): boolean =>
-  deadLetteredBytes < RECEIVE_BYTES_MAX;
-
-/** A message becomes a dead letter. */
-export function addDeadLetter(
-  state: QueueState,
-  topic: Topic,
-  { meta, history }: Stateless,
-  reason: DeathReason,
-): void {
-  const message = topic.live.get(meta.sequence).read();
-  topic.dead.add({ message, history, death: { at: state.at, reason } });
-  topic.counters.deadLettered += 1;
-  state.deadLetteredBytes += meta.bytes;
-  removeBodies(state, topic, meta.sequence, [meta.bytes]);
-}
-
-/** The time to live of a message is over. */
-export function expire(state: QueueState, topic: Topic, message: Stateless): void {
-  if (topic.settings.onExpiry === 'dead-letter')
-    return addDeadLetter(state, topic, message, 'expired');
-  topic.counters.discardedExpired += 1;
-  return removeMessage(state, topic, message.meta);
 }
 
 /** While a message is ready or delayed, its expiry is due. */

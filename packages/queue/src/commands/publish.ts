@@ -1,23 +1,59 @@
-import type { DecodedPublish } from '../commands/publish-encoding.ts';
-import { DELAY_MS_MAX, MESSAGES_PER_COMMAND_MAX } from '../commands/limits.ts';
-import type { DecodedMessage } from '../message/message.ts';
+import type { ByteReader } from '../bytes/byte-reader.ts';
+import { viewOf } from '../bytes/byte-writer.ts';
+import { addDeadLetter, mayDeadLetter } from '../lifecycle/dead-letter.ts';
+import { addMessage, addRun, removeMessage, unwatchExpiry } from '../lifecycle/transitions.ts';
+import { DELAY_MS_MAX, MESSAGES_PER_COMMAND_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
+import {
+  type NewRun,
+  endsOfRun,
+  plainMessage,
+  readNewMessage,
+  readRun,
+  writeNewMessage,
+  writeRun,
+} from '../message/message-encoding.ts';
+import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type QueueRefusal, type QueueResult, type Repeated, refused } from '../results/result.ts';
 import { wallTime } from '../state/clocks.ts';
+import type { ProducerStep } from '../state/producers.ts';
 import type { QueueState } from '../state/queue-state.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
 import { type Topic, liveCount } from '../state/topic.ts';
-import {
-  addDeadLetter,
-  addMessage,
-  addRun,
-  mayDeadLetter,
-  removeMessage,
-  unwatchExpiry,
-} from './transitions.ts';
+import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 
-export function publish(state: QueueState, command: DecodedPublish): QueueResult {
+export interface Publish {
+  readonly kind: 'publish';
+  readonly topic: string;
+  /** The step of a producer, when a repetition of this command shall be found out. The messages have no `dedupId` then. */
+  readonly producer: ProducerStep | undefined;
+  /** 1 … `MESSAGES_PER_COMMAND_MAX`, published as one, in this order. */
+  readonly messages: readonly NewMessage[];
+}
+
+export interface DecodedPublish {
+  readonly kind: 'publish';
+  readonly topic: string;
+  readonly producer: ProducerStep | undefined;
+  /** How many messages there are. */
+  readonly count: number;
+  readonly messages: readonly DecodedMessage[];
+  /** All messages as a run, when they are one. */
+  readonly run: NewRun | undefined;
+  /** An alias of `run`. */
+  readonly alike: NewRun | undefined;
+}
+
+export const PUBLISH: CommandDefinition<Publish, DecodedPublish> = {
+  kind: 'publish',
+  number: 2,
+  effect: 'grows',
+  encode: encodePublish,
+  read: readPublish,
+  apply: onTopic(publish),
+};
+
+function publish(state: QueueState, topic: Topic, command: DecodedPublish): QueueResult {
   const { producer } = command;
-  const topic = state.topics.get(command.topic);
-  if (topic === undefined) return refused('unknown-topic');
   const { number: topicNumber } = topic;
   if (producer !== undefined) {
     const decision = state.producers.judge(topic.place, producer);
@@ -169,4 +205,77 @@ function add(state: QueueState, topic: Topic, message: DecodedMessage): void {
     deliverAt: Math.min(deliverAt, now + DELAY_MS_MAX),
     byClock,
   });
+}
+
+/** Numbers on disk: never reuse one. */
+const PublishFlag = { producer: 1, run: 2 } as const;
+
+const ALL_FLAGS = PublishFlag.producer | PublishFlag.run;
+
+/**
+ *     | field topic | [flag 1: field producer id | u64 epoch | u64 sequence] | u32 count | messages; flag 2: a run |
+ *
+ * Messages and runs: `message-encoding.ts`.
+ */
+function encodePublish({ topic, producer, messages }: Publish): Buffer {
+  const ends = endsOfRun(messages);
+  const isRun = ends !== undefined;
+  const flags = (producer === undefined ? 0 : PublishFlag.producer) | (isRun ? PublishFlag.run : 0);
+  return encodeAs(PUBLISH.number, flags, (to) => {
+    to.field(topic);
+    if (producer !== undefined) to.field(producer.id).u64(producer.epoch).u64(producer.sequence);
+    to.u32(messages.length);
+    if (isRun) writeRun(to, messages, ends);
+    else for (const message of messages) writeNewMessage(to, message);
+  });
+}
+
+function readPublish(reader: ByteReader, flags: number): DecodedPublish {
+  const topic = TOPIC_NAME.read(reader);
+  if ((flags & ~ALL_FLAGS) !== 0) reader.fail();
+  const producer = (flags & PublishFlag.producer) === 0 ? undefined : readStep(reader);
+  const count = reader.u32Within(1, MESSAGES_PER_COMMAND_MAX);
+  if ((flags & PublishFlag.run) !== 0) {
+    return new PublishedRun(topic, producer, readRun(reader, count));
+  }
+  const messages: DecodedMessage[] = [];
+  while (messages.length < count && !reader.failed) {
+    messages.push(readNewMessage(reader, producer !== undefined));
+  }
+  return { kind: 'publish', topic, producer, count, messages, run: undefined, alike: undefined };
+}
+
+function readStep(reader: ByteReader): ProducerStep {
+  const id = reader.textWithin(1, PRODUCER_ID_BYTES_MAX);
+  return { id, epoch: reader.u64(), sequence: reader.u64From(1) };
+}
+
+/** Makes an object of each message only for those who ask. */
+class PublishedRun implements DecodedPublish {
+  readonly kind = 'publish';
+  readonly topic: string;
+  readonly producer: ProducerStep | undefined;
+  readonly run: NewRun;
+  #messages: readonly DecodedMessage[] | undefined;
+
+  constructor(topic: string, producer: ProducerStep | undefined, run: NewRun) {
+    this.topic = topic;
+    this.producer = producer;
+    this.run = run;
+  }
+
+  get count(): number {
+    return this.run.bodies.count;
+  }
+
+  get alike(): NewRun {
+    return this.run;
+  }
+
+  get messages(): readonly DecodedMessage[] {
+    const { contentType, bodies } = this.run;
+    return (this.#messages ??= Array.from({ length: bodies.count }, (_, index) =>
+      plainMessage(contentType, viewOf(bodies.get(index))),
+    ));
+  }
 }

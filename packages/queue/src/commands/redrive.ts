@@ -1,21 +1,53 @@
-import type { CancelRedrive, Redrive } from '../commands/command.ts';
-import { MESSAGES_PER_COMMAND_MAX } from '../commands/limits.ts';
+import { listOf, optional, u32Within, u64From } from '../bytes/layout.ts';
+import { removeDeadLetter } from '../lifecycle/dead-letter.ts';
+import { addMessage } from '../lifecycle/transitions.ts';
+import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget, newBudget } from '../limits.ts';
+import { metaOf } from '../message/message.ts';
 import type { OngoingView } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { DeadLetter } from '../state/dead-letters.ts';
 import { type RedriveJob, remainingOf } from '../state/jobs.ts';
 import { type QueueState, noteJobs } from '../state/queue-state.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
 import type { Topic } from '../state/topic.ts';
-import { type Budget, hasRest, newBudget } from './budget.ts';
-import { type Room, type Way, republish, roomFor } from './republishing.ts';
+import { defineCommand, onTopic } from './definition.ts';
+import { hasRoom } from './publish.ts';
 
-export function redrive(state: QueueState, command: Redrive): QueueResult {
-  const topic = state.topics.get(command.topic);
-  if (topic === undefined) return refused('unknown-topic');
+/** Publishes dead letters again, those with the lowest sequences first. */
+export interface Redrive {
+  readonly kind: 'redrive';
+  readonly topic: string;
+  /** Which ones, 1 … `MESSAGES_PER_COMMAND_MAX`; others are ignored. Default: all that are dead letters now. */
+  readonly sequences?: readonly number[];
+  /** How many at most, from 1; default: all. Not with `sequences`. */
+  readonly max?: number;
+  /** The topic that gets them; default: their own. */
+  readonly to?: string;
+  /** Messages a second, from 1; default: as fast as it goes. Not with `sequences`. */
+  readonly ratePerSecond?: number;
+}
+
+export const REDRIVE = defineCommand<Redrive>({
+  kind: 'redrive',
+  number: 12,
+  effect: 'grows',
+  fields: {
+    topic: TOPIC_NAME,
+    sequences: optional(1, listOf(u32Within(1, MESSAGES_PER_COMMAND_MAX), u64From(1))),
+    max: optional(2, u64From(1)),
+    to: optional(4, TOPIC_NAME),
+    ratePerSecond: optional(8, u64From(1)),
+  },
+  isValid: ({ sequences, max, ratePerSecond }) =>
+    sequences === undefined || (max === undefined && ratePerSecond === undefined),
+  apply: onTopic(redrive),
+});
+
+function redrive(state: QueueState, topic: Topic, command: Redrive): QueueResult {
   const target = state.topics.get(command.to ?? command.topic);
   if (target === undefined) return refused('unknown-target');
   if (command.sequences !== undefined) {
-    return redriven(topic, moveThese(state, { topic, target }, command.sequences), 0);
+    return redriven(topic, moveThese(state, topic, target, command.sequences), 0);
   }
   if (topic.redrive !== undefined) return refused('in-progress');
   const { max = Infinity, ratePerSecond } = command;
@@ -32,16 +64,6 @@ export function redrive(state: QueueState, command: Redrive): QueueResult {
   };
   const moved = redriveStep(state, topic, newBudget());
   return redriven(topic, moved, topic.redrive === undefined ? 0 : remainingOf(topic.redrive));
-}
-
-/** Ends the redrive that goes on; what it has moved stays moved. */
-export function cancelRedrive(state: QueueState, command: CancelRedrive): QueueResult {
-  const topic = state.topics.get(command.topic);
-  if (topic === undefined) return refused('unknown-topic');
-  const { redrive: job } = topic;
-  if (job === undefined) return refused('no-redrive');
-  setRedrive(state, topic, undefined);
-  return redriven(topic, job.moved, remainingOf(job));
 }
 
 /** When the next step of the topic's redrive is due; `undefined`: there is none, or it waits for its target. */
@@ -68,10 +90,10 @@ export function redriveStep(state: QueueState, topic: Topic, budget: Budget): nu
   let job: RedriveJob = { ...before, waitsFor: undefined };
   const movedBefore = job.moved;
   const most = movedBefore + stepOf(job);
-  while (job.moved < most && job.waitsFor === undefined && hasRest(budget)) {
+  while (job.moved < most && job.waitsFor === undefined && hasBudget(budget)) {
     const letter = nextOf(topic, job);
     if (letter === undefined) break;
-    job = met(job, letter, republish(state, { topic, target }, letter));
+    job = met(job, letter, republish(state, topic, target, letter));
     if (job.waitsFor !== undefined) break;
     budget.left -= 1;
     budget.bytes += letter.message.body.length;
@@ -121,7 +143,7 @@ function met(job: RedriveJob, { message }: DeadLetter, room: Room): RedriveJob {
   }
 }
 
-function setRedrive(state: QueueState, topic: Topic, job: RedriveJob | undefined): void {
+export function setRedrive(state: QueueState, topic: Topic, job: RedriveJob | undefined): void {
   topic.redrive = job;
   noteJobs(state, topic);
 }
@@ -138,14 +160,19 @@ function pauseMs(job: RedriveJob): number {
   return ratePerSecond === undefined ? 0 : Math.ceil((stepOf(job) * 1000) / ratePerSecond);
 }
 
-function moveThese(state: QueueState, way: Way, sequences: readonly number[]): number {
+function moveThese(
+  state: QueueState,
+  topic: Topic,
+  target: Topic,
+  sequences: readonly number[],
+): number {
   const budget = newBudget();
   let moved = 0;
   for (const sequence of new Set(sequences.toSorted((a, b) => a - b))) {
-    if (!hasRest(budget)) break;
-    const letter = way.topic.dead.find(sequence);
+    if (!hasBudget(budget)) break;
+    const letter = topic.dead.find(sequence);
     if (letter === undefined) continue;
-    const room = republish(state, way, letter);
+    const room = republish(state, topic, target, letter);
     if (room === 'later') break;
     if (room === 'now') moved += 1;
     budget.bytes += letter.message.body.length;
@@ -153,6 +180,45 @@ function moveThese(state: QueueState, way: Way, sequences: readonly number[]): n
   return moved;
 }
 
-function redriven({ number: topicNumber }: Topic, moved: number, remaining: number): QueueResult {
+export function redriven(
+  { number: topicNumber }: Topic,
+  moved: number,
+  remaining: number,
+): QueueResult {
   return { ok: true, kind: 'redriven', topicNumber, moved, remaining };
+}
+
+/** When a topic takes a message; `never`: as long as it has these settings. */
+type Room = 'now' | 'later' | 'never';
+
+/** When the target takes a body of so many bytes; nothing is dropped for it. */
+function roomFor(target: Topic, bytes: number): Room {
+  if (target.paused.publishing) return 'later';
+  const { maxMessages = Infinity, maxBytes = Infinity, maxMessageBytes } = target.settings.limits;
+  if (bytes > Math.min(maxBytes, maxMessageBytes ?? Infinity)) return 'never';
+  const beside = { messages: maxMessages - 1, bytes: maxBytes - bytes };
+  return hasRoom(target, beside) ? 'now' : 'later';
+}
+
+/** Publishes a dead letter anew if the target takes it now. */
+function republish(state: QueueState, topic: Topic, target: Topic, letter: DeadLetter): Room {
+  const { message } = letter;
+  const meta = metaOf(message);
+  const room = roomFor(target, meta.bytes);
+  if (room !== 'now') return room;
+  const { ttlMs } = target.settings;
+  removeDeadLetter(state, topic, meta);
+  topic.counters.redriven += 1;
+  state.dirty.touched(topic);
+  const expiresAt = ttlMs === undefined ? undefined : state.at + ttlMs;
+  const { at } = state;
+  const anew = { ...message, dedupId: undefined };
+  addMessage(state, target, {
+    message: anew,
+    publishedAt: at,
+    expiresAt,
+    deliverAt: at,
+    byClock: false,
+  });
+  return room;
 }

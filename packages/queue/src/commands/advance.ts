@@ -1,29 +1,40 @@
-import { MESSAGES_PER_COMMAND_MAX } from '../commands/limits.ts';
+import { expire } from '../lifecycle/dead-letter.ts';
+import { endLeases } from '../lifecycle/lease.ts';
+import { endDelay, leaveState } from '../lifecycle/transitions.ts';
+import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget, newBudget } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';
-import { leaseTime, wallTime } from '../state/clocks.ts';
-import { type DueItems, type DueItem, DueKind, type DueRow } from '../state/due-items.ts';
-import { SETTLED, leaseEnd } from '../state/leases.ts';
-import type { Lease } from '../state/lease-runs.ts';
+import { wallTime } from '../state/clocks.ts';
+import { type DueItem, type DueItems, DueKind, type DueRow } from '../state/due-items.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';
-import { failed } from '../state/delivery-history.ts';
-import { type Budget, hasRest, newBudget } from './budget.ts';
-import { purgeStep } from './purging.ts';
-import { redriveDueAt, redriveStep } from './redriving.ts';
-import { failDelivery } from './settling.ts';
-import { deadLetter, expire, leaveState, endDelay } from './transitions.ts';
+import { defineCommand } from './definition.ts';
+import { purgeStep } from './purge.ts';
+import { redriveDueAt, redriveStep } from './redrive.ts';
+
+/** Does what is due by the log's time, and the next step of what is going on; `MESSAGES_PER_COMMAND_MAX` messages at most. */
+export interface Advance {
+  readonly kind: 'advance';
+}
+
+export const ADVANCE = defineCommand<Advance>({
+  kind: 'advance',
+  number: 14,
+  effect: 'shrinks',
+  fields: {},
+  apply: advance,
+});
 
 /** Items of deleted topics that are thrown away beside the steps. */
 const OBSOLETE_MAX = 1000;
 
 /** Does what is due, in the order of `docs/SEMANTICS.md`, "Time". */
-export function advance(state: QueueState): QueueResult {
+function advance(state: QueueState): QueueResult {
   const budget = newBudget();
   endLeases(state, budget);
   doDue(state, budget);
   forgetRequests(state, budget);
   for (const topic of inCreationOrder(state.busy)) {
-    if (!hasRest(budget)) break;
+    if (!hasBudget(budget)) break;
     goOn(state, topic, budget);
   }
   return { ok: true, kind: 'advanced', steps: MESSAGES_PER_COMMAND_MAX - budget.left };
@@ -45,45 +56,9 @@ export function nextDue(state: QueueState): number | undefined {
   return known.length === 0 ? undefined : Math.min(...known);
 }
 
-function endLeases(state: QueueState, budget: Budget): void {
-  for (; hasRest(budget); budget.left -= 1) {
-    const lease = state.allLeases.first;
-    if (lease === undefined || lease.deadline > leaseTime(state)) return;
-    const topic = state.places.get(lease.place);
-    if (topic === undefined) return;
-    const { bytes: deadBytes } = topic.dead;
-    endLease(state, topic, lease);
-    budget.bytes += topic.dead.bytes - deadBytes;
-    state.dirty.touched(topic);
-  }
-}
-
-function endLease(state: QueueState, topic: Topic, lease: Lease): void {
-  const { at, gapMs } = state;
-  if (lease.deadline === SETTLED) {
-    const isRejected = lease.history.events.at(-1)?.kind === 'rejected';
-    topic.leases.delete(lease);
-    return deadLetter(state, topic, lease, isRejected ? 'rejected' : 'failures');
-  }
-  const end = leaseEnd(lease, gapMs);
-  if (end > lease.deadline) {
-    topic.leases.set({ ...lease, deadline: end, ...putOff(lease, gapMs) });
-    return;
-  }
-  topic.leases.delete(lease, true);
-  const history = failed(lease.history, { at, kind: 'lease-expired', reason: '' });
-  failDelivery(state, topic, { ...lease, history }, 0);
-}
-
-/** What is left by which a lease can be put off, once its deadline says how far it was. */
-function putOff({ lengthMs, gapMsBefore }: Lease, gapMs: number): Partial<Lease> {
-  const left = lengthMs - Math.min(gapMs - gapMsBefore, lengthMs);
-  return { lengthMs: left, gapMsBefore: gapMs };
-}
-
 function doDue(state: QueueState, budget: Budget): void {
   let obsolete = 0;
-  while (hasRest(budget) && obsolete < OBSOLETE_MAX) {
+  while (hasBudget(budget) && obsolete < OBSOLETE_MAX) {
     const first = firstDue(state);
     if (first === undefined || first.at > state.at) return;
     const { from, row } = first;
@@ -151,7 +126,7 @@ function forgetRequests({ requests, at }: QueueState, budget: Budget): void {
 function goOn(state: QueueState, topic: Topic, budget: Budget): void {
   if (topic.purge !== undefined) purgeStep(state, topic, budget);
   const isDue = (redriveDueAt(state, topic) ?? Infinity) <= state.at;
-  if (isDue && hasRest(budget)) redriveStep(state, topic, budget);
+  if (isDue && hasBudget(budget)) redriveStep(state, topic, budget);
 }
 
 const inCreationOrder = (topics: Iterable<Topic>): Topic[] =>

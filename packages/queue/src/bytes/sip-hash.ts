@@ -6,7 +6,7 @@ const ROUNDS = 2;
 const LAST_ROUNDS = 4;
 
 /** Halves of a number of 64 bits, as signed numbers of 32: others may be objects. */
-export interface Halves {
+interface Halves {
   readonly high: number;
   readonly low: number;
 }

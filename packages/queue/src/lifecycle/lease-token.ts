@@ -1,5 +1,5 @@
-import { ByteReader } from '../bytes/byte-reader.ts';
-import { sipHash } from './sip-hash.ts';
+import { ByteReader, TWO_32 } from '../bytes/byte-reader.ts';
+import { sipHash } from '../bytes/sip-hash.ts';
 
 /**
  * Proof of one delivery, or of a run of them, little-endian:
@@ -15,7 +15,6 @@ export const TOKEN_BYTES = 28;
 export const SECRET_BYTES = 16;
 
 const SIGNED_WORDS = 5;
-const TWO_32 = 0x1_0000_0000;
 /**
  * Added to the number of messages in the token of a run, where that of one delivery counts deliveries: no message is
  * delivered so often.

@@ -1,0 +1,24 @@
+import { refused } from '../results/result.ts';
+import { remainingOf } from '../state/jobs.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import { defineCommand, onTopic } from './definition.ts';
+import { redriven, setRedrive } from './redrive.ts';
+
+/** Ends the redrive that goes on; what it has moved stays moved. */
+export interface CancelRedrive {
+  readonly kind: 'cancel-redrive';
+  readonly topic: string;
+}
+
+export const CANCEL_REDRIVE = defineCommand<CancelRedrive>({
+  kind: 'cancel-redrive',
+  number: 17,
+  effect: 'shrinks',
+  fields: { topic: TOPIC_NAME },
+  apply: onTopic((state, topic) => {
+    const { redrive: job } = topic;
+    if (job === undefined) return refused('no-redrive');
+    setRedrive(state, topic, undefined);
+    return redriven(topic, job.moved, remainingOf(job));
+  }),
+});

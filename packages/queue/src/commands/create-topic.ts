@@ -1,0 +1,34 @@
+import { optional } from '../bytes/layout.ts';
+import { type QueueResult, refused } from '../results/result.ts';
+import { type QueueState, showTopic } from '../state/queue-state.ts';
+import { SETTINGS, TOPIC_NAME, type TopicSettings } from '../state/topic-settings.ts';
+import { newTopicRecord, topicOf } from '../state/topic.ts';
+import { defineCommand } from './definition.ts';
+
+export interface CreateTopic {
+  readonly kind: 'create-topic';
+  /** Not empty, well-formed Unicode; compared code unit by code unit. */
+  readonly topic: string;
+  /** Default `defaultTopicSettings`. */
+  readonly settings?: TopicSettings;
+}
+
+export const CREATE_TOPIC = defineCommand<CreateTopic>({
+  kind: 'create-topic',
+  number: 1,
+  effect: 'grows',
+  fields: { topic: TOPIC_NAME, settings: optional(1, SETTINGS) },
+  apply: createTopic,
+});
+
+function createTopic(state: QueueState, { topic: name, settings }: CreateTopic): QueueResult {
+  if (state.topics.has(name)) return refused('topic-exists');
+  state.topicsCreated += 1;
+  state.placesUsed += 1;
+  const number = state.topicsCreated;
+  const origin = { number, place: state.placesUsed, name, createdAt: state.at };
+  const topic = topicOf(newTopicRecord(origin, settings), state);
+  showTopic(state, topic);
+  state.dirty.touched(topic);
+  return { ok: true, kind: 'topic-created', topicNumber: number };
+}

@@ -1,0 +1,43 @@
+import { optional } from '../bytes/layout.ts';
+import { type QueueResult, refused } from '../results/result.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import { type Topic, liveCount } from '../state/topic.ts';
+import { RowKind, placePrefix } from '../store/row-keys.ts';
+import { defineCommand, onTopic } from './definition.ts';
+import { endRedrivesTo } from './redrive.ts';
+import { TOPIC_VERSION, type TopicVersion, isExpected } from './update-topic.ts';
+
+/** Removes a topic and all that is in it. */
+export interface DeleteTopic {
+  readonly kind: 'delete-topic';
+  readonly topic: string;
+  /** Refused unless it is this topic, at this version. */
+  readonly expected?: TopicVersion;
+}
+
+export const DELETE_TOPIC = defineCommand<DeleteTopic>({
+  kind: 'delete-topic',
+  number: 8,
+  effect: 'shrinks',
+  fields: { topic: TOPIC_NAME, expected: optional(1, TOPIC_VERSION) },
+  apply: onTopic(deleteTopic),
+});
+
+/** What the topic had in the store is removed later, bit by bit (`Sweeper`): nobody sees it any more. */
+function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic): QueueResult {
+  if (!isExpected(topic, expected)) return refused('version-mismatch');
+  const { number: topicNumber, place, dead } = topic;
+  const messages = liveCount(topic) + dead.count;
+  topic.leases.end();
+  state.topics.delete(topic.name);
+  state.places.delete(place);
+  state.numbers.delete(topic);
+  state.busy.delete(topic);
+  endRedrivesTo(state, topic);
+  state.dirty.forget(topic);
+  state.producers.forgetPlace(place);
+  state.deletedTopics.set(place, state.index);
+  state.rows.put(placePrefix(RowKind.deletedTopic, place), Buffer.alloc(0));
+  return { ok: true, kind: 'topic-deleted', topicNumber, messages };
+}

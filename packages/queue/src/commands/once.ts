@@ -1,0 +1,56 @@
+import { KEY_BYTES_MAX } from '../limits.ts';
+import { decodeResult, encodeResult } from '../results/result-encoding.ts';
+import { type QueueResult, refused } from '../results/result.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { StoreCorrupt } from '../store/store-map.ts';
+import { type CommandDefinition, encodeAs } from './definition.ts';
+import { type DecodedPlainCommand, PLAIN_COMMANDS, type PlainCommand } from './plain-commands.ts';
+
+/** Executes a command unless one under this key was executed in the last `REQUEST_MS`; then its result is given again. */
+export interface Once {
+  readonly kind: 'once';
+  /** 1 … `KEY_BYTES_MAX` bytes, for the whole group. */
+  readonly key: string;
+  readonly command: PlainCommand;
+}
+
+export interface DecodedOnce {
+  readonly kind: 'once';
+  readonly key: string;
+  readonly command: DecodedPlainCommand;
+  /** The command as it stood. */
+  readonly bytes: Buffer;
+}
+
+/** | field key | field command | */
+export const ONCE: CommandDefinition<Once, DecodedOnce> = {
+  kind: 'once',
+  number: 15,
+  effect: 'grows',
+  encode({ key, command }) {
+    const bytes = PLAIN_COMMANDS.get(command.kind).encode(command);
+    return encodeAs(ONCE.number, 0, (to) => to.field(key).field(bytes));
+  },
+  read(from, flags) {
+    const [key, bytes] = [from.textWithin(1, KEY_BYTES_MAX), from.field()];
+    const command = PLAIN_COMMANDS.decode(bytes);
+    if (flags !== 0 || command === undefined) from.fail();
+    return { kind: 'once', key, command: command ?? { kind: 'advance' }, bytes };
+  },
+  apply: applyOnce,
+};
+
+/** Executes a command unless its idempotency key is remembered. A refusal is not. */
+function applyOnce(state: QueueState, { key, command, bytes }: DecodedOnce): QueueResult {
+  const { at, requests } = state;
+  const decision = requests.judge(key, bytes, at);
+  if (decision.kind === 'key-reused') return refused('key-reused');
+  if (decision.kind === 'repeated') {
+    const result = decodeResult(decision.result);
+    if (result === undefined) throw new StoreCorrupt(`the answer kept for ${key} is malformed`);
+    return result;
+  }
+  const result = PLAIN_COMMANDS.get(command.kind).apply(state, command);
+  if (result.ok) requests.remember(key, { command: bytes, result: encodeResult(result), at });
+  return result;
+}

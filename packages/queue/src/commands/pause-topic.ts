@@ -1,0 +1,54 @@
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
+
+/** Says what is paused from now on; what is left out stays as it is. */
+export interface PauseTopic {
+  readonly kind: 'pause-topic';
+  readonly topic: string;
+  readonly publishing?: boolean;
+  readonly receiving?: boolean;
+}
+
+/**
+ *     | field topic | u8 what is paused | [flag 1: u8 what the command is about; else both] |
+ *
+ * Each u8 is a sum of `PUBLISHING` and `RECEIVING`.
+ */
+export const PAUSE_TOPIC: CommandDefinition<PauseTopic> = {
+  kind: 'pause-topic',
+  number: 9,
+  effect: 'shrinks',
+  encode({ topic, publishing, receiving }) {
+    const about = bitsOf(publishing !== undefined, receiving !== undefined);
+    return encodeAs(PAUSE_TOPIC.number, flagsOf(about), (to) => {
+      to.field(topic).u8(bitsOf(publishing === true, receiving === true));
+      if (about !== BOTH) to.u8(about);
+    });
+  },
+  read(from, flags) {
+    const [topic, paused] = [TOPIC_NAME.read(from), from.u8()];
+    const about = flags === 0 ? BOTH : from.u8();
+    if (flags !== flagsOf(about) || about > BOTH || (paused | about) !== about) from.fail();
+    return {
+      kind: 'pause-topic',
+      topic,
+      ...((about & PUBLISHING) === 0 ? {} : { publishing: (paused & PUBLISHING) !== 0 }),
+      ...((about & RECEIVING) === 0 ? {} : { receiving: (paused & RECEIVING) !== 0 }),
+    };
+  },
+  apply: onTopic((state, topic, command) => {
+    const { publishing = topic.paused.publishing, receiving = topic.paused.receiving } = command;
+    topic.paused = { publishing, receiving };
+    state.dirty.touched(topic);
+    return { ok: true, kind: 'topic-paused', topicNumber: topic.number };
+  }),
+};
+
+const PUBLISHING = 1;
+const RECEIVING = 2;
+const BOTH = PUBLISHING | RECEIVING;
+
+const bitsOf = (publishing: boolean, receiving: boolean): number =>
+  (publishing ? PUBLISHING : 0) | (receiving ? RECEIVING : 0);
+
+const flagsOf = (about: number): number => (about === BOTH ? 0 : 1);

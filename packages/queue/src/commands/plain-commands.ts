@@ -1,0 +1,39 @@
+import { ADVANCE } from './advance.ts';
+import { CANCEL_REDRIVE } from './cancel-redrive.ts';
+import { CREATE_TOPIC } from './create-topic.ts';
+import { CommandTable } from './definition.ts';
+import { DELETE_TOPIC } from './delete-topic.ts';
+import { PAUSE_TOPIC } from './pause-topic.ts';
+import { POP } from './pop.ts';
+import { PUBLISH } from './publish.ts';
+import { PURGE } from './purge.ts';
+import { RECEIVE } from './receive.ts';
+import { REDRIVE } from './redrive.ts';
+import { SETTLE } from './settle.ts';
+import { UPDATE_TOPIC } from './update-topic.ts';
+
+/** The commands that may be applied once under an idempotency key. A new command on topics is added here. */
+export const PLAIN_DEFINITIONS = [
+  CREATE_TOPIC,
+  UPDATE_TOPIC,
+  DELETE_TOPIC,
+  PAUSE_TOPIC,
+  PUBLISH,
+  POP,
+  RECEIVE,
+  SETTLE,
+  REDRIVE,
+  CANCEL_REDRIVE,
+  PURGE,
+  ADVANCE,
+] as const;
+
+type Definition = (typeof PLAIN_DEFINITIONS)[number];
+
+/** A command that may be applied once under an idempotency key. */
+export type PlainCommand = Parameters<Definition['encode']>[0];
+export type DecodedPlainCommand = ReturnType<Definition['read']>;
+
+export const PLAIN_COMMANDS = new CommandTable<PlainCommand, DecodedPlainCommand>(
+  PLAIN_DEFINITIONS,
+);

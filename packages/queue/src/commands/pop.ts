@@ -1,0 +1,62 @@
+import { nextLiving } from '../lifecycle/lease.ts';
+import { removeMessage, unwatchExpiry } from '../lifecycle/transitions.ts';
+import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
+import type { Message, MessageMeta } from '../message/message.ts';
+import { type Popped, type QueueResult, refused } from '../results/result.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import type { Topic } from '../state/topic.ts';
+import type { MessageRun } from '../store/message-run.ts';
+import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
+
+/** Receives the next message and acks it. */
+export interface Pop {
+  readonly kind: 'pop';
+  readonly topic: string;
+}
+
+/** `| field topic |`, written by hand as there is a command for each message. */
+export const POP: CommandDefinition<Pop> = {
+  kind: 'pop',
+  number: 3,
+  effect: 'shrinks',
+  encode: ({ topic }) => encodeAs(POP.number, 0, (to) => to.field(topic)),
+  read(from, flags) {
+    if (flags !== 0) from.fail();
+    return { kind: 'pop', topic: TOPIC_NAME.read(from) };
+  },
+  apply: onTopic(pop),
+};
+
+function pop(state: QueueState, topic: Topic): QueueResult {
+  if (topic.paused.receiving) return refused('paused');
+  const { bytes: before } = topic;
+  for (let touched = 0; touched < MESSAGES_PER_COMMAND_MAX; touched += 1) {
+    if (before - topic.bytes >= RECEIVE_BYTES_MAX) break;
+    const found = nextLiving(state, topic);
+    if (found === undefined) continue;
+    if (found === 'nothing') break;
+    const { message, meta } = found;
+    topic.ready.serve(meta, false);
+    unwatchExpiry(state, topic, meta);
+    topic.counters.delivered += 1;
+    topic.counters.acked += 1;
+    removeMessage(state, topic, meta);
+    return popped(topic, message, meta);
+  }
+  return refused('no-message');
+}
+
+/** Only the node that answers reads the message. */
+function popped({ number: topicNumber }: Topic, run: MessageRun, head: MessageMeta): Popped {
+  let message: Message | undefined;
+  const result = {
+    ok: true,
+    kind: 'popped',
+    topicNumber,
+    get message() {
+      return (message ??= run.read());
+    },
+  } as const;
+  return Object.defineProperty(result, 'head', { value: head });
+}

@@ -1,0 +1,211 @@
+import { assert } from '@rrmq/raft';
+import type { ByteReader } from '../bytes/byte-reader.ts';
+import type { ByteSlice } from '../bytes/byte-writer.ts';
+import { SECRET_BYTES, TokenSigner } from '../lifecycle/lease-token.ts';
+import { type Leased, leaseMessages } from '../lifecycle/lease.ts';
+import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import type { Message } from '../message/message.ts';
+import {
+  type Delivery,
+  type DeliveryRun,
+  type LeaseHandle,
+  type LeasedNow,
+  type QueueResult,
+  type Received,
+  type Settled,
+  refused,
+} from '../results/result.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import type { Topic } from '../state/topic.ts';
+import type { MessageRun } from '../store/message-run.ts';
+import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
+import {
+  type DecodedSettlement,
+  type Settlement,
+  readSettlements,
+  settleAll,
+  writeSettlements,
+} from './settle.ts';
+
+/** Settles, then leases up to `max` messages. */
+export interface Receive {
+  readonly kind: 'receive';
+  readonly topic: string;
+  /** 0 … `MESSAGES_PER_COMMAND_MAX`. */
+  readonly max: number;
+  /** `LEASE_MS_MIN … LEASE_MS_MAX`; default: the topic's. */
+  readonly leaseMs?: number;
+  /** What becomes of earlier deliveries: of `MESSAGES_PER_COMMAND_MAX` at most. */
+  readonly settle: readonly Settlement[];
+  /** 16 bytes. Signs lease tokens if there is no secret yet: the first secret of the log counts. */
+  readonly secret?: Uint8Array;
+}
+
+export interface DecodedReceive extends Omit<Receive, 'settle' | 'secret'> {
+  readonly settle: readonly DecodedSettlement[];
+  /** `SECRET_BYTES` long. */
+  readonly secret?: Buffer;
+}
+
+export const RECEIVE: CommandDefinition<Receive, DecodedReceive> = {
+  kind: 'receive',
+  number: 10,
+  effect: 'shrinks',
+  encode: encodeReceive,
+  read: readReceive,
+  apply: onTopic(receive),
+};
+
+function receive(state: QueueState, topic: Topic, command: DecodedReceive): QueueResult {
+  const { settle, secret } = command;
+  if (topic.paused.receiving && settle.length === 0) return refused('paused');
+  if (state.secret === undefined && secret !== undefined) state.secret = Buffer.from(secret);
+  const settled = settleAll(state, topic, settle);
+  const isOff = topic.paused.receiving || state.secret === undefined;
+  const leased = isOff ? [] : leaseMessages(state, topic, command.max, command.leaseMs);
+  return received(state, topic, settled, leased);
+}
+
+/** Every node leases and one answers: bodies are read, and tokens signed, only when they are asked for. */
+function received(
+  { secret }: QueueState,
+  { number: topicNumber }: Topic,
+  settled: readonly Settled[],
+  leased: readonly Leased[],
+): Received {
+  const answer = new Deliveries(leased, topicNumber, secret);
+  let deliveries: readonly Delivery[] | undefined;
+  const result = {
+    ok: true,
+    kind: 'received',
+    topicNumber,
+    settled,
+    get deliveries() {
+      return (deliveries ??= answer.oneByOne());
+    },
+  } as const;
+  const value: LeasedNow = {
+    count: leased.reduce((count, { run }) => count + run.count, 0),
+    list: () => answer.runs(),
+    handles: () => answer.handles(),
+  };
+  return Object.defineProperty(result, 'leased', { value });
+}
+
+const JSON_TYPE = 'application/json';
+
+/** What a consumer is told of the messages that were leased to it. */
+class Deliveries {
+  readonly #leased: readonly Leased[];
+  readonly #topicNumber: number;
+  readonly #secret: Buffer | undefined;
+  #madeSigner: TokenSigner | undefined;
+
+  constructor(leased: readonly Leased[], topicNumber: number, secret: Buffer | undefined) {
+    this.#leased = leased;
+    this.#topicNumber = topicNumber;
+    this.#secret = secret;
+  }
+
+  get #signer(): TokenSigner {
+    assert(this.#secret !== undefined, 'nothing is leased before there is a secret');
+    return (this.#madeSigner ??= new TokenSigner(this.#secret));
+  }
+
+  oneByOne(): Delivery[] {
+    return this.#leased.flatMap((leased) => this.#each(leased.run, leased));
+  }
+
+  handles(): LeaseHandle[] {
+    return this.#leased.flatMap(({ run, history: { deliveries } }) =>
+      Array.from({ length: run.count }, (_, index) => {
+        const sequence = run.sequence + index;
+        return { message: { sequence }, deliveries, token: this.#tokenOf(sequence, deliveries) };
+      }),
+    );
+  }
+
+  runs(): (Delivery | DeliveryRun)[] {
+    const answers: (Delivery | DeliveryRun)[] = [];
+    let together: MessageRun[] = [];
+    for (const [i, leased] of this.#leased.entries()) {
+      const { run, isAlone } = leased;
+      if (isAlone) {
+        answers.push(this.#delivery(run.read(), leased));
+        continue;
+      }
+      together.push(run);
+      const next = this.#leased[i + 1];
+      if (next?.isAlone === false && goesOn(run, next.run)) continue;
+      answers.push(...this.#together(together, leased));
+      together = [];
+    }
+    return answers;
+  }
+
+  /** Messages that follow each other, and differ in nothing but their bodies. */
+  #together(runs: readonly MessageRun[], leased: Leased): readonly (Delivery | DeliveryRun)[] {
+    const bodies: ByteSlice[] = [];
+    for (const run of runs) run.addBodiesTo(bodies);
+    const count = bodies.length;
+    const first = runs[0]?.read();
+    if (count === 1 || first?.contentType !== JSON_TYPE) {
+      return runs.flatMap((run) => this.#each(run, leased));
+    }
+    const { sequence, priority, publishedAt } = first;
+    const token = this.#signer.signRun({ topicNumber: this.#topicNumber, sequence, count });
+    return [{ sequence, priority, publishedAt, bodies, token, leaseExpiresAt: leased.deadline }];
+  }
+
+  #each(run: MessageRun, leased: Leased): Delivery[] {
+    return Array.from({ length: run.count }, (_, i) =>
+      this.#delivery(run.read(run.sequence + i), leased),
+    );
+  }
+
+  #delivery(message: Message, { history, deadline: leaseExpiresAt }: Leased): Delivery {
+    const { deliveries, failures } = history;
+    const token = this.#tokenOf(message.sequence, deliveries);
+    return { message, token, deliveries, failures, leaseExpiresAt };
+  }
+
+  #tokenOf(sequence: number, delivery: number): Buffer {
+    return this.#signer.sign({ topicNumber: this.#topicNumber, sequence, delivery });
+  }
+}
+
+/** Whether messages that were leased behind others belong to the same run. */
+const goesOn = (last: MessageRun, next: MessageRun): boolean =>
+  next.sequence === last.last + 1 && next.isLike(last);
+
+/** Numbers on disk: never reuse one. */
+const ReceiveFlag = { leaseMs: 1, secret: 2 } as const;
+
+/** | field topic | u32 max | settlements, as in `settle.ts` | [flag 1: u32 lease ms] | [2: secret] | */
+function encodeReceive({ topic, max, leaseMs, settle, secret }: Receive): Buffer {
+  assert(secret === undefined || secret.length === SECRET_BYTES, 'a secret has its length');
+  const flags =
+    (leaseMs === undefined ? 0 : ReceiveFlag.leaseMs) |
+    (secret === undefined ? 0 : ReceiveFlag.secret);
+  return encodeAs(RECEIVE.number, flags, (to) => {
+    writeSettlements(to.field(topic).u32(max), settle);
+    if (leaseMs !== undefined) to.u32(leaseMs);
+    if (secret !== undefined) to.bytes(secret);
+  });
+}
+
+type Draft = { -readonly [Field in keyof DecodedReceive]: DecodedReceive[Field] };
+
+function readReceive(reader: ByteReader, flags: number): DecodedReceive {
+  const topic = TOPIC_NAME.read(reader);
+  if ((flags & ~(ReceiveFlag.leaseMs | ReceiveFlag.secret)) !== 0) reader.fail();
+  const max = reader.u32Within(0, MESSAGES_PER_COMMAND_MAX);
+  const settle = readSettlements(reader);
+  const command: Draft = { kind: 'receive', topic, max, settle };
+  if ((flags & ReceiveFlag.leaseMs) !== 0) {
+    command.leaseMs = reader.u32Within(LEASE_MS_MIN, LEASE_MS_MAX);
+  }
+  if ((flags & ReceiveFlag.secret) !== 0) command.secret = reader.view(SECRET_BYTES);
+  return command;
+}

@@ -1,0 +1,179 @@
+import { FIELD, TEXT, U32 } from '../bytes/layout.ts';
+import { isSectionComplete } from '../execution/restore-tally.ts';
+import { take } from '../execution/restoring.ts';
+import { type QueueResult, refused } from '../results/result.ts';
+import { type RecordStreamStep, STREAM_START, readRecords } from '../snapshot/record-stream.ts';
+import { RECORDS_PER_CHUNK_MAX, decodeChunk } from '../snapshot/snapshot-chunk.ts';
+import { type QueueState, type Restore, showTopic } from '../state/queue-state.ts';
+import { liveCount } from '../state/topic.ts';
+import { type CommandDefinition, defineCommand } from './definition.ts';
+
+/*
+ * A backup enters an empty queue through the log, so that every node restores it. Its topics get fresh places and stay
+ * hidden until the end. A restore that is thrown away lies below `discardedThrough`, and is swept later.
+ */
+
+/**
+ * Begins to put the content of a backup into this queue, which must have no topic; one that was begun before is thrown
+ * away. Until the end all commands but these three are refused.
+ */
+export interface RestoreBegin {
+  readonly kind: 'restore-begin';
+  /** Which backup it is, for whoever asks later. */
+  readonly backupId: string;
+  /** Anything that shall be remembered with it while it goes on. */
+  readonly text: string;
+}
+
+export const RESTORE_BEGIN = defineCommand<RestoreBegin>({
+  kind: 'restore-begin',
+  number: 4,
+  effect: 'grows',
+  worksDuringRestore: true,
+  fields: { backupId: TEXT, text: TEXT },
+  apply: beginRestore,
+});
+
+function beginRestore(state: QueueState, { backupId, text }: RestoreBegin): QueueResult {
+  if (state.topics.size > 0) return refused('not-empty');
+  discardRestore(state);
+  const counters = { topicsCreated: 0, placesUsed: 0, publishes: 0, gapMs: 0 };
+  const source = { ...counters, tokensRequired: false };
+  const progress = {
+    backupId,
+    text,
+    base: state.placesUsed,
+    nextChunk: 0,
+    stream: STREAM_START,
+    source,
+    lastNumber: 0,
+    awaited: 0,
+    tally: { lastKey: Buffer.alloc(0), count: 0, bytes: 0 },
+    filled: { place: 0, sequence: 0 },
+  };
+  state.restore = { progress, topics: new Map(), names: new Set() };
+  state.dirty.restore = true;
+  return { ok: true, kind: 'restore-begun' };
+}
+
+/** The next chunk of the backup: one of `MachineSnapshot.chunks`, as it is. One that was taken before is ignored. */
+export interface RestoreChunk {
+  readonly kind: 'restore-chunk';
+  /** Counts the chunks from 0. */
+  readonly number: number;
+  /** At most `CHUNK_BYTES_MAX`. */
+  readonly chunk: Uint8Array;
+}
+
+export interface DecodedChunk extends RestoreChunk {
+  readonly chunk: Buffer;
+}
+
+export const RESTORE_CHUNK: CommandDefinition<RestoreChunk, DecodedChunk> =
+  defineCommand<DecodedChunk>({
+    kind: 'restore-chunk',
+    number: 5,
+    effect: 'grows',
+    worksDuringRestore: true,
+    fields: { number: U32, chunk: FIELD },
+    apply: restoreChunk,
+  });
+
+function restoreChunk(state: QueueState, { number, chunk }: DecodedChunk): QueueResult {
+  const { restore } = state;
+  if (restore === undefined) return refused('no-restore');
+  const { nextChunk } = restore.progress;
+  if (number < nextChunk) return { ok: true, kind: 'restore-chunk-taken', next: nextChunk };
+  if (number > nextChunk) return refused('restore-incomplete');
+  const step = readChunk(restore, number, chunk);
+  if (step === undefined || !takeAll(state, restore, step)) {
+    discardRestore(state);
+    return refused('backup-rejected');
+  }
+  return { ok: true, kind: 'restore-chunk-taken', next: nextChunk + 1 };
+}
+
+function readChunk(
+  { progress }: Restore,
+  number: number,
+  bytes: Buffer,
+): RecordStreamStep | undefined {
+  const chunk = decodeChunk(bytes);
+  if (chunk === undefined || chunk.number !== number) return undefined;
+  const step = readRecords(progress.stream, chunk.payload);
+  if (step === undefined || step.entries.length > RECORDS_PER_CHUNK_MAX) return undefined;
+  return step.state.complete === chunk.last ? step : undefined;
+}
+
+/** Takes the records of a chunk; false when they make no sense. */
+function takeAll(state: QueueState, restore: Restore, step: RecordStreamStep): boolean {
+  const { progress } = restore;
+  for (const entry of step.entries) if (!take(state, restore, entry)) return false;
+  progress.stream = step.state;
+  progress.nextChunk += 1;
+  state.dirty.restore = true;
+  return true;
+}
+
+/** Makes the content of the backup visible, if all of it is there. */
+export interface RestoreEnd {
+  readonly kind: 'restore-end';
+}
+
+export const RESTORE_END = defineCommand<RestoreEnd>({
+  kind: 'restore-end',
+  number: 6,
+  effect: 'grows',
+  worksDuringRestore: true,
+  fields: {},
+  apply: endRestore,
+});
+
+function endRestore(state: QueueState): QueueResult {
+  const { restore } = state;
+  if (restore === undefined) return refused('no-restore');
+  const { stream, source } = restore.progress;
+  if (!stream.complete) return refused('restore-incomplete');
+  if (!isComplete(restore) || !state.producers.settle()) {
+    discardRestore(state);
+    return refused('backup-rejected');
+  }
+  let messages = 0;
+  // All topics at once: a map's insertion each, no read, 0.2 µs. 100,000 of them take less than a full chunk does.
+  for (const topic of restore.topics.values()) {
+    topic.leases.promised = 0;
+    showTopic(state, topic);
+    messages += liveCount(topic) + topic.dead.count;
+  }
+  state.topicsCreated = Math.max(state.topicsCreated, source.topicsCreated);
+  state.producers.resumeCount(Math.max(state.producers.publishes, source.publishes));
+  state.tokens.endRestore();
+  if (source.tokensRequired) state.tokens.lock(true);
+  state.restore = undefined;
+  state.dirty.restore = true;
+  state.dirty.changed = undefined;
+  return { ok: true, kind: 'restored', topics: state.topics.size, messages };
+}
+
+/** All that the topics count is here. */
+function isComplete(restore: Restore): boolean {
+  const topics = [...restore.topics.values()];
+  return (
+    restore.progress.awaited === 0 &&
+    isSectionComplete(restore) &&
+    topics.every(({ leases }) => leases.size === leases.promised)
+  );
+}
+
+/** Throws away what an unfinished restore has brought. There is nothing else: the queue has no topics meanwhile. */
+function discardRestore(state: QueueState): void {
+  if (state.restore === undefined) return;
+  for (const topic of state.restore.topics.values()) topic.leases.end();
+  state.tokens.dropRestored();
+  state.restore = undefined;
+  state.discardedThrough = state.placesUsed;
+  state.producers.clear();
+  state.dirty.clear();
+  state.dirty.discardedBy = state.index;
+  state.dirty.restore = true;
+}

@@ -1,0 +1,336 @@
+import { assert } from '@rrmq/raft';
+import type { ByteReader } from '../bytes/byte-reader.ts';
+import type { ByteSink } from '../bytes/byte-writer.ts';
+import { deadLetter } from '../lifecycle/dead-letter.ts';
+import { extendLease } from '../lifecycle/extend-lease.ts';
+import { TOKEN_BYTES, TokenSigner, type TokenWords, readToken } from '../lifecycle/lease-token.ts';
+import { heldLease } from '../lifecycle/lease.ts';
+import { makeReadyAgain, retry } from '../lifecycle/retry.ts';
+import { removeBodies, removeMessage } from '../lifecycle/transitions.ts';
+import {
+  DELAY_MS_MAX,
+  LEASE_MS_MAX,
+  LEASE_MS_MIN,
+  MESSAGES_PER_COMMAND_MAX,
+  REASON_BYTES_MAX,
+} from '../limits.ts';
+import type { Settled } from '../results/result.ts';
+import { leaseTime } from '../state/clocks.ts';
+import { DELIVERED_ONCE, failed, noted } from '../state/delivery-history.ts';
+import type { Lease } from '../state/lease-runs.ts';
+import { leaseEnd } from '../state/leases.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { type DeliveryName, SettledAs, nameOf } from '../state/settlements.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import type { Topic } from '../state/topic.ts';
+import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
+
+export interface Settle {
+  readonly kind: 'settle';
+  readonly topic: string;
+  /** From 1; of `MESSAGES_PER_COMMAND_MAX` deliveries. Each delivery succeeds or is refused by itself. */
+  readonly settle: readonly Settlement[];
+}
+
+/** Messages `first … last` of a run, counted from 0. */
+export interface RunPart {
+  readonly first: number;
+  readonly last: number;
+}
+
+/** Which deliveries are settled: one, or those of a part of a run. */
+interface Proven {
+  /** See `lease-token.ts`. */
+  readonly token: Uint8Array;
+  /** With the token of a run, and only then. */
+  readonly part?: RunPart;
+}
+
+/** What becomes of deliveries. */
+export type Settlement = Proven & SettlementAction;
+
+type SettlementAction =
+  | { readonly action: 'ack' | 'release' }
+  | {
+      readonly action: 'nack';
+      /** 0 … `DELAY_MS_MAX`; default: the topic's backoff. */
+      readonly delayMs?: number;
+      readonly reason?: string;
+    }
+  | { readonly action: 'reject'; readonly reason?: string }
+  | {
+      readonly action: 'extend';
+      /** From now on; `LEASE_MS_MIN … LEASE_MS_MAX`, default: the topic's. */
+      readonly leaseMs?: number;
+    };
+
+export interface DecodedSettle extends Omit<Settle, 'settle'> {
+  readonly settle: readonly DecodedSettlement[];
+}
+
+type Action = Settlement['action'];
+
+/** A settlement with all fields there, `undefined` where absent, so that all have one shape. */
+export interface DecodedSettlement {
+  readonly action: Action;
+  readonly token: TokenWords;
+  /** How long the message of a nack rests, in ms. */
+  readonly delayMs: number | undefined;
+  /** Why a message was nacked or rejected. */
+  readonly reason: string | undefined;
+  /** How long an extended lease lasts from then on, in ms. */
+  readonly leaseMs: number | undefined;
+  readonly part: RunPart | undefined;
+}
+
+/** | field topic | settlements | */
+export const SETTLE: CommandDefinition<Settle, DecodedSettle> = {
+  kind: 'settle',
+  number: 11,
+  effect: 'shrinks',
+  encode: ({ topic, settle }) =>
+    encodeAs(SETTLE.number, 0, (to) => writeSettlements(to.field(topic), settle)),
+  read(from, flags) {
+    const topic = TOPIC_NAME.read(from);
+    const settle = readSettlements(from);
+    if (flags !== 0 || settle.length === 0) from.fail();
+    return { kind: 'settle', topic, settle };
+  },
+  apply: onTopic((state, topic, { settle }) => {
+    const settled = settleAll(state, topic, settle);
+    return { ok: true, kind: 'settled', topicNumber: topic.number, settled };
+  }),
+};
+
+export function settleAll(
+  state: QueueState,
+  topic: Topic,
+  items: readonly DecodedSettlement[],
+): Settled[] {
+  if (items.length === 0) return [];
+  state.dirty.touched(topic);
+  const named = openAll(state, topic, items);
+  const settled: Settled[] = [];
+  let late: FindSettled | undefined;
+  for (const [i, item] of items.entries()) {
+    const all = named[i];
+    if (all === undefined) {
+      for (let left = deliveriesIn([item]); left > 0; left -= 1) settled.push(INVALID);
+      continue;
+    }
+    if (item.action === 'ack' && ackRun(state, topic, all)) {
+      for (let left = all.count; left > 0; left -= 1) settled.push(DONE);
+      continue;
+    }
+    for (const one of eachOf(all)) {
+      const lease = heldLease(state, topic, one);
+      if (lease === undefined) {
+        late ??= findLate(state, topic, named.slice(i));
+        settled.push(judgeLate(late(one), item.action));
+      } else {
+        settled.push(settleOne(state, topic, lease, item));
+      }
+    }
+  }
+  return settled;
+}
+
+const INVALID: Settled = { ok: false, code: 'invalid-token' };
+
+/** Deliveries of messages whose sequences follow each other. */
+interface Named extends DeliveryName {
+  /** From 1. */
+  readonly count: number;
+}
+
+function* eachOf({ sequence, delivery, count }: Named): Generator<DeliveryName> {
+  for (let i = 0; i < count; i += 1) yield { sequence: sequence + i, delivery };
+}
+
+/** What settlements are about; `undefined` where a token is none of this topic, or the part none of its run. */
+function openAll(
+  { secret }: QueueState,
+  topic: Topic,
+  items: readonly DecodedSettlement[],
+): (Named | undefined)[] {
+  const signer = secret && new TokenSigner(secret);
+  return items.map(({ token, part }) => {
+    const parts = signer?.open(token);
+    if (parts?.topicNumber !== topic.number) return undefined;
+    const { sequence, delivery, count } = parts;
+    if (part === undefined)
+      return count === undefined ? { sequence, delivery, count: 1 } : undefined;
+    const { first, last } = part;
+    if (count === undefined || last >= count) return undefined;
+    return { sequence: sequence + first, delivery, count: last - first + 1 };
+  });
+}
+
+type FindSettled = ReturnType<Topic['settlements']['findMany']>;
+
+/** How deliveries were settled that are not leased any more: all are looked up together. */
+function findLate(
+  state: QueueState,
+  topic: Topic,
+  named: readonly (Named | undefined)[],
+): FindSettled {
+  const late = new Map<string, DeliveryName>();
+  for (const all of named) {
+    for (const one of all === undefined ? [] : eachOf(all)) {
+      if (heldLease(state, topic, one) === undefined) late.set(nameOf(one), one);
+    }
+  }
+  const find = topic.settlements.findMany(late.values());
+  // What was leased until now was settled by this very command.
+  return (one) => (late.has(nameOf(one)) ? find(one) : topic.settlements.find(one));
+}
+
+/**
+ * Acks deliveries whose leases are all in one run; whether they are. Most acks are such, and cost a fraction of what others
+ * do.
+ */
+function ackRun(
+  state: QueueState,
+  topic: Topic,
+  { sequence: first, delivery, count }: Named,
+): boolean {
+  const { leases, settlements, counters } = topic;
+  const run = leases.runOf(first);
+  if (run === undefined || delivery !== DELIVERED_ONCE.deliveries) return false;
+  if (leaseEnd(run.grant, state.gapMs) <= leaseTime(state) || !run.holdsAll(first, count))
+    return false;
+  settlements.add({ sequence: first, delivery }, SettledAs.ack, count);
+  removeBodies(state, topic, first, leases.endIn(run, first, count));
+  counters.acked += count;
+  return true;
+}
+
+function settleOne(
+  state: QueueState,
+  topic: Topic,
+  lease: Lease,
+  item: DecodedSettlement,
+): Settled {
+  const { action, reason = '' } = item;
+  if (action === 'extend') return extendLease(state, topic, lease, item.leaseMs);
+  const { sequence, meta, history } = lease;
+  topic.settlements.add({ sequence, delivery: history.deliveries }, SettledAs[action]);
+  topic.leases.delete(lease);
+  switch (action) {
+    case 'ack':
+      topic.counters.acked += 1;
+      removeMessage(state, topic, meta);
+      topic.ready.unblock(meta);
+      return DONE;
+    case 'release':
+      makeReadyAgain(state, topic, lease);
+      return DONE;
+    case 'reject': {
+      const rejected = noted(history, { at: state.at, kind: 'rejected', reason }, 0);
+      deadLetter(state, topic, { ...lease, history: rejected }, 'rejected');
+      return DONE;
+    }
+    case 'nack': {
+      const nacked = failed(history, { at: state.at, kind: 'nack', reason });
+      retry(state, topic, { ...lease, history: nacked }, item.delayMs);
+      return DONE;
+    }
+    default:
+      return action satisfies never;
+  }
+}
+
+const DONE: Settled = { ok: true, already: false };
+
+/** The delivery is not leased any more. */
+function judgeLate(how: SettledAs | undefined, action: DecodedSettlement['action']): Settled {
+  if (how === undefined) return { ok: false, code: 'lease-lost' };
+  const isSame = action !== 'extend' && SettledAs[action] === how;
+  return isSame ? { ok: true, already: true } : { ok: false, code: 'settled-otherwise' };
+}
+
+/** Numbers on disk, as all flags: never reuse one. */
+const ActionNumber = { ack: 1, release: 2, nack: 3, reject: 4, extend: 5 } as const;
+const ACTIONS: readonly Action[] = ['ack', 'release', 'nack', 'reject', 'extend'];
+
+const SettleFlag = { delayMs: 1, reason: 2, leaseMs: 4, part: 8 } as const;
+
+/** What may be said with an action, beside a part. */
+const FLAGS: Readonly<Record<Action, number>> = {
+  ack: 0,
+  release: 0,
+  nack: SettleFlag.delayMs | SettleFlag.reason,
+  reject: SettleFlag.reason,
+  extend: SettleFlag.leaseMs,
+};
+
+/**
+ *     settlements | u32 count | count × settlement |
+ *     settlement  | u8 action | u8 flags | token, 28 bytes | [1: u64 delay ms] | [2: field reason] | [4: u32 lease ms]
+ *                 | [8: u16 first | u16 last, of the messages of a run] |
+ */
+export function writeSettlements(to: ByteSink, settlements: readonly Settlement[]): void {
+  to.u32(settlements.length);
+  for (const settlement of settlements) writeSettlement(to, settlement);
+}
+
+/** All that some settlement may say. */
+interface AnySettlement extends Pick<Settlement, 'action' | 'token' | 'part'> {
+  readonly delayMs?: number;
+  readonly reason?: string;
+  readonly leaseMs?: number;
+}
+
+function writeSettlement(to: ByteSink, settlement: AnySettlement): void {
+  const { action, token, part, delayMs, reason, leaseMs } = settlement;
+  assert(token.length === TOKEN_BYTES, 'a lease token has its length');
+  const said =
+    (delayMs === undefined ? 0 : SettleFlag.delayMs) |
+    (reason === undefined ? 0 : SettleFlag.reason) |
+    (leaseMs === undefined ? 0 : SettleFlag.leaseMs);
+  const flags = (said & FLAGS[action]) | (part === undefined ? 0 : SettleFlag.part);
+  to.u8(ActionNumber[action]).u8(flags).bytes(token);
+  if ((flags & SettleFlag.delayMs) !== 0) to.u64(delayMs ?? 0);
+  if ((flags & SettleFlag.reason) !== 0) to.field(reason ?? '');
+  if ((flags & SettleFlag.leaseMs) !== 0) to.u32(leaseMs ?? 0);
+  if (part !== undefined) to.u16(part.first).u16(part.last);
+}
+
+export function readSettlements(reader: ByteReader): DecodedSettlement[] {
+  const count = reader.u32Within(0, MESSAGES_PER_COMMAND_MAX);
+  const settlements: DecodedSettlement[] = [];
+  while (settlements.length < count && !reader.failed) settlements.push(readSettlement(reader));
+  if (deliveriesIn(settlements) > MESSAGES_PER_COMMAND_MAX) reader.fail();
+  return settlements;
+}
+
+function readSettlement(reader: ByteReader): DecodedSettlement {
+  const action = ACTIONS[reader.u8() - 1];
+  const flags = reader.u8();
+  const known = action === undefined ? 0 : FLAGS[action] | SettleFlag.part;
+  if (action === undefined || (flags & ~known) !== 0) reader.fail();
+  return {
+    action: action ?? 'ack',
+    token: readToken(reader),
+    delayMs: (flags & SettleFlag.delayMs) === 0 ? undefined : reader.u64Within(0, DELAY_MS_MAX),
+    reason: (flags & SettleFlag.reason) === 0 ? undefined : reader.textWithin(0, REASON_BYTES_MAX),
+    leaseMs:
+      (flags & SettleFlag.leaseMs) === 0 ? undefined : reader.u32Within(LEASE_MS_MIN, LEASE_MS_MAX),
+    part: (flags & SettleFlag.part) === 0 ? undefined : readPart(reader),
+  };
+}
+
+function readPart(reader: ByteReader): RunPart {
+  const [first, last] = [reader.u16(), reader.u16()];
+  if (first > last || last >= MESSAGES_PER_COMMAND_MAX) reader.fail();
+  return { first, last };
+}
+
+/** How many deliveries settlements are about. */
+function deliveriesIn(settlements: readonly Pick<DecodedSettlement, 'part'>[]): number {
+  let deliveries = 0;
+  for (const { part } of settlements) {
+    deliveries += part === undefined ? 1 : part.last - part.first + 1;
+  }
+  return deliveries;
+}

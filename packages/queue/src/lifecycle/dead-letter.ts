@@ -1,0 +1,62 @@
+import { RECEIVE_BYTES_MAX } from '../limits.ts';
+import type { MessageMeta } from '../message/message.ts';
+import type { DeathReason } from '../queue-view.ts';
+import type { Lease } from '../state/lease-runs.ts';
+import { SETTLED } from '../state/leases.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import type { Topic } from '../state/topic.ts';
+import { removeBodies, removeMessage } from './transitions.ts';
+
+/** A message that is in no state any more, and what has become of it. */
+type Stateless = Pick<Lease, 'meta' | 'history'>;
+
+/** A lease is over, and the message is to become a dead letter: now, or with the next `advance`. */
+export function deadLetter(
+  state: QueueState,
+  topic: Topic,
+  lease: Lease,
+  reason: DeathReason,
+): void {
+  if (!mayDeadLetter(state)) {
+    const { gapMs: gapMsBefore } = state;
+    topic.leases.set({ ...lease, deadline: SETTLED, lengthMs: 0, gapMsBefore });
+    return;
+  }
+  addDeadLetter(state, topic, lease, reason);
+  topic.ready.unblock(lease.meta);
+}
+
+/** Dead letters are copies, and wait for the next flush: a thousand of 8 MiB would be more than memory takes. */
+export const mayDeadLetter = ({ deadLetteredBytes }: QueueState): boolean =>
+  deadLetteredBytes < RECEIVE_BYTES_MAX;
+
+/** A message becomes a dead letter. */
+export function addDeadLetter(
+  state: QueueState,
+  topic: Topic,
+  { meta, history }: Stateless,
+  reason: DeathReason,
+): void {
+  const message = topic.live.get(meta.sequence).read();
+  topic.dead.add({ message, history, death: { at: state.at, reason } });
+  topic.counters.deadLettered += 1;
+  state.deadLetteredBytes += meta.bytes;
+  removeBodies(state, topic, meta.sequence, [meta.bytes]);
+}
+
+/** The time to live of a message is over. */
+export function expire(state: QueueState, topic: Topic, message: Stateless): void {
+  if (topic.settings.onExpiry === 'dead-letter')
+    return addDeadLetter(state, topic, message, 'expired');
+  topic.counters.discardedExpired += 1;
+  return removeMessage(state, topic, message.meta);
+}
+
+/** Takes a dead letter out of its topic. A redrive may have been waiting to move it. */
+export function removeDeadLetter(state: QueueState, topic: Topic, meta: MessageMeta): void {
+  const { redrive, dead } = topic;
+  dead.remove(meta);
+  state.dedup.left(topic.place, meta, state.at);
+  if (redrive === undefined) return;
+  topic.redrive = { ...redrive, waitsFor: undefined, unmet: Math.min(redrive.unmet, dead.count) };
+}

@@ -1,0 +1,30 @@
+import type { Settled } from '../results/result.ts';
+import { leaseTime } from '../state/clocks.ts';
+import type { Lease } from '../state/lease-runs.ts';
+import { leaseEnd } from '../state/leases.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import type { Topic } from '../state/topic.ts';
+
+/** Extends a lease at its holder's request: it lasts `lengthMs` from now. */
+export function extendLease(
+  state: QueueState,
+  topic: Topic,
+  lease: Lease,
+  lengthMs = topic.settings.leaseMs,
+): Settled {
+  const deadline = leaseTime(state) + lengthMs;
+  topic.leases.set({ ...lease, deadline, lengthMs, gapMsBefore: state.gapMs });
+  return { ok: true, already: false, leaseExpiresAt: state.at + lengthMs };
+}
+
+/**
+ * Extends a lease by the time without a leader, in which its holder could not settle. All such extensions together are
+ * at most as long as the lease itself.
+ */
+export function maybeExtendByGap({ gapMs }: QueueState, topic: Topic, lease: Lease): boolean {
+  const end = leaseEnd(lease, gapMs);
+  if (end <= lease.deadline) return false;
+  const lengthMs = lease.lengthMs - (end - lease.deadline);
+  topic.leases.set({ ...lease, deadline: end, lengthMs, gapMsBefore: gapMs });
+  return true;
+}

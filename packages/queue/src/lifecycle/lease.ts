@@ -1,0 +1,174 @@
+import { type Budget, MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX, hasBudget } from '../limits.ts';
+import type { MessageMeta } from '../message/message.ts';
+import type { LeasedDelivery } from '../queue-view.ts';
+import { hashLease } from '../results/state-hash.ts';
+import { leaseTime } from '../state/clocks.ts';
+import {
+  DELIVERED_ONCE,
+  type DeliveryHistory,
+  delivered,
+  failed,
+} from '../state/delivery-history.ts';
+import type { Grant, Lease } from '../state/lease-runs.ts';
+import { SETTLED, leaseEnd } from '../state/leases.ts';
+import type { Found, ServedRun } from '../state/priority-queue.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import type { DeliveryName } from '../state/settlements.ts';
+import type { Topic } from '../state/topic.ts';
+import type { MessageRun } from '../store/message-run.ts';
+import { deadLetter, expire } from './dead-letter.ts';
+import { maybeExtendByGap } from './extend-lease.ts';
+import { retry } from './retry.ts';
+import { leaveState, unwatchExpiry } from './transitions.ts';
+
+/** Messages that are leased, as far as their consumer is told: one, or plain ones that follow each other. */
+export interface Leased {
+  readonly run: MessageRun;
+  /** Whether it is one message, with a token of its own. */
+  readonly isAlone: boolean;
+  /** What has become of each of the messages. */
+  readonly history: DeliveryHistory;
+  /** When the leases end, by the log's time. */
+  readonly deadline: number;
+}
+
+/** Leases the next `max` ready messages, as far as the limits of the topic and of a command allow. */
+export function leaseMessages(
+  state: QueueState,
+  topic: Topic,
+  max: number,
+  leaseMs?: number,
+): Leased[] {
+  const leased: Leased[] = [];
+  const most = Math.min(max, topic.settings.limits.maxInFlight - topic.leases.size);
+  const grant = grantOf(state, topic, leaseMs);
+  let [touched, count, bytes] = [0, 0, 0];
+  while (touched < MESSAGES_PER_COMMAND_MAX && count < most && bytes < RECEIVE_BYTES_MAX) {
+    const room = Math.min(most - count, MESSAGES_PER_COMMAND_MAX - touched);
+    const plain = topic.ready.servePlain(room, RECEIVE_BYTES_MAX - bytes);
+    if (plain !== undefined) {
+      leased.push(leasePlain(state, topic, grant, plain));
+      count += plain.run.count;
+      bytes += plain.bytes;
+      touched += plain.run.count;
+      continue;
+    }
+    touched += 1;
+    const { bytes: before } = topic;
+    const found = nextLiving(state, topic);
+    bytes += before - topic.bytes;
+    if (found === undefined) continue;
+    if (found === 'nothing') break;
+    leased.push(leaseOne(state, topic, grant, found));
+    count += 1;
+    bytes += found.meta.bytes;
+  }
+  topic.counters.delivered += count;
+  if (count > 0) state.dirty.touched(topic);
+  return leased;
+}
+
+interface FoundLiving extends Found {
+  readonly meta: MessageMeta;
+}
+
+/** The message that is served next; `undefined` when it has expired, and is gone. */
+export function nextLiving(state: QueueState, topic: Topic): FoundLiving | 'nothing' | undefined {
+  const found = topic.ready.next();
+  if (found === undefined) return 'nothing';
+  const { message, history } = found;
+  const meta = message.readHead();
+  const { expiresAt } = meta;
+  if (expiresAt === undefined || expiresAt > state.at) return { message, history, meta };
+  expire(state, topic, { meta, history: leaveState(state, topic, meta) });
+  return undefined;
+}
+
+function grantOf(state: QueueState, topic: Topic, leaseMs: number | undefined): Grant {
+  // A step of the log's time matters only to leases that were held across it.
+  if (state.allLeases.first === undefined) state.steppedMs = 0;
+  const lengthMs = leaseMs ?? topic.settings.leaseMs;
+  const deadline = leaseTime(state) + lengthMs;
+  return { place: topic.place, deadline, lengthMs, gapMsBefore: state.gapMs };
+}
+
+/** Most messages are plain, and cost a fraction of what `leaseOne` does. */
+function leasePlain(state: QueueState, topic: Topic, grant: Grant, served: ServedRun): Leased {
+  const { run, sequence, sizes } = served;
+  const leased = {
+    run,
+    isAlone: !run.isPlain,
+    history: DELIVERED_ONCE,
+    deadline: grant.deadline + state.steppedMs,
+  };
+  for (let i = 0; i < sizes.length; i += 1) {
+    hashLease(state.hash, sequence + i, sizes[i] ?? 0, leased);
+  }
+  topic.leases.grant(grant, served);
+  return leased;
+}
+
+function leaseOne(state: QueueState, topic: Topic, grant: Grant, found: FoundLiving): Leased {
+  const { message, meta } = found;
+  const history = delivered(found.history);
+  topic.ready.serve(meta, true);
+  unwatchExpiry(state, topic, meta);
+  const { place, deadline, lengthMs, gapMsBefore } = grant;
+  const { sequence } = meta;
+  const granted = { place, sequence, meta, history, deadline, lengthMs, gapMsBefore };
+  topic.leases.set(granted);
+  const leased = { run: message, isAlone: true, history, deadline: deadline + state.steppedMs };
+  hashLease(state.hash, sequence, meta.bytes, leased);
+  return leased;
+}
+
+/** The lease of a delivery that is not over. */
+export function heldLease(
+  state: QueueState,
+  topic: Topic,
+  { sequence, delivery }: DeliveryName,
+): Lease | undefined {
+  const { gapMs } = state;
+  const at = leaseTime(state);
+  const lease = topic.leases.get(sequence);
+  const isHeld = lease?.history.deliveries === delivery && leaseEnd(lease, gapMs) > at;
+  return isHeld ? lease : undefined;
+}
+
+/** When the lease of a delivery ends, by the log's time; `undefined` when it is over. */
+export function leaseEndsAt(
+  state: QueueState,
+  topic: string,
+  { message, deliveries }: LeasedDelivery,
+): number | undefined {
+  const lease = state.topics.get(topic)?.leases.get(message.sequence);
+  if (lease?.history.deliveries !== deliveries) return undefined;
+  const end = leaseEnd(lease, state.gapMs) + state.steppedMs;
+  return end > state.at ? end : undefined;
+}
+
+/** Ends the leases whose deadlines have passed. */
+export function endLeases(state: QueueState, budget: Budget): void {
+  for (; hasBudget(budget); budget.left -= 1) {
+    const lease = state.allLeases.first;
+    if (lease === undefined || lease.deadline > leaseTime(state)) return;
+    const topic = state.places.get(lease.place);
+    if (topic === undefined) return;
+    const { bytes: deadBytes } = topic.dead;
+    endLease(state, topic, lease);
+    budget.bytes += topic.dead.bytes - deadBytes;
+    state.dirty.touched(topic);
+  }
+}
+
+function endLease(state: QueueState, topic: Topic, lease: Lease): void {
+  if (lease.deadline === SETTLED) {
+    const isRejected = lease.history.events.at(-1)?.kind === 'rejected';
+    topic.leases.delete(lease);
+    return deadLetter(state, topic, lease, isRejected ? 'rejected' : 'failures');
+  }
+  if (maybeExtendByGap(state, topic, lease)) return;
+  topic.leases.delete(lease, true);
+  const history = failed(lease.history, { at: state.at, kind: 'lease-expired', reason: '' });
+  retry(state, topic, { ...lease, history }, 0);
+}
