@@ -142,7 +142,7 @@ export {
   type TopicUpdated,
   messageId,
 } from './results/result.ts';
-export { CHUNK_BYTES_MAX, RECORDS_PER_CHUNK_MAX, decodeChunk } from './snapshot/snapshot-chunk.ts';
+export { CHUNK_BYTES_MAX, RECORDS_PER_CHUNK_MAX, decodeChunk } from './snapshot/snapshot-format.ts';
 export { SnapshotRejected } from './snapshot/snapshot-sink.ts';
 export { aheadMsOf } from './snapshot/snapshot-stream.ts';
 export type { ProducerStep } from './state/producers.ts';
@@ -169,5 +169,5 @@ export {
   type StoreView,
   type WriteLevels,
 } from './store/store-map.ts';
-export type { StoreReport } from './store/store-walk.ts';
 export type { ReceivingStore, Store, StoreHost } from './store/store.ts';
+export type { StoreReport } from './verify/store-walk.ts';

@@ -36,16 +36,15 @@ import type { QueueResult } from './results/result.ts';
 import { hashClocksSet, hashResult, hashTermStart } from './results/state-hash.ts';
 import { StoreSink } from './snapshot/snapshot-sink.ts';
 import { openView } from './snapshot/snapshot-stream.ts';
-import { setClocks } from './state/clocks.ts';
 import { dirtyBytesOf, planFlush } from './state/flush-plan.ts';
-import { findViolations } from './state/invariants.ts';
 import { loadState } from './state/loading.ts';
 import { peekMessage, peekTopic } from './state/peeking.ts';
-import type { QueueState } from './state/queue-state.ts';
+import { type QueueState, setClocks } from './state/queue-state.ts';
 import { Sweeper } from './state/sweeper.ts';
 import { activityOf, availableIn, isPoppable, statsOf, topicViewOf } from './state/topic.ts';
 import { StoreCorrupt } from './store/store-map.ts';
 import type { Store, StoreHost } from './store/store.ts';
+import { findViolations } from './verify/invariants.ts';
 
 export interface QueueMachineOptions {
   /** Where the state is kept. */

@@ -1,11 +1,9 @@
 import type { Message, StoreEntry } from '@rrmq/queue';
 import { ByteReader } from '../src/bytes/byte-reader.ts';
 import { type KeyRecord, encodeKeyRecord, readKeyRecord } from '../src/state/key-records.ts';
-import type { TopicRecord } from '../src/state/topic.ts';
+import { type TopicRecord, decodeTopic, encodeTopic } from '../src/state/topic-record.ts';
+import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
 import { decodeMessage, pagedValueOf } from '../src/store/message-record.ts';
-import { RowKind, u64Text } from '../src/store/row-keys.ts';
-import { KeyKind } from '../src/store/store-keys.ts';
-import { decodeTopic, encodeTopic } from '../src/store/topic-record.ts';
 import { type Fields, checksumOf } from './chunk-records.ts';
 
 /** Topic t of `machineWithEveryRow`. */

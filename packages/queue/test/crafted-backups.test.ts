@@ -1,13 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Command, MemoryStoreHost } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { RowKind, u64Text } from '../src/store/row-keys.ts';
-import { KeyKind } from '../src/store/store-keys.ts';
-import { walkStore } from '../src/store/store-walk.ts';
+import { decodeChunk, encodeChunk } from '../src/snapshot/snapshot-format.ts';
 import type { ReadyRecord } from '../src/state/ready.ts';
+import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
+import { walkStore } from '../src/verify/store-walk.ts';
 import { BackupEdits, keyOf, rowOfPriority, rowOf } from './backup-edits.ts';
 import { type Fields, chunkOf, recordsOf } from './chunk-records.ts';
-import { chunksOf, openMachine, run } from './commands.ts';
+import { chunksOf, create, install, machineAfter, openMachine, publish, run } from './commands.ts';
 import { machineWithEveryRow, playOut } from './every-row.ts';
 import { START } from './histories.ts';
 import { logOf } from './test-log.ts';
@@ -246,6 +246,57 @@ describe('a crafted backup', () => {
   it('whose blocked keys claim the numbers of others gets numbers of its own', async () => {
     const edits = new BackupEdits(await recordsOfEveryRow());
     expect(await isTaken(edits.keyRecord('n', () => ({ keyNumber: 1 })).records)).toBe(true);
+  });
+});
+
+/** The number of the chunk at which a backup in small chunks is rejected; their count when it is at its end. */
+async function rejectedAt(records: readonly Fields[], restarts = false): Promise<number> {
+  const payload = decodeChunk(chunkOf(records))?.payload ?? Buffer.alloc(0);
+  const count = Math.ceil(payload.length / 40);
+  const host = new MemoryStoreHost();
+  let machine = await openMachine({ host });
+  run(machine, { kind: 'restore-begin', backupId: 'b', text: '' }, START);
+  for (let number = 0; number < count; number += 1) {
+    const piece = payload.subarray(40 * number, 40 * (number + 1));
+    const chunk = encodeChunk(number, [piece], number === count - 1);
+    if (!run(machine, { kind: 'restore-chunk', number, chunk }, START).ok) return number;
+    if (!restarts) continue;
+    await machine.flush();
+    await machine.close();
+    machine = await openMachine({ host });
+  }
+  await machine.flush();
+  await install(await openMachine(), await chunksOf(machine), 2);
+  expect(run(machine, { kind: 'restore-end' }, START)).toMatchObject({ code: 'backup-rejected' });
+  return count;
+}
+
+describe('the rejection of a backup', () => {
+  it('comes at the same chunk in every release, as it enters the state hash', async () => {
+    const records = await recordsOfEveryRow();
+    const chunks: number[] = [];
+    for (const [, edit] of crafted) {
+      chunks.push(await rejectedAt(edit(new BackupEdits(records)).records));
+    }
+    expect(chunks).toEqual([
+      27, 108, 108, 111, 103, 105, 102, 16, 78, 78, 328, 32, 32, 103, 326, 327, 327, 327, 122, 119,
+      327, 326, 132, 132, 132, 326, 48, 44, 217,
+    ]);
+  });
+
+  it('with a lease too many comes at the same chunk on a node that restarts', async () => {
+    const edits = new BackupEdits(await recordsOfEveryRow());
+    const { records } = edits.add(rowOf(RowKind.lease, 19), leaseOf(edits));
+    expect(await rejectedAt(records, true)).toBe(await rejectedAt(records));
+  });
+
+  it('with two producers of one order does not keep a node from starting meanwhile', async () => {
+    const machine = await machineAfter([create('t'), publish('t', 'x', ['p', 0, 1])]);
+    await machine.flush();
+    const edits = new BackupEdits((await chunksOf(machine)).flatMap(recordsOf));
+    const key = keyOf(KeyKind.producer, 1);
+    const { records } = edits.add(`${key}q`, edits.heldBy(`${key}p`));
+    expect(await rejectedAt(records, true)).toBe(await rejectedAt(records));
   });
 });
 

@@ -6,7 +6,7 @@ import {
   type StoreEntry,
   type StoreOperation,
 } from '@rrmq/queue';
-import { walkStore } from '../src/store/store-walk.ts';
+import { walkStore } from '../src/verify/store-walk.ts';
 import { chunksOf, create, install, openMachine, pop, portrait, publish, run } from './commands.ts';
 import { CountingHost } from './counting-host.ts';
 import { machineWithEveryRow, message, publishAll } from './every-row.ts';

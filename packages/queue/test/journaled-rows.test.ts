@@ -2,8 +2,8 @@ import { deepEqual } from 'node:assert/strict';
 import { describe, it } from '@jest/globals';
 import { MemoryStoreHost, type Store } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { RowKind, kindPrefix, u8Text } from '../src/store/row-keys.ts';
-import { sealRow } from '../src/store/row-values.ts';
+import { RowKind, kindPrefix, u8Text } from '../src/store/keys.ts';
+import { sealRow } from '../src/store/sealing.ts';
 
 /** Some of the first two kinds go through the journal, the last one does not. */
 const someKey = fc

@@ -2,11 +2,11 @@ import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, type Store, StoreCorrupt } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { BlockPositions } from '../src/store/block-positions.ts';
+import { messageKey } from '../src/store/keys.ts';
 import { messageLocationOf } from '../src/store/message-page.ts';
 import { PagedStore } from '../src/store/paged-store.ts';
-import type { AnyChange, BlockRemoval } from '../src/store/store.ts';
 import type { Change, StoreMap } from '../src/store/store-map.ts';
-import { messageKey } from '../src/store/store-keys.ts';
+import type { AnyChange, BlockRemoval } from '../src/store/store.ts';
 import { StoreModel, contentsOf } from './store-conformance.ts';
 
 /** Sizes on both sides of what a page takes. */

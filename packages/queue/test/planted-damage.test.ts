@@ -1,10 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, type Store, type StoreEntry } from '@rrmq/queue';
-import { Arena } from '../src/bytes/arena.ts';
-import { RowKind, u64Text } from '../src/store/row-keys.ts';
-import { openRow, sealRow } from '../src/store/row-values.ts';
-import { KeyKind } from '../src/store/store-keys.ts';
-import { walkStore } from '../src/store/store-walk.ts';
+import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
+import { Arena, openRow, sealRow } from '../src/store/sealing.ts';
+import { walkStore } from '../src/verify/store-walk.ts';
 import { pop, run } from './commands.ts';
 import { machineWithEveryRow, message, publishAll } from './every-row.ts';
 import { START } from './histories.ts';

@@ -3,9 +3,9 @@ import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, type Store } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { OrderedRows } from '../src/state/ordered-rows.ts';
-import { ROW_BYTES, LISTS_AHEAD_MAX, Rows } from '../src/state/rows.ts';
-import { RowKind, placePrefix, u8Text } from '../src/store/row-keys.ts';
-import { openRow } from '../src/store/row-values.ts';
+import { LISTS_AHEAD_MAX, ROW_BYTES, Rows } from '../src/state/rows.ts';
+import { RowKind, placePrefix, u8Text } from '../src/store/keys.ts';
+import { openRow } from '../src/store/sealing.ts';
 
 type Step =
   | { readonly kind: 'put' | 'delete' | 'get' | 'after'; readonly suffix: number }

@@ -4,7 +4,7 @@ import { MemoryStoreHost, StoreCorrupt } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { Rows } from '../src/state/rows.ts';
 import { SettledAs, Settlements } from '../src/state/settlements.ts';
-import { RowKind, placePrefix, u64Text } from '../src/store/row-keys.ts';
+import { RowKind, placePrefix, u64Text } from '../src/store/keys.ts';
 
 const REMEMBERED = 100_000;
 const PAGE = 256;

@@ -19,7 +19,7 @@ import {
   run,
   someHistory,
 } from './commands.ts';
-import { META_KEY } from '../src/store/store-keys.ts';
+import { META_KEY } from '../src/store/keys.ts';
 import { recordsOf } from './chunk-records.ts';
 import { tempFolder } from './temp-folder.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { walkStore } from '../src/store/store-walk.ts';
+import { walkStore } from '../src/verify/store-walk.ts';
 import { openMachine } from './commands.ts';
 import { HistoryRun, firstStep, someHistoryStep } from './histories.ts';
 import { newMemory, runStep } from './history.ts';

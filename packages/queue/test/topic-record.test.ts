@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { newTopicRecord } from '../src/state/topic.ts';
-import { decodeTopic, encodeTopic } from '../src/store/topic-record.ts';
+import { decodeTopic, encodeTopic, newTopicRecord } from '../src/state/topic-record.ts';
 
 const PLACE = 3;
 const record = newTopicRecord({ number: 7, place: PLACE, name: 't', createdAt: 1 });

@@ -31,7 +31,7 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'a lease is over when the log’s time steps past its deadline, though nobody had that time',
     patches: [
       {
-        file: 'queue/src/state/clocks.ts',
+        file: 'queue/src/state/queue-state.ts',
         find: 'state.steppedMs += step.steppedMs;',
         replace: '',
       },

@@ -9,9 +9,8 @@ const MACHINE = 'queue/src/queue-machine.ts';
 /** What some patches of the flush name. */
 const IMPORT_ROW_KIND: Patch = {
   file: FLUSH_PLAN,
-  find: "import { KeyKind, RESTORE_KEY, placeKey } from '../store/store-keys.ts';",
-  replace:
-    "import { RowKind } from '../store/row-keys.ts';\nimport { KeyKind, RESTORE_KEY, placeKey } from '../store/store-keys.ts';",
+  find: 'import { KeyKind,',
+  replace: 'import { KeyKind, RowKind,',
 };
 
 /** Bugs between log, queue and store: executed twice, not at all, or not alike everywhere. */
@@ -87,8 +86,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'return places.has(parsed.place) ? undefined : parsed.place;',
-        replace: 'return parsed.place;',
+        find: 'return places.has(place) ||',
+        replace: 'return (places.has(place) && key[0] !== KeyKind.producer) ||',
       },
     ],
   },
@@ -109,10 +108,10 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'yield* leasesOneByOne(rowsOf(view, places));',
-        replace: `for (const row of leasesOneByOne(rowsOf(view, places))) {
+        find: 'yield* leasesOneByOne(withoutLeftovers(view, start, places));',
+        replace: `for (const row of leasesOneByOne(withoutLeftovers(view, start, places))) {
           const isDue = row.key[0] === RowKind.due;
-          if (!isDue || places.has(readU64Text(row.key.toString('latin1'), 9))) yield row;
+          if (!isDue || places.has(parseKey(row.key).place)) yield row;
         }`,
       },
     ],
@@ -134,9 +133,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'yield* leasesOneByOne(rowsOf(view, places));',
+        find: 'yield* leasesOneByOne(withoutLeftovers(view, start, places));',
         replace:
-          'for (const row of leasesOneByOne(rowsOf(view, places))) if (row.key[0] !== RowKind.dedup) yield row;',
+          'for (const row of leasesOneByOne(withoutLeftovers(view, start, places))) if (row.key[0] !== RowKind.dedup) yield row;',
       },
     ],
   },

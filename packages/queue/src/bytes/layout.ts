@@ -40,6 +40,7 @@ export const oneOf = <const Choice>(choices: readonly [Choice, ...Choice[]]): La
   write: (to, value) => to.u8(choices.indexOf(value)),
   read: (from) => from.oneOf(choices),
 });
+export const U8: Layout<number> = { write: (to, value) => to.u8(value), read: (from) => from.u8() };
 export const U32 = u32Within(0, Infinity);
 export const U64 = u64From(0);
 export const TEXT = textWithin(0);

@@ -1,5 +1,5 @@
 import { refused } from '../results/result.ts';
-import { remainingOf } from '../state/jobs.ts';
+import { remainingOf } from '../state/topic-record.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
 import { defineCommand, onTopic } from './definition.ts';
 import { redriven, setRedrive } from './redrive.ts';

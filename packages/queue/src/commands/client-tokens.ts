@@ -1,8 +1,7 @@
 import { BOOLEAN, optional, u64From } from '../bytes/layout.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { SCOPES, SHA_256, TOKEN_ID, TOKEN_NAME } from '../state/client-tokens.ts';
-import { wallTime } from '../state/clocks.ts';
-import type { QueueState } from '../state/queue-state.ts';
+import { type QueueState, wallTime } from '../state/queue-state.ts';
 import { defineCommand } from './definition.ts';
 
 /** Commands on who may call: they have no answer that could be kept under an idempotency key. */

@@ -1,8 +1,9 @@
 import { optional } from '../bytes/layout.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { type QueueState, showTopic } from '../state/queue-state.ts';
+import { newTopicRecord } from '../state/topic-record.ts';
 import { SETTINGS, TOPIC_NAME, type TopicSettings } from '../state/topic-settings.ts';
-import { newTopicRecord, topicOf } from '../state/topic.ts';
+import { topicOf } from '../state/topic.ts';
 import { defineCommand } from './definition.ts';
 
 export interface CreateTopic {

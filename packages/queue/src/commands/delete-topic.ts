@@ -3,7 +3,7 @@ import { type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
 import { type Topic, liveCount } from '../state/topic.ts';
-import { RowKind, placePrefix } from '../store/row-keys.ts';
+import { RowKind, placePrefix } from '../store/keys.ts';
 import { defineCommand, onTopic } from './definition.ts';
 import { endRedrivesTo } from './redrive.ts';
 import { TOPIC_VERSION, type TopicVersion, isExpected } from './update-topic.ts';

@@ -14,9 +14,8 @@ import {
 } from '../message/message-encoding.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type QueueRefusal, type QueueResult, type Repeated, refused } from '../results/result.ts';
-import { wallTime } from '../state/clocks.ts';
 import type { ProducerStep } from '../state/producers.ts';
-import type { QueueState } from '../state/queue-state.ts';
+import { type QueueState, wallTime } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
 import { type Topic, liveCount } from '../state/topic.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';

@@ -1,9 +1,14 @@
 import { FIELD, TEXT, U32 } from '../bytes/layout.ts';
-import { isSectionComplete } from '../execution/restore-tally.ts';
-import { take } from '../execution/restoring.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { type RecordStreamStep, STREAM_START, readRecords } from '../snapshot/record-stream.ts';
-import { RECORDS_PER_CHUNK_MAX, decodeChunk } from '../snapshot/snapshot-chunk.ts';
+import { RestoreLedger } from '../snapshot/restore-ledger.ts';
+import { restoreRecords } from '../snapshot/restore-records.ts';
+import {
+  RECORDS_PER_CHUNK_MAX,
+  type RecordStreamStep,
+  STREAM_START,
+  decodeChunk,
+  readRecords,
+} from '../snapshot/snapshot-format.ts';
 import { type QueueState, type Restore, showTopic } from '../state/queue-state.ts';
 import { liveCount } from '../state/topic.ts';
 import { type CommandDefinition, defineCommand } from './definition.ts';
@@ -86,10 +91,13 @@ function restoreChunk(state: QueueState, { number, chunk }: DecodedChunk): Queue
   if (number < nextChunk) return { ok: true, kind: 'restore-chunk-taken', next: nextChunk };
   if (number > nextChunk) return refused('restore-incomplete');
   const step = readChunk(restore, number, chunk);
-  if (step === undefined || !takeAll(state, restore, step)) {
+  if (step === undefined || !restoreRecords(state, restore, step.entries)) {
     discardRestore(state);
     return refused('backup-rejected');
   }
+  restore.progress.stream = step.state;
+  restore.progress.nextChunk += 1;
+  state.dirty.restore = true;
   return { ok: true, kind: 'restore-chunk-taken', next: nextChunk + 1 };
 }
 
@@ -103,16 +111,6 @@ function readChunk(
   const step = readRecords(progress.stream, chunk.payload);
   if (step === undefined || step.entries.length > RECORDS_PER_CHUNK_MAX) return undefined;
   return step.state.complete === chunk.last ? step : undefined;
-}
-
-/** Takes the records of a chunk; false when they make no sense. */
-function takeAll(state: QueueState, restore: Restore, step: RecordStreamStep): boolean {
-  const { progress } = restore;
-  for (const entry of step.entries) if (!take(state, restore, entry)) return false;
-  progress.stream = step.state;
-  progress.nextChunk += 1;
-  state.dirty.restore = true;
-  return true;
 }
 
 /** Makes the content of the backup visible, if all of it is there. */
@@ -134,14 +132,13 @@ function endRestore(state: QueueState): QueueResult {
   if (restore === undefined) return refused('no-restore');
   const { stream, source } = restore.progress;
   if (!stream.complete) return refused('restore-incomplete');
-  if (!isComplete(restore) || !state.producers.settle()) {
+  if (!new RestoreLedger(state.rows, restore).isSettled || !state.producers.settle()) {
     discardRestore(state);
     return refused('backup-rejected');
   }
   let messages = 0;
   // All topics at once: a map's insertion each, no read, 0.2 µs. 100,000 of them take less than a full chunk does.
-  for (const topic of restore.topics.values()) {
-    topic.leases.promised = 0;
+  for (const { topic } of restore.topics.values()) {
     showTopic(state, topic);
     messages += liveCount(topic) + topic.dead.count;
   }
@@ -155,20 +152,10 @@ function endRestore(state: QueueState): QueueResult {
   return { ok: true, kind: 'restored', topics: state.topics.size, messages };
 }
 
-/** All that the topics count is here. */
-function isComplete(restore: Restore): boolean {
-  const topics = [...restore.topics.values()];
-  return (
-    restore.progress.awaited === 0 &&
-    isSectionComplete(restore) &&
-    topics.every(({ leases }) => leases.size === leases.promised)
-  );
-}
-
 /** Throws away what an unfinished restore has brought. There is nothing else: the queue has no topics meanwhile. */
 function discardRestore(state: QueueState): void {
   if (state.restore === undefined) return;
-  for (const topic of state.restore.topics.values()) topic.leases.end();
+  for (const { topic } of state.restore.topics.values()) topic.leases.end();
   state.tokens.dropRestored();
   state.restore = undefined;
   state.discardedThrough = state.placesUsed;

@@ -15,11 +15,10 @@ import {
   REASON_BYTES_MAX,
 } from '../limits.ts';
 import type { Settled } from '../results/result.ts';
-import { leaseTime } from '../state/clocks.ts';
 import { DELIVERED_ONCE, failed, noted } from '../state/delivery-history.ts';
 import type { Lease } from '../state/lease-runs.ts';
 import { leaseEnd } from '../state/leases.ts';
-import type { QueueState } from '../state/queue-state.ts';
+import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import { type DeliveryName, SettledAs, nameOf } from '../state/settlements.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
 import type { Topic } from '../state/topic.ts';

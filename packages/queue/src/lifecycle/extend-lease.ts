@@ -1,8 +1,7 @@
 import type { Settled } from '../results/result.ts';
-import { leaseTime } from '../state/clocks.ts';
 import type { Lease } from '../state/lease-runs.ts';
 import { leaseEnd } from '../state/leases.ts';
-import type { QueueState } from '../state/queue-state.ts';
+import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';
 
 /** Extends a lease at its holder's request: it lasts `lengthMs` from now. */

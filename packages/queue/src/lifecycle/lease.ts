@@ -2,7 +2,6 @@ import { type Budget, MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX, hasBudget } f
 import type { MessageMeta } from '../message/message.ts';
 import type { LeasedDelivery } from '../queue-view.ts';
 import { hashLease } from '../results/state-hash.ts';
-import { leaseTime } from '../state/clocks.ts';
 import {
   DELIVERED_ONCE,
   type DeliveryHistory,
@@ -12,7 +11,7 @@ import {
 import type { Grant, Lease } from '../state/lease-runs.ts';
 import { SETTLED, leaseEnd } from '../state/leases.ts';
 import type { Found, ServedRun } from '../state/priority-queue.ts';
-import type { QueueState } from '../state/queue-state.ts';
+import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { DeliveryName } from '../state/settlements.ts';
 import type { Topic } from '../state/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';

@@ -1,11 +1,10 @@
 import { type NewRun, plainMessage } from '../message/message-encoding.ts';
 import type { Lifetime, Message, MessageMeta, Said } from '../message/message.ts';
-import { wallTime } from '../state/clocks.ts';
 import type { DelayedRow } from '../state/delayed.ts';
 import { type DeliveryHistory, UNTOUCHED } from '../state/delivery-history.ts';
 import { DueKind } from '../state/due-items.ts';
 import { MESSAGE_BYTES } from '../state/live-messages.ts';
-import { type QueueState, originOf } from '../state/queue-state.ts';
+import { type QueueState, originOf, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';
 
 /*

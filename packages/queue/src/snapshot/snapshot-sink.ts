@@ -1,12 +1,15 @@
 import { type LogIndex, type LogTime, type SnapshotSink, logIndex, logTime } from '@rrmq/raft';
-import { rowKindOf } from '../store/row-check.ts';
-import { META_KEY, parseKey } from '../store/store-keys.ts';
+import { storedMeta } from '../state/meta-record.ts';
+import { META_KEY, maybeParseKey } from '../store/keys.ts';
 import type { StoreEntry } from '../store/store-map.ts';
-import { storedMeta } from '../store/store-records.ts';
-import { walkStore } from '../store/store-walk.ts';
 import type { ReceivingStore, StoreHost } from '../store/store.ts';
-import { type RecordStreamState, STREAM_START, readRecords } from './record-stream.ts';
-import { decodeChunk } from './snapshot-chunk.ts';
+import { walkStore } from '../verify/store-walk.ts';
+import {
+  type RecordStreamState,
+  STREAM_START,
+  decodeChunk,
+  readRecords,
+} from './snapshot-format.ts';
 
 /** The chunks are no snapshot of a queue, or not all of one; says why. */
 export class SnapshotRejected extends Error {
@@ -67,7 +70,8 @@ export class StoreSink implements SnapshotSink {
   }
 
   #add({ key, value }: StoreEntry): void {
-    ensure(isKey(key), `the key ${key.toString('hex')} is none of a queue`);
+    const isKey = maybeParseKey(key) !== undefined;
+    ensure(isKey, `the key ${key.toString('hex')} is none of a queue`);
     ensure(Buffer.compare(key, this.#lastKey) > 0, 'records stand in the order of their keys');
     this.#lastKey = Buffer.from(key);
     // The chunk is the caller's; the store wants bytes that stay as they are.
@@ -83,8 +87,6 @@ export class StoreSink implements SnapshotSink {
     if (batch.length > 0) await this.#receiving.store.write(batch).flushed;
   }
 }
-
-const isKey = (key: Buffer): boolean => parseKey(key) !== undefined || rowKindOf(key) !== undefined;
 
 function ensure(holds: boolean, otherwise: string): asserts holds {
   if (!holds) throw new SnapshotRejected(`the snapshot is rejected: ${otherwise}`);

@@ -1,33 +1,40 @@
 import { crc32 } from 'node:zlib';
 import { type MachineSnapshot, logIndex, logTime } from '@rrmq/raft';
-import { Arena } from '../bytes/arena.ts';
 import { COUNT_BYTES } from '../bytes/byte-writer.ts';
 import { leaseKey } from '../state/leases.ts';
-import { deletedTopicsIn } from '../store/deleted-topics.ts';
-import { checkRow, placeAt, rowKindOf } from '../store/row-check.ts';
-import { FIRST_ROW_KIND, RowKind, readU64Text } from '../store/row-keys.ts';
-import { openRow, sealRow } from '../store/row-values.ts';
-import { portionsOf } from '../store/store-entries.ts';
+import { decodeMeta, sentMeta } from '../state/meta-record.ts';
+import { readRecord } from '../state/records.ts';
 import {
   END_KEY,
   KeyKind,
   META_KEY,
-  RESTORE_KEY,
-  keyAfter,
+  RowKind,
+  TOPIC_KINDS,
+  deletedTopicsIn,
   kindRange,
   parseKey,
   placeKey,
-} from '../store/store-keys.ts';
-import { StoreCorrupt, type StoreEntry, type StoreReader } from '../store/store-map.ts';
-import { decodeMeta, sentMeta } from '../store/store-records.ts';
+} from '../store/keys.ts';
+import { Arena, openRow, sealRow } from '../store/sealing.ts';
+import {
+  StoreCorrupt,
+  type StoreEntry,
+  type StoreReader,
+  entriesIn,
+  keyAfter,
+  portionsOf,
+} from '../store/store-map.ts';
 import type { Store } from '../store/store.ts';
-import { STREAM_START, encodeEnd, encodeRecord, readRecords } from './record-stream.ts';
 import {
   CHUNK_PAYLOAD_BYTES_MAX,
   RECORDS_PER_CHUNK_MAX,
+  STREAM_START,
   decodeChunk,
   encodeChunk,
-} from './snapshot-chunk.ts';
+  encodeEnd,
+  encodeRecord,
+  readRecords,
+} from './snapshot-format.ts';
 
 /** What a store holds now. `read` hears of damage that is met; chunks carry `payloadBytes` at most. */
 export function openView(
@@ -125,56 +132,36 @@ function* entriesOf(view: StoreReader): Generator<StoreEntry> {
   const { discardedThrough } = decodeMeta(meta);
   const deletedTopics = deletedTopicsIn(view);
   const places = new Set<number>();
-  for (const entry of entriesIn(view, kindRange(KeyKind.topic, discardedThrough))) {
-    const key = parseKey(entry.key);
-    if (key?.kind !== 'topic') throw new StoreCorrupt('a key among those of topics is none');
-    if (deletedTopics.has(key.place)) continue;
-    places.add(key.place);
+  for (const entry of entriesIn(view, ...kindRange(KeyKind.topic, discardedThrough))) {
+    const { place } = parseKey(entry.key);
+    if (deletedTopics.has(place)) continue;
+    places.add(place);
     yield entry;
   }
   for (const place of places) {
-    const { message } = KeyKind;
-    yield* entriesIn(view, [placeKey(message, place), placeKey(message, place + 1)]);
+    yield* entriesIn(view, placeKey(KeyKind.message, place), placeKey(KeyKind.message, place + 1));
   }
-  const [from, to] = kindRange(KeyKind.producer, discardedThrough);
-  yield* withoutLeftovers(view, { from, to }, (key) => {
-    const parsed = parseKey(key);
-    if (parsed?.kind !== 'producer')
-      throw new StoreCorrupt('a key among those of producers is none');
-    return places.has(parsed.place) ? undefined : parsed.place;
-  });
-  const restore = view.get(RESTORE_KEY);
-  if (restore !== undefined) yield { key: RESTORE_KEY, value: restore };
-  yield* leasesOneByOne(rowsOf(view, places));
-  yield* entriesIn(view, [Buffer.from([RowKind.clientToken]), END_KEY]);
+  const start = placeKey(KeyKind.producer, discardedThrough + 1);
+  yield* leasesOneByOne(withoutLeftovers(view, start, places));
+  yield* entriesIn(view, Buffer.of(RowKind.clientToken), END_KEY);
 }
 
 /**
- * The rows that belong to one of these places, or to no place. What was due in deleted topics is among them: an `advance`
- * throws away only so much of it, on each node alike.
- */
-function rowsOf(view: StoreReader, places: ReadonlySet<number>): Generator<StoreEntry> {
-  const range = { from: Buffer.from([FIRST_ROW_KIND]), to: Buffer.from([RowKind.deletedTopic]) };
-  return withoutLeftovers(view, range, (key) => {
-    const kind = rowKindOf(key);
-    if (kind === undefined) throw new StoreCorrupt('a key among those of rows is none');
-    const at = kind === RowKind.due ? undefined : placeAt(kind);
-    const place = at === undefined ? undefined : readU64Text(key.toString('latin1'), at);
-    return place === undefined || places.has(place) ? undefined : place;
-  });
-}
-
-/**
- * The entries of a range but those of places that are left over. A deleted topic may have left millions, and nobody else
- * has a turn before a chunk is full: they are not read but for the first ones.
+ * Producers and rows, without those of other places. A deleted topic may have left millions, and nothing else runs before a
+ * chunk is full, so they are skipped unread. What is due in deleted topics stays: an `advance` drops only so much of it, and
+ * must do so alike on every node.
  */
 function* withoutLeftovers(
   view: StoreReader,
-  { from, to }: { readonly from: Buffer; readonly to: Buffer },
-  leftPlaceOf: (key: Buffer) => number | undefined,
+  start: Buffer,
+  places: ReadonlySet<number>,
 ): Generator<StoreEntry> {
-  for (let next = from; ;) {
-    const [entries = []] = portionsOf(view, next, to);
+  const leftPlaceOf = (key: Buffer): number | undefined => {
+    const { place } = parseKey(key);
+    return places.has(place) || !TOPIC_KINDS.includes(key.readUInt8(0)) ? undefined : place;
+  };
+  for (let next = start; ;) {
+    const [entries = []] = portionsOf(view, next, Buffer.of(RowKind.deletedTopic));
     const last = entries.at(-1);
     if (last === undefined) return;
     for (const entry of entries) if (leftPlaceOf(entry.key) === undefined) yield entry;
@@ -183,28 +170,21 @@ function* withoutLeftovers(
   }
 }
 
-function* entriesIn(
-  view: StoreReader,
-  [from, to]: readonly [Buffer, Buffer],
-): Generator<StoreEntry> {
-  for (const entries of portionsOf(view, from, to)) yield* entries;
-}
-
 /**
  * The given rows, but a row that stands for many leases is split into one for each lease. So what a record of a snapshot
  * may bring is bounded, and backups have the same rows as those of earlier releases.
  */
 function* leasesOneByOne(entries: Iterable<StoreEntry>): Generator<StoreEntry> {
   for (const entry of entries) {
-    const row = entry.key[0] === RowKind.lease ? checkRow(RowKind.lease, entry) : undefined;
-    if (row?.kind !== RowKind.lease || row.leases.count === 1) {
+    const row = entry.key[0] === RowKind.lease ? readRecord(entry, 'lease') : undefined;
+    if (row === undefined || row.value.count === 1) {
       yield entry;
       continue;
     }
-    const { place, sequence, leases } = row;
+    const { place, sequence } = row.key;
     const held = openRow(entry.key, entry.value).subarray(0, -COUNT_BYTES);
     const arena = new Arena();
-    for (let at = 0; at < leases.count; at += 1) {
+    for (let at = 0; at < row.value.count; at += 1) {
       const { key, value } = sealRow(leaseKey(place, sequence + at), held, arena);
       if (value !== undefined) yield { key, value };
     }

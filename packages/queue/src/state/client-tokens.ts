@@ -18,7 +18,7 @@ import {
   TOKEN_ID_LENGTH_MAX,
 } from '../limits.ts';
 import type { ClientToken, ClientTokensView } from '../queue-view.ts';
-import { RowKind, kindPrefix, u8Text } from '../store/row-keys.ts';
+import { RowKind, kindPrefix, u8Text } from '../store/keys.ts';
 import type { Rows } from './rows.ts';
 
 /** Which tokens a row belongs to: those in force, or those of a backup that is being restored. Numbers on disk. */

@@ -3,7 +3,7 @@ import { encode } from '../bytes/byte-writer.ts';
 import { readStored, writeHead } from '../message/message-encoding.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
 import type { Death, DeathReason } from '../queue-view.ts';
-import { RowKind, placePrefix, readU64Text, u64Text } from '../store/row-keys.ts';
+import { RowKind, lastU64Of, placePrefix, u64Text } from '../store/keys.ts';
 import type { Row } from '../store/store-map.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 import { OrderedRows } from './ordered-rows.ts';
@@ -90,7 +90,7 @@ export interface DeadCounts {
 }
 
 function letterOf({ key, value }: Row): DeadLetter {
-  return readDeadLetter(new ByteReader(value), readU64Text(key, key.length - 8));
+  return readDeadLetter(new ByteReader(value), lastU64Of(key));
 }
 
 /** | u64 at | u8 reason | history | message, as in its own record | */

@@ -1,7 +1,7 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
 import type { MessageMeta } from '../message/message.ts';
-import { RowKind, nameText, placePrefix } from '../store/row-keys.ts';
+import { RowKind, nameText, placePrefix } from '../store/keys.ts';
 import { type DueItems, DueKind } from './due-items.ts';
 import type { Rows } from './rows.ts';
 

@@ -1,6 +1,6 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
-import { RowKind, placePrefix, readU64Text, u64Text } from '../store/row-keys.ts';
+import { RowKind, lastU64Of, placePrefix, u64Text } from '../store/keys.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 import { OrderedRows } from './ordered-rows.ts';
 import type { Rows } from './rows.ts';
@@ -44,7 +44,7 @@ export class Delayed {
   /** The first sequence above this one that is delayed. */
   after(sequence: number): number | undefined {
     const row = this.#rows.after(u64Text(sequence));
-    return row && readU64Text(row.key, row.key.length - 8);
+    return row && lastU64Of(row.key);
   }
 }
 

@@ -43,13 +43,14 @@ export function noted(
 }
 
 /** Numbers in the store: never reuse one. */
-const KINDS = ['nack', 'lease-expired', 'rejected'] as const satisfies FailureEvent['kind'][];
+const EVENT_KINDS = ['nack', 'lease-expired', 'rejected'] as const satisfies FailureEvent['kind'][];
 
 /** | u32 deliveries | u32 failures | u8 count | count × event |, event: | u64 at | u8 kind | field reason | */
 export function writeHistory<To extends ByteSink>(writer: To, history: DeliveryHistory): To {
   const { deliveries, failures, events } = history;
   writer.u32(deliveries).u32(failures).u8(events.length);
-  for (const { at, kind, reason } of events) writer.u64(at).u8(KINDS.indexOf(kind)).field(reason);
+  for (const { at, kind, reason } of events)
+    writer.u64(at).u8(EVENT_KINDS.indexOf(kind)).field(reason);
   return writer;
 }
 
@@ -60,7 +61,7 @@ export function readHistory(reader: ByteReader): DeliveryHistory {
   const events: FailureEvent[] = [];
   while (events.length < count && !reader.failed) {
     const at = reader.u64();
-    const kind = KINDS[reader.u8()];
+    const kind = EVENT_KINDS[reader.u8()];
     const reason = reader.text();
     if (kind === undefined) reader.fail();
     else events.push({ at, kind, reason });

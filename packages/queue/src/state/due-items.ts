@@ -1,4 +1,4 @@
-import { type RowKind, kindPrefix, readU64Text, u64Text, u8Text } from '../store/row-keys.ts';
+import { type RowKind, kindPrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
 import { OrderedRows } from './ordered-rows.ts';
 import type { Rows } from './rows.ts';
 
@@ -22,7 +22,7 @@ export interface DueRow {
 }
 
 /** By which time: the log's, or that of the wall clocks. */
-export type DueRowKind = typeof RowKind.due | typeof RowKind.dueByClock;
+type DueRowKind = typeof RowKind.due | typeof RowKind.dueByClock;
 
 const NOTHING = Buffer.alloc(0);
 
@@ -40,25 +40,22 @@ export class DueItems {
   }
 
   has(item: DueItem): boolean {
-    return this.#items.get(suffixOf(item)) !== undefined;
+    return this.#items.get(dueSuffixOf(item)) !== undefined;
   }
 
   add(item: DueItem, note = ''): void {
-    this.#items.add(suffixOf(item), note === '' ? NOTHING : Buffer.from(note));
+    this.#items.add(dueSuffixOf(item), note === '' ? NOTHING : Buffer.from(note));
   }
 
   delete(item: DueItem): void {
-    this.#items.delete(suffixOf(item));
+    this.#items.delete(dueSuffixOf(item));
   }
 }
 
-const suffixOf = ({ at, place, sequence, kind }: DueItem): string =>
+export const dueSuffixOf = ({ at, place, sequence, kind }: DueItem): string =>
   u64Text(at) + u64Text(place) + u64Text(sequence) + u8Text(kind);
 
-/** Bytes of a key: kind, time, place, sequence, kind of item. */
-export const DUE_KEY_BYTES = 26;
-
-export function parseDueKey(key: string): DueItem {
+function parseDueKey(key: string): DueItem {
   return {
     at: readU64Text(key, 1),
     place: readU64Text(key, 9),
@@ -67,7 +64,7 @@ export function parseDueKey(key: string): DueItem {
   };
 }
 
-function dueKindOf(number: number): DueKind {
+export function dueKindOf(number: number): DueKind {
   if (number === DueKind.delay || number === DueKind.expiry) return number;
   return DueKind.dedup;
 }

@@ -1,11 +1,13 @@
-import { KeyKind, RESTORE_KEY, placeKey } from '../store/store-keys.ts';
+import { KeyKind, RESTORE_KEY, placeKey } from '../store/keys.ts';
 import type { Change, RowChange } from '../store/store-map.ts';
-import { encodeMeta, encodeProducer, encodeRestore, producerKey } from '../store/store-records.ts';
 import type { AnyChange } from '../store/store.ts';
-import { encodeTopic } from '../store/topic-record.ts';
 import { type LeaseRow, leaseKey } from './leases.ts';
+import { encodeMeta } from './meta-record.ts';
+import { encodeProducer, producerKey } from './producers.ts';
 import type { QueueState } from './queue-state.ts';
+import { encodeRestore } from './restore-progress.ts';
 import { CHANGE_BYTES, ROW_BYTES } from './rows.ts';
+import { encodeTopic } from './topic-record.ts';
 import { type Topic, recordOf } from './topic.ts';
 
 /** One transaction that brings the store to the state's index. */
@@ -37,7 +39,7 @@ export function planFlush(state: QueueState): FlushPlan {
   const topics = state.dirty.takeTopics();
   const producers = state.producers.takeDirty();
   const changes: AnyChange[] = [...deletions(state)];
-  const flushes = planTopics(topics, changes);
+  const flushes = planTopics(state, topics, changes);
   state.keyRecords.save();
   const rows = state.rows.take();
   for (const { place, id } of producers.values()) {
@@ -86,13 +88,17 @@ function* allRows(flushes: readonly TopicFlush[], rows: Iterable<RowChange>): Ge
   yield* rows;
 }
 
-function planTopics(topics: Iterable<Topic>, changes: AnyChange[]): TopicFlush[] {
+function planTopics(
+  { restore }: QueueState,
+  topics: Iterable<Topic>,
+  changes: AnyChange[],
+): TopicFlush[] {
   const flushes: TopicFlush[] = [];
   for (const topic of topics) {
     const { live, leases, settlements } = topic;
     for (const change of live.take()) changes.push(change);
     settlements.save();
-    changes.push(encodeTopic(recordOf(topic)));
+    changes.push(encodeTopic(restore?.topics.get(topic.place)?.record ?? recordOf(topic)));
     flushes.push({ topic, leases: leases.take() });
   }
   return flushes;

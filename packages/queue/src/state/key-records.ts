@@ -1,6 +1,6 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter, encode } from '../bytes/byte-writer.ts';
-import { RowKind, nameText, placePrefix } from '../store/row-keys.ts';
+import { RowKind, nameText, placePrefix } from '../store/keys.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 import { ROW_BYTES, type Rows } from './rows.ts';
 
@@ -23,6 +23,18 @@ export interface KeyRecord {
   /** The ready messages that follow the first one, as far as they are in memory. */
   next: readonly MessageOfKey[];
 }
+
+export const newKeyRecord = (keyNumber: number): KeyRecord => ({
+  keyNumber,
+  count: 0,
+  bytes: 0,
+  blocked: false,
+  turn: 0,
+  first: 0,
+  priority: 0,
+  firstHistory: undefined,
+  next: [],
+});
 
 /** A ready message of a key. */
 export interface MessageOfKey {

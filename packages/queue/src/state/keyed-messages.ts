@@ -1,6 +1,6 @@
 import { assert } from '@rrmq/raft';
 import type { MessageMeta } from '../message/message.ts';
-import { RowKind, endOf, placePrefix, readU64Text, u64Text, u8Text } from '../store/row-keys.ts';
+import { RowKind, endOf, lastU64Of, placePrefix, u64Text, u8Text } from '../store/keys.ts';
 import type { DeliveryHistory } from './delivery-history.ts';
 import {
   type KeyRecord,
@@ -8,6 +8,7 @@ import {
   type MessageOfKey,
   decodeKeyedRow,
   encodeKeyedRow,
+  newKeyRecord,
 } from './key-records.ts';
 import { OrderedRows } from './ordered-rows.ts';
 import type { Rows } from './rows.ts';
@@ -67,7 +68,7 @@ export class KeyedMessages {
   /** The turn of the key of a priority that is served first; `undefined` when none waits. */
   firstTurn(priority: number): number | undefined {
     const row = this.#counts.waiting === 0 ? undefined : this.#ring(priority).first;
-    return row && readU64Text(row.key, row.key.length - 8);
+    return row && lastU64Of(row.key);
   }
 
   /** The first message of the key that is served first in a priority. */
@@ -160,7 +161,7 @@ export class KeyedMessages {
     if (record.count === 0) return [];
     return this.#rows.some(rowKey, this.#rowsEnd(record)).map((row) => {
       const { priority, history } = decodeKeyedRow(row.value);
-      return { sequence: readU64Text(row.key, row.key.length - 8), priority, history };
+      return { sequence: lastU64Of(row.key), priority, history };
     });
   }
 
@@ -207,16 +208,7 @@ export class KeyedMessages {
 
   #newRecord(): KeyRecord {
     this.#counts.keyNumbers += 1;
-    const keyNumber = this.#counts.keyNumbers;
-    const nothing = {
-      count: 0,
-      bytes: 0,
-      first: 0,
-      priority: 0,
-      firstHistory: undefined,
-      next: [],
-    };
-    return { keyNumber, blocked: false, turn: 0, ...nothing };
+    return newKeyRecord(this.#counts.keyNumbers);
   }
 
   /** What is known of a key. */

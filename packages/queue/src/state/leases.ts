@@ -2,7 +2,7 @@ import type { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { LeaseWatcher } from '../queue-view.ts';
-import { RowKind, placePrefix, u64Text } from '../store/row-keys.ts';
+import { RowKind, placePrefix, u64Text } from '../store/keys.ts';
 import {
   type DeliveryHistory,
   isDeliveredOnce,
@@ -54,8 +54,6 @@ export class Leases {
   readonly #changedRuns = new Set<LeaseRun>();
   /** What `AllLeases.changes` has of these. */
   #counted = 0;
-  /** While a backup is restored: how many leases there will be. */
-  promised = 0;
   /** Hears of the topic's leases; no part of the state. */
   watcher: LeaseWatcher | undefined;
 

@@ -1,33 +1,25 @@
-import { ByteReader } from '../bytes/byte-reader.ts';
 import type { MessageMeta } from '../message/message.ts';
 import { RunningHash } from '../results/state-hash.ts';
-import { checkRow } from '../store/row-check.ts';
-import { RowKind, readU64Text } from '../store/row-keys.ts';
-import { openRow } from '../store/row-values.ts';
-import { portionsOf } from '../store/store-entries.ts';
 import {
   END_KEY,
   FIRST_KEY,
-  KeyKind,
+  KIND_NUMBERS,
+  type KindName,
   META_KEY,
   RESTORE_KEY,
+  RowKind,
   kindRange,
   parseKey,
-} from '../store/store-keys.ts';
-import { StoreCorrupt, type StoreEntry } from '../store/store-map.ts';
-import {
-  type StoredAccess,
-  decodeMeta,
-  decodeProducer,
-  decodeRestore,
-} from '../store/store-records.ts';
+} from '../store/keys.ts';
+import { StoreCorrupt, type StoreEntry, portionsOf } from '../store/store-map.ts';
 import type { Store, StoreHost } from '../store/store.ts';
-import { decodeTopic } from '../store/topic-record.ts';
-import { readLeases } from './leases.ts';
-import type { ProducerMemory } from './producers.ts';
+import { TokenPart } from './client-tokens.ts';
+import { type StoredAccess, decodeMeta } from './meta-record.ts';
 import { type QueueState, emptyState, showTopic } from './queue-state.ts';
-import type { RestoreProgress } from './restore-progress.ts';
-import { type Topic, type TopicRecord, topicOf } from './topic.ts';
+import { type StoreRecord, readRecord } from './records.ts';
+import { type RestoreProgress, decodeRestore } from './restore-progress.ts';
+import type { TopicRecord } from './topic-record.ts';
+import { type Topic, topicOf } from './topic.ts';
 
 /** From where a state is loaded. */
 interface LoadSource {
@@ -56,54 +48,42 @@ export async function loadState(source: LoadSource): Promise<QueueState> {
   Object.assign(state, { steppedMs, aheadMs });
   state.hash = new RunningHash(meta.hash);
   state.dirty.flushedThrough = index;
-  await loadDeletedTopics(state, source);
+  await eachOf(source, kindRange(RowKind.deletedTopic, 0), ({ key }) => {
+    state.deletedTopics.set(parseKey(key).place, 0);
+  });
   await loadTopics(state, source);
-  await loadLeases(state, source);
+  await eachLive(state, source, 'lease', (record) => loadLease(state, record));
   await loadTokens(state, source, meta.access);
-  for (const memory of await loadProducers(state, source)) state.producers.restore(memory);
-  if (!state.producers.settle()) throw new StoreCorrupt('two producers published at once');
+  await eachLive(state, source, 'producer', (record) => state.producers.restore(record.value));
+  // The producers of a backup are judged at the end of its restore.
+  if (state.restore === undefined && !state.producers.settle()) {
+    throw new StoreCorrupt('two producers published at once');
+  }
   state.producers.resumeCount(meta.publishes);
   state.producers.takeDirty();
   return state;
 }
 
-async function loadDeletedTopics(state: QueueState, source: LoadSource): Promise<void> {
-  await eachOf(source, kindRange(RowKind.deletedTopic, 0), ({ key }) => {
-    state.deletedTopics.set(readU64Text(key.toString('latin1'), 1), 0);
-  });
-}
-
 async function loadTopics(state: QueueState, source: LoadSource): Promise<void> {
-  const topics: Topic[] = [];
-  const restore = source.store.get(RESTORE_KEY);
-  const progress = restore && decodeRestore(restore);
-  await eachOf(source, kindRange(KeyKind.topic, state.discardedThrough), (entry) => {
-    const key = parseKey(entry.key);
-    if (key?.kind !== 'topic') throw new StoreCorrupt('a key among those of topics is none');
-    if (state.deletedTopics.has(key.place)) return;
-    const record = decodeTopic(key.place, entry);
-    const topic = topicOf(record, state, storedThrough(record, progress));
-    if (progress !== undefined) topic.leases.promised = record.leases;
-    topics.push(topic);
-  });
-  if (progress === undefined) {
-    for (const topic of topics) showTopic(state, topic);
-    return;
-  }
-  state.restore = {
-    progress,
-    topics: new Map(topics.map((topic) => [topic.place, topic])),
-    names: new Set(topics.map(({ name }) => name)),
+  const stored = source.store.get(RESTORE_KEY);
+  state.restore = stored && {
+    progress: decodeRestore(stored),
+    topics: new Map(),
+    names: new Set(),
   };
+  const { restore } = state;
+  await eachLive(state, source, 'topic', ({ value: record }) => {
+    if (restore === undefined) return showTopic(state, topicOf(record, state));
+    const topic = topicOf(record, state, storedThrough(record, restore.progress));
+    restore.topics.set(record.place, { topic, record });
+    restore.names.add(record.name);
+  });
 }
 
 /** Messages of a backup come topic by topic. */
-function storedThrough(
-  { place, lastSequence }: TopicRecord,
-  restore: RestoreProgress | undefined,
-): number {
-  if (restore === undefined || place < restore.filled.place) return lastSequence;
-  return place === restore.filled.place ? restore.filled.sequence : 0;
+function storedThrough({ place, lastSequence }: TopicRecord, { filled }: RestoreProgress): number {
+  if (place < filled.place) return lastSequence;
+  return place === filled.place ? filled.sequence : 0;
 }
 
 /** None of them may get lost on the way: a cluster that needs tokens would be open, or closed to its clients. */
@@ -112,44 +92,32 @@ async function loadTokens(
   source: LoadSource,
   access: StoredAccess | undefined,
 ): Promise<void> {
-  const range: [Buffer, Buffer] = [
-    Buffer.from([RowKind.clientToken]),
-    Buffer.from([RowKind.dueByClock]),
-  ];
-  await eachOf(source, range, (entry) => {
-    const row = checkRow(RowKind.clientToken, entry);
-    if (row.kind === RowKind.clientToken) tokens.load(row.part, row.token);
+  const kind = RowKind.clientToken;
+  await eachOf(source, [Buffer.of(kind), Buffer.of(kind + 1)], (entry) => {
+    const { key, value } = readRecord(entry, 'clientToken');
+    tokens.load(key.part === TokenPart.inForce ? key.part : TokenPart.restoring, value);
   });
   if (tokens.size !== (access?.tokens ?? 0)) throw new StoreCorrupt('client tokens are missing');
   if (access !== undefined) tokens.resume(access);
 }
 
 /** Leases hold what is needed of their messages, which are read for it. */
-async function loadLeases(state: QueueState, source: LoadSource): Promise<void> {
-  await eachOf(source, kindRange(RowKind.lease, state.discardedThrough), ({ key, value }) => {
-    const text = key.toString('latin1');
-    const [place, sequence] = [readU64Text(text, 1), readU64Text(text, 9)];
-    const topic = state.places.get(place) ?? state.restore?.topics.get(place);
-    if (topic === undefined) return;
-    const reader = new ByteReader(openRow(key, value));
-    const { count, ...lease } = readLeases(reader);
-    if (!reader.complete) throw new StoreCorrupt(`the lease of message ${sequence} is malformed`);
-    const metas = Array.from({ length: count }, (_, at) => leasedMeta(topic, sequence + at));
-    const [meta] = metas;
-    if (meta === undefined) return;
-    if (count > 1 && !metas.every(hasNothing)) {
-      throw new StoreCorrupt(`the lease of message ${sequence} is of others that need their own`);
-    }
-    if (count === 1) topic.leases.load({ ...lease, place, sequence, meta });
-    else {
-      const { priority } = meta;
-      const sizes = metas.map(({ bytes }) => bytes);
-      topic.leases.loadRun({ ...lease, place }, { sequence, priority, sizes });
-    }
-  });
+function loadLease(state: QueueState, { key, value }: StoreRecord<'lease'>): void {
+  const { place, sequence } = key;
+  const topic = state.places.get(place) ?? state.restore?.topics.get(place)?.topic;
+  if (topic === undefined) return;
+  const { count, ...lease } = value;
+  const meta = leasedMeta(topic, sequence);
+  if (count === 1) return topic.leases.load({ ...lease, place, sequence, meta });
+  const metas = Array.from({ length: count }, (_, at) => leasedMeta(topic, sequence + at));
+  if (!metas.every(fitsInRun)) {
+    throw new StoreCorrupt(`the lease of message ${sequence} is of others that need their own`);
+  }
+  const sizes = metas.map(({ bytes }) => bytes);
+  topic.leases.loadRun({ ...lease, place }, { sequence, priority: meta.priority, sizes });
 }
 
-const hasNothing = ({ key, expiresAt, dedupId }: MessageMeta): boolean =>
+const fitsInRun = ({ key, expiresAt, dedupId }: MessageMeta): boolean =>
   key === undefined && expiresAt === undefined && dedupId === undefined;
 
 function leasedMeta({ live }: Topic, sequence: number): MessageMeta {
@@ -158,14 +126,17 @@ function leasedMeta({ live }: Topic, sequence: number): MessageMeta {
   return message.readHead();
 }
 
-async function loadProducers(state: QueueState, source: LoadSource): Promise<ProducerMemory[]> {
-  const memories: ProducerMemory[] = [];
-  await eachOf(source, kindRange(KeyKind.producer, state.discardedThrough), (entry) => {
-    const key = parseKey(entry.key);
-    if (key?.kind !== 'producer') throw new StoreCorrupt('a key among those of producers is none');
-    if (!state.deletedTopics.has(key.place)) memories.push(decodeProducer(key.place, entry));
+/** Reads the records of a kind that are not leftovers. */
+async function eachLive<Kind extends KindName>(
+  state: QueueState,
+  source: LoadSource,
+  kind: Kind,
+  take: (record: StoreRecord<Kind>) => void,
+): Promise<void> {
+  await eachOf(source, kindRange(KIND_NUMBERS[kind], state.discardedThrough), (entry) => {
+    const record = readRecord(entry, kind);
+    if (!state.deletedTopics.has(record.key.place)) take(record);
   });
-  return memories;
 }
 
 async function eachOf(

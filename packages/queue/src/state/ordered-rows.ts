@@ -1,4 +1,4 @@
-import { endOf } from '../store/row-keys.ts';
+import { endOf } from '../store/keys.ts';
 import type { Row } from '../store/store-map.ts';
 import type { Rows } from './rows.ts';
 

@@ -1,7 +1,7 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
+import { RowKind, lastU64Of, placePrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
 import type { MessageRun } from '../store/message-run.ts';
-import { RowKind, placePrefix, readU64Text, u64Text, u8Text } from '../store/row-keys.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
 import { type DeliveryHistory, UNTOUCHED, readHistory, writeHistory } from './delivery-history.ts';
 import type { PlainRun } from './lease-runs.ts';
@@ -135,7 +135,7 @@ export class PriorityQueue {
     const fresh = this.#freshCount > 0 ? this.#firstFresh() : undefined;
     const row = this.#returned.first;
     if (row === undefined) return fresh && { message: firstOf(fresh), history: UNTOUCHED };
-    const sequence = readU64Text(row.key, row.key.length - 8);
+    const sequence = lastU64Of(row.key);
     if (fresh !== undefined && fresh.sequence < sequence) {
       return { message: firstOf(fresh), history: UNTOUCHED };
     }

@@ -1,5 +1,8 @@
 import { assert } from '@rrmq/raft';
 import { ANSWERS_PER_PRODUCER_MAX, PRODUCERS_MAX } from '../limits.ts';
+import { KeyKind, PLACE_KEY_BYTES, placeKey } from '../store/keys.ts';
+import { ensureComplete, openValue, sealed } from '../store/sealing.ts';
+import type { StoreEntry } from '../store/store-map.ts';
 
 /**
  * One publish command among those of a producer to one topic. A command that is sent again carries the same step; a
@@ -14,7 +17,7 @@ export interface ProducerStep {
 }
 
 /** The sequences that a publish gave to its messages: `first … first + count - 1`. */
-export interface Answer {
+interface Answer {
   readonly first: number;
   readonly count: number;
 }
@@ -182,3 +185,34 @@ export class Producers {
 }
 
 const keyOf = (place: number, id: string): string => `${place} ${id}`;
+
+/** The producer `id` in the topic at a place. */
+export function producerKey(place: number, id: string): Buffer {
+  return Buffer.concat([placeKey(KeyKind.producer, place), Buffer.from(id)]);
+}
+
+const VERSION = 1;
+
+/** | u64 epoch | u64 sequence | u64 order | u32 count | count × (u64 first | u32 count) | */
+export function encodeProducer(memory: ProducerMemory): StoreEntry {
+  const { place, id, epoch, sequence, order, answers } = memory;
+  return sealed(producerKey(place, id), VERSION, (to) => {
+    to.u64(epoch).u64(sequence).u64(order).u32(answers.length);
+    for (const { first, count } of answers) to.u64(first).u32(count);
+  });
+}
+
+export function decodeProducer(place: number, entry: StoreEntry): ProducerMemory {
+  const { key } = entry;
+  const id = key.toString('utf8', PLACE_KEY_BYTES);
+  const { reader } = openValue(entry, [VERSION]);
+  const [epoch, sequence, order] = [reader.u64(), reader.u64(), reader.u64()];
+  const count = reader.u32();
+  if (count < 1 || count > ANSWERS_PER_PRODUCER_MAX) reader.fail();
+  const answers: Answer[] = [];
+  while (answers.length < count && !reader.failed) {
+    answers.push({ first: reader.u64(), count: reader.u32() });
+  }
+  ensureComplete(reader, key);
+  return { place, id, epoch, sequence, order, answers };
+}

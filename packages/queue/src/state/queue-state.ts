@@ -1,5 +1,6 @@
+import type { ClockStep } from '@rrmq/raft';
 import { RecentHashes, RunningHash } from '../results/state-hash.ts';
-import { RowKind } from '../store/row-keys.ts';
+import { RowKind } from '../store/keys.ts';
 import type { Store } from '../store/store.ts';
 import { ClientTokens } from './client-tokens.ts';
 import { Dedup } from './dedup.ts';
@@ -14,6 +15,7 @@ import type { RestoreProgress } from './restore-progress.ts';
 import { Rows } from './rows.ts';
 import { SortedList } from './sorted-list.ts';
 import { StoredMessages } from './stored-messages.ts';
+import type { TopicRecord } from './topic-record.ts';
 import type { Topic } from './topic.ts';
 
 /** All that the machine knows: a function of the log up to `index`. What is not in memory is in the store. */
@@ -91,8 +93,14 @@ export function noteJobs({ busy, dirty }: QueueState, topic: Topic): void {
 export interface Restore {
   readonly progress: RestoreProgress;
   /** The topics that have come, by place, in creation order. Nobody sees them before the end. */
-  readonly topics: Map<number, Topic>;
+  readonly topics: Map<number, RestoredTopic>;
   readonly names: Set<string>;
+}
+
+export interface RestoredTopic {
+  readonly topic: Topic;
+  /** What the backup says the topic holds. The store keeps this until all has come. */
+  readonly record: TopicRecord;
 }
 
 /** A state without topics. `requests`: what the store remembers of them. */
@@ -135,4 +143,24 @@ export function emptyState(
     keyRecords: new KeyRecords(rows),
     stored: new StoredMessages(store),
   };
+}
+
+/*
+ * The log's time never goes back, and so it cannot follow wall clocks that were set. What that means is told by entries
+ * about clocks: see `raft/src/core/wall-clocks.ts`.
+ */
+
+/** The time by which leases run: the log's, without what it was stepped by while they were held. */
+export const leaseTime = ({ at, steppedMs }: Pick<QueueState, 'at' | 'steppedMs'>): number =>
+  at - steppedMs;
+
+/** The time by the clocks on the wall: what was promised for a time of the day is kept by it. */
+export const wallTime = ({ at, aheadMs }: Pick<QueueState, 'at' | 'aheadMs'>): number =>
+  at - aheadMs;
+
+/** What an entry about clocks does to the state, whose time is the entry's. */
+export function setClocks(state: QueueState, step: ClockStep): void {
+  state.steppedMs += step.steppedMs;
+  state.aheadMs = step.aheadMs;
+  state.tokens.clocksSet();
 }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
 import { REQUESTS_MAX, REQUEST_MS } from '../limits.ts';
-import { RowKind, kindPrefix, nameText, readU64Text, u64Text } from '../store/row-keys.ts';
+import { RowKind, kindPrefix, nameText, readU64Text, u64Text } from '../store/keys.ts';
 import { OrderedRows } from './ordered-rows.ts';
 import type { Rows } from './rows.ts';
 

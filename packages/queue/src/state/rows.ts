@@ -1,5 +1,5 @@
 import { assert } from '@rrmq/raft';
-import { endOf, isOrderedKey } from '../store/row-keys.ts';
+import { endOf, isOrderedKey } from '../store/keys.ts';
 import type { Row, RowChange, RowReader } from '../store/store-map.ts';
 import { SortedList, byCodeUnits } from './sorted-list.ts';
 

@@ -1,6 +1,6 @@
 import { TWO_32 } from '../bytes/byte-reader.ts';
 import { SETTLEMENTS_MAX } from '../limits.ts';
-import { RowKind, placePrefix, u64Text } from '../store/row-keys.ts';
+import { RowKind, placePrefix, u64Text } from '../store/keys.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
 import type { Rows } from './rows.ts';
 
@@ -15,17 +15,15 @@ export function pagesOf(count: number): number {
   return kept + (count % PAGE_ENTRIES === 0 ? 0 : 1);
 }
 
-/** Whether a page is one of those that are kept of so many settlements. */
-export function isPageOf(count: number, page: number): boolean {
-  const end = Math.ceil(count / PAGE_ENTRIES);
-  return page < end && page >= end - pagesOf(count);
-}
-
-/** Whether a page says what the page of this number may say, of so many settlements of messages up to a sequence. */
+/** Whether a topic with `count` settlements keeps a page of this number, and could have written these bytes on it. */
 export function isPageSound(
   bytes: Buffer,
-  { page, count, lastSequence }: { page: number; count: number; lastSequence: number },
+  page: number,
+  count: number,
+  lastSequence: number,
 ): boolean {
+  const end = Math.ceil(count / PAGE_ENTRIES);
+  if (page >= end || page < end - pagesOf(count)) return false;
   const entries = Math.min(count - page * PAGE_ENTRIES, PAGE_ENTRIES);
   for (let at = 0; at < entries * ENTRY_BYTES; at += ENTRY_BYTES) {
     const sequence = sequenceAt(bytes, at);

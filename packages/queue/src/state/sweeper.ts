@@ -1,7 +1,5 @@
-import { codeOf } from '../bytes/error-code.ts';
-import { PLACED_KINDS, RowKind } from '../store/row-keys.ts';
-import { KeyKind, placeKey } from '../store/store-keys.ts';
-import type { Change, StoreReader } from '../store/store-map.ts';
+import { RowKind, TOPIC_KINDS, placeKey } from '../store/keys.ts';
+import { type Change, type StoreReader, codeOf } from '../store/store-map.ts';
 import type { Store, StoreHost } from '../store/store.ts';
 import type { QueueState } from './queue-state.ts';
 
@@ -111,7 +109,7 @@ function nextStep(
 }
 
 function leftoversBetween(store: StoreReader, first: number, last: number): Change[] {
-  for (const kind of [KeyKind.message, KeyKind.producer, KeyKind.topic, ...PLACED_KINDS]) {
+  for (const kind of TOPIC_KINDS) {
     const entries = store.range(placeKey(kind, first), placeKey(kind, last + 1), STEP);
     if (entries.length > 0) return entries.map(({ key }) => ({ key, value: undefined }));
   }

@@ -90,7 +90,7 @@ export const SETTINGS: Layout<TopicSettings> = { write: writeSettings, read: rea
  *     | u8 overflow: 0 reject, 1 drop-oldest, 2 dead-letter |
  *     | [flag 1: u64 ttl ms] | [2: u64 max messages] | [4: u64 max bytes] | [8: u64 max message bytes] |
  */
-export function writeSettings(to: ByteSink, settings: TopicSettings): void {
+function writeSettings(to: ByteSink, settings: TopicSettings): void {
   const { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits } = settings;
   const { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow } = limits;
   to.u32(flagsOf(settings)).u32(leaseMs).u32(maxFailures);
@@ -112,7 +112,7 @@ function flagsOf({ ttlMs, limits }: TopicSettings): number {
 }
 
 /** Fails the reader for settings that are out of bounds. */
-export function readSettings(reader: ByteReader): TopicSettings {
+function readSettings(reader: ByteReader): TopicSettings {
   const flags = reader.u32Within(0, ALL_FLAGS);
   const leaseMs = reader.u32Within(LEASE_MS_MIN, LEASE_MS_MAX);
   const maxFailures = reader.u32Within(1, FAILURES_MAX);

@@ -1,49 +1,15 @@
 import type { MessageState } from '../message/message.ts';
-import type { TopicActivity, TopicStats, TopicView } from '../queue-view.ts';
-import { type DeadCounts, DeadLetters } from './dead-letters.ts';
+import type { TopicActivity, TopicRates, TopicStats, TopicView } from '../queue-view.ts';
+import { DeadLetters } from './dead-letters.ts';
 import { Delayed } from './delayed.ts';
-import type { PurgeJob, RedriveJob } from './jobs.ts';
 import type { KeyRecords } from './key-records.ts';
 import { type AllLeases, Leases } from './leases.ts';
 import { LiveMessages } from './live-messages.ts';
-import { Rates } from './rates.ts';
-import { NOTHING_READY, Ready, type ReadyRecord } from './ready.ts';
+import { Ready } from './ready.ts';
 import type { Rows } from './rows.ts';
 import { Settlements } from './settlements.ts';
 import type { StoredMessages } from './stored-messages.ts';
-import type { TopicCounters } from './topic-counters.ts';
-import { type TopicSettings, defaultTopicSettings } from './topic-settings.ts';
-
-/** What a topic is, and what it counts by itself. */
-interface TopicFields {
-  readonly number: number;
-  /** Where it lies in the store; see `store-keys.ts`. */
-  readonly place: number;
-  readonly name: string;
-  /** In ms since the Unix epoch. */
-  readonly createdAt: number;
-  version: number;
-  settings: TopicSettings;
-  paused: TopicView['paused'];
-  /** Sequence of the last message published; 0 before the first. */
-  lastSequence: number;
-  /** Bytes of the bodies of live messages. */
-  bytes: number;
-  readonly counters: TopicCounters;
-  purge: PurgeJob | undefined;
-  redrive: RedriveJob | undefined;
-}
-
-/** What the store says of a topic, beside its messages and rows. */
-export interface TopicRecord extends Readonly<TopicFields> {
-  readonly counters: Readonly<TopicCounters>;
-  readonly ready: ReadyRecord;
-  /** Leased messages: lease rows stand for so many. */
-  readonly leases: number;
-  readonly delayed: number;
-  readonly dead: DeadCounts;
-  readonly settlements: number;
-}
+import type { TopicCounters, TopicFields, TopicRecord } from './topic-record.ts';
 
 /** A named queue. Each of its messages is in one of these: `ready`, `leases`, `delayed`, or `dead`. */
 export interface Topic extends TopicFields {
@@ -96,43 +62,10 @@ export function recordOf(topic: Topic): TopicRecord {
   return {
     ...topic,
     ready: ready.record(),
-    leases: Math.max(leases.size, leases.promised),
+    leases: leases.size,
     delayed: delayed.count,
     dead: { count: dead.count, bytes: dead.bytes },
     settlements: settlements.count,
-  };
-}
-
-/** Record of a topic in which nothing has happened. */
-export function newTopicRecord(
-  origin: Pick<TopicRecord, 'number' | 'place' | 'name' | 'createdAt'>,
-  settings = defaultTopicSettings,
-): TopicRecord {
-  return {
-    ...origin,
-    version: 1,
-    settings,
-    paused: { publishing: false, receiving: false },
-    lastSequence: 0,
-    bytes: 0,
-    counters: {
-      published: 0,
-      acked: 0,
-      delivered: 0,
-      failed: 0,
-      deadLettered: 0,
-      redriven: 0,
-      discardedExpired: 0,
-      discardedOverflow: 0,
-      discardedPurged: 0,
-    },
-    ready: NOTHING_READY,
-    leases: 0,
-    delayed: 0,
-    dead: { count: 0, bytes: 0 },
-    settlements: 0,
-    purge: undefined,
-    redrive: undefined,
   };
 }
 
@@ -194,9 +127,47 @@ export function stateOf({ leases, delayed }: Topic, sequence: number): LiveState
 
 type LiveState = Exclude<MessageState, 'dead'>;
 
-/** Live messages that a topic has by its record. */
-export function liveCountOf({ ready, leases, delayed }: TopicRecord): number {
-  let count = ready.keys.count + leases + delayed;
-  for (const { freshCount, returnedCount } of ready.queues) count += freshCount + returnedCount;
-  return count;
+/** A minute in steps of five seconds: `top` and people look at such spans. */
+const SLOT_MS = 5000;
+const SLOTS = 12;
+const MINUTE_MS = SLOTS * SLOT_MS;
+
+interface Mark {
+  readonly at: number;
+  readonly published: number;
+  readonly delivered: number;
+  readonly acked: number;
 }
+
+const NOTHING: TopicRates = { publishedPerSecond: 0, deliveredPerSecond: 0, ackedPerSecond: 0 };
+
+/**
+ * Remembers what the counters of a topic were at the start of each of the last slots in which something happened. Not
+ * part of the state: it begins anew with the process.
+ */
+class Rates {
+  readonly #marks: Mark[] = [];
+
+  /** Something is about to happen. */
+  note(at: number, { published, delivered, acked }: Readonly<TopicCounters>): void {
+    const last = this.#marks.at(-1);
+    if (last !== undefined && slotOf(at) === slotOf(last.at)) return;
+    this.#marks.push({ at, published, delivered, acked });
+    if (this.#marks.length > SLOTS + 1) this.#marks.shift();
+  }
+
+  /** The rates at a time that is not before anything that was noted. */
+  at(now: number, counters: Readonly<TopicCounters>): TopicRates {
+    const from = now - MINUTE_MS;
+    const mark = this.#marks.find(({ at }) => at >= from);
+    if (mark === undefined) return NOTHING;
+    const seconds = MINUTE_MS / 1000;
+    return {
+      publishedPerSecond: (counters.published - mark.published) / seconds,
+      deliveredPerSecond: (counters.delivered - mark.delivered) / seconds,
+      ackedPerSecond: (counters.acked - mark.acked) / seconds,
+    };
+  }
+}
+
+const slotOf = (at: number): number => Math.floor(at / SLOT_MS);

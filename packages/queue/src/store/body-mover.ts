@@ -1,12 +1,11 @@
 import { NotInLog } from '@rrmq/raft';
-import { codeOf } from '../bytes/error-code.ts';
+import { messageKey } from './keys.ts';
 import type { LogReferences, PlacedReference, Reference } from './log-references.ts';
 import { blockOf } from './message-block.ts';
 import { isPageKey, pageKeyOf } from './message-page.ts';
 import type { MessageRun } from './message-run.ts';
 import { storedPage } from './page-remainder.ts';
-import { keyAfter, messageKey } from './store-keys.ts';
-import type { StoreReader, WriteLevels } from './store-map.ts';
+import { type StoreReader, type WriteLevels, codeOf, keyAfter } from './store-map.ts';
 import type { AnyChange, BodyMove } from './store.ts';
 
 /** What one transaction moves: the next flush waits for no more than that. */

@@ -1,9 +1,14 @@
 import type { ByteWriter } from '../bytes/byte-writer.ts';
 import type { GatheredRow } from './gathered-changes.ts';
+import { placeKey } from './keys.ts';
 import { begin, ensureComplete, openValue, seal } from './sealing.ts';
-import { portionsOf } from './store-entries.ts';
-import { placeKey } from './store-keys.ts';
-import type { Change, RowChange, StoreEntry, StoreReader } from './store-map.ts';
+import {
+  type Change,
+  type RowChange,
+  type StoreEntry,
+  type StoreReader,
+  portionsOf,
+} from './store-map.ts';
 
 /**
  * Changes of rows in the order in which they were made, a few hundred in an entry. They stand behind all that a state is made

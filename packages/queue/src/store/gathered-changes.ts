@@ -1,5 +1,5 @@
 import { SortedList, byCodeUnits } from '../state/sorted-list.ts';
-import { openRow, sealRow } from './row-values.ts';
+import { openRow, sealRow } from './sealing.ts';
 import type { RangeLimit, Row, StoreEntry, StoreReader } from './store-map.ts';
 
 /** More than one entry is read once the first one was overruled: others may be, too. */

@@ -1,9 +1,8 @@
-import type { Arena } from '../bytes/arena.ts';
 import { ChangeJournal, EntryBuilder, type JournalEntry } from './change-journal.ts';
 import { GatheredChanges, type GatheredRow } from './gathered-changes.ts';
+import { RowKind } from './keys.ts';
 import { PAGE_REMAINDER_KIND } from './page-remainder.ts';
-import { RowKind } from './row-keys.ts';
-import { openRow, sealRow } from './row-values.ts';
+import { type Arena, openRow, sealRow } from './sealing.ts';
 import type {
   Change,
   RangeLimit,

@@ -1,7 +1,6 @@
+import { placeKey } from './keys.ts';
 import { ensureComplete, openValue, sealed } from './sealing.ts';
-import { portionsOf } from './store-entries.ts';
-import { placeKey } from './store-keys.ts';
-import type { Change, StoreEntry, StoreReader } from './store-map.ts';
+import { type Change, type StoreEntry, type StoreReader, portionsOf } from './store-map.ts';
 
 /**
  * Which topics have bodies in the log. No other keys stand behind these, and who reads a state does not see them:

@@ -1,12 +1,11 @@
 import type { LoggedCommands } from '@rrmq/raft';
-import type { Arena } from '../bytes/arena.ts';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSlice } from '../bytes/byte-writer.ts';
 import { BLOCK_MESSAGES } from './block-positions.ts';
+import { KeyKind, MESSAGE_KEY_BYTES, PLACE_KEY_BYTES, messageKey, readU64 } from './keys.ts';
 import { MessageRun } from './message-run.ts';
 import { Records, isLoggedVersion } from './records.ts';
-import { CHECKSUM_BYTES, VERSION_BYTES, begin, openValue, seal } from './sealing.ts';
-import { KeyKind, MESSAGE_KEY_BYTES, messageKey, parseKey } from './store-keys.ts';
+import { type Arena, CHECKSUM_BYTES, VERSION_BYTES, begin, openValue, seal } from './sealing.ts';
 import { StoreCorrupt, type StoreEntry } from './store-map.ts';
 
 /**
@@ -42,9 +41,8 @@ export interface MessageLocation {
 /** Where a message lies, by its key; `undefined` for all other keys. */
 export function messageLocationOf(key: Buffer): MessageLocation | undefined {
   if (key[0] !== KeyKind.message || key.length !== MESSAGE_KEY_BYTES) return undefined;
-  const parsed = parseKey(key);
-  if (parsed?.kind !== 'message') return undefined;
-  const { place, sequence } = parsed;
+  const [place, sequence] = [readU64(key, 1), readU64(key, PLACE_KEY_BYTES)];
+  if (!Number.isSafeInteger(place) || !Number.isSafeInteger(sequence)) return undefined;
   const at = sequence % BLOCK_MESSAGES;
   return { place, start: sequence - at, at };
 }

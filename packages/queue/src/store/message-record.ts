@@ -2,6 +2,7 @@ import { ByteReader } from '../bytes/byte-reader.ts';
 import { type ByteSink, encode } from '../bytes/byte-writer.ts';
 import { readStored, writeHead } from '../message/message-encoding.ts';
 import type { Lifetime, Message, Said } from '../message/message.ts';
+import { MESSAGE_KEY_BYTES, messageKey } from './keys.ts';
 import {
   CHECKSUM_BYTES,
   VERSION_BYTES,
@@ -10,7 +11,6 @@ import {
   openValue,
   seal,
 } from './sealing.ts';
-import { MESSAGE_KEY_BYTES, messageKey } from './store-keys.ts';
 import type { StoreEntry } from './store-map.ts';
 
 /**

@@ -1,7 +1,6 @@
 import * as fs from 'node:fs/promises';
 import { type RootDatabase, open } from 'lmdb';
-import { codeOf } from '../bytes/error-code.ts';
-import { StoreCorrupt } from './store-map.ts';
+import { StoreCorrupt, codeOf } from './store-map.ts';
 
 /**
  * What LMDB (data format 2, of a machine of this byte order) writes at the start of its first two pages. It checks none of it well: a

@@ -4,7 +4,6 @@ import * as path from 'node:path';
 import { getSystemErrorName } from 'node:util';
 import { NodeDisk, isFull } from '@rrmq/raft';
 import type { Transaction } from 'lmdb';
-import { codeOf } from '../bytes/error-code.ts';
 import { type Lmdb, unusedBytes } from './node-lmdb-file.ts';
 import {
   type Change,
@@ -14,6 +13,7 @@ import {
   type StoreMap,
   type StoreView,
   type WriteLevels,
+  codeOf,
 } from './store-map.ts';
 
 const MDB_MAP_FULL = -30_792;

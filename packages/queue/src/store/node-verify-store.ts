@@ -1,12 +1,12 @@
 import * as fs from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
 import { LogCorrupt, type LoggedCommands, NotInLog } from '@rrmq/raft';
+import { EMPTY_REPORT, type StoreReport, walkStore } from '../verify/store-walk.ts';
 import { openLmdb } from './node-lmdb-file.ts';
 import { LmdbStore } from './node-lmdb-store.ts';
 import { stateFile } from './node-store-host.ts';
 import { PagedStore } from './paged-store.ts';
 import { StoreCorrupt } from './store-map.ts';
-import { type StoreReport, walkStore } from './store-walk.ts';
 
 /**
  * Reads all of the store of a generation, which nobody may have open, and changes no record. `undefined` when there is
@@ -34,19 +34,8 @@ export async function verifyStore(
   } catch (error) {
     const isDamage = [StoreCorrupt, LogCorrupt, NotInLog].some((kind) => error instanceof kind);
     if (!isDamage || !(error instanceof Error)) throw error;
-    return { ...NOTHING, problem: error.message };
+    return { ...EMPTY_REPORT, problem: error.message };
   } finally {
     await store?.close();
   }
 }
-
-const NOTHING: Omit<StoreReport, 'problem'> = {
-  index: 0,
-  at: 0,
-  hash: 0,
-  topics: 0,
-  messages: 0,
-  bytes: 0,
-  producers: 0,
-  leftovers: 0,
-};

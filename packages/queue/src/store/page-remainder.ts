@@ -2,11 +2,10 @@ import type { LoggedCommands } from '@rrmq/raft';
 import { ByteReader, u32At } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
 import { BlockPositions } from './block-positions.ts';
+import { u64Text, u8Text } from './keys.ts';
 import { type MessageLocation, blockOfPage, openPage, runsOn } from './message-page.ts';
 import type { MessageRun } from './message-run.ts';
-import { u64Text, u8Text } from './row-keys.ts';
-import { openRow } from './row-values.ts';
-import { CHECKSUM_BYTES } from './sealing.ts';
+import { CHECKSUM_BYTES, openRow } from './sealing.ts';
 import type { RowChange, StoreEntry, StoreReader } from './store-map.ts';
 
 /**

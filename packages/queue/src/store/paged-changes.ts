@@ -1,6 +1,6 @@
 import type { LoggedCommands } from '@rrmq/raft';
-import type { Arena } from '../bytes/arena.ts';
 import { BlockPositions } from './block-positions.ts';
+import { messageKey } from './keys.ts';
 import { MessageBlock, blockOf } from './message-block.ts';
 import { PAGED_BYTES_MAX, encodePage, messageLocationOf, pageKeyOf } from './message-page.ts';
 import { sealAlone } from './message-record.ts';
@@ -14,7 +14,7 @@ import {
   remainderChange,
 } from './page-remainder.ts';
 import { Records } from './records.ts';
-import { messageKey } from './store-keys.ts';
+import type { Arena } from './sealing.ts';
 import type { Change, RowChange, StoreEntry, StoreReader } from './store-map.ts';
 import type { AnyChange } from './store.ts';
 

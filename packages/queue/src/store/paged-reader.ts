@@ -1,5 +1,6 @@
 import type { LoggedCommands } from '@rrmq/raft';
 import { BLOCK_MESSAGES } from './block-positions.ts';
+import { KeyKind, messageKey } from './keys.ts';
 import { REFERENCES_KEY } from './log-references.ts';
 import { blockOf } from './message-block.ts';
 import { blockOfPage, isPageKey, messageLocationOf, pageKeyOf } from './message-page.ts';
@@ -7,8 +8,7 @@ import type { MessageRun } from './message-run.ts';
 import { PageCache } from './page-cache.ts';
 import { storedPage } from './page-remainder.ts';
 import { asPaged, pagedRun } from './reading-runs.ts';
-import { KeyKind, keyAfter, messageKey } from './store-keys.ts';
-import type { RangeLimit, StoreEntry, StoreReader } from './store-map.ts';
+import { type RangeLimit, type StoreEntry, type StoreReader, keyAfter } from './store-map.ts';
 
 /** Shows the messages of pages as entries of their own. */
 export class PagedReader implements StoreReader {

@@ -1,5 +1,4 @@
 import type { CommandPart, LogIndex, LoggedCommands } from '@rrmq/raft';
-import { Arena } from '../bytes/arena.ts';
 import { type Batch, BodyMover } from './body-mover.ts';
 import { JournaledMap } from './journaled-map.ts';
 import { LogReferences, type Reference, referenceChange } from './log-references.ts';
@@ -7,6 +6,7 @@ import type { MessageRun } from './message-run.ts';
 import { PagedChanges } from './paged-changes.ts';
 import { PagedReader } from './paged-reader.ts';
 import { readRuns } from './reading-runs.ts';
+import { Arena } from './sealing.ts';
 import type {
   RangeLimit,
   Row,

@@ -1,12 +1,12 @@
 import type { LoggedCommands } from '@rrmq/raft';
+import { messageKey, parseKey } from './keys.ts';
 import { blockOf } from './message-block.ts';
 import { blockOfPage, isPageKey } from './message-page.ts';
 import { pagedValueIn } from './message-record.ts';
 import { MessageRun } from './message-run.ts';
 import { storedPage } from './page-remainder.ts';
 import { Records } from './records.ts';
-import { keyAfter, messageKey, parseKey } from './store-keys.ts';
-import { StoreCorrupt, type StoreEntry, type StoreReader } from './store-map.ts';
+import { StoreCorrupt, type StoreEntry, type StoreReader, keyAfter } from './store-map.ts';
 import type { MessageRange } from './store.ts';
 
 /** What one read brings: more save nothing. One page more than is shown, mostly: see `RunsFound`. */

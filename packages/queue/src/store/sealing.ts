@@ -1,8 +1,7 @@
-import type { Arena } from '../bytes/arena.ts';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteCounter, type ByteSink, ByteWriter } from '../bytes/byte-writer.ts';
 import { checksumOf } from '../bytes/checksum.ts';
-import { StoreCorrupt, type StoreEntry } from './store-map.ts';
+import { type Change, StoreCorrupt, type StoreEntry } from './store-map.ts';
 
 /** Every value of the store: `| u8 version | fields | u32 crc32 of the key and all before |`. */
 export const VERSION_BYTES = 1;
@@ -55,3 +54,64 @@ export function ensureComplete(reader: ByteReader, key: Buffer): void {
 }
 
 const naming = (key: Buffer): string => `the value of key ${key.toString('hex')}`;
+
+/** What a row holds stands between version and checksum, as in every value. */
+const ROW_VERSION = 1;
+const ROW_VERSIONS = [ROW_VERSION];
+
+/** The change that puts a row, or removes it. */
+export function sealRow(key: string, held: Buffer | undefined, arena?: Arena): Change {
+  const keyBytes = arena?.take(key.length) ?? Buffer.allocUnsafe(key.length);
+  keyBytes.write(key, 'latin1');
+  if (held === undefined) return { key: keyBytes, value: undefined };
+  const end = VERSION_BYTES + held.length;
+  const size = end + CHECKSUM_BYTES;
+  const value = arena?.take(size) ?? Buffer.allocUnsafe(size);
+  value.writeUInt8(ROW_VERSION, 0);
+  value.set(held, VERSION_BYTES);
+  const checksum = checksumOf(value, 0, end, checksumOf(keyBytes, 0, key.length));
+  value.writeUInt32LE(checksum, end);
+  return { key: keyBytes, value };
+}
+
+/** What a row holds; a view into its value. Throws `StoreCorrupt`. */
+export function openRow(key: Buffer, value: Buffer): Buffer {
+  return openValue({ key, value }, ROW_VERSIONS).reader.rest();
+}
+
+/** Large enough that the store learns of a new piece of memory rarely, small enough to be freed soon. */
+const SLAB_BYTES = 65_536;
+
+/** What is kept for the next time: as much as a flush brings, mostly. */
+const SLABS_KEPT = 64;
+
+/**
+ * Gives out pieces of memory for the records of one flush, which are kept and let go together: a buffer each would
+ * take three times as long.
+ */
+export class Arena {
+  readonly #slabs: Buffer[] = [];
+  /** Slabs with something in them. */
+  #begun = 0;
+  #slab: Buffer = Buffer.alloc(0);
+  #used = 0;
+
+  take(bytes: number): Buffer {
+    if (bytes > SLAB_BYTES / 4) return Buffer.allocUnsafeSlow(bytes);
+    if (this.#used + bytes > this.#slab.length) {
+      this.#slab = this.#slabs[this.#begun] ??= Buffer.allocUnsafeSlow(SLAB_BYTES);
+      this.#begun += 1;
+      this.#used = 0;
+    }
+    this.#used += bytes;
+    return this.#slab.subarray(this.#used - bytes, this.#used);
+  }
+
+  /** Nobody looks at what was given out any more: it is given out again. */
+  reuse(): void {
+    this.#slabs.length = Math.min(this.#slabs.length, SLABS_KEPT);
+    this.#begun = 0;
+    this.#slab = Buffer.alloc(0);
+    this.#used = 0;
+  }
+}

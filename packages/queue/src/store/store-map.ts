@@ -81,3 +81,40 @@ export class StoreCorrupt extends Error {
 export function ensure(holds: boolean, claim: string): asserts holds {
   if (!holds) throw new StoreCorrupt(`this does not hold: ${claim}`);
 }
+
+/** The code of an error of the system or a library. Not by `instanceof`: errors come from more than one realm. */
+export function codeOf(error: unknown): unknown {
+  return typeof error === 'object' && error !== null && 'code' in error ? error.code : undefined;
+}
+
+/** Takes 2 to 3 ms: what else the process does waits no longer. */
+const PORTION: RangeLimit = { entries: 1000, bytes: 524_288 };
+
+/** The entries with `from <= key < to`, portion by portion; a portion is read when it is asked for. */
+export function* portionsOf(
+  reader: StoreReader,
+  from: Buffer,
+  to: Buffer,
+  portion = PORTION,
+): Generator<readonly StoreEntry[]> {
+  let next = from;
+  for (;;) {
+    const entries = reader.range(next, to, portion);
+    const last = entries.at(-1);
+    if (last === undefined) return;
+    yield entries;
+    next = keyAfter(last.key);
+  }
+}
+
+/** The entries of `portionsOf`, one by one. */
+export function* entriesIn(
+  ...range: Parameters<typeof portionsOf>
+): Generator<StoreEntry, undefined> {
+  for (const entries of portionsOf(...range)) yield* entries;
+}
+
+/** The first key behind this one. */
+export function keyAfter(key: Buffer): Buffer {
+  return Buffer.concat([key, Buffer.alloc(1)]);
+}

@@ -3,8 +3,8 @@ import { encode } from '../bytes/byte-writer.ts';
 import type { StoreEntry } from '../store/store-map.ts';
 
 /**
- * A snapshot is a stream of records – keys and values of the store, as they are – and an end, cut anywhere into chunks
- * (`snapshot-chunk.ts`). Backups are the same stream. Little-endian:
+ * A snapshot is a stream of records – keys and values of the store, as they are – and an end, cut anywhere into chunks.
+ * Backups are the same stream. Little-endian:
  *
  *     record    | u16 key bytes, 1 … | u32 value bytes | key | value |       in ascending order of the keys
  *     end       | u16 0 | u32 12 | u64 number of records | u32 crc32 of all bytes before the end |
@@ -78,4 +78,59 @@ export function readRecords(
     state: { records: before.records + entries.length, checksum, complete, rest },
     entries,
   };
+}
+
+/**
+ * A piece of a snapshot or backup, little-endian. The payloads, joined, are the stream of records.
+ *
+ *     chunk     | u8 version = 2 | u8 last: 0 or 1 | u16 zero | u32 number, from 0 | u32 payload bytes
+ *               | u32 crc32 of the 12 bytes before and the payload | payload |
+ */
+const CHUNK_VERSION = 2;
+
+const CHUNK_HEADER_BYTES = 16;
+const CHECKED_HEADER_BYTES = 12;
+
+/** Small enough that heartbeats never wait for one, and that a few of them may be on the way. */
+export const CHUNK_BYTES_MAX = 262_144;
+
+/** Records that end in one chunk: a command that carries a chunk touches no more of them. */
+export const RECORDS_PER_CHUNK_MAX = 1000;
+
+export const CHUNK_PAYLOAD_BYTES_MAX = CHUNK_BYTES_MAX - CHUNK_HEADER_BYTES;
+
+interface Chunk {
+  readonly number: number;
+  readonly last: boolean;
+  readonly payload: Buffer;
+}
+
+/** Makes a chunk of pieces that are `CHUNK_PAYLOAD_BYTES_MAX` or fewer bytes together. */
+export function encodeChunk(number: number, pieces: readonly Buffer[], last: boolean): Buffer {
+  const chunk = Buffer.concat([Buffer.alloc(CHUNK_HEADER_BYTES), ...pieces]);
+  chunk.writeUInt8(CHUNK_VERSION, 0);
+  chunk.writeUInt8(last ? 1 : 0, 1);
+  chunk.writeUInt32LE(number, 4);
+  chunk.writeUInt32LE(chunk.length - CHUNK_HEADER_BYTES, 8);
+  chunk.writeUInt32LE(chunkChecksum(chunk), CHECKED_HEADER_BYTES);
+  return chunk;
+}
+
+/** What a well-formed chunk says; `undefined` for anything else. `payload` is a view. */
+export function decodeChunk(chunk: Buffer): Chunk | undefined {
+  if (chunk.length < CHUNK_HEADER_BYTES || chunk.length > CHUNK_BYTES_MAX) return undefined;
+  const payload = chunk.subarray(CHUNK_HEADER_BYTES);
+  const wellFormed =
+    chunk.readUInt8(0) === CHUNK_VERSION &&
+    chunk.readUInt8(1) <= 1 &&
+    chunk.readUInt16LE(2) === 0 &&
+    chunk.readUInt32LE(8) === payload.length &&
+    chunk.readUInt32LE(CHECKED_HEADER_BYTES) === chunkChecksum(chunk);
+  if (!wellFormed) return undefined;
+  return { number: chunk.readUInt32LE(4), last: chunk.readUInt8(1) === 1, payload };
+}
+
+function chunkChecksum(chunk: Buffer): number {
+  const header = crc32(chunk.subarray(0, CHECKED_HEADER_BYTES));
+  return crc32(chunk.subarray(CHUNK_HEADER_BYTES), header);
 }

@@ -1,16 +1,13 @@
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { SECRET_BYTES } from '../lifecycle/lease-token.ts';
-import { ANSWERS_PER_PRODUCER_MAX, CLIENT_TOKENS_MAX } from '../limits.ts';
-import type { Answer, ProducerMemory } from '../state/producers.ts';
-import type { RestoreProgress } from '../state/restore-progress.ts';
-import { ensureComplete, openValue, sealed } from './sealing.ts';
-import { KeyKind, META_KEY, PLACE_KEY_BYTES, RESTORE_KEY, placeKey } from './store-keys.ts';
-import { StoreCorrupt, type StoreEntry } from './store-map.ts';
+import { CLIENT_TOKENS_MAX } from '../limits.ts';
+import { META_KEY } from '../store/keys.ts';
+import { ensureComplete, openValue, sealed } from '../store/sealing.ts';
+import { StoreCorrupt, type StoreEntry } from '../store/store-map.ts';
 
 /**
- * The values of the store, little-endian; a *field* is `| u32 length | as many bytes |`, text is UTF-8. They stand in
- * stores on disk and travel in snapshots and backups, between releases: a version keeps its meaning, and each release
- * reads those of all before it. Keys: `store-keys.ts`, `row-keys.ts`. Each value: `sealing.ts`.
+ * The record that describes the whole state, little-endian. Like all values it stands on disk and travels in snapshots
+ * and backups between releases, so a version keeps its meaning.
  *
  *     meta          version 3, and 1 in snapshots and backups:
  *                   | u16 format | u64 index | u64 at | u64 state hash | u64 topics created
@@ -23,17 +20,6 @@ import { StoreCorrupt, type StoreEntry } from './store-map.ts';
  *                   The format says what keys and values there are; one that is not known is refused. 3 is written only
  *                   while there are tokens, or they are required: without them releases that know none read it, too.
  *                   4 likewise only while there is such a time, or something is due by the wall clocks.
- *     topic         see `topic-record.ts`
- *     message       see `message-record.ts`
- *     rows          see `row-keys.ts`, and the files in `state` that keep them
- *     producer      | u64 epoch | u64 sequence | u64 order | u32 count | count × answer: u64 first, u32 count |
- *     restore       | field backup id | field text | u64 base place | u32 next chunk | u64 records | u32 checksum
- *                   | u8 complete | u64 topics created | u64 places used | u64 publishes
- *                   | u64 last topic number | u64 records awaited
- *                   | field: the start of a record that is not all here yet
- *                   | u64 time without a leader | u64, u64: place and sequence of the last message
- *                   | field last key | u64, u64: records and bytes of its section |
- *      version 4:   the same, and every call needs a token once it has ended
  */
 const CLOCKS_FORMAT = 4;
 const ACCESS_FORMAT = 3;
@@ -41,15 +27,12 @@ const STORE_FORMAT = 2;
 const FORMATS = [STORE_FORMAT, ACCESS_FORMAT, CLOCKS_FORMAT];
 
 const VERSION = 1;
-const VERSIONS = [VERSION];
 /**
  * Version of the meta record in a store; snapshots and backups have `VERSION`. Releases that know nothing of bodies in the
  * log refuse the store by it, at their start: they would let the log go that the bodies lie in.
  */
 const STORED_META_VERSION = 3;
 const STORED_META_VERSIONS = [VERSION, 2, STORED_META_VERSION];
-const RESTORE_VERSION = 3;
-const LOCKING_RESTORE_VERSION = 4;
 /** What the store says of the whole state. */
 export interface StoreMeta {
   readonly index: number;
@@ -147,66 +130,3 @@ const readAccess = (reader: ByteReader): StoredAccess => ({
   tokens: reader.u64Within(0, CLIENT_TOKENS_MAX),
   lastOrder: reader.u64(),
 });
-
-/** The producer `id` in the topic at a place. */
-export function producerKey(place: number, id: string): Buffer {
-  return Buffer.concat([placeKey(KeyKind.producer, place), Buffer.from(id)]);
-}
-
-export function encodeProducer(memory: ProducerMemory): StoreEntry {
-  const { place, id, epoch, sequence, order, answers } = memory;
-  return sealed(producerKey(place, id), VERSION, (to) => {
-    to.u64(epoch).u64(sequence).u64(order).u32(answers.length);
-    for (const { first, count } of answers) to.u64(first).u32(count);
-  });
-}
-
-export function decodeProducer(place: number, entry: StoreEntry): ProducerMemory {
-  const { key } = entry;
-  const id = key.toString('utf8', PLACE_KEY_BYTES);
-  const { reader } = openValue(entry, VERSIONS);
-  const [epoch, sequence, order] = [reader.u64(), reader.u64(), reader.u64()];
-  const count = reader.u32();
-  if (count < 1 || count > ANSWERS_PER_PRODUCER_MAX) reader.fail();
-  const answers: Answer[] = [];
-  while (answers.length < count && !reader.failed) {
-    answers.push({ first: reader.u64(), count: reader.u32() });
-  }
-  ensureComplete(reader, key);
-  return { place, id, epoch, sequence, order, answers };
-}
-
-export function encodeRestore(progress: RestoreProgress): StoreEntry {
-  const { backupId, text, base, nextChunk, stream, source } = progress;
-  const { place, sequence } = progress.filled;
-  const { lastKey, count, bytes } = progress.tally;
-  const version = source.tokensRequired ? LOCKING_RESTORE_VERSION : RESTORE_VERSION;
-  return sealed(RESTORE_KEY, version, (to) => {
-    to.field(backupId).field(text).u64(base).u32(nextChunk);
-    to.u64(stream.records).u32(stream.checksum);
-    to.u8(stream.complete ? 1 : 0).u64(source.topicsCreated);
-    to.u64(source.placesUsed).u64(source.publishes);
-    to.u64(progress.lastNumber).u64(progress.awaited).field(stream.rest);
-    to.u64(source.gapMs).u64(place).u64(sequence);
-    to.field(lastKey).u64(count).u64(bytes);
-  });
-}
-
-export function decodeRestore(value: Buffer): RestoreProgress {
-  const versions = [RESTORE_VERSION, LOCKING_RESTORE_VERSION];
-  const { version, reader } = openValue({ key: RESTORE_KEY, value }, versions);
-  const [backupId, text] = [reader.text(), reader.text()];
-  const [base, nextChunk] = [reader.u64(), reader.u32()];
-  const [records, checksum, complete] = [reader.u64(), reader.u32(), reader.u8() === 1];
-  const [topicsCreated, placesUsed, publishes] = [reader.u64(), reader.u64(), reader.u64()];
-  const [lastNumber, awaited, rest] = [reader.u64(), reader.u64(), Buffer.from(reader.field())];
-  const tokensRequired = version === LOCKING_RESTORE_VERSION;
-  const source = { topicsCreated, placesUsed, publishes, gapMs: reader.u64(), tokensRequired };
-  const filled = { place: reader.u64(), sequence: reader.u64() };
-  const lastKey = Buffer.from(reader.field());
-  const tally = { lastKey, count: reader.u64(), bytes: reader.u64() };
-  ensureComplete(reader, RESTORE_KEY);
-  const stream = { records, checksum, complete, rest };
-  const counters = { lastNumber, awaited };
-  return { backupId, text, base, nextChunk, stream, source, ...counters, filled, tally };
-}

@@ -1,0 +1,205 @@
+import { ByteReader } from '../bytes/byte-reader.ts';
+import { ByteWriter } from '../bytes/byte-writer.ts';
+import { PRIORITY_MAX } from '../limits.ts';
+import type { Message } from '../message/message.ts';
+import type { Restore, RestoredTopic } from '../state/queue-state.ts';
+import type { RestoreTally } from '../state/restore-progress.ts';
+import type { Rows } from '../state/rows.ts';
+import { type TopicRecord, liveCountOf } from '../state/topic-record.ts';
+import type { Topic } from '../state/topic.ts';
+import {
+  KeyKind,
+  PLACE_KEY_BYTES,
+  RowKind,
+  endOf,
+  lastU64Of,
+  parseKey,
+  placePrefix,
+  u64Text,
+  u8Text,
+} from '../store/keys.ts';
+import { ensure } from '../store/store-map.ts';
+import { COUNTED_AS, countsOf } from '../verify/rules.ts';
+
+/** A million messages a second for 35 years; sums of a few larger ones would not be exact. */
+export const COUNTER_MAX = 2 ** 50;
+
+/*
+ * What a restore must remember of one record until another arrives is a *mark*: a row of kind `fresh` with an impossible
+ * priority, so that it is swept with its topic. Its value is a u64.
+ *
+ *     unclaimed | … u8 128 + priority | u64 last sequence |  → the first sequence
+ *     balance   | … u8 192 | u64 which |                     → 2^51 + what has come beyond what should
+ */
+const UNCLAIMED = 128;
+const BALANCE = 192;
+const ZERO = 2 ** 51;
+
+/** The sums of a topic that must end at zero. */
+export const Balance = {
+  /** Plus a priority: its ready messages without keys. */
+  ready: 0,
+  unreadyBytes: PRIORITY_MAX + 1,
+  blockedBytes: PRIORITY_MAX + 2,
+  waitingKeys: PRIORITY_MAX + 3,
+} as const;
+
+/** Bytes of a key that name its section, where that is more than kind and place. */
+const SECTION_BYTES: Readonly<Record<number, number>> = {
+  [RowKind.fresh]: 10,
+  [RowKind.returned]: 10,
+  [RowKind.keyed]: 17,
+};
+
+function sectionOf(key: Buffer): Buffer {
+  const kind = key[0] ?? 0;
+  const isContent = kind === KeyKind.message || (kind >= RowKind.fresh && kind < RowKind.due);
+  return key.subarray(0, isContent ? (SECTION_BYTES[kind] ?? PLACE_KEY_BYTES) : 1);
+}
+
+/**
+ * Keeps account of what a backup still owes, in the replicated state: a node may restart, or get a snapshot, between any two
+ * chunks. Records come in key order, so a *section* (one kind, one topic, perhaps one priority or key) is counted as it passes.
+ * A section that never comes, and a mark that stays, leave `awaited` above zero. Throws `StoreCorrupt`.
+ */
+export class RestoreLedger {
+  readonly #rows: Rows;
+  readonly #restore: Restore;
+  /** The key before the current one, if that is in the same section. */
+  previous: Buffer | undefined;
+
+  constructor(rows: Rows, restore: Restore) {
+    this.#rows = rows;
+    this.#restore = restore;
+  }
+
+  /** What has come of the current section, the current record counted as one. */
+  get section(): RestoreTally {
+    return this.#restore.progress.tally;
+  }
+
+  /** Whether nothing is owed. */
+  get isSettled(): boolean {
+    const { progress, topics } = this.#restore;
+    const hasLeases = ({ topic, record }: RestoredTopic) => topic.leases.size === record.leases;
+    return (
+      progress.awaited === 0 && this.#isSectionComplete() && [...topics.values()].every(hasLeases)
+    );
+  }
+
+  /** The record with this key comes next. */
+  next(key: Buffer): void {
+    const { section } = this;
+    ensure(Buffer.compare(key, section.lastKey) > 0, 'records stand in the order of their keys');
+    this.previous = sectionOf(key).equals(sectionOf(section.lastKey)) ? section.lastKey : undefined;
+    if (this.previous === undefined) {
+      ensure(this.#isSectionComplete(), 'a topic holds what it counts');
+      section.count = 0;
+      section.bytes = 0;
+    }
+    section.lastKey = Buffer.from(key);
+    section.count += 1;
+  }
+
+  /** So many more records must come; negative when they have. */
+  owe(records: number): void {
+    this.#restore.progress.awaited += records;
+  }
+
+  /** Owes all that the record of a topic counts. */
+  open(record: TopicRecord): void {
+    const { place, ready } = record;
+    const counts = countsOf(record);
+    for (const what of Object.values(COUNTED_AS)) this.owe(counts[what]);
+    this.owe(record.delayed); // each of them is due as well
+    for (const { priority, freshCount, returnedCount } of ready.queues) {
+      this.book(place, Balance.ready + priority, -(freshCount + returnedCount));
+    }
+    this.book(place, Balance.unreadyBytes, ready.bytes - record.bytes);
+    this.book(place, Balance.blockedBytes, -ready.keys.blockedBytes);
+    this.book(place, Balance.waitingKeys, -ready.keys.waiting);
+    ensure(this.#restore.progress.awaited <= COUNTER_MAX, 'counts are within bounds');
+  }
+
+  /** Adds to a `Balance` of a topic. */
+  book(place: number, balance: number, amount: number): void {
+    if (amount === 0) return;
+    const key = markPrefix(place, BALANCE) + u64Text(balance);
+    const sum = (this.#unmark(key) ?? ZERO) - ZERO + amount;
+    ensure(Math.abs(sum) <= COUNTER_MAX, 'counts are within bounds');
+    if (sum !== 0) this.#mark(key, sum + ZERO);
+  }
+
+  /** A message without a key, which came behind message `last`, waits for a row or range to say its state. */
+  leaveUnclaimed(place: number, { priority, sequence }: Message, last: number): void {
+    const prefix = markPrefix(place, UNCLAIMED + priority);
+    this.#mark(prefix + u64Text(sequence), this.#unmark(prefix + u64Text(last)) ?? sequence);
+  }
+
+  /** A row or range says the state of messages `from … to`. Each can be claimed once, so it is in one state. */
+  claim({ place, live }: Topic, priority: number, from: number, to = from): void {
+    const sequence = live.first(from, to)?.sequence;
+    if (sequence === undefined) return;
+    const prefix = markPrefix(place, UNCLAIMED + priority);
+    const mark = this.#rows.next(prefix + u64Text(sequence - 1), endOf(prefix));
+    ensure(mark !== undefined, 'a message is in one state');
+    const [first = 0, last] = [this.#unmark(mark.key), lastU64Of(mark.key)];
+    const coversAll = last >= to || live.first(last + 1, to) === undefined;
+    ensure(first <= sequence && coversAll, 'a message is in one state');
+    if (first < sequence) this.#mark(prefix + u64Text(sequence - 1), first);
+    const rest = last > to ? live.first(to + 1, last) : undefined;
+    if (rest !== undefined) this.#mark(mark.key, rest.sequence);
+  }
+
+  #mark(key: string, value: number): void {
+    this.#rows.put(key, new ByteWriter(8).u64(value).finish(), true);
+    this.owe(1);
+  }
+
+  #unmark(key: string): number | undefined {
+    const value = this.#rows.get(key);
+    if (value === undefined) return undefined;
+    this.#rows.delete(key);
+    this.owe(-1);
+    return new ByteReader(value).u64();
+  }
+
+  #isSectionComplete(): boolean {
+    const { lastKey, count, bytes } = this.section;
+    if (sectionOf(lastKey).length <= 1) return true;
+    const { kind, place, priority, sequence } = parseKey(lastKey);
+    const restored = this.#restore.topics.get(this.#restore.progress.base + place);
+    if (restored === undefined) return false;
+    const { topic, record } = restored;
+    const { keys, queues } = record.ready;
+    const queue = queues.find((each) => each.priority === priority);
+    switch (kind) {
+      case 'message':
+        return count === liveCountOf(record) && bytes === record.bytes;
+      case 'fresh':
+        return count === queue?.middleCount;
+      case 'returned':
+        return count === queue?.returnedCount;
+      case 'delayed':
+        return count === record.delayed;
+      case 'lease':
+        return count === record.leases;
+      case 'key':
+        return count === keys.count && bytes === keys.blockedCount;
+      case 'keyed': {
+        const name = topic.live.find(sequence)?.readHead().key;
+        const key = name === undefined ? undefined : topic.ready.keys.find(name);
+        return count === key?.count && bytes === key.bytes;
+      }
+      case 'turn':
+        return count === keys.waiting;
+      case 'dead':
+        return count === record.dead.count && bytes === record.dead.bytes;
+      default:
+        return true;
+    }
+  }
+}
+
+const markPrefix = (place: number, mark: number): string =>
+  placePrefix(RowKind.fresh, place) + u8Text(mark);

@@ -1,0 +1,346 @@
+import { LEASE_MS_MAX, PRODUCERS_MAX } from '../limits.ts';
+import type { Message, MessageMeta } from '../message/message.ts';
+import { TokenPart } from '../state/client-tokens.ts';
+import type { DedupRecord } from '../state/dedup.ts';
+import type { DeliveryHistory } from '../state/delivery-history.ts';
+import { type DueItem, type DueItems, DueKind } from '../state/due-items.ts';
+import { type KeyRecord, type KeyedRow, newKeyRecord } from '../state/key-records.ts';
+import { type StoredLeases, leaseEnd } from '../state/leases.ts';
+import type { StoreMeta } from '../state/meta-record.ts';
+import type { ProducerMemory } from '../state/producers.ts';
+import {
+  type QueueState,
+  type Restore,
+  type RestoredTopic,
+  originOf,
+} from '../state/queue-state.ts';
+import { type ContentRecord, type StoreRecord, readRecord } from '../state/records.ts';
+import type { TopicRecord } from '../state/topic-record.ts';
+import { type Topic, stateOf, topicOf } from '../state/topic.ts';
+import {
+  type KindName,
+  PLACE_KEY_BYTES,
+  type ParsedKey,
+  parseKey,
+  u64Text,
+} from '../store/keys.ts';
+import { openRow } from '../store/sealing.ts';
+import { StoreCorrupt, type StoreEntry, ensure } from '../store/store-map.ts';
+import {
+  COUNTED_AS,
+  answersFit,
+  mayHaveFailed,
+  problemOfRecord,
+  problemOfTopic,
+} from '../verify/rules.ts';
+import { Balance, COUNTER_MAX, RestoreLedger } from './restore-ledger.ts';
+
+/**
+ * Takes records of a backup into the hidden topics of a restore. False when one breaks a rule (`verify/rules.ts`) or contradicts
+ * an earlier one.
+ *
+ * The log does not hold this verdict: each node computes it, and it enters the state hash. So every release must reject
+ * the same backups at the same chunk, and a walk of the finished store cannot replace these checks.
+ */
+export function restoreRecords(
+  state: QueueState,
+  restore: Restore,
+  entries: readonly StoreEntry[],
+): boolean {
+  const restorer = new RecordRestorer(state, restore);
+  try {
+    for (const entry of entries) restorer.take(entry);
+    return true;
+  } catch (error) {
+    if (error instanceof StoreCorrupt) return false;
+    throw error;
+  }
+}
+
+class RecordRestorer {
+  readonly #state: QueueState;
+  readonly #restore: Restore;
+  readonly #ledger: RestoreLedger;
+
+  constructor(state: QueueState, restore: Restore) {
+    this.#state = state;
+    this.#restore = restore;
+    this.#ledger = new RestoreLedger(state.rows, restore);
+  }
+
+  take(entry: StoreEntry): void {
+    this.#ledger.next(entry.key);
+    this.#take(readRecord(entry), entry);
+    ensure(this.#restore.progress.awaited >= 0, 'no more records come than are counted');
+  }
+
+  #take(record: StoreRecord, entry: StoreEntry): void {
+    const restored = this.#restore.topics.get(this.#restore.progress.base + record.key.place);
+    switch (record.kind) {
+      case 'meta':
+        return this.#meta(record.value);
+      case 'topic':
+        return this.#topic(record.value);
+      case 'clientToken':
+        ensure(record.key.part === TokenPart.inForce, 'the tokens of a backup are in force');
+        ensure(this.#state.tokens.restore(record.value), 'there is room for the tokens');
+        return this.#ledger.owe(-1);
+      case 'request':
+      case 'requestOrder':
+        return; // whoever asked the old cluster does not ask this one
+      case 'restore':
+      case 'deletedTopic':
+        throw new StoreCorrupt('a backup holds neither leftovers nor half of another restore');
+      case 'due':
+      case 'dueByClock':
+        // Its topic may have been deleted. A dedup id becomes due with its own row.
+        if (restored === undefined || record.value.item.kind === DueKind.dedup) return;
+        break;
+      default:
+    }
+    ensure(restored !== undefined, 'a record has a topic');
+    if (record.kind === 'producer') return this.#producer(restored.topic, record.value);
+    ensure(problemOfRecord(restored.record, record) === undefined, 'a record fits its topic');
+    if (record.kind in COUNTED_AS) this.#ledger.owe(-1);
+    this.#content(restored, record);
+    if (!COPIED.has(record.kind)) return;
+    const key = entry.key.toString('latin1');
+    const moved = key.charAt(0) + u64Text(restored.topic.place) + key.slice(PLACE_KEY_BYTES);
+    this.#state.rows.put(moved, Buffer.from(openRow(entry.key, entry.value)), true);
+  }
+
+  #content(restored: RestoredTopic, { kind, key, value }: ContentRecord): void {
+    const { topic } = restored;
+    switch (kind) {
+      case 'message':
+        return this.#message(restored, value);
+      case 'fresh':
+        return this.#range(restored, key.priority, value.from, value.to);
+      case 'returned':
+        ensure(topic.live.find(key.sequence) !== undefined, 'a returned message is there');
+        return this.#ledger.claim(topic, key.priority, key.sequence);
+      case 'delayed': {
+        const meta = this.#unready(topic, key.sequence, value.history);
+        return value.blocks ? this.#block(restored, meta, 0) : undefined;
+      }
+      case 'lease':
+        return this.#lease(restored, key.sequence, value);
+      case 'key':
+        return this.#key(restored, key.name, value);
+      case 'keyed':
+        return this.#keyed(topic, key, value);
+      case 'turn': {
+        const { turn, priority } = topic.ready.keys.find(value) ?? {};
+        return ensure(turn === key.number && priority === key.priority, 'a key has its turn');
+      }
+      case 'dead':
+        ensure(topic.live.find(key.sequence) === undefined, 'a message is dead or live');
+        return this.#countMessage(value.message);
+      case 'dedup':
+        return this.#dedup(topic, key.name, value);
+      case 'settlements':
+        return;
+      case 'due':
+      case 'dueByClock':
+        return this.#due(topic, this.#state[kind], value.item);
+      default:
+        return kind satisfies never;
+    }
+  }
+
+  #meta(meta: StoreMeta): void {
+    const { topicsCreated, placesUsed, publishes, gapMs, secret, access, clocks } = meta;
+    const { progress } = this.#restore;
+    ensureBounded(topicsCreated, progress.base + placesUsed, publishes);
+    this.#state.placesUsed = progress.base + placesUsed;
+    // The leases of the backup keep their tokens and deadlines; this queue has no others.
+    if (secret !== undefined) this.#state.secret = secret;
+    this.#state.steppedMs = clocks.steppedMs;
+    const tokensRequired = access?.required ?? false;
+    progress.source = { topicsCreated, placesUsed, publishes, gapMs, tokensRequired };
+    this.#ledger.owe(access?.tokens ?? 0);
+  }
+
+  #topic(given: TopicRecord): void {
+    const { progress, topics, names } = this.#restore;
+    const { source, base, lastNumber } = progress;
+    const { number, name, ready, lastSequence, bytes, dead, settlements } = given;
+    ensure(given.place >= 1 && given.place <= source.placesUsed, 'a topic is counted');
+    ensure(number > lastNumber && number <= source.topicsCreated, 'topics stand in creation order');
+    ensure(!names.has(name) && problemOfTopic(given) === undefined, 'a topic is new and sound');
+    ensureBounded(lastSequence, bytes, dead.bytes, settlements, ready.turns);
+    ensureBounded(...Object.values({ ...given.counters, ...ready.keys }));
+    // Makes room for the key numbers that `#block` gives out.
+    const keys = {
+      ...ready.keys,
+      keyNumbers: ready.keys.keyNumbers + given.leases + given.delayed,
+    };
+    const record = { ...given, place: base + given.place, ready: { ...ready, keys } };
+    this.#ledger.open(record);
+    const topic = topicOf(record, this.#state, 0);
+    topics.set(record.place, { topic, record });
+    names.add(name);
+    progress.lastNumber = number;
+    this.#state.dirty.touched(topic);
+  }
+
+  #producer({ place, lastSequence }: Topic, memory: ProducerMemory): void {
+    const { producers } = this.#state;
+    ensure(answersFit(memory, lastSequence), 'the answers of a producer fit its topic');
+    ensure(memory.order <= this.#restore.progress.source.publishes, 'publishes are counted');
+    ensure(producers.size < PRODUCERS_MAX, 'there is room for the producers');
+    producers.restore({ ...memory, place });
+  }
+
+  #message({ topic, record }: RestoredTopic, message: Message): void {
+    const { progress } = this.#restore;
+    const { place } = topic;
+    const { sequence, key, priority, body } = message;
+    // The first and the last range of each priority stand in the topic's record, and have no row to claim messages.
+    const queues = record.ready.queues.filter(({ head, tail }) =>
+      [head, tail].some(({ from, to }) => from <= sequence && sequence <= to),
+    );
+    const fits = queues.every((queue) => key === undefined && queue.priority === priority);
+    ensure(fits, 'a range holds only messages of its priority without keys');
+    if (key === undefined) {
+      const last = progress.filled.place === place ? progress.filled.sequence : 0;
+      this.#ledger.book(place, Balance.ready + priority, 1);
+      if (queues.length === 0) this.#ledger.leaveUnclaimed(place, message, last);
+    }
+    if (message.expiresAt !== undefined) this.#ledger.owe(1); // a due row, or a lease
+    this.#countMessage(message);
+    topic.live.add(sequence, { said: message, lifetime: message, body }, originOf(this.#state));
+    this.#state.dirty.added(topic, 1, body.length);
+    progress.filled = { place, sequence };
+  }
+
+  #countMessage({ body, dedupId }: Message): void {
+    this.#ledger.section.bytes += body.length;
+    if (dedupId !== undefined) this.#ledger.owe(1);
+  }
+
+  #range({ topic, record }: RestoredTopic, priority: number, from: number, to: number): void {
+    const { section } = this.#ledger;
+    const queue = record.ready.queues.find((each) => each.priority === priority);
+    ensure(queue !== undefined, 'a range has a queue');
+    const isBetween = from > Math.max(section.bytes, queue.head.to) && to < queue.tail.from;
+    ensure(isBetween && from <= to, 'ranges are in order');
+    this.#ledger.claim(topic, priority, from, to);
+    section.bytes = to;
+  }
+
+  /** Books a message as leased or delayed. */
+  #unready(topic: Topic, sequence: number, history: DeliveryHistory): MessageMeta {
+    const meta = topic.live.get(sequence).readHead();
+    ensure(mayHaveFailed(topic, history), 'a message that has failed too often is dead');
+    this.#ledger.book(topic.place, Balance.unreadyBytes, meta.bytes);
+    if (meta.key !== undefined) return meta;
+    this.#ledger.claim(topic, meta.priority, sequence);
+    this.#ledger.book(topic.place, Balance.ready + meta.priority, -1);
+    return meta;
+  }
+
+  /**
+   * A message that blocks a key comes before the key's own row, and leaves a record for it: so a second blocker is found at
+   * once. The record gets a new key number, as a key without ready messages has no rows that would prove its own.
+   */
+  #block({ topic, record }: RestoredTopic, { key }: MessageMeta, numbersTaken: number): void {
+    if (key === undefined) return;
+    ensure(topic.ready.keys.find(key) === undefined, 'one message blocks a key');
+    const blocked = newKeyRecord(
+      givenKeyNumbers(record) + numbersTaken + this.#ledger.section.count,
+    );
+    blocked.blocked = true;
+    this.#state.keyRecords.put(topic.place, key, { record: blocked, isNew: true });
+    this.#ledger.owe(1);
+  }
+
+  /** A lease ends when it would have ended, unless this group is without a leader from here on. */
+  #lease(restored: RestoredTopic, sequence: number, lease: StoredLeases): void {
+    const { topic, record } = restored;
+    const { gapMs } = this.#restore.progress.source;
+    ensure(lease.count === 1, 'a backup has a row for each lease');
+    ensure(lease.gapMsBefore <= gapMs && lease.lengthMs <= LEASE_MS_MAX, 'a lease was granted');
+    ensure(topic.delayed.find(sequence) === undefined, 'a message is in one state');
+    ensureBounded(lease.deadline);
+    const meta = this.#unready(topic, sequence, lease.history);
+    this.#block(restored, meta, record.delayed);
+    if (meta.expiresAt !== undefined) this.#ledger.owe(-1);
+    const deadline = leaseEnd(lease, gapMs);
+    const lengthMs = lease.lengthMs - (deadline - lease.deadline);
+    const held = { place: topic.place, sequence, meta, history: lease.history };
+    topic.leases.set({ ...held, deadline, lengthMs, gapMsBefore: this.#state.gapMs });
+    this.#state.dirty.touched(topic);
+  }
+
+  #key({ topic, record }: RestoredTopic, name: string, key: KeyRecord): void {
+    const { place, ready } = topic;
+    const blocker = ready.keys.find(name);
+    ensure(key.keyNumber <= givenKeyNumbers(record), 'a key number was given out');
+    ensure(key.blocked === (blocker !== undefined), 'a key is blocked when a message blocks it');
+    this.#ledger.section.count += key.count - 1;
+    if (key.turn > 0) this.#ledger.book(place, Balance.waitingKeys, 1);
+    if (key.blocked) {
+      this.#ledger.book(place, Balance.blockedBytes, key.bytes);
+      this.#ledger.section.bytes += key.count;
+      this.#ledger.owe(-1);
+    }
+    const { keyNumber } = key.count === 0 ? (blocker ?? key) : key;
+    this.#state.keyRecords.put(place, name, { record: { ...key, keyNumber }, isNew: !key.blocked });
+  }
+
+  #keyed(topic: Topic, { number, sequence }: ParsedKey, { priority, bytes }: KeyedRow): void {
+    const { previous, section } = this.#ledger;
+    const meta = topic.live.get(sequence).readHead();
+    const key = meta.key === undefined ? undefined : topic.ready.keys.find(meta.key);
+    ensure(key?.keyNumber === number, 'a message stands under the number of its key');
+    const isNext =
+      previous === undefined
+        ? key.first === sequence && key.priority === priority
+        : topic.live.get(parseKey(previous).sequence).readHead().key === meta.key;
+    ensure(isNext, 'the rows of a key number are those of one key, from its first message on');
+    ensure(priority === meta.priority && bytes === meta.bytes, 'a row describes its message');
+    ensure(stateOf(topic, sequence) === 'ready', 'a message is in one state');
+    section.bytes += bytes;
+  }
+
+  #dedup({ place, live, dead }: Topic, id: string, record: DedupRecord): void {
+    const { sequence, until, isThere } = record;
+    const message = live.find(sequence)?.readHead() ?? dead.find(sequence)?.message;
+    ensure((message?.dedupId === id) === isThere, 'a dedup id knows whether its message is there');
+    ensureBounded(until);
+    this.#state.due.add({ at: until, place, sequence, kind: DueKind.dedup }, id);
+    if (isThere) this.#ledger.owe(-1);
+  }
+
+  #due({ place, live, delayed, leases }: Topic, items: DueItems, item: DueItem): void {
+    const { at, sequence, kind } = item;
+    const isDue =
+      kind === DueKind.delay
+        ? delayed.find(sequence)?.until === at
+        : live.get(sequence).readHead().expiresAt === at && leases.get(sequence) === undefined;
+    ensure(isDue, 'what is due is what a message waits for');
+    items.add({ ...item, place });
+    this.#ledger.owe(-1);
+  }
+}
+
+/** Rows that go into the store as they are, under the place that their topic has here. */
+const COPIED = new Set<KindName>([
+  'fresh',
+  'returned',
+  'delayed',
+  'keyed',
+  'turn',
+  'dead',
+  'dedup',
+  'settlements',
+]);
+
+/** The key numbers that the backup itself has used. */
+const givenKeyNumbers = ({ ready, leases, delayed }: TopicRecord): number =>
+  ready.keys.keyNumbers - leases - delayed;
+
+function ensureBounded(...counts: readonly number[]): void {
+  ensure(Math.max(...counts) <= COUNTER_MAX, 'counts are within bounds');
+}

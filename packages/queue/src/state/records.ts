@@ -1,0 +1,107 @@
+import { isUtf8 } from 'node:buffer';
+import { ByteReader } from '../bytes/byte-reader.ts';
+import type { ClientToken } from '../queue-view.ts';
+import { type KindName, type ParsedKey, parseKey } from '../store/keys.ts';
+import { decodeMessage } from '../store/message-record.ts';
+import { openRow } from '../store/sealing.ts';
+import { StoreCorrupt, type StoreEntry, ensure } from '../store/store-map.ts';
+import { TOKEN_ROW, TokenPart, isTokenId } from './client-tokens.ts';
+import { readDeadLetter } from './dead-letters.ts';
+import { readDedupRecord } from './dedup.ts';
+import { readDelayedRow } from './delayed.ts';
+import { readHistory } from './delivery-history.ts';
+import { DueKind, type DueRow, dueKindOf } from './due-items.ts';
+import { readKeyRecord, readKeyedRow } from './key-records.ts';
+import { readLeases } from './leases.ts';
+import { decodeMeta } from './meta-record.ts';
+import { decodeProducer } from './producers.ts';
+import { readOrder, readRequest } from './requests.ts';
+import { decodeRestore } from './restore-progress.ts';
+import { SETTLEMENTS_PAGE_BYTES } from './settlements.ts';
+import { decodeTopic } from './topic-record.ts';
+
+/** How the value of each kind of key is read. Its bytes are described where it is written. */
+const VALUES = {
+  meta: ({ value }) => decodeMeta(value),
+  topic: (entry, { place }) => decodeTopic(place, entry),
+  message: (entry, { sequence }) => decodeMessage(sequence, entry),
+  producer: (entry, { place }) => decodeProducer(place, entry),
+  restore: ({ value }) => decodeRestore(value),
+  fresh: row((reader, { sequence }) => ({ from: sequence, to: reader.u64() })),
+  returned: row(readHistory),
+  delayed: row(readDelayedRow),
+  lease: row(readLeases),
+  key: row(readKeyRecord),
+  keyed: row(readKeyedRow),
+  turn: row(readRestAsText),
+  dead: row((reader, { sequence }) => readDeadLetter(reader, sequence)),
+  dedup: row(readDedupRecord),
+  settlements: row((reader) => reader.view(SETTLEMENTS_PAGE_BYTES)),
+  due: row(readDue),
+  request: row(readRequest),
+  requestOrder: row(readOrder),
+  deletedTopic: row(() => undefined),
+  clientToken: row(readClientToken),
+  dueByClock: row(readDue),
+} satisfies Record<KindName, (entry: StoreEntry, key: ParsedKey) => unknown>;
+
+/** An entry of a store, a snapshot or a backup, decoded. */
+export type StoreRecord<Kind extends KindName = KindName> = {
+  [Each in Kind]: {
+    readonly kind: Each;
+    readonly key: ParsedKey;
+    readonly value: ReturnType<(typeof VALUES)[Each]>;
+  };
+}[Kind];
+
+/** A record of what a topic holds. */
+export type ContentRecord = StoreRecord<
+  Exclude<
+    KindName,
+    | 'meta'
+    | 'topic'
+    | 'producer'
+    | 'restore'
+    | 'request'
+    | 'requestOrder'
+    | 'deletedTopic'
+    | 'clientToken'
+  >
+>;
+
+/** Decodes an entry, which must be of `kind` if that is given. Bytes in the result are views. Throws `StoreCorrupt`. */
+export function readRecord<Kind extends KindName = KindName>(
+  entry: StoreEntry,
+  kind?: Kind,
+): StoreRecord<Kind> {
+  const key = parseKey(entry.key);
+  ensure(kind === undefined || kind === key.kind, 'keys of one kind stand together');
+  return { kind: key.kind, key, value: VALUES[key.kind](entry, key) } as StoreRecord<Kind>;
+}
+
+function row<Value>(read: (reader: ByteReader, key: ParsedKey) => Value) {
+  return ({ key, value }: StoreEntry, parsed: ParsedKey): Value => {
+    const reader = new ByteReader(openRow(key, value));
+    const result = read(reader, parsed);
+    if (!reader.complete) throw new StoreCorrupt(`the row ${key.toString('hex')} is malformed`);
+    return result;
+  };
+}
+
+function readClientToken(reader: ByteReader, { part, name: id }: ParsedKey): ClientToken {
+  if (part > TokenPart.restoring || !isTokenId(id)) reader.fail();
+  return { id, ...TOKEN_ROW.read(reader) };
+}
+
+function readDue(reader: ByteReader, { number: at, place, sequence, part }: ParsedKey): DueRow {
+  const kind = dueKindOf(part);
+  const note = readRestAsText(reader);
+  if (kind !== part || (note !== '') !== (kind === DueKind.dedup)) reader.fail();
+  return { item: { at, place, sequence, kind }, note };
+}
+
+function readRestAsText(reader: ByteReader): string {
+  const bytes = reader.rest();
+  if (!isUtf8(bytes)) reader.fail();
+  return bytes.toString();
+}

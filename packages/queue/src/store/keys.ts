@@ -1,0 +1,230 @@
+import { isUtf8 } from 'node:buffer';
+import { TWO_32 } from '../bytes/byte-reader.ts';
+import { KEY_BYTES_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
+import { type StoreReader, ensure, entriesIn } from './store-map.ts';
+
+/** The first byte of a key. Numbers on disk: never reuse one. */
+export const KeyKind = { meta: 1, topic: 2, message: 3, producer: 4, restore: 5 } as const;
+
+/** The first byte of the key of a *row*: what the queue keeps beside topics, messages and producers. */
+export const RowKind = {
+  fresh: 6,
+  returned: 7,
+  delayed: 8,
+  lease: 9,
+  key: 10,
+  keyed: 11,
+  turn: 12,
+  dead: 13,
+  dedup: 14,
+  settlements: 15,
+  due: 16,
+  request: 17,
+  requestOrder: 18,
+  deletedTopic: 19,
+  clientToken: 20,
+  dueByClock: 21,
+} as const;
+
+export type RowKind = (typeof RowKind)[keyof typeof RowKind];
+
+export const KIND_NUMBERS = { ...KeyKind, ...RowKind };
+export type KindName = keyof typeof KIND_NUMBERS;
+
+/**
+ * What follows the first byte. `priority` and `part` are a u8, `name` is UTF-8 up to the end, all others are a big-endian
+ * u64, so that keys sort by them.
+ *
+ * A *place* holds a topic and all that belongs to it. It is counted from 1, never used twice, and equals the topic's number
+ * unless a backup was restored. What lies at or below `discardedThrough`, or at the place of a deleted topic, is a
+ * *leftover*, which the `Sweeper` removes.
+ */
+const KEY_FIELDS: Readonly<Record<KindName, readonly Exclude<keyof ParsedKey, 'kind'>[]>> = {
+  meta: [],
+  topic: ['place'],
+  message: ['place', 'sequence'],
+  producer: ['place', 'name'],
+  restore: [], // only while a backup is restored
+  fresh: ['place', 'priority', 'sequence'], // the start of a range; see also `restore-ledger.ts`
+  returned: ['place', 'priority', 'sequence'],
+  delayed: ['place', 'sequence'],
+  lease: ['place', 'sequence'], // may stand for a run
+  key: ['place', 'name'],
+  keyed: ['place', 'number', 'sequence'], // by key number
+  turn: ['place', 'priority', 'number'],
+  dead: ['place', 'sequence'],
+  dedup: ['place', 'name'],
+  settlements: ['place', 'number'], // by page
+  due: ['number', 'place', 'sequence', 'part'], // by the log's time; the part is a `DueKind`
+  request: ['name'],
+  requestOrder: ['number'],
+  deletedTopic: ['place'],
+  clientToken: ['part', 'name'], // the part is a `TokenPart`
+  dueByClock: ['number', 'place', 'sequence', 'part'], // by the time of the wall clocks
+};
+
+/** What a key says. Fields that its kind lacks are 0, or empty. */
+export interface ParsedKey {
+  kind: KindName;
+  place: number;
+  priority: number;
+  sequence: number;
+  number: number;
+  part: number;
+  name: string;
+}
+
+const KIND_NAMES = new Map<number | undefined, KindName>(
+  Object.entries(KIND_NUMBERS).map(([name, kind]) => [kind, name as KindName]),
+);
+
+/** The kinds of keys that begin with a place and go when its topic does, in the order in which they are swept. */
+export const TOPIC_KINDS: readonly number[] = [
+  KeyKind.message,
+  KeyKind.producer,
+  KeyKind.topic,
+  ...Object.values(RowKind).filter((kind) => kind <= RowKind.settlements),
+];
+
+const NAME_BYTES_MAX = Math.max(KEY_BYTES_MAX, PRODUCER_ID_BYTES_MAX);
+
+/** `undefined` for bytes that are no key of a queue. */
+export function maybeParseKey(key: Buffer): ParsedKey | undefined {
+  const kind = KIND_NAMES.get(key[0]);
+  if (kind === undefined) return undefined;
+  const parsed = { kind, place: 0, priority: 0, sequence: 0, number: 0, part: 0, name: '' };
+  let at = 1;
+  for (const field of KEY_FIELDS[kind]) {
+    if (field === 'name') {
+      const name = key.subarray(at);
+      parsed.name = name.toString();
+      return name.length > 0 && name.length <= NAME_BYTES_MAX && isUtf8(name) ? parsed : undefined;
+    }
+    const bytes = field === 'priority' || field === 'part' ? 1 : 8;
+    if (at + bytes > key.length) return undefined;
+    const value = bytes === 1 ? key.readUInt8(at) : readU64(key, at);
+    if (!Number.isSafeInteger(value)) return undefined;
+    parsed[field] = value;
+    at += bytes;
+  }
+  return at === key.length ? parsed : undefined;
+}
+
+/** Parses a key that the store holds. Throws `StoreCorrupt`. */
+export function parseKey(key: Buffer): ParsedKey {
+  const parsed = maybeParseKey(key);
+  if (parsed === undefined) ensure(false, `the key ${key.toString('hex')} is none of a queue`);
+  return parsed;
+}
+
+export const PLACE_KEY_BYTES = 9;
+export const MESSAGE_KEY_BYTES = 17;
+
+export const META_KEY = Buffer.from([KeyKind.meta]);
+export const RESTORE_KEY = Buffer.from([KeyKind.restore]);
+/** Before all keys, and behind them. */
+export const FIRST_KEY = Buffer.from([0]);
+export const END_KEY = Buffer.from([RowKind.dueByClock + 1]);
+
+/** The key of a topic; also where the keys of this kind at a place begin. */
+export function placeKey(kind: number, place: number): Buffer {
+  const key = Buffer.allocUnsafe(PLACE_KEY_BYTES);
+  key.writeUInt8(kind, 0);
+  writeU64(key, place, 1);
+  return key;
+}
+
+export function messageKey(place: number, sequence: number): Buffer {
+  const key = Buffer.allocUnsafe(MESSAGE_KEY_BYTES);
+  key.writeUInt8(KeyKind.message, 0);
+  writeU64(key, place, 1);
+  writeU64(key, sequence, PLACE_KEY_BYTES);
+  return key;
+}
+
+/** All keys of a kind above `discardedThrough`. */
+export function kindRange(kind: number, discardedThrough: number): [from: Buffer, to: Buffer] {
+  return [placeKey(kind, discardedThrough + 1), Buffer.from([kind + 1])];
+}
+
+function writeU64(key: Buffer, value: number, at: number): void {
+  key.writeUInt32BE(Math.floor(value / TWO_32), at);
+  key.writeUInt32BE(value % TWO_32, at + 4);
+}
+
+export function readU64(key: Buffer, at: number): number {
+  return key.readUInt32BE(at) * TWO_32 + key.readUInt32BE(at + 4);
+}
+
+/** The places of deleted topics: what lies there are leftovers. */
+export function deletedTopicsIn(reader: StoreReader): Set<number> {
+  const marks = entriesIn(reader, ...kindRange(RowKind.deletedTopic, 0));
+  return new Set(Array.from(marks, ({ key }) => parseKey(key).place));
+}
+
+// In memory the key of a row is Latin-1 text, a character for each byte: it sorts alike, and can be the key of a map.
+
+/** The kinds that `isOrderedKey` tells of, a bit for each. */
+const ORDERED =
+  (1 << RowKind.fresh) |
+  (1 << RowKind.returned) |
+  (1 << RowKind.delayed) |
+  (1 << RowKind.keyed) |
+  (1 << RowKind.turn) |
+  (1 << RowKind.dead) |
+  (1 << RowKind.due) |
+  (1 << RowKind.dueByClock) |
+  (1 << RowKind.requestOrder);
+
+/** Whether rows of this kind are looked for by the order of their keys. */
+export const isOrderedKey = (key: string): boolean => ((ORDERED >>> key.charCodeAt(0)) & 1) === 1;
+
+/** A number as text of eight bytes. */
+export function u64Text(value: number): string {
+  const high = Math.floor(value / TWO_32);
+  const low = value % TWO_32;
+  return String.fromCharCode(
+    high >>> 24,
+    (high >>> 16) & 255,
+    (high >>> 8) & 255,
+    high & 255,
+    low >>> 24,
+    (low >>> 16) & 255,
+    (low >>> 8) & 255,
+    low & 255,
+  );
+}
+
+export function readU64Text(key: string, at: number): number {
+  let value = 0;
+  for (let i = at; i < at + 8; i += 1) value = value * 256 + key.charCodeAt(i);
+  return value;
+}
+
+/** A number as text of one byte. */
+export const u8Text = (value: number): string => String.fromCharCode(value);
+
+/** A name as text: its bytes of UTF-8, a character each. */
+export const nameText = (name: string): string =>
+  isAscii(name) ? name : Buffer.from(name).toString('latin1');
+
+function isAscii(name: string): boolean {
+  for (let at = 0; at < name.length; at += 1) if (name.charCodeAt(at) > 127) return false;
+  return true;
+}
+
+/** What the keys of a kind at a place begin with. */
+export const placePrefix = (kind: RowKind, place: number): string => u8Text(kind) + u64Text(place);
+
+/** What the keys of a kind begin with that belong to no place. */
+export const kindPrefix = (kind: RowKind): string => u8Text(kind);
+
+/** The first key that does not begin with the prefix. */
+export function endOf(prefix: string): string {
+  let last = prefix.length - 1;
+  while (prefix.charCodeAt(last) === 255) last -= 1;
+  return prefix.slice(0, last) + u8Text(prefix.charCodeAt(last) + 1);
+}
+
+/** The number with which a key ends. */
+export const lastU64Of = (key: string): number => readU64Text(key, key.length - 8);

@@ -1,0 +1,161 @@
+import { KEY_BYTES_MAX, PRIORITY_MAX } from '../limits.ts';
+import type { Message } from '../message/message.ts';
+import type { DeliveryHistory } from '../state/delivery-history.ts';
+import type { KeyRecord } from '../state/key-records.ts';
+import type { PriorityQueueRecord } from '../state/priority-queue.ts';
+import type { ProducerMemory } from '../state/producers.ts';
+import type { ReadyRecord } from '../state/ready.ts';
+import type { ContentRecord } from '../state/records.ts';
+import { isPageSound, pagesOf } from '../state/settlements.ts';
+import { type TopicRecord, goneOf, liveCountOf } from '../state/topic-record.ts';
+import type { Topic } from '../state/topic.ts';
+import type { KindName } from '../store/keys.ts';
+
+/*
+ * What a sound queue looks like. A store at rest (`store-walk.ts`), a backup that arrives (`restore-records.ts`) and the
+ * state in memory (`invariants.ts`) are all held to these rules. Problems read as a sentence after "topic 7".
+ */
+
+/** What is wrong with the record of a topic by itself. */
+export function problemOfTopic(topic: TopicRecord): string | undefined {
+  const { lastSequence, counters, ready, dead, leases, settings } = topic;
+  const { published, deadLettered } = counters;
+  const { keys, queues } = ready;
+  if (
+    published !== liveCountOf(topic) + dead.count + goneOf(counters) ||
+    published > lastSequence
+  ) {
+    return 'does not account for each message';
+  }
+  if (deadLettered < dead.count) return 'does not count its dead letters';
+  // After an update the limit may be lower than it was.
+  if (topic.version <= 1 && leases > settings.limits.maxInFlight) return 'leases more than it may';
+  if (ready.bytes > topic.bytes) return 'has more bytes ready than it holds';
+  if ((topic.purge?.through ?? 0) > lastSequence) return 'purges what it has not published';
+  if (Math.max(keys.blockedCount, keys.waiting) > keys.count) return 'miscounts its keys';
+  const areInOrder = queues.every((queue, i) => {
+    const { priority, turn, tail } = queue;
+    const isNext = priority <= PRIORITY_MAX && priority > (queues[i - 1]?.priority ?? -1);
+    return isNext && turn <= ready.turns && rangesFit(queue) && tail.to <= lastSequence;
+  });
+  return areInOrder ? undefined : 'has ranges that are not in order';
+}
+
+/** What is wrong with a record, as far as it and the record of its topic show. */
+export function problemOfRecord(
+  topic: TopicRecord,
+  { kind, key, value }: ContentRecord,
+): string | undefined {
+  switch (kind) {
+    case 'message':
+      return problemOfMessage(topic, value);
+    case 'dead':
+      return problemOfMessage(topic, value.message);
+    case 'dedup':
+      return problemOfSequence(topic, value.sequence);
+    case 'due':
+    case 'dueByClock':
+      return problemOfSequence(topic, key.sequence);
+    case 'key':
+      if (keyFits(value, topic.ready)) return undefined;
+      return `has the key ${key.name}, which fits nowhere`;
+    case 'settlements':
+      if (isPageSound(value, key.number, topic.settlements, topic.lastSequence)) return undefined;
+      return `has a page ${key.number} of settlements that makes no sense`;
+    default:
+      return undefined;
+  }
+}
+
+function problemOfMessage(topic: TopicRecord, message: Message): string | undefined {
+  const { sequence, key, dedupId } = message;
+  if (isName(key) && isName(dedupId)) return problemOfSequence(topic, sequence);
+  return `has message ${sequence} with a key or dedup id that nobody could publish`;
+}
+
+function problemOfSequence({ lastSequence }: TopicRecord, sequence: number): string | undefined {
+  if (sequence >= 1 && sequence <= lastSequence) return undefined;
+  return `knows of message ${sequence}, which it has not published`;
+}
+
+/** What a topic must hold by its record, in the order in which a difference is reported. */
+export function countsOf(topic: TopicRecord) {
+  const { bytes, dead, leases, delayed, ready } = topic;
+  const { keys, queues } = ready;
+  return {
+    messages: liveCountOf(topic),
+    bytes,
+    'dead letters': dead.count,
+    'bytes of dead letters': dead.bytes,
+    leases,
+    'delayed messages': delayed,
+    'returned messages': queues.reduce((sum, { returnedCount }) => sum + returnedCount, 0),
+    ranges: queues.reduce((sum, { middleCount }) => sum + middleCount, 0),
+    'ready messages with keys': keys.count,
+    'keys that wait': keys.waiting,
+    'messages behind blocked keys': keys.blockedCount,
+    'bytes behind blocked keys': keys.blockedBytes,
+    'bytes that are ready': ready.bytes,
+    'pages of settlements': pagesOf(topic.settlements),
+  };
+}
+
+export type Counted = keyof ReturnType<typeof countsOf>;
+
+/** The count to which each record of a kind adds one. */
+export const COUNTED_AS: Readonly<Partial<Record<KindName, Counted>>> = {
+  message: 'messages',
+  dead: 'dead letters',
+  lease: 'leases',
+  delayed: 'delayed messages',
+  returned: 'returned messages',
+  fresh: 'ranges',
+  keyed: 'ready messages with keys',
+  turn: 'keys that wait',
+  settlements: 'pages of settlements',
+};
+
+/** Whether a message that is not ready may have failed so often. The settings may have been others when it did. */
+export const mayHaveFailed = (
+  { version, settings }: Topic,
+  { failures }: DeliveryHistory,
+): boolean => version > 1 || failures <= settings.maxFailures;
+
+function isName(name: string | undefined): boolean {
+  const bytes = name === undefined ? 1 : Buffer.byteLength(name);
+  return bytes >= 1 && bytes <= KEY_BYTES_MAX;
+}
+
+/** The answers are what a topic that published so much gave to a producer. */
+export function answersFit({ answers, sequence }: ProducerMemory, lastSequence: number): boolean {
+  const ends = answers.map(({ first, count }) => first + count - 1);
+  return (
+    answers.length >= 1 &&
+    answers.length <= sequence &&
+    answers.every(({ first, count }, i) => count >= 1 && first > (ends[i - 1] ?? 0)) &&
+    (ends.at(-1) ?? 0) <= lastSequence
+  );
+}
+
+/** What is known of a key makes sense by itself, in a topic that says this of what is ready. */
+function keyFits(record: KeyRecord, { turns, keys }: ReadyRecord): boolean {
+  const { keyNumber, count, blocked, turn, first, priority } = record;
+  return (
+    (count > 0 || blocked) &&
+    turn > 0 === (count > 0 && !blocked) &&
+    turn <= turns &&
+    count > 0 === first > 0 &&
+    keyNumber >= 1 &&
+    keyNumber <= keys.keyNumbers &&
+    priority <= PRIORITY_MAX
+  );
+}
+
+/** First and last range of a queue are the same one, or two; only then are there others between them. */
+function rangesFit({ head, tail, middleCount }: PriorityQueueRecord): boolean {
+  if (head.from === 0 || head.from === tail.from) {
+    const isOne = head.from === tail.from && head.to === tail.to && head.from <= head.to;
+    return isOne && middleCount === 0;
+  }
+  return head.from <= head.to && head.to < tail.from && tail.from <= tail.to;
+}

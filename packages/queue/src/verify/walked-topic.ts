@@ -1,0 +1,340 @@
+import type { Message } from '../message/message.ts';
+import type { DedupRecord } from '../state/dedup.ts';
+import { DueKind, type DueRow } from '../state/due-items.ts';
+import type { KeyRecord, KeyedRow } from '../state/key-records.ts';
+import type { PriorityQueueRecord } from '../state/priority-queue.ts';
+import { type ContentRecord, readRecord } from '../state/records.ts';
+import type { TopicRecord } from '../state/topic-record.ts';
+import { type ParsedKey, RowKind, endOf, placePrefix, u8Text } from '../store/keys.ts';
+import { type StoreReader, entriesIn } from '../store/store-map.ts';
+import { COUNTED_AS, type Counted, countsOf, problemOfRecord, problemOfTopic } from './rules.ts';
+
+/** What stands in two orders in the store, in plain words. */
+type Relation =
+  | 'times when something is due'
+  | 'ready messages with keys'
+  | 'ready messages by key'
+  | 'messages of keys'
+  | 'keys that wait in turn'
+  | 'keys that are blocked'
+  | 'dedup ids of messages';
+
+/** The rows of a key that have come so far. */
+interface WalkedKey {
+  readonly keyNumber: number;
+  readonly first: number;
+  readonly priority: number;
+  count: number;
+  bytes: number;
+}
+
+/** What a walk has seen of a topic: first its messages, then its rows kind by kind. */
+export class WalkedTopic {
+  readonly record: TopicRecord;
+  readonly #reader: StoreReader;
+  /** The log's time, as far as the store has come. */
+  readonly #now: number;
+  readonly #relations = new Map<Relation, MatchedSet>();
+  readonly #held = new Map<string, number>();
+  #states: MessageStates | undefined;
+  #problem: string | undefined;
+  #key: WalkedKey | undefined;
+
+  constructor(reader: StoreReader, record: TopicRecord, now: number) {
+    this.#reader = reader;
+    this.record = record;
+    this.#now = now;
+  }
+
+  take(record: ContentRecord): void {
+    const { kind, key, value } = record;
+    const counted = COUNTED_AS[kind];
+    if (counted !== undefined) this.#count(counted, kind === 'lease' ? value.count : 1);
+    this.#problem ??= problemOfRecord(this.record, record);
+    switch (kind) {
+      case 'message':
+        return this.#takeMessage(value);
+      case 'fresh':
+      case 'returned':
+        return this.#count(`${counted} of priority ${key.priority}`);
+      case 'delayed':
+        return this.#oweDue(value.until, key.sequence, DueKind.delay);
+      case 'key':
+        return this.#takeKey(key.name, value);
+      case 'keyed':
+        return this.#takeKeyed(key, value);
+      case 'turn':
+        return this.#of('keys that wait in turn').hold(`${key.priority} ${key.number} ${value}`);
+      case 'dead':
+        return this.#countMessage('bytes of dead letters', value.message);
+      case 'dedup':
+        return this.#takeDedup(key.name, value);
+      case 'due':
+      case 'dueByClock':
+        return this.#takeDue(value);
+      case 'lease':
+      case 'settlements':
+        return;
+      default:
+        return kind satisfies never;
+    }
+  }
+
+  /** The first thing that is wrong, once all records have come. */
+  finish(): string | undefined {
+    this.#states?.finish();
+    this.#endKey();
+    const { queues } = this.record.ready;
+    const byPriority = (what: string, count: `${'returned' | 'middle' | 'fresh'}Count`) =>
+      this.#miscount(
+        queues.map((queue) => [`${what} of priority ${queue.priority}`, queue[count]]),
+      );
+    return (
+      this.#miscount(Object.entries(countsOf(this.record))) ??
+      byPriority('returned messages', 'returnedCount') ??
+      byPriority('ranges', 'middleCount') ??
+      this.#problem ??
+      this.#states?.problem ??
+      byPriority('fresh messages', 'freshCount') ??
+      this.#mismatch() ??
+      problemOfTopic(this.record)
+    );
+  }
+
+  #miscount(counts: readonly [what: string, count: number][]): string | undefined {
+    for (const [what, count] of counts) {
+      const held = this.#held.get(what) ?? 0;
+      if (held !== count) return `counts ${count} ${what} and holds ${held}`;
+    }
+    return undefined;
+  }
+
+  #mismatch(): string | undefined {
+    for (const [what, { owed, held, isMatched }] of this.#relations) {
+      if (owed !== held) return `should hold ${owed} ${what} and holds ${held}`;
+      if (!isMatched) return `holds other ${what} than it should`;
+    }
+    return undefined;
+  }
+
+  #takeMessage(message: Message): void {
+    const { sequence, key, priority, body, expiresAt } = message;
+    const state = (this.#states ??= new MessageStates(this.#reader, this.record)).take(message);
+    if (expiresAt !== undefined && state !== 'leased')
+      this.#oweDue(expiresAt, sequence, DueKind.expiry);
+    this.#countMessage('bytes', message);
+    const blocks = state === 'leased' || state === 'nacked';
+    if (!blocks && state !== 'delayed') this.#count('bytes that are ready', body.length);
+    if (state === 'fresh') this.#count(`fresh messages of priority ${priority}`);
+    if (key === undefined) return;
+    if (blocks) this.#of('keys that are blocked').owe(key);
+    if (state !== 'keyed') return;
+    this.#of('ready messages with keys').owe(`${sequence} ${priority} ${body.length}`);
+    this.#of('ready messages by key').owe(key);
+  }
+
+  #countMessage(bytes: Counted, { sequence, body, dedupId }: Message): void {
+    this.#count(bytes, body.length);
+    if (dedupId !== undefined) this.#of('dedup ids of messages').owe(`${sequence} ${dedupId}`);
+  }
+
+  #takeDedup(id: string, { sequence, until, isThere }: DedupRecord): void {
+    if (isThere) this.#of('dedup ids of messages').hold(`${sequence} ${id}`);
+    if (until > this.#now) this.#oweDue(until, sequence, DueKind.dedup, id);
+  }
+
+  #oweDue(at: number, sequence: number, kind: DueKind, note = ''): void {
+    this.#of('times when something is due').owe(`${at} ${sequence} ${kind} ${note}`);
+  }
+
+  #takeDue({ item: { at, sequence, kind }, note }: DueRow): void {
+    // A dedup id that was used again may stay due for its earlier use until the next `advance`.
+    if (kind === DueKind.dedup && at <= this.#now) return;
+    this.#of('times when something is due').hold(`${at} ${sequence} ${kind} ${note}`);
+  }
+
+  #takeKey(name: string, record: KeyRecord): void {
+    const { count, bytes, blocked, turn, priority } = record;
+    this.#of('ready messages by key').hold(name, count);
+    if (count > 0) this.#of('messages of keys').owe(keyText(record));
+    if (turn > 0) this.#of('keys that wait in turn').owe(`${priority} ${turn} ${name}`);
+    if (!blocked) return;
+    this.#of('keys that are blocked').hold(name);
+    this.#count('messages behind blocked keys', count);
+    this.#count('bytes behind blocked keys', bytes);
+  }
+
+  #takeKeyed({ number: keyNumber, sequence }: ParsedKey, { priority, bytes }: KeyedRow): void {
+    this.#of('ready messages with keys').hold(`${sequence} ${priority} ${bytes}`);
+    if (this.#key?.keyNumber !== keyNumber) this.#endKey();
+    this.#key ??= { keyNumber, first: sequence, priority, count: 0, bytes: 0 };
+    this.#key.count += 1;
+    this.#key.bytes += bytes;
+  }
+
+  #endKey(): void {
+    if (this.#key !== undefined) this.#of('messages of keys').hold(keyText(this.#key));
+    this.#key = undefined;
+  }
+
+  #count(what: Counted | `${string} of priority ${number}`, count = 1): void {
+    this.#held.set(what, (this.#held.get(what) ?? 0) + count);
+  }
+
+  #of(relation: Relation): MatchedSet {
+    const set = this.#relations.get(relation) ?? new MatchedSet();
+    this.#relations.set(relation, set);
+    return set;
+  }
+}
+
+const keyText = ({ keyNumber, count, bytes, first, priority }: WalkedKey): string =>
+  `${keyNumber} ${count} ${bytes} ${first} ${priority}`;
+
+/** `nacked`: delayed, and blocking its key. */
+type FoundState = 'leased' | 'delayed' | 'nacked' | 'returned' | 'fresh' | 'keyed';
+
+/** Messages `from … to` are in one state. Only among fresh ones may some be gone. */
+interface Claim {
+  readonly state: FoundState;
+  readonly from: number;
+  readonly to: number;
+  /** Set when the messages must have this priority, and no key. */
+  readonly priority?: number;
+}
+
+/** Finds the one state of each live message, by reading the rows and ranges of its topic alongside in ascending order. */
+class MessageStates {
+  problem: string | undefined;
+  readonly #cursors: { readonly rest: Iterator<Claim, undefined>; claim: Claim | undefined }[];
+  /** The sequence behind the last message. */
+  #next = 0;
+
+  constructor(reader: StoreReader, { place, leases, delayed, ready }: TopicRecord) {
+    const rows = (count: number, kind: RowKind, suffix = '') =>
+      count === 0 ? [].values() : claimsOf(reader, placePrefix(kind, place) + suffix);
+    const lists: Iterator<Claim, undefined>[] = [
+      rows(leases, RowKind.lease),
+      rows(delayed, RowKind.delayed),
+    ];
+    for (const queue of ready.queues) {
+      const suffix = u8Text(queue.priority);
+      lists.push(rows(queue.returnedCount, RowKind.returned, suffix));
+      lists.push(this.#ranges(queue, rows(queue.middleCount, RowKind.fresh, suffix)));
+    }
+    this.#cursors = lists.map((rest) => ({ rest, claim: rest.next().value }));
+  }
+
+  take({ sequence, key, priority }: Message): FoundState {
+    const claims = this.#claimsAt(sequence);
+    if (claims.length === 0 && key !== undefined) return 'keyed';
+    for (const { priority: wanted } of claims) {
+      if (wanted === undefined || (wanted === priority && key === undefined)) continue;
+      this.problem ??= `has message ${sequence} in the order of others`;
+    }
+    if (claims.length !== 1) {
+      const states = claims.map(({ state }) => state).join(' and ');
+      this.problem ??= `has message ${sequence} in ${states || 'no state'}`;
+    }
+    return claims[0]?.state ?? 'fresh';
+  }
+
+  /** Looks at the rows behind the last message. */
+  finish(): void {
+    this.#claimsAt(Infinity);
+  }
+
+  #claimsAt(sequence: number): Claim[] {
+    const found: Claim[] = [];
+    for (const cursor of this.#cursors) {
+      while (cursor.claim !== undefined && cursor.claim.from <= sequence) {
+        const { state, from, to } = cursor.claim;
+        const unmet = Math.max(from, this.#next);
+        if (state !== 'fresh' && unmet < sequence) this.problem ??= `has lost message ${unmet}`;
+        if (to >= sequence) found.push(cursor.claim);
+        if (to > sequence) break;
+        cursor.claim = cursor.rest.next().value;
+        if ((cursor.claim?.from ?? Infinity) <= to)
+          this.problem ??= `has ${state} rows that overlap`;
+      }
+    }
+    this.#next = sequence + 1;
+    return found;
+  }
+
+  /** The first range of a queue, those that have rows, and the last one. */
+  *#ranges(queue: PriorityQueueRecord, middle: Iterable<Claim>): Generator<Claim, undefined> {
+    const { priority, head, tail } = queue;
+    let end = -1;
+    for (const ranges of [[head], middle, head.from === tail.from ? [] : [tail]]) {
+      for (const { from, to } of ranges) {
+        if (from <= end || from > to) this.problem ??= 'has ranges that are not in order';
+        end = to;
+        yield { state: 'fresh', from, to, priority };
+      }
+    }
+  }
+}
+
+/** What the rows with a prefix claim, read a few at a time. */
+function* claimsOf(reader: StoreReader, prefix: string): Generator<Claim, undefined> {
+  const [start, end] = [Buffer.from(prefix, 'latin1'), Buffer.from(endOf(prefix), 'latin1')];
+  for (const entry of entriesIn(reader, start, end, { entries: 64, bytes: 65_536 })) {
+    const { kind, key, value } = readRecord(entry);
+    const { sequence: from, priority } = key;
+    if (kind === 'lease') yield { state: 'leased', from, to: from + value.count - 1 };
+    if (kind === 'delayed') yield { state: value.blocks ? 'nacked' : kind, from, to: from };
+    if (kind === 'returned') yield { state: kind, from, to: from, priority };
+    if (kind === 'fresh') yield { state: kind, ...value };
+  }
+}
+
+export const { imul } = Math;
+
+/**
+ * Whether two lists, each in an order of its own, hold the same things, without keeping either: what should be there
+ * is counted against what is there, and so are sums of hashes. Lists that differ by accident, and not in number, are
+ * taken for the same once in 2^64 times.
+ */
+export class MatchedSet {
+  /** How many things should be there, and how many were found. */
+  owed = 0;
+  held = 0;
+  #low = 0;
+  #high = 0;
+
+  get isMatched(): boolean {
+    return this.owed === this.held && this.#low === 0 && this.#high === 0;
+  }
+
+  /** So many of these should be there. */
+  owe(thing: string, times = 1): void {
+    this.owed += times;
+    this.#add(thing, times);
+  }
+
+  /** So many of these are there. */
+  hold(thing: string, times = 1): void {
+    this.held += times;
+    this.#add(thing, -times);
+  }
+
+  #add(thing: string, times: number): void {
+    let low = 0x811c9dc5 | 0;
+    let high = 0x9e3779b9 | 0;
+    for (let at = 0; at < thing.length; at += 1) {
+      const unit = thing.charCodeAt(at);
+      low = imul(low ^ unit, 0x01000193);
+      high = imul(high ^ unit, 0x85ebca6b);
+    }
+    this.#low = (this.#low + imul(mixed(low), times)) | 0;
+    this.#high = (this.#high + imul(mixed(high ^ low), times)) | 0;
+  }
+}
+
+/** Each bit depends on each bit: the end of MurmurHash3. */
+function mixed(hash: number): number {
+  let value = imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  value = imul(value ^ (value >>> 13), 0xc2b2ae35);
+  return value ^ (value >>> 16);
+}
