@@ -158,8 +158,7 @@ export {
   type StoreOperation,
   type StoreOperationKind,
 } from './store/memory-store.ts';
-export { NodeStoreHost } from './store/node-store-host.ts';
-export { verifyStore } from './store/node-verify-store.ts';
+export { NodeStoreHost, verifyStore } from './store/node-store-host.ts';
 export {
   type Change,
   type RangeLimit,

@@ -1,9 +1,10 @@
 import type { Message, StoreEntry } from '@rrmq/queue';
 import { ByteReader } from '../src/bytes/byte-reader.ts';
+import { encode } from '../src/bytes/byte-writer.ts';
 import { type KeyRecord, encodeKeyRecord, readKeyRecord } from '../src/state/key-records.ts';
 import { type TopicRecord, decodeTopic, encodeTopic } from '../src/state/topic-record.ts';
 import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
-import { decodeMessage, pagedValueOf } from '../src/store/message-record.ts';
+import { decodeMessage, writePrefix } from '../src/store/message-run.ts';
 import { type Fields, checksumOf } from './chunk-records.ts';
 
 /** Topic t of `machineWithEveryRow`. */
@@ -34,7 +35,8 @@ export class BackupEdits {
     this.#records = this.#records.map((record) => {
       if (record.key.toString('latin1') !== key) return record;
       const message = { ...decodeMessage(sequence, entryOf(record)), ...change };
-      return { key: record.key, fields: pagedValueOf(message) };
+      const prefix = encode((to) => writePrefix(to, message, message));
+      return { key: record.key, fields: Buffer.concat([prefix, message.body]) };
     });
     return this;
   }

@@ -5,7 +5,7 @@ import {
   type PlainCommand,
   defaultTopicSettings,
 } from '@rrmq/queue';
-import { SortedList } from '../src/state/sorted-list.ts';
+import { SortedList } from '../src/collections/sorted-list.ts';
 import { create, openMachine, run } from './commands.ts';
 import { CountingHost } from './counting-host.ts';
 import { SECRET, START } from './histories.ts';

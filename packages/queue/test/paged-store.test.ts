@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, type Store, StoreCorrupt } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { BlockPositions } from '../src/store/block-positions.ts';
 import { messageKey } from '../src/store/keys.ts';
+import { BlockPositions } from '../src/store/message-block.ts';
 import { messageLocationOf } from '../src/store/message-page.ts';
 import { PagedStore } from '../src/store/paged-store.ts';
 import type { Change, StoreMap } from '../src/store/store-map.ts';

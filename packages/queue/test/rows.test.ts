@@ -2,8 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, type Store } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { OrderedRows } from '../src/state/ordered-rows.ts';
-import { LISTS_AHEAD_MAX, ROW_BYTES, Rows } from '../src/state/rows.ts';
+import { LISTS_AHEAD_MAX, OrderedRows, ROW_BYTES, Rows } from '../src/state/rows.ts';
 import { RowKind, placePrefix, u8Text } from '../src/store/keys.ts';
 import { openRow } from '../src/store/sealing.ts';
 

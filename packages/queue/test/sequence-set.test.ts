@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { SequenceSet } from '../src/state/sequence-set.ts';
+import { SequenceSet } from '../src/store/message-block.ts';
 
 /** Near one another, and far away. */
 const sequence = fc.oneof(fc.integer({ min: 1, max: 300 }), fc.maxSafeNat());

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { SortedList, byCodeUnits } from '../src/state/sorted-list.ts';
+import { SortedList, byCodeUnits } from '../src/collections/sorted-list.ts';
 
 type Step = readonly ['add' | 'delete' | 'after', number];
 

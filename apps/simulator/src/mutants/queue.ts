@@ -185,9 +185,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     what: 'changes of rows leave the journal before all of them have come to their places',
     patches: [
       {
-        file: 'queue/src/store/journaled-map.ts',
-        find: 'isLast: rows.length < count }',
-        replace: 'isLast: true }',
+        file: 'queue/src/store/row-journal.ts',
+        find: 'if (keys.length < count) return',
+        replace: 'if (keys.length <= count) return',
       },
     ],
   },
@@ -196,7 +196,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     what: 'what has left a page that was not written again is there after a restart',
     patches: [
       {
-        file: 'queue/src/store/page-remainder.ts',
+        file: 'queue/src/store/message-page.ts',
         find: 'if (value === undefined) return undefined;',
         replace: 'if (key.length > 0) return undefined;',
       },
@@ -219,7 +219,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     what: 'what was read ahead says where bodies lay before they moved',
     patches: [
       {
-        file: 'queue/src/state/stored-messages.ts',
+        file: 'queue/src/state/live-messages.ts',
         find: 'if (this.#moves === this.#store.moves) return;',
         replace: 'if (this.#moves <= this.#store.moves) return;',
       },

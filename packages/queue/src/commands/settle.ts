@@ -16,7 +16,7 @@ import {
 } from '../limits.ts';
 import type { Settled } from '../results/result.ts';
 import { DELIVERED_ONCE, failed, noted } from '../state/delivery-history.ts';
-import type { Lease } from '../state/lease-runs.ts';
+import type { Lease } from '../state/lease-run.ts';
 import { leaseEnd } from '../state/leases.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import { type DeliveryName, SettledAs, nameOf } from '../state/settlements.ts';

@@ -1,7 +1,7 @@
 import { RECEIVE_BYTES_MAX } from '../limits.ts';
 import type { MessageMeta } from '../message/message.ts';
 import type { DeathReason } from '../queue-view.ts';
-import type { Lease } from '../state/lease-runs.ts';
+import type { Lease } from '../state/lease-run.ts';
 import { SETTLED } from '../state/leases.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';

@@ -1,5 +1,5 @@
 import type { Settled } from '../results/result.ts';
-import type { Lease } from '../state/lease-runs.ts';
+import type { Lease } from '../state/lease-run.ts';
 import { leaseEnd } from '../state/leases.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';

@@ -8,9 +8,9 @@ import {
   delivered,
   failed,
 } from '../state/delivery-history.ts';
-import type { Grant, Lease } from '../state/lease-runs.ts';
+import type { Grant, Lease } from '../state/lease-run.ts';
 import { SETTLED, leaseEnd } from '../state/leases.ts';
-import type { Found, ServedRun } from '../state/priority-queue.ts';
+import type { Found } from '../state/priority-queue.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { DeliveryName } from '../state/settlements.ts';
 import type { Topic } from '../state/topic.ts';
@@ -44,12 +44,12 @@ export function leaseMessages(
   let [touched, count, bytes] = [0, 0, 0];
   while (touched < MESSAGES_PER_COMMAND_MAX && count < most && bytes < RECEIVE_BYTES_MAX) {
     const room = Math.min(most - count, MESSAGES_PER_COMMAND_MAX - touched);
-    const plain = topic.ready.servePlain(room, RECEIVE_BYTES_MAX - bytes);
-    if (plain !== undefined) {
-      leased.push(leasePlain(state, topic, grant, plain));
-      count += plain.run.count;
-      bytes += plain.bytes;
-      touched += plain.run.count;
+    const run = topic.ready.serveRun(room, RECEIVE_BYTES_MAX - bytes);
+    if (run !== undefined) {
+      leased.push(leaseRun(state, topic, grant, run));
+      count += run.count;
+      bytes += run.bodyBytes;
+      touched += run.count;
       continue;
     }
     touched += 1;
@@ -92,18 +92,15 @@ function grantOf(state: QueueState, topic: Topic, leaseMs: number | undefined): 
 }
 
 /** Most messages are plain, and cost a fraction of what `leaseOne` does. */
-function leasePlain(state: QueueState, topic: Topic, grant: Grant, served: ServedRun): Leased {
-  const { run, sequence, sizes } = served;
-  const leased = {
-    run,
-    isAlone: !run.isPlain,
-    history: DELIVERED_ONCE,
-    deadline: grant.deadline + state.steppedMs,
-  };
+function leaseRun(state: QueueState, topic: Topic, grant: Grant, run: MessageRun): Leased {
+  const { sequence, priority } = run;
+  const sizes = run.sizes();
+  const deadline = grant.deadline + state.steppedMs;
+  const leased = { run, isAlone: !run.isPlain, history: DELIVERED_ONCE, deadline };
   for (let i = 0; i < sizes.length; i += 1) {
     hashLease(state.hash, sequence + i, sizes[i] ?? 0, leased);
   }
-  topic.leases.grant(grant, served);
+  topic.leases.grant(grant, sequence, priority, sizes);
   return leased;
 }
 

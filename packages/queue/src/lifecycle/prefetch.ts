@@ -1,6 +1,6 @@
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { UnbegunMessages } from '../queue-view.ts';
-import { type Lease, LeaseRun } from '../state/lease-runs.ts';
+import { type Lease, LeaseRun } from '../state/lease-run.ts';
 import { leaseEnd } from '../state/leases.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import { TokenSigner } from './lease-token.ts';

@@ -1,4 +1,4 @@
-import type { Lease } from '../state/lease-runs.ts';
+import type { Lease } from '../state/lease-run.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';
 import { deadLetter, expire, mayDeadLetter } from './dead-letter.ts';

@@ -4,7 +4,7 @@ import type { DelayedRow } from '../state/delayed.ts';
 import { type DeliveryHistory, UNTOUCHED } from '../state/delivery-history.ts';
 import { DueKind } from '../state/due-items.ts';
 import { MESSAGE_BYTES } from '../state/live-messages.ts';
-import { type QueueState, originOf, wallTime } from '../state/queue-state.ts';
+import { type QueueState, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';
 
 /*
@@ -28,7 +28,7 @@ export function addMessage(state: QueueState, topic: Topic, published: Publishab
   const { body, key, priority, dedupId } = message;
   const sequence = topic.lastSequence;
   const meta = { sequence, key, priority, bytes: body.length, expiresAt, dedupId };
-  topic.live.add(sequence, { said: message, lifetime: published, body }, originOf(state));
+  topic.live.add(sequence, { said: message, lifetime: published, body }, state);
   topic.bytes += meta.bytes;
   topic.counters.published += 1;
   state.dirty.added(topic, 1, meta.bytes);
@@ -50,7 +50,7 @@ export function addRun(state: QueueState, topic: Topic, { contentType, bodies }:
   const said = plainMessage(contentType, body);
   const lifetime = { publishedAt: state.at, expiresAt: undefined };
   topic.lastSequence = last;
-  topic.live.add(sequence, { said, lifetime, body, ends }, originOf(state));
+  topic.live.add(sequence, { said, lifetime, body, ends }, state);
   topic.bytes += bytes;
   topic.counters.published += count;
   state.dirty.added(topic, count, bytes);

@@ -156,12 +156,15 @@ export const isPlainHead = (bytes: Buffer, start: number): boolean =>
   bytes[start] === 0 && bytes[start + 1] === 0;
 
 /** Whether the optional fields of that head are attributes at most: the queue need not heed what only consumers read. */
-export const isFreeHead = (bytes: Buffer, start: number): boolean =>
+export const hasOnlyAttributes = (bytes: Buffer, start: number): boolean =>
   ((bytes[start] ?? 0) & ~Kept.attributes) === 0 && bytes[start + 1] === 0;
+
+export const priorityAt = (bytes: Buffer, start: number): number =>
+  start + TYPE_AT + LENGTH_BYTES + u32At(bytes, start + TYPE_AT);
 
 /** Where the head ends that begins there. */
 export function headEnd(bytes: Buffer, start: number): number {
-  const plain = start + TYPE_AT + LENGTH_BYTES + u32At(bytes, start + TYPE_AT) + PRIORITY_BYTES;
+  const plain = priorityAt(bytes, start) + PRIORITY_BYTES;
   if (isPlainHead(bytes, start)) return plain;
   // Asked for each message that is consumed: to make texts of the fields would take a tenth of that.
   const reader = new ByteReader(bytes, plain);

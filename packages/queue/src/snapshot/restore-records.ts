@@ -8,12 +8,7 @@ import { type KeyRecord, type KeyedRow, newKeyRecord } from '../state/key-record
 import { type StoredLeases, leaseEnd } from '../state/leases.ts';
 import type { StoreMeta } from '../state/meta-record.ts';
 import type { ProducerMemory } from '../state/producers.ts';
-import {
-  type QueueState,
-  type Restore,
-  type RestoredTopic,
-  originOf,
-} from '../state/queue-state.ts';
+import type { QueueState, Restore, RestoredTopic } from '../state/queue-state.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/records.ts';
 import type { TopicRecord } from '../state/topic-record.ts';
 import { type Topic, stateOf, topicOf } from '../state/topic.ts';
@@ -209,7 +204,7 @@ class RecordRestorer {
     }
     if (message.expiresAt !== undefined) this.#ledger.owe(1); // a due row, or a lease
     this.#countMessage(message);
-    topic.live.add(sequence, { said: message, lifetime: message, body }, originOf(this.#state));
+    topic.live.add(sequence, { said: message, lifetime: message, body }, this.#state);
     this.#state.dirty.added(topic, 1, body.length);
     progress.filled = { place, sequence };
   }

@@ -185,8 +185,7 @@ function* leasesOneByOne(entries: Iterable<StoreEntry>): Generator<StoreEntry> {
     const held = openRow(entry.key, entry.value).subarray(0, -COUNT_BYTES);
     const arena = new Arena();
     for (let at = 0; at < row.value.count; at += 1) {
-      const { key, value } = sealRow(leaseKey(place, sequence + at), held, arena);
-      if (value !== undefined) yield { key, value };
+      yield sealRow(leaseKey(place, sequence + at), held, arena);
     }
   }
 }

@@ -6,8 +6,7 @@ import type { Death, DeathReason } from '../queue-view.ts';
 import { RowKind, lastU64Of, placePrefix, u64Text } from '../store/keys.ts';
 import type { Row } from '../store/store-map.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
-import { OrderedRows } from './ordered-rows.ts';
-import type { Rows } from './rows.ts';
+import { OrderedRows, type Rows } from './rows.ts';
 
 export interface DeadLetter {
   readonly message: Message;

@@ -2,8 +2,7 @@ import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
 import { RowKind, lastU64Of, placePrefix, u64Text } from '../store/keys.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
-import { OrderedRows } from './ordered-rows.ts';
-import type { Rows } from './rows.ts';
+import { OrderedRows, type Rows } from './rows.ts';
 
 /** A message that rests. */
 export interface DelayedRow {

@@ -1,6 +1,5 @@
 import { type RowKind, kindPrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
-import { OrderedRows } from './ordered-rows.ts';
-import type { Rows } from './rows.ts';
+import { OrderedRows, type Rows } from './rows.ts';
 
 /** Numbers in the store, in the order in which things of one message are done. */
 export const DueKind = { delay: 1, expiry: 2, dedup: 3 } as const;

@@ -10,8 +10,7 @@ import {
   encodeKeyedRow,
   newKeyRecord,
 } from './key-records.ts';
-import { OrderedRows } from './ordered-rows.ts';
-import type { Rows } from './rows.ts';
+import { OrderedRows, type Rows } from './rows.ts';
 
 const NOTHING = Buffer.alloc(0);
 

@@ -1,5 +1,6 @@
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
+import { SortedList } from '../collections/sorted-list.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { LeaseWatcher } from '../queue-view.ts';
 import { RowKind, placePrefix, u64Text } from '../store/keys.ts';
@@ -9,8 +10,7 @@ import {
   readHistory,
   writeHistory,
 } from './delivery-history.ts';
-import { type Grant, type Lease, LeaseRun, LeaseRuns, type PlainRun } from './lease-runs.ts';
-import { SortedList } from './sorted-list.ts';
+import { type Grant, type Lease, LeaseRun } from './lease-run.ts';
 
 /**
  * The deadline of a lease that was settled, whose message is to become a dead letter: the next `advance` sees to it. What
@@ -46,7 +46,13 @@ export class Leases {
   readonly #all: AllLeases;
   /** By sequence; those of plain messages are in runs. */
   readonly #leases = new Map<number, Lease>();
-  readonly #runs = new LeaseRuns();
+  /** In the order of their sequences: none begins before another one ends. */
+  readonly #runs = new SortedList<LeaseRun, Pick<LeaseRun, 'last'>>((a, b) => a.last - b.last);
+  /** Leases in all runs. */
+  #inRuns = 0;
+  /** The run that was found last: the next message is mostly in the same one. */
+  #found: LeaseRun | undefined;
+  #newest: LeaseRun | undefined;
   /** Sequences whose rows the store has, or may have. */
   readonly #rows = new Set<number>();
   /** What the next flush writes: rows that are there and must not, or must be others, and runs. */
@@ -62,25 +68,31 @@ export class Leases {
   }
 
   get size(): number {
-    return this.#leases.size + this.#runs.size;
+    return this.#leases.size + this.#inRuns;
   }
 
   get(sequence: number): Lease | undefined {
-    return this.#leases.get(sequence) ?? this.#runs.find(sequence)?.lease(sequence);
+    return this.#leases.get(sequence) ?? this.runOf(sequence)?.lease(sequence);
   }
 
   /** Grants the leases of plain messages that were never leased. */
-  grant(grant: Grant, run: PlainRun): void {
-    const begun = this.#runs.add(grant, run);
-    if (begun === undefined) return;
-    this.#all.order.add(begun);
-    this.#changedRuns.add(begun);
+  grant(grant: Grant, sequence: number, priority: number, sizes: readonly number[]): void {
+    if (this.#newest?.take(grant, sequence, priority, sizes) === true) {
+      this.#inRuns += sizes.length;
+      return;
+    }
+    this.#newest = this.#addRun(new LeaseRun(grant, sequence, priority, sizes));
+    this.#changedRuns.add(this.#newest);
     this.#count();
   }
 
   /** The run that holds the lease of a message, if one does. */
   runOf(sequence: number): LeaseRun | undefined {
-    return this.#runs.find(sequence);
+    if (this.#inRuns === 0) return undefined;
+    if (this.#found?.holds(sequence) === true) return this.#found;
+    const next = this.#runs.after({ last: sequence - 1 });
+    this.#found = next?.holds(sequence) === true ? next : undefined;
+    return this.#found;
   }
 
   /**
@@ -88,7 +100,8 @@ export class Leases {
    * of each body, in bytes.
    */
   endIn(run: LeaseRun, first: number, count: number): number[] {
-    const sizes = this.#runs.end(run, first, count);
+    const sizes = run.end(first, count);
+    this.#inRuns -= count;
     const { watcher } = this;
     if (watcher !== undefined) {
       for (let each = first; each < first + count; each += 1) watcher.over(each, false);
@@ -123,9 +136,7 @@ export class Leases {
 
   /** Takes all leases out of the common order: the topic is deleted. */
   end(): void {
-    for (const each of [...this.#runs.list(), ...this.#leases.values()]) {
-      this.#all.order.delete(each);
-    }
+    for (const each of [...this.#runs, ...this.#leases.values()]) this.#all.order.delete(each);
     this.#changed.clear();
     this.#changedRuns.clear();
     this.#count();
@@ -140,17 +151,14 @@ export class Leases {
   }
 
   /** Takes the leases of plain messages for which the store holds one row. */
-  loadRun(grant: Grant, leased: PlainRun): void {
-    const run = new LeaseRun(grant, leased);
-    run.rows = [run.sequence];
-    this.#rows.add(run.sequence);
-    this.#runs.load(run);
-    this.#all.order.add(run);
+  loadRun(grant: Grant, sequence: number, priority: number, sizes: readonly number[]): void {
+    this.#addRun(new LeaseRun(grant, sequence, priority, sizes)).rows = [sequence];
+    this.#rows.add(sequence);
   }
 
   *[Symbol.iterator](): Generator<Lease> {
     yield* this.#leases.values();
-    for (const run of this.#runs.list()) yield* run.leases();
+    for (const run of this.#runs) yield* run.leases();
   }
 
   /** A flush takes the changes. */
@@ -183,7 +191,7 @@ export class Leases {
 
   /** The store has not got what was taken: each row may be there or not. */
   putBack(rows: readonly LeaseRow[]): void {
-    for (const run of this.#runs.list()) this.#changedRuns.add(run);
+    for (const run of this.#runs) this.#changedRuns.add(run);
     for (const { sequence } of rows) {
       this.#rows.add(sequence);
       this.#changed.add(sequence);
@@ -192,7 +200,7 @@ export class Leases {
   }
 
   #takeOut(lease: Lease): void {
-    const run = this.#runs.find(lease.sequence);
+    const run = this.runOf(lease.sequence);
     if (run !== undefined) this.#split(run);
     this.#all.order.delete(lease);
     this.#leases.delete(lease.sequence);
@@ -201,11 +209,21 @@ export class Leases {
 
   /** Makes a lease of its own of each that the run holds. */
   #split(run: LeaseRun): void {
-    this.#runs.remove(run);
+    this.#inRuns -= run.held;
+    this.#runs.delete(run);
+    if (this.#newest === run) this.#newest = undefined;
+    this.#found = undefined;
     this.#all.order.delete(run);
     this.#changedRuns.delete(run);
     for (const sequence of run.rows) this.#outdate(sequence);
     for (const lease of run.leases()) this.#add(lease);
+  }
+
+  #addRun(run: LeaseRun): LeaseRun {
+    this.#inRuns += run.held;
+    this.#runs.add(run);
+    this.#all.order.add(run);
+    return run;
   }
 
   #add(lease: Lease): void {

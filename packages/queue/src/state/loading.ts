@@ -114,7 +114,7 @@ function loadLease(state: QueueState, { key, value }: StoreRecord<'lease'>): voi
     throw new StoreCorrupt(`the lease of message ${sequence} is of others that need their own`);
   }
   const sizes = metas.map(({ bytes }) => bytes);
-  topic.leases.loadRun({ ...lease, place }, { sequence, priority: meta.priority, sizes });
+  topic.leases.loadRun({ ...lease, place }, sequence, meta.priority, sizes);
 }
 
 const fitsInRun = ({ key, expiresAt, dedupId }: MessageMeta): boolean =>

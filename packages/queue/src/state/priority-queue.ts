@@ -4,10 +4,8 @@ import { RowKind, lastU64Of, placePrefix, readU64Text, u64Text, u8Text } from '.
 import type { MessageRun } from '../store/message-run.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
 import { type DeliveryHistory, UNTOUCHED, readHistory, writeHistory } from './delivery-history.ts';
-import type { PlainRun } from './lease-runs.ts';
 import type { LiveMessages } from './live-messages.ts';
-import { OrderedRows } from './ordered-rows.ts';
-import type { Rows } from './rows.ts';
+import { OrderedRows, type Rows } from './rows.ts';
 
 /** Sequences `from … to`, some of which may be gone. In a row the first one is there. */
 interface Range {
@@ -50,13 +48,6 @@ export const EMPTY_QUEUE: Omit<PriorityQueueRecord, 'priority'> = {
 export interface Found {
   readonly message: MessageRun;
   readonly history: DeliveryHistory;
-}
-
-/** A run that is served. */
-export interface ServedRun extends PlainRun {
-  readonly run: MessageRun;
-  /** Total size of all message bodies, in bytes. */
-  readonly bytes: number;
 }
 
 /**
@@ -134,31 +125,28 @@ export class PriorityQueue {
   first(): Found | undefined {
     const fresh = this.#freshCount > 0 ? this.#firstFresh() : undefined;
     const row = this.#returned.first;
-    if (row === undefined) return fresh && { message: firstOf(fresh), history: UNTOUCHED };
-    const sequence = lastU64Of(row.key);
+    const sequence = row === undefined ? Infinity : lastU64Of(row.key);
     if (fresh !== undefined && fresh.sequence < sequence) {
-      return { message: firstOf(fresh), history: UNTOUCHED };
+      return { message: fresh.within(fresh.sequence), history: UNTOUCHED };
     }
-    return { message: this.#live.get(sequence), history: decodeHistory(row.value) };
+    return row && { message: this.#live.get(sequence), history: decodeHistory(row.value) };
   }
 
   /**
-   * Takes out the first messages if they lie together, are free (`Records.isFree`) and were never delivered or delayed:
+   * Takes out the first run if its messages can share a lease, and were never delivered or delayed:
    * `most` at most, and none beyond the one whose body completes `bytesMost`. More may follow.
    */
-  takePlain(most: number, bytesMost: number): ServedRun | undefined {
+  takeRun(most: number, bytesMost: number): MessageRun | undefined {
     if (this.#freshCount === 0 || this.#returned.count > 0) return undefined;
     const run = this.#firstFresh();
-    if (!run.isFree) return undefined;
-    const { sequence } = run;
-    const sizes = run.records.sizesOf(run.first, Math.min(run.count, most));
-    let [count, bytes] = [0, 0];
-    for (; count < sizes.length && bytes < bytesMost; count += 1) bytes += sizes[count] ?? 0;
-    sizes.length = count;
-    this.#freshCount -= count;
-    this.#startBehind(sequence + count - 1);
-    const taken = run.within(sequence, sequence + count - 1);
-    return { run: taken, sequence, sizes, bytes, priority: this.priority };
+    if (!run.canShareLease) return undefined;
+    let taken = run.within(run.sequence, run.sequence + most - 1);
+    while (taken.count > 1 && taken.bodyBytes - taken.within(taken.last).bodyBytes >= bytesMost) {
+      taken = taken.within(taken.sequence, taken.last - 1);
+    }
+    this.#freshCount -= taken.count;
+    this.#startBehind(taken.last);
+    return taken;
   }
 
   /** What has become of a message that is in this queue. */
@@ -167,16 +155,10 @@ export class PriorityQueue {
     return value === undefined ? UNTOUCHED : decodeHistory(value);
   }
 
-  isReturned(sequence: number): boolean {
-    return this.#returned.get(u64Text(sequence)) !== undefined;
-  }
-
   /** Removes a message that is in this queue, wherever. */
   remove(sequence: number): void {
-    if (this.isReturned(sequence)) {
-      this.#returned.delete(u64Text(sequence));
-      return;
-    }
+    const suffix = u64Text(sequence);
+    if (this.#returned.get(suffix) !== undefined) return this.#returned.delete(suffix);
     this.#freshCount -= 1;
     return sequence === this.#head.from ? this.#startBehind(sequence) : this.#shorten(sequence);
   }
@@ -242,8 +224,6 @@ export class PriorityQueue {
     return !isOver;
   }
 }
-
-const firstOf = (run: MessageRun): MessageRun => run.within(run.sequence, run.sequence);
 
 function set(range: Range, { from, to }: Readonly<Range>): void {
   range.from = from;

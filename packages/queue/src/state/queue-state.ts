@@ -1,4 +1,5 @@
 import type { ClockStep } from '@rrmq/raft';
+import { SortedList } from '../collections/sorted-list.ts';
 import { RecentHashes, RunningHash } from '../results/state-hash.ts';
 import { RowKind } from '../store/keys.ts';
 import type { Store } from '../store/store.ts';
@@ -8,13 +9,11 @@ import { Dirty } from './dirty.ts';
 import { DueItems } from './due-items.ts';
 import { KeyRecords } from './key-records.ts';
 import { AllLeases } from './leases.ts';
-import type { Origin } from './message-slab.ts';
+import { StoredMessages } from './live-messages.ts';
 import { Producers } from './producers.ts';
 import { Requests } from './requests.ts';
 import type { RestoreProgress } from './restore-progress.ts';
 import { Rows } from './rows.ts';
-import { SortedList } from './sorted-list.ts';
-import { StoredMessages } from './stored-messages.ts';
 import type { TopicRecord } from './topic-record.ts';
 import type { Topic } from './topic.ts';
 
@@ -71,9 +70,6 @@ export interface QueueState {
   readonly keyRecords: KeyRecords;
   readonly stored: StoredMessages;
 }
-
-/** What new messages come from. */
-export const originOf = ({ index: entry, command }: QueueState): Origin => ({ entry, command });
 
 /** The topic is there for everybody from now on. */
 export function showTopic({ topics, places, numbers, busy }: QueueState, topic: Topic): void {

@@ -11,7 +11,6 @@ import {
   PriorityQueue,
   type PriorityQueueOrigin,
   type PriorityQueueRecord,
-  type ServedRun,
 } from './priority-queue.ts';
 
 /** What the store keeps of what is ready in a topic, beside rows. */
@@ -113,19 +112,16 @@ export class Ready {
     return undefined;
   }
 
-  /**
-   * Serves the next messages as long as they are plain and were never delivered: see `PriorityQueue.takePlain`. `undefined`:
-   * the next one is another, and nothing has happened.
-   */
-  servePlain(most: number, bytesMost: number): ServedRun | undefined {
+  /** Serves the next messages if they are a run that `PriorityQueue.takeRun` takes. Else nothing changes. */
+  serveRun(most: number, bytesMost: number): MessageRun | undefined {
     // Keys might come first.
     if (this.keys.counts.waiting > 0) return undefined;
     const queue = this.#queues.findLast((each) => each !== undefined && each.count > 0);
-    const plain = queue?.takePlain(most, bytesMost);
-    if (queue === undefined || plain === undefined) return undefined;
-    this.#bytes -= plain.bytes;
-    this.#served(queue, plain.sizes.length);
-    return plain;
+    const run = queue?.takeRun(most, bytesMost);
+    if (queue === undefined || run === undefined) return undefined;
+    this.#bytes -= run.bodyBytes;
+    this.#served(queue, run.count);
+    return run;
   }
 
   /** The message that would be served next if there was only the lowest priority. */

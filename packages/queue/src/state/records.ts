@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import type { ClientToken } from '../queue-view.ts';
 import { type KindName, type ParsedKey, parseKey } from '../store/keys.ts';
-import { decodeMessage } from '../store/message-record.ts';
+import { decodeMessage } from '../store/message-run.ts';
 import { openRow } from '../store/sealing.ts';
 import { StoreCorrupt, type StoreEntry, ensure } from '../store/store-map.ts';
 import { TOKEN_ROW, TokenPart, isTokenId } from './client-tokens.ts';

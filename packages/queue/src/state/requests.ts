@@ -3,8 +3,7 @@ import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
 import { REQUESTS_MAX, REQUEST_MS } from '../limits.ts';
 import { RowKind, kindPrefix, nameText, readU64Text, u64Text } from '../store/keys.ts';
-import { OrderedRows } from './ordered-rows.ts';
-import type { Rows } from './rows.ts';
+import { OrderedRows, type Rows } from './rows.ts';
 
 /** What is remembered of a request by its idempotency key. */
 export interface RequestRecord {

@@ -1,7 +1,8 @@
 import { assert } from '@rrmq/raft';
+import { Cache } from '../collections/cache.ts';
+import { SortedList, byCodeUnits } from '../collections/sorted-list.ts';
 import { endOf, isOrderedKey } from '../store/keys.ts';
 import type { Row, RowChange, RowReader } from '../store/store-map.ts';
-import { SortedList, byCodeUnits } from './sorted-list.ts';
 
 /** What one change is counted as, beside its bytes: see `docs/decisions/0008-lmdb-write-back.md`. */
 export const CHANGE_BYTES = 2048;
@@ -69,8 +70,8 @@ function* changesOf(written: ReadonlyMap<string, Written>): Generator<RowChange>
  */
 export class Rows {
   readonly #store: RowReader;
-  /** What the store has, by prefix, from the one read least recently on. */
-  readonly #ahead = new Map<string, Ahead>();
+  /** What the store has, by prefix. */
+  readonly #ahead = new Cache<string, Ahead>(LISTS_AHEAD_MAX);
   #recent = new Layer();
   /** What the flush on its way carries. */
   #flushing: Layer | undefined;
@@ -134,11 +135,7 @@ export class Rows {
       if (known.rows.length === 0 || known.next < known.rows.length) return known;
     }
     const ahead = { after, rows: this.#nextStored(after, endOf(prefix), AHEAD_ENTRIES), next: 0 };
-    this.#ahead.delete(prefix);
-    this.#ahead.set(prefix, ahead);
-    const [oldest] = this.#ahead.keys();
-    if (this.#ahead.size > LISTS_AHEAD_MAX && oldest !== undefined) this.#ahead.delete(oldest);
-    return ahead;
+    return this.#ahead.set(prefix, ahead);
   }
 
   #nextStored(after: string, end: string, entries: number): Row[] {
@@ -226,5 +223,87 @@ export class Rows {
 
   #count(written: Written | undefined, sign: number): void {
     if (written !== undefined) this.#bytes += sign * (ROW_BYTES + (written.value?.length ?? 0));
+  }
+}
+
+/**
+ * The rows of one prefix, whose first one is wanted again and again. Keys are the prefix and something behind it.
+ */
+export class OrderedRows {
+  readonly prefix: string;
+  readonly #rows: Rows;
+  readonly #end: string;
+  /** The first row; `undefined` when it must be looked for. */
+  #head: Row | undefined;
+  #count: number;
+  #isEmpty: boolean;
+
+  /** `count`: how many there are; `Infinity`: nobody counts them, and they may be deleted more than once. */
+  constructor(rows: Rows, prefix: string, count: number) {
+    this.prefix = prefix;
+    this.#rows = rows;
+    this.#end = endOf(prefix);
+    this.#count = count;
+    this.#isEmpty = count === 0;
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  get first(): Row | undefined {
+    if (this.#head === undefined && !this.#isEmpty) this.#find(this.prefix);
+    return this.#head;
+  }
+
+  /** The first row behind this suffix. */
+  after(suffix: string): Row | undefined {
+    return this.#isEmpty ? undefined : this.#rows.next(this.prefix + suffix, this.#end);
+  }
+
+  get(suffix: string): Buffer | undefined {
+    return this.#isEmpty ? undefined : this.#rows.get(this.prefix + suffix);
+  }
+
+  /** Adds a row that is not there. */
+  add(suffix: string, value: Buffer): void {
+    const key = this.prefix + suffix;
+    this.#rows.put(key, value, true);
+    this.#count += 1;
+    if (this.#isEmpty || (this.#head !== undefined && key <= this.#head.key)) {
+      this.#head = { key, value };
+      this.#isEmpty = false;
+    }
+  }
+
+  delete(suffix: string): void {
+    const key = this.prefix + suffix;
+    this.#rows.delete(key);
+    this.#count -= 1;
+    this.#isEmpty ||= this.#count === 0;
+    if (key !== this.#head?.key) return;
+    this.#head = undefined;
+    if (!this.#isEmpty) this.#find(key);
+  }
+
+  /** Looks for the first row behind a key; there is none before it. */
+  #find(after: string): void {
+    const written = this.#rows.nextWritten(after, this.#end);
+    this.#head = this.#nextStored(after, written?.key ?? this.#end) ?? written;
+    this.#isEmpty = this.#head === undefined;
+  }
+
+  #nextStored(after: string, end: string): Row | undefined {
+    for (let from = after; ;) {
+      const ahead = this.#rows.readAhead(this.prefix, from);
+      for (; ahead.next < ahead.rows.length; ahead.next += 1) {
+        const row = ahead.rows[ahead.next];
+        if (row === undefined || row.key >= end) return undefined;
+        if (row.key > after && this.#rows.isAsStored(row.key)) return row;
+      }
+      const last = ahead.rows.at(-1);
+      if (last === undefined) return undefined;
+      from = last.key;
+    }
   }
 }

@@ -4,11 +4,10 @@ import { DeadLetters } from './dead-letters.ts';
 import { Delayed } from './delayed.ts';
 import type { KeyRecords } from './key-records.ts';
 import { type AllLeases, Leases } from './leases.ts';
-import { LiveMessages } from './live-messages.ts';
+import { LiveMessages, type StoredMessages } from './live-messages.ts';
 import { Ready } from './ready.ts';
 import type { Rows } from './rows.ts';
 import { Settlements } from './settlements.ts';
-import type { StoredMessages } from './stored-messages.ts';
 import type { TopicCounters, TopicFields, TopicRecord } from './topic-record.ts';
 
 /** A named queue. Each of its messages is in one of these: `ready`, `leases`, `delayed`, or `dead`. */

@@ -1,11 +1,10 @@
 import { NotInLog } from '@rrmq/raft';
-import { messageKey } from './keys.ts';
-import type { LogReferences, PlacedReference, Reference } from './log-references.ts';
+import { messageKey, placeKey, readU64 } from './keys.ts';
 import { blockOf } from './message-block.ts';
-import { isPageKey, pageKeyOf } from './message-page.ts';
+import { Page, isPageKey, pageKeyOf } from './message-page.ts';
 import type { MessageRun } from './message-run.ts';
-import { storedPage } from './page-remainder.ts';
-import { type StoreReader, type WriteLevels, codeOf, keyAfter } from './store-map.ts';
+import { ensureComplete, openValue, sealed } from './sealing.ts';
+import { type Change, type StoreReader, type WriteLevels, codeOf, entriesIn } from './store-map.ts';
 import type { AnyChange, BodyMove } from './store.ts';
 
 /** What one transaction moves: the next flush waits for no more than that. */
@@ -120,7 +119,7 @@ export class BodyMover {
     for (let looks = 0; looks < LOOKS_MAX && step.bytes < STEP_BYTES; looks += 1) {
       const [place, { sequence }] = left.pop() ?? [0, { sequence: 0 }];
       if (place === 0) break;
-      const next = this.#moveOf({ place, sequence, through }, step);
+      const next = this.#moveOf(place, sequence, through, step);
       references.set(place, next);
       if (next !== undefined && next.entry <= through) left.push([place, next]);
     }
@@ -128,14 +127,14 @@ export class BodyMover {
   }
 
   /** Adds what a topic has; the answer is its first body that is to stay in the log, for now at least. */
-  #moveOf({ place, sequence: from, through }: Meant, step: Step): Reference | undefined {
-    for (const { run, entry } of this.#loggedRuns(place, from)) {
-      const { records, sequence, first } = run;
+  #moveOf(place: number, from: number, through: number, step: Step): Reference | undefined {
+    for (const run of this.#loggedRuns(place, from)) {
+      const { sequence, entry } = run;
       if (entry > through || step.bytes >= STEP_BYTES) return { sequence, entry };
       // A run may have 64 bodies of any size.
       let next = sequence;
       for (; next <= run.last && step.bytes < STEP_BYTES; next += 1) {
-        step.bytes += MESSAGE_BYTES + records.sizeOf(first + next - sequence);
+        step.bytes += MESSAGE_BYTES + run.within(next).bodyBytes;
       }
       step.moves.push({ kind: 'move', place, from: sequence, through: next - 1 });
       if (next <= run.last) return { sequence: next, entry };
@@ -144,40 +143,90 @@ export class BodyMover {
   }
 
   /** The runs of a topic from this message on whose bodies lie in the log. */
-  *#loggedRuns(place: number, from: number): Generator<LoggedRun> {
+  *#loggedRuns(place: number, from: number): Generator<MessageRun> {
     const { store } = this.#options;
-    const end = messageKey(place + 1, 0);
-    for (let next = pageKeyOf({ place, start: blockOf(from) }); ;) {
-      const entries = store.range(next, end, PORTION);
-      const last = entries.at(-1);
-      if (last === undefined) return;
-      for (const entry of entries) {
-        if (!isPageKey(entry.key)) continue;
-        for (const run of storedPage(store, entry, undefined)) {
-          const { last: lastOfRun, records } = run;
-          if (lastOfRun < from || !records.isLogged) continue;
-          yield { run: run.within(from, lastOfRun), entry: records.entry };
-        }
+    const start = pageKeyOf({ place, start: blockOf(from) });
+    for (const entry of entriesIn(store, start, messageKey(place + 1, 0), PORTION)) {
+      for (const run of isPageKey(entry.key) ? new Page(store, entry).runs() : []) {
+        if (run.last >= from && run.isLogged) yield run.within(from, run.last);
       }
-      next = keyAfter(last.key);
     }
   }
-}
-
-interface LoggedRun {
-  readonly run: MessageRun;
-  /** Where its bodies lie. */
-  readonly entry: number;
-}
-
-interface Meant {
-  readonly place: number;
-  readonly sequence: number;
-  readonly through: number;
 }
 
 /** What one transaction moves. */
 interface Step {
   readonly moves: BodyMove[];
   bytes: number;
+}
+
+/**
+ * Which topics have bodies in the log. No other keys stand behind these, and who reads a state does not see them:
+ *
+ *     key       | u8 240 | u64 place |
+ *     value     | u8 version = 1 | u64 sequence | u64 entry | u32 crc32 |
+ */
+const KEY_KIND = 240;
+/** Behind all that a state is made of. */
+export const REFERENCES_KEY = Buffer.from([KEY_KIND]);
+const VERSION = 1;
+
+/** No message before `sequence` has its body in the log, and none in an entry before `entry`. */
+export interface Reference {
+  readonly sequence: number;
+  readonly entry: number;
+}
+
+type PlacedReference = readonly [place: number, reference: Reference];
+
+/** The references of all places to the log. */
+export class LogReferences {
+  readonly #places = new Map<number, Reference>();
+  #first: number | undefined;
+
+  constructor(store: StoreReader) {
+    for (const entry of entriesIn(store, REFERENCES_KEY, Buffer.of(KEY_KIND + 1))) {
+      const { reader } = openValue(entry, [VERSION]);
+      this.#places.set(readU64(entry.key, 1), { sequence: reader.u64(), entry: reader.u64() });
+      ensureComplete(reader, entry.key);
+    }
+    this.settle();
+  }
+
+  /** No place speaks of an entry before this one. */
+  get first(): number | undefined {
+    return this.#first;
+  }
+
+  has(place: number): boolean {
+    return this.#places.has(place);
+  }
+
+  /** The references to entries up to this one. */
+  through(entry: number): PlacedReference[] {
+    return [...this.#places].filter(([, reference]) => reference.entry <= entry);
+  }
+
+  /** The store knows this by now: a place has its first body in the log, others than before, or none. */
+  note(place: number, reference: Reference | undefined): void {
+    if (reference === undefined) this.#places.delete(place);
+    else this.#places.set(place, reference);
+    if (reference && reference.entry < (this.#first ?? Infinity)) this.#first = reference.entry;
+  }
+
+  /** Finds `first` anew, once what was there is gone. */
+  settle(): void {
+    this.#first = undefined;
+    for (const { entry } of this.#places.values()) {
+      if (this.#first === undefined || entry < this.#first) this.#first = entry;
+    }
+  }
+}
+
+/** What the store is told of a place. */
+export function referenceChange(place: number, reference: Reference | undefined): Change {
+  const key = placeKey(KEY_KIND, place);
+  if (reference === undefined) return { key, value: undefined };
+  const { sequence, entry } = reference;
+  return sealed(key, VERSION, (to) => to.u64(sequence).u64(entry));
 }

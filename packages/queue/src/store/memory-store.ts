@@ -1,5 +1,5 @@
 import { type LoggedCommands, assert } from '@rrmq/raft';
-import { MemoryImage } from './memory-image.ts';
+import { byCodeUnits } from '../collections/sorted-list.ts';
 import { PagedStore } from './paged-store.ts';
 import {
   type Change,
@@ -7,8 +7,10 @@ import {
   StoreCorrupt,
   type StoreEntry,
   type StoreMap,
+  type StoreReader,
   type StoreView,
   type WriteLevels,
+  trackedView,
 } from './store-map.ts';
 import type { ReceivingStore, Store, StoreHost } from './store.ts';
 
@@ -202,7 +204,7 @@ class MemoryStore implements StoreMap {
   readonly reusableBytes = 0;
   readonly #file: MemoryFile;
   readonly #run: Runner;
-  readonly #views = new Set<MemoryView>();
+  readonly #views = new Set<StoreView>();
   /** Resolves when all writes so far are over. */
   #writes: Promise<unknown> = Promise.resolve();
   #closed = false;
@@ -249,9 +251,7 @@ class MemoryStore implements StoreMap {
 
   snapshot(): StoreView {
     assert(!this.#closed, 'nobody looks at a store that is closed');
-    const view = new MemoryView(this.#file.committed);
-    this.#views.add(view);
-    return view;
+    return trackedView(this.#views, this.#file.committed);
   }
 
   async close(): Promise<void> {
@@ -261,31 +261,80 @@ class MemoryStore implements StoreMap {
   }
 }
 
-class MemoryView implements StoreView {
-  #image: MemoryImage | undefined;
-
-  constructor(image: MemoryImage) {
-    this.#image = image;
-  }
-
-  get(key: Buffer): Buffer | undefined {
-    return this.#open().get(key);
-  }
-
-  range(from: Buffer, to: Buffer, limit: RangeLimit): StoreEntry[] {
-    return this.#open().range(from, to, limit);
-  }
-
-  close(): void {
-    this.#image = undefined;
-  }
-
-  #open(): MemoryImage {
-    if (this.#image === undefined) throw new Error('the view of the store was closed');
-    return this.#image;
-  }
-}
-
 async function never(): Promise<never> {
   return new Promise<never>(() => undefined);
 }
+
+/** The contents of a store in memory; never changes, so that views and crashes cost nothing. */
+class MemoryImage implements StoreReader {
+  static readonly empty = new MemoryImage([], []);
+
+  /** Latin-1 text: it sorts as its bytes do. Ascending. */
+  readonly #keys: readonly string[];
+  readonly #values: readonly Buffer[];
+
+  private constructor(keys: readonly string[], values: readonly Buffer[]) {
+    this.#keys = keys;
+    this.#values = values;
+  }
+
+  get(key: Buffer): Buffer | undefined {
+    const name = nameOf(key);
+    const index = this.#indexOf(name);
+    const value = this.#values[index];
+    return value !== undefined && this.#keys[index] === name ? Buffer.from(value) : undefined;
+  }
+
+  range(from: Buffer, to: Buffer, limit: RangeLimit): StoreEntry[] {
+    const entries: StoreEntry[] = [];
+    const end = this.#indexOf(nameOf(to));
+    let bytes = 0;
+    for (let index = this.#indexOf(nameOf(from)); index < end; index += 1) {
+      const value = this.#values[index] ?? Buffer.alloc(0);
+      entries.push({
+        key: Buffer.from(this.#keys[index] ?? '', 'latin1'),
+        value: Buffer.from(value),
+      });
+      bytes += value.length;
+      if (entries.length >= limit.entries || bytes >= limit.bytes) break;
+    }
+    return entries;
+  }
+
+  /** The contents after these changes. */
+  with(changes: readonly Change[]): MemoryImage {
+    const changed = new Map(
+      changes.map(({ key, value }) => [nameOf(key), value && Buffer.from(value)]),
+    );
+    const keys: string[] = [];
+    const values: Buffer[] = [];
+    const add = (key: string, value: Buffer | undefined) => {
+      if (value === undefined) return;
+      keys.push(key);
+      values.push(value);
+    };
+    let index = 0;
+    for (const key of [...changed.keys()].toSorted(byCodeUnits)) {
+      for (; (this.#keys[index] ?? key) < key; index += 1) {
+        add(this.#keys[index] ?? '', this.#values[index]);
+      }
+      if (this.#keys[index] === key) index += 1;
+      add(key, changed.get(key));
+    }
+    for (; index < this.#keys.length; index += 1) add(this.#keys[index] ?? '', this.#values[index]);
+    return new MemoryImage(keys, values);
+  }
+
+  /** Where the first key that is not below this one stands. */
+  #indexOf(name: string): number {
+    let [low, high] = [0, this.#keys.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#keys[middle] ?? '') < name) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+const nameOf = (key: Buffer): string => key.toString('latin1');

@@ -1,93 +1,355 @@
-import type { ByteSlice } from '../bytes/byte-writer.ts';
-import type { Message, MessageMeta } from '../message/message.ts';
-import type { Records } from './records.ts';
+import { type LoggedCommands, assert, logIndex } from '@rrmq/raft';
+import { ByteReader, TWO_32, u32At } from '../bytes/byte-reader.ts';
+import { type ByteSink, type ByteSlice, ByteWriter, viewOf } from '../bytes/byte-writer.ts';
+import { checksumOf } from '../bytes/checksum.ts';
+import {
+  END_BYTES,
+  hasOnlyAttributes,
+  headEnd,
+  isPlainHead,
+  priorityAt,
+  publishedAtOf,
+  readMeta,
+  readStored,
+  writeHead,
+} from '../message/message-encoding.ts';
+import type { Lifetime, Message, MessageMeta, Said } from '../message/message.ts';
+import { MESSAGE_KEY_BYTES, messageKey } from './keys.ts';
+import {
+  CHECKSUM_BYTES,
+  VERSION_BYTES,
+  begin,
+  ensureComplete,
+  openValue,
+  seal,
+} from './sealing.ts';
+import { StoreCorrupt, type StoreEntry } from './store-map.ts';
 
-/** Messages whose sequences follow each other, and which lie together: one at least. */
+/** The version of records whose bodies lie in the log; and of one whose body can be read without the rest of its command. */
+const LOGGED_VERSION = 4;
+
+const CHECKED_VERSION = 5;
+
+export const isLoggedVersion = (version: number | undefined): boolean =>
+  version === LOGGED_VERSION || version === CHECKED_VERSION;
+
+const ENTRY_AT = 1;
+
+const OFFSET_AT = 9;
+
+const ENDS_AT = 13;
+
+/** Where the checksum of a single body lies: behind the only end. */
+const CHECKSUM_AT = ENDS_AT + END_BYTES;
+
+/** Size of records whose bodies lie in the log, up to the prefix, in bytes. */
+export const loggedBytes = (count: number): number => ENDS_AT + count * END_BYTES;
+
+/** Writes the start of records whose bodies lie in the log, up to the place that says where the first body ends. */
+export const beginLogged = (writer: ByteWriter, entry: number, offset: number): ByteWriter =>
+  writer.u8(LOGGED_VERSION).u64(entry).u32(offset);
+
+/**
+ * The bytes of a run, the same in memory and on a page, little-endian. The *prefix* is what the value of each message has
+ * before its body.
+ *
+ *     one            | prefix | body |
+ *     several        | prefix | count × u32 end | bodies |
+ *     in the log     | u8 version = 4 | u64 entry | u32 where the first body begins in its command | count × u32 end | prefix |
+ *     one of those   | u8 version = 5 | u64 entry | u32 the same | u32 end | u32 crc32 of the body | prefix |
+ *
+ * Ends count from where the first body begins. Entry 0, in memory only, stands for bodies that are in no entry.
+ */
+export interface RunBytes extends ByteSlice {
+  readonly count: number;
+  /** For bodies in the log: their command until it is flushed, then the log. */
+  readonly command: Buffer | LoggedCommands | undefined;
+}
+
+/**
+ * A *run*: one message, or several with consecutive sequences that differ only in their bodies. They are published, stored,
+ * leased and acked together, without an object each.
+ */
 export class MessageRun {
   /** Sequence of the first message. */
   readonly sequence: number;
   readonly count: number;
-  readonly records: Records;
-  /** Where the first message lies among the records. */
-  readonly first: number;
+  readonly #all: RunBytes;
+  /** A run may be a part of what its bytes hold: the index of its first message there. */
+  readonly #first: number;
+  #knownPrefixEnd = 0;
 
-  constructor(sequence: number, records: Records, first = 0, count = records.count) {
+  constructor(sequence: number, all: RunBytes, first = 0, count = all.count) {
     this.sequence = sequence;
-    this.records = records;
-    this.first = first;
     this.count = count;
+    this.#all = all;
+    this.#first = first;
   }
 
-  /** Sequence of the last message. */
+  /** A run whose bytes include its bodies. */
+  static of(sequence: number, bytes: Buffer, count = 1): MessageRun {
+    return new MessageRun(sequence, {
+      bytes,
+      start: 0,
+      end: bytes.length,
+      count,
+      command: undefined,
+    });
+  }
+
   get last(): number {
     return this.sequence + this.count - 1;
   }
 
-  /** See `Records.isPlain`. */
+  /** Whether the bodies lie in a command. */
+  get isLogged(): boolean {
+    return this.#all.command !== undefined;
+  }
+
+  /** The log entry that holds the bodies; 0: none. */
+  get entry(): number {
+    const { bytes, start } = this.#all;
+    if (!this.isLogged) return 0;
+    return u32At(bytes, start + ENTRY_AT) + u32At(bytes, start + ENTRY_AT + 4) * TWO_32;
+  }
+
+  /** Whether the message came to its page as an entry with a checksum of its own. Then only `value` makes sense. */
+  get isSealed(): boolean {
+    return !this.isLogged && this.#all.bytes[this.#all.start] !== PAGED_VERSION;
+  }
+
+  /** Whether the messages have no key, dedup id, time to live or attributes. */
   get isPlain(): boolean {
-    return this.records.isPlain;
+    return !this.isSealed && isPlainHead(this.#all.bytes, this.#headStart);
   }
 
-  /** See `Records.isFree`. */
-  get isFree(): boolean {
-    return this.records.isFree;
-  }
-
-  /** The messages `from … through` of this run, which must have at least one of them. */
-  within(from: number, through: number): MessageRun {
-    const start = Math.max(from, this.sequence);
-    const end = Math.min(through, this.last);
-    if (start === this.sequence && end === this.last) return this;
-    const first = this.first + start - this.sequence;
-    return new MessageRun(start, this.records, first, end - start + 1);
+  /** Whether the messages are plain but for attributes, so that they need no lease each. */
+  get canShareLease(): boolean {
+    return !this.isSealed && hasOnlyAttributes(this.#all.bytes, this.#headStart);
   }
 
   get publishedAt(): number {
-    return this.records.publishedAt;
+    return publishedAtOf(this.#all.bytes, this.#headStart);
   }
 
-  /** Total size of all message bodies, in bytes. */
+  get priority(): number {
+    return this.#all.bytes[priorityAt(this.#all.bytes, this.#headStart)] ?? 0;
+  }
+
   get bodyBytes(): number {
-    return this.sizes().reduce((sum, size) => sum + size, 0);
+    return this.#endOf(this.count - 1) - this.#endOf(-1);
   }
 
-  /** Size of each message's body, in bytes. */
+  /** The length of `value()`. */
+  get valueBytes(): number {
+    if (this.#isValue) return this.#all.end - this.#all.start;
+    return this.#prefixBytes + (this.count === 1 ? 0 : this.count * END_BYTES) + this.bodyBytes;
+  }
+
+  /** The number of bytes that `write` writes. */
+  get storedBytes(): number {
+    const { start, end, count } = this.#all;
+    if (count === this.count) return end - start + (this.#lacksChecksum ? CHECKSUM_BYTES : 0);
+    return this.isLogged ? loggedBytes(this.count) + this.#prefixBytes : this.valueBytes;
+  }
+
+  /** The messages `from … through`, of which this run must have at least one. */
+  within(from: number, through = from): MessageRun {
+    const start = Math.max(from, this.sequence);
+    const count = Math.min(through, this.last) - start + 1;
+    if (count === this.count) return this;
+    return new MessageRun(start, this.#all, this.#first + start - this.sequence, count);
+  }
+
+  /** A run for each message. */
+  split(): MessageRun[] {
+    const runs: MessageRun[] = [];
+    for (let next = this.sequence; next <= this.last; next += 1) runs.push(this.within(next));
+    return runs;
+  }
+
+  /** The size of each body, in bytes. */
   sizes(): number[] {
-    return this.records.sizesOf(this.first, this.count);
+    const sizes: number[] = [];
+    for (let index = 0, start = this.#endOf(-1); index < this.count; index += 1) {
+      const end = this.#endOf(index);
+      sizes.push(end - start);
+      start = end;
+    }
+    return sizes;
   }
 
+  /** Reads the log if the bodies lie there, as `read` and `value` do. */
   addBodiesTo(bodies: ByteSlice[]): void {
-    this.records.addBodiesTo(bodies, this.first, this.count);
+    const { bytes, offset } = this.#bodies();
+    for (let index = 0, start = offset + this.#endOf(-1); index < this.count; index += 1) {
+      const end = offset + this.#endOf(index);
+      bodies.push({ bytes, start, end });
+      start = end;
+    }
   }
 
-  /** The message with this sequence, which is one of them. */
   read(sequence = this.sequence): Message {
-    return this.records.read(this.first + sequence - this.sequence, sequence);
+    const index = sequence - this.sequence;
+    const { bytes, offset } = this.#bodies();
+    const body = bytes.subarray(offset + this.#endOf(index - 1), offset + this.#endOf(index));
+    return readStored(this.#headReader(), sequence, body);
   }
 
-  /** All but the content of the message with this sequence, which is one of them. */
-  readHead(sequence = this.sequence): MessageMeta {
-    return this.records.readHead(this.first + sequence - this.sequence, sequence);
+  /** What the queue needs to know of the first message. Reads no body. */
+  readHead(): MessageMeta {
+    return readMeta(this.#headReader(), this.sequence, this.#endOf(0) - this.#endOf(-1));
   }
 
-  /** What the store has of a message when it lies alone on a page. */
-  valueOf(sequence: number): Buffer {
-    return this.records.valueOf(this.first + sequence - this.sequence);
+  /** The bytes of the run with its bodies. Those of one message are its value in the store. */
+  value(): Buffer {
+    if (this.#isValue) return viewOf(this.#all);
+    return this.#writeWithBodies(new ByteWriter(this.valueBytes)).finish();
   }
 
-  /** Whether all messages of both runs are plain, and differ in nothing but their sequences and bodies. */
-  isLike({ records: others }: MessageRun): boolean {
-    const { records } = this;
-    if (records === others) return records.isPlain;
-    return records.isPlain && others.isPlain && isSame(records.prefix, others.prefix);
+  /** Writes the run as it lies on a page. */
+  write(writer: ByteWriter): ByteWriter {
+    const { bytes, start, end, count } = this.#all;
+    if (this.#lacksChecksum) {
+      const { bytes: command, offset } = this.#bodies();
+      writer.u8(CHECKED_VERSION).copy(bytes, start + ENTRY_AT, start + CHECKSUM_AT);
+      return this.#writePrefix(writer.u32(checksumOf(command, offset, offset + this.bodyBytes)));
+    }
+    if (count === this.count) return writer.copy(bytes, start, end);
+    if (!this.isLogged) return this.#writeWithBodies(writer);
+    this.#writeEnds(beginLogged(writer, this.entry, this.#firstBody + this.#endOf(-1)));
+    return this.#writePrefix(writer);
+  }
+
+  /** Whether the messages of both runs are plain, and differ only in sequences and bodies. */
+  isLike(other: MessageRun): boolean {
+    if (this.#all === other.#all) return this.isPlain;
+    if (!this.isPlain || this.#prefixBytes !== other.#prefixBytes) return false;
+    const shift = other.#prefixStart - this.#prefixStart;
+    for (let at = this.#prefixStart, end = this.#prefixEnd; at < end; at += 1) {
+      if (this.#all.bytes[at] !== other.#all.bytes[at + shift]) return false;
+    }
+    return true;
+  }
+
+  #writeWithBodies(writer: ByteWriter): ByteWriter {
+    this.#writePrefix(writer);
+    if (this.count > 1) this.#writeEnds(writer);
+    const { bytes, offset } = this.#bodies();
+    return writer.copy(bytes, offset + this.#endOf(-1), offset + this.#endOf(this.count - 1));
+  }
+
+  #writePrefix(writer: ByteWriter): ByteWriter {
+    return writer.copy(this.#all.bytes, this.#prefixStart, this.#prefixEnd);
+  }
+
+  #writeEnds(writer: ByteWriter): void {
+    const start = this.#endOf(-1);
+    for (let index = 0; index < this.count; index += 1) writer.u32(this.#endOf(index) - start);
+  }
+
+  get #isValue(): boolean {
+    return this.#all.count === 1 && !this.isLogged;
+  }
+
+  get #lacksChecksum(): boolean {
+    return this.#all.count === 1 && this.#all.command instanceof Uint8Array;
+  }
+
+  get #hasChecksum(): boolean {
+    return this.#all.bytes[this.#all.start] === CHECKED_VERSION;
+  }
+
+  get #prefixStart(): number {
+    const { start, count } = this.#all;
+    if (!this.isLogged) return start;
+    return start + loggedBytes(count) + (this.#hasChecksum ? CHECKSUM_BYTES : 0);
+  }
+
+  get #headStart(): number {
+    return this.#prefixStart + VERSION_BYTES;
+  }
+
+  get #prefixEnd(): number {
+    if (this.isLogged) return this.#all.end;
+    return (this.#knownPrefixEnd ||= headEnd(this.#all.bytes, this.#headStart));
+  }
+
+  get #prefixBytes(): number {
+    return this.#prefixEnd - this.#prefixStart;
+  }
+
+  /** From where ends count: in the command, or in the run's own bytes. */
+  get #firstBody(): number {
+    const { bytes, start, count } = this.#all;
+    if (this.isLogged) return u32At(bytes, start + OFFSET_AT);
+    return this.#prefixEnd + (count === 1 ? 0 : count * END_BYTES);
+  }
+
+  #endOf(index: number): number {
+    const { bytes, start, end, count, command } = this.#all;
+    const at = (this.#first + index) * END_BYTES;
+    if (at < 0) return 0;
+    if (command !== undefined) return u32At(bytes, start + ENDS_AT + at);
+    return count === 1 ? end - this.#prefixEnd : u32At(bytes, this.#prefixEnd + at);
+  }
+
+  /** What holds the bodies, and from where in it their ends count. */
+  #bodies(): { readonly bytes: Buffer; readonly offset: number } {
+    const { bytes, start, command = bytes } = this.#all;
+    const offset = this.#firstBody;
+    if (command instanceof Uint8Array) return { bytes: command, offset };
+    const { entry } = this;
+    assert(entry > 0, 'a page refers to entries of the log');
+    if (!this.#hasChecksum) return { bytes: command.read(logIndex(entry)), offset };
+    const body = command.read(logIndex(entry), { from: offset, to: offset + this.bodyBytes });
+    if (checksumOf(body, 0, body.length) !== u32At(bytes, start + CHECKSUM_AT)) {
+      throw new StoreCorrupt(`a message in entry ${entry} of the log is not what was written`);
+    }
+    return { bytes: body, offset: 0 };
+  }
+
+  #headReader(): ByteReader {
+    return new ByteReader(this.#all.bytes, this.#headStart, this.#prefixEnd);
   }
 }
 
-function isSame(one: ByteSlice, other: ByteSlice): boolean {
-  if (one.end - one.start !== other.end - other.start) return false;
-  const offset = other.start - one.start;
-  for (let at = one.start; at < one.end; at += 1) {
-    if (one.bytes[at] !== other.bytes[at + offset]) return false;
-  }
-  return true;
+/**
+ * The value of a message, as it stands in stores on disk; `message/message-encoding.ts` has head and body:
+ *
+ *     | u8 version = 2 | head | body | u32 crc32 |
+ *     | u8 version = 3 | head | body |                on a page, which has a checksum: `message-page.ts`
+ */
+const VERSION = 2;
+const PAGED_VERSION = 3;
+
+/** The body is a view into the value. */
+export function decodeMessage(sequence: number, entry: StoreEntry): Message {
+  const reader =
+    entry.value[0] === PAGED_VERSION
+      ? new ByteReader(entry.value, VERSION_BYTES)
+      : openValue(entry, [VERSION]).reader;
+  const message = readStored(reader, sequence);
+  ensureComplete(reader, entry.key);
+  return message;
+}
+
+/** Writes what the value of a message on a page has before the body. */
+export const writePrefix = (to: ByteSink, said: Said, lifetime: Lifetime): void =>
+  writeHead(to.u8(PAGED_VERSION), said, lifetime);
+
+/** The value that a message which lies alone would have on a page; throws `StoreCorrupt`. */
+export function pagedValueIn(entry: StoreEntry): Buffer {
+  const { value } = entry;
+  if (value[0] === PAGED_VERSION) return value;
+  openValue(entry, [VERSION]);
+  // The store gives copies: this one is ours.
+  value[0] = PAGED_VERSION;
+  return value.subarray(0, -CHECKSUM_BYTES);
+}
+
+/** The entry of a message that is on no page, by its value on one. */
+export function sealAlone(place: number, sequence: number, paged: Buffer): StoreEntry {
+  const writer = begin(messageKey(place, sequence), paged.length - VERSION_BYTES, VERSION);
+  return seal(writer.copy(paged, VERSION_BYTES, paged.length), MESSAGE_KEY_BYTES);
 }

@@ -3,17 +3,18 @@ import { constants } from 'node:os';
 import * as path from 'node:path';
 import { getSystemErrorName } from 'node:util';
 import { NodeDisk, isFull } from '@rrmq/raft';
-import type { Transaction } from 'lmdb';
-import { type Lmdb, unusedBytes } from './node-lmdb-file.ts';
+import { type RootDatabase, type Transaction, open } from 'lmdb';
 import {
   type Change,
   type RangeLimit,
   StoreCorrupt,
   type StoreEntry,
   type StoreMap,
+  type StoreReader,
   type StoreView,
   type WriteLevels,
   codeOf,
+  trackedView,
 } from './store-map.ts';
 
 const MDB_MAP_FULL = -30_792;
@@ -34,7 +35,7 @@ const disk = new NodeDisk();
 export class LmdbStore implements StoreMap {
   readonly #file: string;
   readonly #lmdb: Lmdb;
-  readonly #views = new Set<LmdbView>();
+  readonly #views = new Set<StoreView>();
   #writes: Promise<unknown> = Promise.resolve();
   #closed = false;
 
@@ -47,12 +48,24 @@ export class LmdbStore implements StoreMap {
     return this.#closed ? 0 : reading(() => unusedBytes(this.#lmdb));
   }
 
-  get(key: Buffer): Buffer | undefined {
-    return readValue(this.#lmdb, key, undefined);
+  get(key: Buffer, transaction?: Transaction): Buffer | undefined {
+    const value = reading(() => this.#lmdb.get(key, transaction && { transaction }));
+    return value && ownBuffer(value);
   }
 
-  range(from: Buffer, to: Buffer, limit: RangeLimit): StoreEntry[] {
-    return readRange(this.#lmdb, { from, to, limit }, undefined);
+  range(from: Buffer, to: Buffer, limit: RangeLimit, transaction?: Transaction): StoreEntry[] {
+    const bounds = { start: from, end: to, limit: limit.entries };
+    const options = transaction === undefined ? bounds : { ...bounds, transaction };
+    return reading(() => {
+      const entries: StoreEntry[] = [];
+      let bytes = 0;
+      for (const { key, value } of this.#lmdb.getRange(options)) {
+        entries.push({ key: ownBuffer(key), value: ownBuffer(value) });
+        bytes += value.length;
+        if (bytes >= limit.bytes) break;
+      }
+      return entries;
+    });
   }
 
   /** Committed and flushed are one moment here: LMDB syncs before it commits. */
@@ -64,9 +77,11 @@ export class LmdbStore implements StoreMap {
 
   snapshot(): StoreView {
     const transaction = this.#begin();
-    const view = new LmdbView(this.#lmdb, transaction, (closed) => this.#views.delete(closed));
-    this.#views.add(view);
-    return view;
+    const reader: StoreReader = {
+      get: (key) => this.get(key, transaction),
+      range: (from, to, limit) => this.range(from, to, limit, transaction),
+    };
+    return trackedView(this.#views, reader, () => transaction.done());
   }
 
   async close(): Promise<void> {
@@ -149,74 +164,6 @@ function putAll(lmdb: Lmdb, changes: readonly Change[]): void {
   }
 }
 
-class LmdbView implements StoreView {
-  readonly #lmdb: Lmdb;
-  readonly #onClosed: (view: LmdbView) => void;
-  #transaction: Transaction | undefined;
-
-  constructor(lmdb: Lmdb, transaction: Transaction, onClosed: (view: LmdbView) => void) {
-    this.#lmdb = lmdb;
-    this.#transaction = transaction;
-    this.#onClosed = onClosed;
-  }
-
-  get(key: Buffer): Buffer | undefined {
-    return readValue(this.#lmdb, key, this.#open());
-  }
-
-  range(from: Buffer, to: Buffer, limit: RangeLimit): StoreEntry[] {
-    return readRange(this.#lmdb, { from, to, limit }, this.#open());
-  }
-
-  close(): void {
-    this.#transaction?.done();
-    this.#transaction = undefined;
-    this.#onClosed(this);
-  }
-
-  #open(): Transaction {
-    if (this.#transaction === undefined) throw new Error('the view of the store was closed');
-    return this.#transaction;
-  }
-}
-
-interface Range {
-  readonly from: Buffer;
-  readonly to: Buffer;
-  readonly limit: RangeLimit;
-}
-
-function readValue(
-  lmdb: Lmdb,
-  key: Buffer,
-  transaction: Transaction | undefined,
-): Buffer | undefined {
-  return reading(() => {
-    const value = lmdb.get(key, transaction && { transaction });
-    return value && ownBuffer(value);
-  });
-}
-
-function readRange(
-  lmdb: Lmdb,
-  { from, to, limit }: Range,
-  transaction: Transaction | undefined,
-): StoreEntry[] {
-  const bounds = { start: from, end: to, limit: limit.entries };
-  return reading(() => {
-    const entries: StoreEntry[] = [];
-    let bytes = 0;
-    for (const { key, value } of lmdb.getRange(
-      transaction === undefined ? bounds : { ...bounds, transaction },
-    )) {
-      entries.push({ key: ownBuffer(key), value: ownBuffer(value) });
-      bytes += value.length;
-      if (bytes >= limit.bytes) break;
-    }
-    return entries;
-  });
-}
-
 /** Mostly the number comes as words. */
 const isPanic = (error: unknown): boolean =>
   codeOf(error) === MDB_PANIC || String(error).includes('MDB_PANIC');
@@ -243,5 +190,126 @@ async function reasonOf(error: unknown): Promise<unknown> {
     return await error.commitError;
   } catch (reason) {
     return reason;
+  }
+}
+
+/**
+ * What LMDB (data format 2, of a machine of this byte order) writes at the start of its first two pages. It checks none of it well: a
+ * file of other bytes, or one that was cut, would end the process by a signal. So it is looked at beforehand.
+ *
+ *     page 0 and 1  | … 24 bytes | u32 magic | u32 format | … 16 bytes | u32 page bytes | … 92 bytes | u64 last page |
+ */
+const MAGIC = 0xbeefc0de;
+const FORMAT = 2;
+const MAGIC_AT = 24;
+const FORMAT_AT = 28;
+const PAGE_BYTES_AT = 48;
+const LAST_PAGE_AT = 144;
+const META_BYTES = 152;
+const META_PAGES = 2;
+const PAGE_BYTES_MAX = 65_536;
+
+type Lmdb = RootDatabase<Buffer, Buffer>;
+
+/**
+ * Opens an LMDB file. Its settings keep LMDB's own promise, that a transaction is durable when it is committed: no
+ * `overlappingSync`, `noSync` or `useWritemap`. The map grows by itself.
+ */
+export async function openLmdb(file: string, { readOnly = false } = {}): Promise<Lmdb> {
+  await prepare(file);
+  return open<Buffer, Buffer>({
+    path: file,
+    noSubdir: true,
+    encoding: 'binary',
+    keyEncoder: KEYS,
+    encoder: VALUES,
+    maxDbs: 1,
+    overlappingSync: false,
+    eventTurnBatching: false,
+    readOnly,
+  });
+}
+
+/** What LMDB says of one tree. */
+interface TreeStats {
+  readonly treeBranchPageCount: number;
+  readonly treeLeafPageCount: number;
+  readonly overflowPages: number;
+}
+
+/** What LMDB says of a file: of the tree of its values, and in `free` of the tree of its free pages. */
+interface FileStats extends TreeStats {
+  readonly pageSize: number;
+  readonly lastPageNumber: number;
+  readonly free: TreeStats;
+}
+
+/** Bytes of pages that nothing is in: the next transactions use them, as soon as no view needs them any more. */
+function unusedBytes(lmdb: Lmdb): number {
+  const stats = lmdb.getStats() as FileStats;
+  const { pageSize, lastPageNumber, free } = stats;
+  const pages = lastPageNumber + 1 - META_PAGES - pagesOf(stats) - pagesOf(free);
+  return Math.max(pages, 0) * pageSize;
+}
+
+const pagesOf = ({ treeBranchPageCount, treeLeafPageCount, overflowPages }: TreeStats): number =>
+  treeBranchPageCount + treeLeafPageCount + overflowPages;
+
+/**
+ * LMDB reads into memory of its own; the copies that it makes of it take five times as long as these. It writes over the
+ * `length` of its memory, so that methods of `Buffer` are wrong about it.
+ */
+function copyOf(bytes: Uint8Array, start: number, end: number): Buffer {
+  const copy = Buffer.allocUnsafe(end - start);
+  copy.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start));
+  return copy;
+}
+
+const KEYS = {
+  writeKey: (key: Buffer, target: Buffer, start: number): number => {
+    target.set(key, start);
+    return start + key.length;
+  },
+  readKey: copyOf,
+};
+
+const VALUES = {
+  encode: (value: Buffer): Buffer => value,
+  decode: (bytes: Uint8Array): Buffer => copyOf(bytes, 0, bytes.length),
+};
+
+/** Throws `StoreCorrupt` unless the file is missing, or is one that LMDB can open. */
+async function prepare(file: string): Promise<void> {
+  const bytes = await sizeOf(file);
+  if (bytes === undefined) return;
+  const pages = Buffer.alloc(PAGE_BYTES_MAX + META_BYTES);
+  const handle = await fs.open(file, 'r');
+  try {
+    await handle.read(pages, 0, pages.length, 0);
+  } finally {
+    await handle.close();
+  }
+  const pageBytes = pages.readUInt32LE(PAGE_BYTES_AT);
+  const sound =
+    pageBytes <= PAGE_BYTES_MAX &&
+    [0, pageBytes].every(
+      (at) =>
+        pages.readUInt32LE(at + MAGIC_AT) === MAGIC &&
+        (pages.readUInt32LE(at + FORMAT_AT) & 0xffff) === FORMAT,
+    );
+  if (!sound) throw new StoreCorrupt(`${file} is no LMDB file of format ${FORMAT}`);
+  const lastPages = [0, pageBytes].map((at) => Number(pages.readBigUInt64LE(at + LAST_PAGE_AT)));
+  const wanted = (Math.max(...lastPages) + 1) * pageBytes;
+  // LMDB leaves out last pages that are free. When others are missing, reading zeros shows it.
+  if (Number.isSafeInteger(wanted) && bytes < wanted) await fs.truncate(file, wanted);
+}
+
+async function sizeOf(file: string): Promise<number | undefined> {
+  try {
+    const { size } = await fs.stat(file);
+    return size;
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return undefined;
+    throw error;
   }
 }

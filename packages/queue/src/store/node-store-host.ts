@@ -1,9 +1,9 @@
 import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { type LoggedCommands, NodeDisk } from '@rrmq/raft';
-import { openLmdb } from './node-lmdb-file.ts';
-import { LmdbStore } from './node-lmdb-store.ts';
+import { LogCorrupt, type LoggedCommands, NodeDisk, NotInLog } from '@rrmq/raft';
+import { EMPTY_REPORT, type StoreReport, walkStore } from '../verify/store-walk.ts';
+import { LmdbStore, openLmdb } from './node-lmdb-store.ts';
 import { PagedStore } from './paged-store.ts';
 import { StoreCorrupt } from './store-map.ts';
 import type { ReceivingStore, Store, StoreHost } from './store.ts';
@@ -47,11 +47,8 @@ export class NodeStoreHost implements StoreHost {
     const file = kept.replace(/\.mdb$/, '.receiving.mdb');
     await remove(kept);
     await remove(file);
-    const store = new PagedStore(new LmdbStore(file, await openLmdb(file)), {
-      log: undefined,
-      rest,
-      turn,
-    });
+    const map = new LmdbStore(file, await openLmdb(file));
+    const store = new PagedStore(map, { log: undefined, rest, turn });
     return {
       store,
       keep: async () => {
@@ -88,7 +85,32 @@ export class NodeStoreHost implements StoreHost {
   }
 }
 
-export function stateFile(directory: string, generation: number): string {
+/**
+ * Reads all of the store of a generation, which nobody may have open, and changes no record. `undefined` when there is
+ * no such file. What is wrong comes in the report.
+ */
+export async function verifyStore(
+  directory: string,
+  generation: number,
+  log?: LoggedCommands,
+): Promise<StoreReport | undefined> {
+  const file = stateFile(directory, generation);
+  if (!(await exists(file))) return undefined;
+  let store: PagedStore | undefined;
+  try {
+    const map = new LmdbStore(file, await openLmdb(file, { readOnly: true }));
+    store = new PagedStore(map, { log, rest, turn });
+    return await walkStore(store, turn);
+  } catch (error) {
+    const isDamage = [StoreCorrupt, LogCorrupt, NotInLog].some((kind) => error instanceof kind);
+    if (!isDamage || !(error instanceof Error)) throw error;
+    return { ...EMPTY_REPORT, problem: error.message };
+  } finally {
+    await store?.close();
+  }
+}
+
+function stateFile(directory: string, generation: number): string {
   return path.join(directory, `state-${generation}.mdb`);
 }
 

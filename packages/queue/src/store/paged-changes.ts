@@ -1,21 +1,19 @@
 import type { LoggedCommands } from '@rrmq/raft';
-import { BlockPositions } from './block-positions.ts';
 import { messageKey } from './keys.ts';
-import { MessageBlock, blockOf } from './message-block.ts';
-import { PAGED_BYTES_MAX, encodePage, messageLocationOf, pageKeyOf } from './message-page.ts';
-import { sealAlone } from './message-record.ts';
-import { MessageRun } from './message-run.ts';
-import { nameOf } from './page-cache.ts';
+import { BlockPositions, MessageBlock, blockOf } from './message-block.ts';
 import {
+  PAGED_BYTES_MAX,
+  Page,
   type PageRemainder,
-  checksumIn,
-  readPage,
-  readRemainder,
+  blockName,
+  encodePage,
+  messageLocationOf,
+  pageKeyOf,
   remainderChange,
-} from './page-remainder.ts';
-import { Records } from './records.ts';
+} from './message-page.ts';
+import { MessageRun, sealAlone } from './message-run.ts';
 import type { Arena } from './sealing.ts';
-import type { Change, RowChange, StoreEntry, StoreReader } from './store-map.ts';
+import type { Change, RowChange, StoreReader } from './store-map.ts';
 import type { AnyChange } from './store.ts';
 
 interface PagesOrigin {
@@ -47,22 +45,20 @@ export class PagedChanges {
     switch (change.kind) {
       case 'put': {
         const { run } = change;
-        const isLogged = this.#blockOf(place, blockOf(run.sequence)).put(run, this.#all);
+        const isLogged = this.#blockOf(place, blockOf(run.sequence)).put(run);
         if (isLogged && !this.logged.has(place)) this.logged.set(place, run);
         return;
       }
-      case 'move': {
-        const { from, through } = change;
-        return this.#blockOf(place, blockOf(from)).move(from, through, this.#all);
-      }
+      case 'move':
+        return this.#blockOf(place, blockOf(change.from)).move(change.from, change.through);
       case 'remove':
-        return this.#blockOf(place, change.start).remove(change.positions, this.#all);
+        return this.#blockOf(place, change.start).remove(change.positions);
       default:
         return change satisfies never;
     }
   }
 
-  /** Names of the pages that these changes may affect: see `nameOf`. */
+  /** Names of the pages that these changes may affect: see `blockName`. */
   get names(): readonly string[] {
     return [...this.#blocks.keys()];
   }
@@ -79,14 +75,14 @@ export class PagedChanges {
   /** The changes of pages and entries that all of it comes to. Called once, last. */
   finish(): { readonly entries: Change[]; readonly remainders: readonly RowChange[] } {
     const remainders: RowChange[] = [];
-    for (const block of this.#blocks.values()) block.finish(this.#all, remainders);
+    for (const block of this.#blocks.values()) block.finish(remainders);
     return { entries: this.#all, remainders };
   }
 
   #blockOf(place: number, start: number): BlockChange {
     if (this.#newest?.place === place && this.#newest.start === start) return this.#newest;
-    const name = nameOf({ place, start });
-    const block = this.#blocks.get(name) ?? new BlockChange(this.#origin, place, start);
+    const name = blockName({ place, start });
+    const block = this.#blocks.get(name) ?? new BlockChange(this.#origin, place, start, this.#all);
     this.#blocks.set(name, block);
     this.#newest = block;
     return block;
@@ -99,57 +95,53 @@ class BlockChange {
   readonly start: number;
   readonly #origin: PagesOrigin;
   /** The page as the store has it; `undefined`: there is none. */
-  readonly #stored: StoreEntry | undefined;
+  readonly #stored: Page | undefined;
+  /** Gets the page, and the changes of messages that lie alone. */
+  readonly #entries: Change[];
   /** What lies on the page, once that matters. */
   #page: MessageBlock | undefined;
   #isChanged = false;
   /** What is left of the page if it is not written again. */
   #remainder: PageRemainder | undefined;
 
-  constructor(origin: PagesOrigin, place: number, start: number) {
+  constructor(origin: PagesOrigin, place: number, start: number, entries: Change[]) {
     this.#origin = origin;
     this.place = place;
     this.start = start;
-    const key = pageKeyOf(this);
-    const value = origin.store.get(key);
-    this.#stored = value && { key, value };
+    this.#entries = entries;
+    this.#stored = Page.find(origin.store, this);
   }
 
-  /**
-   * Takes messages in; `others` gets the changes for those that are to lie alone. Returns whether their bodies stay in the
-   * log.
-   */
-  put(run: MessageRun, others: Change[]): boolean {
-    const { records } = run;
-    const stays = records.entry > 0 && this.#origin.log !== undefined && isSmall(run);
-    if (stays || !records.isLogged) this.#put(run);
-    else this.#putWhole(run, others);
+  /** Adds messages. Returns whether their bodies stay in the log. */
+  put(run: MessageRun): boolean {
+    const isSmall = run.within(run.sequence).storedBytes <= PAGED_BYTES_MAX;
+    const stays = run.entry > 0 && this.#origin.log !== undefined && isSmall;
+    if (stays || !run.isLogged) this.#put(run);
+    else this.#putWithBodies(run);
     return stays;
   }
 
-  /** Takes in the bodies of messages that are on the page already, as far as these bodies lie in the log. */
-  move(from: number, through: number, others: Change[]): void {
-    const meant = this.#read().runs.filter((run) => run.last >= from && run.sequence <= through);
-    for (const run of meant) {
-      if (!run.records.isLogged) continue;
+  /** Copies the bodies of these messages from the log. */
+  move(from: number, through: number): void {
+    const isMeant = (run: MessageRun) =>
+      run.isLogged && run.last >= from && run.sequence <= through;
+    for (const run of this.#read().runs.filter(isMeant)) {
       const part = run.within(from, through);
       this.#read().delete(part.sequence, part.last);
-      this.#putWhole(part, others);
+      this.#putWithBodies(part);
     }
   }
 
-  /** Takes messages in with their bodies. */
-  #putWhole({ sequence, records, first, count }: MessageRun, others: Change[]): void {
+  #putWithBodies(run: MessageRun): void {
     this.#isChanged = true;
-    const sizes = Array.from({ length: count }, (_, at) => records.valueBytesOf(first + at));
-    if (sizes.every((size) => size <= PAGED_BYTES_MAX)) {
-      this.#put(new MessageRun(sequence, records.whole(first, count)));
-      return;
+    const each = run.split();
+    if (each.every(({ valueBytes }) => valueBytes <= PAGED_BYTES_MAX)) {
+      return this.#put(MessageRun.of(run.sequence, run.value(), run.count));
     }
-    for (const [at, size] of sizes.entries()) {
-      const value = records.valueOf(first + at);
-      if (size <= PAGED_BYTES_MAX) this.#put(new MessageRun(sequence + at, Records.of(value)));
-      else others.push(sealAlone(this.place, sequence + at, value));
+    for (const one of each) {
+      const value = one.value();
+      if (!this.take(one.sequence, value))
+        this.#entries.push(sealAlone(this.place, one.sequence, value));
     }
   }
 
@@ -160,7 +152,7 @@ class BlockChange {
   take(sequence: number, value: Buffer | undefined): boolean {
     if (value !== undefined) {
       const isPaged = value.length <= PAGED_BYTES_MAX;
-      if (isPaged) this.#put(new MessageRun(sequence, Records.of(value)));
+      if (isPaged) this.#put(MessageRun.of(sequence, value));
       return isPaged;
     }
     if (this.#read().find(sequence) === undefined) return false;
@@ -169,43 +161,38 @@ class BlockChange {
     return true;
   }
 
-  /** Takes messages out; `others` gets the changes for those that lie alone. */
-  remove(positions: BlockPositions, others: Change[]): void {
+  remove(positions: BlockPositions): void {
     const { left, written, checksum } = this.#there();
     const stay = left.without(positions);
     for (const at of positions) {
       const sequence = this.start + at;
       if (left.has(at)) this.#page?.delete(sequence, sequence);
-      else others.push({ key: messageKey(this.place, sequence), value: undefined });
+      else this.#entries.push({ key: messageKey(this.place, sequence), value: undefined });
     }
     if (stay.count === 0) this.#page = new MessageBlock();
     this.#remainder = { left: stay, written, checksum };
     this.#isChanged ||= 2 * stay.count <= written;
   }
 
-  finish(changes: Change[], remainders: RowChange[]): void {
+  finish(remainders: RowChange[]): void {
     if (!this.#isChanged) {
       if (this.#remainder !== undefined) remainders.push(remainderChange(this, this.#remainder));
       return;
     }
     const { runs, isEmpty } = this.#read();
     const key = pageKeyOf(this);
-    if (!isEmpty) changes.push(encodePage({ key, start: this.start, runs }, this.#origin.arena));
-    else if (this.#stored !== undefined) changes.push({ key, value: undefined });
-    if (this.#storedRemainder() !== undefined) remainders.push(remainderChange(this, undefined));
+    if (!isEmpty) this.#entries.push(encodePage(this, runs, this.#origin.arena));
+    else if (this.#stored !== undefined) this.#entries.push({ key, value: undefined });
+    if (this.#stored?.remainder !== undefined) remainders.push(remainderChange(this, undefined));
   }
 
   /** Which messages are on the page. */
   #there(): PageRemainder {
-    const known = this.#isChanged ? undefined : (this.#remainder ?? this.#storedRemainder());
+    const known = this.#isChanged ? undefined : (this.#remainder ?? this.#stored?.remainder);
     if (known !== undefined) return known;
     const left = new BlockPositions();
     for (const { sequence, count } of this.#read().runs) left.addAll(sequence - this.start, count);
-    return { left, written: left.count, checksum: this.#stored ? checksumIn(this.#stored) : 0 };
-  }
-
-  #storedRemainder(): PageRemainder | undefined {
-    return this.#stored && readRemainder(this.#origin.store, this.#stored);
+    return { left, written: left.count, checksum: this.#stored?.checksum ?? 0 };
   }
 
   #put(run: MessageRun): void {
@@ -214,18 +201,7 @@ class BlockChange {
   }
 
   #read(): MessageBlock {
-    if (this.#page !== undefined) return this.#page;
-    const remainder = this.#remainder ?? this.#storedRemainder();
-    const runs = this.#stored && readPage(this.#stored, remainder, this.#origin.log);
-    this.#page = new MessageBlock(runs);
+    this.#page ??= new MessageBlock(this.#stored?.runs(this.#origin.log, this.#remainder?.left));
     return this.#page;
   }
-}
-
-/** Whether each of these messages may lie on a page. */
-function isSmall({ records, first, count }: MessageRun): boolean {
-  for (let place = first; place < first + count; place += 1) {
-    if (records.bytesOf(place, 1) > PAGED_BYTES_MAX) return false;
-  }
-  return true;
 }

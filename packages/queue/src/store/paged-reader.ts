@@ -1,137 +1,180 @@
 import type { LoggedCommands } from '@rrmq/raft';
-import { BLOCK_MESSAGES } from './block-positions.ts';
-import { KeyKind, messageKey } from './keys.ts';
-import { REFERENCES_KEY } from './log-references.ts';
-import { blockOf } from './message-block.ts';
-import { blockOfPage, isPageKey, messageLocationOf, pageKeyOf } from './message-page.ts';
-import type { MessageRun } from './message-run.ts';
-import { PageCache } from './page-cache.ts';
-import { storedPage } from './page-remainder.ts';
-import { asPaged, pagedRun } from './reading-runs.ts';
-import { type RangeLimit, type StoreEntry, type StoreReader, keyAfter } from './store-map.ts';
+import { Cache } from '../collections/cache.ts';
+import { REFERENCES_KEY } from './body-mover.ts';
+import { KeyKind, messageKey, parseKey } from './keys.ts';
+import { BLOCK_MESSAGES, MessageBlock, blockOf } from './message-block.ts';
+import {
+  type MessageLocation,
+  Page,
+  blockName,
+  isPageKey,
+  messageLocationOf,
+  pageKeyOf,
+} from './message-page.ts';
+import { MessageRun, pagedValueIn } from './message-run.ts';
+import {
+  type RangeLimit,
+  type StoreEntry,
+  type StoreReader,
+  keyAfter,
+  portionsOf,
+} from './store-map.ts';
+import type { MessageRange } from './store.ts';
 
-/** Shows the messages of pages as entries of their own. */
+/** The pages of about 100,000 messages stay in memory: messages with keys do not leave in the order in which they came. */
+const CACHED_BYTES_MAX = 8_388_608;
+
+/** What `runs` reads at once: more saves nothing. */
+const PORTION = { entries: 9, bytes: 65_536 };
+
+/** Reads messages wherever they lie, on pages or alone, and shows each as an entry of its own. */
 export class PagedReader implements StoreReader {
   readonly #inner: StoreReader;
   readonly #log: LoggedCommands | undefined;
-  readonly #pages: PageCache;
+  readonly #pages = new Cache<string, Page>(CACHED_BYTES_MAX, ({ value }) => value.length);
+  /** The page that was asked last. When it is asked again, it is parsed as a whole. */
+  #last: { readonly page: Page; messages: MessageBlock | undefined } | undefined;
 
   constructor(inner: StoreReader, log: LoggedCommands | undefined) {
     this.#inner = inner;
     this.#log = log;
-    this.#pages = new PageCache(inner, log);
+  }
+
+  get(key: Buffer): Buffer | undefined {
+    const location = messageLocationOf(key);
+    return (location && this.#findOnPage(location)?.value()) ?? this.#inner.get(key);
   }
 
   message(place: number, sequence: number): MessageRun | undefined {
     const start = blockOf(sequence);
-    const run = this.#pages.find({ place, start, at: sequence - start });
-    if (run !== undefined) return asPaged(place, run.within(sequence, sequence));
+    const run = this.#findOnPage({ place, start, at: sequence - start });
+    if (run !== undefined) return runOf({ place, run });
     const key = messageKey(place, sequence);
     const value = this.#inner.get(key);
-    return value && pagedRun(sequence, { key, value });
+    return value && runOf({ key, value });
   }
 
-  get(key: Buffer): Buffer | undefined {
-    const lies = messageLocationOf(key);
-    if (lies === undefined) return this.#inner.get(key);
-    const run = this.#pages.find(lies);
-    return run === undefined ? this.#inner.get(key) : run.valueOf(lies.start + lies.at);
-  }
-
-  /** These pages of the store have changed: see `nameOf`. */
+  /** These pages have changed: see `blockName`. */
   forget(names: Iterable<string>): void {
-    this.#pages.forget(names);
+    for (const name of names) this.#pages.delete(name);
+  }
+
+  /** See `Store.runs`. */
+  runs({ place, from, through }: MessageRange): MessageRun[] {
+    const [start, end] = [messageKey(place, blockOf(from)), messageKey(place, through + 1)];
+    for (const found of this.#scan(start, end, PORTION)) {
+      const runs = found
+        .filter((item) =>
+          'run' in item
+            ? item.run.last >= from && item.run.sequence <= through
+            : parseKey(item.key).sequence >= from,
+        )
+        .map((item) => runOf(item).within(from, through));
+      if (runs.length > 0) return runs;
+    }
+    return [];
   }
 
   /** May end early, but not before the first entry. */
   range(from: Buffer, through: Buffer, limit: RangeLimit): StoreEntry[] {
-    const to = Buffer.compare(through, REFERENCES_KEY) > 0 ? REFERENCES_KEY : through;
-    const hasMessages =
-      Buffer.compare(from, MESSAGES.end) < 0 && Buffer.compare(to, MESSAGES.start) > 0;
+    const to = through.compare(REFERENCES_KEY) > 0 ? REFERENCES_KEY : through;
+    const hasMessages = from.compare(MESSAGES.end) < 0 && to.compare(MESSAGES.start) > 0;
     if (!hasMessages) return this.#inner.range(from, to, limit);
-    const found = new Found({ store: this.#inner, from, to, limit, log: this.#log });
-    const end = isPageKey(to) ? keyAfter(to) : to;
-    let next = startOf(from);
-    // One page more: only what comes behind a page tells that all of it may be shown.
-    let entries = Math.ceil(limit.entries / BLOCK_MESSAGES) + 1;
-    for (;;) {
-      const portion = this.#inner.range(next, end, { entries, bytes: limit.bytes });
-      for (const entry of portion) found.add(entry);
-      const last = portion.at(-1);
-      if (last === undefined) return found.withRest();
-      if (found.isEnough) return found.entries;
-      next = keyAfter(last.key);
-      entries = limit.entries;
+    const portion = { ...limit, entries: Math.ceil(limit.entries / BLOCK_MESSAGES) + 1 };
+    const entries: StoreEntry[] = [];
+    let bytes = 0;
+    for (const found of this.#scan(startOf(from), isPageKey(to) ? keyAfter(to) : to, portion)) {
+      for (const entry of entriesOf(found)) {
+        if (entries.length === 0 && entry.key.compare(from) < 0) continue;
+        if (entry.key.compare(to) >= 0) return entries;
+        entries.push(entry);
+        bytes += entry instanceof PagedEntry ? entry.run.valueBytes : entry.value.length;
+        if (entries.length >= limit.entries || bytes >= limit.bytes) return entries;
+      }
+      // Pages may be nearly empty: to fill the range could take a thousand of them.
+      if (entries.length > 0 && found.some((item) => 'run' in item)) break;
     }
+    return entries;
+  }
+
+  /**
+   * What lies in a range, in order, portion by portion. The runs of a page wait for the next entry, as messages that lie
+   * alone may belong between them.
+   */
+  *#scan(from: Buffer, to: Buffer, portion: RangeLimit): Generator<Item[]> {
+    let unread: StoreEntry | undefined;
+    let waiting: PagedRun[] = [];
+    const runsBefore = (alone?: MessageLocation): PagedRun[] => {
+      if (unread !== undefined) {
+        const page = new Page(this.#inner, unread);
+        waiting = page.runs(this.#log).map((run) => ({ place: page.block.place, run }));
+        unread = undefined;
+      }
+      const end = alone && alone.place === waiting[0]?.place ? alone.start + alone.at : Infinity;
+      return waiting.splice(0, waiting.findLastIndex(({ run }) => run.sequence < end) + 1);
+    };
+    for (const entries of portionsOf(this.#inner, from, to, portion)) {
+      const found: Item[] = [];
+      for (const entry of entries) {
+        found.push(...runsBefore(messageLocationOf(entry.key)));
+        if (isPageKey(entry.key)) unread = entry;
+        else found.push(entry);
+      }
+      yield found;
+    }
+    yield runsBefore();
+  }
+
+  #findOnPage(location: MessageLocation): MessageRun | undefined {
+    const { start, at } = location;
+    const name = blockName(location);
+    const cached = this.#pages.get(name);
+    const page = cached ?? Page.find(this.#inner, location);
+    if (page === undefined) return undefined;
+    if (cached === undefined) this.#pages.set(name, page);
+    if (this.#last?.page === page) {
+      this.#last.messages ??= new MessageBlock(page.runs(this.#log));
+      return this.#last.messages.find(start + at)?.within(start + at);
+    }
+    this.#last = { page, messages: undefined };
+    return page.message(this.#log, at);
   }
 }
 
-interface Finding {
-  readonly store: StoreReader;
-  readonly from: Buffer;
-  readonly to: Buffer;
-  readonly limit: RangeLimit;
-  readonly log: LoggedCommands | undefined;
+interface PagedRun {
+  readonly place: number;
+  readonly run: MessageRun;
 }
 
-/** The entries of a range, as they are found: messages of pages among those that are alone. */
-class Found {
-  readonly entries: StoreEntry[] = [];
-  readonly #finding: Finding;
-  #bytes = 0;
-  /** The last page, and how much of it was shown: what is alone may come between its messages. */
-  #page: readonly PagedEntry[] = [];
-  #shown = 0;
-  #hasPages = false;
+type Item = PagedRun | StoreEntry;
 
-  constructor(finding: Finding) {
-    this.#finding = finding;
+/** A run that can be read: a message with a checksum of its own is checked first. */
+function runOf(item: Item): MessageRun {
+  if (!('run' in item)) return MessageRun.of(parseKey(item.key).sequence, pagedValueIn(item));
+  const { place, run } = item;
+  if (!run.isSealed) return run;
+  return runOf({ key: messageKey(place, run.sequence), value: Buffer.from(run.value()) });
+}
+
+function* entriesOf(items: readonly Item[]): Generator<StoreEntry> {
+  for (const item of items) {
+    if ('run' in item) for (const run of item.run.split()) yield new PagedEntry(item.place, run);
+    else yield item;
+  }
+}
+
+/** A message of a page as an entry. Its body is read only when the value is asked for. */
+class PagedEntry implements StoreEntry {
+  readonly key: Buffer;
+  readonly run: MessageRun;
+
+  constructor(place: number, run: MessageRun) {
+    this.key = messageKey(place, run.sequence);
+    this.run = run;
   }
 
-  /** It is full, or there is something, and more would cost another read of pages. */
-  get isEnough(): boolean {
-    return this.#isFull() || (this.#hasPages && this.entries.length > 0);
-  }
-
-  #isFull(): boolean {
-    const { entries, bytes } = this.#finding.limit;
-    const { length } = this.entries;
-    return length >= entries || (length > 0 && this.#bytes >= bytes);
-  }
-
-  /** An entry as it lies in the store, each behind the one before. */
-  add(entry: StoreEntry): void {
-    const { key } = entry;
-    this.#showPaged(key);
-    if (!isPageKey(key)) return this.#show(entry, entry.value.length);
-    this.#hasPages = true;
-    const { store, log } = this.#finding;
-    this.#page = entriesOf(blockOfPage(key).place, storedPage(store, entry, log));
-    this.#shown = 0;
-  }
-
-  /** Nothing comes any more. */
-  withRest(): StoreEntry[] {
-    this.#showPaged(undefined);
-    return this.entries;
-  }
-
-  /** Shows the messages of the last page that come before this key. */
-  #showPaged(end: Buffer | undefined): void {
-    for (; this.#shown < this.#page.length; this.#shown += 1) {
-      const next = this.#page[this.#shown];
-      if (next === undefined || (end !== undefined && Buffer.compare(next.key, end) > 0)) return;
-      this.#show(next, next.bytes);
-    }
-  }
-
-  #show(entry: StoreEntry, bytes: number): void {
-    const { from, to } = this.#finding;
-    // Keys rise: behind one that was within, none is before the range.
-    const isBefore = this.entries.length === 0 && Buffer.compare(entry.key, from) < 0;
-    if (this.#isFull() || isBefore || Buffer.compare(entry.key, to) >= 0) return;
-    this.entries.push(entry);
-    this.#bytes += bytes;
+  get value(): Buffer {
+    return this.run.value();
   }
 }
 
@@ -144,38 +187,4 @@ function startOf(from: Buffer): Buffer {
   if (lies === undefined) return from;
   const start = pageKeyOf(lies);
   return Buffer.compare(start, from) < 0 ? start : from;
-}
-
-/** A message on a page as an entry of its own. Its value is made for those who ask. */
-class PagedEntry implements StoreEntry {
-  readonly key: Buffer;
-  readonly #run: MessageRun;
-  readonly #sequence: number;
-
-  constructor(key: Buffer, run: MessageRun, sequence: number) {
-    this.key = key;
-    this.#run = run;
-    this.#sequence = sequence;
-  }
-
-  get value(): Buffer {
-    return this.#run.valueOf(this.#sequence);
-  }
-
-  /** Size of the value, in bytes. */
-  get bytes(): number {
-    const { records, first, sequence } = this.#run;
-    return records.valueBytesOf(first + this.#sequence - sequence);
-  }
-}
-
-/** An entry for each message of a page. */
-function entriesOf(place: number, runs: readonly MessageRun[]): PagedEntry[] {
-  const entries: PagedEntry[] = [];
-  for (const run of runs) {
-    for (let { sequence } = run; sequence <= run.last; sequence += 1) {
-      entries.push(new PagedEntry(messageKey(place, sequence), run, sequence));
-    }
-  }
-  return entries;
 }

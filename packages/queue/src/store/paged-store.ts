@@ -1,11 +1,16 @@
-import type { CommandPart, LogIndex, LoggedCommands } from '@rrmq/raft';
-import { type Batch, BodyMover } from './body-mover.ts';
-import { JournaledMap } from './journaled-map.ts';
-import { LogReferences, type Reference, referenceChange } from './log-references.ts';
+import type { LogIndex, LoggedCommands } from '@rrmq/raft';
+import { Cache } from '../collections/cache.ts';
+import {
+  type Batch,
+  BodyMover,
+  LogReferences,
+  type Reference,
+  referenceChange,
+} from './body-mover.ts';
 import type { MessageRun } from './message-run.ts';
 import { PagedChanges } from './paged-changes.ts';
 import { PagedReader } from './paged-reader.ts';
-import { readRuns } from './reading-runs.ts';
+import { type Overlay, RowJournal } from './row-journal.ts';
 import { Arena } from './sealing.ts';
 import type {
   RangeLimit,
@@ -22,12 +27,13 @@ import type { AnyChange, MessageRange, Store } from './store.ts';
  * A store that keeps small messages in pages (`message-page.ts`) on another one. Nobody above knows of them: it reads and
  * writes one message as one entry. A tree of 64 times fewer entries is written in a third of the time, and messages that
  * are read one behind the other are read together. The value of a message may be written again, but not changed: it would
- * be kept twice. Bodies stay in the log as long as that has them (`records.ts`): nobody above sees that either, but
+ * be kept twice. Bodies stay in the log as long as that has them (`message-run.ts`): nobody above sees that either, but
  * for the time that it takes to read them.
  */
 export class PagedStore implements Store {
   readonly #map: StoreMap;
-  readonly #inner: JournaledMap;
+  readonly #journal: RowJournal;
+  readonly #inner: Overlay;
   readonly #turn: () => Promise<void>;
   readonly #log: LoggedCommands | undefined;
   readonly #reader: PagedReader;
@@ -42,11 +48,12 @@ export class PagedStore implements Store {
 
   constructor(map: StoreMap, options: PagedOptions) {
     const { log, rest, turn, keptBytesMax = KEPT_BYTES_MAX, changesMax } = options;
-    const inner = new JournaledMap(map, { turn, changesMax });
+    this.#journal = new RowJournal(map, turn, changesMax);
+    const inner = this.#journal.overlay;
     this.#map = map;
     this.#inner = inner;
     this.#turn = turn;
-    this.#log = log && new KeptCommands(log, keptBytesMax);
+    this.#log = log && cached(log, keptBytesMax);
     this.#reader = new PagedReader(inner, this.#log);
     const references = new LogReferences(inner);
     this.#references = references;
@@ -93,7 +100,7 @@ export class PagedStore implements Store {
   }
 
   runs(range: MessageRange): MessageRun[] {
-    return readRuns(this.#inner, range, this.#log);
+    return this.#reader.runs(range);
   }
 
   message(place: number, sequence: number): MessageRun | undefined {
@@ -101,8 +108,8 @@ export class PagedStore implements Store {
   }
 
   snapshot(): StoreView {
-    const view = this.#inner.snapshot();
-    const reader = new PagedReader(view, this.#log);
+    const view = this.#map.snapshot();
+    const reader = new PagedReader(this.#journal.overlayOn(view), this.#log);
     return {
       get: (key) => reader.get(key),
       range: (from, to, limit) => reader.range(from, to, limit),
@@ -141,11 +148,11 @@ export class PagedStore implements Store {
     }
     const { entries, remainders } = pages.finish();
     const noted = new Map(references);
-    for (const [place, { sequence, records }] of pages.logged) {
-      if (!this.#references.has(place)) noted.set(place, { sequence, entry: records.entry });
+    for (const [place, { sequence, entry }] of pages.logged) {
+      if (!this.#references.has(place)) noted.set(place, { sequence, entry });
     }
     for (const [place, reference] of noted) entries.push(referenceChange(place, reference));
-    const levels = await this.#inner.write(entries, chained(remainders, rows), arena);
+    const levels = await this.#journal.write(entries, chained(remainders, rows), arena);
     const { names } = pages;
     const forget = (): void => this.#reader.forget(names);
     forget();
@@ -175,7 +182,7 @@ interface PagedOptions {
   readonly rest: () => Promise<void>;
   /** Resolves after other work of this process had a turn. */
   readonly turn: () => Promise<void>;
-  /** See `JournaledOptions`. */
+  /** Rows leave the journal once it has so many changes. */
   readonly changesMax?: number;
   /** Bytes of the log's commands that are kept in memory; the last command is kept in any case. Default 4 MiB. */
   readonly keptBytesMax?: number;
@@ -203,44 +210,20 @@ function levelsOf(levels: Promise<WriteLevels>): WriteLevels {
 const KEPT_BYTES_MAX = 4_194_304;
 
 /**
- * Keeps the commands that were read last: messages that came together are mostly asked for one behind the other. Of a
- * command that is wanted for a part of it, and not again at once, only that part is read.
+ * Keeps the commands that were read last, as messages that came together are mostly asked for in turn. When only a part of a
+ * command is wanted, and not twice in a row, only that part is read.
  */
-class KeptCommands implements LoggedCommands {
-  readonly #log: LoggedCommands;
-  readonly #bytesMax: number;
-  /** Commands by index, from the one that was asked for least recently on. */
-  readonly #kept = new Map<LogIndex, Buffer>();
-  #bytes = 0;
-  #last: LogIndex | undefined;
-
-  constructor(log: LoggedCommands, bytesMax: number) {
-    this.#log = log;
-    this.#bytesMax = bytesMax;
-  }
-
-  read(index: LogIndex, part?: CommandPart): Buffer {
-    const isNext = this.#last === index;
-    this.#last = index;
-    const known = this.#kept.get(index);
-    if (part !== undefined && known === undefined && !isNext) return this.#log.read(index, part);
-    const command = known ?? this.#read(index);
-    if (known !== undefined) {
-      this.#kept.delete(index);
-      this.#kept.set(index, known);
-    }
-    return part === undefined ? command : command.subarray(part.from, part.to);
-  }
-
-  #read(index: LogIndex): Buffer {
-    const command = this.#log.read(index);
-    this.#kept.set(index, command);
-    this.#bytes += command.length;
-    for (const [oldest, { length }] of this.#kept) {
-      if (this.#bytes <= this.#bytesMax || oldest === index) break;
-      this.#kept.delete(oldest);
-      this.#bytes -= length;
-    }
-    return command;
-  }
+function cached(log: LoggedCommands, bytesMax: number): LoggedCommands {
+  const commands = new Cache<LogIndex, Buffer>(bytesMax, ({ length }) => length);
+  let last: LogIndex | undefined;
+  return {
+    read(index, part) {
+      const known = commands.get(index);
+      const isRepeated = last === index;
+      last = index;
+      if (part !== undefined && known === undefined && !isRepeated) return log.read(index, part);
+      const command = known && isRepeated ? known : commands.set(index, known ?? log.read(index));
+      return part === undefined ? command : command.subarray(part.from, part.to);
+    },
+  };
 }

@@ -60,6 +60,8 @@ const ROW_VERSION = 1;
 const ROW_VERSIONS = [ROW_VERSION];
 
 /** The change that puts a row, or removes it. */
+export function sealRow(key: string, held: Buffer, arena?: Arena): StoreEntry;
+export function sealRow(key: string, held: Buffer | undefined, arena?: Arena): Change;
 export function sealRow(key: string, held: Buffer | undefined, arena?: Arena): Change {
   const keyBytes = arena?.take(key.length) ?? Buffer.allocUnsafe(key.length);
   keyBytes.write(key, 'latin1');

@@ -118,3 +118,26 @@ export function* entriesIn(
 export function keyAfter(key: Buffer): Buffer {
   return Buffer.concat([key, Buffer.alloc(1)]);
 }
+
+/** A view that reads from `reader` until it is closed. It is among `open` for so long. */
+export function trackedView(
+  open: Set<StoreView>,
+  reader: StoreReader,
+  release?: () => void,
+): StoreView {
+  let current: StoreReader | undefined = reader;
+  const opened = (): StoreReader => {
+    if (current === undefined) throw new Error('the view of the store was closed');
+    return current;
+  };
+  const view: StoreView = {
+    get: (key) => opened().get(key),
+    range: (from, to, limit) => opened().range(from, to, limit),
+    close() {
+      current = undefined;
+      if (open.delete(view)) release?.();
+    },
+  };
+  open.add(view);
+  return view;
+}

@@ -1,5 +1,5 @@
 import type { LoggedCommands } from '@rrmq/raft';
-import type { BlockPositions } from './block-positions.ts';
+import type { BlockPositions } from './message-block.ts';
 import type { MessageRun } from './message-run.ts';
 import type { Change, RowChange, RowReader, StoreMap, WriteLevels } from './store-map.ts';
 

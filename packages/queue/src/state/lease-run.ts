@@ -1,26 +1,23 @@
 import type { MessageMeta } from '../message/message.ts';
 import { DELIVERED_ONCE, type DeliveryHistory } from './delivery-history.ts';
-import { SortedList } from './sorted-list.ts';
 
-/** What the leases have in common that one command grants. */
+/** What the leases that one command grants have in common. */
 export interface Grant {
   readonly place: number;
-  /** When the leases end; this and what follows is as in `Lease`. */
+  /** When the lease ends by `leaseTime`, unless the group was without a leader since: see `leaseEnd`. */
   readonly deadline: number;
+  /** What the lease was granted for. */
   readonly lengthMs: number;
+  /** `QueueState.gapMs` when the lease was granted. */
   readonly gapMsBefore: number;
 }
 
-/**
- * Messages without key, dedup id and time to live, which are delivered for the first time; their sequences follow each
- * other.
- */
-export interface PlainRun {
-  /** Sequence of the first message. */
+/** A message that is leased. */
+export interface Lease extends Grant {
   readonly sequence: number;
-  readonly priority: number;
-  /** Bytes of each body. */
-  readonly sizes: readonly number[];
+  readonly meta: MessageMeta;
+  /** The delivery that is leased is the last one. */
+  readonly history: DeliveryHistory;
 }
 
 const OVER = -1;
@@ -45,7 +42,7 @@ export class LeaseRun {
   /** Sequences of the rows that the store has of it, or is about to have. */
   rows: readonly number[] = [];
 
-  constructor(grant: Grant, { sequence, priority, sizes }: PlainRun) {
+  constructor(grant: Grant, sequence: number, priority: number, sizes: readonly number[]) {
     this.grant = grant;
     this.sequence = sequence;
     this.priority = priority;
@@ -71,7 +68,7 @@ export class LeaseRun {
   }
 
   /** Adds the leases if they go on where this ends. */
-  take(grant: Grant, { sequence, priority, sizes }: PlainRun): boolean {
+  take(grant: Grant, sequence: number, priority: number, sizes: readonly number[]): boolean {
     if (grant !== this.grant || sequence !== this.last + 1 || priority !== this.priority)
       return false;
     for (const size of sizes) this.#bytes.push(size);
@@ -145,73 +142,4 @@ interface LeasePart {
   /** Sequence of the first message. */
   readonly sequence: number;
   count: number;
-}
-
-/** The runs of a topic. */
-export class LeaseRuns {
-  /** In the order of their sequences: none begins before another one ends. */
-  readonly #order = new SortedList<LeaseRun, Pick<LeaseRun, 'last'>>((a, b) => a.last - b.last);
-  /** The run that was found last: most often the next message is in the same. */
-  #found: LeaseRun | undefined;
-  #newest: LeaseRun | undefined;
-  /** Number of leases in all runs. */
-  size = 0;
-
-  /** The run that holds the lease of a message. */
-  find(sequence: number): LeaseRun | undefined {
-    if (this.size === 0) return undefined;
-    if (this.#found?.holds(sequence) === true) return this.#found;
-    const next = this.#order.after({ last: sequence - 1 });
-    this.#found = next?.holds(sequence) === true ? next : undefined;
-    return this.#found;
-  }
-
-  /** Adds leases. Returns the run that begins with them, if one does. */
-  add(grant: Grant, run: PlainRun): LeaseRun | undefined {
-    this.size += run.sizes.length;
-    if (this.#newest?.take(grant, run) === true) return undefined;
-    this.#newest = new LeaseRun(grant, run);
-    this.#order.add(this.#newest);
-    return this.#newest;
-  }
-
-  /** Adds a run that the store holds. */
-  load(run: LeaseRun): void {
-    this.size += run.held;
-    this.#order.add(run);
-  }
-
-  /** Ends leases of this run: see `LeaseRun.end`. */
-  end(run: LeaseRun, sequence: number, count: number): number[] {
-    this.size -= count;
-    return run.end(sequence, count);
-  }
-
-  /** Forgets a run, with all that it holds. */
-  remove(run: LeaseRun): void {
-    this.size -= run.held;
-    this.#order.delete(run);
-    if (this.#newest === run) this.#newest = undefined;
-    if (this.#found === run) this.#found = undefined;
-  }
-
-  /** All runs there are now: they may be removed meanwhile. */
-  list(): LeaseRun[] {
-    return [...this.#order];
-  }
-}
-
-/** A message that is leased. */
-export interface Lease {
-  readonly place: number;
-  readonly sequence: number;
-  readonly meta: MessageMeta;
-  /** The delivery that is leased is the last one. */
-  readonly history: DeliveryHistory;
-  /** When the lease ends, unless the group was without a leader since (`leaseEnd`), by the time of leases (`clocks.ts`). */
-  readonly deadline: number;
-  /** What the lease was granted for, in ms. */
-  readonly lengthMs: number;
-  /** Time without a leader before the lease was granted: see `QueueState.gapMs`. */
-  readonly gapMsBefore: number;
 }

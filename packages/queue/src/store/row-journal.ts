@@ -1,0 +1,342 @@
+import { SortedList, byCodeUnits } from '../collections/sorted-list.ts';
+import { PLACE_KEY_BYTES, RowKind, placeKey, readU64 } from './keys.ts';
+import { PAGE_REMAINDER_KIND } from './message-page.ts';
+import { type Arena, begin, ensureComplete, openRow, openValue, seal, sealRow } from './sealing.ts';
+import {
+  type Change,
+  type RangeLimit,
+  type Row,
+  type RowChange,
+  type RowReader,
+  type StoreEntry,
+  type StoreMap,
+  type StoreReader,
+  type WriteLevels,
+  entriesIn,
+} from './store-map.ts';
+
+/**
+ * The journal's entries stand behind all keys of the state, and readers do not see them:
+ *
+ *     key       | u8 241 | u64 number |                 each entry has the next number
+ *     value     | u8 version = 1 | changes | u32 crc32 |
+ *     change    | u16 bytes of the key | u32 1 + bytes of what the row holds; 0: it is deleted | key | what it holds |
+ */
+const KEY_KIND = 241;
+const VERSION = 1;
+const CHANGE_HEADER_BYTES = 6;
+
+/** An entry is full with so many bytes: a few hundred changes. */
+const ENTRY_BYTES = 32_768;
+
+/** Small rows whose keys are scattered, or that live briefly. */
+const JOURNALED = new Set<number | undefined>([
+  RowKind.fresh,
+  RowKind.returned,
+  RowKind.delayed,
+  RowKind.lease,
+  RowKind.key,
+  RowKind.keyed,
+  RowKind.turn,
+  RowKind.dedup,
+  RowKind.due,
+  RowKind.requestOrder,
+  RowKind.dueByClock,
+  PAGE_REMAINDER_KIND,
+]);
+
+/** The journal has twice as many at most: some 15 MiB of memory, and a quarter of a second at a start. */
+const CHANGES_MAX = 65_536;
+
+/** Changes between two turns of others: 2 ms or so. */
+const TURN_CHANGES = 1024;
+
+/**
+ * Collects changes of small scattered rows before they go under their own keys, where each alone would cost a page or two,
+ * thirty times its message. Until then they are in memory, and in a journal that the same transactions write.
+ *
+ * When there are many, each write moves some, in key order, so that one written page takes several. After such a *round*
+ * over all keys, the entries that the journal had at its start are dropped.
+ */
+export class RowJournal {
+  /** The store as readers see it. */
+  readonly overlay: Overlay;
+  readonly #map: StoreMap;
+  readonly #turn: () => Promise<void>;
+  readonly #changesMax: number;
+  /** In ascending order. */
+  #entries: EntrySize[] = [];
+  #next = 1;
+  /** Changes in all entries. */
+  #changes = 0;
+  #round: Round | undefined;
+  /** What the write under way adds. */
+  #adding: Adding | undefined;
+  #steps = 0;
+
+  constructor(map: StoreMap, turn: () => Promise<void>, changesMax = CHANGES_MAX) {
+    this.#map = map;
+    this.#turn = turn;
+    this.#changesMax = changesMax;
+    this.overlay = new Overlay(map);
+    for (const entry of entriesIn(map, placeKey(KEY_KIND, 0), Buffer.of(KEY_KIND + 1))) {
+      const rows = readEntry(entry);
+      for (const row of rows) this.overlay.set(row);
+      this.#added({ number: readU64(entry.key, 1), count: rows.length });
+    }
+  }
+
+  /** One at a time: `flushed` is over before the next one begins. `arena` holds what is made of the changes. */
+  async write(
+    changes: readonly Change[],
+    rows: Iterable<RowChange>,
+    arena: Arena,
+  ): Promise<WriteLevels> {
+    const all: Change[] = [];
+    const adding = new Adding(this.#next, all);
+    this.#steps = 0;
+    for (const change of changes) {
+      const { key, value } = change;
+      // The journal may still hold an older change of the row, which would win at the next start.
+      if (this.#changes === 0 || !JOURNALED.has(key[0])) all.push(change);
+      else adding.add({ key: key.toString('latin1'), held: value && openRow(key, value) });
+    }
+    for (const row of rows) {
+      if (JOURNALED.has(row.key.charCodeAt(0))) adding.add(row);
+      else all.push(sealRow(row.key, row.held, arena));
+      if (this.#mustYield()) await this.#turn();
+    }
+    adding.endEntry();
+    const move = this.#nextMove(adding.rows.length);
+    for (const key of move?.keys ?? []) {
+      all.push(sealRow(key, this.overlay.row(key), arena));
+      if (this.#mustYield()) await this.#turn();
+    }
+    for (const { number } of move?.dropped ?? [])
+      all.push({ key: placeKey(KEY_KIND, number), value: undefined });
+    this.#adding = adding;
+    const { committed, flushed } = this.#map.write(all);
+    const finished = this.#finish(flushed, adding, move);
+    finished.catch(() => undefined);
+    return { committed, flushed: finished };
+  }
+
+  /** The rows as they are in a view of the map that was opened just now. */
+  overlayOn(view: StoreReader): Overlay {
+    const overlay = this.overlay.copyOn(view);
+    // The transaction may be committed before this thread hears of it.
+    if (this.#adding !== undefined && view.get(placeKey(KEY_KIND, this.#next)) !== undefined) {
+      for (const row of this.#adding.rows) overlay.set(row);
+    }
+    return overlay;
+  }
+
+  async #finish(flushed: Promise<void>, adding: Adding, move: Move | undefined): Promise<void> {
+    try {
+      await flushed;
+      this.#steps = 0;
+      for (const key of move?.keys ?? []) {
+        this.overlay.forget(key);
+        if (this.#mustYield()) await this.#turn();
+      }
+      for (const row of adding.rows) {
+        this.overlay.set(row);
+        if (this.#mustYield()) await this.#turn();
+      }
+    } finally {
+      this.#adding = undefined;
+    }
+    for (const entry of adding.entries) this.#added(entry);
+    if (move === undefined) return;
+    this.#round = move.round;
+    for (const { count } of this.#entries.splice(0, move.dropped.length)) this.#changes -= count;
+  }
+
+  /** As many rows as are added, and some more: a round ends before the journal has twice `changesMax`. */
+  #nextMove(added: number): Move | undefined {
+    if (this.#round === undefined && this.#changes < this.#changesMax) return undefined;
+    // A process that ended before its rounds did leaves a larger journal, which shrinks in a few writes.
+    const isTooLarge = this.#changes > 2 * this.#changesMax;
+    const count = added + Math.ceil(isTooLarge ? this.#changes / 8 : this.#changesMax / 1024);
+    const { after, entries } = this.#round ?? { after: '', entries: this.#entries.length };
+    const keys = this.overlay.keysAfter(after, count);
+    if (keys.length < count) return { keys, dropped: this.#entries.slice(0, entries) };
+    return { keys, dropped: [], round: { after: keys.at(-1) ?? after, entries } };
+  }
+
+  #added(entry: EntrySize): void {
+    this.#entries.push(entry);
+    this.#changes += entry.count;
+    this.#next = entry.number + 1;
+  }
+
+  #mustYield(): boolean {
+    this.#steps += 1;
+    return this.#steps % TURN_CHANGES === 0;
+  }
+}
+
+/** An entry, and how many changes it has. */
+interface EntrySize {
+  readonly number: number;
+  readonly count: number;
+}
+
+/** The last key that a round has moved, and how many entries the journal had at its start. */
+interface Round {
+  readonly after: string;
+  readonly entries: number;
+}
+
+/** What one write moves. The last one of a round drops entries, and leaves no `round`. */
+interface Move {
+  readonly keys: readonly string[];
+  readonly dropped: readonly EntrySize[];
+  readonly round?: Round;
+}
+
+/** A `RowChange` as Latin-1 text, which takes half the memory of a buffer. */
+interface TextChange {
+  readonly key: string;
+  readonly held: string | undefined;
+}
+
+/** What one write adds to the journal. */
+class Adding {
+  readonly rows: TextChange[] = [];
+  readonly entries: EntrySize[] = [];
+  readonly #first: number;
+  readonly #transaction: Change[];
+  #pending: RowChange[] = [];
+  #bytes = 0;
+
+  constructor(first: number, transaction: Change[]) {
+    this.#first = first;
+    this.#transaction = transaction;
+  }
+
+  add(row: RowChange): void {
+    this.rows.push({ key: row.key, held: row.held?.toString('latin1') });
+    this.#pending.push(row);
+    this.#bytes += CHANGE_HEADER_BYTES + row.key.length + (row.held?.length ?? 0);
+    if (this.#bytes >= ENTRY_BYTES) this.endEntry();
+  }
+
+  endEntry(): void {
+    if (this.#pending.length === 0) return;
+    const number = this.#first + this.entries.length;
+    const writer = begin(placeKey(KEY_KIND, number), this.#bytes, VERSION);
+    for (const { key, held } of this.#pending) {
+      const length = held === undefined ? 0 : held.length + 1;
+      writer.u16(key.length).u32(length).latin1(key);
+      if (held !== undefined) writer.bytes(held);
+    }
+    this.#transaction.push(seal(writer, PLACE_KEY_BYTES));
+    this.entries.push({ number, count: this.#pending.length });
+    this.#pending = [];
+    this.#bytes = 0;
+  }
+}
+
+function readEntry(entry: StoreEntry): TextChange[] {
+  const { reader } = openValue(entry, [VERSION]);
+  const rows: TextChange[] = [];
+  while (reader.left > 0 && !reader.failed) {
+    const [keyBytes, heldBytes] = [reader.u16(), reader.u32()];
+    const key = reader.view(keyBytes).toString('latin1');
+    const held = heldBytes === 0 ? undefined : reader.view(heldBytes - 1).toString('latin1');
+    rows.push({ key, held });
+  }
+  ensureComplete(reader, entry.key);
+  return rows;
+}
+
+/** More than one entry is read once the first one was overruled: others may be, too. */
+const ENTRIES_MIN = 64;
+
+/** Reads a store with the last journaled change of each row laid over it. */
+export class Overlay implements StoreReader, RowReader {
+  readonly #store: StoreReader;
+  #held = new Map<string, string | undefined>();
+  #order = new SortedList<string>(byCodeUnits);
+
+  constructor(store: StoreReader) {
+    this.#store = store;
+  }
+
+  copyOn(store: StoreReader): Overlay {
+    const copy = new Overlay(store);
+    copy.#held = new Map(this.#held);
+    copy.#order = this.#order.copy();
+    return copy;
+  }
+
+  set({ key, held }: TextChange): void {
+    if (!this.#held.has(key)) this.#order.add(key);
+    this.#held.set(key, held);
+  }
+
+  forget(key: string): void {
+    if (this.#held.delete(key)) this.#order.delete(key);
+  }
+
+  keysAfter(key: string, count: number): string[] {
+    const keys: string[] = [];
+    for (const next of this.#order.above(key)) if (keys.push(next) === count) break;
+    return keys;
+  }
+
+  get(key: Buffer): Buffer | undefined {
+    const name = key.toString('latin1');
+    return this.#held.has(name) ? sealRow(name, this.row(name)).value : this.#store.get(key);
+  }
+
+  row(name: string): Buffer | undefined {
+    const held = this.#held.get(name);
+    if (held !== undefined) return Buffer.from(held, 'latin1');
+    if (this.#held.has(name)) return undefined;
+    const key = Buffer.from(name, 'latin1');
+    const value = this.#store.get(key);
+    return value && openRow(key, value);
+  }
+
+  range(from: Buffer, to: Buffer, limit: RangeLimit): StoreEntry[] {
+    return this.#merge(from, to, limit).map(({ key, value }) =>
+      typeof key === 'string' ? sealRow(key, value) : { key, value },
+    );
+  }
+
+  rows(from: string, to: string, limit: RangeLimit): Row[] {
+    const found = this.#merge(Buffer.from(from, 'latin1'), Buffer.from(to, 'latin1'), limit);
+    return found.map(({ key, value }) =>
+      typeof key === 'string'
+        ? { key, value }
+        : { key: key.toString('latin1'), value: openRow(key, value) },
+    );
+  }
+
+  #merge(from: Buffer, to: Buffer, limit: RangeLimit): (StoreEntry | Row)[] {
+    const [first, end] = [from.toString('latin1'), to.toString('latin1')];
+    const following = this.#order.above(first);
+    let changed = this.#held.has(first) ? first : (following.next().value ?? end);
+    if (changed >= end) return this.#store.range(from, to, limit);
+    const found: (StoreEntry | Row)[] = [];
+    let bytes = 0;
+    const fills = (item: StoreEntry | Row): boolean => {
+      bytes += item.value.length;
+      return found.push(item) >= limit.entries || bytes >= limit.bytes;
+    };
+    const portion = { ...limit };
+    const stored = entriesIn(this.#store, from, to, portion);
+    for (;;) {
+      const entry = stored.next().value;
+      portion.entries = Math.max(limit.entries, ENTRIES_MIN);
+      const name = entry?.key.toString('latin1') ?? end;
+      for (; changed < name; changed = following.next().value ?? end) {
+        const value = this.row(changed);
+        if (value !== undefined && fills({ key: changed, value })) return found;
+      }
+      if (entry === undefined || (changed !== name && fills(entry))) return found;
+    }
+  }
+}
