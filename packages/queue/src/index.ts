@@ -1,5 +1,4 @@
 export { BytePiece, type Bytes, bufferOf } from './bytes/byte-writer.ts';
-export { sipHash } from './bytes/sip-hash.ts';
 export type { Advance } from './commands/advance.ts';
 export type { CancelRedrive } from './commands/cancel-redrive.ts';
 export type {
@@ -35,8 +34,13 @@ export type {
   Settlement,
 } from './commands/settle.ts';
 export type { TopicVersion, UpdateTopic } from './commands/update-topic.ts';
-export { DueKeeper, type DueKeeperOptions } from './leader/due-keeper.ts';
 export { GatheredPublishes } from './leader/gathered-publishes.ts';
+export {
+  DueKeeper,
+  type DueKeeperOptions,
+  UnbegunKeeper,
+  type UnbegunKeeperOptions,
+} from './leader/keepers.ts';
 export {
   type MessageStream,
   MessageStreams,
@@ -45,9 +49,8 @@ export {
   type StreamRequest,
   type StreamSink,
 } from './leader/message-streams.ts';
-export type { ReceiveOutcome, ReceiveRequest } from './leader/receive-request.ts';
 export { StateComparer, type StateComparerOptions } from './leader/state-comparer.ts';
-export { UnbegunKeeper, type UnbegunKeeperOptions } from './leader/unbegun-keeper.ts';
+export type { ReceiveOutcome, ReceiveRequest } from './leader/waiting-line.ts';
 export { WaitingReceives, type WaitingReceivesOptions } from './leader/waiting-receives.ts';
 export {
   type LeasedRun,
@@ -56,6 +59,7 @@ export {
   type TokenParts,
   TokenSigner,
   type TokenWords,
+  sipHash,
   tokenWords,
 } from './lifecycle/lease-token.ts';
 export { AHEAD_RESERVE_MS, aheadLeaseMs, handledLeaseMs } from './lifecycle/prefetch.ts';
@@ -143,8 +147,7 @@ export {
   messageId,
 } from './results/result.ts';
 export { CHUNK_BYTES_MAX, RECORDS_PER_CHUNK_MAX, decodeChunk } from './snapshot/snapshot-format.ts';
-export { SnapshotRejected } from './snapshot/snapshot-sink.ts';
-export { aheadMsOf } from './snapshot/snapshot-stream.ts';
+export { SnapshotRejected, aheadMsOf } from './snapshot/snapshot-transfer.ts';
 export type { ProducerStep } from './state/producers.ts';
 export {
   type Overflow,

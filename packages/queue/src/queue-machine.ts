@@ -34,8 +34,7 @@ import type {
 } from './queue-view.ts';
 import type { QueueResult } from './results/result.ts';
 import { hashClocksSet, hashResult, hashTermStart } from './results/state-hash.ts';
-import { StoreSink } from './snapshot/snapshot-sink.ts';
-import { openView } from './snapshot/snapshot-stream.ts';
+import { StoreSink, openView } from './snapshot/snapshot-transfer.ts';
 import { dirtyBytesOf, planFlush } from './state/flush-plan.ts';
 import { loadState } from './state/loading.ts';
 import { peekMessage, peekTopic } from './state/peeking.ts';

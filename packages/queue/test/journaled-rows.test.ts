@@ -2,13 +2,13 @@ import { deepEqual } from 'node:assert/strict';
 import { describe, it } from '@jest/globals';
 import { MemoryStoreHost, type Store } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { RowKind, kindPrefix, u8Text } from '../src/store/keys.ts';
+import { RowKind, u8Text } from '../src/store/keys.ts';
 import { sealRow } from '../src/store/sealing.ts';
 
 /** Some of the first two kinds go through the journal, the last one does not. */
 const someKey = fc
   .tuple(fc.constantFrom(RowKind.key, RowKind.turn, RowKind.dead), fc.nat({ max: 30 }))
-  .map(([kind, suffix]) => kindPrefix(kind) + u8Text(suffix));
+  .map(([kind, suffix]) => u8Text(kind) + u8Text(suffix));
 const someRow = fc.record({ key: someKey, held: fc.option(fc.nat({ max: 255 })) });
 const someStep = fc.oneof(
   { weight: 8, arbitrary: fc.record({ rows: fc.array(someRow, { maxLength: 20 }) }) },
@@ -16,8 +16,8 @@ const someStep = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom('crash', 'kill', 'fail', 'look', 'begin-and-look') },
 );
 
-const FROM = kindPrefix(RowKind.returned);
-const END = kindPrefix(RowKind.dueByClock);
+const FROM = u8Text(RowKind.returned);
+const END = u8Text(RowKind.dueByClock);
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 
 const portionsOf = (store: Pick<Store, 'range'>, entries: number): string[] => {
@@ -59,7 +59,7 @@ describe('Rows whose changes are gathered', () => {
           } else if (step === 'look') {
             views.push([store.snapshot(), expected()]);
           } else if (step === 'begin-and-look') {
-            const key = kindPrefix(RowKind.key);
+            const key = u8Text(RowKind.key);
             const { committed, flushed } = store.write([], [{ key, held: bytes('now') }]);
             await committed;
             model.set(key, bytes('now'));

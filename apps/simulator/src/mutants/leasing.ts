@@ -76,8 +76,8 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/publish.ts',
-        find: "if (refusal !== 'topic-full' || topic.settings.limits.overflow === 'reject') return refusal;",
-        replace: "if (refusal !== 'topic-full') return refusal;",
+        find: "if (overflow === 'reject') return 'topic-full';",
+        replace: '',
       },
     ],
   },

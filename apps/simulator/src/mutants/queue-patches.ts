@@ -1,7 +1,7 @@
 // The queue's half of the bugs that take a patch in Raft and one in the queue.
 import type { Patch } from './mutant.ts';
 
-const SINK = 'queue/src/snapshot/snapshot-sink.ts';
+const SINK = 'queue/src/snapshot/snapshot-transfer.ts';
 
 export const ACCEPT_INCOMPLETE_SNAPSHOT: Patch = {
   file: SINK,

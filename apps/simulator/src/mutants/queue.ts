@@ -2,8 +2,7 @@ import type { Mutant, Patch } from './mutant.ts';
 
 const PUBLISHING = 'queue/src/commands/publish.ts';
 const FLUSH_PLAN = 'queue/src/state/flush-plan.ts';
-const SNAPSHOT = 'queue/src/snapshot/snapshot-stream.ts';
-const SINK = 'queue/src/snapshot/snapshot-sink.ts';
+const SNAPSHOT = 'queue/src/snapshot/snapshot-transfer.ts';
 const MACHINE = 'queue/src/queue-machine.ts';
 
 /** What some patches of the flush name. */
@@ -230,7 +229,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     what: 'the log names a received state whose files do not have their name yet',
     patches: [
       {
-        file: SINK,
+        file: SNAPSHOT,
         find: 'await this.#receiving.keep();',
         replace: 'void this.#receiving.keep();',
       },

@@ -1,5 +1,5 @@
-import type { ByteReader } from './byte-reader.ts';
-import type { ByteSink } from './byte-writer.ts';
+import { ByteReader } from './byte-reader.ts';
+import { type ByteSink, encode } from './byte-writer.ts';
 
 /**
  * The bytes of a value, described once for writing and reading. Numbers are little-endian. What is encoded for every
@@ -12,6 +12,13 @@ export interface Layout<Value> {
   /** The bit that announces this field, if it is optional. */
   readonly flag?: number;
 }
+
+export const toBytes = <Value>(layout: Layout<Value>, value: Value): Buffer =>
+  encode((to) => layout.write(to, value));
+
+/** Reads bytes that are known to be well formed. */
+export const fromBytes = <Value>(layout: Layout<Value>, bytes: Buffer): Value =>
+  layout.read(new ByteReader(bytes));
 
 export const u32Within = (min: number, max: number): Layout<number> => ({
   write: (to, value) => to.u32(value),
@@ -29,11 +36,17 @@ export const textWithin = (min: number, max = Infinity): Layout<string> => ({
   read: (from) => from.textWithin(min, max),
 });
 
-/** So many bytes without a length. Reading copies them. */
-export const fixedBytes = (length: number): Layout<Buffer> => ({
+/** A digest of 32 bytes. Reading copies it. */
+export const SHA_256: Layout<Buffer> = {
   write: (to, value) => to.bytes(value),
-  read: (from) => Buffer.from(from.view(length)),
-});
+  read: (from) => Buffer.from(from.view(32)),
+};
+
+/** All bytes that are left. Reading gives a view. */
+export const REST: Layout<Buffer> = {
+  write: (to, value) => to.bytes(value),
+  read: (from) => from.rest(),
+};
 
 /** The index of a choice as a u8. Indexes stand on disk: add new choices at the end. */
 export const oneOf = <const Choice>(choices: readonly [Choice, ...Choice[]]): Layout<Choice> => ({

@@ -1,6 +1,6 @@
-import { BOOLEAN, optional, u64From } from '../bytes/layout.ts';
+import { BOOLEAN, SHA_256, optional, u64From } from '../bytes/layout.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { SCOPES, SHA_256, TOKEN_ID, TOKEN_NAME } from '../state/client-tokens.ts';
+import { SCOPES, TOKEN_ID, TOKEN_NAME } from '../state/client-tokens.ts';
 import { type QueueState, wallTime } from '../state/queue-state.ts';
 import { defineCommand } from './definition.ts';
 

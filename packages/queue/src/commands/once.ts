@@ -43,14 +43,14 @@ export const ONCE: CommandDefinition<Once, DecodedOnce> = {
 /** Executes a command unless its idempotency key is remembered. A refusal is not. */
 function applyOnce(state: QueueState, { key, command, bytes }: DecodedOnce): QueueResult {
   const { at, requests } = state;
-  const decision = requests.judge(key, bytes, at);
-  if (decision.kind === 'key-reused') return refused('key-reused');
-  if (decision.kind === 'repeated') {
-    const result = decodeResult(decision.result);
+  const known = requests.find(key, bytes, at);
+  if (known === 'key-reused') return refused(known);
+  if (known !== undefined) {
+    const result = decodeResult(known);
     if (result === undefined) throw new StoreCorrupt(`the answer kept for ${key} is malformed`);
     return result;
   }
   const result = PLAIN_COMMANDS.get(command.kind).apply(state, command);
-  if (result.ok) requests.remember(key, { command: bytes, result: encodeResult(result), at });
+  if (result.ok) requests.remember(key, bytes, encodeResult(result), at);
   return result;
 }

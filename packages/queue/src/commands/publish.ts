@@ -2,7 +2,7 @@ import type { ByteReader } from '../bytes/byte-reader.ts';
 import { viewOf } from '../bytes/byte-writer.ts';
 import { addDeadLetter, mayDeadLetter } from '../lifecycle/dead-letter.ts';
 import { addMessage, addRun, removeMessage, unwatchExpiry } from '../lifecycle/transitions.ts';
-import { DELAY_MS_MAX, MESSAGES_PER_COMMAND_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
+import { MESSAGES_PER_COMMAND_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
 import {
   type NewRun,
   endsOfRun,
@@ -15,7 +15,7 @@ import {
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type QueueRefusal, type QueueResult, type Repeated, refused } from '../results/result.ts';
 import type { ProducerStep } from '../state/producers.ts';
-import { type QueueState, wallTime } from '../state/queue-state.ts';
+import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
 import { type Topic, liveCount } from '../state/topic.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
@@ -74,7 +74,7 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
   const refusal = count === 0 ? undefined : makeRoom(state, topic, load);
   if (refusal !== undefined) return refused(refusal);
   if (run !== undefined) addRun(state, topic, run);
-  for (const message of added) add(state, topic, message);
+  for (const message of added) addMessage(state, topic, message);
   if (producer !== undefined) {
     state.producers.remember(topic.place, producer, { first: firstSequence, count });
   }
@@ -102,18 +102,13 @@ function loadOf(messages: readonly DecodedMessage[]): Load {
 
 /** Makes room for new messages as the topic's settings say; why there is none, if so. */
 function makeRoom(state: QueueState, topic: Topic, load: Load): QueueRefusal | undefined {
-  const refusal = refusalOf(topic, load);
-  if (refusal !== 'topic-full' || topic.settings.limits.overflow === 'reject') return refusal;
-  const room = roomBeside(topic, load);
-  return canMakeRoom(topic, room) && drop(state, topic, room) ? undefined : refusal;
-}
-
-/** Why the topic does not take new messages as it is. */
-function refusalOf(topic: Topic, load: Load): QueueRefusal | undefined {
+  const { maxMessageBytes = Infinity, overflow } = topic.settings.limits;
   if (topic.paused.publishing) return 'paused';
-  const { maxMessageBytes = Infinity } = topic.settings.limits;
   if (load.largest > maxMessageBytes) return 'message-too-large';
-  return hasRoom(topic, roomBeside(topic, load)) ? undefined : 'topic-full';
+  const room = roomBeside(topic, load);
+  if (hasRoom(topic, room)) return undefined;
+  if (overflow === 'reject') return 'topic-full';
+  return canMakeRoom(topic, room) && drop(state, topic, room) ? undefined : 'topic-full';
 }
 
 /** What may be live in the topic beside the new messages. */
@@ -190,21 +185,6 @@ function sortOut(state: QueueState, topic: Topic, messages: readonly DecodedMess
 }
 
 const NONE: readonly Repeated[] = [];
-
-function add(state: QueueState, topic: Topic, message: DecodedMessage): void {
-  const { at } = state;
-  const { delayMs, ttlMs = topic.settings.ttlMs } = message;
-  const byClock = delayMs === undefined && message.deliverAt !== undefined;
-  const now = byClock ? wallTime(state) : at;
-  const deliverAt = (byClock ? message.deliverAt : undefined) ?? now + (delayMs ?? 0);
-  addMessage(state, topic, {
-    message,
-    publishedAt: at,
-    expiresAt: ttlMs === undefined ? undefined : at + ttlMs,
-    deliverAt: Math.min(deliverAt, now + DELAY_MS_MAX),
-    byClock,
-  });
-}
 
 /** Numbers on disk: never reuse one. */
 const PublishFlag = { producer: 1, run: 2 } as const;

@@ -159,9 +159,7 @@ class Deliveries {
   }
 
   #each(run: MessageRun, leased: Leased): Delivery[] {
-    return Array.from({ length: run.count }, (_, i) =>
-      this.#delivery(run.read(run.sequence + i), leased),
-    );
+    return run.split().map((one) => this.#delivery(one.read(), leased));
   }
 
   #delivery(message: Message, { history, deadline: leaseExpiresAt }: Leased): Delivery {

@@ -206,19 +206,10 @@ function republish(state: QueueState, topic: Topic, target: Topic, letter: DeadL
   const meta = metaOf(message);
   const room = roomFor(target, meta.bytes);
   if (room !== 'now') return room;
-  const { ttlMs } = target.settings;
   removeDeadLetter(state, topic, meta);
   topic.counters.redriven += 1;
   state.dirty.touched(topic);
-  const expiresAt = ttlMs === undefined ? undefined : state.at + ttlMs;
-  const { at } = state;
-  const anew = { ...message, dedupId: undefined };
-  addMessage(state, target, {
-    message: anew,
-    publishedAt: at,
-    expiresAt,
-    deliverAt: at,
-    byClock: false,
-  });
+  const timing = { delayMs: undefined, deliverAt: undefined, ttlMs: undefined };
+  addMessage(state, target, { ...message, ...timing, dedupId: undefined });
   return room;
 }

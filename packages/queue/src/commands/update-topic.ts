@@ -1,5 +1,4 @@
-import { encode } from '../bytes/byte-writer.ts';
-import { optional, struct, u64From } from '../bytes/layout.ts';
+import { optional, struct, toBytes, u64From } from '../bytes/layout.ts';
 import { refused } from '../results/result.ts';
 import { SETTINGS, TOPIC_NAME, type TopicSettings } from '../state/topic-settings.ts';
 import type { Topic } from '../state/topic.ts';
@@ -31,7 +30,7 @@ export const UPDATE_TOPIC = defineCommand<UpdateTopic>({
   fields: { topic: TOPIC_NAME, settings: SETTINGS, expected: optional(1, TOPIC_VERSION) },
   apply: onTopic((state, topic, { settings, expected }) => {
     if (!isExpected(topic, expected)) return refused('version-mismatch');
-    if (!bytesOf(settings).equals(bytesOf(topic.settings))) {
+    if (!toBytes(SETTINGS, settings).equals(toBytes(SETTINGS, topic.settings))) {
       topic.settings = settings;
       topic.version += 1;
       state.dirty.touched(topic);
@@ -42,5 +41,3 @@ export const UPDATE_TOPIC = defineCommand<UpdateTopic>({
 
 export const isExpected = (topic: Topic, expected: TopicVersion = topic): boolean =>
   expected.number === topic.number && expected.version === topic.version;
-
-const bytesOf = (settings: TopicSettings): Buffer => encode((to) => SETTINGS.write(to, settings));

@@ -2,7 +2,7 @@ import { type Group, type GroupStatus, type Term, assert } from '@rrmq/raft';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { LeaseWatcher, QueueView } from '../queue-view.ts';
 import type { Delivery } from '../results/result.ts';
-import type { ReceiveOutcome, ReceiveRequest } from './receive-request.ts';
+import type { ReceiveOutcome, ReceiveRequest } from './waiting-line.ts';
 import type { WaitingReceives } from './waiting-receives.ts';
 
 /**

@@ -13,8 +13,12 @@ import { aheadLeaseMs, handledLeaseMs } from '../lifecycle/prefetch.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { Delivery, QueueRefusal, QueueResult } from '../results/result.ts';
-import type { ReceiveOutcome, ReceiveRequest } from './receive-request.ts';
-import { type Waiter, WaitingLine } from './waiting-line.ts';
+import {
+  type ReceiveOutcome,
+  type ReceiveRequest,
+  type Waiter,
+  WaitingLine,
+} from './waiting-line.ts';
 
 /** Receives that may wait at once: as many as a port has connections; each takes about a kilobyte. */
 const WAITERS_MAX = 10_000;

@@ -1,34 +1,21 @@
+import { DELAY_MS_MAX } from '../limits.ts';
 import { type NewRun, plainMessage } from '../message/message-encoding.ts';
-import type { Lifetime, Message, MessageMeta, Said } from '../message/message.ts';
-import type { DelayedRow } from '../state/delayed.ts';
+import type { DecodedMessage, MessageMeta } from '../message/message.ts';
 import { type DeliveryHistory, UNTOUCHED } from '../state/delivery-history.ts';
-import { DueKind } from '../state/due-items.ts';
+import { type DelayedRow, DueKind } from '../state/due-items.ts';
 import { MESSAGE_BYTES } from '../state/live-messages.ts';
 import { type QueueState, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';
 
-/*
- * How a message goes from state to state. Each of these keeps everything that is known of it in step: the topic's
- * counts, what is due, blocked keys, remembered dedup ids, and what the next flush must write.
- */
-
-/** A message that is about to be published. */
-interface Publishable extends Lifetime {
-  readonly message: Said & Pick<Message, 'body'>;
-  /** Until then it is delayed, if that is in the future. */
-  readonly deliverAt: number;
-  /** `deliverAt` is a time of the wall clocks, not of the log. */
-  readonly byClock: boolean;
-}
-
 /** Publishes a message: it is ready, or delayed. */
-export function addMessage(state: QueueState, topic: Topic, published: Publishable): void {
+export function addMessage(state: QueueState, topic: Topic, message: DecodedMessage): void {
+  const { body, key, priority, dedupId, delayMs = 0, ttlMs = topic.settings.ttlMs } = message;
+  const expiresAt = ttlMs === undefined ? undefined : state.at + ttlMs;
+  const lifetime = { publishedAt: state.at, expiresAt };
   topic.lastSequence += 1;
-  const { message, expiresAt, deliverAt, byClock } = published;
-  const { body, key, priority, dedupId } = message;
   const sequence = topic.lastSequence;
   const meta = { sequence, key, priority, bytes: body.length, expiresAt, dedupId };
-  topic.live.add(sequence, { said: message, lifetime: published, body }, state);
+  topic.live.add(sequence, { said: message, lifetime, body }, state);
   topic.bytes += meta.bytes;
   topic.counters.published += 1;
   state.dirty.added(topic, 1, meta.bytes);
@@ -36,25 +23,25 @@ export function addMessage(state: QueueState, topic: Topic, published: Publishab
     state.dedup.remember(topic.place, meta, state.at + topic.settings.dedupMs);
   }
   watchExpiry(state, topic, meta);
+  const byClock = message.deliverAt !== undefined;
   const now = byClock ? wallTime(state) : state.at;
-  const resting = { until: deliverAt, byClock, blocks: false, history: UNTOUCHED };
-  if (deliverAt > now) delayMessage(state, topic, sequence, resting);
-  else topic.ready.append(meta);
+  const until = Math.min(message.deliverAt ?? now + delayMs, now + DELAY_MS_MAX);
+  if (until <= now) topic.ready.append(meta);
+  else delayMessage(state, topic, sequence, { until, byClock, blocks: false, history: UNTOUCHED });
 }
 
 /** Publishes messages that are ready at once, and have nothing but a body each. */
 export function addRun(state: QueueState, topic: Topic, { contentType, bodies }: NewRun): void {
   const { count, bytes, ends, all: body } = bodies;
   const sequence = topic.lastSequence + 1;
-  const last = topic.lastSequence + count;
   const said = plainMessage(contentType, body);
   const lifetime = { publishedAt: state.at, expiresAt: undefined };
-  topic.lastSequence = last;
+  topic.lastSequence += count;
   topic.live.add(sequence, { said, lifetime, body, ends }, state);
   topic.bytes += bytes;
   topic.counters.published += count;
   state.dirty.added(topic, count, bytes);
-  topic.ready.appendAll({ sequence, last, count }, { priority: said.priority, bytes });
+  topic.ready.appendRun(sequence, count, said.priority, bytes);
 }
 
 /** The message rests until a time; what it was before is over. */

@@ -21,39 +21,31 @@ export type QueueResult =
   | Restored
   | Refused;
 
-export interface TopicCreated {
+interface Done<Kind> {
   readonly ok: true;
-  readonly kind: 'topic-created';
+  readonly kind: Kind;
+}
+
+interface DoneInTopic<Kind> extends Done<Kind> {
   /** Counts the topics ever created, from 1. */
   readonly topicNumber: number;
 }
 
-export interface TopicUpdated {
-  readonly ok: true;
-  readonly kind: 'topic-updated';
-  readonly topicNumber: number;
+export type TopicCreated = DoneInTopic<'topic-created'>;
+
+export interface TopicUpdated extends DoneInTopic<'topic-updated'> {
   /** Counts the settings that the topic has had, from 1. The same as before when these were in force already. */
   readonly version: number;
 }
 
-export interface TopicDeleted {
-  readonly ok: true;
-  readonly kind: 'topic-deleted';
-  readonly topicNumber: number;
+export interface TopicDeleted extends DoneInTopic<'topic-deleted'> {
   /** Messages that the topic held, dead letters included. */
   readonly messages: number;
 }
 
-export interface TopicPaused {
-  readonly ok: true;
-  readonly kind: 'topic-paused';
-  readonly topicNumber: number;
-}
+export type TopicPaused = DoneInTopic<'topic-paused'>;
 
-export interface Published {
-  readonly ok: true;
-  readonly kind: 'published';
-  readonly topicNumber: number;
+export interface Published extends DoneInTopic<'published'> {
   /**
    * The first of the messages that were added has this sequence, the others follow one by one. Ids by `messageId`. When
    * all are in `repeated`: the sequence that the next message of the topic gets.
@@ -74,19 +66,13 @@ export interface Repeated {
   readonly sequence: number;
 }
 
-export interface Popped {
-  readonly ok: true;
-  readonly kind: 'popped';
-  readonly topicNumber: number;
+export interface Popped extends DoneInTopic<'popped'> {
   readonly message: Message;
   /** Sequence and body size of the message, without its content. Only there when it was taken just now; not enumerable. */
   readonly head?: { readonly sequence: number; readonly bytes: number };
 }
 
-export interface Received {
-  readonly ok: true;
-  readonly kind: 'received';
-  readonly topicNumber: number;
+export interface Received extends DoneInTopic<'received'> {
   /** One for each delivery that the command settles, in its order. */
   readonly settled: readonly Settled[];
   readonly deliveries: readonly Delivery[];
@@ -126,10 +112,7 @@ export interface DeliveryRun {
   readonly leaseExpiresAt: number;
 }
 
-export interface SettlementsDone {
-  readonly ok: true;
-  readonly kind: 'settled';
-  readonly topicNumber: number;
+export interface SettlementsDone extends DoneInTopic<'settled'> {
   /** One for each delivery that the command settles, in its order. */
   readonly settled: readonly Settled[];
 }
@@ -166,62 +149,42 @@ export interface Delivery {
   readonly leaseExpiresAt: number;
 }
 
-export interface Redriven {
-  readonly ok: true;
-  readonly kind: 'redriven';
-  readonly topicNumber: number;
+export interface Redriven extends DoneInTopic<'redriven'> {
   /** Dead letters that were published again by this command; by the redrive that it cancelled. */
   readonly moved: number;
   /** Dead letters that the redrive will still move, step by step; after a cancellation: those that it will not move. */
   readonly remaining: number;
 }
 
-export interface Purged {
-  readonly ok: true;
-  readonly kind: 'purged';
-  readonly topicNumber: number;
+export interface Purged extends DoneInTopic<'purged'> {
   /** Messages that were discarded by this command. */
   readonly purged: number;
   /** More messages may be discarded, step by step. */
   readonly goesOn: boolean;
 }
 
-export interface Advanced {
-  readonly ok: true;
-  readonly kind: 'advanced';
+export interface Advanced extends Done<'advanced'> {
   /** Things done: messages that became ready, were discarded, …; ids forgotten. */
   readonly steps: number;
 }
 
 /** The node that answers so has the state that the command compares with, or has forgotten it. */
-interface StatesCompared {
-  readonly ok: true;
-  readonly kind: 'states-compared';
-}
+type StatesCompared = Done<'states-compared'>;
 
 /** Tokens were created or deleted, or are required from now on, or are not. */
-interface AccessChanged {
-  readonly ok: true;
-  readonly kind: 'token-created' | 'token-deleted' | 'tokens-required';
+interface AccessChanged extends Done<'token-created' | 'token-deleted' | 'tokens-required'> {
   /** How many client tokens there are now. */
   readonly tokens: number;
 }
 
-export interface RestoreBegun {
-  readonly ok: true;
-  readonly kind: 'restore-begun';
-}
+export type RestoreBegun = Done<'restore-begun'>;
 
-export interface RestoreChunkTaken {
-  readonly ok: true;
-  readonly kind: 'restore-chunk-taken';
+export interface RestoreChunkTaken extends Done<'restore-chunk-taken'> {
   /** Number of the chunk that is wanted next. */
   readonly next: number;
 }
 
-export interface Restored {
-  readonly ok: true;
-  readonly kind: 'restored';
+export interface Restored extends Done<'restored'> {
   /** What the queue holds now. */
   readonly topics: number;
   readonly messages: number;

@@ -1,9 +1,8 @@
-import { ByteReader } from '../bytes/byte-reader.ts';
-import { ByteWriter } from '../bytes/byte-writer.ts';
+import { U64, fromBytes, toBytes } from '../bytes/layout.ts';
 import { PRIORITY_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
+import type { RestoreTally } from '../state/meta-record.ts';
 import type { Restore, RestoredTopic } from '../state/queue-state.ts';
-import type { RestoreTally } from '../state/restore-progress.ts';
 import type { Rows } from '../state/rows.ts';
 import { type TopicRecord, liveCountOf } from '../state/topic-record.ts';
 import type { Topic } from '../state/topic.ts';
@@ -152,7 +151,7 @@ export class RestoreLedger {
   }
 
   #mark(key: string, value: number): void {
-    this.#rows.put(key, new ByteWriter(8).u64(value).finish(), true);
+    this.#rows.put(key, toBytes(U64, value), true);
     this.owe(1);
   }
 
@@ -161,7 +160,7 @@ export class RestoreLedger {
     if (value === undefined) return undefined;
     this.#rows.delete(key);
     this.owe(-1);
-    return new ByteReader(value).u64();
+    return fromBytes(U64, value);
   }
 
   #isSectionComplete(): boolean {

@@ -246,7 +246,7 @@ class RecordRestorer {
       givenKeyNumbers(record) + numbersTaken + this.#ledger.section.count,
     );
     blocked.blocked = true;
-    this.#state.keyRecords.put(topic.place, key, { record: blocked, isNew: true });
+    this.#state.keyRecords.put(topic.place, key, blocked, true);
     this.#ledger.owe(1);
   }
 
@@ -281,7 +281,7 @@ class RecordRestorer {
       this.#ledger.owe(-1);
     }
     const { keyNumber } = key.count === 0 ? (blocker ?? key) : key;
-    this.#state.keyRecords.put(place, name, { record: { ...key, keyNumber }, isNew: !key.blocked });
+    this.#state.keyRecords.put(place, name, { ...key, keyNumber }, !key.blocked);
   }
 
   #keyed(topic: Topic, { number, sequence }: ParsedKey, { priority, bytes }: KeyedRow): void {

@@ -1,11 +1,11 @@
-import { encode } from '../bytes/byte-writer.ts';
 import {
+  SHA_256,
   U64,
   U64_OR_NONE,
-  fixedBytes,
   listOf,
   struct,
   textWithin,
+  toBytes,
   u32Within,
   u64From,
   where,
@@ -18,7 +18,7 @@ import {
   TOKEN_ID_LENGTH_MAX,
 } from '../limits.ts';
 import type { ClientToken, ClientTokensView } from '../queue-view.ts';
-import { RowKind, kindPrefix, u8Text } from '../store/keys.ts';
+import { RowKind, u8Text } from '../store/keys.ts';
 import type { Rows } from './rows.ts';
 
 /** Which tokens a row belongs to: those in force, or those of a backup that is being restored. Numbers on disk. */
@@ -151,8 +151,7 @@ export class ClientTokens implements ClientTokensView {
 
   #put(part: TokenPart, token: ClientToken): void {
     this.load(part, token);
-    const value = encode((to) => TOKEN_ROW.write(to, token));
-    this.#rows.put(keyOf(part, token.id), value);
+    this.#rows.put(keyOf(part, token.id), toBytes(TOKEN_ROW, token));
   }
 
   #partOf(part: TokenPart): Map<string, ClientToken> {
@@ -177,14 +176,13 @@ export class ClientTokens implements ClientTokensView {
 const byOrder = (a: ClientToken, b: ClientToken): number => a.order - b.order;
 
 const keyOf = (part: TokenPart, id: string): string =>
-  kindPrefix(RowKind.clientToken) + u8Text(part) + id;
+  u8Text(RowKind.clientToken) + u8Text(part) + id;
 
 export const isTokenId = (id: string): boolean =>
   /^[A-Za-z0-9]+$/.test(id) && id.length <= TOKEN_ID_LENGTH_MAX;
 
 export const TOKEN_ID = where(textWithin(1, TOKEN_ID_LENGTH_MAX), isTokenId);
 export const TOKEN_NAME = textWithin(1, KEY_BYTES_MAX);
-export const SHA_256 = fixedBytes(32);
 export const SCOPES = where(
   listOf(u32Within(1, SCOPES_MAX), textWithin(1, SCOPES_BYTES_MAX)),
   (scopes) => Buffer.byteLength(scopes.join('')) <= SCOPES_BYTES_MAX,

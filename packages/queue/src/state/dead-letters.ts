@@ -2,7 +2,7 @@ import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
 import { readStored, writeHead } from '../message/message-encoding.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
-import type { Death, DeathReason } from '../queue-view.ts';
+import type { Death } from '../queue-view.ts';
 import { RowKind, lastU64Of, placePrefix, u64Text } from '../store/keys.ts';
 import type { Row } from '../store/store-map.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
@@ -15,12 +15,7 @@ export interface DeadLetter {
 }
 
 /** Numbers in the store: never reuse one. */
-const REASONS = [
-  'failures',
-  'rejected',
-  'expired',
-  'overflow',
-] as const satisfies readonly DeathReason[];
+const REASONS = ['failures', 'rejected', 'expired', 'overflow'] as const;
 
 /** The dead letters of a topic, by sequence. They have left its live messages, content and all. */
 export class DeadLetters {
@@ -102,13 +97,6 @@ const encodeDeadLetter = ({ message, history, death }: DeadLetter): Buffer =>
 
 /** The body is a view. Fails the reader when the bytes are none. */
 export function readDeadLetter(reader: ByteReader, sequence: number): DeadLetter {
-  const at = reader.u64();
-  const reason = REASONS[reader.u8()];
-  if (reason === undefined) reader.fail();
-  const history = readHistory(reader);
-  return {
-    message: readStored(reader, sequence),
-    history,
-    death: { at, reason: reason ?? 'failures' },
-  };
+  const death = { at: reader.u64(), reason: reader.oneOf(REASONS) };
+  return { death, history: readHistory(reader), message: readStored(reader, sequence) };
 }

@@ -60,12 +60,7 @@ export class Dedup {
   }
 
   #put(place: number, id: string, { sequence, until, isThere }: DedupRecord): void {
-    const value = encode((to) =>
-      to
-        .u64(sequence)
-        .u64(until)
-        .u8(isThere ? 1 : 0),
-    );
+    const value = encode((to) => to.u64(sequence).u64(until).u8(Number(isThere)));
     this.#rows.put(keyOf(place, id), value);
   }
 }

@@ -1,5 +1,6 @@
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSink } from '../bytes/byte-writer.ts';
+import type { Layout } from '../bytes/layout.ts';
 import { HISTORY_MAX } from '../limits.ts';
 import type { FailureEvent } from '../queue-view.ts';
 
@@ -45,13 +46,14 @@ export function noted(
 /** Numbers in the store: never reuse one. */
 const EVENT_KINDS = ['nack', 'lease-expired', 'rejected'] as const satisfies FailureEvent['kind'][];
 
+export const HISTORY: Layout<DeliveryHistory> = { write: writeHistory, read: readHistory };
+
 /** | u32 deliveries | u32 failures | u8 count | count × event |, event: | u64 at | u8 kind | field reason | */
-export function writeHistory<To extends ByteSink>(writer: To, history: DeliveryHistory): To {
+export function writeHistory(writer: ByteSink, history: DeliveryHistory): void {
   const { deliveries, failures, events } = history;
   writer.u32(deliveries).u32(failures).u8(events.length);
   for (const { at, kind, reason } of events)
     writer.u64(at).u8(EVENT_KINDS.indexOf(kind)).field(reason);
-  return writer;
 }
 
 /** Fails the reader when the bytes are no history. */
@@ -60,11 +62,7 @@ export function readHistory(reader: ByteReader): DeliveryHistory {
   if (count > HISTORY_MAX) reader.fail();
   const events: FailureEvent[] = [];
   while (events.length < count && !reader.failed) {
-    const at = reader.u64();
-    const kind = EVENT_KINDS[reader.u8()];
-    const reason = reader.text();
-    if (kind === undefined) reader.fail();
-    else events.push({ at, kind, reason });
+    events.push({ at: reader.u64(), kind: reader.oneOf(EVENT_KINDS), reason: reader.text() });
   }
   return count === 0 && deliveries === 0 ? UNTOUCHED : { deliveries, failures, events };
 }

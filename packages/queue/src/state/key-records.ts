@@ -49,12 +49,7 @@ const RECORD_BYTES = 8 + 4 + 8 + 1 + 8 + 8 + 1;
 export function encodeKeyRecord(record: KeyRecord): Buffer {
   const { keyNumber, count, bytes, blocked, turn, first, priority } = record;
   const writer = new ByteWriter(RECORD_BYTES).u64(keyNumber).u32(count).u64(bytes);
-  return writer
-    .u8(blocked ? 1 : 0)
-    .u64(turn)
-    .u64(first)
-    .u8(priority)
-    .finish();
+  return writer.u8(Number(blocked)).u64(turn).u64(first).u8(priority).finish();
 }
 
 export function readKeyRecord(reader: ByteReader): KeyRecord {
@@ -86,8 +81,6 @@ export const encodeKeyedRow = ({ priority, bytes, history }: KeyedRow): Buffer =
 export function readKeyedRow(reader: ByteReader): KeyedRow {
   return { priority: reader.u8(), bytes: reader.u32(), history: readHistory(reader) };
 }
-
-const decodeKeyRecord = (value: Buffer): KeyRecord => readKeyRecord(new ByteReader(value));
 export const decodeKeyedRow = (value: Buffer): KeyedRow => readKeyedRow(new ByteReader(value));
 
 /** The records of so many keys, and of twice as many at most, stay in memory: some 8 MiB. */
@@ -131,7 +124,7 @@ export class KeyRecords {
   }
 
   /** Notes a changed record; `isNew`: there is no row of this key. */
-  put(place: number, key: string, { record, isNew }: Changed): void {
+  put(place: number, key: string, record: KeyRecord, isNew: boolean): void {
     const rowKey = rowKeyOf(place, key);
     const before = this.#changed.get(rowKey);
     if (before?.record === record) return;
@@ -157,7 +150,7 @@ export class KeyRecords {
 
   #stored(rowKey: string): KeyRecord | undefined {
     const value = this.#rows.get(rowKey);
-    return value && decodeKeyRecord(value);
+    return value && readKeyRecord(new ByteReader(value));
   }
 
   #remember(rowKey: string, record: KeyRecord): void {

@@ -87,14 +87,11 @@ export class KeyedMessages {
   }
 
   /** A message becomes ready. */
-  add(key: string, { sequence, priority, bytes }: NewOfKey, history: DeliveryHistory): void {
+  add(key: string, { sequence, priority, bytes }: MessageMeta, history: DeliveryHistory): void {
     const known = this.#records.find(this.#place, key);
     const record = known ?? this.#newRecord();
-    this.#rows.put(
-      this.#keyedKey(record.keyNumber, sequence),
-      encodeKeyedRow({ priority, bytes, history }),
-      true,
-    );
+    const value = encodeKeyedRow({ priority, bytes, history });
+    this.#rows.put(this.#keyedKey(record.keyNumber, sequence), value, true);
     const message = { sequence, priority, history };
     if (record.count > 0 && sequence > record.first) noteNext(record, message);
     else {
@@ -106,14 +103,14 @@ export class KeyedMessages {
   }
 
   /** A message that is ready is not any more. */
-  remove(key: string, message: Sized): void {
+  remove(key: string, message: MessageMeta): void {
     const record = this.#record(key);
     this.#removeFrom(key, record, message);
     this.#settle(key, record, false);
   }
 
   /** The message is served. Its key goes to the end of the ring, or is blocked. */
-  serve(key: string, message: Sized, blocks: boolean): void {
+  serve(key: string, message: MessageMeta, blocks: boolean): void {
     const record = this.#record(key);
     this.#leaveRing(record);
     this.#removeFrom(key, record, message);
@@ -135,7 +132,7 @@ export class KeyedMessages {
     this.#counts.blockedBytes += sign * record.bytes;
   }
 
-  #removeFrom(key: string, record: KeyRecord, { sequence, bytes }: Sized): void {
+  #removeFrom(key: string, record: KeyRecord, { sequence, bytes }: MessageMeta): void {
     const rowKey = this.#keyedKey(record.keyNumber, sequence);
     this.#rows.delete(rowKey);
     this.#counted(record, -1, -bytes);
@@ -158,7 +155,8 @@ export class KeyedMessages {
   /** Messages of the key that follow the one of this row. */
   #behind(rowKey: string, record: KeyRecord): readonly MessageOfKey[] {
     if (record.count === 0) return [];
-    return this.#rows.some(rowKey, this.#rowsEnd(record)).map((row) => {
+    const end = endOf(this.#keyedPrefix + u64Text(record.keyNumber));
+    return this.#rows.some(rowKey, end).map((row) => {
       const { priority, history } = decodeKeyedRow(row.value);
       return { sequence: lastU64Of(row.key), priority, history };
     });
@@ -180,7 +178,7 @@ export class KeyedMessages {
     const { turn, blocked, count } = record;
     if (turn === 0 && !blocked && count > 0) this.#enterRing(key, record, this.#nextTurn());
     if (count === 0 && !blocked) this.#records.delete(this.#place, key);
-    else this.#records.put(this.#place, key, { record, isNew });
+    else this.#records.put(this.#place, key, record, isNew);
   }
 
   #enterRing(key: string, record: KeyRecord, turn: number): void {
@@ -227,15 +225,7 @@ export class KeyedMessages {
   }
 
   #keyedKey(keyNumber: number, sequence: number): string {
-    return this.#rowsPrefix(keyNumber) + u64Text(sequence);
-  }
-
-  #rowsPrefix(keyNumber: number): string {
-    return this.#keyedPrefix + u64Text(keyNumber);
-  }
-
-  #rowsEnd({ keyNumber }: KeyRecord): string {
-    return endOf(this.#rowsPrefix(keyNumber));
+    return this.#keyedPrefix + u64Text(keyNumber) + u64Text(sequence);
   }
 
   #ring(priority: number): OrderedRows {
@@ -247,10 +237,6 @@ export class KeyedMessages {
     return new OrderedRows(this.#rows, prefix, this.#counts.waiting === 0 ? 0 : Infinity);
   }
 }
-
-/** A message, and bytes of its body. */
-type Sized = Pick<MessageMeta, 'sequence' | 'bytes'>;
-type NewOfKey = Pick<MessageMeta, 'sequence' | 'bytes' | 'priority'>;
 
 /** So many messages of a key are in memory beside the first one. */
 const NEXT_MAX = 16;
@@ -265,13 +251,8 @@ function noteNext(record: KeyRecord, message: MessageOfKey): void {
 }
 
 /** What is in memory behind a new first message. */
-function nextOf({
-  count,
-  first,
-  priority,
-  firstHistory,
-  next,
-}: KeyRecord): readonly MessageOfKey[] {
+function nextOf(record: KeyRecord): readonly MessageOfKey[] {
+  const { count, first, priority, firstHistory, next } = record;
   if (count === 0 || firstHistory === undefined) return [];
   return [{ sequence: first, priority, history: firstHistory }, ...next.slice(0, NEXT_MAX - 1)];
 }

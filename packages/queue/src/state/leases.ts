@@ -128,7 +128,7 @@ export class Leases {
   }
 
   /** The leased sequences above this one, ascending; so many at most. Looks at all leases. */
-  above(sequence: number, most: number): Iterable<number> {
+  above(sequence: number, most: number): Float64Array {
     const found: number[] = [];
     for (const { sequence: leased } of this) if (leased > sequence) found.push(leased);
     return Float64Array.from(found).toSorted().subarray(0, most);

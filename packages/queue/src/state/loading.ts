@@ -14,10 +14,14 @@ import {
 import { StoreCorrupt, type StoreEntry, portionsOf } from '../store/store-map.ts';
 import type { Store, StoreHost } from '../store/store.ts';
 import { TokenPart } from './client-tokens.ts';
-import { type StoredAccess, decodeMeta } from './meta-record.ts';
+import {
+  type RestoreProgress,
+  type StoredAccess,
+  decodeMeta,
+  decodeRestore,
+} from './meta-record.ts';
 import { type QueueState, emptyState, showTopic } from './queue-state.ts';
 import { type StoreRecord, readRecord } from './records.ts';
-import { type RestoreProgress, decodeRestore } from './restore-progress.ts';
 import type { TopicRecord } from './topic-record.ts';
 import { type Topic, topicOf } from './topic.ts';
 

@@ -1,9 +1,8 @@
-import { ByteReader } from '../bytes/byte-reader.ts';
-import { encode } from '../bytes/byte-writer.ts';
+import { U64, fromBytes, toBytes } from '../bytes/layout.ts';
 import { RowKind, lastU64Of, placePrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
-import { type DeliveryHistory, UNTOUCHED, readHistory, writeHistory } from './delivery-history.ts';
+import { type DeliveryHistory, HISTORY, UNTOUCHED } from './delivery-history.ts';
 import type { LiveMessages } from './live-messages.ts';
 import { OrderedRows, type Rows } from './rows.ts';
 
@@ -118,7 +117,7 @@ export class PriorityQueue {
   }
 
   putBack(sequence: number, history: DeliveryHistory): void {
-    this.#returned.add(u64Text(sequence), encodeHistory(history));
+    this.#returned.add(u64Text(sequence), toBytes(HISTORY, history));
   }
 
   /** The message with the lowest sequence. */
@@ -129,7 +128,7 @@ export class PriorityQueue {
     if (fresh !== undefined && fresh.sequence < sequence) {
       return { message: fresh.within(fresh.sequence), history: UNTOUCHED };
     }
-    return row && { message: this.#live.get(sequence), history: decodeHistory(row.value) };
+    return row && { message: this.#live.get(sequence), history: fromBytes(HISTORY, row.value) };
   }
 
   /**
@@ -152,7 +151,7 @@ export class PriorityQueue {
   /** What has become of a message that is in this queue. */
   historyOf(sequence: number): DeliveryHistory {
     const value = this.#returned.get(u64Text(sequence));
-    return value === undefined ? UNTOUCHED : decodeHistory(value);
+    return value === undefined ? UNTOUCHED : fromBytes(HISTORY, value);
   }
 
   /** Removes a message that is in this queue, wherever. */
@@ -167,7 +166,7 @@ export class PriorityQueue {
   #addMiddle({ from, to }: Readonly<Range>): void {
     const first = this.#live.first(from, to);
     if (first === undefined) return;
-    this.#middle.add(u64Text(first.sequence), encodeTo(to));
+    this.#middle.add(u64Text(first.sequence), toBytes(U64, to));
   }
 
   /** A message is gone: if a range began with it, that begins with the next one. So nobody ever skips empty ranges. */
@@ -176,7 +175,7 @@ export class PriorityQueue {
     const value = this.#middle.get(suffix);
     if (value === undefined) return;
     this.#middle.delete(suffix);
-    this.#addMiddle({ from: sequence + 1, to: decodeTo(value) });
+    this.#addMiddle({ from: sequence + 1, to: fromBytes(U64, value) });
   }
 
   #isOneRange(): boolean {
@@ -214,7 +213,7 @@ export class PriorityQueue {
     const row = this.#middle.first;
     if (row !== undefined) {
       const suffix = row.key.slice(-8);
-      set(this.#head, { from: readU64Text(suffix, 0), to: decodeTo(row.value) });
+      set(this.#head, { from: readU64Text(suffix, 0), to: fromBytes(U64, row.value) });
       this.#middle.delete(suffix);
       return true;
     }
@@ -229,11 +228,3 @@ function set(range: Range, { from, to }: Readonly<Range>): void {
   range.from = from;
   range.to = to;
 }
-
-const encodeTo = (to: number): Buffer => encode((into) => into.u64(to));
-const decodeTo = (value: Buffer): number => new ByteReader(value).u64();
-
-const encodeHistory = (history: DeliveryHistory): Buffer =>
-  encode((to) => writeHistory(to, history));
-
-const decodeHistory = (value: Buffer): DeliveryHistory => readHistory(new ByteReader(value));

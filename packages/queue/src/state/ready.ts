@@ -30,12 +30,6 @@ interface ReadyOrigin extends PriorityQueueOrigin {
   readonly keyRecords: KeyRecords;
 }
 
-/** Messages that follow each other. */
-type Sequences = Pick<MessageRun, 'sequence' | 'last' | 'count'>;
-
-/** What new messages have in common, and bytes of all their bodies. */
-type Appended = Pick<MessageMeta, 'priority' | 'bytes'>;
-
 /**
  * The ready messages of a topic, and who is served next: of the highest priority, who waits longest – a key, or all
  * messages without one together. `docs/SEMANTICS.md`, "Receiving".
@@ -79,28 +73,22 @@ export class Ready {
 
   /** Adds the newest message of the topic. */
   append(message: MessageMeta): void {
-    const { key, sequence } = message;
-    if (key !== undefined) return this.putBack(message, UNTOUCHED);
-    return this.appendAll({ sequence, last: sequence, count: 1 }, message);
+    const { key, sequence, priority, bytes } = message;
+    if (key === undefined) this.appendRun(sequence, 1, priority, bytes);
+    else this.putBack(message, UNTOUCHED);
   }
 
-  /** Adds the newest messages of the topic, which have no key. */
-  appendAll({ sequence, last, count }: Sequences, { priority, bytes }: Appended): void {
+  /** Adds the newest messages of the topic, which have no key and so many bytes together. */
+  appendRun(sequence: number, count: number, priority: number, bytes: number): void {
     this.#bytes += bytes;
-    const queue = this.#queueOf(priority);
-    if (queue.count === 0) queue.turn = this.#nextTurn();
-    queue.append(sequence, last);
-    this.#keyless += count;
+    this.#join(priority, count).append(sequence, sequence + count - 1);
   }
 
-  /** A message that was leased or delayed is ready. Its key, if it has one, is blocked as before. */
-  putBack({ key, sequence, priority, bytes }: MessageMeta, history: DeliveryHistory): void {
-    this.#bytes += bytes;
-    if (key !== undefined) return this.keys.add(key, { sequence, priority, bytes }, history);
-    const queue = this.#queueOf(priority);
-    if (queue.count === 0) queue.turn = this.#nextTurn();
-    queue.putBack(sequence, history);
-    this.#keyless += 1;
+  /** A message that was leased or delayed is ready. Its key, if it has one, stays blocked. */
+  putBack(meta: MessageMeta, history: DeliveryHistory): void {
+    this.#bytes += meta.bytes;
+    if (meta.key === undefined) this.#join(meta.priority, 1).putBack(meta.sequence, history);
+    else this.keys.add(meta.key, meta, history);
   }
 
   /** The message that is served next. */
@@ -134,9 +122,10 @@ export class Ready {
   }
 
   /** Takes out what `next` or `nextOfLowest` has found. `blocks`: its key waits until `unblock`. */
-  serve({ key, sequence, priority, bytes }: MessageMeta, blocks: boolean): void {
+  serve(meta: MessageMeta, blocks: boolean): void {
+    const { key, sequence, priority, bytes } = meta;
     this.#bytes -= bytes;
-    if (key !== undefined) return this.keys.serve(key, { sequence, bytes }, blocks);
+    if (key !== undefined) return this.keys.serve(key, meta, blocks);
     const queue = this.#queues[priority];
     assert(queue !== undefined, 'what is served was found in a queue');
     queue.remove(sequence);
@@ -144,9 +133,10 @@ export class Ready {
   }
 
   /** Takes out a ready message, wherever it stands. Nobody is served. */
-  remove({ key, sequence, priority, bytes }: MessageMeta): void {
+  remove(meta: MessageMeta): void {
+    const { key, sequence, priority, bytes } = meta;
     this.#bytes -= bytes;
-    if (key !== undefined) return this.keys.remove(key, { sequence, bytes });
+    if (key !== undefined) return this.keys.remove(key, meta);
     this.#queues[priority]?.remove(sequence);
     this.#keyless -= 1;
   }
@@ -181,8 +171,12 @@ export class Ready {
     queue.turn = this.#turns;
   }
 
-  #queueOf(priority: number): PriorityQueue {
-    return this.#queues[priority] ?? this.#newQueue({ ...EMPTY_QUEUE, priority });
+  /** The queue that so many messages are about to join. An empty one takes a new turn. */
+  #join(priority: number, count: number): PriorityQueue {
+    const queue = this.#queues[priority] ?? this.#newQueue({ ...EMPTY_QUEUE, priority });
+    if (queue.count === 0) queue.turn = this.#nextTurn();
+    this.#keyless += count;
+    return queue;
   }
 
   #newQueue(record: PriorityQueueRecord): PriorityQueue {

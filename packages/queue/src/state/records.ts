@@ -8,15 +8,13 @@ import { StoreCorrupt, type StoreEntry, ensure } from '../store/store-map.ts';
 import { TOKEN_ROW, TokenPart, isTokenId } from './client-tokens.ts';
 import { readDeadLetter } from './dead-letters.ts';
 import { readDedupRecord } from './dedup.ts';
-import { readDelayedRow } from './delayed.ts';
 import { readHistory } from './delivery-history.ts';
-import { DueKind, type DueRow, dueKindOf } from './due-items.ts';
+import { DueKind, type DueRow, dueKindOf, readDelayedRow } from './due-items.ts';
 import { readKeyRecord, readKeyedRow } from './key-records.ts';
 import { readLeases } from './leases.ts';
-import { decodeMeta } from './meta-record.ts';
+import { decodeMeta, decodeRestore } from './meta-record.ts';
 import { decodeProducer } from './producers.ts';
-import { readOrder, readRequest } from './requests.ts';
-import { decodeRestore } from './restore-progress.ts';
+import { ORDER_ROW, REQUEST_ROW } from './requests.ts';
 import { SETTLEMENTS_PAGE_BYTES } from './settlements.ts';
 import { decodeTopic } from './topic-record.ts';
 
@@ -38,8 +36,8 @@ const VALUES = {
   dedup: row(readDedupRecord),
   settlements: row((reader) => reader.view(SETTLEMENTS_PAGE_BYTES)),
   due: row(readDue),
-  request: row(readRequest),
-  requestOrder: row(readOrder),
+  request: row((reader) => REQUEST_ROW.read(reader)),
+  requestOrder: row((reader) => ORDER_ROW.read(reader)),
   deletedTopic: row(() => undefined),
   clientToken: row(readClientToken),
   dueByClock: row(readDue),

@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
-import { ByteReader } from '../bytes/byte-reader.ts';
-import { encode } from '../bytes/byte-writer.ts';
+import { REST, SHA_256, TEXT, U64, fromBytes, struct, toBytes } from '../bytes/layout.ts';
 import { REQUESTS_MAX, REQUEST_MS } from '../limits.ts';
-import { RowKind, kindPrefix, nameText, readU64Text, u64Text } from '../store/keys.ts';
+import { RowKind, nameText, readU64Text, u64Text, u8Text } from '../store/keys.ts';
 import { OrderedRows, type Rows } from './rows.ts';
 
 /** What is remembered of a request by its idempotency key. */
@@ -22,12 +21,13 @@ export interface RequestOrder {
   readonly key: string;
 }
 
-const FINGERPRINT_BYTES = 32;
-
-type RequestDecision =
-  | { readonly kind: 'new' }
-  | { readonly kind: 'repeated'; readonly result: Buffer }
-  | { readonly kind: 'key-reused' };
+export const REQUEST_ROW = struct<RequestRecord>({
+  order: U64,
+  at: U64,
+  fingerprint: SHA_256,
+  result: REST,
+});
+export const ORDER_ROW = struct<RequestOrder>({ at: U64, key: TEXT });
 
 /** The requests of the group that carried idempotency keys, for `REQUEST_MS`. */
 export class Requests {
@@ -39,7 +39,7 @@ export class Requests {
   constructor(rows: Rows, { total, count }: { readonly total: number; readonly count: number }) {
     this.#rows = rows;
     this.#total = total;
-    this.#orders = new OrderedRows(rows, kindPrefix(RowKind.requestOrder), count);
+    this.#orders = new OrderedRows(rows, u8Text(RowKind.requestOrder), count);
   }
 
   get total(): number {
@@ -57,20 +57,19 @@ export class Requests {
     return oldest && oldest.at + REQUEST_MS;
   }
 
-  judge(key: string, command: Buffer, at: number): RequestDecision {
+  /** The result that is remembered under a key, if it is that of this command. */
+  find(key: string, command: Buffer, at: number): Buffer | 'key-reused' | undefined {
     const record = this.#get(key);
-    if (record === undefined || record.at + REQUEST_MS <= at) return { kind: 'new' };
-    if (!record.fingerprint.equals(fingerprintOf(command))) return { kind: 'key-reused' };
-    return { kind: 'repeated', result: record.result };
+    if (record === undefined || record.at + REQUEST_MS <= at) return undefined;
+    return record.fingerprint.equals(fingerprintOf(command)) ? record.result : 'key-reused';
   }
 
-  /** Remembers a request that was judged new. */
-  remember(key: string, { command, result, at }: Remembered): void {
+  remember(key: string, command: Buffer, result: Buffer, at: number): void {
     this.#total += 1;
     const order = this.#total;
     const record = { order, at, fingerprint: fingerprintOf(command), result };
-    this.#rows.put(keyOf(key), encodeRequest(record));
-    this.#orders.add(u64Text(order), encodeOrder({ at, key }));
+    this.#rows.put(keyOf(key), toBytes(REQUEST_ROW, record));
+    this.#orders.add(u64Text(order), toBytes(ORDER_ROW, { at, key }));
     if (this.count > REQUESTS_MAX) this.forgetOldest();
   }
 
@@ -84,47 +83,15 @@ export class Requests {
 
   #oldest(): (RequestOrder & { readonly order: number }) | undefined {
     const row = this.#orders.first;
-    return row && { ...readOrder(new ByteReader(row.value)), order: readU64Text(row.key, 1) };
+    return row && { ...fromBytes(ORDER_ROW, row.value), order: readU64Text(row.key, 1) };
   }
 
   #get(key: string): RequestRecord | undefined {
     const value = this.#rows.get(keyOf(key));
-    return value && readRequest(new ByteReader(value));
+    return value && fromBytes(REQUEST_ROW, value);
   }
 }
 
-interface Remembered {
-  readonly command: Buffer;
-  readonly result: Buffer;
-  readonly at: number;
-}
-
-const keyOf = (key: string): string => kindPrefix(RowKind.request) + nameText(key);
+const keyOf = (key: string): string => u8Text(RowKind.request) + nameText(key);
 
 const fingerprintOf = (command: Buffer): Buffer => createHash('sha256').update(command).digest();
-
-/** | u64 order | u64 at | fingerprint | the result | */
-function encodeRequest({ order, at, fingerprint, result }: RequestRecord): Buffer {
-  return encode((to) => to.u64(order).u64(at).bytes(fingerprint).bytes(result));
-}
-
-export function readRequest(reader: ByteReader): RequestRecord {
-  const [order, at, rest] = [reader.u64(), reader.u64(), reader.rest()];
-  if (rest.length < FINGERPRINT_BYTES) reader.fail();
-  return {
-    order,
-    at,
-    fingerprint: rest.subarray(0, FINGERPRINT_BYTES),
-    result: rest.subarray(FINGERPRINT_BYTES),
-  };
-}
-
-/** | u64 at | field key | */
-function encodeOrder({ at, key }: RequestOrder): Buffer {
-  return encode((to) => to.u64(at).field(key));
-}
-
-export const readOrder = (reader: ByteReader): RequestOrder => ({
-  at: reader.u64(),
-  key: reader.text(),
-});

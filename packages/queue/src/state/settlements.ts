@@ -93,15 +93,23 @@ export class Settlements {
   findMany(wanted: Iterable<DeliveryName>): (delivery: DeliveryName) => SettledAs | undefined {
     const missing = new Map<number, Set<number>>();
     for (const { sequence, delivery } of wanted) {
-      const deliveries = missing.get(sequence) ?? new Set();
-      missing.set(sequence, deliveries.add(delivery));
+      missing.set(sequence, (missing.get(sequence) ?? new Set<number>()).add(delivery));
     }
-    const found = new Map<string, Known>();
-    for (const { page, from, to } of this.#pages()) {
-      if (missing.size === 0) break;
-      if (this.#mayHoldAny(page, missing.keys())) {
-        takeFrom(this.#pageOf(page), { first: page * PAGE_ENTRIES, from, to, missing, found });
+    const found = new Map<string, { readonly how: SettledAs; readonly index: number }>();
+    for (let end = this.#count; end > this.#oldest && missing.size > 0;) {
+      const page = Math.floor((end - 1) / PAGE_ENTRIES);
+      const start = page * PAGE_ENTRIES;
+      const bytes = this.#pageWithAny(page, missing.keys());
+      for (let index = end - 1; index >= start; index -= 1) {
+        if (bytes === undefined) break;
+        const at = (index - start) * ENTRY_BYTES;
+        const name = { sequence: sequenceAt(bytes, at), delivery: bytes.readUInt32LE(at + 8) };
+        const deliveries = missing.get(name.sequence);
+        if (deliveries?.delete(name.delivery) !== true) continue;
+        if (deliveries.size === 0) missing.delete(name.sequence);
+        found.set(nameOf(name), { how: settledAs(bytes.readUInt8(at + 12)), index });
       }
+      end = start;
     }
     return (delivery) => {
       const known = found.get(nameOf(delivery));
@@ -133,27 +141,15 @@ export class Settlements {
     return Math.max(0, this.#count - SETTLEMENTS_MAX);
   }
 
-  /** The pages that hold what is remembered, the newest first, and which of their entries that is. */
-  *#pages(): Generator<{ readonly page: number; readonly from: number; readonly to: number }> {
-    const oldest = this.#oldest;
-    const firstPage = Math.floor(oldest / PAGE_ENTRIES);
-    for (let page = Math.floor(this.#count / PAGE_ENTRIES); page >= firstPage; page -= 1) {
-      const from = Math.max(oldest - page * PAGE_ENTRIES, 0);
-      const to = Math.min(this.#count - page * PAGE_ENTRIES, PAGE_ENTRIES);
-      if (to > 0) yield { page, from, to };
-    }
-  }
-
-  #mayHoldAny(page: number, sequences: Iterable<number>): boolean {
-    for (const sequence of sequences) if (this.#mayHold(page, sequence)) return true;
-    return false;
-  }
-
-  #mayHold(page: number, sequence: number): boolean {
-    if (page === Math.floor(this.#count / PAGE_ENTRIES)) return true;
+  /** A page, unless it is known to hold none of these sequences. */
+  #pageWithAny(page: number, sequences: Iterable<number>): Buffer | undefined {
+    if (page === Math.floor(this.#count / PAGE_ENTRIES)) return this.#current();
     const span = this.#spans.get(page) ?? spanOf(this.#stored(page));
     this.#spans.set(page, span);
-    return span.lowest <= sequence && sequence <= span.highest;
+    for (const sequence of sequences) {
+      if (span.lowest <= sequence && sequence <= span.highest) return this.#stored(page);
+    }
+    return undefined;
   }
 
   /** The page that is being filled. */
@@ -163,10 +159,6 @@ export class Settlements {
     return (this.#page ??= isNew
       ? Buffer.alloc(SETTLEMENTS_PAGE_BYTES)
       : Buffer.from(this.#stored(page)));
-  }
-
-  #pageOf(page: number): Buffer {
-    return page === Math.floor(this.#count / PAGE_ENTRIES) ? this.#current() : this.#stored(page);
   }
 
   #stored(page: number): Buffer {
@@ -193,12 +185,6 @@ export interface DeliveryName {
 
 export const nameOf = ({ sequence, delivery }: DeliveryName): string => `${sequence}/${delivery}`;
 
-interface Known {
-  readonly how: SettledAs;
-  /** Index of the settlement among all of the topic, from 0. */
-  readonly index: number;
-}
-
 interface Span {
   readonly lowest: number;
   readonly highest: number;
@@ -215,29 +201,6 @@ function spanOf(page: Buffer): Span {
     highest = Math.max(highest, sequence);
   }
   return { lowest, highest };
-}
-
-interface Search {
-  /** The index of the first entry of the page. */
-  readonly first: number;
-  readonly from: number;
-  readonly to: number;
-  /** Deliveries that are looked for; what is found is taken out. */
-  readonly missing: Map<number, Set<number>>;
-  /** By `nameOf`. */
-  readonly found: Map<string, Known>;
-}
-
-function takeFrom(page: Buffer, { first, from, to, missing, found }: Search): void {
-  for (let at = (to - 1) * ENTRY_BYTES; at >= from * ENTRY_BYTES; at -= ENTRY_BYTES) {
-    const sequence = sequenceAt(page, at);
-    const deliveries = missing.get(sequence);
-    const delivery = page.readUInt32LE(at + 8);
-    if (deliveries?.delete(delivery) !== true) continue;
-    if (deliveries.size === 0) missing.delete(sequence);
-    const how = settledAs(page.readUInt8(at + 12));
-    found.set(nameOf({ sequence, delivery }), { how, index: first + at / ENTRY_BYTES });
-  }
 }
 
 function settledAs(number: number): SettledAs {

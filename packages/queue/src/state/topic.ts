@@ -1,7 +1,7 @@
 import type { MessageState } from '../message/message.ts';
 import type { TopicActivity, TopicRates, TopicStats, TopicView } from '../queue-view.ts';
 import { DeadLetters } from './dead-letters.ts';
-import { Delayed } from './delayed.ts';
+import { Delayed } from './due-items.ts';
 import type { KeyRecords } from './key-records.ts';
 import { type AllLeases, Leases } from './leases.ts';
 import { LiveMessages, type StoredMessages } from './live-messages.ts';

@@ -216,9 +216,6 @@ function isAscii(name: string): boolean {
 /** What the keys of a kind at a place begin with. */
 export const placePrefix = (kind: RowKind, place: number): string => u8Text(kind) + u64Text(place);
 
-/** What the keys of a kind begin with that belong to no place. */
-export const kindPrefix = (kind: RowKind): string => u8Text(kind);
-
 /** The first key that does not begin with the prefix. */
 export function endOf(prefix: string): string {
   let last = prefix.length - 1;

@@ -189,11 +189,11 @@ export class MessageRun {
     }
   }
 
-  read(sequence = this.sequence): Message {
-    const index = sequence - this.sequence;
+  /** The first message. */
+  read(): Message {
     const { bytes, offset } = this.#bodies();
-    const body = bytes.subarray(offset + this.#endOf(index - 1), offset + this.#endOf(index));
-    return readStored(this.#headReader(), sequence, body);
+    const body = bytes.subarray(offset + this.#endOf(-1), offset + this.#endOf(0));
+    return readStored(this.#headReader(), this.sequence, body);
   }
 
   /** What the queue needs to know of the first message. Reads no body. */

@@ -12,14 +12,15 @@ import { PagedChanges } from './paged-changes.ts';
 import { PagedReader } from './paged-reader.ts';
 import { type Overlay, RowJournal } from './row-journal.ts';
 import { Arena } from './sealing.ts';
-import type {
-  RangeLimit,
-  Row,
-  RowChange,
-  StoreEntry,
-  StoreMap,
-  StoreView,
-  WriteLevels,
+import {
+  type RangeLimit,
+  type Row,
+  type RowChange,
+  type StoreEntry,
+  type StoreMap,
+  type StoreView,
+  type WriteLevels,
+  writeLevels,
 } from './store-map.ts';
 import type { AnyChange, MessageRange, Store } from './store.ts';
 
@@ -159,8 +160,7 @@ export class PagedStore implements Store {
     levels.committed.then(forget, forget);
     levels.flushed.then(forget, forget);
     const flushed = this.#note(noted, levels.flushed, references.size > 0);
-    flushed.catch(() => undefined);
-    return { committed: levels.committed, flushed };
+    return writeLevels(levels.committed, flushed);
   }
 
   /** Notes which places have bodies in the log once that is flushed, before the next write begins, which goes by it. */
@@ -200,10 +200,7 @@ const NO_REFERENCES = new Map<number, undefined>();
 function levelsOf(levels: Promise<WriteLevels>): WriteLevels {
   const committed = levels.then(async (then) => then.committed);
   const flushed = levels.then(async (then) => then.flushed);
-  // Who looks at one of the two hears of a failure.
-  committed.catch(() => undefined);
-  flushed.catch(() => undefined);
-  return { committed, flushed };
+  return writeLevels(committed, flushed);
 }
 
 /** More bytes of commands are not kept, but for the last command: one may have 16 MiB. */

@@ -13,6 +13,7 @@ import {
   type StoreReader,
   type WriteLevels,
   entriesIn,
+  writeLevels,
 } from './store-map.ts';
 
 /**
@@ -116,9 +117,7 @@ export class RowJournal {
       all.push({ key: placeKey(KEY_KIND, number), value: undefined });
     this.#adding = adding;
     const { committed, flushed } = this.#map.write(all);
-    const finished = this.#finish(flushed, adding, move);
-    finished.catch(() => undefined);
-    return { committed, flushed: finished };
+    return writeLevels(committed, this.#finish(flushed, adding, move));
   }
 
   /** The rows as they are in a view of the map that was opened just now. */

@@ -72,6 +72,13 @@ export interface WriteLevels {
   readonly flushed: Promise<void>;
 }
 
+/** Whoever awaits one of the two hears of a failure: the other one's is not left unhandled. */
+export function writeLevels(committed: Promise<void>, flushed: Promise<void>): WriteLevels {
+  committed.catch(() => undefined);
+  flushed.catch(() => undefined);
+  return { committed, flushed };
+}
+
 /** What the store holds is not what was written to it, or was written by a release that this one does not know. */
 export class StoreCorrupt extends Error {
   override readonly name = 'StoreCorrupt';

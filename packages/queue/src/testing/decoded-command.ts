@@ -1,5 +1,5 @@
-import { type Command, type DecodedCommand, decodeCommand } from '../commands/command.ts';
-import type { DecodedPlainCommand, PlainCommand } from '../commands/plain-commands.ts';
+import { type Command, decodeCommand } from '../commands/command.ts';
+import type { PlainCommand } from '../commands/plain-commands.ts';
 import type { DecodedSettlement, Settlement } from '../commands/settle.ts';
 import { PRIORITY_DEFAULT } from '../limits.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
@@ -7,28 +7,9 @@ import type { DecodedMessage, NewMessage } from '../message/message.ts';
 /** The command that bytes say, without what is there by default; `undefined` when they are malformed. */
 export function commandOf(bytes: Buffer): Command | undefined {
   const decoded = decodeCommand(bytes);
-  return decoded === undefined ? undefined : asCommand(decoded);
-}
-
-function asCommand(decoded: DecodedCommand): Command {
-  switch (decoded.kind) {
+  switch (decoded?.kind) {
     case 'once':
-      return { kind: 'once', key: decoded.key, command: asPlain(decoded.command) };
-    case 'compare-states':
-    case 'create-token':
-    case 'delete-token':
-    case 'require-tokens':
-    case 'restore-begin':
-    case 'restore-chunk':
-    case 'restore-end':
-      return decoded;
-    default:
-      return asPlain(decoded);
-  }
-}
-
-function asPlain(decoded: DecodedPlainCommand): PlainCommand {
-  switch (decoded.kind) {
+      return { kind: 'once', key: decoded.key, command: commandOf(decoded.bytes) as PlainCommand };
     case 'publish': {
       const { kind, topic, producer, messages } = decoded;
       return { kind, topic, producer, messages: messages.map(asMessage) };
@@ -47,22 +28,8 @@ function asMessage({ contentType, body, ...options }: DecodedMessage): NewMessag
   return { contentType, body, ...present({ ...options, priority, attributes }) };
 }
 
-function asSettlement(decoded: DecodedSettlement): Settlement {
-  const { action, delayMs, reason, leaseMs, part } = decoded;
-  const token = { token: Buffer.from(Int32Array.from(decoded.token).buffer), ...present({ part }) };
-  switch (action) {
-    case 'ack':
-    case 'release':
-      return { action, ...token };
-    case 'nack':
-      return { action, ...token, ...present({ delayMs, reason }) };
-    case 'reject':
-      return { action, ...token, ...present({ reason }) };
-    case 'extend':
-      return { action, ...token, ...present({ leaseMs }) };
-    default:
-      return action satisfies never;
-  }
+function asSettlement({ action, token, ...options }: DecodedSettlement): Settlement {
+  return { action, token: Buffer.from(Int32Array.from(token).buffer), ...present(options) };
 }
 
 type Present<Fields> = { [Name in keyof Fields]?: Exclude<Fields[Name], undefined> };

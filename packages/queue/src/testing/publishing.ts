@@ -2,10 +2,16 @@ import { bufferOf } from '../bytes/byte-writer.ts';
 import type { Publish } from '../commands/publish.ts';
 import { ANSWERS_PER_PRODUCER_MAX, DELAY_MS_MAX, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import { type Message, type NewMessage, PLAIN } from '../message/message.ts';
-import type { QueueRefusal, QueueResult, Repeated } from '../results/result.ts';
+import { type QueueRefusal, type QueueResult, type Repeated, refused } from '../results/result.ts';
 import type { ProducerStep } from '../state/producers.ts';
-import { type Answer, type KnownProducer, type ReferenceState, refused } from './state.ts';
-import { type MessageStatus, type ReferenceTopic, bytesOf } from './topic.ts';
+import {
+  type Answer,
+  type KnownProducer,
+  type MessageStatus,
+  type ReferenceState,
+  type ReferenceTopic,
+  bytesOf,
+} from './state.ts';
 
 export function publish(
   state: ReferenceState,

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ClockStep } from '@rrmq/raft';
+import type { AccessCommand } from '../commands/client-tokens.ts';
 import { type Command, encodeCommand } from '../commands/command.ts';
 import type { CreateTopic } from '../commands/create-topic.ts';
 import type { DeleteTopic } from '../commands/delete-topic.ts';
@@ -7,24 +8,30 @@ import type { Once } from '../commands/once.ts';
 import type { PauseTopic } from '../commands/pause-topic.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
 import type { TopicVersion, UpdateTopic } from '../commands/update-topic.ts';
-import { PRODUCERS_MAX, REQUESTS_MAX, REQUEST_MS } from '../limits.ts';
+import { CLIENT_TOKENS_MAX, PRODUCERS_MAX, REQUESTS_MAX, REQUEST_MS } from '../limits.ts';
 import type {
+  ClientToken,
   ClientTokensView,
   OngoingView,
   PeekedMessage,
   TopicStats,
   TopicView,
 } from '../queue-view.ts';
-import type { QueueResult } from '../results/result.ts';
+import { type QueueResult, refused } from '../results/result.ts';
 import { defaultTopicSettings } from '../state/topic-settings.ts';
-import { changeAccess } from './access.ts';
-import { advance, dueTimes, nextDue } from './advance.ts';
-import { cancelRedrive, ongoingOf, purge, redrive } from './ongoing.ts';
+import {
+  advance,
+  cancelRedrive,
+  dueTimes,
+  nextDue,
+  ongoingOf,
+  purge,
+  redrive,
+  wallMs,
+} from './advance.ts';
 import { publish } from './publishing.ts';
-import { pop, receive } from './receiving.ts';
-import { settle } from './settling.ts';
-import { type ReferenceState, refused } from './state.ts';
-import { ReferenceTopic } from './topic.ts';
+import { pop, receive, settle } from './receiving.ts';
+import { type ReferenceState, ReferenceTopic } from './state.ts';
 
 /** What the queue should do, by `docs/SEMANTICS.md`, written as plainly as can be. It restores no backups. */
 export class ReferenceModel {
@@ -232,3 +239,42 @@ function pause(topic: ReferenceTopic, { publishing, receiving }: PauseTopic): Qu
 const isOther = (topic: ReferenceTopic, expected: TopicVersion | undefined): boolean =>
   expected !== undefined &&
   (expected.number !== topic.number || expected.version !== topic.version);
+
+/** Changes who may call. */
+function changeAccess(state: ReferenceState, command: AccessCommand): QueueResult {
+  const { tokens } = state;
+  const known = command.kind !== 'require-tokens' && tokens.some(({ id }) => id === command.id);
+  switch (command.kind) {
+    case 'create-token': {
+      if (known) return refused('token-exists');
+      const [first] = tokens.length < CLIENT_TOKENS_MAX ? [] : expired(state);
+      if (tokens.length >= CLIENT_TOKENS_MAX && first === undefined) {
+        return refused('too-many-tokens');
+      }
+      const { id, name, scopes, expiresAt } = command;
+      const digest = Buffer.from(command.digest);
+      const others = tokens.filter((each) => each !== first);
+      state.lastOrder += 1;
+      const { lastOrder: order } = state;
+      const createdAt = wallMs(state);
+      state.tokens = [...others, { id, order, name, digest, scopes, createdAt, expiresAt }];
+      return { ok: true, kind: 'token-created', tokens: state.tokens.length };
+    }
+    case 'delete-token':
+      if (!known) return refused('unknown-token');
+      state.tokens = tokens.filter(({ id }) => id !== command.id);
+      if (state.tokens.length === 0) state.lastOrder = 0;
+      return { ok: true, kind: 'token-deleted', tokens: state.tokens.length };
+    case 'require-tokens':
+      state.tokensRequired = command.required;
+      return { ok: true, kind: 'tokens-required', tokens: tokens.length };
+    default:
+      return command satisfies never;
+  }
+}
+
+/** The tokens that have expired; the one that expired first comes first. */
+const expired = (state: ReferenceState): ClientToken[] =>
+  state.tokens
+    .filter(({ expiresAt = Infinity }) => expiresAt <= wallMs(state))
+    .toSorted((a, b) => (a.expiresAt ?? 0) - (b.expiresAt ?? 0));

@@ -1,0 +1,188 @@
+import type { Group, LogTime, Outcome, Ports } from '@rrmq/raft';
+import { encodeCommand } from '../commands/command.ts';
+import type { Settlement } from '../commands/settle.ts';
+import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import type { QueueView } from '../queue-view.ts';
+import type { QueueResult } from '../results/result.ts';
+
+/** The longest that a timer can run in Node.js: about 24 days. */
+const TIMER_MS_MAX = 2_147_483_647;
+
+interface KeeperOptions<Reads extends keyof QueueView> {
+  readonly group: Pick<Group<QueueResult>, 'propose' | 'logTime' | 'watchProgress'>;
+  readonly queue: Pick<QueueView, Reads | 'timeSetAt'>;
+  readonly timers: Pick<Ports['timers'], 'after'>;
+}
+
+/** What a leader does at certain times of the log. */
+interface Duty {
+  /** The shortest timer, so that checks never keep a node busy. */
+  readonly delayMsMin: number;
+  nextAt(): number | undefined;
+  /** Must call `LogTimeAlarm.done` when it is over. */
+  act(now: LogTime, due: number): void;
+}
+
+/** Does a duty whenever it is due by the log's time, as long as this node leads. No timer runs while nothing is to come. */
+class LogTimeAlarm {
+  readonly #options: KeeperOptions<never>;
+  readonly #duty: Duty;
+  #timer: { readonly at: number; readonly cancel: () => void } | undefined;
+  #timeSetAt = 0;
+  /** The duty is being done, or pauses after a try in vain. */
+  #isBusy = false;
+  #endWatch: (() => void) | undefined;
+
+  constructor(options: KeeperOptions<never>, duty: Duty) {
+    this.#options = options;
+    this.#duty = duty;
+  }
+
+  start(): void {
+    this.#endWatch ??= this.#options.group.watchProgress(() => this.#check());
+    this.#check();
+  }
+
+  stop(): void {
+    this.#endWatch?.();
+    this.#endWatch = undefined;
+    this.#cancel();
+  }
+
+  /** After progress the group's own notice brings the next check. Else that comes after a pause. */
+  done(madeProgress: boolean): void {
+    if (madeProgress || this.#endWatch === undefined) this.#isBusy = false;
+    else this.#checkAfter(this.#duty.delayMsMin, 0);
+  }
+
+  #check(): void {
+    if (this.#isBusy) return;
+    const { group, queue } = this.#options;
+    const [now, due] = [group.logTime(), this.#duty.nextAt()];
+    if (now === undefined || due === undefined) return this.#cancel();
+    if (due <= now) {
+      this.#cancel();
+      this.#isBusy = true;
+      return this.#duty.act(now, due);
+    }
+    // A timer that is early enough is left alone, unless the log's time was set since.
+    const at = Math.max(due, now + this.#duty.delayMsMin);
+    if (queue.timeSetAt === this.#timeSetAt && (this.#timer?.at ?? Infinity) <= at) return;
+    this.#timeSetAt = queue.timeSetAt;
+    this.#checkAfter(Math.min(at - now, TIMER_MS_MAX), at);
+  }
+
+  #checkAfter(delayMs: number, at: number): void {
+    this.#cancel();
+    const cancel = this.#options.timers.after(delayMs, () => {
+      this.#timer = undefined;
+      this.#isBusy = false;
+      this.#check();
+    });
+    this.#timer = { at, cancel };
+  }
+
+  #cancel(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+}
+
+/** Advances that are proposed together at most. */
+const TOGETHER_MAX = 16;
+
+/** No other command waits much longer than this for the advances before it. */
+const TOGETHER_MS_MAX = 40;
+
+export type DueKeeperOptions = KeeperOptions<'nextDue' | 'restoring'>;
+
+/**
+ * Proposes an `advance` when something is due by the log's time, on whichever node leads. While more is due the next one
+ * follows at once, and while each is full several are proposed together: else a purge of a million messages would wait a
+ * thousand times for other nodes. Nothing is proposed, and no timer runs, while nothing is to come.
+ */
+export class DueKeeper {
+  readonly #options: DueKeeperOptions;
+  readonly #command = encodeCommand({ kind: 'advance' });
+  readonly #alarm: LogTimeAlarm;
+  #together = 1;
+
+  constructor(options: DueKeeperOptions) {
+    const { queue } = options;
+    this.#options = options;
+    this.#alarm = new LogTimeAlarm(options, {
+      delayMsMin: 50, // one heartbeat: what is due may be so late
+      nextAt: () => (queue.restoring() === undefined ? queue.nextDue() : undefined),
+      act: (_, due) => this.#advance(due),
+    });
+  }
+
+  start(): void {
+    this.#alarm.start();
+  }
+
+  stop(): void {
+    this.#alarm.stop();
+  }
+
+  #advance(due: number): void {
+    const { group, queue } = this.#options;
+    let underWay = this.#together;
+    let madeProgress = false;
+    let firstEndedAt: number | undefined;
+    const ended = (outcome: Outcome<QueueResult>): void => {
+      const result = outcome.kind === 'committed' ? outcome.result : undefined;
+      const steps = result?.ok && result.kind === 'advanced' ? result.steps : undefined;
+      const now = group.logTime() ?? 0;
+      firstEndedAt ??= now;
+      // What was due in a deleted topic is dropped without a step.
+      madeProgress ||= steps !== undefined && (steps > 0 || queue.nextDue() !== due);
+      underWay -= 1;
+      if (underWay > 0) return;
+      this.#together = steps === MESSAGES_PER_COMMAND_MAX ? this.#next(now - firstEndedAt) : 1;
+      this.#alarm.done(madeProgress);
+    };
+    for (let left = underWay; left > 0; left -= 1) group.propose(this.#command, ended, 'shrinks');
+  }
+
+  /** How many to propose next, when applying all but the first of the last ones took so long. */
+  #next(tookMs: number): number {
+    const together = this.#together;
+    if (tookMs > TOGETHER_MS_MAX) return Math.ceil(together / 2);
+    return tookMs * 2 > TOGETHER_MS_MAX ? together : Math.min(together * 2, TOGETHER_MAX);
+  }
+}
+
+export type UnbegunKeeperOptions = KeeperOptions<'nextRelease' | 'unbegun'>;
+
+/**
+ * Releases prefetched messages that nobody has begun to handle in time, before their leases end and count as failures; on
+ * whichever node leads. See `prefetch.ts`.
+ */
+export class UnbegunKeeper {
+  readonly #alarm: LogTimeAlarm;
+
+  constructor(options: UnbegunKeeperOptions) {
+    this.#alarm = new LogTimeAlarm(options, {
+      delayMsMin: 100, // each check searches many leases
+      nextAt: () => options.queue.nextRelease(),
+      act: (now) => this.#release(options, now),
+    });
+  }
+
+  start(): void {
+    this.#alarm.start();
+  }
+
+  stop(): void {
+    this.#alarm.stop();
+  }
+
+  #release({ group, queue }: UnbegunKeeperOptions, now: LogTime): void {
+    const unbegun = queue.unbegun(now);
+    if (unbegun === undefined) return this.#alarm.done(false);
+    const settle = unbegun.tokens.map((token): Settlement => ({ action: 'release', token }));
+    const command = encodeCommand({ kind: 'settle', topic: unbegun.topic, settle });
+    group.propose(command, ({ kind }) => this.#alarm.done(kind === 'committed'), 'shrinks');
+  }
+}
