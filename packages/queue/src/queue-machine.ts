@@ -65,7 +65,7 @@ interface Opened {
 
 /**
  * The replicated queue: recent changes in memory, the rest in a store. Deterministic: a function of the entries
- * executed, checked by `stateHash`. Reads see the state after the last entry executed on this node. Throws
+ * applied, checked by `stateHash`. Reads see the state after the last entry applied on this node. Throws
  * `StoreCorrupt` when the store does not hold what was written to it, and `StateDiverged` when a majority has another
  * state; the node must end then.
  */
@@ -76,7 +76,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
   #opened: Opened | undefined;
   #flushedIndex = logIndex(0);
   #timeSetAt = 0;
-  /** What the flush on its way carries is counted as; `undefined` when there is none. */
+  /** The flush in progress, and its share of `dirtyBytes`. */
   #flushing: { readonly bytes: number; readonly done: Promise<LogIndex> } | undefined;
 
   constructor(options: QueueMachineOptions) {
@@ -182,7 +182,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
     await this.#opened?.store.close();
   }
 
-  /** The last entry executed here. */
+  /** The last entry applied here. */
   get appliedIndex(): LogIndex {
     return logIndex(this.#state().index);
   }
@@ -323,7 +323,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
     return findViolations(this.#state());
   }
 
-  /** All that reads the store beside the execution of entries, whose errors end the node by themselves. */
+  /** Reports damage that a read finds. Damage found while an entry is applied ends the node by itself. */
   #read<T>(read: () => T): T {
     const { onFailure = () => undefined } = this.#options;
     try {

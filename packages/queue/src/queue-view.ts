@@ -1,21 +1,21 @@
 import type { Message, MessageState } from './message/message.ts';
 import type { TopicSettings } from './state/topic-settings.ts';
 
-/** Reads of a queue, as this node has executed it so far. */
+/** Reads of a queue, as this node has applied it so far. */
 export interface QueueView {
-  /** The last entry of the log that was executed here: reads show its effect. */
+  /** The last entry of the log that was applied here: reads show its effect. */
   readonly appliedIndex: number;
-  /** The time of the last entry executed, in ms since the Unix epoch. */
+  /** The time of the last entry applied, in ms since the Unix epoch. */
   readonly time: number;
   /** The log's time is ahead of the wall clocks by so much, in ms: all times of the log, told to people, are less that. */
   readonly aheadMs: number;
-  /** The last entry executed by this process that may have set the log's time forward; 0: none. */
+  /** The last entry applied by this process that may have set the log's time forward; 0: none. */
   readonly timeSetAt: number;
   readonly tokens: ClientTokensView;
   /** All topics, in creation order. */
   topics(): string[];
   readonly topicCount: number;
-  /** Topics with a higher number than this, in creation order; read them at once, before anything else is executed. */
+  /** Topics with a higher number than this, in creation order; read them at once, before anything else is applied. */
   topicsAfter(number: number): Iterable<TopicView>;
   /**
    * Names of the topics that were created, changed or deleted since the last call, by number. `undefined`: that is not
@@ -72,16 +72,16 @@ export interface QueueView {
    * `undefined`: not before another command.
    */
   nextDue(): number | undefined;
-  /** When messages that were fetched ahead may have to be released, likewise; see `unbegun`. */
+  /** When messages that were prefetched may have to be released, likewise; see `unbegun`. */
   nextRelease(): number | undefined;
   /**
-   * The messages of one topic that were fetched ahead and that nobody has begun to handle in time; `undefined` when there
+   * The messages of one topic that were prefetched and that nobody has begun to handle in time; `undefined` when there
    * are none.
    */
   unbegun(now: number): UnbegunMessages | undefined;
   /** Lease tokens can be signed; else the next receive should bring a secret. */
   readonly hasSecret: boolean;
-  /** The restore of a backup that goes on; `undefined` when there is none. */
+  /** The restore of a backup in progress; `undefined` when there is none. */
   restoring(): RestoreStatus | undefined;
 }
 
@@ -241,14 +241,14 @@ export interface RestoreStatus {
   readonly nextChunk: number;
 }
 
-/** Messages of a topic that were fetched ahead, and that nobody has begun to handle in time. */
+/** Messages of a topic that were prefetched, and that nobody has begun to handle in time. */
 export interface UnbegunMessages {
   readonly topic: string;
   /** Lease tokens of the messages' deliveries; 1 … `MESSAGES_PER_COMMAND_MAX`. */
   readonly tokens: readonly Buffer[];
 }
 
-/** Hears of leases while commands are executed: it may take note, and nothing else. */
+/** Hears of leases while commands are applied: it may take note, and nothing else. */
 export interface LeaseWatcher {
   /** The message is not leased any more. `hasExpired`: its consumer did nothing in time. */
   over(sequence: number, hasExpired: boolean): void;

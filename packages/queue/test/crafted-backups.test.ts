@@ -233,6 +233,15 @@ describe('a crafted backup', () => {
     expect(await isTaken(edited)).toBe(false);
   });
 
+  it('that breaks a rule of topics is no snapshot either', async () => {
+    const { records } = new BackupEdits(await recordsOfEveryRow()).topic(({ counters }) => ({
+      counters: { ...counters, acked: counters.acked + 1 },
+    }));
+    expect(await isTaken(records)).toBe(false);
+    const installed = install(await openMachine(), [chunkOf(records)], 2);
+    await expect(installed).rejects.toThrow('does not account for each message');
+  });
+
   it('that is not changed by any edit is taken', async () => {
     const edits = new BackupEdits(await recordsOfEveryRow());
     const same = edits

@@ -14,7 +14,7 @@ export class ByteReader {
   readonly #end: number;
   #offset: number;
   #failed = false;
-  /** The last short text of all readers: many messages say the same of themselves, and share one string then. */
+  /** The last short text that any reader read: many messages have one content type, and share the string. */
   static #lastText = '';
 
   /** Reads bytes `start … end - 1`. */
@@ -71,7 +71,7 @@ export class ByteReader {
     return this.#within(this.u32() + this.u32() * TWO_32, 0, Number.MAX_SAFE_INTEGER);
   }
 
-  /** The bytes of a `u32` as a signed number: that is never an object. */
+  /** A `u32` read as a signed number, which V8 never boxes. */
   i32(): number {
     const at = this.#take(4);
     return at < 0 ? 0 : u32At(this.#bytes, at) | 0;

@@ -48,7 +48,7 @@ export function bufferOf(bytes: Bytes): Buffer {
 export const byteLength = (bytes: Bytes): number =>
   typeof bytes !== 'string' || isShortAscii(bytes) ? bytes.length : Buffer.byteLength(bytes);
 
-/** Names and media types, mostly: a loop takes less time for them than a call of Node's. */
+/** Up to this length a loop is faster than a call into Node. Most names and media types are shorter. */
 const SHORT_LENGTH = 32;
 const ASCII_MAX = 0x7f;
 
@@ -103,7 +103,7 @@ export class ByteCounter implements ByteSink {
   }
 }
 
-/** Up to here a loop takes less time than a call of Node's that copies. */
+/** Up to this size a loop copies faster than a call into Node. */
 const SHORT_BYTES = 32;
 
 /**
@@ -169,7 +169,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Bytes `start … end - 1` of others. */
+  /** Copies bytes `start … end - 1`. */
   copy(bytes: Buffer, start: number, end: number): this {
     if (end - start > SHORT_BYTES) bytes.copy(this.#target, this.#offset, start, end);
     else this.#copyShort(bytes, start, end);

@@ -23,18 +23,18 @@ export const ADVANCE = defineCommand<Advance>({
   apply: advance,
 });
 
-/** Items of deleted topics that are thrown away beside the steps. */
+/** Due items of deleted topics that one advance drops, on top of its steps. */
 const OBSOLETE_MAX = 1000;
 
 /** Does what is due, in the order of `docs/SEMANTICS.md`, "Time". */
 function advance(state: QueueState): QueueResult {
   const budget = newBudget();
   endLeases(state, budget);
-  doDue(state, budget);
+  applyDueItems(state, budget);
   forgetRequests(state, budget);
   for (const topic of inCreationOrder(state.busy)) {
     if (!hasBudget(budget)) break;
-    goOn(state, topic, budget);
+    stepJobs(state, topic, budget);
   }
   return { ok: true, kind: 'advanced', steps: MESSAGES_PER_COMMAND_MAX - budget.left };
 }
@@ -45,7 +45,7 @@ export function nextDue(state: QueueState): number | undefined {
   const { aheadMs, steppedMs, allLeases, requests, tokens } = state;
   const leaseOver = allLeases.first && allLeases.first.deadline + steppedMs;
   const times = [leaseOver, firstDue(state)?.at, requests.nextDue];
-  // Nothing is to be done then: the entry brings the log's time to all nodes.
+  // A token's expiry needs no work, only an entry that brings the log's time to all nodes.
   const expiry = tokens.nextExpiry(wallTime(state));
   times.push(expiry && expiry + aheadMs);
   for (const topic of state.busy) {
@@ -55,7 +55,7 @@ export function nextDue(state: QueueState): number | undefined {
   return known.length === 0 ? undefined : Math.min(...known);
 }
 
-function doDue(state: QueueState, budget: Budget): void {
+function applyDueItems(state: QueueState, budget: Budget): void {
   let obsolete = 0;
   while (hasBudget(budget) && obsolete < OBSOLETE_MAX) {
     const first = firstDue(state);
@@ -65,7 +65,7 @@ function doDue(state: QueueState, budget: Budget): void {
     const topic = state.places.get(row.item.place);
     if (topic === undefined) obsolete += 1;
     else {
-      budget.bytes += doItem(state, topic, row);
+      budget.bytes += applyDueItem(state, topic, row);
       budget.left -= 1;
     }
   }
@@ -93,8 +93,8 @@ const isBefore = (a: FirstDue, b: FirstDue): boolean =>
     a.row.item.sequence - b.row.item.sequence ||
     a.row.item.kind - b.row.item.kind) < 0;
 
-/** Bytes of the body that it read. */
-function doItem(state: QueueState, topic: Topic, { item, note }: DueRow): number {
+/** Does one due item. Returns the size of the body that it touched. */
+function applyDueItem(state: QueueState, topic: Topic, { item, note }: DueRow): number {
   const { sequence, kind } = item;
   switch (kind) {
     case DueKind.delay:
@@ -122,7 +122,7 @@ function forgetRequests({ requests, at }: QueueState, budget: Budget): void {
   }
 }
 
-function goOn(state: QueueState, topic: Topic, budget: Budget): void {
+function stepJobs(state: QueueState, topic: Topic, budget: Budget): void {
   if (topic.purge !== undefined) purgeStep(state, topic, budget);
   const isDue = (redriveDueAt(state, topic) ?? Infinity) <= state.at;
   if (isDue && hasBudget(budget)) redriveStep(state, topic, budget);

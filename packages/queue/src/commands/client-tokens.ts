@@ -4,10 +4,10 @@ import { SCOPES, TOKEN_ID, TOKEN_NAME } from '../state/client-tokens.ts';
 import { type QueueState, wallTime } from '../state/queue-state.ts';
 import { defineCommand } from './definition.ts';
 
-/** Commands on who may call: they have no answer that could be kept under an idempotency key. */
+/** Commands that change who may call. They cannot be applied under an idempotency key. */
 export type AccessCommand = CreateToken | DeleteToken | RequireTokens;
 
-/** Lets whoever has a secret do some things. Whoever proposes it makes both id and secret. */
+/** Grants scopes to the holder of a secret. The proposer makes both id and secret. */
 export interface CreateToken {
   readonly kind: 'create-token';
   /** Letters and digits, 1 … `TOKEN_ID_LENGTH_MAX`. */

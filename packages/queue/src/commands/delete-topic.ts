@@ -24,7 +24,7 @@ export const DELETE_TOPIC = defineCommand<DeleteTopic>({
   apply: onTopic(deleteTopic),
 });
 
-/** What the topic had in the store is removed later, bit by bit (`Sweeper`): nobody sees it any more. */
+/** What the topic had in the store is removed later, in small steps (`Sweeper`): nobody sees it any more. */
 function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic): QueueResult {
   if (!isExpected(topic, expected)) return refused('version-mismatch');
   const { number: topicNumber, place, dead } = topic;

@@ -6,7 +6,7 @@ import { StoreCorrupt } from '../store/store-map.ts';
 import { type CommandDefinition, encodeAs } from './definition.ts';
 import { type DecodedPlainCommand, PLAIN_COMMANDS, type PlainCommand } from './plain-commands.ts';
 
-/** Executes a command unless one under this key was executed in the last `REQUEST_MS`; then its result is given again. */
+/** Applies a command unless one under this key was applied in the last `REQUEST_MS`; then its result is given again. */
 export interface Once {
   readonly kind: 'once';
   /** 1 … `KEY_BYTES_MAX` bytes, for the whole group. */
@@ -40,7 +40,7 @@ export const ONCE: CommandDefinition<Once, DecodedOnce> = {
   apply: applyOnce,
 };
 
-/** Executes a command unless its idempotency key is remembered. A refusal is not. */
+/** Applies a command unless its idempotency key is remembered. A refusal is not. */
 function applyOnce(state: QueueState, { key, command, bytes }: DecodedOnce): QueueResult {
   const { at, requests } = state;
   const known = requests.find(key, bytes, at);

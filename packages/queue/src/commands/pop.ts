@@ -1,4 +1,4 @@
-import { nextLiving } from '../lifecycle/lease.ts';
+import { nextUnexpired } from '../lifecycle/lease.ts';
 import { removeMessage, unwatchExpiry } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
@@ -33,7 +33,7 @@ function pop(state: QueueState, topic: Topic): QueueResult {
   const { bytes: before } = topic;
   for (let touched = 0; touched < MESSAGES_PER_COMMAND_MAX; touched += 1) {
     if (before - topic.bytes >= RECEIVE_BYTES_MAX) break;
-    const found = nextLiving(state, topic);
+    const found = nextUnexpired(state, topic);
     if (found === undefined) continue;
     if (found === 'nothing') break;
     const { message, meta } = found;

@@ -67,7 +67,7 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
   // A run is added all at once: that is ten times as fast.
   const run = topic.settings.ttlMs === undefined ? command.run : undefined;
   const { added, repeated } =
-    run === undefined ? sortOut(state, topic, command.messages) : { added: [], repeated: [] };
+    run === undefined ? deduplicate(state, topic, command.messages) : { added: [], repeated: [] };
   const load = run?.bodies ?? loadOf(added);
   const { count } = load;
   const firstSequence = topic.lastSequence + 1;
@@ -82,7 +82,7 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
   return { ok: true, kind: 'published', ...now };
 }
 
-/** New messages, as far as it matters whether there is room for them. */
+/** The size of a publish. */
 interface Load {
   readonly count: number;
   /** Total size of all message bodies, in bytes. */
@@ -100,7 +100,7 @@ function loadOf(messages: readonly DecodedMessage[]): Load {
   return { count: messages.length, bytes, largest };
 }
 
-/** Makes room for new messages as the topic's settings say; why there is none, if so. */
+/** Makes room for new messages as the topic's settings say. Returns the refusal if it cannot. */
 function makeRoom(state: QueueState, topic: Topic, load: Load): QueueRefusal | undefined {
   const { maxMessageBytes = Infinity, overflow } = topic.settings.limits;
   if (topic.paused.publishing) return 'paused';
@@ -111,7 +111,7 @@ function makeRoom(state: QueueState, topic: Topic, load: Load): QueueRefusal | u
   return canMakeRoom(topic, room) && drop(state, topic, room) ? undefined : 'topic-full';
 }
 
-/** What may be live in the topic beside the new messages. */
+/** How much the topic may hold besides the new messages. */
 interface Room {
   readonly messages: number;
   readonly bytes: number;
@@ -154,14 +154,18 @@ function drop(state: QueueState, topic: Topic, room: Room): boolean {
   return false;
 }
 
-interface SortedOut {
+interface Deduplicated {
   /** Messages that are new. */
   readonly added: readonly DecodedMessage[];
   readonly repeated: readonly Repeated[];
 }
 
 /** Finds messages whose dedup ids are remembered, or stand before in the same command. */
-function sortOut(state: QueueState, topic: Topic, messages: readonly DecodedMessage[]): SortedOut {
+function deduplicate(
+  state: QueueState,
+  topic: Topic,
+  messages: readonly DecodedMessage[],
+): Deduplicated {
   if (messages.every(({ dedupId }) => dedupId === undefined)) {
     return { added: messages, repeated: NONE };
   }
@@ -229,7 +233,7 @@ function readStep(reader: ByteReader): ProducerStep {
   return { id, epoch: reader.u64(), sequence: reader.u64From(1) };
 }
 
-/** Makes an object of each message only for those who ask. */
+/** A publish of a run. It makes message objects only on demand. */
 class PublishedRun implements DecodedPublish {
   readonly kind = 'publish';
   readonly topic: string;

@@ -72,7 +72,10 @@ export function purgeStep(state: QueueState, topic: Topic, budget: Budget): void
 const isAtEnd = ({ state, looksAt }: PurgeJob): boolean => looksAt === 'dead' || state !== 'all';
 
 /** The next message to look at. */
-function nextOf({ live, dead }: Topic, { looksAt, after, through }: PurgeJob): Looked | undefined {
+function nextOf(
+  { live, dead }: Topic,
+  { looksAt, after, through }: PurgeJob,
+): Candidate | undefined {
   if (looksAt === 'live') {
     const run = live.first(after + 1, through);
     return run && { ...run.readHead(), publishedAt: run.publishedAt };
@@ -82,11 +85,11 @@ function nextOf({ live, dead }: Topic, { looksAt, after, through }: PurgeJob): L
   return { ...metaOf(message), publishedAt: message.publishedAt };
 }
 
-interface Looked extends MessageMeta {
+interface Candidate extends MessageMeta {
   readonly publishedAt: number;
 }
 
-function matches(topic: Topic, job: PurgeJob, { sequence, publishedAt }: Looked): boolean {
+function matches(topic: Topic, job: PurgeJob, { sequence, publishedAt }: Candidate): boolean {
   if (publishedAt > job.publishedBy) return false;
   return job.looksAt === 'dead' || job.state === 'all' || stateOf(topic, sequence) === job.state;
 }

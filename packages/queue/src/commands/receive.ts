@@ -137,7 +137,7 @@ class Deliveries {
       }
       together.push(run);
       const next = this.#leased[i + 1];
-      if (next?.isAlone === false && goesOn(run, next.run)) continue;
+      if (next?.isAlone === false && continues(run, next.run)) continue;
       answers.push(...this.#together(together, leased));
       together = [];
     }
@@ -173,8 +173,8 @@ class Deliveries {
   }
 }
 
-/** Whether messages that were leased behind others belong to the same run. */
-const goesOn = (last: MessageRun, next: MessageRun): boolean =>
+/** Whether two runs can be delivered as one. */
+const continues = (last: MessageRun, next: MessageRun): boolean =>
   next.sequence === last.last + 1 && next.isLike(last);
 
 /** Numbers on disk: never reuse one. */

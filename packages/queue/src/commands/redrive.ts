@@ -47,7 +47,7 @@ function redrive(state: QueueState, topic: Topic, command: Redrive): QueueResult
   const target = state.topics.get(command.to ?? command.topic);
   if (target === undefined) return refused('unknown-target');
   if (command.sequences !== undefined) {
-    return redriven(topic, moveThese(state, topic, target, command.sequences), 0);
+    return redriven(topic, moveChosen(state, topic, target, command.sequences), 0);
   }
   if (topic.redrive !== undefined) return refused('in-progress');
   const { max = Infinity, ratePerSecond } = command;
@@ -71,14 +71,14 @@ export function redriveDueAt(state: QueueState, { redrive: job }: Topic): number
   return job === undefined || waits(state, job) ? undefined : job.nextAt;
 }
 
-/** What the target lacked for the next dead letter it still lacks. */
+/** Whether the target still has no room for the next dead letter. */
 function waits(state: QueueState, { waitsFor, to }: RedriveJob): boolean {
   if (waitsFor === undefined) return false;
   const target = state.topics.get(to.name);
   return target !== undefined && roomFor(target, waitsFor) === 'later';
 }
 
-/** Moves some more dead letters; how many. Those that are too large for the target stay, and are passed over. */
+/** Moves some more dead letters and returns how many. It skips those that are too large for the target. */
 export function redriveStep(state: QueueState, topic: Topic, budget: Budget): number {
   const { redrive: before } = topic;
   if (before === undefined) return 0;
@@ -93,7 +93,7 @@ export function redriveStep(state: QueueState, topic: Topic, budget: Budget): nu
   while (job.moved < most && job.waitsFor === undefined && hasBudget(budget)) {
     const letter = nextOf(topic, job);
     if (letter === undefined) break;
-    job = met(job, letter, republish(state, topic, target, letter));
+    job = afterTry(job, letter, republish(state, topic, target, letter));
     if (job.waitsFor !== undefined) break;
     budget.left -= 1;
     budget.bytes += letter.message.body.length;
@@ -116,7 +116,7 @@ export function ongoingOf(state: QueueState, { purge, redrive: job }: Topic): On
   };
 }
 
-/** A topic was deleted: what goes there ends. */
+/** Ends the redrives into a deleted topic. */
 export function endRedrivesTo(state: QueueState, { number }: Topic): void {
   for (const topic of state.busy) {
     if (topic.redrive?.to.number === number) setRedrive(state, topic, undefined);
@@ -128,8 +128,8 @@ function nextOf({ dead }: Topic, job: RedriveJob): DeadLetter | undefined {
   return job.after === 0 ? dead.first : dead.after(job.after);
 }
 
-/** What becomes of the redrive with a letter for which there was room, or not. */
-function met(job: RedriveJob, { message }: DeadLetter, room: Room): RedriveJob {
+/** The redrive after it has tried to move a dead letter. */
+function afterTry(job: RedriveJob, { message }: DeadLetter, room: Room): RedriveJob {
   const { moved, left, unmet } = job;
   switch (room) {
     case 'now':
@@ -148,7 +148,7 @@ export function setRedrive(state: QueueState, topic: Topic, job: RedriveJob | un
   noteJobs(state, topic);
 }
 
-/** Messages of a step. */
+/** How many dead letters one step moves. */
 function stepOf({ ratePerSecond }: RedriveJob): number {
   if (ratePerSecond === undefined) return MESSAGES_PER_COMMAND_MAX;
   return Math.min(MESSAGES_PER_COMMAND_MAX, Math.ceil(ratePerSecond / 10));
@@ -160,7 +160,7 @@ function pauseMs(job: RedriveJob): number {
   return ratePerSecond === undefined ? 0 : Math.ceil((stepOf(job) * 1000) / ratePerSecond);
 }
 
-function moveThese(
+function moveChosen(
   state: QueueState,
   topic: Topic,
   target: Topic,

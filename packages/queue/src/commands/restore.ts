@@ -24,9 +24,9 @@ import { type CommandDefinition, defineCommand } from './definition.ts';
  */
 export interface RestoreBegin {
   readonly kind: 'restore-begin';
-  /** Which backup it is, for whoever asks later. */
+  /** Identifies the backup in `QueueView.restoring`. */
   readonly backupId: string;
-  /** Anything that shall be remembered with it while it goes on. */
+  /** A description, kept while the restore is in progress. */
   readonly text: string;
 }
 

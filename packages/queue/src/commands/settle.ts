@@ -38,7 +38,7 @@ export interface RunPart {
 }
 
 /** Which deliveries are settled: one, or those of a part of a run. */
-interface Proven {
+interface SettledDeliveries {
   /** See `lease-token.ts`. */
   readonly token: Uint8Array;
   /** With the token of a run, and only then. */
@@ -46,7 +46,7 @@ interface Proven {
 }
 
 /** What becomes of deliveries. */
-export type Settlement = Proven & SettlementAction;
+export type Settlement = SettledDeliveries & SettlementAction;
 
 type SettlementAction =
   | { readonly action: 'ack' | 'release' }
@@ -136,22 +136,22 @@ export function settleAll(
 
 const INVALID: Settled = { ok: false, code: 'invalid-token' };
 
-/** Deliveries of messages whose sequences follow each other. */
-interface Named extends DeliveryName {
+/** Deliveries of messages with consecutive sequences. */
+interface DeliveryRange extends DeliveryName {
   /** From 1. */
   readonly count: number;
 }
 
-function* eachOf({ sequence, delivery, count }: Named): Generator<DeliveryName> {
+function* eachOf({ sequence, delivery, count }: DeliveryRange): Generator<DeliveryName> {
   for (let i = 0; i < count; i += 1) yield { sequence: sequence + i, delivery };
 }
 
-/** What settlements are about; `undefined` where a token is none of this topic, or the part none of its run. */
+/** The deliveries that each settlement names; `undefined` for a token of another topic, or a part outside its run. */
 function openAll(
   { secret }: QueueState,
   topic: Topic,
   items: readonly DecodedSettlement[],
-): (Named | undefined)[] {
+): (DeliveryRange | undefined)[] {
   const signer = secret && new TokenSigner(secret);
   return items.map(({ token, part }) => {
     const parts = signer?.open(token);
@@ -171,7 +171,7 @@ type FindSettled = ReturnType<Topic['settlements']['findMany']>;
 function findLate(
   state: QueueState,
   topic: Topic,
-  named: readonly (Named | undefined)[],
+  named: readonly (DeliveryRange | undefined)[],
 ): FindSettled {
   const late = new Map<string, DeliveryName>();
   for (const all of named) {
@@ -184,14 +184,11 @@ function findLate(
   return (one) => (late.has(nameOf(one)) ? find(one) : topic.settlements.find(one));
 }
 
-/**
- * Acks deliveries whose leases are all in one run; whether they are. Most acks are such, and cost a fraction of what others
- * do.
- */
+/** Acks deliveries at once if one run holds all their leases, as it mostly does. Returns whether it did. */
 function ackRun(
   state: QueueState,
   topic: Topic,
-  { sequence: first, delivery, count }: Named,
+  { sequence: first, delivery, count }: DeliveryRange,
 ): boolean {
   const { leases, settlements, counters } = topic;
   const run = leases.runOf(first);
@@ -241,7 +238,7 @@ function settleOne(
 
 const DONE: Settled = { ok: true, already: false };
 
-/** The delivery is not leased any more. */
+/** Answers a settlement whose lease is over. */
 function judgeLate(how: SettledAs | undefined, action: DecodedSettlement['action']): Settled {
   if (how === undefined) return { ok: false, code: 'lease-lost' };
   const isSame = action !== 'extend' && SettledAs[action] === how;
@@ -254,7 +251,7 @@ const ACTIONS: readonly Action[] = ['ack', 'release', 'nack', 'reject', 'extend'
 
 const SettleFlag = { delayMs: 1, reason: 2, leaseMs: 4, part: 8 } as const;
 
-/** What may be said with an action, beside a part. */
+/** The flags that each action allows, besides `part`. */
 const FLAGS: Readonly<Record<Action, number>> = {
   ack: 0,
   release: 0,
@@ -273,7 +270,7 @@ export function writeSettlements(to: ByteSink, settlements: readonly Settlement[
   for (const settlement of settlements) writeSettlement(to, settlement);
 }
 
-/** All that some settlement may say. */
+/** The fields of all actions together. */
 interface AnySettlement extends Pick<Settlement, 'action' | 'token' | 'part'> {
   readonly delayMs?: number;
   readonly reason?: string;
@@ -283,11 +280,11 @@ interface AnySettlement extends Pick<Settlement, 'action' | 'token' | 'part'> {
 function writeSettlement(to: ByteSink, settlement: AnySettlement): void {
   const { action, token, part, delayMs, reason, leaseMs } = settlement;
   assert(token.length === TOKEN_BYTES, 'a lease token has its length');
-  const said =
+  const given =
     (delayMs === undefined ? 0 : SettleFlag.delayMs) |
     (reason === undefined ? 0 : SettleFlag.reason) |
     (leaseMs === undefined ? 0 : SettleFlag.leaseMs);
-  const flags = (said & FLAGS[action]) | (part === undefined ? 0 : SettleFlag.part);
+  const flags = (given & FLAGS[action]) | (part === undefined ? 0 : SettleFlag.part);
   to.u8(ActionNumber[action]).u8(flags).bytes(token);
   if ((flags & SettleFlag.delayMs) !== 0) to.u64(delayMs ?? 0);
   if ((flags & SettleFlag.reason) !== 0) to.field(reason ?? '');

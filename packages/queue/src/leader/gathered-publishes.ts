@@ -7,18 +7,18 @@ import type { QueueResult } from '../results/result.ts';
 
 type Done = (outcome: Outcome<QueueResult>) => void;
 
-/** More than a turn brings, mostly; the next messages make the next command. */
+/** More than one turn of the event loop usually brings; further messages begin the next command. */
 const MESSAGES_MAX = 256;
 const BYTES_MAX = 65_536;
 
 /** Refusals that may be the fault of one message: there may be room for the others. */
-const ofOne: ReadonlySet<string> = new Set(['topic-full', 'message-too-large']);
+const REFUSALS_OF_ONE: ReadonlySet<string> = new Set(['topic-full', 'message-too-large']);
 
-/** Messages for one topic, and who waits for which. */
+/** The messages for one topic, each with its callback. */
 class Gathered implements GrowingCommand {
   readonly topic: string;
   readonly messages: NewMessage[] = [];
-  readonly dones: Done[] = [];
+  readonly callbacks: Done[] = [];
   length = 0;
   /** From now on messages of this topic make another command. */
   readonly close: () => void;
@@ -34,7 +34,7 @@ class Gathered implements GrowingCommand {
 
   add(message: NewMessage, done: Done): void {
     this.messages.push(message);
-    this.dones.push(done);
+    this.callbacks.push(done);
     this.length += message.body.length;
     if (this.parts >= MESSAGES_MAX || this.length >= BYTES_MAX) this.close();
   }
@@ -47,7 +47,7 @@ class Gathered implements GrowingCommand {
 
 /**
  * Makes one command of the messages that different calls publish to a topic until it is offered. Encoding, replicating and
- * executing a command costs much more than one more message in it.
+ * applying a command costs much more than one more message in it.
  */
 export class GatheredPublishes {
   readonly #group: Pick<Group<QueueResult>, 'propose'>;
@@ -92,20 +92,20 @@ export class GatheredPublishes {
     return gathered;
   }
 
-  #ended({ topic, messages, dones }: Gathered, outcome: Outcome<QueueResult>): void {
-    if (dones.length === 1) return dones[0]?.(outcome);
+  #ended({ topic, messages, callbacks }: Gathered, outcome: Outcome<QueueResult>): void {
+    if (callbacks.length === 1) return callbacks[0]?.(outcome);
     const result = outcome.kind === 'committed' ? outcome.result : undefined;
     if (outcome.kind === 'committed' && result?.ok === true && result.kind === 'published') {
       const { firstSequence } = result;
-      dones.forEach((done, i) =>
+      callbacks.forEach((done, i) =>
         done({ ...outcome, result: { ...result, firstSequence: firstSequence + i, count: 1 } }),
       );
-    } else if (result?.ok === false && ofOne.has(result.code)) {
-      dones.forEach((done, i) => {
+    } else if (result?.ok === false && REFUSALS_OF_ONE.has(result.code)) {
+      callbacks.forEach((done, i) => {
         this.#group.propose(encode(topic, messages.slice(i, i + 1)), done);
       });
     } else {
-      for (const done of dones) done(outcome);
+      for (const done of callbacks) done(outcome);
     }
     return undefined;
   }

@@ -133,7 +133,7 @@ export class MessageStreams {
     return ofTopic;
   }
 
-  /** Entries were executed, or leadership changed. */
+  /** Entries were applied, or leadership changed. */
   #look(): void {
     if (this.#count === 0) return;
     this.#watchTerm();
@@ -173,7 +173,7 @@ export class MessageStreams {
       settle: [],
       waitMs: Infinity,
       ...(leaseMs === undefined ? {} : { leaseMs }),
-      // It rises while it waits.
+      // Credit comes back while the receive waits.
       get max() {
         return Math.min(credit - stream.held, stream.batch);
       },

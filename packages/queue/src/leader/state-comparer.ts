@@ -40,7 +40,7 @@ export interface StateComparerOptions {
  */
 export class StateComparer {
   readonly #options: StateComparerOptions;
-  /** When states were compared last, and what was executed then. */
+  /** When states were compared last, and what was applied then. */
   #last: { readonly at: LogTime; readonly index: LogIndex } | undefined;
   /** Nodes with another state, and the first entry after which that was seen. */
   #others: ReadonlyMap<NodeId, LogIndex> = new Map();
@@ -85,7 +85,7 @@ export class StateComparer {
       this.#doubted = false;
       return;
     }
-    // Who agreed before that may be of the others by now.
+    // A peer that agreed before that entry may have diverged since.
     const since = Math.max(...others.values());
     const agreeing = live.filter(({ reached }) => reached.index >= since && this.#isOurs(reached));
     const { id, configuration } = group.status();

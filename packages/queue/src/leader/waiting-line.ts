@@ -9,7 +9,7 @@ export interface ReceiveRequest {
   readonly max: number;
   /** See `Receive.leaseMs`. */
   readonly leaseMs?: number;
-  /** The messages are fetched ahead: when nobody has begun to handle them in time they come back, and nothing has failed. */
+  /** The messages are prefetched: when nobody has begun to handle them in time they come back, and nothing has failed. */
   readonly isAhead?: boolean;
   /** Done at once, whatever comes of the rest. */
   readonly settle: readonly Settlement[];
@@ -39,7 +39,7 @@ export type ReceiveOutcome =
   | { readonly kind: 'moved' }
   /** Nothing was settled or leased: too many wait at this node. */
   | { readonly kind: 'too-many' }
-  /** Leadership was lost when it was on its way: it may have been executed, or may still be. */
+  /** Leadership was lost when it was on its way: it may have been applied, or may still be. */
   | { readonly kind: 'unknown' };
 
 /** One receive from its arrival to its end. */
@@ -55,10 +55,13 @@ export interface Waiter {
   confirmed: boolean;
   /** A confirmation is on its way. */
   confirming: boolean;
-  callOffTimer: () => void;
+  cancelTimer: () => void;
 }
 
-/** The receives that wait for messages of one topic, in order of arrival: one that gets an empty answer keeps its place. */
+/**
+ * The receives that wait for messages of one topic, in order of arrival. One whose command leased nothing keeps its
+ * position.
+ */
 export class WaitingLine {
   readonly topic: string;
   /** Waiters whose time is over. */

@@ -23,14 +23,14 @@ import {
 /** Receives that may wait at once: as many as a port has connections; each takes about a kilobyte. */
 const WAITERS_MAX = 10_000;
 
-/** What a leader lacks for a moment, a quorum's confirmation, it has some ms later. */
+/** The pause before another try when the leader has no confirmation from a quorum yet. */
 const RETRY_MS = 20;
 
 /**
  * How long a leader that was replaced waits for the outcome of a receive. An election and the next leader's first entry
  * take less; a client that waits in vain could ask that leader meanwhile.
  */
-const FATE_MS_MAX = 1000;
+const OUTCOME_MS_MAX = 1000;
 
 export interface WaitingReceivesOptions {
   readonly group: Pick<Group<QueueResult>, 'propose' | 'read' | 'watchProgress'> & {
@@ -60,7 +60,7 @@ export class WaitingReceives {
   readonly #endWatch: () => void;
   #count = 0;
   #term: Term | undefined;
-  #callOffRetry: (() => void) | undefined;
+  #cancelRetry: (() => void) | undefined;
   #stopped = false;
 
   constructor(options: WaitingReceivesOptions) {
@@ -104,7 +104,7 @@ export class WaitingReceives {
   stop(): void {
     this.#stopped = true;
     this.#endWatch();
-    this.#callOffRetry?.();
+    this.#cancelRetry?.();
     this.#endWaiting({ kind: 'group-refused', reason: 'stopping' });
   }
 
@@ -126,12 +126,12 @@ export class WaitingReceives {
       done,
       state: 'waiting',
       settled: settle.length > 0 ? undefined : [],
-      confirmed: isPatient(request),
+      confirmed: waitsForever(request),
       confirming: false,
-      callOffTimer: () => undefined,
+      cancelTimer: () => undefined,
     };
-    if (waitMs > 0 && !isPatient(request)) {
-      waiter.callOffTimer = this.#options.timers.after(waitMs, () => {
+    if (waitMs > 0 && !waitsForever(request)) {
+      waiter.cancelTimer = this.#options.timers.after(waitMs, () => {
         line.overdue.add(waiter);
         this.#maybeEnd(waiter);
       });
@@ -199,19 +199,19 @@ export class WaitingReceives {
    * Waits for the outcome of a receive that was on its way when leadership was lost. Mostly the next leader commits it, and
    * then the messages are leased to this client and nobody else: it gets them from here, once this node has heard of that.
    */
-  #awaitFate(waiter: Waiter, max: number, later: Later): void {
+  #awaitOutcome(waiter: Waiter, max: number, later: Later): void {
     let end = (outcome: Outcome<QueueResult>): void => {
       end = () => undefined;
-      callOff();
+      cancel();
       this.#ended(waiter, max, outcome);
     };
-    const callOff = this.#options.timers.after(FATE_MS_MAX, () => end({ kind: 'unknown' }));
+    const cancel = this.#options.timers.after(OUTCOME_MS_MAX, () => end({ kind: 'unknown' }));
     later((fate) => end(fate));
   }
 
   #ended(waiter: Waiter, max: number, outcome: Outcome<QueueResult>): void {
     if (outcome.kind === 'unknown' && outcome.later !== undefined) {
-      return this.#awaitFate(waiter, max, outcome.later);
+      return this.#awaitOutcome(waiter, max, outcome.later);
     }
     waiter.line.ended(waiter, max);
     switch (outcome.kind) {
@@ -245,7 +245,7 @@ export class WaitingReceives {
       topicNumber,
       settled: waiter.settled,
       leased,
-      // Made for those who ask.
+      // Made on demand.
       get deliveries() {
         return result.deliveries;
       },
@@ -260,7 +260,7 @@ export class WaitingReceives {
   }
 
   #refused(waiter: Waiter, reason: RefusalReason): void {
-    if (isPassing(reason) || (reason === 'overloaded' && isPatient(waiter.request))) {
+    if (isTemporary(reason) || (reason === 'overloaded' && waitsForever(waiter.request))) {
       this.#maybeEnd(waiter);
       return this.#lookSoon();
     }
@@ -292,7 +292,7 @@ export class WaitingReceives {
     return queue.topic(topic)?.paused.receiving === true ? 'paused' : undefined;
   }
 
-  /** Entries were executed, or leadership changed. */
+  /** Entries were applied, or leadership changed. */
   #look(): void {
     if (this.#count === 0) return;
     const { role, term } = this.#options.group.status();
@@ -316,7 +316,7 @@ export class WaitingReceives {
       for (const waiter of line.overdue) this.#maybeEnd(waiter);
       return;
     }
-    // A new leader may still have to execute what creates the topic, or resumes it: a confirmation comes after that.
+    // A new leader may still have to apply what creates the topic, or resumes it: a confirmation comes after that.
     for (const waiter of line.all()) {
       const isAsked = waiter.state === 'waiting' && waiter.confirmed;
       if (isAsked && waiter.settled !== undefined) this.#deny(waiter, code);
@@ -324,8 +324,8 @@ export class WaitingReceives {
   }
 
   #lookSoon(): void {
-    this.#callOffRetry ??= this.#options.timers.after(RETRY_MS, () => {
-      this.#callOffRetry = undefined;
+    this.#cancelRetry ??= this.#options.timers.after(RETRY_MS, () => {
+      this.#cancelRetry = undefined;
       for (const line of this.#lines.values()) {
         for (const waiter of line.all()) this.#tryAgain(waiter);
       }
@@ -359,7 +359,7 @@ export class WaitingReceives {
 
   /** Refuses a waiter; but one that waits without a time limit waits for the end of a pause, too. */
   #deny(waiter: Waiter, code: QueueRefusal): void {
-    if (code === 'paused' && isPatient(waiter.request)) return;
+    if (code === 'paused' && waitsForever(waiter.request)) return;
     this.#end(waiter, { kind: 'refused', code });
   }
 
@@ -379,7 +379,7 @@ export class WaitingReceives {
 
   #leave(waiter: Waiter): void {
     if (waiter.state === 'over') return;
-    waiter.callOffTimer();
+    waiter.cancelTimer();
     waiter.line.leave(waiter);
     this.#count -= 1;
     this.#tidy(waiter.line);
@@ -394,7 +394,7 @@ type Later = NonNullable<Extract<Outcome<QueueResult>, { kind: 'unknown' }>['lat
 
 const MOVED: ReceiveOutcome = { kind: 'moved' };
 
-const isPatient = ({ waitMs }: ReceiveRequest): boolean => waitMs === Infinity;
+const waitsForever = ({ waitMs }: ReceiveRequest): boolean => waitMs === Infinity;
 
-const isPassing = (reason: RefusalReason): boolean =>
+const isTemporary = (reason: RefusalReason): boolean =>
   reason === 'unconfirmed' || reason === 'transferring';

@@ -7,10 +7,10 @@ import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';
 import { removeBodies, removeMessage } from './transitions.ts';
 
-/** A message that is in no state any more, and what has become of it. */
-type Stateless = Pick<Lease, 'meta' | 'history'>;
+/** A message that has left its state, and its history. */
+type DetachedMessage = Pick<Lease, 'meta' | 'history'>;
 
-/** A lease is over, and the message is to become a dead letter: now, or with the next `advance`. */
+/** Makes a dead letter of a message whose lease is over: at once, or with the next `advance`. */
 export function deadLetter(
   state: QueueState,
   topic: Topic,
@@ -30,11 +30,10 @@ export function deadLetter(
 export const mayDeadLetter = ({ deadLetteredBytes }: QueueState): boolean =>
   deadLetteredBytes < RECEIVE_BYTES_MAX;
 
-/** A message becomes a dead letter. */
 export function addDeadLetter(
   state: QueueState,
   topic: Topic,
-  { meta, history }: Stateless,
+  { meta, history }: DetachedMessage,
   reason: DeathReason,
 ): void {
   const message = topic.live.get(meta.sequence).read();
@@ -44,8 +43,8 @@ export function addDeadLetter(
   removeBodies(state, topic, meta.sequence, [meta.bytes]);
 }
 
-/** The time to live of a message is over. */
-export function expire(state: QueueState, topic: Topic, message: Stateless): void {
+/** Discards an expired message or makes a dead letter of it, as the topic says. */
+export function expire(state: QueueState, topic: Topic, message: DetachedMessage): void {
   if (topic.settings.onExpiry === 'dead-letter')
     return addDeadLetter(state, topic, message, 'expired');
   topic.counters.discardedExpired += 1;

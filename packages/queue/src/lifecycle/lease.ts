@@ -20,7 +20,7 @@ import { maybeExtendByGap } from './extend-lease.ts';
 import { retry } from './retry.ts';
 import { leaveState, unwatchExpiry } from './transitions.ts';
 
-/** Messages that are leased, as far as their consumer is told: one, or plain ones that follow each other. */
+/** A leased run, and what its consumer is told about it. */
 export interface Leased {
   readonly run: MessageRun;
   /** Whether it is one message, with a token of its own. */
@@ -54,7 +54,7 @@ export function leaseMessages(
     }
     touched += 1;
     const { bytes: before } = topic;
-    const found = nextLiving(state, topic);
+    const found = nextUnexpired(state, topic);
     bytes += before - topic.bytes;
     if (found === undefined) continue;
     if (found === 'nothing') break;
@@ -67,12 +67,15 @@ export function leaseMessages(
   return leased;
 }
 
-interface FoundLiving extends Found {
+interface FoundMessage extends Found {
   readonly meta: MessageMeta;
 }
 
-/** The message that is served next; `undefined` when it has expired, and is gone. */
-export function nextLiving(state: QueueState, topic: Topic): FoundLiving | 'nothing' | undefined {
+/** The message to serve next. If its time to live is over it expires here, and the result is `undefined`. */
+export function nextUnexpired(
+  state: QueueState,
+  topic: Topic,
+): FoundMessage | 'nothing' | undefined {
   const found = topic.ready.next();
   if (found === undefined) return 'nothing';
   const { message, history } = found;
@@ -91,7 +94,7 @@ function grantOf(state: QueueState, topic: Topic, leaseMs: number | undefined): 
   return { place: topic.place, deadline, lengthMs, gapMsBefore: state.gapMs };
 }
 
-/** Most messages are plain, and cost a fraction of what `leaseOne` does. */
+/** Leases a whole run, at a fraction of the cost of `leaseOne` for each message. */
 function leaseRun(state: QueueState, topic: Topic, grant: Grant, run: MessageRun): Leased {
   const { sequence, priority } = run;
   const sizes = run.sizes();
@@ -104,7 +107,7 @@ function leaseRun(state: QueueState, topic: Topic, grant: Grant, run: MessageRun
   return leased;
 }
 
-function leaseOne(state: QueueState, topic: Topic, grant: Grant, found: FoundLiving): Leased {
+function leaseOne(state: QueueState, topic: Topic, grant: Grant, found: FoundMessage): Leased {
   const { message, meta } = found;
   const history = delivered(found.history);
   topic.ready.serve(meta, true);

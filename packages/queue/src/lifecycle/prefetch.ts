@@ -6,31 +6,30 @@ import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import { TokenSigner } from './lease-token.ts';
 
 /**
- * A message may be leased before anybody begins to handle it. When such a lease ends nothing has failed: the leader
- * releases the message then. The log needs no word for that, so that nodes of all releases agree on what they execute:
- * the length of such a lease is odd, that of any other one even, and it is longer by this reserve, in ms, in which the
- * release comes.
+ * A prefetched message is leased before anybody begins to handle it. When that lease runs out nothing has failed, so the
+ * leader releases the message. The log has no flag for this, so that all releases apply it alike: such a lease has an
+ * odd length and all others an even one. It is longer by this reserve, within which the release arrives.
  */
 export const AHEAD_RESERVE_MS = 5001;
 
-/** Messages are released so much later than their holders know, in ms: what a holder says in time is executed before. */
+/** The release comes this long after the holder's deadline, so that a timely settlement is applied first. */
 const LATE_MS = 250;
 
-/** From then on a message whose lease ends at `endsAt` is to be released, if it was fetched ahead. */
+/** From then on a message whose lease ends at `endsAt` is to be released, if it was prefetched. */
 const releaseAt = (endsAt: number): number => endsAt - AHEAD_RESERVE_MS + LATE_MS;
 
-/** What the log says of a lease of so many ms when its message is fetched ahead. */
+/** The lease length to put in the log for a prefetched message. */
 export function aheadLeaseMs(leaseMs: number): number {
   const longer = Math.min(leaseMs + AHEAD_RESERVE_MS, LEASE_MS_MAX - 1);
   return longer + ((longer + 1) % 2);
 }
 
-/** What the log says of a lease of so many ms when its message is handled at once. */
+/** The lease length to put in the log for a message that is handled at once. */
 export const handledLeaseMs = (leaseMs: number): number => leaseMs + (leaseMs % 2);
 
 /**
- * Whether the message of a lease was fetched ahead. `leaseMs`: what the topic gives to those who ask for no time of their
- * own. An odd length that is too short comes from a leader of a release before, and is what somebody asked for.
+ * Whether a lease is for a prefetched message. `leaseMs` is the topic's default. An odd length below the reserve was
+ * asked for through a leader of an earlier release.
  */
 const isAheadLease = (lengthMs: number, leaseMs: number): boolean =>
   lengthMs % 2 === 1 && lengthMs >= AHEAD_RESERVE_MS + LEASE_MS_MIN && lengthMs !== leaseMs;
@@ -43,7 +42,7 @@ export function nextRelease({ allLeases, restore, steppedMs }: QueueState): numb
 }
 
 /**
- * The messages of one topic that were fetched ahead and that nobody has begun to handle in time; `undefined` when there are
+ * The messages of one topic that were prefetched and that nobody has begun to handle in time; `undefined` when there are
  * none. `at`: the log's time.
  */
 export function findUnbegunMessages(state: QueueState, at: number): UnbegunMessages | undefined {

@@ -26,18 +26,18 @@ export function retry(
   return delayMessage(state, topic, meta.sequence, resting);
 }
 
-/** How long a message rests after so many failures. */
+/** The delay after so many failures. */
 function backoffMs({ settings }: Topic, failures: number): number {
   const { initialMs, maxMs } = settings.backoff;
   return Math.min(initialMs * 2 ** (failures - 1), maxMs);
 }
 
-/** A lease is over, and the message is live: it is ready again, or its time to live is over, too. */
+/** Makes a message ready after its lease, or expires it if its time to live is over. */
 export function makeReadyAgain(state: QueueState, topic: Topic, message: Lease): void {
   const { meta, history } = message;
   const { expiresAt } = meta;
   const hasExpired = expiresAt !== undefined && expiresAt <= state.at;
-  // Else its expiry is due.
+  // Beyond the budget for dead letters it becomes ready, and the next `advance` expires it.
   if (hasExpired && mayDeadLetter(state)) expire(state, topic, message);
   else {
     watchExpiry(state, topic, meta);

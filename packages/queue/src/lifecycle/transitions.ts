@@ -15,7 +15,7 @@ export function addMessage(state: QueueState, topic: Topic, message: DecodedMess
   topic.lastSequence += 1;
   const sequence = topic.lastSequence;
   const meta = { sequence, key, priority, bytes: body.length, expiresAt, dedupId };
-  topic.live.add(sequence, { said: message, lifetime, body }, state);
+  topic.live.add(sequence, { fields: message, lifetime, body }, state);
   topic.bytes += meta.bytes;
   topic.counters.published += 1;
   state.dirty.added(topic, 1, meta.bytes);
@@ -34,17 +34,17 @@ export function addMessage(state: QueueState, topic: Topic, message: DecodedMess
 export function addRun(state: QueueState, topic: Topic, { contentType, bodies }: NewRun): void {
   const { count, bytes, ends, all: body } = bodies;
   const sequence = topic.lastSequence + 1;
-  const said = plainMessage(contentType, body);
+  const fields = plainMessage(contentType, body);
   const lifetime = { publishedAt: state.at, expiresAt: undefined };
   topic.lastSequence += count;
-  topic.live.add(sequence, { said, lifetime, body, ends }, state);
+  topic.live.add(sequence, { fields, lifetime, body, ends }, state);
   topic.bytes += bytes;
   topic.counters.published += count;
   state.dirty.added(topic, count, bytes);
-  topic.ready.appendRun(sequence, count, said.priority, bytes);
+  topic.ready.appendRun(sequence, count, fields.priority, bytes);
 }
 
-/** The message rests until a time; what it was before is over. */
+/** Delays a message that has left its former state. */
 export function delayMessage(
   state: QueueState,
   topic: Topic,
@@ -58,7 +58,7 @@ export function delayMessage(
   (byClock && until <= state.at ? dueByClock : due).add(item);
 }
 
-/** The time of a delayed message has come, by the log at least. Bytes of its body. */
+/** Makes a delayed message ready, unless it still waits for the wall clocks. Returns the size of its body. */
 export function endDelay(state: QueueState, topic: Topic, sequence: number): number {
   const row = topic.delayed.find(sequence);
   if (row === undefined) return 0;
@@ -75,7 +75,7 @@ export function endDelay(state: QueueState, topic: Topic, sequence: number): num
   return meta.bytes;
 }
 
-/** What has become of a live message is over, in whatever state it is; its history. What follows is the caller's. */
+/** Takes a live message out of whatever state it is in, and returns its history. The caller decides what follows. */
 export function leaveState(state: QueueState, topic: Topic, meta: MessageMeta): DeliveryHistory {
   const { sequence } = meta;
   state.dirty.touched(topic);
@@ -100,7 +100,7 @@ export function leaveState(state: QueueState, topic: Topic, meta: MessageMeta): 
   return row.history;
 }
 
-/** A message that is in no state any more leaves the topic. */
+/** Removes a message that has left its state. */
 export function removeMessage(state: QueueState, topic: Topic, meta: MessageMeta): void {
   removeBodies(state, topic, meta.sequence, [meta.bytes]);
   state.dedup.left(topic.place, meta, state.at);
@@ -119,7 +119,7 @@ export function unwatchExpiry(state: QueueState, topic: Topic, meta: MessageMeta
   state.due.delete({ at: expiresAt, place: topic.place, sequence, kind: DueKind.expiry });
 }
 
-/** Messages go of which nothing else is known: their sequences follow each other. `sizes`: bytes of the body of each. */
+/** Removes consecutive messages from the live ones. `sizes` has the size of each body. */
 export function removeBodies(
   { dirty }: QueueState,
   topic: Topic,

@@ -14,10 +14,10 @@ import {
   type DecodedMessage,
   type Lifetime,
   type Message,
+  type MessageFields,
   type MessageMeta,
   type NewMessage,
   PLAIN,
-  type Said,
 } from './message.ts';
 
 /**
@@ -101,7 +101,7 @@ export function readNewMessage(reader: ByteReader, countsSteps: boolean): Decode
   };
 }
 
-/** A message of which nothing is said but its content. */
+/** A message without optional fields. */
 export const plainMessage = (contentType: string, body: Buffer): DecodedMessage => ({
   contentType,
   body,
@@ -115,10 +115,14 @@ export const plainMessage = (contentType: string, body: Buffer): DecodedMessage 
 });
 
 /** What the store has of a message before its body: the *head*. */
-export function writeHead(to: ByteSink, said: Said, { publishedAt, expiresAt }: Lifetime): void {
-  const flags = flagsKept(said, expiresAt);
-  to.u16(flags).u64(publishedAt).field(said.contentType).u8(said.priority);
-  if (flags !== 0) writeKept(to, said, expiresAt, 2);
+export function writeHead(
+  to: ByteSink,
+  fields: MessageFields,
+  { publishedAt, expiresAt }: Lifetime,
+): void {
+  const flags = flagsKept(fields, expiresAt);
+  to.u16(flags).u64(publishedAt).field(fields.contentType).u8(fields.priority);
+  if (flags !== 0) writeKept(to, fields, expiresAt, 2);
 }
 
 /** A message of the store. Its body is given, or a view of all that is left. */
@@ -130,7 +134,7 @@ export function readStored(reader: ByteReader, sequence: number, body?: Buffer):
   return readKept(reader, flags, known, 2);
 }
 
-/** What a head says but the content; the body has so many bytes. */
+/** Reads a head without its content type and attributes. `bytes` is the size of the body. */
 export function readMeta(reader: ByteReader, sequence: number, bytes: number): MessageMeta {
   const flags = reader.u16();
   reader.skip(PUBLISHED_AT_BYTES);
@@ -195,7 +199,10 @@ export function readAnswered(reader: ByteReader): Message {
   return readKept(reader, flags, { sequence, publishedAt, contentType, priority, body }, 4);
 }
 
-function flagsKept({ key, dedupId, attributes }: Said, expiresAt: number | undefined): number {
+function flagsKept(
+  { key, dedupId, attributes }: MessageFields,
+  expiresAt: number | undefined,
+): number {
   return (
     (key === undefined ? 0 : Kept.key) |
     (expiresAt === undefined ? 0 : Kept.expiresAt) |
@@ -207,7 +214,7 @@ function flagsKept({ key, dedupId, attributes }: Said, expiresAt: number | undef
 /** `countBytes`: of the count before attributes. */
 function writeKept(
   to: ByteSink,
-  { key, dedupId, attributes }: Said,
+  { key, dedupId, attributes }: MessageFields,
   expiresAt: number | undefined,
   countBytes: 2 | 4,
 ): void {

@@ -4,8 +4,8 @@ import { PRIORITY_DEFAULT } from '../limits.ts';
 /** Names and values, in this order. */
 export type Attributes = readonly (readonly [name: string, value: string])[];
 
-/** What a publisher says of a message, and a consumer is told. Its bytes: `message-encoding.ts`. */
-export interface Said {
+/** The fields that a publisher sets and a consumer sees. Their bytes: `message-encoding.ts`. */
+export interface MessageFields {
   readonly contentType: string;
   /** Messages of one key are delivered one at a time, in order; 1 … `KEY_BYTES_MAX` bytes. */
   readonly key: string | undefined;
@@ -17,7 +17,7 @@ export interface Said {
   readonly attributes: Attributes;
 }
 
-/** What a publisher says of the time of a message. */
+/** When a message becomes ready, and when it expires. */
 interface Timing {
   /** How long the message rests before it is ready, in ms; 0 … `DELAY_MS_MAX`. */
   readonly delayMs: number | undefined;
@@ -27,8 +27,8 @@ interface Timing {
   readonly ttlMs: number | undefined;
 }
 
-/** What holds for a message of which nothing is said. */
-export const PLAIN: Omit<Said, 'contentType'> = {
+/** The defaults of the optional fields. */
+export const PLAIN: Omit<MessageFields, 'contentType'> = {
   key: undefined,
   priority: PRIORITY_DEFAULT,
   dedupId: undefined,
@@ -38,18 +38,17 @@ export const PLAIN: Omit<Said, 'contentType'> = {
 type Optional<Fields> = { readonly [Name in keyof Fields]?: Exclude<Fields[Name], undefined> };
 
 /** A message to be published. */
-export interface NewMessage extends Optional<Omit<Said, 'contentType'> & Timing> {
+export interface NewMessage extends Optional<Omit<MessageFields, 'contentType'> & Timing> {
   readonly contentType: string;
   readonly body: Bytes;
 }
 
 /** A message to be published, as decoded from a command: all fields are there, so that all messages have one shape. */
-export interface DecodedMessage extends Said, Timing {
+export interface DecodedMessage extends MessageFields, Timing {
   /** A view. */
   readonly body: Buffer;
 }
 
-/** When a message came, and goes. */
 export interface Lifetime {
   /** The log's time, in ms since the Unix epoch. */
   readonly publishedAt: number;
@@ -58,13 +57,13 @@ export interface Lifetime {
 }
 
 /** A message in a topic. Immutable. */
-export interface Message extends Said, Lifetime {
+export interface Message extends MessageFields, Lifetime {
   /** Its order within the topic, from 1. */
   readonly sequence: number;
   readonly body: Buffer;
 }
 
-/** What the queue goes by when it handles a message. */
+/** What the queue needs to know of a message, without its content. */
 export interface MessageMeta {
   readonly sequence: number;
   readonly key: string | undefined;

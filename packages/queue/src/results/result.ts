@@ -219,13 +219,13 @@ export type QueueRefusal =
   | 'unknown-token'
   /** There are `CLIENT_TOKENS_MAX`, and none of them has expired. */
   | 'too-many-tokens'
-  /** Another command was executed under this idempotency key. */
+  /** Another command was applied under this idempotency key. */
   | 'key-reused'
   /** The topic holds nothing that could be popped; or what came first had expired, as much as one pop may touch. */
   | 'no-message'
   /**
    * Steps between this one and the last one known are missing; for a producer that is not known, or a new epoch: the
-   * step is not the first. Also seen by a producer that was forgotten. Not executed.
+   * step is not the first. Also seen by a producer that was forgotten. Not applied.
    */
   | 'producer-gap'
   /** The producer was seen with a higher epoch, or the step is so old that its answer is forgotten. */

@@ -42,7 +42,7 @@ export class RunningHash {
   }
 }
 
-/** A proposal that compares states is executed at most so many entries after what it speaks of, or else ignored. */
+/** A proposal that compares states is applied at most so many entries after what it speaks of, or else ignored. */
 const ENTRIES = 16_384;
 
 /** The state hashes after the last entries, to be compared with those of other nodes. 256 KiB. */
@@ -177,7 +177,7 @@ function hashPublished(hash: RunningHash, result: Published): void {
   hash.add(result.duplicate ? ResultCode.duplicate : ResultCode.published);
   hash.add(result.firstSequence);
   hash.add(result.count);
-  // Not their count when there are none: so it was hashed before there were dedup ids.
+  // An empty list adds nothing: all releases must compute the same hash.
   if (result.repeated.length > 0) hash.add(result.repeated.length);
   for (const { position, sequence } of result.repeated) {
     hash.add(position);

@@ -204,7 +204,7 @@ class RecordRestorer {
     }
     if (message.expiresAt !== undefined) this.#ledger.owe(1); // a due row, or a lease
     this.#countMessage(message);
-    topic.live.add(sequence, { said: message, lifetime: message, body }, this.#state);
+    topic.live.add(sequence, { fields: message, lifetime: message, body }, this.#state);
     this.#state.dirty.added(topic, 1, body.length);
     progress.filled = { place, sequence };
   }

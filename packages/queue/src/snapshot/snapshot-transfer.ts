@@ -46,7 +46,7 @@ import {
   readRecords,
 } from './snapshot-format.ts';
 
-/** What a store holds now. `read` hears of damage that is met; chunks carry `payloadBytes` at most. */
+/** Opens a snapshot of a store. `read` reports damage; a chunk carries `payloadBytes` at most. */
 export function openView(
   store: Store,
   read: <T>(read: () => T) => T,
@@ -225,7 +225,7 @@ export class SnapshotRejected extends Error {
 const BATCH_RECORDS_MAX = 4096;
 const BATCH_BYTES_MAX = 4_194_304;
 
-/** Fills a store with what the chunks hold. */
+/** Fills a new store from the chunks of a snapshot, and verifies it before it is kept. */
 export class StoreSink implements SnapshotSink {
   readonly #receiving: ReceivingStore;
   readonly #turn: StoreHost['turn'];

@@ -22,7 +22,7 @@ export class DeadLetters {
   readonly #letters: OrderedRows;
   #bytes: number;
   /**
-   * No dead letter lies between these two sequences: a search that goes on behind one does not skip again what was removed
+   * No dead letter lies between these two sequences: a search in progress behind one does not skip again what was removed
    * since.
    */
   #gap = { after: 0, before: 0 };

@@ -4,7 +4,7 @@ import type { Layout } from '../bytes/layout.ts';
 import { HISTORY_MAX } from '../limits.ts';
 import type { FailureEvent } from '../queue-view.ts';
 
-/** What has become of a message so far. Immutable. */
+/** The deliveries and failures of a message so far. Immutable. */
 export interface DeliveryHistory {
   readonly deliveries: number;
   readonly failures: number;
@@ -33,7 +33,7 @@ export function delivered(history: DeliveryHistory): DeliveryHistory {
 export const failed = (history: DeliveryHistory, event: FailureEvent): DeliveryHistory =>
   noted(history, event, 1);
 
-/** The event is remembered; `failures` more or none. */
+/** Adds an event, and so many failures. */
 export function noted(
   history: DeliveryHistory,
   event: FailureEvent,

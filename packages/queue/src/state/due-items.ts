@@ -71,7 +71,7 @@ export function dueKindOf(number: number): DueKind {
   return DueKind.dedup;
 }
 
-/** A message that rests. */
+/** A delayed message. */
 export interface DelayedRow {
   /** In ms since the Unix epoch. */
   readonly until: number;

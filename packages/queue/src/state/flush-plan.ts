@@ -20,7 +20,7 @@ interface FlushPlan {
   failed(): void;
 }
 
-/** What `planFlush` would take, as far as it counts towards the next flush. */
+/** The estimated cost of the next flush, in bytes. */
 export function dirtyBytesOf(state: QueueState): number {
   const { dirty, rows, keyRecords, producers, allLeases } = state;
   const known =
@@ -129,7 +129,7 @@ function metaChange(state: QueueState): Change {
   });
 }
 
-/** The record of a deleted topic goes as its mark comes: if the mark was lost, what is left would have no topic. */
+/** Removes the records of deleted topics, in the transaction that writes their marks. */
 function* deletions({ dirty, deletedTopics }: QueueState): Generator<Change> {
   for (const [place, deletedBy] of deletedTopics) {
     if (deletedBy <= dirty.flushedThrough) continue;

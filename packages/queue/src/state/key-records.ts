@@ -4,7 +4,7 @@ import { RowKind, nameText, placePrefix } from '../store/keys.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 import { ROW_BYTES, type Rows } from './rows.ts';
 
-/** What is known of a key that has ready messages, or is blocked. */
+/** The state of a key that has ready messages, or is blocked. */
 export interface KeyRecord {
   /** Stands for the key in the keys of rows. */
   readonly keyNumber: number;
@@ -93,12 +93,12 @@ interface Changed {
 }
 
 /**
- * What is known of keys, all topics together: rows, of which those used last are in memory as they are. Each message changes
- * what is known of its key three times: rows hear of it with the next flush.
+ * The key records of all topics, with the recently used ones in memory. Each message changes its key's record three
+ * times, so records become rows only at a flush.
  */
 export class KeyRecords {
   readonly #rows: Rows;
-  /** Records that rows have otherwise, or not at all. By the key of the row, as the maps below. */
+  /** Records that changed since the last flush. This map and those below are keyed by row key. */
   readonly #changed = new Map<string, Changed>();
   #remembered = new Map<string, KeyRecord>();
   /** What was remembered before, and is forgotten next. */
@@ -108,7 +108,7 @@ export class KeyRecords {
     this.#rows = rows;
   }
 
-  /** Bytes that the changes count for which rows do not know of. */
+  /** The estimated cost of the changes that are not rows yet. */
   get dirtyBytes(): number {
     return this.#changed.size * ROW_BYTES;
   }
@@ -139,7 +139,7 @@ export class KeyRecords {
     this.#fading.delete(rowKey);
   }
 
-  /** Tells rows of all changes. */
+  /** Turns all changes into rows. */
   save(): void {
     for (const [rowKey, { record, isNew }] of this.#changed) {
       this.#rows.put(rowKey, encodeKeyRecord(record), isNew);

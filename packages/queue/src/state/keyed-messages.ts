@@ -37,8 +37,8 @@ export const NO_KEYS: KeysRecord = {
 };
 
 /**
- * The ready messages with keys: each key has its messages in order (`keyed` rows), and a place in the ring of its
- * priority (`turn` rows) while it can be served: it has something ready and is not blocked.
+ * The ready messages with keys. Each key has its messages in order (`keyed` rows). While it has one ready and is not
+ * blocked, it also has a turn in the ring of its priority (`turn` rows).
  */
 export class KeyedMessages {
   readonly #rows: Rows;
@@ -102,7 +102,7 @@ export class KeyedMessages {
     this.#settle(key, record, known === undefined);
   }
 
-  /** A message that is ready is not any more. */
+  /** Removes a ready message. */
   remove(key: string, message: MessageMeta): void {
     const record = this.#record(key);
     this.#removeFrom(key, record, message);
@@ -118,7 +118,6 @@ export class KeyedMessages {
     this.#settle(key, record, false);
   }
 
-  /** What blocked the key does not any more. */
   unblock(key: string): void {
     const record = this.#record(key);
     assert(record.blocked, 'a key that is blocked no more was blocked');
@@ -208,7 +207,6 @@ export class KeyedMessages {
     return newKeyRecord(this.#counts.keyNumbers);
   }
 
-  /** What is known of a key. */
   find(key: string): KeyRecord | undefined {
     return this.#records.find(this.#place, key);
   }
@@ -241,7 +239,7 @@ export class KeyedMessages {
 /** So many messages of a key are in memory beside the first one. */
 const NEXT_MAX = 16;
 
-/** A message of the key comes, which is not the first one. */
+/** Caches a new message that is not the first of its key. */
 function noteNext(record: KeyRecord, message: MessageOfKey): void {
   const { next, count } = record;
   const last = next.at(-1);
@@ -250,7 +248,7 @@ function noteNext(record: KeyRecord, message: MessageOfKey): void {
   else if (next.length === count - 1 && next.length < NEXT_MAX) record.next = [...next, message];
 }
 
-/** What is in memory behind a new first message. */
+/** The cached messages that follow a new first message. */
 function nextOf(record: KeyRecord): readonly MessageOfKey[] {
   const { count, first, priority, firstHistory, next } = record;
   if (count === 0 || firstHistory === undefined) return [];

@@ -26,9 +26,9 @@ const OVER = -1;
 const THIN = 32;
 
 /**
- * Leases of plain messages with consecutive sequences, granted by one command: a number each, where a `Lease` is three
- * objects. Only acks end one of them; whatever else happens to one makes a `Lease` of all. So no other lease with their
- * deadline ever stands between them, which their common place in the order of deadlines relies on.
+ * The leases of a run, granted by one command: a number each, where a `Lease` takes three objects. Only an ack ends one
+ * of them; anything else splits the run into a `Lease` for each. So no other lease with their deadline stands between
+ * them, and they can share one position in the order of deadlines.
  */
 export class LeaseRun {
   readonly grant: Grant;

@@ -13,8 +13,8 @@ import {
 import { type Grant, type Lease, LeaseRun } from './lease-run.ts';
 
 /**
- * The deadline of a lease that was settled, whose message is to become a dead letter: the next `advance` sees to it. What
- * its history tells is what the settlement came to.
+ * The deadline of a settled lease whose message waits for the next `advance` to become a dead letter. Its history says
+ * why.
  */
 export const SETTLED = 0;
 
@@ -55,10 +55,10 @@ export class Leases {
   #newest: LeaseRun | undefined;
   /** Sequences whose rows the store has, or may have. */
   readonly #rows = new Set<number>();
-  /** What the next flush writes: rows that are there and must not, or must be others, and runs. */
+  /** The rows and runs that the next flush must write or delete. */
   readonly #changed = new Set<number>();
   readonly #changedRuns = new Set<LeaseRun>();
-  /** What `AllLeases.changes` has of these. */
+  /** This topic's share of `AllLeases.changes`. */
   #counted = 0;
   /** Hears of the topic's leases; no part of the state. */
   watcher: LeaseWatcher | undefined;
@@ -189,7 +189,7 @@ export class Leases {
     });
   }
 
-  /** The store has not got what was taken: each row may be there or not. */
+  /** The flush failed: the store may hold each of these rows or not. */
   putBack(rows: readonly LeaseRow[]): void {
     for (const run of this.#runs) this.#changedRuns.add(run);
     for (const { sequence } of rows) {
@@ -266,7 +266,7 @@ function encodeLease({ deadline, lengthMs, gapMsBefore, history }: Lease, count:
   });
 }
 
-/** What a row says, beside for which messages. */
+/** The value of a lease row. */
 export interface StoredLeases extends Omit<Grant, 'place'> {
   readonly history: DeliveryHistory;
   /** Number of messages whose leases the row stands for, from 1. */

@@ -7,7 +7,7 @@ import type { AnyChange, MessageRange, Store } from '../store/store.ts';
 import { type Added, type Origin, RecentMessages } from './recent-messages.ts';
 import { ROW_BYTES } from './rows.ts';
 
-/** What a message that comes or goes is counted as, beside its body: its share of a page, and what memory says of it. */
+/** The estimated cost of adding or removing a message, besides its body: its share of a page, and of memory. */
 export const MESSAGE_BYTES = 128;
 
 /**
@@ -16,15 +16,15 @@ export const MESSAGE_BYTES = 128;
  *     storedThrough <= flushingThrough <= newest
  *
  *         1 …  storedThrough | …  flushingThrough                     | …  newest
- *         in the store       | in memory, and in the flush on its way | in memory
+ *         in the store       | in memory, and in the flush in progress | in memory
  */
 export class LiveMessages {
   readonly #place: number;
   readonly #stored: StoredMessages;
   readonly #recent = new RecentMessages();
-  /** What the store holds, or is about to hold, and must not. */
+  /** Messages that the next flush must remove from the store. */
   #removed = new SequenceSet();
-  /** What the flush on its way takes out of the store. */
+  /** What the flush in progress takes out of the store. */
   #removing: SequenceSet | undefined;
   #storedThrough: number;
   #flushingThrough: number;
@@ -43,13 +43,13 @@ export class LiveMessages {
     this.#newest = storedThrough;
   }
 
-  /** What the next flush must take out of the store is counted as so many bytes. */
+  /** The estimated cost of the next flush's removals, in bytes. */
   get removalBytes(): number {
-    // Of each block is noted what is left.
+    // Each block gets a row that says what is left of its page.
     return this.#removed.size * MESSAGE_BYTES + this.#removed.blocks.size * ROW_BYTES;
   }
 
-  /** What is behind this message is only in memory: the next flush must carry it. */
+  /** Messages after this one are only in memory: the next flush must write them. */
   get takenThrough(): number {
     return this.#flushingThrough;
   }
@@ -128,7 +128,7 @@ export class LiveMessages {
     return changes;
   }
 
-  /** The store has what was taken: memory need not. */
+  /** The flush is durable. */
   taken(): void {
     if (this.#removing !== undefined && this.#removing.size > 0) this.#stored.forget(this.#place);
     this.#removing = undefined;
@@ -136,7 +136,7 @@ export class LiveMessages {
     this.#recent.deleteThrough(this.#storedThrough);
   }
 
-  /** The store has perhaps not got what was taken. */
+  /** The flush failed: its changes are dirty again, and the store may hold each of them or not. */
   putBack(): void {
     this.#removing?.each((sequence) => this.#removed.add(sequence));
     this.#removing = undefined;
@@ -167,7 +167,7 @@ export class LiveMessages {
     return this.#recent.first(Math.max(from, this.#storedThrough + 1), through);
   }
 
-  /** What the store need not be asked for: most often messages go in the order in which they came. */
+  /** Skips removed messages without reading the store: most leave in the order in which they came. */
   #behindRemoved(start: number): number {
     let from = start;
     while (this.#isRemoved(from)) from += 1;
@@ -229,12 +229,12 @@ export class StoredMessages {
     return undefined;
   }
 
-  /** The store holds other messages of this place than it did. */
+  /** Drops what was read ahead for a topic whose stored messages have changed. */
   forget(place: number): void {
     this.#ahead.delete(place);
   }
 
-  /** Where the store has moved bodies, what was read ahead says of others where they were. */
+  /** Runs that were read ahead may point into the log, at bodies that have moved since. */
   #forgetMoved(): void {
     if (this.#moves === this.#store.moves) return;
     this.#moves = this.#store.moves;

@@ -90,7 +90,7 @@ function storedThrough({ place, lastSequence }: TopicRecord, { filled }: Restore
   return place === filled.place ? filled.sequence : 0;
 }
 
-/** None of them may get lost on the way: a cluster that needs tokens would be open, or closed to its clients. */
+/** No token may get lost: a cluster that needs them would be open, or closed to its clients. */
 async function loadTokens(
   { tokens }: QueueState,
   source: LoadSource,

@@ -134,7 +134,7 @@ const readAccess = (reader: ByteReader): StoredAccess => ({
 
 /** How far the restore of a backup has come. */
 export interface RestoreProgress {
-  /** Which backup it is; told by whoever restores it. */
+  /** Identifies the backup in `QueueView.restoring`. */
   readonly backupId: string;
   readonly text: string;
   /** A topic at place `p` in the backup comes to place `base + p`. */

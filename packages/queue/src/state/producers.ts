@@ -22,7 +22,7 @@ interface Answer {
   readonly count: number;
 }
 
-/** What a step is: the next one, a repetition with the answer it had, or one that is refused. */
+/** Whether a step is the next one, a repetition with its earlier answer, or refused. */
 type ProducerDecision =
   | { readonly kind: 'next' }
   | { readonly kind: 'duplicate'; readonly answer: Answer }
@@ -56,7 +56,7 @@ const STALE: ProducerDecision = { kind: 'refused', code: 'stale-producer' };
 /**
  * Finds repeated publishes, per producer and topic. Whoever is unknown – new, or forgotten – and whoever takes a higher
  * epoch must begin with sequence 1; then each sequence follows the one before. Nothing is guessed. A repetition older
- * than the answers remembered is refused as stale: it was executed once, but its message ids are forgotten.
+ * than the answers remembered is refused as stale: it was applied once, but its message ids are forgotten.
  *
  * The memory is bounded: beyond `capacity` the producer that published least recently is forgotten. The order of the
  * map is the order of the last publishes, thus the same on every node.
@@ -121,7 +121,7 @@ export class Producers {
     return [...this.#memories.values()];
   }
 
-  /** Puts a memory back that was taken elsewhere. After the last one: `settle`. */
+  /** Adds a producer from a store or backup. Call `settle` after the last one. */
   restore(memory: ProducerMemory): void {
     this.#publishes = Math.max(this.#publishes, memory.order);
     const key = keyOf(memory.place, memory.id);
@@ -155,7 +155,7 @@ export class Producers {
     }
   }
 
-  /** Forgets everybody, and that there was anybody. */
+  /** Forgets all producers, and the count of their publishes. */
   clear(): void {
     this.#memories.clear();
     this.#dirty.clear();

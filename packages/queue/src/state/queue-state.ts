@@ -18,20 +18,20 @@ import type { Topic } from './topic.ts';
 
 /** All that the machine knows: a function of the log up to `index`. What is not in memory is in the store. */
 export interface QueueState {
-  /** The last entry executed. */
+  /** The last entry applied. */
   index: number;
   /** The time of that entry, in ms since the Unix epoch. */
   at: number;
-  /** The command that is being executed, as the log has it. */
+  /** The command that is being applied, as the log has it. */
   command: Buffer;
   hash: RunningHash;
   /** The hashes after the last entries that this process applied. */
   readonly recentHashes: RecentHashes;
-  /** Bytes of the bodies that the command being executed has made dead letters. */
+  /** Bytes of the bodies that the command being applied has made dead letters. */
   deadLetteredBytes: number;
   /** Time without a leader so far, all in all, in ms. */
   gapMs: number;
-  /** The log's time was stepped forward by so much, all in all, since leases are held: see `clocks.ts`. In ms. */
+  /** The log's time was stepped forward by so much, all in all, since leases are held: see `leaseTime`. In ms. */
   steppedMs: number;
   /** The log's time is ahead of the wall clocks by so much, in ms. */
   aheadMs: number;
@@ -43,11 +43,11 @@ export interface QueueState {
   readonly places: Map<number, Topic>;
   /** Topics by number, which is the order of creation, too. */
   readonly numbers: SortedList<Topic, Pick<Topic, 'number'>>;
-  /** Topics with a purge or a redrive that goes on. */
+  /** Topics with a purge or a redrive in progress. */
   readonly busy: Set<Topic>;
   /** Topics ever created. */
   topicsCreated: number;
-  /** Places ever used; see `store-keys.ts`. */
+  /** Places ever used; see `keys.ts`. */
   placesUsed: number;
   /** What lies at or below this place was thrown away. */
   discardedThrough: number;
@@ -61,7 +61,7 @@ export interface QueueState {
   readonly dueByClock: DueItems;
   readonly allLeases: AllLeases;
   readonly tokens: ClientTokens;
-  /** The restore that goes on. */
+  /** The restore in progress. */
   restore: Restore | undefined;
   /** What the store does not know yet; `rows` knows of rows, `producers` of producers. */
   readonly dirty: Dirty;
@@ -70,7 +70,7 @@ export interface QueueState {
   readonly stored: StoredMessages;
 }
 
-/** The topic is there for everybody from now on. */
+/** Makes a topic visible. */
 export function showTopic({ topics, places, numbers, busy }: QueueState, topic: Topic): void {
   topics.set(topic.name, topic);
   places.set(topic.place, topic);
@@ -145,11 +145,11 @@ export function emptyState(
  * about clocks: see `raft/src/core/wall-clocks.ts`.
  */
 
-/** The time by which leases run: the log's, without what it was stepped by while they were held. */
+/** The clock of leases: the log's time, less the steps that it made while leases were held. */
 export const leaseTime = ({ at, steppedMs }: Pick<QueueState, 'at' | 'steppedMs'>): number =>
   at - steppedMs;
 
-/** The time by the clocks on the wall: what was promised for a time of the day is kept by it. */
+/** The wall clocks' time, by which `deliverAt` and the expiry of tokens are judged. */
 export const wallTime = ({ at, aheadMs }: Pick<QueueState, 'at' | 'aheadMs'>): number =>
   at - aheadMs;
 
@@ -163,7 +163,7 @@ export function setClocks(state: QueueState, step: ClockStep): void {
 /** Topics that are remembered as changed; beyond it costs as much to look at all of them. */
 const CHANGED_MAX = 100_000;
 
-/** What was executed and is not on its way into the store yet, beside rows and producers. */
+/** Tracks which topics the next flush must write. Rows and producers track their own changes. */
 class Dirty {
   /** Topics whose record, messages or leases have changed. */
   #topics = new Set<Topic>();
@@ -183,7 +183,7 @@ class Dirty {
   /** The last entry that the store includes. */
   flushedThrough = 0;
 
-  /** What all of it is counted as. */
+  /** The estimated cost of the next flush, in bytes. */
   get bytes(): number {
     return this.#bytes + this.#topics.size * CHANGE_BYTES;
   }
@@ -206,7 +206,7 @@ class Dirty {
     if (this.#topics.delete(topic)) this.#bytes -= costOf(topic);
   }
 
-  /** A flush takes everything; the answer is what it takes. */
+  /** Hands all dirty topics to a flush. */
   takeTopics(): ReadonlySet<Topic> {
     const topics = this.#topics;
     this.clear();
@@ -234,7 +234,7 @@ class Dirty {
   }
 }
 
-/** What the messages of a topic are counted as that the store does not hold, or must not hold any more. */
+/** The estimated cost of writing and removing a topic's messages, in bytes. */
 function costOf({ live }: Topic): number {
   const { messages, bytes } = live.unsaved();
   return messages * MESSAGE_BYTES + bytes + live.removalBytes;

@@ -1,6 +1,6 @@
 import { ByteCounter, ByteWriter } from '../bytes/byte-writer.ts';
 import { END_BYTES } from '../message/message-encoding.ts';
-import type { Lifetime, Said } from '../message/message.ts';
+import type { Lifetime, MessageFields } from '../message/message.ts';
 import { BLOCK_MESSAGES, MessageBlock, blockOf } from '../store/message-block.ts';
 import {
   MessageRun,
@@ -100,15 +100,15 @@ const SLAB_BYTES_MIN = 1024;
 /** A record that stays behind keeps at most this much alive; larger ones save no time. */
 const SLAB_BYTES_MAX = 16_384;
 
-/** A command that is being executed, as the log has it. */
+/** A command that is being applied, as the log has it. */
 export interface Origin {
   readonly index: number;
   readonly command: Buffer;
 }
 
-/** What is to be known of new messages: of one, or of a run. */
+/** One new message, or a run. */
 export interface Added {
-  readonly said: Said;
+  readonly fields: MessageFields;
   readonly lifetime: Lifetime;
   /** The body, or all bodies of a run. */
   readonly body: Buffer;
@@ -125,13 +125,13 @@ class MessageSlab {
   #slab: Buffer = Buffer.alloc(0);
   #used = 0;
 
-  add({ said, lifetime, body, ends }: Added, { index, command }: Origin): RunBytes {
+  add({ fields, lifetime, body, ends }: Added, { index, command }: Origin): RunBytes {
     const isOne = ends === undefined;
     const count = isOne ? 1 : ends.length / END_BYTES;
     const offset = offsetIn(command, body);
     const isThere = offset >= 0;
     const counter = new ByteCounter();
-    writePrefix(counter, said, lifetime);
+    writePrefix(counter, fields, lifetime);
     const size = loggedBytes(count) + counter.size;
     const isShared = isOne && size < LARGE_BYTES;
     const bytes = isShared ? this.#room(size) : Buffer.allocUnsafe(size);
@@ -140,7 +140,7 @@ class MessageSlab {
     beginLogged(writer, isThere ? index : 0, isThere ? offset : 0);
     if (isOne) writer.u32(body.length);
     else writer.bytes(ends);
-    writePrefix(writer, said, lifetime);
+    writePrefix(writer, fields, lifetime);
     return { bytes, start, end: start + size, count, command: isThere ? command : body };
   }
 

@@ -4,12 +4,12 @@ import { SortedList, byCodeUnits } from '../collections/sorted-list.ts';
 import { endOf, isOrderedKey } from '../store/keys.ts';
 import type { Row, RowChange, RowReader } from '../store/store-map.ts';
 
-/** What one change is counted as, beside its bytes: see `docs/decisions/0008-lmdb-write-back.md`. */
+/** The estimated cost of a change, besides its bytes: see `docs/decisions/0008-lmdb-write-back.md`. */
 export const CHANGE_BYTES = 2048;
 
 /**
- * What a row that changes is counted as, beside its bytes: about what it takes of memory. Most rows come and go between two
- * flushes, and cost them nothing.
+ * The estimated cost of a changed row, besides its bytes: about its memory. Most rows come and go between two flushes,
+ * and cost them nothing.
  */
 export const ROW_BYTES = 256;
 
@@ -73,7 +73,7 @@ export class Rows {
   /** What the store has, by prefix. */
   readonly #ahead = new Cache<string, Ahead>(LISTS_AHEAD_MAX);
   #recent = new Layer();
-  /** What the flush on its way carries. */
+  /** What the flush in progress carries. */
   #flushing: Layer | undefined;
   #bytes = 0;
   #flushingBytes = 0;
@@ -82,7 +82,7 @@ export class Rows {
     this.#store = store;
   }
 
-  /** Bytes that the changes count for which no flush has taken yet. */
+  /** The estimated cost of the changes that no flush has taken yet. */
   get dirtyBytes(): number {
     return this.#bytes;
   }
@@ -194,13 +194,13 @@ export class Rows {
     return changesOf(this.#flushing.written);
   }
 
-  /** The store has what was taken. */
+  /** The flush is durable. */
   taken(): void {
     this.#flushing = undefined;
     this.#ahead.clear();
   }
 
-  /** The store has perhaps not got what was taken: it is dirty as before, and each row may be there or not. */
+  /** The flush failed: its changes are dirty again, and the store may hold each of them or not. */
   putBack(): void {
     const [flushing, recent] = [this.#flushing, this.#recent];
     if (flushing === undefined) return;
@@ -209,7 +209,7 @@ export class Rows {
     for (const written of flushing.written.values()) written.isNew = false;
     this.#recent = flushing;
     this.#bytes = this.#flushingBytes;
-    // Mostly little came since, while a full disk may have all that memory takes wait.
+    // Merges the small layer into the large one: a full disk may have kept a great deal waiting.
     for (const [key, written] of recent.written) {
       this.#count(flushing.written.get(key), -1);
       flushing.set(key, written);

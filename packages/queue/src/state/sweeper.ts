@@ -14,7 +14,7 @@ interface SweeperOptions {
   readonly onFailure: (error: Error) => void;
 }
 
-/** Some leftovers, or what says that there are some. */
+/** One transaction that removes leftovers, or the marks of deleted topics. */
 interface Step {
   readonly changes: readonly Change[];
   /** These changes are durable. */
@@ -22,13 +22,13 @@ interface Step {
 }
 
 /**
- * Takes out of the store what was deleted or thrown away, behind the flush that made it a leftover: bit by bit, with
- * rests, whether or not anything else happens.
+ * Removes leftovers from the store once their deletion is flushed: in small transactions with pauses, also on an idle
+ * node.
  */
 export class Sweeper {
   readonly #options: SweeperOptions;
   #sweeping: Promise<void> = Promise.resolve();
-  #isAtIt = false;
+  #isSweeping = false;
   #stopped = false;
   #failure: Error | undefined;
 
@@ -43,8 +43,8 @@ export class Sweeper {
 
   /** A flush is durable. */
   flushed(): void {
-    if (this.#stopped || this.#isAtIt) return;
-    this.#isAtIt = true;
+    if (this.#stopped || this.#isSweeping) return;
+    this.#isSweeping = true;
     this.#sweeping = this.#sweep();
   }
 
@@ -71,7 +71,7 @@ export class Sweeper {
         onFailure(this.#failure);
       }
     }
-    this.#isAtIt = false;
+    this.#isSweeping = false;
   }
 }
 
@@ -79,7 +79,7 @@ function nextStep(
   { discardedThrough, dirty, deletedTopics }: QueueState,
   store: StoreReader,
 ): Step | undefined {
-  // What the store does not know to be left over is none yet; and some of it may be on its way there.
+  // Nothing is a leftover before its deletion is flushed, and some of it may not be written yet.
   const isKnown = (index: number | undefined) =>
     index !== undefined && index <= dirty.flushedThrough;
   if (dirty.cleanThrough < discardedThrough && isKnown(dirty.discardedBy)) {

@@ -15,10 +15,10 @@ import {
   defaultTopicSettings,
 } from './topic-settings.ts';
 
-/** What a topic is, and what it counts by itself. */
+/** The fields that a topic and its record share. */
 export interface TopicFields {
   readonly number: number;
-  /** Where it lies in the store; see `store-keys.ts`. */
+  /** Where it lies in the store; see `keys.ts`. */
   readonly place: number;
   readonly name: string;
   /** In ms since the Unix epoch. */
@@ -65,7 +65,7 @@ export function goneOf(counters: Readonly<TopicCounters>): number {
   return acked + redriven + discardedExpired + discardedOverflow + discardedPurged;
 }
 
-/** A purge that goes on, step by step. Replaced as a whole. */
+/** A purge in progress, step by step. Replaced as a whole. */
 export interface PurgeJob {
   readonly state: MessageState | 'all';
   /** Only messages that were published by then, in ms since the Unix epoch. */
@@ -79,7 +79,7 @@ export interface PurgeJob {
   readonly nextAt: number;
 }
 
-/** A redrive that goes on, step by step. Replaced as a whole. */
+/** A redrive in progress, step by step. Replaced as a whole. */
 export interface RedriveJob {
   /** The topic that gets the dead letters: the redrive ends with it, whatever comes under its name. */
   readonly to: { readonly name: string; readonly number: number };

@@ -26,7 +26,7 @@ export interface Topic extends TopicFields {
 }
 
 /** What topics share. */
-interface TopicSurroundings {
+interface SharedState {
   readonly rows: Rows;
   readonly keyRecords: KeyRecords;
   readonly stored: StoredMessages;
@@ -36,10 +36,10 @@ interface TopicSurroundings {
 /** A topic as the store describes it, without its leases; it has got messages up to `storedThrough`. */
 export function topicOf(
   record: TopicRecord,
-  surroundings: TopicSurroundings,
+  shared: SharedState,
   storedThrough = record.lastSequence,
 ): Topic {
-  const { rows, keyRecords, stored, allLeases } = surroundings;
+  const { rows, keyRecords, stored, allLeases } = shared;
   const { place } = record;
   const live = new LiveMessages(place, storedThrough, stored);
   return {
@@ -147,7 +147,7 @@ const NOTHING: TopicRates = { publishedPerSecond: 0, deliveredPerSecond: 0, acke
 class Rates {
   readonly #marks: Mark[] = [];
 
-  /** Something is about to happen. */
+  /** Call it before the counters change. */
   note(at: number, { published, delivered, acked }: Readonly<TopicCounters>): void {
     const last = this.#marks.at(-1);
     if (last !== undefined && slotOf(at) === slotOf(last.at)) return;

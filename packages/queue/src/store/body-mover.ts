@@ -50,7 +50,7 @@ export class BodyMover {
   #through = 0;
   #moving: Promise<void> | undefined;
   #stopped = false;
-  /** More was asked for while it was at it: there is no time for rests. */
+  /** More was released during a move: there is no time for pauses. */
   #hurries = false;
   #failure: unknown;
 
@@ -126,7 +126,7 @@ export class BodyMover {
     return { changes: step.moves, references };
   }
 
-  /** Adds what a topic has; the answer is its first body that is to stay in the log, for now at least. */
+  /** Adds the moves of a topic to a step. Returns its first body that stays in the log. */
   #moveOf(place: number, from: number, through: number, step: Step): Reference | undefined {
     for (const run of this.#loggedRuns(place, from)) {
       const { sequence, entry } = run;
@@ -193,7 +193,7 @@ export class LogReferences {
     this.settle();
   }
 
-  /** No place speaks of an entry before this one. */
+  /** The earliest entry that a topic refers to. */
   get first(): number | undefined {
     return this.#first;
   }
@@ -207,14 +207,14 @@ export class LogReferences {
     return [...this.#places].filter(([, reference]) => reference.entry <= entry);
   }
 
-  /** The store knows this by now: a place has its first body in the log, others than before, or none. */
+  /** Notes a reference that is durable; `undefined`: the topic has no body in the log. */
   note(place: number, reference: Reference | undefined): void {
     if (reference === undefined) this.#places.delete(place);
     else this.#places.set(place, reference);
     if (reference && reference.entry < (this.#first ?? Infinity)) this.#first = reference.entry;
   }
 
-  /** Finds `first` anew, once what was there is gone. */
+  /** Recomputes `first` after references were moved on. */
   settle(): void {
     this.#first = undefined;
     for (const { entry } of this.#places.values()) {
@@ -223,7 +223,7 @@ export class LogReferences {
   }
 }
 
-/** What the store is told of a place. */
+/** The change that stores a reference, or removes it. */
 export function referenceChange(place: number, reference: Reference | undefined): Change {
   const key = placeKey(KEY_KIND, place);
   if (reference === undefined) return { key, value: undefined };

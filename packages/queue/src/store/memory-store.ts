@@ -38,7 +38,7 @@ export interface MemoryStoreOptions {
 
 const RECEIVING = 'receiving ';
 
-/** Few, as there is little in the stores of simulations: rows come to their places all the time. */
+/** Small, so that rows leave the journal all the time even in the small stores of simulations. */
 const CHANGES_MAX = 32;
 
 /** One store of the directory: what reads see, and what survives. */
@@ -134,7 +134,7 @@ export class MemoryStoreHost implements StoreHost {
     const wait = (kind: 'rest' | 'turn') => async () =>
       this.#operate(life, { kind, changes: 0 }, () => undefined);
     const waits = { rest: wait('rest'), turn: wait('turn') };
-    // So little is in there that all of it would be kept, and nobody would notice that the log has let it go.
+    // No cache: it would hold all of a small log, and hide reads of entries that were dropped.
     return new PagedStore(map, { log, ...waits, keptBytesMax: 0, changesMax: CHANGES_MAX });
   }
 

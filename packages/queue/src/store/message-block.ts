@@ -21,7 +21,7 @@ export class MessageBlock {
     return this.#runs.length === 0;
   }
 
-  /** Adds messages, in place of those that have their sequences. */
+  /** Adds messages, replacing those with the same sequences. */
   put(run: MessageRun): void {
     const last = this.#runs.at(-1);
     if (last === undefined || last.last < run.sequence) {
@@ -160,7 +160,7 @@ export class SequenceSet {
     return this.#blocks.get(sequence - at)?.has(at) === true;
   }
 
-  /** Tells of each one, in the order in which blocks came. */
+  /** Visits each sequence, in the order in which the blocks were added. */
   each(tell: (sequence: number) => void): void {
     for (const [start, positions] of this.#blocks) for (const at of positions) tell(start + at);
   }

@@ -13,7 +13,7 @@ import {
   readStored,
   writeHead,
 } from '../message/message-encoding.ts';
-import type { Lifetime, Message, MessageMeta, Said } from '../message/message.ts';
+import type { Lifetime, Message, MessageFields, MessageMeta } from '../message/message.ts';
 import { MESSAGE_KEY_BYTES, messageKey } from './keys.ts';
 import {
   CHECKSUM_BYTES,
@@ -45,7 +45,7 @@ const CHECKSUM_AT = ENDS_AT + END_BYTES;
 /** Size of records whose bodies lie in the log, up to the prefix, in bytes. */
 export const loggedBytes = (count: number): number => ENDS_AT + count * END_BYTES;
 
-/** Writes the start of records whose bodies lie in the log, up to the place that says where the first body ends. */
+/** Writes the start of a run whose bodies lie in the log, up to its table of ends. */
 export const beginLogged = (writer: ByteWriter, entry: number, offset: number): ByteWriter =>
   writer.u8(LOGGED_VERSION).u64(entry).u32(offset);
 
@@ -335,8 +335,8 @@ export function decodeMessage(sequence: number, entry: StoreEntry): Message {
 }
 
 /** Writes what the value of a message on a page has before the body. */
-export const writePrefix = (to: ByteSink, said: Said, lifetime: Lifetime): void =>
-  writeHead(to.u8(PAGED_VERSION), said, lifetime);
+export const writePrefix = (to: ByteSink, fields: MessageFields, lifetime: Lifetime): void =>
+  writeHead(to.u8(PAGED_VERSION), fields, lifetime);
 
 /** The value that a message which lies alone would have on a page; throws `StoreCorrupt`. */
 export function pagedValueIn(entry: StoreEntry): Buffer {

@@ -164,7 +164,7 @@ function putAll(lmdb: Lmdb, changes: readonly Change[]): void {
   }
 }
 
-/** Mostly the number comes as words. */
+/** LMDB mostly reports the code only in the message. */
 const isPanic = (error: unknown): boolean =>
   codeOf(error) === MDB_PANIC || String(error).includes('MDB_PANIC');
 

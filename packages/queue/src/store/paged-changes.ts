@@ -25,7 +25,7 @@ interface PagesOrigin {
   readonly arena: Arena;
 }
 
-/** What happens to the pages of a store when these changes happen to its messages. */
+/** Turns changes of messages into changes of pages. */
 export class PagedChanges {
   /** By place: the first message that came now, and whose body stays in the log. */
   readonly logged = new Map<number, MessageRun>();

@@ -25,11 +25,10 @@ import {
 import type { AnyChange, MessageRange, Store } from './store.ts';
 
 /**
- * A store that keeps small messages in pages (`message-page.ts`) on another one. Nobody above knows of them: it reads and
- * writes one message as one entry. A tree of 64 times fewer entries is written in a third of the time, and messages that
- * are read one behind the other are read together. The value of a message may be written again, but not changed: it would
- * be kept twice. Bodies stay in the log as long as that has them (`message-run.ts`): nobody above sees that either, but
- * for the time that it takes to read them.
+ * A store that keeps small messages in pages (`message-page.ts`) on an ordered map, and shows each as an entry of its
+ * own. A tree with 64 times fewer entries is written in a third of the time, and neighbours are read together. A message
+ * may be written again but not changed: it would be kept twice. Bodies stay in the log as long as it holds them
+ * (`message-run.ts`).
  */
 export class PagedStore implements Store {
   readonly #map: StoreMap;
@@ -188,7 +187,7 @@ interface PagedOptions {
   readonly keptBytesMax?: number;
 }
 
-/** Changes between two turns of others: some ms, as each may be of another page. */
+/** Changes after which the event loop gets a turn: some ms, as each may touch another page. */
 const TURN_CHANGES = 256;
 
 function* chained<Item>(...lists: readonly Iterable<Item>[]): Generator<Item> {

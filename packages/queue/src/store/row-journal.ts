@@ -49,7 +49,7 @@ const JOURNALED = new Set<number | undefined>([
 /** The journal has twice as many at most: some 15 MiB of memory, and a quarter of a second at a start. */
 const CHANGES_MAX = 65_536;
 
-/** Changes between two turns of others: 2 ms or so. */
+/** Changes after which the event loop gets a turn: about 2 ms. */
 const TURN_CHANGES = 1024;
 
 /**

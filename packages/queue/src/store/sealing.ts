@@ -84,7 +84,7 @@ export function openRow(key: Buffer, value: Buffer): Buffer {
 /** Large enough that the store learns of a new piece of memory rarely, small enough to be freed soon. */
 const SLAB_BYTES = 65_536;
 
-/** What is kept for the next time: as much as a flush brings, mostly. */
+/** Slabs kept for the next flush: enough for most. */
 const SLABS_KEPT = 64;
 
 /**
@@ -109,7 +109,7 @@ export class Arena {
     return this.#slab.subarray(this.#used - bytes, this.#used);
   }
 
-  /** Nobody looks at what was given out any more: it is given out again. */
+  /** Reuses all memory. Call it only when no earlier piece is in use. */
   reuse(): void {
     this.#slabs.length = Math.min(this.#slabs.length, SLABS_KEPT);
     this.#begun = 0;

@@ -17,11 +17,11 @@ export interface StoreMap extends StoreReader {
 export interface StoreReader {
   /** A copy of the value. */
   get(key: Buffer): Buffer | undefined;
-  /** Copies of the first entries with `from <= key < to`, in ascending order; one at least when there is one. */
+  /** Copies of the first entries with `from <= key < to`, in ascending order; one at least if there is one. */
   range(from: Buffer, to: Buffer, limit: RangeLimit): StoreEntry[];
 }
 
-/** Where a range ends early, so that nobody's memory or time is taken by surprise. */
+/** Bounds the memory and time of one read. */
 export interface RangeLimit {
   readonly entries: number;
   /** No further entry once the values have as many bytes. */
@@ -47,13 +47,13 @@ export interface Change {
   readonly value: Buffer | undefined;
 }
 
-/** A row and what it holds from now on, or `undefined`: it goes. See `row-keys.ts` and `row-values.ts`. */
+/** A row and what it holds from now on, or `undefined`: it goes. See `keys.ts` and `sealing.ts`. */
 export interface RowChange {
   readonly key: string;
   readonly held: Buffer | undefined;
 }
 
-/** A row: its key as text, a character a byte (`row-keys.ts`), and what it holds. */
+/** A row: its key as text, a character a byte (`keys.ts`), and what it holds. */
 export interface Row {
   readonly key: string;
   readonly value: Buffer;

@@ -12,7 +12,7 @@ import type { Change, RowChange, RowReader, StoreMap, WriteLevels } from './stor
 export interface Store extends StoreMap, RowReader {
   /** `rows` are looked at some time before the changes are committed, with turns for others between them. */
   write(changes: readonly AnyChange[], rows?: Iterable<RowChange>): WriteLevels;
-  /** The first messages of a range, in their order; one at least when there is one. */
+  /** The first messages of a range, in their order; one at least if there is one. */
   runs(range: MessageRange): MessageRun[];
   /** One message, by itself. */
   message(place: number, sequence: number): MessageRun | undefined;
@@ -20,7 +20,7 @@ export interface Store extends StoreMap, RowReader {
   readonly neededFrom: number | undefined;
   /** Begins to copy what lies in the entries through this one, in small steps: `neededFrom` tells when that is done. */
   release(through: number): void;
-  /** Another number whenever bodies were copied: what was read before says of them where they were. */
+  /** Rises whenever bodies were moved: runs that were read before may still point into the log. */
   readonly moves: number;
 }
 

@@ -132,7 +132,7 @@ function settleOne(state: ReferenceState, topic: ReferenceTopic, settlement: Set
   return before === action ? { ok: true, already: true } : { ok: false, code: 'settled-otherwise' };
 }
 
-interface Its {
+interface HeldInTopic {
   readonly topic: ReferenceTopic;
   readonly held: Held;
 }
@@ -142,7 +142,7 @@ const isLeased = ({ at, gaps }: ReferenceState, { status }: Held): boolean =>
 
 function extend(
   { at, gaps }: ReferenceState,
-  { topic, held }: Its,
+  { topic, held }: HeldInTopic,
   leaseMs = topic.settings.leaseMs,
 ): Settled {
   const leaseExpiresAt = at + leaseMs;
@@ -168,7 +168,7 @@ function rememberSettlement(
 
 function end(
   { at }: ReferenceState,
-  its: Its,
+  its: HeldInTopic,
   settlement: Exclude<Settlement, { action: 'extend' }>,
 ): void {
   const { topic, held } = its;
@@ -196,11 +196,11 @@ function end(
   }
 }
 
-export function expireLease({ at }: ReferenceState, its: Its): void {
+export function expireLease({ at }: ReferenceState, its: HeldInTopic): void {
   fail(its, { at, kind: 'lease-expired', reason: '' }, { state: 'ready' });
 }
 
-function fail(its: Its, event: FailureEvent, status: MessageStatus): void {
+function fail(its: HeldInTopic, event: FailureEvent, status: MessageStatus): void {
   const { topic, held } = its;
   topic.counts.failed += 1;
   held.failures += 1;
@@ -213,7 +213,7 @@ function note(held: Held, event: FailureEvent): void {
   held.history = [...held.history, event].slice(-HISTORY_MAX);
 }
 
-function comeBack({ topic, held }: Its, status: MessageStatus, at: number): void {
+function comeBack({ topic, held }: HeldInTopic, status: MessageStatus, at: number): void {
   if ((held.message.expiresAt ?? Infinity) <= at) topic.expire(held, at);
   else topic.move(held, status);
 }

@@ -143,7 +143,7 @@ export class ReferenceModel {
     return this.#state.topics.find(({ name }) => name === topic);
   }
 
-  /** Executed once in `REQUEST_MS`; refusals are not remembered. */
+  /** Applied once in `REQUEST_MS`; refusals are not remembered. */
   #once({ key, command }: Once): QueueResult {
     const { requests, at } = this.#state;
     const text = encodeCommand(command).toString('base64');

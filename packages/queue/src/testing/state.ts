@@ -58,7 +58,7 @@ export interface Answer {
   readonly count: number;
 }
 
-/** What was executed under an idempotency key. */
+/** What was applied under an idempotency key. */
 interface KnownRequest {
   readonly key: string;
   readonly command: string;

@@ -21,12 +21,8 @@ export function problemOfTopic(topic: TopicRecord): string | undefined {
   const { lastSequence, counters, ready, dead, leases, settings } = topic;
   const { published, deadLettered } = counters;
   const { keys, queues } = ready;
-  if (
-    published !== liveCountOf(topic) + dead.count + goneOf(counters) ||
-    published > lastSequence
-  ) {
-    return 'does not account for each message';
-  }
+  const known = liveCountOf(topic) + dead.count + goneOf(counters);
+  if (published !== known || published > lastSequence) return 'does not account for each message';
   if (deadLettered < dead.count) return 'does not count its dead letters';
   // After an update the limit may be lower than it was.
   if (topic.version <= 1 && leases > settings.limits.maxInFlight) return 'leases more than it may';
@@ -126,7 +122,7 @@ function isName(name: string | undefined): boolean {
   return bytes >= 1 && bytes <= KEY_BYTES_MAX;
 }
 
-/** The answers are what a topic that published so much gave to a producer. */
+/** Whether a topic that has published up to `lastSequence` could have given a producer these answers. */
 export function answersFit({ answers, sequence }: ProducerMemory, lastSequence: number): boolean {
   const ends = answers.map(({ first, count }) => first + count - 1);
   return (
@@ -137,7 +133,7 @@ export function answersFit({ answers, sequence }: ProducerMemory, lastSequence: 
   );
 }
 
-/** What is known of a key makes sense by itself, in a topic that says this of what is ready. */
+/** Whether the record of a key agrees with itself and with its topic. */
 function keyFits(record: KeyRecord, { turns, keys }: ReadyRecord): boolean {
   const { keyNumber, count, blocked, turn, first, priority } = record;
   return (
@@ -151,7 +147,7 @@ function keyFits(record: KeyRecord, { turns, keys }: ReadyRecord): boolean {
   );
 }
 
-/** First and last range of a queue are the same one, or two; only then are there others between them. */
+/** Whether the first and last range of a queue are the same one, or in order. Only two can have others between them. */
 function rangesFit({ head, tail, middleCount }: PriorityQueueRecord): boolean {
   if (head.from === 0 || head.from === tail.from) {
     const isOne = head.from === tail.from && head.to === tail.to && head.from <= head.to;

@@ -1,5 +1,12 @@
 import { expect, it } from '@jest/globals';
-import { type Command, MemoryStoreHost, type QueueMachine, type Settlement } from '@rrmq/queue';
+import {
+  type Command,
+  MemoryStoreHost,
+  type QueueMachine,
+  type Settlement,
+  decodeCommand,
+  encodeCommand,
+} from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { create, openMachine, run } from './commands.ts';
 import { receiveOf } from './semantics/script.ts';
@@ -111,4 +118,11 @@ it('Batches are the same to everybody, wherever they lie: in memory, on pages, i
     }),
     { numRuns: 40 },
   );
+});
+
+it('a decoded publish shows its run under both names', () => {
+  const messages = ['a', 'bcd'].map((body) => ({ contentType: 'text/plain', body }));
+  const bytes = encodeCommand({ kind: 'publish', topic: 't', producer: undefined, messages });
+  const shown = { contentType: 'text/plain', bodies: { count: 2, bytes: 4, largest: 3 } };
+  expect(decodeCommand(bytes)).toMatchObject({ run: shown, alike: shown });
 });
