@@ -20,7 +20,7 @@ import {
 const MDB_MAP_FULL = -30_792;
 /** One of the pages that a file begins with could not be written: LMDB takes no transaction any more. */
 const MDB_PANIC = -30_795;
-export const { EIO, ENOSPC, EDQUOT } = constants.errno;
+const { EIO, ENOSPC, EDQUOT } = constants.errno;
 
 /** LMDB calls a write that was cut short EIO; without this much room beside the transaction it was a full disk. */
 const ROOM_BYTES_MIN = 4_194_304;

@@ -289,7 +289,7 @@ function* claimsOf(reader: StoreReader, prefix: string): Generator<Claim, undefi
   }
 }
 
-export const { imul } = Math;
+const { imul } = Math;
 
 /**
  * Whether two lists, each in an order of its own, hold the same things, without keeping either: what should be there
