@@ -1,11 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { formatGrowth } from '../src/growth/growth-report.ts';
-import { levelled, limitSeries } from '../src/growth/measuring.ts';
-import { sweeps } from '../src/growth/sweeps.ts';
-import { encodeTurns } from '../src/load/turns.ts';
-import type { Plot } from '../src/plot/plot.ts';
-import { scaleFor } from '../src/plot/scale.ts';
-import { drawPlot } from '../src/plot/svg.ts';
+import { formatTable } from '../src/figures.ts';
+import { levelled, limitSeries, loadOf, plotRows, SWEEPS, USUAL } from '../src/growth/growth.ts';
+import { drawPlot, type Plot, scaleFor } from '../src/growth/plot.ts';
 
 const plot: Plot = {
   title: 'Throughput by backlog',
@@ -58,9 +54,8 @@ describe('a plot', () => {
   });
 
   it('is a table, too, with the ratio to the echo first', () => {
-    const text = formatGrowth({ plot, failed: 3 });
+    const text = formatTable(plotRows(plot));
     expect(text).toMatch(/^0 +0\.50 +500 +1,000$/m);
-    expect(text).toContain('! 3 requests had no success');
   });
 });
 
@@ -78,19 +73,19 @@ describe('limits', () => {
 });
 
 it('values ascend, and the few are among all', () => {
-  for (const { values, fewValues } of Object.values(sweeps)) {
+  for (const { values, quickValues } of Object.values(SWEEPS)) {
     expect(values).toEqual(values.toSorted((a, b) => a - b));
-    expect(values).toEqual(expect.arrayContaining([...fewValues]));
+    expect(values).toEqual(expect.arrayContaining([...quickValues]));
   }
 });
 
 it('turns publish to each topic before they pop from it', () => {
-  const requests = encodeTurns({ topics: 2, messageBytes: 3 }).map((request) => request.toString());
-  expect(requests.map((request) => request.split(' HTTP')[0])).toEqual([
+  const { calls } = loadOf({ ...USUAL, topics: 2, messageBytes: 3 }, 1);
+  expect(calls.map(([call]) => call)).toEqual([
     'PUT /message',
     'GET /message/turn-0',
     'PUT /message',
     'GET /message/turn-1',
   ]);
-  expect(requests[2]).toContain('{"topic":"turn-1","message":"mmm"}');
+  expect(calls[2]).toContain('{"topic":"turn-1","message":"mmm"}');
 });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { WrittenBytes } from '../src/machine/written-bytes.ts';
-import { formatWritten } from '../src/machine/written-report.ts';
-import { jsonBytes, makeOrders } from '../src/messages/orders.ts';
-import { encodeBody, messagesOf } from '../src/messages/messages.ts';
+import { formatTable } from '../src/figures.ts';
+import { encodeBody, messagesOf } from '../src/load/messages.ts';
+import { jsonBytes, makeOrders } from '../src/load/orders.ts';
+import { WriteMeter, writtenRows } from '../src/machine/disk.ts';
 
 describe('what is published', () => {
   const orders = makeOrders(2000, 1);
@@ -59,19 +59,16 @@ describe('what nodes write to disk', () => {
   it('is shown by node and byte published, a work beside the other', () => {
     const written = { publishedBytes: 100, publishing: [150, 250], consuming: [0, 100] };
     const idle = { publishedBytes: 0, publishing: [1], consuming: [1] };
-    const report = formatWritten([
-      { title: 'RRMQ', ...written },
-      { title: 'echo', ...idle },
-    ]);
-    expect(report).toMatch(/^RRMQ +2\.50 +2\.00 +0\.50$/m);
+    const report = formatTable([...writtenRows('RRMQ', written), ...writtenRows('echo', idle)]);
+    expect(report).toMatch(/^RRMQ +2\.50 +2 +0\.50 +1\.50 3\.50$/m);
     expect(report).not.toContain('echo');
   });
 
   it('belongs to the work that began last', () => {
-    const written = new WrittenBytes([process.pid]);
-    written.begin('publish');
+    const written = new WriteMeter([process.pid]);
+    written.begin('publishing');
     written.published(5);
     expect(written.take().publishedBytes).toBe(5);
-    expect(written.take()).toMatchObject({ publishedBytes: 0, publishing: [0] });
+    expect(written.take()).toMatchObject({ publishedBytes: 0, publishing: [] });
   });
 });

@@ -17,8 +17,11 @@ interface Outcome {
   readonly output: string;
 }
 
-function run(args: readonly string[], signalOn?: string): Promise<Outcome> {
-  const child = spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+function run(args: readonly string[], signalOn?: string, env = process.env): Promise<Outcome> {
+  const child = spawn(process.execPath, [program, ...args], {
+    env,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   let output = '';
   const collect = (chunk: Buffer) => {
     output += chunk.toString();
@@ -45,11 +48,11 @@ describe('the programs', () => {
       `--directory=${data}`,
       `--json=${json}`,
     ]);
-    expect(output).toMatch(/connections +ratio +RRMQ\/s/);
+    expect(output).toMatch(/connections +ratio +requests\/s/);
     expect(output).toContain('1/1');
     expect(code).toBe(0);
-    const { ratios } = JSON.parse(readFileSync(json, 'utf8')) as { ratios: { ratio: number }[] };
-    expect(ratios[0]?.ratio).toBeGreaterThan(0);
+    const { tables } = JSON.parse(readFileSync(json, 'utf8')) as { tables: { ratio: number }[][] };
+    expect(tables.at(-1)?.[0]?.ratio).toBeGreaterThan(0);
     expect(readdirSync(data)).toEqual([]);
   });
 
@@ -78,7 +81,8 @@ describe('the programs', () => {
       '--nodes=1',
       `--directory=${data}`,
     ]);
-    expect(output).toContain('in the same order');
+    expect(output).toMatch(/^backup: messages +1 +[\d,]{3}/m);
+    expect(output).toContain('Everything adds up.');
     expect(code).toBe(0);
     expect(readdirSync(data)).toEqual([]);
   });
@@ -90,12 +94,12 @@ describe('the programs', () => {
       '--percents=20',
       `--directory=${data}`,
     ]);
-    expect(output).toMatch(/^20% +[\d,.]+ +[\d,]+ .* 1\/1$/m);
+    expect(output).toMatch(/^20% RRMQ +[\d,.]+ +[\d,.]+ .* 1\/1 /m);
     expect(code).toBe(0);
     expect(readdirSync(data)).toEqual([]);
   });
 
-  it('drain, a scenario, receives the whole backlog', async () => {
+  it('drain receives the whole backlog', async () => {
     const sizes = ['--messages=2000', '--consumers=2', '--nodes=1'];
     const { code, output } = await run(['drain', ...sizes, `--directory=${data}`]);
     expect(output).toMatch(/^2 +[\d,.]+ +[\d,.]+ +0 /m);
@@ -103,16 +107,26 @@ describe('the programs', () => {
     expect(readdirSync(data)).toEqual([]);
   });
 
-  it('takeover kills leaders while clients work: all is handled, nothing is acked twice, nobody hears of it', async () => {
+  it('takeover kills leaders while clients work: all is handled, nothing is acked twice, no call fails', async () => {
     const { code, output } = await run([
       'takeover',
-      '--seconds=5',
-      '--every-seconds=2',
+      '--seconds=0.1',
+      '--rounds=2',
+      '--every-seconds=1',
       '--rate=50',
       '--patience-seconds=60', // so that it holds on a starved machine
       `--directory=${data}`,
     ]);
-    expect(output).toContain('every message was handled, and acked once');
+    expect(output).toMatch(/^fault bounce +2$/m);
+    expect(output).toContain('Everything adds up.');
+    expect(code).toBe(0);
+    expect(readdirSync(data)).toEqual([]);
+  });
+
+  it('torture skips the fault disk aloud where nothing can be mounted', async () => {
+    const args = ['torture', '--fault=disk', `--directory=${data}`];
+    const { code, output } = await run(args, undefined, { PATH: folder });
+    expect(output).toContain('skipped: the fault disk');
     expect(code).toBe(0);
     expect(readdirSync(data)).toEqual([]);
   });
@@ -127,9 +141,7 @@ describe('the programs', () => {
     const { code, output } = await run(['--help']);
     expect(code).toBe(0);
     const named = [...output.matchAll(/^ {2}(\w+) \[options\]/gm)].map(([, name]) => name);
-    expect(named.join(' ')).toBe(
-      'put sdk disk start failover growth idle raft queue soak rolling members backup backlog storm takeover latency smoke pipeline drain delayed keys recovery compare',
-    );
+    expect(named.join(' ')).toBe('put sdk compare growth idle queue smoke torture');
   });
 
   it('put --help explains its options', async () => {

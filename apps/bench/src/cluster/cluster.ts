@@ -1,174 +1,267 @@
-import { writeFileSync } from 'node:fs';
-import { mkdtemp } from 'node:fs/promises';
-import { join } from 'node:path';
-import { type ClusterView, connect, type NodeReport, type RrmqClient } from '@rrmq/client';
-import { poll } from '../polling.ts';
-import type { Resources } from '../resources.ts';
-import { detouring } from './detoured-node.ts';
-import { findFreePorts } from './free-ports.ts';
-import { Links } from './links.ts';
-import { NodeProcess } from './node-process.ts';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { type ClusterView, connect, type RrmqClient } from '@rrmq/client';
+import { type Run, writeJson } from '../run.ts';
+import { poll } from '../waiting.ts';
+import type { Links } from './links.ts';
+import { findFreePorts, leaderFirst, ServerProcess } from './server-process.ts';
 
-export interface ClusterOptions {
-  readonly size: number;
-  /** Gets a folder for this cluster's data and logs. */
-  readonly parentDirectory: string;
-  /** Arguments of Node.js itself for every node. */
-  readonly execArgv?: readonly string[];
-  /** Has nodes reach each other by `links`, which can be cut. */
-  readonly hasLinks?: boolean;
+interface ClusterOptions {
+  readonly nodes: number;
+  /** Where nodes write CPU profiles. */
+  readonly cpuProf?: string | undefined;
+  /** A built clone of another release. Nodes begin with its program, and `upgrade` moves them to this one. */
+  readonly from?: string | undefined;
+  /** Where the nodes keep their data, if not beside their logs. */
+  readonly dataParent?: string | undefined;
+  /** Has the nodes reach each other through these. */
+  readonly links?: Links | undefined;
+  readonly adminToken?: string;
 }
 
-/** A node that silently waits longer is as good as gone for one who looks for a leader. */
-const STATUS_TIMEOUT_MS = 500;
+const require = createRequire(import.meta.url);
+const NODE_MANIFEST = require.resolve('rrmq-node/package.json');
+export const NODE_PROGRAM = join(dirname(NODE_MANIFEST), 'bin', 'rrmq-node.js');
+const { v8Flags } = require(NODE_MANIFEST) as { readonly v8Flags: readonly string[] };
+
+/** The caller's own settings are not for these nodes, and extra certificates would take most of their start. */
+const NODE_ENV = Object.fromEntries(
+  Object.entries(process.env).filter(([name]) => !/^(?:RRMQ_|NODE_EXTRA_CA_CERTS$)/.test(name)),
+);
+
+/** A node that is silent for longer counts as gone while a leader is looked for. */
+const STATUS_MS_MAX = 500;
 const LEADER_MS_MAX = 30_000;
-const JOIN_POLL_MS = 20;
+/** Idempotency keys expire for 5 minutes after their commands, and the state is flushed after that. */
+const STORED_MS_MAX = 600_000;
+/** A follower so close to its leader counts as caught up: it is what the leader itself asks of a new voter. */
+const LAG_ENTRIES_MAX = 1000;
 
-/** A cluster of child processes on loopback ports, each node with its own data. */
+/** A cluster of `rrmq-node` processes on loopback ports. */
 export class Cluster {
-  readonly directory: string;
-  readonly links: Links | undefined;
-  /** All there ever were: each is ended at the end of the run. */
-  readonly #everyNode: NodeProcess[];
-  #nodes: readonly NodeProcess[];
-  #statusClient: RrmqClient;
+  readonly #run: Run;
+  readonly #options: ClusterOptions;
+  readonly #directory: string;
+  readonly #upgraded = new Set<string>();
+  #nodes: readonly ServerProcess[] = [];
+  #created = 0;
+  #lastLeader: ServerProcess | undefined;
+  #statusClient: RrmqClient | undefined;
 
-  private constructor(directory: string, nodes: readonly NodeProcess[], links: Links | undefined) {
-    this.directory = directory;
-    this.links = links;
-    this.#everyNode = [...nodes];
-    this.#nodes = nodes;
-    this.#statusClient = connectForStatus(this.urls);
+  private constructor(run: Run, options: ClusterOptions) {
+    this.#run = run;
+    this.#options = options;
+    this.#directory = run.folder('cluster');
+    run.defer(() => this.#statusClient?.close());
   }
 
-  /** Finds ports and writes the configuration; starts nothing yet. */
-  static async prepare(options: ClusterOptions, resources: Resources): Promise<Cluster> {
-    const { size, parentDirectory, execArgv = [], hasLinks = false } = options;
-    const directory = await mkdtemp(join(parentDirectory, `cluster-${size}-`));
-    const ports = await findFreePorts(size * 2);
-    const addresses = Array.from({ length: size }, (_, index) => ({
+  /** Finds ports and writes the configuration; starts nothing. */
+  static async prepare(run: Run, options: ClusterOptions): Promise<Cluster> {
+    const cluster = new Cluster(run, options);
+    const ports = await findFreePorts(options.nodes);
+    const addresses = ports.map(({ port, peerPort }) => ({
       ip: '127.0.0.1',
-      port: ports[2 * index] ?? 0,
-      internal_port: ports[2 * index + 1] ?? 0,
+      port,
+      internal_port: peerPort,
     }));
-    const configFile = join(directory, 'config.json');
-    writeFileSync(configFile, JSON.stringify({ addresses }));
-    const listening = addresses.map(({ port, internal_port }) => [port, internal_port]);
-    const links = hasLinks ? await Links.open(listening, resources) : undefined;
-    const nodes = addresses.map(({ port }, index) => {
-      const membership = [configFile, String(index)];
-      const start = links === undefined ? [] : detouring(links.detoursOf(index));
-      return new NodeProcess({
-        index,
-        port,
-        directory,
-        membership,
-        execArgv: [...execArgv, ...start],
-      });
-    });
-    const cluster = new Cluster(directory, nodes, links);
-    resources.defer(() => cluster.kill());
+    const configFile = join(cluster.#directory, 'config.json');
+    writeJson(configFile, { addresses });
+    for (const [index, { port, peerPort }] of ports.entries()) {
+      await cluster.#add(port, peerPort, [configFile, String(index)]);
+    }
     return cluster;
   }
 
-  /** Its members, as far as this object was told of them. */
-  get nodes(): readonly NodeProcess[] {
+  /** A running cluster with a leader and these topics. */
+  static async start(run: Run, options: ClusterOptions, topics: string[] = []): Promise<Cluster> {
+    const cluster = await Cluster.prepare(run, options);
+    await cluster.start();
+    await cluster.createTopics(topics);
+    return cluster;
+  }
+
+  get nodes(): readonly ServerProcess[] {
     return this.#nodes;
   }
 
-  get urls(): readonly string[] {
-    return this.nodes.map((node) => node.url);
+  get urls(): string[] {
+    return this.#nodes.map(({ url }) => url);
   }
 
-  /** @throws {Error} with the end of its log, when a node has ended by itself. */
-  pids(): readonly number[] {
-    return this.nodes.map((node) => node.pid);
+  /** The last known leader's port comes first. */
+  get ports(): number[] {
+    const leader = this.#nodes.find((node) => node === this.#lastLeader);
+    return (leader ? leaderFirst(this.#nodes, leader) : this.#nodes).map(({ port }) => port);
   }
 
-  /** Starts all nodes and waits until they have one leader. */
+  /** @throws {Error} with the end of its log when a node does not run. */
+  pids(): number[] {
+    return this.#nodes.map(({ pid }) => pid);
+  }
+
+  dataDirectory({ name }: { readonly name: string }): string {
+    return join(this.#options.dataParent ?? this.#directory, name);
+  }
+
   async start(): Promise<void> {
-    for (const node of this.nodes) node.start();
-    await Promise.all(this.nodes.map((node) => node.untilListening(this.nodes.length)));
+    await Promise.all(this.#nodes.map((node) => node.start(this.#nodes.length)));
     await this.leader();
   }
 
-  /** Starts one more node, which joins by itself; resolves when it listens, thus is a member. */
-  async join(): Promise<NodeProcess> {
-    const [port = 0, internalPort = 0] = await findFreePorts(2);
+  async stop(): Promise<void> {
+    await Promise.all(this.#nodes.map((node) => node.stop()));
+  }
+
+  async kill(): Promise<void> {
+    await Promise.all(this.#nodes.map((node) => node.kill()));
+  }
+
+  /** The node runs this build from its next start on. There is no way back: earlier releases may not read its data. */
+  upgrade({ name }: ServerProcess): void {
+    this.#upgraded.add(name);
+  }
+
+  /** Starts one more node with `--join`.  */
+  async join(): Promise<ServerProcess> {
+    const [{ port, peerPort } = { port: 0, peerPort: 0 }] = await findFreePorts(1);
     const { url } = await this.leader();
-    const where = ['--ip', '127.0.0.1', '--port', String(port)];
-    const membership = ['--join', url, ...where, '--internal-port', String(internalPort)];
-    const index = this.#everyNode.length;
-    const { directory } = this;
-    const node = new NodeProcess({ index, port, directory, membership, execArgv: [] });
-    this.#everyNode.push(node);
-    node.start();
-    await node.untilListening(JOIN_POLL_MS);
-    await this.#become([...this.#nodes, node]);
+    const args = `--join ${url} --ip 127.0.0.1 --port ${port} --internal-port ${peerPort}`;
+    const node = await this.#add(port, peerPort, args.split(' '));
+    await node.start();
     return node;
   }
 
-  /** These nodes are no members any more; they run on. */
-  async forget(removed: readonly NodeProcess[]): Promise<void> {
-    await this.#become(this.#nodes.filter((node) => !removed.includes(node)));
-  }
-
-  async #become(nodes: readonly NodeProcess[]): Promise<void> {
-    const before = this.#statusClient;
+  /** Tells this object who the members are. Nodes that are left out run on. */
+  async setMembers(nodes: readonly ServerProcess[]): Promise<void> {
     this.#nodes = nodes;
-    this.#statusClient = connectForStatus(this.urls);
-    await before.close();
+    await this.#statusClient?.close();
+    this.#statusClient = undefined;
   }
 
-  /** What each node says of itself, in their order. */
-  status(): Promise<NodeReport[]> {
-    return this.#statusClient.status({ timeoutMs: 2 * STATUS_TIMEOUT_MS });
+  async createTopics(topics: readonly string[], settings = {}): Promise<void> {
+    await using client = connect(this.urls);
+    for (const topic of topics) await client.topics.create(topic, settings, { ifNotExists: true });
   }
 
-  /** How the leader sees the cluster: the view of a node that says that it leads; `undefined` when none does. */
-  async leaderView(): Promise<ClusterView | undefined> {
-    const { cluster } = this.#statusClient;
-    const asked = this.urls.map((url) => {
-      const view = cluster.status({ from: url, timeoutMs: STATUS_TIMEOUT_MS });
-      return view.catch(() => undefined);
+  /** The leader, if every node answers, all are in one term and exactly one leads. */
+  async agreedLeader(): Promise<ServerProcess | undefined> {
+    const reports = await this.#status.status({ timeoutMs: 2 * STATUS_MS_MAX });
+    const answers = reports.filter((report) => report.reachable);
+    const [leader, rival] = answers.filter(({ role }) => role === 'Leader');
+    const isAgreed =
+      answers.length === reports.length && answers.every(({ term }) => term === leader?.term);
+    return isAgreed && !rival ? this.#nodes.find(({ url }) => url === leader?.url) : undefined;
+  }
+
+  /** Waits for an agreed leader. */
+  async leader(): Promise<ServerProcess> {
+    const polling = { timeoutMs: LEADER_MS_MAX, everyMs: 2 * this.pids().length };
+    this.#lastLeader = await poll('agreed leader', () => this.agreedLeader(), polling);
+    return this.#lastLeader;
+  }
+
+  /** Waits for an agreed leader; all nodes, with the leader first. */
+  async members(): Promise<[ServerProcess, ...ServerProcess[]]> {
+    return leaderFirst(this.#nodes, await this.leader());
+  }
+
+  /** Waits for a node that says that it leads; its view of the cluster. Other nodes may be down. */
+  leaderView(): Promise<ClusterView> {
+    const ask = (from: string) =>
+      this.#status.cluster.status({ from, timeoutMs: STATUS_MS_MAX }).catch(() => undefined);
+    return poll('leader', async () => {
+      const views = await Promise.all(
+        this.#nodes.filter((node) => node.isRunning).map(({ url }) => ask(url)),
+      );
+      return views.find((view) => view?.role === 'leader');
     });
-    const views = await Promise.all(asked);
-    return views.find((view) => view?.role === 'leader');
   }
 
-  /** Waits until all nodes answer and agree on a term that has one leader; the leader. */
-  async leader(): Promise<NodeProcess> {
-    return poll('agreed leader', async () => this.#nodeAt(agreedLeader(await this.status())), {
-      timeoutMs: LEADER_MS_MAX,
-      everyMs: 2 * this.nodes.length,
-    });
+  async idOf({ url }: ServerProcess): Promise<number> {
+    const member = (await this.leaderView()).members.find((each) => each.url === url);
+    if (member === undefined) throw new Error(`${url} is no member of the cluster`);
+    return member.id;
   }
 
-  #nodeAt(url: string | undefined): NodeProcess | undefined {
-    return this.nodes.find((node) => node.url === url);
+  /** Waits until the leader sees every node as a voter that has nearly all entries. */
+  async untilCaughtUp(everyMs = 20): Promise<void> {
+    let seen: ClusterView | undefined;
+    const look = async () => {
+      this.pids();
+      const view = (seen = await this.leaderView());
+      return this.urls.every((url) => isCaughtUp(view, url));
+    };
+    await poll('caught-up nodes', look, { everyMs, explain: () => JSON.stringify(seen?.members) });
   }
 
-  /** Ends all nodes by SIGTERM. */
-  async stop(): Promise<void> {
-    await Promise.all(this.nodes.map((node) => node.stop()));
+  /** The log positions of each node. */
+  async logIndexes(): Promise<ClusterView['indexes'][]> {
+    // A node that starts thousands of waits on a busy machine takes its time.
+    await using client = connect(this.urls, { answerTimeoutMs: 20_000, timeoutMs: 40_000 });
+    const views = await Promise.all(this.urls.map((from) => client.cluster.status({ from })));
+    return views.map(({ indexes }) => indexes);
   }
 
-  /** Ends all nodes by SIGKILL, also those that were removed. */
-  async kill(): Promise<void> {
-    await Promise.all(this.#everyNode.map((node) => node.kill()));
-    await this.#statusClient.close();
+  /** Waits until all nodes have the same log, and all of it is applied and in their stores. */
+  async untilStored(): Promise<void> {
+    let seen: ClusterView['indexes'][] = [];
+    const look = async () => {
+      seen = await this.logIndexes();
+      return seen.every(({ last, flushed }) => last === seen[0]?.last && flushed === last);
+    };
+    const polling = { timeoutMs: STORED_MS_MAX, everyMs: 500, explain: () => JSON.stringify(seen) };
+    await poll('state that is stored everywhere', look, polling);
+  }
+
+  get #status(): RrmqClient {
+    return (this.#statusClient ??= connect(this.urls, { answerTimeoutMs: STATUS_MS_MAX }));
+  }
+
+  async #add(port: number, peerPort: number, args: readonly string[]): Promise<ServerProcess> {
+    const { cpuProf, from, links, adminToken } = this.#options;
+    const name = `node-${this.#created++}`;
+    const profiling = cpuProf === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProf}`];
+    const detouring = (await links?.add(name, [port, peerPort])) ?? [];
+    const runtime = [process.execPath, ...v8Flags, ...profiling, ...detouring];
+    const command = () => {
+      const isOld = from !== undefined && !this.#upgraded.has(name);
+      const program = isOld ? join(from, 'apps/node/bin/rrmq-node.js') : NODE_PROGRAM;
+      return [...runtime, program, ...args, '--data-dir', this.dataDirectory({ name })];
+    };
+    const env = { ...NODE_ENV, RRMQ_ADMIN_TOKEN: adminToken };
+    const settings = { name, command, directory: this.#directory, env, port };
+    const node = new ServerProcess(this.#run, settings);
+    await this.setMembers([...this.#nodes, node]);
+    return node;
   }
 }
 
-function connectForStatus(urls: readonly string[]): RrmqClient {
-  return connect(urls, { answerTimeoutMs: STATUS_TIMEOUT_MS });
+/** Whether a leader's view says that the node at `url` is a voter and has nearly all that the leader has. */
+export function isCaughtUp(view: ClusterView, url: string): boolean {
+  const member = view.members.find((each) => each.url === url);
+  if (view.role !== 'leader' || member?.role !== 'voter' || !view.isSettled) return false;
+  if (member.isLeader) return true;
+  const { state, live = false, lagEntries = Number.POSITIVE_INFINITY } = member;
+  return live && state === 'replicate' && lagEntries <= LAG_ENTRIES_MAX;
 }
 
-/** The URL of the leader when every node answers, all are of one term and exactly one leads. */
-export function agreedLeader(reports: readonly NodeReport[]): string | undefined {
-  const answers = reports.filter((report) => report.reachable);
-  const leaders = answers.filter(({ role }) => role === 'Leader');
-  const terms = new Set(answers.map(({ term }) => term));
-  const isAgreed = answers.length === reports.length && terms.size === 1 && leaders.length === 1;
-  return isAgreed ? leaders[0]?.url : undefined;
+/** A line of a node's log. */
+interface LoggedEvent {
+  readonly event: string;
+  /** Since the Unix epoch. */
+  readonly atMs: number;
+  readonly role: string | undefined;
+}
+
+/** The events of a node's log from a time on. Other lines are left out, such as a last one that is cut off. */
+export function parseEvents(log: string, sinceMs: number): LoggedEvent[] {
+  return log.split('\n').flatMap((line) => {
+    try {
+      const { event, time = '', role } = JSON.parse(line) as Partial<Record<string, string>>;
+      const atMs = Date.parse(time);
+      return event !== undefined && atMs >= sinceMs ? [{ event, atMs, role }] : [];
+    } catch {
+      return [];
+    }
+  });
 }

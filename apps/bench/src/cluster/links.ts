@@ -1,81 +1,152 @@
-import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
-import type { Resources } from '../resources.ts';
-import { Relay } from './relay.ts';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import http from 'node:http';
+import { syncBuiltinESMExports } from 'node:module';
+import { connect, createServer, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { Run } from '../run.ts';
+import { listen } from './server-process.ts';
 
-/** Where a node is dialled instead of at some port: pairs of ports. */
-export type Detours = Readonly<Record<number, number>>;
+/** For each port of another node, the port to dial instead. */
+type Detours = Record<number, number>;
 
-interface Link {
-  /** The nodes at its ends, in the order of the cluster. */
-  readonly ends: readonly [from: number, to: number];
-  readonly port: number;
-  readonly relays: Set<Relay>;
+interface LinkedNode {
+  readonly name: string;
+  readonly ports: readonly number[];
+  readonly detours: Detours;
 }
 
-/** The ways between the nodes of a cluster: what they send each other goes through this process, which can hold it up. */
+/** The network between the nodes of a cluster: what they send each other goes through this process, which can hold it up. */
 export class Links {
-  readonly #links: readonly Link[];
-  readonly #detours: readonly Detours[];
-  #apart: number | undefined;
+  readonly #run: Run;
+  readonly #nodes: LinkedNode[] = [];
+  /** Open connections, with the names of the nodes at their ends. */
+  readonly #relays = new Map<Relay, readonly string[]>();
+  #isolated = '';
 
-  private constructor(links: readonly Link[], detours: readonly Detours[]) {
-    this.#links = links;
-    this.#detours = detours;
+  constructor(run: Run) {
+    this.#run = run;
+    run.defer(() => this.#relays.forEach((_, relay) => relay.end()));
   }
 
-  /** `ports`: all that each node listens on. */
-  static async open(ports: readonly (readonly number[])[], resources: Resources): Promise<Links> {
-    const links: Link[] = [];
-    const detours: Detours[] = [];
-    const opened = new Links(links, detours);
-    for (const from of ports.keys()) {
-      const around: Record<number, number> = {};
-      for (const [to, targets] of ports.entries()) {
-        if (to === from) continue;
-        for (const target of targets) {
-          const link = await opened.#listen([from, to], target, resources);
-          links.push(link);
-          around[target] = link.port;
-        }
-      }
-      detours.push(around);
+  /** Links a node that listens on `ports` with all others. Gives the arguments that go before the node's program. */
+  async add(name: string, ports: readonly number[]): Promise<string[]> {
+    const node = { name, ports, detours: {} };
+    for (const other of this.#nodes) {
+      await this.#link(node, other);
+      await this.#link(other, node);
     }
-    return opened;
+    this.#nodes.push(node);
+    for (const each of this.#nodes) {
+      // By a rename, since a running node may read it at any moment.
+      writeFileSync(this.#fileOf('next'), JSON.stringify(each.detours));
+      renameSync(this.#fileOf('next'), this.#fileOf(each.name));
+    }
+    return [process.argv[1] ?? '', 'detoured-node', this.#fileOf(name)];
   }
 
-  /** Where the node of this index has to dial the others. */
-  detoursOf(node: number): Detours {
-    return this.#detours[node] ?? {};
+  /** Nothing passes between this node and the others, and no connection is closed. */
+  isolate(name: string): void {
+    this.#isolated = name;
+    for (const [relay, ends] of this.#relays) if (ends.includes(name)) relay.hold();
   }
 
-  /** Nothing passes any more between this node and the others; nobody is told. */
-  cutOff(node: number): void {
-    this.#apart = node;
-    for (const { ends, relays } of this.#links) {
-      if (ends.includes(node)) for (const relay of relays) relay.hold();
+  /** Everything passes again, including what was held up. */
+  heal(): void {
+    this.#isolated = '';
+    for (const relay of this.#relays.keys()) relay.pass();
+  }
+
+  async #link(from: LinkedNode, to: LinkedNode): Promise<void> {
+    const ends = [from.name, to.name];
+    for (const port of to.ports) {
+      const server = createServer({ pauseOnConnect: true }, (socket) => {
+        const relay = new Relay(socket, port, () => this.#relays.delete(relay));
+        this.#relays.set(relay, ends);
+        if (!ends.includes(this.#isolated)) relay.pass();
+      });
+      this.#run.defer(() => server.close());
+      from.detours[port] = await listen(server);
     }
   }
 
-  /** Everything passes again, what was held up included. */
-  join(): void {
-    this.#apart = undefined;
-    for (const { relays } of this.#links) for (const relay of relays) relay.pass();
+  #fileOf(name: string): string {
+    return join(this.#run.directory, `detours-${name}.json`);
+  }
+}
+
+/**
+ * A connection that leads on to a port of the loopback address, as soon as something may pass. While it is held, bytes
+ * wait where they are, and neither end hears that the other has gone.
+ */
+class Relay {
+  readonly #near: Socket;
+  readonly #port: number;
+  readonly #ended: () => void;
+  #far: Socket | undefined;
+  #isHeld = true;
+
+  /** `near` is paused. */
+  constructor(near: Socket, port: number, ended: () => void) {
+    this.#near = near;
+    this.#port = port;
+    this.#ended = ended;
+    this.#watch(near);
   }
 
-  async #listen(ends: Link['ends'], target: number, resources: Resources): Promise<Link> {
-    const relays = new Set<Relay>();
-    const server = createServer({ pauseOnConnect: true }, (socket) => {
-      const relay = new Relay(socket, target, () => relays.delete(relay));
-      relays.add(relay);
-      if (this.#apart === undefined || !ends.includes(this.#apart)) relay.pass();
-    });
-    server.listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    resources.defer(() => {
-      server.close();
-      for (const relay of relays) relay.end();
-    });
-    return { ends, port: (server.address() as AddressInfo).port, relays };
+  pass(): void {
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    if (this.#near.destroyed || this.#far?.destroyed === true) {
+      this.end();
+      return;
+    }
+    this.#far ??= this.#watch(connect({ port: this.#port, host: '127.0.0.1', noDelay: true }));
+    this.#near.pipe(this.#far).pipe(this.#near);
   }
+
+  hold(): void {
+    if (this.#isHeld) return;
+    this.#isHeld = true;
+    for (const socket of [this.#near, this.#far]) socket?.unpipe().pause();
+  }
+
+  end(): void {
+    this.#near.destroy();
+    this.#far?.destroy();
+    this.#ended();
+  }
+
+  #watch(socket: Socket): Socket {
+    socket.setNoDelay(true);
+    socket.on('error', () => socket.destroy());
+    socket.on('close', () => {
+      if (!this.#isHeld) this.end();
+    });
+    return socket;
+  }
+}
+
+/**
+ * Runs a node's program so that it dials its peers through the links. No setting does that, since all nodes share one list of
+ * addresses, so `request` of `node:http` is replaced.
+ */
+export async function runDetouredNode(): Promise<void> {
+  const [_bench, _role, file = ''] = process.argv.splice(1, 3);
+  const { request } = http;
+  let detours: Detours = {};
+  const dial = (...args: [http.RequestOptions | URL | string]) => {
+    const [options] = args;
+    // Only the request to join goes by a URL, and it may go straight.
+    if (typeof options === 'object' && !(options instanceof URL)) {
+      const port = Number(options.port);
+      // An unknown port belongs to a node that has joined since the last read.
+      if (!(port in detours)) detours = JSON.parse(readFileSync(file, 'utf8')) as Detours;
+      args[0] = { ...options, port: detours[port] ?? port };
+    }
+    return request(...args);
+  };
+  http.request = dial;
+  syncBuiltinESMExports();
+  await import(pathToFileURL(process.argv[1] ?? '').href);
 }

@@ -1,40 +1,57 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
-import { connect } from 'node:net';
-import { poll } from '../polling.ts';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, openSync, readFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Server } from 'node:net';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { times } from '../figures.ts';
+import type { Run } from '../run.ts';
+import { poll, WAIT_MS_MAX, within } from '../waiting.ts';
 
-/** How a server is started. */
+/** A process that serves on the loopback address. */
+interface Listener {
+  readonly pid: number;
+  readonly port: number;
+}
+
+/** The processes of a system, the leader first. */
+export type Members = readonly [Listener, ...Listener[]];
+
 export interface ServerSettings {
-  /** The path of the program. */
-  readonly program: string;
-  /** Asked for at each start. */
-  readonly args: () => readonly string[];
+  /** Names its log file and its data folder. */
+  readonly name: string;
+  /** The program and its arguments, asked for at each start. */
+  readonly command: () => readonly string[];
   readonly directory: string;
   readonly env: NodeJS.ProcessEnv;
   /** Where it serves clients, on the loopback address. */
   readonly port: number;
-  /** Gets what it prints, of all its starts. */
-  readonly logFile: string;
 }
 
-/** A server needs far less; a busy machine may start nineteen at once. */
-const LISTEN_MS_MAX = 60_000;
 /** How long a server may take to stop after SIGTERM: a node hands over first, and may write a profile. */
 const STOP_MS_MAX = 8000;
 const LOG_TAIL_CHARS = 2000;
 
-/** One server program, a child of this process. It can be started again after it ended. */
+/** A node, or a server of another system, as a child process. It can be restarted, and ends with the run. */
 export class ServerProcess {
+  readonly name: string;
+  readonly port: number;
+  readonly url: string;
+  readonly #run: Run;
   readonly #settings: ServerSettings;
+  readonly #logFile: string;
   #child: ChildProcess | undefined;
-  #exited: Promise<void> = Promise.resolve();
+  #exited: Promise<unknown> = Promise.resolve();
 
-  constructor(settings: ServerSettings) {
+  constructor(run: Run, settings: ServerSettings) {
+    this.name = settings.name;
+    this.port = settings.port;
+    this.url = urlOf(settings.port);
+    this.#run = run;
     this.#settings = settings;
-  }
-
-  get port(): number {
-    return this.#settings.port;
+    this.#logFile = join(settings.directory, `${settings.name}.log`);
+    run.defer(() => this.kill());
   }
 
   get isRunning(): boolean {
@@ -42,75 +59,61 @@ export class ServerProcess {
     return child?.pid !== undefined && child.exitCode === null && child.signalCode === null;
   }
 
-  /** The process id. @throws {Error} when it does not run. */
+  /** @throws {Error} with the end of its log when it does not run. */
   get pid(): number {
     const pid = this.isRunning ? this.#child?.pid : undefined;
-    if (pid === undefined) throw new Error(`${this.#name} does not run${this.#logTail()}`);
+    if (pid === undefined) throw new Error(`${this.name} does not run: ${this.#logTail()}`);
     return pid;
   }
 
-  /** Starts the program; `untilListening` says when it is up. */
-  start(): void {
-    const { program, args, directory, env, logFile } = this.#settings;
-    const log = openSync(logFile, 'a');
-    const child = spawn(program, args(), { cwd: directory, env, stdio: ['ignore', log, log] });
+  /** What it has printed, over all its starts. */
+  readLog(): string {
+    return readFileSync(this.#logFile, 'utf8');
+  }
+
+  /** Spawns the program at once, and resolves when its port takes connections. */
+  async start(everyMs = 5): Promise<void> {
+    if (this.#run.isOver) throw new Error('the run is over');
+    const { command, directory, env } = this.#settings;
+    const [program = '', ...args] = command();
+    const log = openSync(this.#logFile, 'a');
+    this.#child = spawn(program, args, { cwd: directory, env, stdio: ['ignore', log, log] });
     closeSync(log);
-    this.#child = child;
-    this.#exited = new Promise((resolve) => {
-      child.once('exit', () => resolve());
-      child.once('error', () => resolve());
-    });
+    this.#exited = once(this.#child, 'exit').catch(() => undefined);
+    const look = () => this.pid > 0 && takesConnections(this.port);
+    await poll(`connection to ${this.name}`, look, { everyMs, explain: () => this.#logTail() });
   }
 
-  /** Waits until the port takes connections. @throws {Error} with the end of its log when the server ended instead. */
-  async untilListening(everyMs: number): Promise<void> {
-    await poll(
-      `connection to ${this.#name}`,
-      async () => {
-        if (!this.isRunning) throw new Error(`${this.#name} ended${this.#logTail()}`);
-        return (await takesConnections(this.port)) ? true : undefined;
-      },
-      { timeoutMs: LISTEN_MS_MAX, everyMs, explain: () => this.#logTail() },
-    );
+  signal(signal: NodeJS.Signals): void {
+    this.#child?.kill(signal);
   }
 
-  /** SIGKILL at once: the signal is sent when this returns, the promise waits for the end. */
-  kill(): Promise<void> {
-    this.#child?.kill('SIGKILL');
-    return this.#exited;
-  }
-
-  /** SIGSTOP: it stands still, and the system keeps its connections. */
-  suspend(): void {
-    this.#child?.kill('SIGSTOP');
-  }
-
-  /** SIGCONT */
-  resume(): void {
-    this.#child?.kill('SIGCONT');
-  }
-
-  /** SIGTERM, and SIGKILL if that does not end it. Whether it ended as it should, or did not run. */
-  async stop(): Promise<boolean> {
-    if (!this.isRunning) return true;
-    this.#child?.kill('SIGTERM');
-    const timer = setTimeout(() => this.#child?.kill('SIGKILL'), STOP_MS_MAX);
+  /** Sends SIGKILL at once, and resolves when the process is gone. */
+  async kill(): Promise<void> {
+    this.signal('SIGKILL');
     await this.#exited;
-    clearTimeout(timer);
+  }
+
+  /** Sends SIGTERM, and SIGKILL if that does not end it. Tells whether it exited by itself with code 0. */
+  async stop(): Promise<boolean> {
+    this.signal('SIGTERM');
+    await within(STOP_MS_MAX, 'exit', this.#exited).catch(() => this.kill());
     return this.#child?.exitCode === 0;
   }
 
-  get #name(): string {
-    return `the server on port ${this.port}`;
-  }
-
   #logTail(): string {
-    const { logFile } = this.#settings;
-    const text = existsSync(logFile) ? readFileSync(logFile, 'utf8').trim() : '';
-    return text === ''
-      ? '; it logged nothing'
-      : `; the end of its log:\n${text.slice(-LOG_TAIL_CHARS)}`;
+    return `its log ends with\n${this.readLog().slice(-LOG_TAIL_CHARS)}`;
   }
+}
+
+export const urlOf = (port: number): string => `http://127.0.0.1:${port}`;
+
+/** The members with their leader first; the others keep their order. */
+export function leaderFirst<Member>(
+  members: readonly Member[],
+  leader: Member,
+): [Member, ...Member[]] {
+  return [leader, ...members.filter((member) => member !== leader)];
 }
 
 function takesConnections(port: number): Promise<boolean> {
@@ -122,4 +125,34 @@ function takesConnections(port: number): Promise<boolean> {
       resolve(true);
     });
   });
+}
+
+/** Has a server listen on the loopback address, by default on any port; the port. */
+export async function listen(server: Server, port = 0): Promise<number> {
+  await once(server.listen(port, '127.0.0.1'), 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+/** Below the range for outgoing connections, one of which could take a node's port between its death and its restart. */
+const PORT_RANGE = [10_000, 30_000] as const;
+
+/** For each of `count` servers a free port for clients and one for its peers. */
+export async function findFreePorts(count: number) {
+  const held: Server[] = [];
+  const tryOne = () => {
+    const server = createServer();
+    held.push(server);
+    return listen(server, randomInt(...PORT_RANGE)).catch(() => undefined);
+  };
+  const find = () => poll('free port', tryOne);
+  const found = await Promise.all(
+    times(count, async () => ({ port: await find(), peerPort: await find() })),
+  );
+  await Promise.all(held.map((server) => new Promise((closed) => server.close(closed))));
+  return found;
+}
+
+/** Runs a program to its end; what it printed. Rejects unless it exits with 0. */
+export async function outputOf(program: string, args: readonly string[], env = process.env) {
+  return (await promisify(execFile)(program, args, { env, timeout: WAIT_MS_MAX })).stdout;
 }

@@ -1,38 +1,39 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { LoadProcess } from '../load/load-process.ts';
-import { formatEnvironment, readEnvironment } from '../machine/environment.ts';
-import { untilQuiet } from '../machine/quiet.ts';
-import type { Written } from '../machine/written-bytes.ts';
-import { formatWritten } from '../machine/written-report.ts';
-import { type MessageKind, messagesOf } from '../messages/messages.ts';
-import type { Progress } from '../progress.ts';
-import type { Measurement } from '../put/put-figures.ts';
-import type { Resources } from '../resources.ts';
-import { writeJson } from '../result-file.ts';
-import { makeRunDirectory } from '../run-directory.ts';
-import { isValid, type Table } from './compare-figures.ts';
-import { formatComparison } from './compare-report.ts';
-import { type Contender, flowing, putting, type Running } from './contenders.ts';
-import type { WorkKind } from './peer-job.ts';
-import type { PeerName } from './peer-names.ts';
-import { startPeers } from './starting.ts';
+import type { Row } from '../figures.ts';
+import { flag, namesOf, type OptionsOf } from '../flags.ts';
+import {
+  checkRounds,
+  contender,
+  type Contender,
+  costCells,
+  medianOf,
+  rateOf,
+  ratioOf,
+  type Rounds,
+  takeTurns,
+} from '../load/measurement.ts';
+import { MESSAGE_KINDS, type MessageKind, messagesOf } from '../load/messages.ts';
+import { clientFlow, Worker } from '../load/worker.ts';
+import { WriteMeter, writtenRows } from '../machine/disk.ts';
+import type { Run } from '../run.ts';
+import { compareFailovers } from './failover.ts';
+import { type Peer, PEERS, RRMQ, startPeer } from './peers.ts';
+import { type System, TOPICS } from './system.ts';
 
-/** Options of `bench compare`. */
-export interface CompareOptions {
-  /** One kind after the other. */
-  readonly messages: readonly MessageKind[];
-  readonly peers: readonly PeerName[];
-  readonly work: readonly WorkKind[];
-  readonly rounds: number;
-  /** How long each system is loaded in each round. */
-  readonly seconds: number;
-  /** How long each system is loaded before the first round: programs that compile while they run are slow at first. */
-  readonly warmUpSeconds: number;
-  /** How long each turn waits at most for what others do on the machine. */
-  readonly quietSeconds: number;
-  readonly json?: string;
-  readonly directory?: string;
-}
+export const COMPARE_FLAGS = {
+  messages: flag.names('what is published, one kind after another', MESSAGE_KINDS).or(['orders']),
+  rounds: flag.count('rounds in which all take turns', 100).or(5),
+  seconds: flag.duration('length of a turn', 600).or(3),
+  warmUpSeconds: flag.duration('the same before the first round', 60).or(4),
+  peers: flag.names('systems to compare with', namesOf(PEERS)).or(namesOf(PEERS)),
+  work: flag
+    .names('single messages, or all one client can do', ['put', 'flow'])
+    .or(['put', 'flow']),
+  quietSeconds: flag.count('how long a turn waits at most for a quiet machine', 600).or(30),
+  failover: flag.switch('instead: how soon the next leader acks after a kill -9'),
+  kills: flag.count('with --failover: kills of each system', 1000).or(10),
+};
+type CompareOptions = OptionsOf<typeof COMPARE_FLAGS>;
 
 const CONNECTIONS = [64, 1];
 
@@ -42,124 +43,113 @@ const REST_SECONDS_MAX = 15;
 /** After so long, what was published and consumed last is in the files of every system. */
 const LAST_WRITES_MS = 8000;
 
-interface Work {
-  readonly title: string;
-  /** Takes what is left of other rounds, too. */
-  readonly consumes: boolean;
-  readonly contenders: readonly Contender[];
+/** Published at most in one turn, so that a run ends soon and fits the disk. */
+const TURN_BYTES_MAX = 256_000_000;
+
+/** Consuming may take so many times as long as publishing: it ends when nothing is left. */
+const CONSUMING_TIMES = 4;
+
+/** A system of this run, with the processes that load it over HTTP and through its client. */
+interface Running extends Peer, System {
+  readonly httpWorker: Worker;
+  readonly worker: Worker;
+  readonly written: WriteMeter;
 }
 
-/** `bench compare`: exit code 0 when every contender has a valid round. */
-export async function runCompare(
-  options: CompareOptions,
-  resources: Resources,
-  progress: Progress,
-): Promise<number> {
-  const directory = makeRunDirectory(resources, options.directory);
-  const environment = readEnvironment();
-  console.log(`${formatEnvironment(environment)}\n`);
-  const running = await startPeers(['rrmq', ...options.peers], directory, { resources, progress });
-  const http = new LoadProcess(resources);
-  const results: KindResult[] = [];
-  for (const kind of options.messages) {
-    const works = listWorks(running, { kind, work: options.work, http });
-    const result = await measureKind(works, running, { options, kind, progress });
-    results.push(result);
-    progress.clear();
-    const { meanBytes, tables, written } = result;
-    console.log(`\nmessages: ${kind}\n\n${formatComparison(tables, meanBytes)}`);
-    if (options.work.includes('flow')) console.log(`\n${formatWritten(written)}`);
+export async function runCompare(run: Run, options: CompareOptions): Promise<void> {
+  const peers: Peer[] = [RRMQ, ...options.peers.map((name) => PEERS[name])];
+  if (options.failover) return compareFailovers(run, peers, options.kills);
+  const httpWorker = new Worker(run);
+  const running: Running[] = [];
+  for (const peer of peers) {
+    const system = await startPeer(run, peer);
+    if (system === undefined) continue;
+    const written = new WriteMeter((await system.members(TOPICS.flow)).map(({ pid }) => pid));
+    const worker = peer.client ? new Worker(run) : httpWorker;
+    running.push({ ...peer, ...system, httpWorker, worker, written });
   }
-  writeJson(options.json, { bench: 'compare', environment, options, results });
-  const rows = results.flatMap(({ tables }) => tables.flatMap((table) => table.rows));
-  return rows.every(({ measurements }) => measurements.some(isValid)) ? 0 : 1;
+  const results = [];
+  for (const kind of options.messages) results.push(await compareKind(run, running, kind, options));
+  run.details['results'] = results;
 }
 
-/** What came of one kind of messages. */
-interface KindResult {
-  readonly messages: MessageKind;
-  readonly meanBytes: number;
-  readonly tables: readonly Table[];
-  readonly written: readonly (Written & { readonly title: string })[];
-}
-
-interface KindOptions {
-  readonly options: CompareOptions;
-  readonly kind: MessageKind;
-  readonly progress: Progress;
-}
-
-async function measureKind(
-  works: readonly Work[],
+async function compareKind(
+  run: Run,
   running: readonly Running[],
-  { options, kind, progress }: KindOptions,
-): Promise<KindResult> {
-  const { rounds: count, seconds, warmUpSeconds, quietSeconds } = options;
-  const quietMsMax = quietSeconds * 1000;
-  await runRound(works, { number: 0, seconds: warmUpSeconds, quietMsMax, progress });
-  for (const { written } of running) written.take();
-  const rounds: Measurement[][][] = [];
-  for (let number = 1; number <= count; number++) {
-    rounds.push(await runRound(works, { number, seconds, quietMsMax, progress }));
-  }
-  const tables: Table[] = works.map(({ title, contenders }, work) => ({
-    title,
-    rows: contenders.map((contender, row) => ({
-      title: contender.title,
-      measurements: rounds.flatMap((round) => round[work]?.[row] ?? []),
-    })),
-  }));
-  const rest = works.filter(({ consumes }) => consumes);
-  await runRound(rest, { number: 0, seconds: REST_SECONDS_MAX, quietMsMax: 0, progress });
-  await delay(LAST_WRITES_MS);
-  const written = running.map((each) => ({ title: each.peer.title, ...each.written.take() }));
-  return { messages: kind, meanBytes: messagesOf(kind).meanBytes, tables, written };
-}
-
-interface WorkOptions {
-  readonly kind: MessageKind;
-  readonly work: readonly WorkKind[];
-  readonly http: LoadProcess;
-}
-
-function listWorks(running: readonly Running[], { kind, work, http }: WorkOptions): Work[] {
-  const puts = CONNECTIONS.map((most) => {
-    const connections = messagesOf(kind).fit(most);
-    const title = `put, ${connections} connection${connections === 1 ? '' : 's'}`;
-    return { title, consumes: false, contenders: putting(running, { connections, kind, http }) };
-  });
-  const { publishing, consuming } = flowing(running, kind);
-  const flows = [
-    { title: 'publish, one client', consumes: false, contenders: publishing },
-    { title: 'consume, one client', consumes: true, contenders: consuming },
-  ];
-  return [...(work.includes('put') ? puts : []), ...(work.includes('flow') ? flows : [])];
-}
-
-interface RoundOptions {
-  readonly number: number;
-  readonly seconds: number;
-  readonly quietMsMax: number;
-  readonly progress: Progress;
-}
-
-/** Measures everybody once, by work and row. Who begins changes from round to round: the machine's other work does too. */
-async function runRound(
-  works: readonly Work[],
-  { number, seconds, quietMsMax, progress }: RoundOptions,
+  kind: MessageKind,
+  options: CompareOptions,
 ) {
-  const results: Measurement[][] = [];
-  for (const { title, contenders } of works) {
-    const row: Measurement[] = [];
-    for (let turn = 0; turn < contenders.length; turn++) {
-      const place = (number + turn) % contenders.length;
-      const contender = contenders[place];
-      if (contender === undefined) continue;
-      progress.show(`round ${number}, ${title}: ${contender.title}`);
-      await untilQuiet(quietMsMax);
-      row[place] = await contender.measure(seconds);
-    }
-    results.push(row);
+  const messages = messagesOf(kind);
+  const levels = options.work.includes('put') ? CONNECTIONS.map((most) => messages.fit(most)) : [];
+  const flows = options.work.includes('flow') ? running.flatMap((each) => flowOf(each, kind)) : [];
+  const consumers = flows.map(({ consume }) => consume);
+  const tables = [
+    ...levels.map((connections) => ({
+      title: `put, ${connections} connection${connections === 1 ? '' : 's'}`,
+      rows: running.flatMap((each) => putsOf(each, kind, connections)),
+    })),
+    { title: 'publish, one client', rows: flows.map(({ publish }) => publish) },
+    { title: 'consume, one client', rows: consumers },
+  ].filter(({ rows }) => rows.length > 0);
+
+  const groups = tables.map(({ rows }) => rows);
+  await takeTurns(run, groups, { ...options, rounds: 1, seconds: options.warmUpSeconds });
+  for (const { written } of running) written.take();
+  await takeTurns(run, groups, options);
+  for (const { measure } of consumers) await measure(REST_SECONDS_MAX);
+  await delay(LAST_WRITES_MS);
+
+  const { meanBytes } = messages;
+  const written = running.map((each) => ({ title: each.title, ...each.written.take() }));
+  run.print(`messages: ${kind}`);
+  for (const { title, rows } of tables) run.table(comparisonRows(title, rows, meanBytes));
+  run.table(written.flatMap((each) => writtenRows(each.title, each)));
+  checkRounds(run, groups.flat());
+  return { messages: kind, meanBytes, tables, written };
+}
+
+/** Single messages: over HTTP where a system speaks it, else through its client. */
+function putsOf(system: Running, kind: MessageKind, connections: number): Contender[] {
+  const { http, client, httpWorker, worker } = system;
+  const [topic, messages] = [TOPICS.put, messagesOf(kind)];
+  const members = () => system.members(topic).finally(() => system.written.begin());
+  if (http === undefined && client !== undefined) {
+    const messagesMax = messages.countOf(TURN_BYTES_MAX);
+    const job = { client, work: 'put', topic, messages: kind, connections, messagesMax } as const;
+    const measure = async (seconds: number) =>
+      worker.measureClient(await members(), { ...job, seconds });
+    return [contender(system.title, measure)];
   }
-  return results;
+  return Object.entries(http ?? {}).map(([title, callOf]) =>
+    contender(title, async (seconds) => {
+      const calls = messages.bodies.map((body) => callOf(topic, body));
+      return httpWorker.measureHttp(await members(), { calls, connections, seconds });
+    }),
+  );
+}
+
+/** One client that publishes as fast as it can, and then consumes that. None for a system without a client. */
+function flowOf({ title, client, worker, written, members }: Running, messages: MessageKind) {
+  if (client === undefined) return [];
+  const flow = clientFlow({
+    worker,
+    members: () => members(TOPICS.flow),
+    job: { client, topic: TOPICS.flow, messages },
+    written,
+    bytesMax: TURN_BYTES_MAX,
+    consumingTimes: CONSUMING_TIMES,
+  });
+  return [{ publish: contender(title, flow('bulk')), consume: contender(title, flow('consume')) }];
+}
+
+/** _ratio_: how many times as fast the first row was. */
+export function comparisonRows(work: string, all: readonly Rounds[], meanBytes: number): Row[] {
+  return all.map((each) => ({
+    [work]: each.title,
+    ratio: ratioOf(all[0] ?? each, each),
+    'messages/s': medianOf(each.measurements, rateOf),
+    'MB/s': (medianOf(each.measurements, rateOf) * meanBytes) / 1e6,
+    'p50 ms': medianOf(each.measurements, ({ load }) => load.p50Ms),
+    ...costCells(each.measurements),
+  }));
 }

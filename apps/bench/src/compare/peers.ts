@@ -1,101 +1,96 @@
-import { SEED_CALL } from '../load/load-job.ts';
-import type { Body } from '../messages/messages.ts';
-import { encodeSeedPublish, encodeV1Publish } from '../messages/request-bodies.ts';
-import { encodeEtcdPut, ETCD_PUT_PATH } from './clients/etcd-put.ts';
-import type { ClientName } from './peer-job.ts';
-import type { PeerName } from './peer-names.ts';
-import { startExpressEcho, startNodeEcho } from './systems/echoes.ts';
-import { startEtcd } from './systems/etcd.ts';
-import { startNats, startSyncingNats } from './systems/nats.ts';
-import { startRabbitmq } from './systems/rabbitmq.ts';
-import { startRedis } from './systems/redis.ts';
-import { startRrmq } from './systems/rrmq.ts';
-import { type Process, type StartSystem, TOPICS } from './systems/system.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import type { ClientName } from '../load/client-load.ts';
+import { type HttpCall, putCall } from '../load/http-load.ts';
+import type { Body } from '../load/messages.ts';
+import { openRrmq } from '../load/queue-client.ts';
+import { startEcho } from '../load/worker.ts';
+import { type Run, versionOf } from '../run.ts';
+import { etcdPutCall, startEtcd } from './etcd.ts';
+import { MEMBERS, NotInstalled, type System, TOPICS } from './system.ts';
 
-/** One way to hand a message to a system over HTTP. */
-export interface HttpWay {
-  readonly title: string;
-  /** Such as `PUT /message`. */
-  readonly call: string;
-  /** The body of such a request. */
-  readonly encode: (message: Body) => string;
-}
-
-/** A system that RRMQ is compared with, or RRMQ. */
+/** A system in the comparison. */
 export interface Peer {
   readonly title: string;
   /** What is durable when a publish is answered. */
   readonly durability: string;
-  readonly start: StartSystem<Process>;
-  /** None: single messages go through its client. */
-  readonly http?: readonly HttpWay[];
-  /** None: it has no stream of messages to be consumed. */
+  readonly start: (run: Run) => Promise<System>;
+  /** Its ways to take a single message over HTTP, by their titles. Without any, single messages go through its client. */
+  readonly http?: Record<string, (topic: string, body: Body) => HttpCall>;
+  /** Absent where there are no messages to consume. */
   readonly client?: ClientName;
 }
 
-const encodeSeed = (message: Body) => encodeSeedPublish(TOPICS.put, message);
+const SYNCED = 'synced by a majority of 3';
 
-export const PEERS: Readonly<Record<'rrmq' | PeerName, Peer>> = {
-  rrmq: {
-    title: 'RRMQ',
-    durability: 'synced by a majority of 3',
-    start: startRrmq,
-    http: [
-      { title: 'RRMQ PUT /message', call: SEED_CALL, encode: encodeSeed },
-      {
-        title: 'RRMQ POST /v1/…/messages',
-        call: `POST /v1/topics/${TOPICS.put}/messages`,
-        encode: encodeV1Publish,
-      },
-    ],
-    client: 'rrmq',
-  },
-  echo: {
-    title: 'node:http echo',
-    durability: 'keeps nothing',
-    start: startNodeEcho,
-    http: [{ title: 'node:http echo', call: SEED_CALL, encode: encodeSeed }],
-  },
-  express: {
-    title: 'Express echo',
-    durability: 'keeps nothing',
-    start: startExpressEcho,
-    http: [{ title: 'Express echo', call: SEED_CALL, encode: encodeSeed }],
-  },
-  etcd: {
-    title: 'etcd',
-    durability: 'synced by a majority of 3',
-    start: startEtcd,
-    http: [
-      {
-        title: 'etcd',
-        call: `POST ${ETCD_PUT_PATH}`,
-        encode: (message) => encodeEtcdPut(TOPICS.put, message),
-      },
-    ],
-  },
+export const RRMQ: Peer = {
+  title: 'RRMQ',
+  durability: SYNCED,
+  start: startRrmq,
+  http: { 'RRMQ PUT /message': putCall, 'RRMQ POST /v1/…/messages': v1Call },
+  client: 'rrmq',
+};
+
+/** Client libraries are loaded only for the systems that take part. */
+export const PEERS = {
+  echo: echoPeer('node:http echo', 'node:http'),
+  express: echoPeer('Express echo', 'express'),
+  etcd: { title: 'etcd', durability: SYNCED, start: startEtcd, http: { etcd: etcdPutCall } },
   nats: {
     title: 'NATS JetStream',
     durability: 'written by a majority of 3, synced later',
-    start: startNats,
+    start: async (run) => (await import('./nats.ts')).startNats(run, { syncs: false }),
     client: 'nats',
   },
   'nats-sync': {
     title: 'NATS JetStream, syncing',
-    durability: 'synced by a majority of 3',
-    start: startSyncingNats,
+    durability: SYNCED,
+    start: async (run) => (await import('./nats.ts')).startNats(run, { syncs: true }),
     client: 'nats',
   },
   rabbitmq: {
     title: 'RabbitMQ quorum queue',
-    durability: 'synced by a majority of 3',
-    start: startRabbitmq,
+    durability: SYNCED,
+    start: async (run) => (await import('./rabbitmq.ts')).startRabbitmq(run),
     client: 'rabbitmq',
   },
   redis: {
     title: 'Redis stream, 1 server',
     durability: 'synced by 1 of 1',
-    start: startRedis,
+    start: async (run) => (await import('./redis.ts')).startRedis(run),
     client: 'redis',
   },
-};
+} satisfies Record<string, Peer>;
+
+/** Starts a system and says what it is, or says that it is skipped. */
+export async function startPeer(run: Run, peer: Peer): Promise<System | undefined> {
+  run.progress(`starting ${peer.title}`);
+  try {
+    const system = await peer.start(run);
+    run.print(`${peer.title} ${system.version}: ${peer.durability}`);
+    return system;
+  } catch (error) {
+    if (!(error instanceof NotInstalled)) throw error;
+    run.print(`skipped: ${error.message}; the README of apps/bench says how to install it`);
+    return undefined;
+  }
+}
+
+async function startRrmq(run: Run): Promise<System> {
+  const cluster = await Cluster.start(run, { nodes: MEMBERS }, Object.values(TOPICS));
+  const members = () => cluster.untilCaughtUp().then(() => cluster.members());
+  return { version: versionOf('rrmq-node'), members, openPublisher: openRrmq };
+}
+
+function v1Call(topic: string, body: Body): HttpCall {
+  const message = Buffer.isBuffer(body) ? { bodyBase64: body.toString('base64') } : { body };
+  return [`POST /v1/topics/${topic}/messages`, JSON.stringify(message)];
+}
+
+function echoPeer(title: string, kind: 'node:http' | 'express'): Peer {
+  const start = async (run: Run) => {
+    const echo = await startEcho(run, kind);
+    const version = kind === 'express' ? versionOf(kind) : process.version;
+    return { version, members: async () => echo };
+  };
+  return { title, durability: 'keeps nothing', start, http: { [title]: putCall } };
+}

@@ -1,73 +1,243 @@
-import { type Environment, formatEnvironment, readEnvironment } from '../machine/environment.ts';
-import type { Progress } from '../progress.ts';
-import type { Resources } from '../resources.ts';
-import { writeJson } from '../result-file.ts';
-import { makeRunDirectory } from '../run-directory.ts';
-import { formatGrowth, type GrowthFigures } from './growth-report.ts';
-import { Lab } from './lab.ts';
-import { measureSweep } from './measuring.ts';
-import { redrawPlots, writePlot } from './plot-files.ts';
-import { type SweepName, SWEEPS, sweeps } from './sweeps.ts';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Cluster } from '../cluster/cluster.ts';
+import type { Members } from '../cluster/server-process.ts';
+import { median, MIB, type Row, times } from '../figures.ts';
+import { flag, namesOf, type OptionsOf } from '../flags.ts';
+import { type HttpCall, type HttpLoad, putCall } from '../load/http-load.ts';
+import { fillTopic, onConnections, topicRequest } from '../load/leader-connection.ts';
+import { startEcho, Worker } from '../load/worker.ts';
+import { timeWrites } from '../machine/disk.ts';
+import { readEnvironment, type Run, writeJson } from '../run.ts';
+import { BACKLOG_FLAGS, runBacklog } from './backlog.ts';
+import { type Axis, drawPlot, type Plot, type Point, type Series } from './plot.ts';
 
-/** Options of `bench growth`. */
-export interface GrowthOptions {
-  readonly only?: SweepName;
-  readonly quick?: true;
-  readonly rounds: number;
-  readonly seconds: number;
-  /** Gets the plots. */
-  readonly plots?: string;
-  /** Only draws the plots there again. */
-  readonly redraw?: true;
-  readonly json?: string;
-  readonly directory?: string;
+/** The conditions under which throughput is measured. */
+export const USUAL = { nodes: 3, connections: 64, messageBytes: 100, topics: 1, backlog: 0 };
+type Conditions = typeof USUAL;
+
+/** One plot: throughput as one of the conditions varies. */
+interface Sweep {
+  readonly title: string;
+  readonly varies: keyof Conditions;
+  readonly x: Axis;
+  /** Ascending. */
+  readonly values: readonly number[];
+  readonly quickValues: readonly number[];
+  /** For sweeps that change the requests: how durable writes of a size bound throughput, given the ms that one takes. */
+  readonly disk?: { readonly writeBytes: number; readonly limit: (writeMs: number) => Limit };
 }
 
-interface Surroundings {
-  readonly options: GrowthOptions;
-  readonly environment: Environment;
-  readonly progress: Progress;
+/** What bounds throughput, in messages per second, for each value. */
+interface Limit {
+  readonly name: string;
+  readonly at: (value: number) => number;
 }
 
-/** `bench growth`: exit code 1 when requests failed. */
-export async function runGrowth(
-  options: GrowthOptions,
-  resources: Resources,
-  progress: Progress,
-): Promise<number> {
-  const { only, plots, redraw, rounds, seconds } = options;
-  if (redraw) {
-    if (plots === undefined) throw new Error('--redraw needs --plots <folder>');
-    console.log(`${redrawPlots(plots)} plots drawn again`);
-    return 0;
-  }
-  const parentDirectory = makeRunDirectory(resources, options.directory);
-  const environment = readEnvironment();
-  console.log(formatEnvironment(environment));
-  const lab = await Lab.open({ rounds, seconds, parentDirectory }, resources);
-  const all: GrowthFigures[] = [];
-  for (const name of only === undefined ? SWEEPS : [only]) {
-    const figures = await measurePlot(name, lab, { options, environment, progress });
-    all.push(figures);
-    progress.clear();
-    console.log(`\n${formatGrowth(figures)}`);
-    if (plots !== undefined) writePlot(plots, name, figures.plot);
-  }
-  writeJson(options.json, { bench: 'growth', environment, options, figures: all });
-  return all.every(({ failed }) => failed === 0) ? 0 : 1;
-}
+export const SWEEPS = {
+  backlog: {
+    title: 'Throughput by backlog',
+    varies: 'backlog',
+    x: { title: 'Messages that wait in the topic', scale: 'log' },
+    values: [0, 1e3, 1e4, 1e5, 1e6, 1e7],
+    quickValues: [0, 1e3, 1e5],
+  },
+  size: {
+    title: 'Throughput by message size',
+    varies: 'messageBytes',
+    x: { title: 'Size of a message (bytes)', scale: 'log' },
+    values: [10, 100, 1e3, 1e4, 1e5, MIB],
+    quickValues: [10, 1e3, 1e5],
+    disk: {
+      writeBytes: MIB,
+      limit: (writeMs) => ({
+        name: `limit: the disk of all nodes, ${Math.round(1000 / writeMs)} MiB/s`,
+        at: (bytes) => (MIB * 1000) / writeMs / bytes / USUAL.nodes,
+      }),
+    },
+  },
+  topics: {
+    title: 'Throughput by number of topics',
+    varies: 'topics',
+    x: { title: 'Topics, used in turns', scale: 'log' },
+    values: [1, 10, 100, 1e3, 1e4, 1e5],
+    quickValues: [1, 100, 1e3],
+  },
+  connections: {
+    title: 'Throughput by number of connections',
+    varies: 'connections',
+    x: { title: 'Connections, each with one request under way', scale: 'log' },
+    values: [1, 4, 16, 64, 256, 1000, 2000],
+    quickValues: [1, 16, 256],
+    disk: {
+      writeBytes: 4096,
+      limit: (writeMs) => ({
+        name: `limit: a durable write in each request, ${writeMs.toFixed(2)} ms`,
+        at: (connections) => (connections * 1000) / writeMs / 2,
+      }),
+    },
+  },
+  nodes: {
+    title: 'Throughput by size of the cluster',
+    varies: 'nodes',
+    x: { title: 'Nodes, all on this machine', scale: 'values' },
+    values: [1, 3, 5, 7],
+    quickValues: [1, 3],
+  },
+} satisfies Record<string, Sweep>;
 
-async function measurePlot(
-  name: SweepName,
-  lab: Lab,
-  { options, environment, progress }: Surroundings,
-): Promise<GrowthFigures> {
-  const sweep = sweeps[name];
-  const values = options.quick ? sweep.fewValues : sweep.values;
-  const series = await measureSweep(lab, { sweep, values }, progress);
-  const y = { title: 'Messages per second', scale: sweep.scale };
-  const { cores, cpu, node } = environment;
+export const GROWTH_FLAGS = {
+  only: flag.name('one of the plots', namesOf(SWEEPS)),
+  quick: flag.switch('few values, for a first look'),
+  rounds: flag.count('rounds for each value', 100).or(3),
+  seconds: flag.duration('length of a round', 600).or(3),
+  warmUpSeconds: flag.duration('load on each fresh cluster', 60).or(10),
+  plots: flag.path('write the plots to this folder, as SVG and as JSON'),
+  redraw: flag.switch('only draw the plots of that folder again, from their JSON'),
+  ...BACKLOG_FLAGS,
+};
+type GrowthOptions = OptionsOf<typeof GROWTH_FLAGS>;
+
+/** Each message takes a publish and a pop. */
+const REQUESTS_PER_MESSAGE = 2;
+
+/** Large messages wait for each other: more at once would only wait, and at last longer than nodes let them. */
+const BYTES_UNDER_WAY_MAX = 4 * 2 ** 20;
+
+const DISK_BUDGET = { writesMax: 500, msMax: 2000 };
+
+/** So far above the echo another limit is shown: the rest of it would only push everything else down. */
+const ABOVE_MAX = 3;
+
+export async function runGrowth(run: Run, options: GrowthOptions): Promise<void> {
+  const { plots, only } = options;
+  if (options.redraw) return redraw(run, plots);
+  if (options.backlog ?? options.drain) return runBacklog(run, options);
+  const { cores, cpu, node } = readEnvironment();
   const subtitle = `${cores} cores (${cpu}) for all nodes and the load; Node.js ${node}`;
-  const { title, x } = sweep;
-  return { plot: { title, subtitle, x, y, series }, failed: lab.takeFailed() };
+  for (const name of only ? [only] : namesOf(SWEEPS)) {
+    const sweep: Sweep = SWEEPS[name];
+    const { series, failed } = await run.apart((part) => measureSweep(part, sweep, options));
+    const y = { title: 'Messages per second', scale: sweep.disk ? 'log' : 'linear' } as const;
+    const plot = { title: sweep.title, subtitle, x: sweep.x, y, series };
+    run.table(plotRows(plot));
+    if (failed > 0) run.fail(`${failed} requests had no success`);
+    if (plots === undefined) continue;
+    mkdirSync(plots, { recursive: true });
+    writeJson(join(plots, `${name}.json`), plot);
+    writeFileSync(join(plots, `${name}.svg`), drawPlot(plot));
+  }
+}
+
+function redraw(run: Run, folder: string | undefined): void {
+  if (folder === undefined) return run.fail('--redraw needs --plots <folder>');
+  const files = readdirSync(folder).filter((file) => file.endsWith('.json'));
+  for (const file of files) {
+    const plot = JSON.parse(readFileSync(join(folder, file), 'utf8')) as Plot;
+    writeFileSync(join(folder, file.replace(/json$/, 'svg')), drawPlot(plot));
+  }
+  run.print(`${files.length} plots drawn again`);
+}
+
+async function measureSweep(run: Run, sweep: Sweep, options: GrowthOptions) {
+  const [echo, worker] = [await startEcho(run), new Worker(run)];
+  let failed = 0;
+  const throughput = async (members: Members, job: HttpLoad) => {
+    const { load } = await worker.measureHttp(members, job);
+    failed += load.non2xx + load.errors;
+    return (load.requests - load.non2xx) / load.seconds / REQUESTS_PER_MESSAGE;
+  };
+  const warmUp = loadOf(USUAL, options.warmUpSeconds);
+  await throughput(echo, { ...warmUp, calls: warmUp.calls.slice(0, 1) });
+  const points: Point[] = [];
+  const echoed: Point[] = [];
+  let cluster: Cluster | undefined;
+  let before = USUAL;
+  for (const x of options.quick ? sweep.quickValues : sweep.values) {
+    run.progress(`${sweep.title}: ${x}`);
+    const conditions = { ...USUAL, [sweep.varies]: x };
+    if (cluster?.nodes.length !== conditions.nodes) {
+      await cluster?.kill();
+      cluster = await Cluster.start(run, conditions, [topicName(0)]);
+      await throughput(await cluster.members(), warmUp);
+    }
+    await grow(cluster, before, conditions);
+    before = conditions;
+
+    const load = loadOf(conditions, options.seconds);
+    const rates: number[] = [];
+    while (rates.length < options.rounds)
+      rates.push(await throughput(await cluster.members(), load));
+    points.push({ x, y: median(rates) });
+    // The echo follows at once, since other work on the machine comes and goes.
+    const publishes = { ...load, calls: load.calls.slice(0, 1) };
+    await throughput(echo, { ...publishes, seconds: Math.min(1, options.warmUpSeconds) });
+    echoed.push({ x, y: await throughput(echo, publishes) });
+  }
+
+  const limit = sweep.disk ? echoed : levelled(echoed);
+  const series: Series[] = [
+    { name: 'RRMQ: messages published and popped', kind: 'measured', points },
+    { name: 'limit: bare node:http echo, two requests a message', kind: 'limit', points: limit },
+  ];
+  if (sweep.disk) {
+    const writeMs = median(await timeWrites(run.directory, sweep.disk.writeBytes, DISK_BUDGET));
+    series.push(limitSeries(sweep.disk.limit(writeMs), limit));
+  }
+  return { series, failed };
+}
+
+const topicName = (index: number): string => `turn-${index}`;
+
+/** Each connection publishes a message and pops one, topic after topic, so the backlog stays as it is. */
+export function loadOf(
+  { topics, messageBytes, connections }: Conditions,
+  seconds: number,
+): HttpLoad {
+  const message = 'm'.repeat(messageBytes);
+  const turnOf = (topic: string): HttpCall[] => [
+    putCall(topic, message),
+    [`GET /message/${topic}`],
+  ];
+  return {
+    calls: times(topics, topicName).flatMap(turnOf),
+    stride: REQUESTS_PER_MESSAGE,
+    connections: Math.min(connections, Math.floor(BYTES_UNDER_WAY_MAX / messageBytes)),
+    seconds,
+  };
+}
+
+/** Adds the topics and the backlog that the cluster lacks. */
+async function grow(cluster: Cluster, from: Conditions, to: Conditions): Promise<void> {
+  let next = from.topics;
+  await onConnections(cluster, USUAL.connections, async (leader) => {
+    while (next < to.topics) await leader.call(topicRequest('PUT', topicName(next++), {}));
+  });
+  const messages = to.backlog - from.backlog;
+  await fillTopic(cluster, { ...USUAL, topic: topicName(0), messages, connections: 8 });
+}
+
+/** Moves all points to one level, their median. */
+export function levelled(points: readonly Point[]): Point[] {
+  const y = median(points.map((point) => point.y));
+  return points.map(({ x }) => ({ x, y }));
+}
+
+/** A further limit, as far as it is not much higher than the echo's. */
+export function limitSeries({ name, at }: Limit, echo: readonly Point[]): Series {
+  const most = ABOVE_MAX * Math.max(...echo.map(({ y }) => y));
+  const points = echo.map(({ x }) => ({ x, y: at(x) })).filter(({ y }) => y <= most);
+  return { name, kind: 'limit', points };
+}
+
+/** A row for each value. _ratio_: the throughput divided by the echo's limit. */
+export function plotRows({ x: axis, series: [measured, ...limits] }: Plot): Row[] {
+  return (measured?.points ?? []).map(({ x, y }) => {
+    const bounds = limits.map(({ name, points }): [string, number] => [
+      name.replace(/,.*/, ''),
+      points.find((point) => point.x === x)?.y ?? NaN,
+    ]);
+    const ratio = y / (bounds[0]?.[1] ?? NaN);
+    return { [axis.title]: x, ratio, 'messages/s': y, ...Object.fromEntries(bounds) };
+  });
 }

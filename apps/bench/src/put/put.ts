@@ -1,134 +1,209 @@
-import { connect } from '@rrmq/client';
 import { Cluster } from '../cluster/cluster.ts';
-import { formatDisk, measureDiskSizes } from '../disk/disk-sizes.ts';
-import { startEcho } from '../load/echo-process.ts';
-import type { Loader } from '../load/load-job.ts';
-import { LoadProcess } from '../load/load-process.ts';
-import { formatEnvironment, readEnvironment } from '../machine/environment.ts';
-import { type MessageKind, messagesOf } from '../messages/messages.ts';
-import { encodeSeedPublish } from '../messages/request-bodies.ts';
-import { formatSelfTimes, selfTimesOf } from '../profile/self-times.ts';
-import type { Progress } from '../progress.ts';
-import type { Resources } from '../resources.ts';
-import { writeJson } from '../result-file.ts';
-import { makeRunDirectory } from '../run-directory.ts';
-import { type Bench, type Load, measureEcho, measureLeader, measureRound } from './measuring.ts';
-import { isValid, type Level, ratioOf, type Round } from './put-figures.ts';
-import { formatLevels } from './put-report.ts';
+import { CPU_PROF_FLAG, showProfile } from '../cluster/profile.ts';
+import { formatCell, median, MIB, type Row, spreadOf, sum } from '../figures.ts';
+import { flag, NODES_FLAG, type OptionsOf, parseCount } from '../flags.ts';
+import { type HttpLoad, putCall, sizedPutCall } from '../load/http-load.ts';
+import { SPACINGS } from '../load/load-loop.ts';
+import {
+  checkRounds,
+  contender,
+  costCells,
+  latencyCells,
+  type Measurement,
+  medianOf,
+  rateOf,
+  ratioOf,
+  type Rounds,
+  takeTurns,
+} from '../load/measurement.ts';
+import { MESSAGE_KINDS, messagesOf } from '../load/messages.ts';
+import { startEcho, Worker } from '../load/worker.ts';
+import { timeWrites } from '../machine/disk.ts';
+import type { Run } from '../run.ts';
+import { runRaft } from './raft.ts';
 
-/** Options of `bench put`. */
-export interface PutOptions {
-  readonly connections: readonly number[];
-  readonly rounds: number;
-  /** How long one server is loaded in one round. */
-  readonly seconds: number;
-  readonly warmUpSeconds: number;
-  readonly nodes: number;
-  /** Size of a request's whole body, unless `messages` says what is published. */
-  readonly bodyBytes: number;
-  readonly messages?: MessageKind;
-  readonly loader: Loader;
-  /** Where nodes write their CPU profiles. */
-  readonly cpuProf?: string;
-  readonly json?: string;
-  readonly directory?: string;
-}
+export const PUT_FLAGS = {
+  rounds: flag.count('rounds of each level', 100).or(3),
+  seconds: flag.duration('load on each server in a round', 600).or(5),
+  warmUpSeconds: flag.duration('load on each server before the first round', 60).or(10),
+  connections: flag.counts('levels (default: 1,64,256; with --rate: 64 find the peak)', 2000),
+  nodes: NODES_FLAG,
+  bodyBytes: flag.count('size of a request body', MIB).or(100),
+  messages: flag.name('publish these instead', MESSAGE_KINDS),
+  loader: flag.name('what sends the requests', ['raw', 'autocannon']).or('raw'),
+  cpuProf: CPU_PROF_FLAG,
+  rate: flag.custom('latencies at rates per second, or of the peak: 500,50%', '<list>', parseRates),
+  spacing: flag.name('with --rate: the gaps between requests', SPACINGS).or('poisson'),
+  raft: flag.counts('only the Raft library, with entries of these sizes', 65_536),
+  window: flag.count('with --raft: proposals under way', 65_536).or(4096),
+  disk: flag.switch('only the durable writes of the disk'),
+};
+type PutOptions = OptionsOf<typeof PUT_FLAGS>;
 
-/** Limits of the look at the disk. It is short: it only says what the disk is like. */
-const DISK_BUDGET = { writesMax: 200, msMax: 1000 };
 const TOPIC = 'bench';
+/** V8 compiles what is called often: one connection alone would take minutes to get there. */
 const WARM_UP_CONNECTIONS = 64;
+/** So many scheduled requests can be under way. */
+const PACED_CONNECTIONS = 256;
+/** From this share of a core on, the echo and not the load generator is what was measured. */
+const ECHO_CPU_PERCENT_MIN = 90;
 
-/** `bench put`: exit code 0 when every level has a valid round. */
-export async function runPut(
-  options: PutOptions,
-  resources: Resources,
-  progress: Progress,
-): Promise<number> {
-  const parentDirectory = makeRunDirectory(resources, options.directory);
-  const environment = readEnvironment();
-  const disk = await measureDiskSizes(parentDirectory, DISK_BUDGET);
-  console.log(`${formatEnvironment(environment)}\n\n${formatDisk(disk)}\n`);
+/** The smallest frame of the log, a page, and a large batch. */
+const WRITE_BYTES = [512, 4096, 65_536];
 
-  const echo = await startEcho(resources);
-  const loader = new LoadProcess(resources);
-  const levels: Level[] = [];
-  const counts = options.connections.map((count) => connectionsFor(options, count));
-  for (const connections of new Set(counts)) {
-    progress.show(`${connections} connections: starting ${options.nodes} nodes`);
-    const cluster = await startCluster(options, parentDirectory, resources);
-    const bench = { cluster, echo, loader };
-    levels.push({
-      connections,
-      rounds: await runRounds(bench, connections, { options, progress }),
+/** Loads a cluster or the echo. */
+type Target = (load: Omit<HttpLoad, 'calls'>) => Promise<Measurement>;
+
+/** A warm cluster beside a warm echo. */
+interface Pair {
+  readonly cluster: Cluster;
+  readonly connections: number;
+  readonly loadRrmq: Target;
+  readonly loadEcho: Target;
+}
+
+export async function runPut(run: Run, options: PutOptions): Promise<void> {
+  await showDisk(run, options);
+  if (options.disk) return;
+  if (options.raft) return runRaft(run, options.raft, options);
+
+  const messages = options.messages && messagesOf(options.messages);
+  const fit = (connections: number) => messages?.fit(connections) ?? connections;
+  const calls = messages?.bodies.map((body) => putCall(TOPIC, body)) ?? [
+    sizedPutCall(TOPIC, options.bodyBytes),
+  ];
+  const base = { calls, loader: options.loader };
+  const [echo, worker] = [await startEcho(run), new Worker(run)];
+  const levels = options.connections ?? (options.rate ? [64] : [1, 64, 256]);
+  const rows: Row[] = [];
+  for (const connections of new Set(levels.map(fit))) {
+    // A fresh cluster for each level, so that none carries the messages of another.
+    const cluster = await Cluster.start(run, options, [TOPIC]);
+    const loadEcho: Target = (load) => worker.measureHttp(echo, { ...base, ...load });
+    const loadRrmq: Target = async (load) =>
+      worker.measureHttp(await cluster.members(), { ...base, ...load });
+    run.progress(`${connections} connections: warm-up`);
+    const many = Math.max(connections, fit(WARM_UP_CONNECTIONS));
+    await loadEcho({ connections: many, seconds: options.warmUpSeconds });
+    await loadRrmq({ connections: many, seconds: options.warmUpSeconds });
+
+    const measure = options.rate ? measureLatencies : measureRates;
+    rows.push(...(await measure(run, { cluster, connections, loadRrmq, loadEcho }, options)));
+    if (options.cpuProf !== undefined) await showProfile(run, cluster, options.cpuProf);
+    await cluster.kill();
+  }
+  run.table(rows);
+}
+
+/** A short look says what the disk is like. `--disk` takes enough writes for a p99 with twenty above it. */
+async function showDisk(run: Run, { disk, seconds }: PutOptions): Promise<void> {
+  const limits = { writesMax: disk ? 2000 : 200, msMax: disk ? seconds * 1000 : 1000 };
+  const rows: Row[] = [];
+  for (const bytes of WRITE_BYTES) {
+    const tookMs = await timeWrites(run.directory, bytes, limits);
+    rows.push({ 'one durable write, ms': `${bytes} B`, ...spreadOf(tookMs) });
+  }
+  run.table(rows);
+}
+
+async function measureRates(run: Run, pair: Pair, options: PutOptions): Promise<Row[]> {
+  const { connections, loadRrmq, loadEcho } = pair;
+  const rrmq = contender(`${connections} RRMQ`, (seconds) => loadRrmq({ connections, seconds }));
+  const echo = contender(`${connections} echo`, (seconds) => loadEcho({ connections, seconds }));
+  await takeTurns(run, [[rrmq, echo]], options);
+  checkRounds(run, [rrmq, echo]);
+  if (connections > 1) warnOfIdleEcho(run, echo);
+  return [rrmq, echo].map((each) => rateRow(each, echo));
+}
+
+export function rateRow(rounds: Rounds, echo: Rounds): Row {
+  const { title, measurements } = rounds;
+  return {
+    connections: title,
+    ratio: ratioOf(rounds, echo),
+    'requests/s': medianOf(measurements, rateOf),
+    ...latencyCells(measurements),
+    writes: medianOf(
+      measurements,
+      ({ processes: [leader], load }) => leader && leader.writeCalls / load.requests,
+    ),
+    ...costCells(measurements),
+  };
+}
+
+export function warnOfIdleEcho(run: Pick<Run, 'print'>, { title, measurements }: Rounds): void {
+  const percent = medianOf(measurements, ({ processes }) => processes[0]?.cpuPercent);
+  if (percent < ECHO_CPU_PERCENT_MIN) {
+    run.print(
+      `! ${title} used ${formatCell(percent)}% of a core: the loader or other work held it back, so the ratio is too good; compare µs`,
+    );
+  }
+}
+
+function parseRates(list: string): { value: number; isPercent: boolean }[] {
+  return list.split(',').map((text) => {
+    const isPercent = text.endsWith('%');
+    return { value: parseCount(text.replace(/%$/, ''), isPercent ? 200 : 1_000_000), isPercent };
+  });
+}
+
+async function measureLatencies(run: Run, pair: Pair, options: PutOptions): Promise<Row[]> {
+  const { rate: rates = [], spacing } = options;
+  const peak = rates.some(({ isPercent }) => isPercent) ? await findPeak(run, pair, options) : NaN;
+  const rows: Row[] = [];
+  for (const { value, isPercent } of rates) {
+    const pace = { perSecond: isPercent ? Math.ceil((peak * value) / 100) : value, spacing };
+    const load = { connections: PACED_CONNECTIONS, pace, loader: 'raw' } as const;
+    const name = `${value}${isPercent ? '%' : '/s'}`;
+    const loopsMs: ((percent: number) => number)[] = [];
+    const echo = contender(`${name} echo`, (seconds) => pair.loadEcho({ ...load, seconds }));
+    const rrmq = contender(`${name} RRMQ`, async (seconds) => {
+      const { url } = await pair.cluster.leader();
+      const readMetrics = async () => (await fetch(`${url}/metrics`)).text();
+      const before = await readMetrics();
+      const measurement = await pair.loadRrmq({ ...load, seconds });
+      const after = await readMetrics();
+      loopsMs.push((percent) => loopDelayMs(before, after, percent));
+      return measurement;
     });
-    await finish(cluster, options.cpuProf);
+    await takeTurns(run, [[rrmq, echo]], options);
+    checkRounds(run, [rrmq, echo]);
+    const loop = [99, 100].map((percent) => median(loopsMs.map((msAt) => msAt(percent))));
+    rows.push({ ...latencyRow(rrmq, echo), 'loop p99, max': loop }, latencyRow(echo, echo));
   }
-
-  progress.clear();
-  console.log(formatLevels(levels));
-  const ratios = levels.map((level) => ({ connections: level.connections, ratio: ratioOf(level) }));
-  writeJson(options.json, { bench: 'put', ratios, environment, disk, options, levels });
-  return levels.every(({ rounds }) => rounds.some(isValid)) ? 0 : 1;
+  return rows;
 }
 
-/** Starts a fresh cluster with the topic of `makeBody`: for each level, so that none carries the messages of another. */
-export async function startCluster(
-  { nodes, cpuProf }: Pick<PutOptions, 'nodes' | 'cpuProf'>,
-  parentDirectory: string,
-  resources: Resources,
-): Promise<Cluster> {
-  const execArgv = cpuProf === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProf}`];
-  const cluster = await Cluster.prepare({ size: nodes, parentDirectory, execArgv }, resources);
-  await cluster.start();
-  await using client = connect(cluster.urls);
-  await client.topics.create(TOPIC, {}, { ifNotExists: true });
-  return cluster;
+async function findPeak(run: Run, pair: Pair, options: PutOptions): Promise<number> {
+  const { connections, loadRrmq } = pair;
+  const rrmq = contender('peak rate', (seconds) => loadRrmq({ connections, seconds }));
+  await takeTurns(run, [[rrmq]], options);
+  const peak = median(rrmq.measurements.map(rateOf));
+  run.print(`peak with ${connections} connections: ${formatCell(peak)} requests/s`);
+  return peak;
 }
 
-/** So many connections, or fewer for large messages. */
-function connectionsFor({ messages }: PutOptions, count: number): number {
-  return messages === undefined ? count : messagesOf(messages).fit(count);
+export function latencyRow(rounds: Rounds, echo: Rounds): Row {
+  const { title, measurements } = rounds;
+  return {
+    rate: title,
+    'p50 by echo': ratioOf(rounds, echo, ({ load }) => load.p50Ms),
+    'requests/s': medianOf(measurements, rateOf),
+    unsent: sum(measurements.map(({ load }) => load.unsent)),
+    ...latencyCells(measurements),
+    ...costCells(measurements),
+  };
 }
 
-function bodiesOf({ bodyBytes, messages }: PutOptions): string | readonly string[] {
-  if (messages === undefined) return makeBody(bodyBytes);
-  return messagesOf(messages).bodies.map((body) => encodeSeedPublish(TOPIC, body));
-}
+const BUCKET = /^rrmq_event_loop_delay_seconds_bucket\{le="(\S+)"\} (\d+)$/gm;
 
-async function runRounds(
-  bench: Bench,
-  connections: number,
-  { options, progress }: { options: PutOptions; progress: Progress },
-): Promise<Round[]> {
-  const { loader, seconds, warmUpSeconds, rounds: count } = options;
-  const load: Load = { loader, connections, seconds, body: bodiesOf(options) };
-  progress.show(`${connections} connections: warm-up`);
-  // V8 compiles what is called often: one connection alone would take minutes to get there.
-  const many = Math.max(connections, connectionsFor(options, WARM_UP_CONNECTIONS));
-  await measureEcho(bench, { ...load, connections: many, seconds: warmUpSeconds });
-  await measureLeader(bench, { ...load, connections: many, seconds: warmUpSeconds });
-  const rounds: Round[] = [];
-  for (let number = 1; number <= count; number++) {
-    progress.show(`${connections} connections: round ${number} of ${count}`);
-    rounds.push(await measureRound(bench, load, number));
-  }
-  return rounds;
-}
-
-/** Ends the cluster; with profiles gently, so that they are written, and says what is in the leader's. */
-async function finish(cluster: Cluster, cpuProf: string | undefined): Promise<void> {
-  if (cpuProf !== undefined) {
-    const { pid } = await cluster.leader();
-    await cluster.stop();
-    console.log(`\n${formatSelfTimes(selfTimesOf(cpuProf, pid))}\n`);
-  }
-  await cluster.kill();
-}
-
-/** `{"topic":"bench","message":"mmm…"}` of so many bytes, at least those of an empty message. */
-export function makeBody(bytes: number): string {
-  const empty = JSON.stringify({ topic: TOPIC, message: '' });
-  const message = 'm'.repeat(Math.max(0, bytes - empty.length));
-  return JSON.stringify({ topic: TOPIC, message });
+/** A percentile of a node's event loop delays between two readings of its `/metrics`: the upper end of a bucket. */
+export function loopDelayMs(before: string, after: string, percent: number): number {
+  const earlier = [...before.matchAll(BUCKET)];
+  const buckets = [...after.matchAll(BUCKET)].map(([, end = '', count], index) => ({
+    endMs: Number(end.replace('+Inf', 'Infinity')) * 1000,
+    count: Number(count) - Number(earlier[index]?.[2] ?? 0),
+  }));
+  const rank = Math.max(1, (percent / 100) * (buckets.at(-1)?.count ?? 0));
+  return buckets.find(({ count }) => count >= rank)?.endMs ?? NaN;
 }

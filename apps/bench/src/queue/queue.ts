@@ -1,97 +1,177 @@
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
-import { formatEnvironment, readEnvironment } from '../machine/environment.ts';
-import { measureData } from '../machine/data-size.ts';
-import type { Progress } from '../progress.ts';
-import { formatCount } from '../quantities.ts';
-import type { Resources } from '../resources.ts';
-import { writeJson } from '../result-file.ts';
-import { makeRunDirectory } from '../run-directory.ts';
-import { DrivenMachine } from './driven-machine.ts';
-import { Meter } from './meter.ts';
-import { measureOperations } from './operations.ts';
-import type { Measured, QueueLevel } from './queue-figures.ts';
-import { formatQueueLevels } from './queue-report.ts';
-import { type TrafficKind, TrafficCommands } from './traffic-kind.ts';
+import type { NewMessage, QueueResult, Settlement } from '@rrmq/queue';
+import { mean, MIB, percentile, type Row, sum, times } from '../figures.ts';
+import { flag, type OptionsOf } from '../flags.ts';
+import { measureData } from '../machine/disk.ts';
+import type { Run } from '../run.ts';
+import { DrivenMachine, type QueueCommand, type Script, type Timing } from './driven-machine.ts';
 
-/** Options of `bench queue`. */
-export interface QueueOptions {
-  readonly backlogs: readonly number[];
-  readonly kinds: readonly TrafficKind[];
-  /** Messages a command. */
-  readonly batches: readonly number[];
-  readonly commands: number;
-  readonly bodyBytes: number;
-  readonly json?: string;
-  readonly directory?: string;
-}
+export const TRAFFIC_KINDS = ['plain', 'keyed', 'dedup'] as const;
+type TrafficKind = (typeof TRAFFIC_KINDS)[number];
 
+export const QUEUE_FLAGS = {
+  backlogs: flag.counts('messages in the topic', 100_000_000).or([1e3, 1e5, 1e6]),
+  batches: flag.counts('messages in a command', 300).or([1, 100]),
+  commands: flag.count('commands of each operation', 1_000_000).or(2000),
+  bodyBytes: flag.count('size of a message', MIB).or(100),
+  kinds: flag.names('kinds of messages', TRAFFIC_KINDS).or(TRAFFIC_KINDS),
+};
+type QueueOptions = OptionsOf<typeof QUEUE_FLAGS>;
+
+const TOPIC = 'bench';
+const SECRET = Buffer.alloc(16, 7);
 /** Messages a command while the backlog is made. */
 const FILL_BATCH = 500;
 
-/** `bench queue`: exit code 0, whatever the rates; it ends with an error when a command does not do what it should. */
-export async function runQueue(
-  options: QueueOptions,
-  resources: Resources,
-  progress: Progress,
-): Promise<number> {
-  const parent = makeRunDirectory(resources, options.directory);
-  const environment = readEnvironment();
-  console.log(`${formatEnvironment(environment)}\n`);
-  const levels: QueueLevel[] = [];
+/** So many messages of a key are there on average, and so many keys at least: a receive finds enough of them. */
+const MESSAGES_PER_KEY = 10;
+const KEYS_MIN = 2000;
+
+export async function runQueue(run: Run, options: QueueOptions): Promise<void> {
+  const stores: Row[] = [];
   for (const kind of options.kinds) {
-    for (const backlog of options.backlogs) {
-      progress.show(`${kind}: backlog of ${formatCount(backlog)}`);
-      const directory = join(parent, `${kind}-${backlog}`);
-      mkdirSync(directory);
-      const machine = await DrivenMachine.open(directory);
-      levels.push(await measureLevel(machine, options, { kind, backlog, directory }));
-      await machine.close();
+    const levels: Awaited<ReturnType<typeof measureLevel>>[] = [];
+    for (const backlog of options.backlogs.toSorted((a, b) => a - b)) {
+      run.progress(`${kind}: backlog of ${backlog}`);
+      levels.push(await measureLevel(run.folder(kind), kind, backlog, options));
     }
+    const rows = [...(levels[0]?.timings ?? [])].flatMap(([operation, shortest]) =>
+      levels.map(({ backlog, timings }) => ({
+        [`${kind} messages`]: operation,
+        backlog,
+        ...timingCells(timings.get(operation) ?? shortest, shortest),
+      })),
+    );
+    run.table(rows);
+    stores.push(...levels.map(({ store }) => store));
   }
-  progress.clear();
-  console.log(formatQueueLevels(levels));
-  writeJson(options.json, { bench: 'queue', environment, options, levels });
-  return 0;
+  run.table(stores);
 }
 
-interface LevelJob {
-  readonly kind: TrafficKind;
-  readonly backlog: number;
-  readonly directory: string;
+/** Messages per second: in `apply` alone, if every command took as long as the median one, and with flushes. */
+function ratesOf({ appliedMs, messages, elapsedMs }: Timing): number[] {
+  const tookMs = [sum(appliedMs), percentile(appliedMs, 50) * appliedMs.length, elapsedMs];
+  return tookMs.map((ms) => (messages * 1000) / ms);
 }
 
-async function measureLevel(
-  machine: DrivenMachine,
-  { batches, commands, bodyBytes }: QueueOptions,
-  { kind, backlog, directory }: LevelJob,
-): Promise<QueueLevel> {
-  const traffic = new TrafficCommands(kind, { backlog, bodyBytes });
-  machine.execute(traffic.createTopic());
-  const filling = await fill(machine, traffic, backlog);
-  const { storeAllocatedBytes: storeBytes } = measureData(directory);
-  const measured: Measured[] = [];
-  for (const batch of batches) {
-    const job = { batch, commands };
-    // Once to warm up: the compiler has seen it all then.
-    await measureOperations(machine, traffic, { batch, commands: Math.ceil(commands / 4) });
-    for (const [operation, figures] of await measureOperations(machine, traffic, job)) {
-      measured.push({ operation, batch, figures });
-    }
-  }
-  return { kind, backlog, filling, storeBytes, flushing: machine.flushFigures, measured };
-}
-
-async function fill(machine: DrivenMachine, traffic: TrafficCommands, backlog: number) {
-  const meter = new Meter();
-  let left = backlog;
-  const next = (): Buffer | undefined => {
-    const count = Math.min(FILL_BATCH, left);
-    left -= count;
-    return count === 0 ? undefined : traffic.publish(count);
+/** _ratios_: the three rates divided by those with the shortest backlog. */
+export function timingCells(timing: Timing, shortest: Timing): Row {
+  const [rates, base] = [ratesOf(timing), ratesOf(shortest)];
+  const [p50, p99, max] = [50, 99, 100].map((rank) => percentile(timing.appliedMs, rank) * 1000);
+  return {
+    'applied/s': rates[0],
+    'by the median': rates[1],
+    'with flushes': rates[2],
+    ratios: rates.map((rate, index) => rate / (base[index] ?? NaN)),
+    'commands/s': 1000 / mean(timing.appliedMs),
+    'p50 µs': p50,
+    p99,
+    max,
   };
-  const took = ({ ok }: { readonly ok: boolean }): number => (ok ? FILL_BATCH : 0);
-  await machine.run({ next, took }, meter);
+}
+
+/** Fills a fresh store, and times each operation on it. */
+export async function measureLevel(
+  directory: string,
+  kind: TrafficKind,
+  backlog: number,
+  { batches, commands, bodyBytes }: Omit<QueueOptions, 'backlogs' | 'kinds'>,
+) {
+  const machine = new DrivenMachine(directory);
+  await machine.open(TOPIC);
+  const next = messageMaker(kind, backlog, bodyBytes);
+  const filling = await machine.run('fill', publishes(next, backlog, FILL_BATCH));
   await machine.flush();
-  return meter.figures();
+  const { storeAllocatedBytes } = measureData(directory);
+
+  const timings = new Map<string, Timing>();
+  for (const batch of batches) {
+    await runOperations(machine, next, batch, commands / 4); // to warm up
+    machine.timings.clear();
+    await runOperations(machine, next, batch, commands);
+    for (const [name, timing] of machine.timings) timings.set(`${name} ${batch}`, timing);
+    machine.timings.clear();
+  }
+  const store = {
+    store: kind,
+    backlog,
+    'filled/s': (backlog * 1000) / filling.elapsedMs,
+    'bytes/message': storeAllocatedBytes / backlog,
+    flushes: machine.blockedMs.length,
+    'blocked ms each': mean(machine.blockedMs),
+    'at most': percentile(machine.blockedMs, 100),
+    'held ms': machine.heldMs,
+  };
+  await machine.close();
+  return { backlog, timings, store };
+}
+
+type NextMessage = () => NewMessage;
+
+function messageMaker(kind: TrafficKind, backlog: number, bodyBytes: number): NextMessage {
+  const [contentType, body] = ['text/plain', Buffer.alloc(bodyBytes, 'm')];
+  const keys = Math.max(KEYS_MIN, Math.ceil(backlog / MESSAGES_PER_KEY));
+  let made = 0;
+  const makers = {
+    plain: () => ({ contentType, body }),
+    keyed: () => ({ contentType, body, key: `key-${++made % keys}` }),
+    dedup: () => ({ contentType, body, dedupId: `id-${++made}` }),
+  };
+  return makers[kind];
+}
+
+/** The operations take turns in short stretches, so that the backlog stays and there is a key for every leased message. */
+async function runOperations(
+  machine: DrivenMachine,
+  next: NextMessage,
+  batch: number,
+  commands: number,
+): Promise<void> {
+  const stretch = Math.floor(Math.min(50, 1000 / batch));
+  const publish = () => machine.run('publish', publishes(next, stretch * batch, batch));
+  for (let done = 0; done < commands; done += stretch) {
+    const held: Settlement[][] = [];
+    await publish();
+    await machine.run('receive', receives(stretch, batch, held));
+    await machine.run('settle', settles(held));
+    await publish();
+    await machine.run('receive+settle', settlingReceives(stretch, batch));
+    if (batch > 1) continue;
+    await publish();
+    await machine.run('pop', pops(stretch));
+  }
+}
+
+function* publishes(next: NextMessage, total: number, batch: number): Script {
+  for (let left = total; left > 0; left -= batch) {
+    const messages = times(Math.min(left, batch), next);
+    yield { kind: 'publish', topic: TOPIC, producer: undefined, messages };
+  }
+}
+
+function* receives(count: number, max: number, held: Settlement[][]): Script {
+  while (held.length < count) held.push(acksOf(yield receive(max, [])));
+}
+
+function* settles(held: readonly Settlement[][]): Script {
+  for (const settle of held) yield { kind: 'settle', topic: TOPIC, settle };
+}
+
+/** Each receive settles what the one before it got. */
+function* settlingReceives(count: number, max: number): Script {
+  let acks: Settlement[] = [];
+  for (let done = 0; done < count; done++) acks = acksOf(yield receive(max, acks));
+  yield receive(0, acks);
+}
+
+function* pops(count: number): Script {
+  for (let done = 0; done < count; done++) yield { kind: 'pop', topic: TOPIC };
+}
+
+function receive(max: number, settle: Settlement[]): QueueCommand {
+  return { kind: 'receive', topic: TOPIC, max, settle, secret: SECRET };
+}
+
+function acksOf(result: QueueResult): Settlement[] {
+  if (!result.ok || result.kind !== 'received') return [];
+  return result.deliveries.map(({ token }) => ({ action: 'ack', token }));
 }

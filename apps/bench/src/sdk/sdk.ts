@@ -1,163 +1,103 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { connect } from '@rrmq/client';
 import { Cluster } from '../cluster/cluster.ts';
-import type { Extras } from '../compare/clients/rrmq-client.ts';
-import { type EchoProcess, startEcho } from '../load/echo-process.ts';
-import { LoadProcess } from '../load/load-process.ts';
-import { nextMessage, startWorker } from '../load/worker-process.ts';
-import { formatEnvironment, readEnvironment } from '../machine/environment.ts';
-import { UsageMeter } from '../machine/usage-meter.ts';
-import { type Written, WrittenBytes } from '../machine/written-bytes.ts';
-import { formatWritten } from '../machine/written-report.ts';
-import { type MessageKind, messagesOf } from '../messages/messages.ts';
-import { formatSelfTimes, selfTimesOf } from '../profile/self-times.ts';
-import type { Progress } from '../progress.ts';
-import { makeBody } from '../put/put.ts';
-import type { Resources } from '../resources.ts';
-import { writeJson } from '../result-file.ts';
-import { makeRunDirectory } from '../run-directory.ts';
-import { SDK_WORK, type SdkJob, type SdkMessage } from './sdk-job.ts';
-import { formatSdk, type SdkRound, type WorkFigures } from './sdk-report.ts';
+import { CPU_PROF_FLAG, showProfile } from '../cluster/profile.ts';
+import { formatCell } from '../figures.ts';
+import { flag, NODES_FLAG, type OptionsOf } from '../flags.ts';
+import { sizedPutCall } from '../load/http-load.ts';
+import {
+  assertNoErrors,
+  contender,
+  costCells,
+  medianOf,
+  rateOf,
+  ratioOf,
+  takeTurns,
+} from '../load/measurement.ts';
+import { MESSAGE_KINDS, messagesOf } from '../load/messages.ts';
+import { clientFlow, startEcho, Worker } from '../load/worker.ts';
+import { WriteMeter, writtenRows } from '../machine/disk.ts';
+import type { Run } from '../run.ts';
+import { runDelayed, runPipeline } from './delivery-times.ts';
 
-/** Options of `bench sdk`. */
-export interface SdkOptions extends Extras {
-  readonly rounds: number;
-  /** How long each kind of work lasts in each round; consuming may take `CONSUMING_TIMES` as long. */
-  readonly seconds: number;
-  readonly warmUpSeconds: number;
-  readonly messages: MessageKind;
-  /** Publishes equal text of so many bytes instead of `messages`. */
-  readonly messageBytes?: number;
-  readonly nodes: number;
-  /** Where nodes write their CPU profiles. */
-  readonly cpuProf?: string;
-  readonly json?: string;
-  readonly directory?: string;
-}
+export const SDK_FLAGS = {
+  rounds: flag.count('rounds', 100).or(3),
+  seconds: flag.duration('length of each part of a round', 3600).or(1.5),
+  warmUpSeconds: flag.duration('the same before the first round', 60).or(2),
+  messages: flag.name('what is published (default: orders)', MESSAGE_KINDS),
+  messageBytes: flag.count('equal text of this size instead', 64 * 1024),
+  keys: flag.counts('each message has one of so many keys; 0: none', 10_000_000, 0).or([0]),
+  attributes: flag.switch('each message has attributes'),
+  nodes: NODES_FLAG,
+  cpuProf: CPU_PROF_FLAG,
+  pipeline: flag.counts('end-to-end latency with so many messages on their way', 100_000),
+  delayed: flag.count('lateness of so many messages that come due over --seconds', 10_000_000),
+  delaySeconds: flag.duration('with --delayed: until the first one is due', 3600).or(20),
+};
+type SdkOptions = OptionsOf<typeof SDK_FLAGS>;
 
-const TOPIC = 'bench';
+/** The parts of a round, each with the messages per second that two quiet cores should reach with `alike` messages. */
+const WORKS = [
+  { work: 'bulk', title: 'publishMany', aim: 200_000 },
+  { work: 'singles', title: 'publish, many at once', aim: 50_000 },
+  { work: 'consume', title: 'consume and ack', aim: 100_000 },
+] as const;
+
 /** Published at most in one stretch, so that a run ends soon. */
 const STRETCH_BYTES_MAX = 128_000_000;
 /** Consuming may take so many times as long as publishing: it ends when nothing is left. */
 const CONSUMING_TIMES = 3;
 /** Nodes write their state into their stores every few seconds. */
 const LAST_WRITES_MS = 3000;
-/** Load of the echo, which shows what the machine can do today. */
-const ECHO_CONNECTIONS = 64;
-const ECHO_BODY_BYTES = 100;
-const ECHO_SECONDS_MAX = 1;
 
-/** A cluster, an echo, and what uses them. */
-export interface Bench {
-  readonly cluster: Cluster;
-  readonly echo: EchoProcess;
-  readonly loader: LoadProcess;
-  readonly client: ReturnType<typeof startWorker>;
+export async function runSdk(run: Run, options: SdkOptions): Promise<void> {
+  const cluster = await Cluster.start(run, options);
+  if (options.pipeline) await runPipeline(run, cluster, options.pipeline, options);
+  else if (options.delayed) await runDelayed(run, cluster, options.delayed, options);
+  else for (const keys of options.keys) await measureRates(run, cluster, keys, options);
+  if (options.cpuProf !== undefined) await showProfile(run, cluster, options.cpuProf);
 }
 
-/** `bench sdk`: messages a second through the client, beside a bare `node:http` echo. */
-export async function runSdk(
-  options: SdkOptions,
-  resources: Resources,
-  progress: Progress,
-): Promise<number> {
-  const parentDirectory = makeRunDirectory(resources, options.directory);
-  const environment = readEnvironment();
-  console.log(`${formatEnvironment(environment)}\n`);
-  const { nodes, cpuProf, rounds: count, warmUpSeconds } = options;
-  const execArgv = cpuProf === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProf}`];
-  const cluster = await Cluster.prepare({ size: nodes, parentDirectory, execArgv }, resources);
-  await cluster.start();
-  await using admin = connect(cluster.urls);
-  await admin.topics.create(TOPIC);
-  const echo = await startEcho(resources);
-  const bench = {
-    cluster,
-    echo,
-    loader: new LoadProcess(resources),
-    client: startWorker('sdk-client', resources),
-  };
-
-  progress.show('warm-up');
-  const flow = { waiting: 0, written: new WrittenBytes(cluster.pids()) };
-  await measureRound(bench, { ...options, seconds: warmUpSeconds }, flow);
-  flow.written.take();
-  const rounds: SdkRound[] = [];
-  for (let number = 1; number <= count; number++) {
-    progress.show(`round ${number} of ${count}`);
-    rounds.push(await measureRound(bench, options, flow));
-  }
-  await delay(LAST_WRITES_MS);
-  const written = flow.written.take();
-  const leads = cluster.nodes.indexOf(await cluster.leader());
-  progress.clear();
-  const { meanBytes } = messagesOf(options.messageBytes ?? options.messages);
-  console.log(`${formatSdk(rounds, meanBytes)}\n\n${formatWritten(byRole(written, leads))}`);
-  if (cpuProf !== undefined) {
-    const { pid } = await cluster.leader();
-    await cluster.stop();
-    console.log(`\n${formatSelfTimes(selfTimesOf(cpuProf, pid))}`);
-  }
-  writeJson(options.json, { bench: 'sdk', environment, options, meanBytes, rounds, written });
-  return 0;
-}
-
-interface Flow {
-  /** Messages that nobody has consumed yet. */
-  waiting: number;
-  readonly written: WrittenBytes;
-}
-
-/** What is published first is consumed after it. */
-async function measureRound(bench: Bench, options: SdkOptions, flow: Flow): Promise<SdkRound> {
-  const { seconds, messages, messageBytes, keys, attributes } = options;
-  const { meanBytes } = messagesOf(messageBytes ?? messages);
-  const { urls } = bench.cluster;
-  const works: WorkFigures[] = [];
-  for (const work of SDK_WORK) {
-    const isPublish = work !== 'consume';
-    const limits = isPublish
-      ? { seconds, most: Math.ceil(STRETCH_BYTES_MAX / meanBytes) }
-      : { seconds: CONSUMING_TIMES * seconds, most: flow.waiting };
-    flow.written.begin(isPublish ? 'publish' : 'consume');
-    const job = { work, urls, topic: TOPIC, messages, messageBytes, keys, attributes, ...limits };
-    const figures = await measureWork(bench, job);
-    flow.waiting += isPublish ? figures.messages : -figures.messages;
-    if (isPublish) flow.written.published(figures.messages * meanBytes);
-    works.push(figures);
-  }
-  return { works, echoPerSecond: await measureEcho(bench, Math.min(seconds, ECHO_SECONDS_MAX)) };
-}
-
-/** A row for the leader, and one for all others. */
-function byRole({ publishedBytes, publishing, consuming }: Written, leads: number) {
-  const rowOf = (title: string, isOf: (node: number) => boolean) => ({
-    title,
-    publishedBytes,
-    publishing: publishing.filter((_, node) => isOf(node)),
-    consuming: consuming.filter((_, node) => isOf(node)),
+async function measureRates(run: Run, cluster: Cluster, keys: number, options: SdkOptions) {
+  const topic = keys === 0 ? 'bench' : `keys-${keys}`;
+  await cluster.createTopics([topic]);
+  const messages = options.messageBytes ?? options.messages ?? 'orders';
+  const { meanBytes } = messagesOf(messages);
+  const written = new WriteMeter((await cluster.members()).map(({ pid }) => pid));
+  const flow = clientFlow({
+    worker: new Worker(run),
+    members: () => cluster.members(),
+    job: { client: 'rrmq', topic, messages, keys, attributes: options.attributes },
+    written,
+    bytesMax: STRETCH_BYTES_MAX,
+    consumingTimes: CONSUMING_TIMES,
   });
-  return [rowOf('leader', (node) => node === leads), rowOf('followers', (node) => node !== leads)];
-}
+  const works = WORKS.map(({ work, title, aim }) => ({ ...contender(title, flow(work)), aim }));
 
-/** One stretch of work of the client. */
-export async function measureWork({ cluster, client }: Bench, job: SdkJob): Promise<WorkFigures> {
-  const leader = await cluster.leader();
-  const followers = cluster.nodes.filter((node) => node !== leader);
-  const pids = [leader, ...followers].map(({ pid }) => pid);
-  const meter = new UsageMeter([...pids, client.pid ?? 0, process.pid]);
-  const answered = nextMessage(client);
-  client.send(job);
-  const answer = (await answered) as SdkMessage;
-  if (answer.kind === 'failed') throw new Error(`${job.work}: ${answer.reason}`);
-  const { processes, othersCpuPercent } = meter.read();
-  const { messages, seconds } = answer.result;
-  const costs = processes.slice(0, -1).map((usage) => ((usage?.cpuMs ?? 0) * 1000) / messages);
-  return { work: job.work, messages, perSecond: messages / seconds, costs, othersCpuPercent };
-}
+  // The echo shows what the machine can do today.
+  const [server, loader] = [await startEcho(run), new Worker(run)];
+  const calls = [sizedPutCall('bench', 100)];
+  const echo = contender('echo', (seconds) =>
+    loader.measureHttp(server, { calls, connections: 64, seconds: Math.min(seconds, 1) }),
+  );
 
-async function measureEcho({ echo, loader }: Bench, seconds: number): Promise<number> {
-  const job = { loader: 'raw', port: echo.port, connections: ECHO_CONNECTIONS, seconds } as const;
-  const result = await loader.run({ ...job, body: makeBody(ECHO_BODY_BYTES) }, () => undefined);
-  return result.requests / result.seconds;
+  const inOrder = [...works, echo].map((each) => [each]);
+  await takeTurns(run, inOrder, { rounds: 1, seconds: options.warmUpSeconds });
+  written.take();
+  await takeTurns(run, inOrder, options);
+  await delay(LAST_WRITES_MS);
+
+  const rows = works.map(({ title, measurements, aim }) => ({
+    [keys === 0 ? 'no keys' : `keys: ${keys}`]: title,
+    'messages/s': medianOf(measurements, rateOf),
+    'MB/s': (medianOf(measurements, rateOf) * meanBytes) / 1e6,
+    aim,
+    'by echo': ratioOf({ title, measurements }, echo),
+    'client µs': medianOf(measurements, (each) => (each.loaderCpuPercent * 1e4) / rateOf(each)),
+    ...costCells(measurements),
+  }));
+  run.table(rows);
+  run.print(`bare node:http echo: ${formatCell(medianOf(echo.measurements, rateOf))} requests/s`);
+  run.table(writtenRows('RRMQ', written.take()));
+  for (const { measurements } of works) measurements.forEach(assertNoErrors);
+  run.details[keys === 0 ? 'rounds' : topic] = [...works, echo];
 }

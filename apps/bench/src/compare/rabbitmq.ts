@@ -1,0 +1,199 @@
+import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { connect, type ConsumeMessage } from 'amqplib';
+import { findFreePorts, type Members, outputOf } from '../cluster/server-process.ts';
+import { times } from '../figures.ts';
+import { encodeBody, messagesOf } from '../load/messages.ts';
+import type { ClientTarget, Publisher, QueueClient } from '../load/queue-client.ts';
+import type { Run } from '../run.ts';
+import { untilAborted } from '../waiting.ts';
+import {
+  findProgram,
+  MEMBERS,
+  readVersion,
+  startMembers,
+  type System,
+  TOPICS,
+  untilLed,
+  untilSettled,
+} from './system.ts';
+
+/** Debian's command on PATH is a wrapper that runs the server as another user, with the data of the system. */
+const DEBIAN_FOLDER = '/usr/lib/rabbitmq/bin';
+
+/** Loopback only; the names of nodes are kept by an epmd of this run. */
+const LOOPBACK = '-kernel inet_dist_use_interface {127,0,0,1}';
+
+/** Confirms under way. */
+const PUBLISHES = 2000;
+
+/** A quorum queue takes 2,000 at most into account. */
+const PREFETCH = 2000;
+
+/** One ack settles a part of them. */
+const ACKS_A_PREFETCH = 4;
+
+/** Quorum queues with three members: each syncs its log before it confirms. */
+export async function startRabbitmq(run: Run): Promise<System> {
+  const [server, epmd] = [findProgram('rabbitmq-server', [DEBIAN_FOLDER]), findProgram('epmd')];
+  const directory = run.folder('rabbitmq');
+  const epmdPort = (await findFreePorts(1))[0]?.port ?? 0;
+  const command = () => [epmd, '-address', '127.0.0.1', '-port', String(epmdPort)];
+  await startMembers(run, directory, [{ name: 'epmd', port: epmdPort, command }]);
+
+  const env = prepare(directory, times(MEMBERS, nodeName), epmdPort);
+  // Without these settings the tool would start an epmd that stays.
+  const version = await readVersion(join(dirname(server), 'rabbitmqctl'), env);
+  const settings = (await findFreePorts(MEMBERS)).map(({ port, peerPort }, index) => {
+    const own = {
+      RABBITMQ_NODENAME: nodeName(index),
+      RABBITMQ_NODE_IP_ADDRESS: '127.0.0.1',
+      RABBITMQ_NODE_PORT: String(port),
+      RABBITMQ_DIST_PORT: String(peerPort),
+    };
+    return { name: nodeName(index), port, command: () => [server], env: { ...env, ...own } };
+  });
+  const members = await startMembers(run, directory, settings);
+  await untilSettled('quorum queues', () => createQueues(members[0]?.port ?? 0));
+
+  let asked = 0;
+  const askLeader = async (topic: string) => {
+    const node = nodeName(asked++ % MEMBERS);
+    const args = ['--node', node, 'quorum_status', topic, '--formatter', 'json'];
+    const output = await outputOf(join(dirname(server), 'rabbitmq-queues'), args, env);
+    return quorumLeader(JSON.parse(output) as QuorumStatus[]);
+  };
+  // Asking takes a second of processor time, and the answer holds until a member is restarted.
+  const known = new Map<string, Members>();
+  const membersOf = async (topic: string) => {
+    const key = [topic, ...members.map(({ pid }) => pid)].join(' ');
+    const answer = known.get(key) ?? (await untilLed(members, () => askLeader(topic)));
+    known.set(key, answer);
+    return answer;
+  };
+  return { version, members: membersOf, openPublisher };
+}
+
+const nodeName = (index: number): string => `rabbit-${index}@localhost`;
+
+/** What all nodes and tools share; writes the files that it names. */
+function prepare(directory: string, names: readonly string[], epmdPort: number) {
+  const file = (name: string) => join(directory, name);
+  const discovery = 'cluster_formation.';
+  const nodes = names.map((name, at) => `${discovery}classic_config.nodes.${at + 1} = ${name}`);
+  const config = [`${discovery}peer_discovery_backend = classic_config`, ...nodes];
+  writeFileSync(file('rabbitmq.conf'), `${config.join('\n')}\n`);
+  writeFileSync(file('plugins'), '[].\n');
+  writeFileSync(file('.erlang.cookie'), randomBytes(16).toString('hex'), { mode: 0o400 });
+  return {
+    PATH: process.env['PATH'],
+    HOME: directory,
+    ERL_EPMD_PORT: String(epmdPort),
+    ERL_EPMD_ADDRESS: '127.0.0.1',
+    RABBITMQ_CONF_ENV_FILE: file('none'),
+    RABBITMQ_CONFIG_FILE: file('rabbitmq.conf'),
+    RABBITMQ_ENABLED_PLUGINS_FILE: file('plugins'),
+    RABBITMQ_MNESIA_BASE: file('mnesia'),
+    RABBITMQ_LOG_BASE: file('log'),
+    RABBITMQ_LOGS: '-',
+    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: LOOPBACK,
+    // Has the script become the server, instead of waiting for it.
+    RUNNING_UNDER_SYSTEMD: 'true',
+  };
+}
+
+/** The node that is asked becomes their leader. */
+async function createQueues(port: number): Promise<true> {
+  const { connection, channel } = await connectRabbitmq(port);
+  const quorum = { 'x-queue-type': 'quorum', 'x-quorum-initial-group-size': MEMBERS };
+  for (const topic of Object.values(TOPICS)) {
+    await channel.assertQueue(topic, { durable: true, arguments: quorum });
+  }
+  await connection.close();
+  return true;
+}
+
+/** What `rabbitmq-queues quorum_status` says of one member. */
+interface QuorumStatus {
+  readonly 'Node Name': string;
+  readonly 'Raft State': string;
+}
+
+/** The leader's name, when all other members follow it. */
+export function quorumLeader(statuses: readonly QuorumStatus[]): string | undefined {
+  const having = (state: string) => statuses.filter((status) => status['Raft State'] === state);
+  const [leader] = having('leader');
+  return having('follower').length === MEMBERS - 1 ? leader?.['Node Name'] : undefined;
+}
+
+export async function openRabbitmq(target: ClientTarget): Promise<QueueClient> {
+  const { ports, topic } = target;
+  const messages = messagesOf(target.messages);
+  const { connection, channel } = await connectRabbitmq(ports[0] ?? 0);
+  const publish = () =>
+    new Promise<void>((resolve, reject) => {
+      const body = encodeBody(messages.next());
+      channel.sendToQueue(topic, body, { persistent: true }, (error: unknown) => {
+        if (error === null) resolve();
+        else reject(new Error('not confirmed', { cause: error }));
+      });
+    });
+  const consume: QueueClient['consume'] = async (handled, over) => {
+    const prefetch = messages.fit(PREFETCH);
+    const ackEvery = Math.ceil(prefetch / ACKS_A_PREFETCH);
+    let received = 0;
+    let last: ConsumeMessage | undefined;
+    await channel.prefetch(prefetch);
+    await channel.consume(topic, (message) => {
+      if (message === null || over.aborted) return;
+      messages.decode(message.content);
+      last = message;
+      if (++received % ackEvery === 0) channel.ack(message, true);
+      handled(1);
+    });
+    await untilAborted(over);
+    if (last && received % ackEvery !== 0) channel.ack(last, true);
+    await channel.close();
+  };
+  const bulk = { send: publish, messages: 1, calls: messages.fit(PUBLISHES) };
+  return { bulk, publish, consume, close: () => connection.close() };
+}
+
+/** A connection with a channel that confirms what it gets. */
+async function connectRabbitmq(port: number) {
+  const connection = await connect({ hostname: '127.0.0.1', port }, { noDelay: true });
+  connection.on('error', () => undefined); // its calls fail, too
+  const channel = await connection.createConfirmChannel();
+  channel.on('error', () => undefined);
+  return { connection, channel };
+}
+
+/** Connects to the next node when the connection is lost, which the library leaves to its users. */
+async function openPublisher(target: ClientTarget): Promise<Publisher> {
+  let tries = 0;
+  let client: Publisher | undefined;
+  const openNext = () => openRabbitmq({ ...target, ports: target.ports.slice(tries++ % MEMBERS) });
+  const reconnect = async () => {
+    client = undefined;
+    client = await untilSettled('connection', openNext);
+  };
+  let connecting = reconnect();
+  await connecting;
+  let isClosed = false;
+  return {
+    publish: async () => {
+      const used = client;
+      if (used === undefined) throw new Error('not connected');
+      await used.publish().catch((error: unknown) => {
+        if (client === used && !isClosed) connecting = reconnect();
+        throw error;
+      });
+    },
+    close: async () => {
+      isClosed = true;
+      await connecting;
+      await client?.close();
+    },
+  };
+}

@@ -1,0 +1,71 @@
+import { createClient } from '@redis/client';
+import { findFreePorts } from '../cluster/server-process.ts';
+import { encodeBody, messagesOf } from '../load/messages.ts';
+import type { ClientTarget, QueueClient } from '../load/queue-client.ts';
+import type { Run } from '../run.ts';
+import { findProgram, readVersion, startMembers, type System, TOPICS, untilLed } from './system.ts';
+
+/** Commands under way: the client sends those of one turn together. */
+const PUBLISHES = 2000;
+
+/** Messages in one read. */
+const READ_MESSAGES = 1000;
+const BLOCK_MS = 100;
+
+/** One server that syncs its log before it answers. Replicas would follow later, so they would promise no more. */
+export async function startRedis(run: Run): Promise<System> {
+  const program = findProgram('redis-server');
+  const port = (await findFreePorts(1))[0]?.port ?? 0;
+  const name = 'redis';
+  const where = ['--bind', '127.0.0.1', '--port', String(port), '--dir', name];
+  const storing = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
+  const command = () => [program, ...where, ...storing];
+  const members = await startMembers(run, run.folder(name), [{ name, port, command }]);
+  const client = await connect(port);
+  await client.xGroupCreate(TOPICS.flow, TOPICS.flow, '0', { MKSTREAM: true });
+  await client.close();
+  return {
+    version: await readVersion(program),
+    members: () => untilLed(members, async () => name),
+  };
+}
+
+/** A stream; its consumer group has its name. */
+export async function openRedis(target: ClientTarget): Promise<QueueClient> {
+  const { ports, topic } = target;
+  const messages = messagesOf(target.messages);
+  const client = await connect(ports[0] ?? 0);
+  const publish = () => client.xAdd(topic, '*', { m: encodeBody(messages.next()) });
+  return {
+    bulk: { send: publish, messages: 1, calls: messages.fit(PUBLISHES) },
+    publish,
+    consume: async (handled, over) => {
+      const read = { COUNT: messages.fit(READ_MESSAGES), BLOCK: BLOCK_MS };
+      let acked: Promise<unknown> = Promise.resolve();
+      while (!over.aborted) {
+        const streams = await client.xReadGroup(topic, 'consumer', { key: topic, id: '>' }, read);
+        const ids = idsOf(streams);
+        if (ids.length === 0) continue;
+        await acked;
+        acked = client.xAck(topic, topic, ids);
+        handled(ids.length);
+      }
+      await acked;
+    },
+    close: () => client.close(),
+  };
+}
+
+/** What a read of one stream gives, or `null` when nothing came in time. */
+type Streams = readonly { readonly messages: readonly { readonly id: string }[] }[] | null;
+
+function idsOf(streams: Streams): string[] {
+  return (streams ?? []).flatMap(({ messages }) => messages.map(({ id }) => id));
+}
+
+async function connect(port: number) {
+  const client = createClient({ socket: { host: '127.0.0.1', port } });
+  client.on('error', () => undefined); // it connects again by itself
+  await client.connect();
+  return client;
+}

@@ -1,0 +1,77 @@
+import { resolve } from 'node:path';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+
+/** One option of a command. Its name is its key in the command's table: `warmUpSeconds` is `--warm-up-seconds`. */
+type Flag<Value, Default> = {
+  readonly help: string;
+  /** Such as `<n>`; empty for a switch. */
+  readonly argument: string;
+  readonly parse: (text: string) => Value;
+  readonly byDefault: Default;
+};
+
+export type Flags = Readonly<Record<string, Flag<unknown, unknown>>>;
+
+/** The parsed values of a table of flags. */
+export type OptionsOf<F extends Flags> = {
+  readonly [Name in keyof F]: ReturnType<F[Name]['parse']> | F[Name]['byDefault'];
+};
+
+/** A flag without a default; `.or(value)` gives it one. */
+function define<Value>(help: string, argument: string, parse: (text: string) => Value) {
+  const or = (byDefault: Value): Flag<Value, Value> => ({ help, argument, parse, byDefault });
+  return { help, argument, parse, byDefault: undefined, or };
+}
+
+export const flag = {
+  custom: define,
+  switch: (help: string) => define(help, '', () => true),
+  path: (help: string) => define(help, '<path>', (text) => resolve(text)),
+  count: (help: string, max: number) => define(help, '<n>', (text) => parseCount(text, max)),
+  counts: (help: string, max: number, min = 1) =>
+    define(help, '<list>', (text) => text.split(',').map((each) => parseCount(each, max, min))),
+  duration: (help: string, max: number) => define(help, '<n>', (text) => parseDuration(text, max)),
+  name: <Name extends string>(help: string, names: readonly Name[]) =>
+    define(`${help}: ${names.join(', ')}`, '<name>', (text) => parseName(text, names)),
+  /** Names with commas or spaces between them. */
+  names: <Name extends string>(help: string, names: readonly Name[]) =>
+    define(`${help}: ${names.join(', ')}`, '<names...>', (text): readonly Name[] =>
+      text.split(',').map((each) => parseName(each, names)),
+    ),
+};
+
+export const NODES_MAX = 19;
+export const NODES_FLAG = flag.count('size of the cluster', NODES_MAX).or(3);
+
+export function addFlags(command: Command, flags: Flags): void {
+  for (const [key, { help, argument, parse, byDefault }] of Object.entries(flags)) {
+    const name = key.replaceAll(/[A-Z]/g, '-$&').toLowerCase();
+    const option = new Option(`--${name} ${argument}`.trim(), help).default(byDefault);
+    option.argParser((text, before: unknown) =>
+      option.variadic && before !== byDefault ? [before, parse(text)].flat() : parse(text),
+    );
+    command.addOption(option);
+  }
+}
+
+/** The keys of a table, as choices for a flag. */
+export const namesOf = <Name extends string>(table: Record<Name, unknown>) =>
+  Object.keys(table) as Name[];
+
+export function parseCount(text: string, max: number, min = 1): number {
+  const value = Number(text);
+  if (Number.isInteger(value) && value >= min && value <= max) return value;
+  throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);
+}
+
+function parseDuration(text: string, max: number): number {
+  const value = Number(text);
+  if (value >= 0.1 && value <= max) return value;
+  throw new InvalidArgumentError(`It must be a number from 0.1 to ${max}.`);
+}
+
+function parseName<Name extends string>(text: string, names: readonly Name[]): Name {
+  const name = names.find((each) => each === text);
+  if (name !== undefined) return name;
+  throw new InvalidArgumentError(`Allowed choices are ${names.join(', ')}.`);
+}

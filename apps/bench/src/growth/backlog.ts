@@ -1,0 +1,124 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { Cluster } from '../cluster/cluster.ts';
+import { MIB, percentile, type Row, sum } from '../figures.ts';
+import { flag, NODES_MAX, type OptionsOf } from '../flags.ts';
+import { drainTopic, fillTopic, readStats } from '../load/leader-connection.ts';
+import { type LoadResult, perSecond } from '../load/load-loop.ts';
+import { costCells, measureHere, rateOf } from '../load/measurement.ts';
+import { measureData } from '../machine/disk.ts';
+import { ownMib, readUsage } from '../machine/usage.ts';
+import type { Run } from '../run.ts';
+import { stopwatch } from '../waiting.ts';
+
+export const BACKLOG_FLAGS = {
+  backlog: flag.count('instead: rates, memory, disk and restarts with so many messages', 1e8),
+  drain: flag.count('instead: how fast so many messages are received and acked', 1e8),
+  consumers: flag.counts('with --drain: connections that receive', 1000).or([1, 4, 16]),
+  connections: flag.count('with --backlog or --drain: connections of other steps', 100).or(4),
+  messageBytes: flag.count('with --backlog or --drain: size of a message', 64 * 1024).or(100),
+  nodes: flag.counts('with --backlog or --drain: sizes of clusters', NODES_MAX).or([1, 3]),
+};
+type BacklogOptions = OptionsOf<typeof BACKLOG_FLAGS>;
+
+/** The backlog is published in so many parts, whose first and last rate are compared. */
+const PARTS = 10;
+const CONSUMED_MAX = 100_000;
+const SAMPLE_MS = 250;
+const SETTLE_MS = 2000;
+
+export async function runBacklog(run: Run, options: BacklogOptions): Promise<void> {
+  for (const nodes of options.nodes) {
+    const cluster = await Cluster.start(run, { nodes }, ['backlog', 'few']);
+    run.print(`${nodes} node${nodes === 1 ? '' : 's'}`);
+    if (options.drain) await measureDrain(run, cluster, options.drain, options);
+    if (options.backlog) await measureBacklog(run, cluster, options.backlog, options);
+    await cluster.kill();
+  }
+}
+
+async function measureDrain(run: Run, cluster: Cluster, messages: number, options: BacklogOptions) {
+  const rows: Row[] = [];
+  for (const connections of options.consumers) {
+    run.progress(`${connections} consumers`);
+    const bulk = { ...options, topic: `drain-${connections}`, messages };
+    await cluster.createTopics([bulk.topic]);
+    const published = await fillTopic(cluster, bulk);
+    const drained = await measureHere(cluster, () => drainTopic(cluster, { ...bulk, connections }));
+    rows.push({
+      consumers: connections,
+      'received and acked/s': rateOf(drained),
+      'published/s before': perSecond(published),
+      'not received': messages - drained.load.requests,
+      ...costCells([drained]),
+    });
+  }
+  run.table(rows);
+}
+
+async function measureBacklog(run: Run, cluster: Cluster, size: number, options: BacklogOptions) {
+  const part = { ...options, topic: 'backlog', messages: Math.ceil(size / PARTS) };
+  const few = { ...options, topic: 'few', messages: Math.min(CONSUMED_MAX, part.messages) };
+  const footprint = watchFootprint(run, cluster);
+  const rows: Row[] = [];
+  const note = (step: string, load?: LoadResult, base?: LoadResult) => {
+    const ratio = load && base && perSecond(load) / perSecond(base);
+    rows.push({ step, 'messages/s': load && perSecond(load), ratio, ...footprint() });
+  };
+  await delay(SETTLE_MS);
+  note('idle');
+
+  const consumeFew = () => fillTopic(cluster, few).then(() => drainTopic(cluster, few));
+  await consumeFew(); // A cold first run would flatter the backlog.
+  const fromFew = await consumeFew();
+  note('consumed from a small topic', fromFew);
+
+  const parts = [await fillTopic(cluster, part)];
+  note('first tenth published', parts[0]);
+  while (parts.length < PARTS) {
+    run.progress(`published ${parts.length * part.messages} messages`);
+    parts.push(await fillTopic(cluster, part));
+  }
+  await delay(SETTLE_MS);
+  note('last tenth published', parts.at(-1), parts[0]);
+  const bytesEach = footprint()['store MiB'].map((mib) => (mib * MIB) / size);
+  const consumed = await drainTopic(cluster, { ...few, topic: part.topic });
+  note('consumed from the backlog', consumed, fromFew);
+
+  const counts = [(await readStats(cluster, part.topic)).ready];
+  for (const signal of ['SIGTERM', 'SIGKILL']) {
+    await (signal === 'SIGTERM' ? cluster.stop() : cluster.kill());
+    const elapsedMs = stopwatch();
+    await cluster.start();
+    counts.push((await readStats(cluster, part.topic)).ready);
+    rows.push({ step: `restarted after ${signal}`, 'restart ms': elapsedMs(), ...footprint() });
+  }
+  const retries = sum([...parts, consumed].map(({ errors }) => errors));
+  run.table(rows);
+  run.table([{ backlog: size, 'store bytes/message': bytesEach, retries }]);
+  // A request that was sent again may have had its effect twice.
+  const expected = retries === 0 ? PARTS * part.messages - consumed.requests : counts[0];
+  if (counts.some((count) => count < (expected ?? 0) || (retries === 0 && count !== expected))) {
+    run.fail(`${expected} messages should be left, but there were ${counts.join(', then ')}`);
+  }
+}
+
+/** Samples the nodes' memory for its peak; the function tells what each node takes of memory and disk. */
+function watchFootprint(run: Run, cluster: Cluster) {
+  let peaks: number[] = [];
+  const sample = () => {
+    const own = cluster.nodes.map((node) => (node.isRunning ? ownMib(readUsage(node.pid)) : NaN));
+    peaks = own.map((mib, node) => percentile([mib, peaks[node] ?? NaN], 100));
+    return own;
+  };
+  const timer = setInterval(sample, SAMPLE_MS);
+  run.defer(() => clearInterval(timer));
+  return () => {
+    const data = cluster.nodes.map((node) => measureData(cluster.dataDirectory(node)));
+    return {
+      'own MiB': sample(),
+      'peak so far': peaks,
+      'store MiB': data.map(({ storeAllocatedBytes }) => storeAllocatedBytes / MIB),
+      'log MiB': data.map(({ logBytes }) => logBytes / MIB),
+    };
+  };
+}

@@ -1,0 +1,148 @@
+import { spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { setTimeout as delay } from 'node:timers/promises';
+import { connect } from '@rrmq/client';
+import { Cluster } from './cluster/cluster.ts';
+import type { ServerProcess } from './cluster/server-process.ts';
+import { median, MIB, type Row, Samples, sum, times } from './figures.ts';
+import { flag, NODES_FLAG, NODES_MAX, type OptionsOf } from './flags.ts';
+import { fillTopic, onConnections, topicRequest } from './load/leader-connection.ts';
+import { listFiles } from './machine/disk.ts';
+import { readUsage, watchUsage } from './machine/usage.ts';
+import type { Run } from './run.ts';
+import { stopwatch, WAIT_MS_MAX } from './waiting.ts';
+
+export const IDLE_FLAGS = {
+  seconds: flag.duration('how long to watch', 3600).or(30),
+  settleSeconds: flag.duration('how long to wait first: code gets cheaper', 3600).or(5),
+  nodes: NODES_FLAG,
+  waiting: flag.count('receives that wait all the time', 10_000).or(0),
+  delayed: flag.count('messages that are due in an hour', 10_000_000).or(0),
+  start: flag.counts('instead: how soon clusters of these sizes have a leader', NODES_MAX),
+  runs: flag.count('with --start: further starts of --nodes nodes', 1000).or(10),
+};
+type IdleOptions = OptionsOf<typeof IDLE_FLAGS>;
+
+/** So that an idle cluster is not an empty one. */
+const MESSAGES = 200;
+
+/** Receives wait here: also for the messages that are not due. */
+const WAITED_TOPIC = 'waited-for';
+
+const WAIT_MS = [20_000, 55_000] as const;
+const HOUR_MS = 3_600_000;
+
+/** Fails when the log got an entry, or a receive did not wait as it should. */
+export async function runIdle(run: Run, options: IdleOptions): Promise<void> {
+  if (options.start) return runStarts(run, options.start, options);
+  const { seconds, waiting, delayed } = options;
+  const cluster = await Cluster.start(run, options, ['idle', WAITED_TOPIC]);
+  run.progress('publishing some messages, then waiting until all is quiet');
+  const client = connect(cluster.urls, { ordered: false, timeoutMs: WAIT_MS_MAX });
+  await Promise.all(times(MESSAGES, (index) => client.topic('idle').publish(`message ${index}`)));
+  await client.close();
+  const later = { topic: WAITED_TOPIC, messages: delayed, delayMs: HOUR_MS };
+  await fillTopic(cluster, { ...later, messageBytes: 16, connections: 1 });
+
+  const noWaits = { 'ended empty': 0, 'with messages': 0, failed: 0 };
+  let waits = { ...noWaits };
+  void onConnections(cluster, waiting, async (leader) => {
+    while (!run.isOver) {
+      const body = { max: 10, waitMs: randomInt(...WAIT_MS) };
+      const request = topicRequest('POST', `${WAITED_TOPIC}/receive`, body);
+      const answer = await leader.attempt<{ messages: unknown[] }>(request);
+      if (answer === undefined) waits.failed++;
+      else waits[answer.messages.length === 0 ? 'ended empty' : 'with messages']++;
+    }
+  });
+  await cluster.untilStored();
+  await delay(options.settleSeconds * 1000);
+
+  run.progress(`idle for ${seconds} s`);
+  waits = { ...noWaits };
+  const rows = await watchNodes(cluster, seconds);
+  run.table([{ 'idle seconds': seconds, delayed, 'waiting receives': waiting, ...waits }]);
+  run.table(rows);
+  if (rows.some(({ entries }) => entries !== 0)) run.fail('an idle cluster wrote to its log');
+  if (waits.failed + waits['with messages'] > 0) run.fail('a receive did not wait as it should');
+}
+
+async function watchNodes(cluster: Cluster, seconds: number) {
+  const leader = await cluster.leader();
+  const filesOf = (node: ServerProcess) => listFiles(cluster.dataDirectory(node));
+  const bytesOf = (node: ServerProcess) => sum(filesOf(node).map(({ stats }) => stats.size));
+  const [sinceMs, bytesBefore] = [Date.now(), cluster.nodes.map(bytesOf)];
+  const before = await cluster.logIndexes();
+  const read = watchUsage(cluster.pids());
+  await delay(seconds * 1000);
+  const { processes } = read();
+  const after = await cluster.logIndexes();
+  return cluster.nodes.map((node, index) => ({
+    node: `${index} ${node === leader ? 'leader' : 'follower'}`,
+    entries: (after[index]?.last ?? NaN) - (before[index]?.last ?? NaN),
+    'CPU %': processes[index]?.cpuPercent,
+    'resident MiB': (processes[index]?.residentBytes ?? NaN) / MIB,
+    'bytes written': processes[index]?.diskWriteBytes,
+    'data files changed': filesOf(node).filter(({ stats }) => stats.mtimeMs >= sinceMs).length,
+    'bytes grown': bytesOf(node) - (bytesBefore[index] ?? NaN),
+  }));
+}
+
+/** `idle --start`: fails when a cluster's first leader did not stay. */
+async function runStarts(run: Run, sizes: readonly number[], { runs, nodes }: IdleOptions) {
+  const bySize: Row[] = [];
+  for (const size of sizes) bySize.push({ nodes: size, ...(await measureStart(run, size)) });
+  run.table(bySize);
+
+  const samples = new Samples();
+  for (let done = 0; done < runs; done++) {
+    const emptyMs = await measureEmptyProgram();
+    const figures = await measureStart(run, nodes);
+    for (const [name, ms] of Object.entries(figures)) samples.add(name, ms);
+    samples.add('CPU ms of an empty Node.js program', emptyMs);
+  }
+  run.table(samples.rows(`starts of ${nodes} nodes`));
+}
+
+/** Longer than an election timeout: a disturbed leader would be gone. */
+const WATCH_MS = 1000;
+
+async function measureStart(run: Run, nodes: number): Promise<Record<string, number>> {
+  run.progress(`starting ${nodes} nodes`);
+  const cluster = await Cluster.prepare(run, { nodes });
+  const start = async (node: ServerProcess) => {
+    const nodeMs = stopwatch();
+    // Many nodes are looked at more rarely: looking takes the processor time that they need.
+    await node.start(Math.max(2, nodes));
+    return { tookMs: nodeMs(), cpuMs: readUsage(node.pid).cpuMs };
+  };
+  const elapsedMs = stopwatch();
+  const starts = await Promise.all(cluster.nodes.map(start));
+  const listeningMs = elapsedMs();
+  const leader = await cluster.leader();
+  const leaderMs = elapsedMs();
+  await delay(WATCH_MS);
+  if ((await cluster.agreedLeader()) !== leader) run.fail(`the leader of ${nodes} did not stay`);
+  await cluster.kill();
+  return {
+    'listening ms': median(starts.map(({ tookMs }) => tookMs)),
+    'CPU ms': median(starts.map(({ cpuMs }) => cpuMs)),
+    'last one ms': Math.max(...starts.map(({ tookMs }) => tookMs)),
+    'last → leader ms': leaderMs - listeningMs,
+    'start → leader ms': leaderMs,
+  };
+}
+
+/** Processor time of a Node.js program that does nothing, in ms: the part of a start that is not the node's own. */
+async function measureEmptyProgram(): Promise<number> {
+  const child = spawn(process.execPath, [
+    '--eval',
+    "process.stdout.write('up'); process.stdin.resume()",
+  ]);
+  await once(child.stdout, 'data');
+  const { cpuMs } = readUsage(child.pid ?? 0);
+  child.kill('SIGKILL');
+  await once(child, 'exit');
+  return cpuMs;
+}

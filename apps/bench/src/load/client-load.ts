@@ -1,0 +1,64 @@
+import { times } from '../figures.ts';
+import { closedLoop, type LoadResult, Tally } from './load-loop.ts';
+import { messagesOf } from './messages.ts';
+import { type ClientTarget, openRrmq, type QueueClient } from './queue-client.ts';
+
+/** The libraries of other systems are loaded only by the processes that use them. */
+const CLIENTS = {
+  rrmq: async () => openRrmq,
+  nats: async () => (await import('../compare/nats.ts')).openNats,
+  rabbitmq: async () => (await import('../compare/rabbitmq.ts')).openRabbitmq,
+  redis: async () => (await import('../compare/redis.ts')).openRedis,
+};
+export type ClientName = keyof typeof CLIENTS;
+
+/** One stretch of work for a system's own client library. */
+export interface ClientJob extends ClientTarget {
+  readonly client: ClientName;
+  /**
+   * `put`: one message under way on each of `connections` clients. `bulk`: a client's fastest way to publish. `singles`:
+   * thousands of single publishes under way. `consume`: receive and ack.
+   */
+  readonly work: 'put' | 'bulk' | 'singles' | 'consume';
+  readonly connections?: number;
+  readonly seconds: number;
+  /** Ends the work early. */
+  readonly messagesMax: number;
+}
+
+/** Calls of `publish` under way. */
+const SINGLES = 20_000;
+
+/** Does a job; calls `begun` when its clients are connected. */
+export async function loadByClient(job: ClientJob, begun: () => void): Promise<LoadResult> {
+  const open = await CLIENTS[job.client]();
+  const others = times((job.connections ?? 1) - 1, () => open(job));
+  const clients = await Promise.all([open(job), ...others]);
+  const [client] = clients;
+  const { bulk, publish } = client;
+  const callers = {
+    put: clients.map((each) => each.publish),
+    bulk: times(bulk.calls, () => bulk.send),
+    singles: times(messagesOf(job.messages).fit(SINGLES), () => publish),
+  };
+  const limits = { ...job, messagesPerCall: job.work === 'bulk' ? bulk.messages : 1 };
+  begun();
+  const result = await (job.work === 'consume'
+    ? consume(client, job)
+    : closedLoop(callers[job.work], limits));
+  await Promise.all(clients.map((each) => each.close()));
+  return result;
+}
+
+async function consume(client: QueueClient, job: ClientJob): Promise<LoadResult> {
+  const tally = new Tally();
+  const over = new AbortController();
+  const timer = setTimeout(() => over.abort(), job.seconds * 1000);
+  const handled = (count: number) => {
+    tally.requests += count;
+    if (tally.requests >= job.messagesMax) over.abort();
+  };
+  if (job.messagesMax > 0) await client.consume(handled, over.signal);
+  clearTimeout(timer);
+  return tally.result();
+}

@@ -1,0 +1,113 @@
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import type { Members } from '../cluster/server-process.ts';
+import type { WriteMeter } from '../machine/disk.ts';
+import { type Reading, watchUsage } from '../machine/usage.ts';
+import type { Run } from '../run.ts';
+import type { ClientJob } from './client-load.ts';
+import type { HttpLoad } from './http-load.ts';
+import type { Jobs, WorkerMessage } from './jobs.ts';
+import type { Measurement } from './measurement.ts';
+import { messagesOf } from './messages.ts';
+
+type Input<Name extends keyof Jobs> = Parameters<Jobs[Name]>[0];
+type Output<Name extends keyof Jobs> = Awaited<ReturnType<Jobs[Name]>>;
+
+/** A child process that does one job at a time, so that its work is measured apart from the servers'. It ends with the run. */
+export class Worker {
+  readonly pid: number;
+  readonly #child: ChildProcess;
+  readonly #exited: Promise<unknown>;
+
+  constructor(run: Run, program = process.argv[1] ?? '') {
+    // JSON would turn `NaN` and `Infinity` into `null`.
+    this.#child = fork(program, ['worker'], { execArgv: [], serialization: 'advanced' });
+    this.pid = this.#child.pid ?? 0;
+    this.#exited = once(this.#child, 'exit');
+    run.defer(() => this.#child.kill('SIGKILL') && this.#exited);
+  }
+
+  call<Name extends keyof Jobs>(
+    name: Name,
+    input: Input<Name>,
+    begun?: () => void,
+  ): Promise<Output<Name>> {
+    return new Promise((resolve, reject) => {
+      const receive = (message: WorkerMessage) => {
+        if (message.kind === 'begun') return begun?.();
+        this.#child.off('message', receive);
+        resolve(message.result as Output<Name>);
+      };
+      this.#exited.then(() => reject(new Error(`the worker ended during ${name}`)), reject);
+      this.#child.on('message', receive).send([name, input]);
+    });
+  }
+
+  /** Does a job, and watches what the servers use once it has begun. */
+  async measure<Name extends keyof Jobs>(
+    servers: readonly { readonly pid: number }[],
+    name: Name,
+    input: Input<Name>,
+  ): Promise<Reading & { readonly load: Output<Name> }> {
+    const pids = servers.map(({ pid }) => pid);
+    let read = watchUsage(pids, this.pid);
+    const load = await this.call(name, input, () => (read = watchUsage(pids, this.pid)));
+    return { load, ...read() };
+  }
+
+  /** Loads the leader over HTTP. */
+  measureHttp(members: Members, load: HttpLoad): Promise<Measurement> {
+    return this.measure(members, 'loadByHttp', { ...load, port: members[0].port });
+  }
+
+  /** Loads a system through its client library. */
+  measureClient(members: Members, job: Omit<ClientJob, 'ports'>): Promise<Measurement> {
+    const ports = members.map(({ port }) => port);
+    return this.measure(members, 'loadByClient', { ...job, ports });
+  }
+}
+
+export async function startEcho(
+  run: Run,
+  kind: Input<'serveEcho'> = 'node:http',
+): Promise<Members> {
+  const worker = new Worker(run);
+  return [{ pid: worker.pid, port: await worker.call('serveEcho', kind) }];
+}
+
+interface FlowSettings {
+  readonly worker: Worker;
+  readonly members: () => Promise<Members>;
+  readonly job: Omit<ClientJob, 'ports' | 'work' | 'seconds' | 'messagesMax'>;
+  readonly written: WriteMeter;
+  /** Published at most in one turn. */
+  readonly bytesMax: number;
+  /** Consuming ends when nothing is left, or after so many times the length of a turn. */
+  readonly consumingTimes: number;
+}
+
+/** Measures the works of one client on one topic, where `consume` takes what the others have published. */
+export function clientFlow({
+  worker,
+  members,
+  job,
+  written,
+  bytesMax,
+  consumingTimes,
+}: FlowSettings) {
+  const messages = messagesOf(job.messages);
+  let waiting = 0;
+  return (work: ClientJob['work']) => async (seconds: number) => {
+    const consumes = work === 'consume';
+    const limits = consumes
+      ? { seconds: consumingTimes * seconds, messagesMax: waiting }
+      : { seconds, messagesMax: messages.countOf(bytesMax) };
+    const servers = await members();
+    written.begin(consumes ? 'consuming' : 'publishing');
+    const measurement = await worker.measureClient(servers, { ...job, work, ...limits });
+    const { requests } = measurement.load;
+    waiting += consumes ? -requests : requests;
+    if (!consumes) written.published(requests * messages.meanBytes);
+    return measurement;
+  };
+}

@@ -1,0 +1,106 @@
+import { Command } from 'commander';
+import { COMPARE_FLAGS, runCompare } from './compare/compare.ts';
+import { addFlags, type Flags, type OptionsOf } from './flags.ts';
+import { GROWTH_FLAGS, runGrowth } from './growth/growth.ts';
+import { IDLE_FLAGS, runIdle } from './idle.ts';
+import { PUT_FLAGS, runPut } from './put/put.ts';
+import { QUEUE_FLAGS, runQueue } from './queue/queue.ts';
+import { type Run, RUN_FLAGS, runAndExit, type RunOptions } from './run.ts';
+import { runSdk, SDK_FLAGS } from './sdk/sdk.ts';
+import { runSmoke, SMOKE_FLAGS } from './smoke.ts';
+import { runTorture, TORTURE_FLAGS } from './torture/torture.ts';
+
+export function createProgram(): Command {
+  const program = new Command('bench').description(
+    'Benchmarks of RRMQ, on this machine and loopback',
+  );
+  const add = <F extends Flags>(
+    name: string,
+    help: string,
+    flags: F,
+    work: (run: Run, options: OptionsOf<F>) => Promise<void>,
+  ) => {
+    const command = program.command(name).description(help);
+    addFlags(command, { ...flags, ...RUN_FLAGS });
+    command.action((options: OptionsOf<F> & RunOptions) =>
+      runAndExit(name, options, (run) => work(run, options)),
+    );
+  };
+  add('put', 'PUT /message beside a bare node:http echo: rates and latencies', PUT_FLAGS, runPut);
+  add('sdk', 'messages per second through @rrmq/client', SDK_FLAGS, runSdk);
+  add('compare', 'RRMQ beside etcd, NATS, RabbitMQ and Redis', COMPARE_FLAGS, runCompare);
+  add('growth', 'throughput as backlog, messages and cluster grow', GROWTH_FLAGS, runGrowth);
+  add('idle', 'what a cluster without work costs, and how fast it starts', IDLE_FLAGS, runIdle);
+  add('queue', 'the state machine alone, on a real store', QUEUE_FLAGS, runQueue);
+  add('smoke', 'is anything less than half as fast as recorded?', SMOKE_FLAGS, runSmoke);
+  add('torture', 'inject faults under load, account for every message', TORTURE_FLAGS, runTorture);
+  return program;
+}
+
+/** A flag's name in the real command, or a function from its value to the arguments that replace it. */
+type Renamed = string | ((value: string) => string[]);
+
+/** Short names for command lines, with the flags that each calls by another name. `--help` does not list them. */
+const ALIASES: Record<string, [line: string, flags?: Record<string, Renamed>]> = {
+  latency: [
+    'put --rate 25%,50%,75% --warm-up-seconds 5',
+    { '--percents': (list) => ['--rate', list.replaceAll(/\d+/g, '$&%')] },
+  ],
+  disk: ['put --disk'],
+  raft: ['put --raft 256,1024 --seconds 10 --warm-up-seconds 5', { '--entry-bytes': '--raft' }],
+  pipeline: ['sdk --pipeline 1,100,10000 --seconds 5', { '--windows': '--pipeline' }],
+  delayed: ['sdk --delayed 100000 --seconds 20', { '--messages': '--delayed' }],
+  keys: [
+    'sdk --keys 0,1,100,10000 --rounds 1 --seconds 3 --message-bytes 100',
+    { '--keys': (list) => ['--keys', `0,${list}`] },
+  ],
+  backlog: ['growth --backlog 1000000', { '--messages': '--backlog' }],
+  drain: ['growth --drain 200000 --nodes 3', { '--messages': '--drain' }],
+  start: ['idle --start 1,3,5,7,19', { '--nodes': '--start' }],
+  failover: ['torture --fault kill --load ordered --rounds 20 --rate 800 --calm-seconds 5'],
+  rolling: ['torture --fault rolling --load popped --rounds 10 --calm-seconds 0.3'],
+  takeover: [
+    'torture --fault bounce --load consumers --seconds 120 --calm-seconds 5 --rate 1000',
+    { '--every-seconds': '--calm-seconds', '--patience-seconds': '--call-seconds' },
+  ],
+  storm: [
+    'torture --fault kill-any --load mixed --messages 1000000 --rounds 30 --consumers 6 --calm-seconds 0.25 --timeout-seconds 3600 --verify',
+    { '--kills': '--rounds', '--seconds': '--timeout-seconds' },
+  ],
+  members: [
+    'torture --fault members,snapshot --load ordered --backlog 50000',
+    { '--connections': (count) => ['--publishers', count, '--poppers', count] },
+  ],
+  backup: [
+    'torture --fault backup --load none --backlog 200000 --topics 16 --publishers 64 --steady-seconds 3',
+    {
+      '--messages': '--backlog',
+      '--connections': '--publishers',
+      '--load-seconds': '--steady-seconds',
+    },
+  ],
+  soak: ['torture --fault soak --load none'],
+  recovery: [
+    'torture --fault kill-all --load none --stored 1000,100000,1000000',
+    { '--messages': '--stored' },
+  ],
+};
+
+/** The command line that an alias stands for; any other is returned as it is. The user's flags win over the alias's. */
+export function expandAlias(args: readonly string[]): readonly string[] {
+  const [name = '', ...rest] = args;
+  if (!Object.hasOwn(ALIASES, name)) return args;
+  const [line = '', flags = {}] = ALIASES[name] ?? [];
+  const words = rest.flatMap((word) => /^(--[^=]+)=(.*)$/.exec(word)?.slice(1) ?? word);
+  const given: string[] = [];
+  for (let word = words.shift(); word !== undefined; word = words.shift()) {
+    const renamed = word.startsWith('--') ? (flags[word] ?? word) : word;
+    given.push(...(typeof renamed === 'string' ? [renamed] : renamed(words.shift() ?? '')));
+  }
+  const [command = [], ...presets] = line.split(/ (?=--)/).map((part) => part.split(' '));
+  return [
+    ...command,
+    ...presets.filter(([preset = '']) => !given.includes(preset)).flat(),
+    ...given,
+  ];
+}

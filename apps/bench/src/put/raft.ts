@@ -1,0 +1,67 @@
+import { findFreePorts, leaderFirst } from '../cluster/server-process.ts';
+import type { Row } from '../figures.ts';
+import {
+  checkRounds,
+  costCells,
+  latencyCells,
+  type Measurement,
+  medianOf,
+  rateOf,
+} from '../load/measurement.ts';
+import { Worker } from '../load/worker.ts';
+import type { Run } from '../run.ts';
+import { poll } from '../waiting.ts';
+import type { ProposalJob, ProposalResult } from './raft-node.ts';
+
+interface RaftOptions extends Omit<ProposalJob, 'entryBytes'> {
+  readonly nodes: number;
+  readonly rounds: number;
+}
+
+type RaftRound = Measurement & { readonly load: ProposalResult };
+
+/** Entries per second that the library should reach, by the bytes of an entry: three nodes on two cores. */
+const AIMS: Readonly<Record<number, number>> = { 256: 200_000, 1024: 120_000 };
+
+/** `put --raft`: processes with nothing but `@rrmq/raft` in them, on the real disk and network. */
+export async function runRaft(run: Run, sizes: readonly number[], options: RaftOptions) {
+  const rows: Row[] = [];
+  for (const entryBytes of sizes) {
+    const measurements: RaftRound[] = [];
+    for (let round = 1; round <= options.rounds; round++) {
+      run.progress(`entries of ${entryBytes} bytes: round ${round} of ${options.rounds}`);
+      measurements.push(await run.apart((part) => measureGroup(part, { ...options, entryBytes })));
+    }
+    checkRounds(run, [{ title: `${entryBytes} B`, measurements }]);
+    rows.push(raftRow(entryBytes, measurements));
+  }
+  run.table(rows);
+}
+
+async function measureGroup(run: Run, job: RaftOptions & ProposalJob): Promise<RaftRound> {
+  const ports = (await findFreePorts(job.nodes)).map(({ port }) => port);
+  const workers = ports.map(() => new Worker(run));
+  const open = (worker: Worker, index: number) =>
+    worker.call('openRaft', { id: index + 1, ports, directory: run.folder('node') });
+  await Promise.all(workers.map(open));
+  const leader = await poll('leader of the group', async () => {
+    const leads = await Promise.all(workers.map((worker) => worker.call('leadsRaft', undefined)));
+    return workers[leads.indexOf(true)];
+  });
+  return leader.measure(leaderFirst(workers, leader), 'propose', job);
+}
+
+export function raftRow(entryBytes: number, rounds: readonly RaftRound[]): Row {
+  const rate = medianOf(rounds, rateOf);
+  return {
+    entry: `${entryBytes} B`,
+    'entries/s': rate,
+    aim: AIMS[entryBytes] ?? NaN,
+    'MB/s': (rate * entryBytes) / 1e6,
+    ...latencyCells(rounds),
+    'entries/write': medianOf(rounds, ({ load }) => load.requests / load.writes),
+    'KiB/write': medianOf(rounds, ({ load }) => load.writtenBytes / 1024 / load.writes),
+    'ms/write': medianOf(rounds, ({ load }) => load.writingMs / load.writes),
+    ...costCells(rounds),
+  };
+}

@@ -1,0 +1,159 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { availableParallelism, cpus, loadavg, release, totalmem, type } from 'node:os';
+import { dirname, join } from 'node:path';
+import { formatCell, formatTable, MIB, type Row } from './figures.ts';
+import { flag, type OptionsOf } from './flags.ts';
+import { SYNC_MODE } from './machine/disk.ts';
+import { within } from './waiting.ts';
+
+export const RUN_FLAGS = {
+  json: flag.path('write the figures to this file'),
+  directory: flag.path('put the data of the run there, instead of apps/bench/rrmq-data'),
+};
+export type RunOptions = OptionsOf<typeof RUN_FLAGS>;
+
+export const PACKAGE_DIRECTORY = join(dirname(process.argv[1] ?? '.'), '..');
+
+/** A clean-up that hangs must not keep the others from running. */
+const CLEAN_UP_MS_MAX = 10_000;
+const SIGNAL_EXIT_CODES = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 };
+
+/** One run of a benchmark: its folder, what must be gone at its end, and its report. */
+export class Run {
+  readonly directory: string;
+  /** What `--json` writes beside the tables. */
+  readonly details: Record<string, unknown> = {};
+  readonly tables: (readonly Row[])[] = [];
+  /** The reasons for exit code 1. */
+  readonly failures: string[] = [];
+  readonly #cleanUps: (() => unknown)[] = [];
+  #cleaned: Promise<void> | undefined;
+
+  /** The default `parent` is on a real disk, which a temporary folder may not be. */
+  constructor(parent = join(PACKAGE_DIRECTORY, 'rrmq-data')) {
+    mkdirSync(parent, { recursive: true });
+    this.directory = mkdtempSync(join(parent, 'bench-'));
+    this.defer(() => rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 }));
+  }
+
+  get isOver(): boolean {
+    return this.#cleaned !== undefined;
+  }
+
+  /** Makes a fresh folder in the run's. */
+  folder(name: string): string {
+    return mkdtempSync(join(this.directory, `${name}-`));
+  }
+
+  /** Has `cleanUp` called at the end, however the run ends. The last one deferred goes first. */
+  defer(cleanUp: () => unknown): void {
+    this.#cleanUps.push(cleanUp);
+  }
+
+  /** Does `work` in a run of its own, whose processes and data are gone afterwards. */
+  async apart<Result>(work: (part: Run) => Promise<Result>): Promise<Result> {
+    const part = new Run(this.directory);
+    this.defer(() => part.cleanUp());
+    return work(part).finally(() => part.cleanUp());
+  }
+
+  cleanUp(): Promise<void> {
+    return (this.#cleaned ??= this.#cleanUpAll());
+  }
+
+  async #cleanUpAll(): Promise<void> {
+    for (let step = this.#cleanUps.pop(); step; step = this.#cleanUps.pop()) {
+      await within(CLEAN_UP_MS_MAX, 'clean-up', Promise.resolve().then(step)).catch(console.error);
+    }
+  }
+
+  /** Shows what is going on, in a line of the terminal that the next output replaces. */
+  progress(text: string): void {
+    const { stderr } = process;
+    if (stderr.isTTY) stderr.write(`\r\u001B[2K${text.slice(0, stderr.columns - 1)}`);
+  }
+
+  print(text: string): void {
+    this.progress('');
+    console.log(`${text}\n`);
+  }
+
+  table(rows: readonly Row[]): void {
+    if (rows.length === 0) return;
+    this.tables.push(rows);
+    this.print(formatTable(rows));
+  }
+
+  /** The run goes on, and ends with exit code 1. */
+  fail(reason: string): void {
+    this.failures.push(reason);
+    this.print(`! ${reason}`);
+  }
+}
+
+/** Runs a benchmark, cleans up, also after Ctrl-C or an error in the background, and ends the process. */
+export async function runAndExit(
+  bench: string,
+  options: RunOptions,
+  work: (run: Run) => Promise<void>,
+): Promise<void> {
+  const run = new Run(options.directory);
+  const exit = (code: number, why?: unknown) => {
+    // The clean-up kills processes, and the errors that this causes are no news.
+    if (run.isOver) return;
+    if (why !== undefined) console.error(why);
+    void run.cleanUp().then(() => process.exit(code));
+  };
+  for (const [signal, code] of Object.entries(SIGNAL_EXIT_CODES)) {
+    process.on(signal, () => exit(code, `\n${signal}: cleaning up`));
+  }
+  process.on('uncaughtException', (error) => exit(1, error));
+
+  const environment = readEnvironment();
+  run.print(formatEnvironment(environment));
+  try {
+    await work(run);
+    if (options.json !== undefined) {
+      const { tables, failures, details } = run;
+      writeJson(options.json, { bench, environment, options, tables, failures, ...details });
+      run.print(`figures written to ${options.json}`);
+    }
+    exit(run.failures.length === 0 ? 0 : 1);
+  } catch (error) {
+    exit(1, error);
+  }
+}
+
+export function writeJson(file: string, content: object): void {
+  writeFileSync(file, `${JSON.stringify(content, undefined, 2)}\n`);
+}
+
+/** The version of an installed package. */
+export function versionOf(name: string): string {
+  return (createRequire(import.meta.url)(`${name}/package.json`) as { version: string }).version;
+}
+
+/** What figures depend on beside the code. */
+export function readEnvironment() {
+  return {
+    rrmq: versionOf('rrmq-node'),
+    node: process.version,
+    v8: process.versions.v8,
+    system: `${type()} ${release()}`,
+    cores: availableParallelism(),
+    cpu: cpus()[0]?.model.trim() ?? 'unknown',
+    memoryBytes: totalmem(),
+    sync: SYNC_MODE,
+    load1m: loadavg()[0] ?? 0,
+    at: new Date().toISOString(),
+  };
+}
+
+function formatEnvironment(environment: ReturnType<typeof readEnvironment>): string {
+  const { rrmq, node, system, cores, cpu, memoryBytes, sync, load1m } = environment;
+  return [
+    `rrmq-node ${rrmq}, durable writes by ${sync}; Node.js ${node}, ${system}`,
+    `${cores} cores (${cpu}), ${formatCell(memoryBytes / MIB)} MiB; load before the run ${load1m.toFixed(2)}`,
+  ].join('\n');
+}

@@ -1,0 +1,104 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Cluster } from './cluster/cluster.ts';
+import { median, type Row } from './figures.ts';
+import { flag, namesOf, type OptionsOf } from './flags.ts';
+import type { ClientJob } from './load/client-load.ts';
+import { sizedPutCall } from './load/http-load.ts';
+import { assertNoErrors, contender, rateOf, type Rounds, takeTurns } from './load/measurement.ts';
+import { startEcho, Worker } from './load/worker.ts';
+import { PACKAGE_DIRECTORY, type Run, writeJson } from './run.ts';
+
+export const SMOKE_FLAGS = {
+  rounds: flag.count('rounds', 100).or(3),
+  seconds: flag.duration('length of each part of a round', 60).or(1),
+  record: flag.switch('keep the ratios as those to compare with'),
+};
+
+const TITLES = {
+  put: 'PUT /message, 64 connections',
+  publish: 'client: publishMany',
+  consume: 'client: consume and ack',
+};
+
+/** How many messages go through for each request that a bare `node:http` echo answers. */
+type Ratios = Record<keyof typeof TITLES, number>;
+
+const RECORD_FILE = join(PACKAGE_DIRECTORY, 'smoke-ratios.json');
+const TOPIC = 'bench';
+const MESSAGE_BYTES = 100;
+/** How long each part is warmed up: less leaves the nodes at a part of their speed. */
+const WARM_UP_SECONDS = 8;
+/** One bad measurement on a busy machine is no news, two in a row are. */
+const TRIES_MAX = 2;
+/** Consuming may take so many times as long as publishing: it ends when all is consumed, so that its end counts little. */
+const CONSUMING_TIMES = 3;
+
+/** Machines differ, and so do days; what a change breaks costs more than half. */
+const SHARE_MIN = 0.5;
+
+/** Fails when the same ratio is less than half of the recorded one twice in a row. */
+export async function runSmoke(run: Run, options: OptionsOf<typeof SMOKE_FLAGS>): Promise<void> {
+  const measure = await prepare(run);
+  await measure({ rounds: 1, seconds: WARM_UP_SECONDS });
+  const recorded = JSON.parse(readFileSync(RECORD_FILE, 'utf8')) as Ratios;
+  const tries: Ratios[] = [];
+  Object.assign(run.details, { recorded, tries });
+  let slow = namesOf(TITLES);
+  while (slow.length > 0 && tries.length < TRIES_MAX) {
+    const ratios = await measure(options);
+    tries.push(ratios);
+    run.table(ratioRows(ratios, recorded));
+    if (options.record) {
+      const rounded = namesOf(TITLES).map((name) => [name, Number(ratios[name].toPrecision(2))]);
+      return writeJson(RECORD_FILE, Object.fromEntries(rounded) as Ratios);
+    }
+    slow = slow.filter((name) => fallen(ratios, recorded).includes(name));
+  }
+  for (const name of slow) run.fail(`${TITLES[name]}: less than half as fast as recorded`);
+}
+
+/** Starts a cluster and an echo; the function measures them. */
+async function prepare(run: Run) {
+  const cluster = await Cluster.start(run, { nodes: 3 }, [TOPIC]);
+  const [server, loader, client] = [await startEcho(run), new Worker(run), new Worker(run)];
+  const load = { connections: 64, calls: [sizedPutCall(TOPIC, MESSAGE_BYTES)] };
+  const byClient = async (work: ClientJob['work'], seconds: number, messagesMax = Infinity) => {
+    const target = { client: 'rrmq', topic: TOPIC, messages: MESSAGE_BYTES } as const;
+    const job = { ...target, work, seconds, messagesMax };
+    return assertNoErrors(await client.measureClient(await cluster.members(), job));
+  };
+  const echo = contender('echo', (seconds) => loader.measureHttp(server, { ...load, seconds }));
+  const put = contender('put', async (seconds) =>
+    loader.measureHttp(await cluster.members(), { ...load, seconds }),
+  );
+  const publish = contender('publish', (seconds) => byClient('bulk', seconds));
+  const consume = contender('consume', (seconds) =>
+    byClient('consume', CONSUMING_TIMES * seconds, publish.measurements.at(-1)?.load.requests),
+  );
+  return async (schedule: { rounds: number; seconds: number }): Promise<Ratios> => {
+    await takeTurns(run, [[put, echo], [publish], [consume]], schedule);
+    const ratio = (rounds: Rounds) => medianRatio(rounds, echo);
+    return { put: ratio(put), publish: ratio(publish), consume: ratio(consume) };
+  };
+}
+
+/** Every round counts, unlike in `put`: one request that times out on a busy machine must not fail the tests. */
+export function medianRatio({ measurements }: Rounds, echo: Rounds): number {
+  const echoRates = echo.measurements.map(rateOf);
+  return median(measurements.map((each, round) => rateOf(each) / (echoRates[round] ?? NaN)));
+}
+
+/** The names of the ratios that are less than half of what was recorded, or no numbers. */
+export function fallen(ratios: Ratios, recorded: Ratios): (keyof Ratios)[] {
+  return namesOf(TITLES).filter((name) => !(ratios[name] >= SHARE_MIN * recorded[name]));
+}
+
+export function ratioRows(ratios: Ratios, recorded: Ratios): Row[] {
+  return namesOf(TITLES).map((name) => ({
+    'for each request of an echo': TITLES[name],
+    now: ratios[name],
+    recorded: recorded[name],
+    verdict: fallen(ratios, recorded).includes(name) ? 'less than half' : 'fine',
+  }));
+}

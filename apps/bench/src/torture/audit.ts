@@ -1,0 +1,72 @@
+import { connect } from '@rrmq/client';
+import { NODE_PROGRAM } from '../cluster/cluster.ts';
+import { outputOf, type ServerProcess } from '../cluster/server-process.ts';
+import { type Row, sum } from '../figures.ts';
+import { readStats, type TopicStats } from '../load/leader-connection.ts';
+import { poll } from '../waiting.ts';
+import type { Account, Ledger } from './ledger.ts';
+import { ADMIN, type Trial } from './trial.ts';
+
+/** Makes each node the leader in turn, so that it answers from its own state, and checks its counts of every topic. */
+export async function auditCounts({ run, cluster, ledger, count }: Trial): Promise<void> {
+  run.progress("reading each node's counts");
+  await using client = connect(cluster.urls, ADMIN);
+  const seen = new Map(ledger.accounts.map((account) => [account, new Array<TopicStats>()]));
+  for (const node of cluster.nodes) {
+    const to = await cluster.idOf(node);
+    await poll(`leadership of ${node.name}`, async () => {
+      if ((await cluster.leader()) === node) return true;
+      await client.cluster.transferLeadership({ to }).catch((error) => count(String(error)));
+      return false;
+    });
+    for (const [{ topic }, stats] of seen) stats.push(await readStats(cluster, topic));
+  }
+  for (const [account, stats] of seen) checkCounts(ledger, account, stats);
+}
+
+/** Every node must have the same counts of an emptied topic, and they must be those of its closed account. */
+export function checkCounts(ledger: Ledger, account: Account, byNode: readonly TopicStats[]): void {
+  const { topic, totals } = account;
+  const unseen = totals['unknown pops'];
+  const added = totals.confirmed + totals['of those there'];
+  // Rates are what a node has seen since its own start.
+  const texts = byNode.map((stats) => JSON.stringify({ ...stats, rates: undefined }));
+  if (new Set(texts).size > 1) ledger.note('wrong count', `${topic} differs: ${texts.join(' ')}`);
+
+  for (const [node, stats] of byNode.entries()) {
+    const expect = (what: string, counted: number, least: number, slack = 0) => {
+      if (counted >= least && counted <= least + slack) return;
+      ledger.note('wrong count', `${topic} on node ${node}: ${what} is ${counted}, not ${least}`);
+    };
+    expect('published', stats.published, added, Math.min(unseen, totals.unknown));
+    expect('acked', stats.acked, totals.consumed, unseen);
+    expect('dead', stats.dead, totals.dead);
+    expect('dead-lettered', stats.deadLettered, totals.dead);
+    expect('discarded', sum(Object.values(stats.discarded)), 0);
+    expect('redriven', stats.redriven, 0);
+    expect('left', stats.ready + stats.leased + stats.delayed, 0);
+    // The answers to some receives were lost.
+    expect('delivered', stats.delivered, totals.delivered, Infinity);
+  }
+}
+
+/** Waits until all nodes have stored the same entries, kills them, and has `rrmq-node verify` read their stores. */
+export async function auditStates({ run, cluster, ledger }: Trial): Promise<void> {
+  run.progress('waiting until all is stored, up to 6 minutes');
+  await cluster.untilStored();
+  await cluster.kill();
+  const verify = (node: ServerProcess) =>
+    outputOf(process.execPath, [NODE_PROGRAM, 'verify', cluster.dataDirectory(node)]);
+  run.table(checkStates(ledger, await Promise.all(cluster.nodes.map(verify))));
+}
+
+/** `verify` must have printed the same entry and hash for every node. Gives a row for each. */
+export function checkStates(ledger: Ledger, outputs: readonly string[]): Row[] {
+  const states = outputs.map((output) => {
+    const state = /^state +(at entry \d+: hash [0-9a-f]+),/m.exec(output)?.[1];
+    if (state === undefined) throw new Error(`no state in what verify printed:\n${output}`);
+    return state;
+  });
+  if (new Set(states).size > 1) ledger.note('other state', states.join('; '));
+  return states.map((state, node) => ({ node, 'stored state': state }));
+}

@@ -1,0 +1,137 @@
+import { createReadStream, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { connect, RrmqError } from '@rrmq/client';
+import { Cluster, parseEvents } from '../../cluster/cluster.ts';
+import { formatCell, MIB } from '../../figures.ts';
+import { Worker } from '../../load/worker.ts';
+import { measureData } from '../../machine/disk.ts';
+import { poll } from '../../waiting.ts';
+import type { Ledger } from '../ledger.ts';
+import { popAll, startFlood } from '../loads/flood.ts';
+import { ADMIN, LONG_WAIT, restart, terminate, type Trial } from '../trial.ts';
+
+// The two ways in which a cluster's state is copied while it is flooded: to a follower, and into a backup.
+
+/** While a follower catches up, the others may be slower by this part of their steady rate. */
+const RATE_LOSS_MAX = 0.3;
+
+const WARM_UP_MS = 3000;
+
+/** Stops a follower until the leader's log has dropped what it lacks, and starts it again. */
+export async function catchUpBySnapshot(trial: Trial): Promise<void> {
+  const { run, cluster, ledger, samples, options } = trial;
+  const flood = await startFlood(trial);
+  await delay(WARM_UP_MS);
+  const steady = await flood.rateDuring(delay(options.steadySeconds * 1000));
+  const [, follower] = await cluster.members();
+  if (follower === undefined) throw new Error('there is no follower to stop');
+
+  await terminate(ledger, follower);
+  const confirmedBefore = flood.total('confirmed');
+  const missed = () => flood.total('confirmed') - confirmedBefore;
+  const isLeftBehind = async () => {
+    run.progress(`without a follower: ${missed()} of ${options.missedMessages} messages`);
+    const { members, indexes } = await cluster.leaderView();
+    const held = members.find(({ url }) => url === follower.url)?.match ?? 0;
+    return missed() >= options.missedMessages && indexes.compacted > held;
+  };
+  const away = await flood.rateDuring(
+    poll('compaction', isLeftBehind, { ...LONG_WAIT, everyMs: 1000 }),
+  );
+  samples.add('snapshot: messages missed', missed());
+
+  const [sinceMs, rateSinceStart] = [Date.now(), flood.watchRate()];
+  const starting = await flood.rateDuring(restart(trial, follower));
+  const seconds = [starting];
+  let rateThisSecond = flood.watchRate();
+  const timer = setInterval(() => {
+    seconds.push(rateThisSecond());
+    rateThisSecond = flood.watchRate();
+  }, 1000);
+  await cluster.untilCaughtUp(100).finally(() => clearInterval(timer));
+  const catchingUp = rateSinceStart();
+  const installMs = snapshotMs(follower.readLog(), sinceMs);
+  const figures = {
+    'ms until caught up': Date.now() - sinceMs,
+    'ms from first chunk to installed': installMs,
+    'MiB of store': measureData(cluster.dataDirectory(follower)).storeAllocatedBytes / MIB,
+    'acks/s before': steady,
+    'acks/s without the follower': away,
+    'acks/s while it started': starting,
+    'acks/s until it had caught up': catchingUp,
+    'acks/s in the worst second': Math.min(catchingUp, ...seconds),
+  };
+  for (const [name, value] of Object.entries(figures)) samples.add(`snapshot: ${name}`, value);
+  checkCatchUp(ledger, installMs, catchingUp / steady);
+  await flood.finish();
+}
+
+/** How long a node took to receive and install its first snapshot since a time, by its log; `NaN` if none came. */
+export function snapshotMs(log: string, sinceMs: number): number {
+  const events = parseEvents(log, sinceMs);
+  const endMs = events.find(({ event }) => event === 'snapshot-installed')?.atMs ?? NaN;
+  const start = events.findLast(
+    ({ event, atMs }) => event === 'snapshot-receiving' && atMs <= endMs,
+  );
+  return endMs - (start?.atMs ?? sinceMs);
+}
+
+export function checkCatchUp(ledger: Ledger, installMs: number, shareOfSteady: number): void {
+  if (Number.isNaN(installMs)) ledger.note('no snapshot', 'the follower logged none');
+  if (shareOfSteady >= 1 - RATE_LOSS_MAX) return;
+  ledger.note('slow catch-up', `publishes fell to ${formatCell(100 * shareOfSteady)} % meanwhile`);
+}
+
+/** Saves a backup while topics grow, restores it into a fresh cluster, and pops these topics empty in both. */
+export async function backUpAndRestore(trial: Trial): Promise<void> {
+  const { run, cluster, ledger, samples, options } = trial;
+  await run.apart(async (part) => {
+    // A worker saves it, so that this process goes on publishing at full speed.
+    const worker = new Worker(part);
+    const file = join(part.directory, 'cluster.backup');
+    const flood = await startFlood(trial, { poppers: 0, limits: { min: 0, max: Infinity } });
+    samples.add(
+      'backup: acks/s before',
+      await flood.rateDuring(delay(options.steadySeconds * 1000)),
+    );
+    const promised = flood.accounts.map(({ topic, totals }) => ({
+      topic,
+      least: totals.confirmed,
+    }));
+    const save = () => worker.call('saveBackup', { urls: cluster.urls, file, ...ADMIN });
+    const rate = await flood.rateDuring(samples.time('backup: ms to save', save));
+    samples.add('backup: acks/s while saving', rate);
+    samples.add('backup: MiB', statSync(file).size / MIB);
+    const source = await flood.finish();
+
+    const target = await Cluster.start(part, { nodes: options.nodes, ...ADMIN });
+    const { messages } = await samples.time('backup: ms to restore', () => restore(target, file));
+    samples.add('backup: messages', messages);
+    const copies = await Promise.all(promised.map(({ topic }) => popAll(target, topic)));
+    promised.forEach((each, index) => checkCopy(ledger, each, source[index], copies[index]));
+  });
+}
+
+/** On a busy machine the leader may change meanwhile, and the cluster then asks for the backup again. */
+async function restore(cluster: Cluster, file: string) {
+  await using client = connect(cluster.urls, ADMIN);
+  const attempt = () =>
+    client.backup.restore(createReadStream(file)).catch((error: unknown) => {
+      if (error instanceof RrmqError && error.code === 'no-leader') return undefined;
+      throw error;
+    });
+  return await poll('restored backup', attempt);
+}
+
+/** The source only grew, so a true copy is its beginning, and has at `least` what was confirmed before it was asked for. */
+export function checkCopy(
+  ledger: Ledger,
+  { topic, least }: { topic: string; least: number },
+  source: readonly number[] = [],
+  copy: readonly number[] = [],
+): void {
+  const differs = copy.findIndex((number, index) => number !== source[index]);
+  if (differs >= 0) ledger.note('backup differs', `${topic} from position ${differs} on`);
+  if (copy.length < least) ledger.note('missing in backup', `${least - copy.length} of ${topic}`);
+}

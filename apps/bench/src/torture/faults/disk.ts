@@ -1,0 +1,68 @@
+import { statfsSync } from 'node:fs';
+import { connect } from '@rrmq/client';
+import { outputOf } from '../../cluster/server-process.ts';
+import { MIB } from '../../figures.ts';
+import type { Run } from '../../run.ts';
+import { poll } from '../../waiting.ts';
+import { isDiskFull, popNext, publishNext } from '../loads/sdk-clients.ts';
+import type { Trial } from '../trial.ts';
+
+/** The file system's usual size. It takes memory only for what is written. */
+const ROOMY = 'size=4g';
+/** Half of the free space below which a node refuses to grow. */
+const FREE_BYTES = 32 * MIB;
+const POPS_WHILE_FULL = 20;
+
+/**
+ * Mounts a file system in memory on a fresh folder of the run, for the nodes' data. No other disk is ever filled. Where
+ * mounting is not possible, it says so and gives `undefined`.
+ */
+export async function mountDisk(run: Run): Promise<string | undefined> {
+  const mountPoint = run.folder('disk');
+  try {
+    await outputOf('mount', ['-t', 'tmpfs', '-o', ROOMY, 'tmpfs', mountPoint]);
+  } catch (error) {
+    run.print(`skipped: the fault disk needs the right to mount a tmpfs (${String(error).trim()})`);
+    return undefined;
+  }
+  run.defer(() => outputOf('umount', [mountPoint]));
+  run.print(
+    'For the fault disk the data of this run lies in memory: times are not those of a disk.',
+  );
+  return mountPoint;
+}
+
+/** Shrinks the file system until publishes are refused. Pops must go on, and publishes must work again once there is room. */
+export async function fillDisk({ cluster, ledger, samples, mountPoint }: Trial): Promise<void> {
+  if (mountPoint === undefined) throw new Error('the run has mounted no file system');
+  const resize = (size: string) => outputOf('mount', ['-o', `remount,${size}`, mountPoint]);
+  const account = ledger.open('disk', { isOrdered: true });
+  await cluster.createTopics([account.topic]);
+  await using client = connect(cluster.urls);
+  for (let sent = 0; sent < POPS_WHILE_FULL; sent++) await publishNext(client, account);
+
+  const isAccepted = () =>
+    publishNext(client, account).then(
+      () => true,
+      (error: unknown) => {
+        if (!isDiskFull(error)) throw error;
+        return false;
+      },
+    );
+  // Shrunk again and again, since a node gives back its reserves when they do not fit.
+  const shrinkUntilRefused = async () => {
+    const { blocks, bfree, bsize } = statfsSync(mountPoint);
+    if (bfree * bsize > FREE_BYTES) {
+      // This fails if the nodes have taken more than is left meanwhile; the next try sees that.
+      await resize(`size=${(blocks - bfree) * bsize + FREE_BYTES}`).catch(() => undefined);
+    }
+    return !(await isAccepted());
+  };
+  await samples.time('disk: ms until a refusal', () => poll('refusal', shrinkUntilRefused));
+  for (let popped = 0; popped < POPS_WHILE_FULL; popped++) {
+    if (!(await popNext(client, account))) ledger.note('failed call', 'a pop from a full disk');
+  }
+  await resize(ROOMY);
+  await samples.time('disk: ms from room until an ack', () => poll('ack with room', isAccepted));
+  while (await popNext(client, account));
+}

@@ -1,0 +1,171 @@
+import { randomInt } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { connect, RrmqError } from '@rrmq/client';
+import { parseEvents } from '../../cluster/cluster.ts';
+import type { ServerProcess } from '../../cluster/server-process.ts';
+import { fillTopic, readStats } from '../../load/leader-connection.ts';
+import { poll, stopwatch } from '../../waiting.ts';
+import {
+  ADMIN,
+  msUntilAck,
+  probeMs,
+  RECOVERY_MS_MAX,
+  restart,
+  terminate,
+  type Trial,
+} from '../trial.ts';
+
+/** Does its harm to the leader before it returns; the function that it returns undoes it. */
+type Strike = (leader: ServerProcess) => () => unknown;
+
+/** Takes the leader away, waits until the others serve without it, and brings it back. */
+async function failOver(trial: Trial, name: string, strike: Strike): Promise<void> {
+  const [leader, ...others] = await trial.cluster.members();
+  const struckAtMs = Date.now();
+  const acked = msUntilAck(trial);
+  const mend = strike(leader);
+  trial.samples.add(`${name}: ms until an ack`, await acked);
+  const findElection = () =>
+    others
+      .flatMap((node) => parseEvents(node.readLog(), struckAtMs))
+      .find(({ event, role }) => event === 'role-changed' && role === 'leader');
+  const { atMs } = await poll('other leader', findElection, { timeoutMs: RECOVERY_MS_MAX });
+  trial.samples.add(`${name}: ms until another node led`, atMs - struckAtMs);
+  await mend();
+}
+
+export const killLeader = (trial: Trial) =>
+  failOver(trial, 'kill', (leader) => {
+    const ended = leader.kill();
+    return () => ended.then(() => restart(trial, leader));
+  });
+
+/** The leader stands still, and its connections stay open. */
+export const stopLeader = (trial: Trial) =>
+  failOver(trial, 'stop', (leader) => {
+    leader.signal('SIGSTOP');
+    return () => leader.signal('SIGCONT');
+  });
+
+export const terminateLeader = (trial: Trial) =>
+  failOver(trial, 'term', (leader) => {
+    const ended = terminate(trial.ledger, leader);
+    return () => ended.then(() => restart(trial, leader));
+  });
+
+/** Nothing passes between the leader and the other nodes, while clients reach them all. */
+export const isolateLeader = (trial: Trial) =>
+  failOver(trial, 'partition', (leader) => {
+    trial.links?.isolate(leader.name);
+    return () => trial.links?.heal();
+  });
+
+/** Kills the leader and starts it again at once, as a supervisor does. */
+export async function bounceLeader(trial: Trial): Promise<void> {
+  const leader = await trial.cluster.leader();
+  await leader.kill();
+  await restart(trial, leader);
+}
+
+const DOWN_MS = [200, 3000] as const;
+
+/** Kills the leader or, as often, a random node, and leaves it down for a random time. */
+export async function killAny(trial: Trial): Promise<void> {
+  const { nodes } = trial.cluster;
+  const { members } = await trial.cluster.leaderView();
+  const leader = nodes.find(({ url }) => members.some((each) => each.isLeader && each.url === url));
+  const victim = randomInt(2) === 0 ? leader : nodes[randomInt(nodes.length)];
+  if (victim === undefined) throw new Error('the leader is no member');
+  if (victim === leader) trial.count('fault kill-any hit the leader');
+  await victim.kill();
+  await delay(randomInt(...DOWN_MS));
+  await restart(trial, victim);
+}
+
+/** For each size of `--stored`: fills a topic up to it, kills all nodes at once and starts them again. */
+export async function killAll(trial: Trial): Promise<void> {
+  const { cluster, ledger, samples, options } = trial;
+  const topic = 'stored';
+  const countStored = async () => (await readStats(cluster, topic)).ready;
+  await cluster.createTopics([topic]);
+  for (const size of options.stored.toSorted((a, b) => a - b)) {
+    const messages = size - (await countStored());
+    await fillTopic(cluster, { ...options, topic, messages, connections: 4 });
+    const stored = Math.max(size, await countStored());
+
+    const elapsedMs = stopwatch();
+    const sample = (what: string) => samples.add(`kill-all, ${size} stored: ${what}`, elapsedMs());
+    await cluster.kill();
+    const starting = restart(trial, ...cluster.nodes);
+    await probeMs(cluster);
+    sample('ms until an ack');
+    await starting;
+    await cluster.untilCaughtUp();
+    sample('ms until caught up');
+    const found = await countStored();
+    const words = `${stored} messages were stored before all nodes were killed, and ${found} after`;
+    if (found !== stored) ledger.note(found < stored ? 'lost' : 'invented', words);
+  }
+}
+
+/** Between two restarts: calls that were held up by one end before the next. */
+const CALM_MS = 300;
+
+/** A rolling restart by SIGTERM: each node goes when the one before it has caught up. */
+export async function restartEach(trial: Trial): Promise<void> {
+  const { cluster, ledger, samples } = trial;
+  for (const node of cluster.nodes) {
+    if (node === (await cluster.leader())) trial.count('fault rolling hit the leader');
+    await samples.time('rolling: ms until a node left', () => terminate(ledger, node));
+    await samples.time('rolling: ms until it was back', () => bringBack(trial, node));
+    await delay(CALM_MS);
+  }
+}
+
+/** Two nodes join. The leader and one more are killed and come back. The leader and one more are removed. */
+export async function changeMembers(trial: Trial): Promise<void> {
+  const { cluster, ledger, samples } = trial;
+  for (let joined = 0; joined < 2; joined++) {
+    await samples.time('members: ms until a new node listened', () => cluster.join());
+    await samples.time('members: ms more until it voted', () => cluster.untilCaughtUp());
+  }
+
+  const [leader, ...followers] = await cluster.members();
+  const killed = [leader, ...followers.slice(-1)];
+  const [ackMs] = await Promise.all([msUntilAck(trial), ...killed.map((node) => node.kill())]);
+  samples.add('members: ms from two kills until an ack', ackMs);
+  await samples.time('members: ms until both were back', () => bringBack(trial, ...killed));
+
+  const members = await cluster.members();
+  const removed = members.slice(0, 2);
+  await samples.time('members: ms to remove two', () => remove(trial, removed));
+  await cluster.setMembers(members.slice(2));
+  await samples.time('members: ms more until a leader', () => cluster.leader());
+  await cluster.untilCaughtUp();
+  await Promise.all(removed.map((node) => terminate(ledger, node)));
+}
+
+async function bringBack(trial: Trial, ...nodes: ServerProcess[]): Promise<void> {
+  await restart(trial, ...nodes);
+  await trial.cluster.untilCaughtUp();
+}
+
+/** A change of the voters waits for those that join, and for a new leader. */
+const CHANGE_MS_MAX = 60_000;
+
+/** A removal of unknown outcome is asked for again, so often at most. */
+const UNKNOWN_MAX = 5;
+
+async function remove({ cluster, count }: Trial, nodes: readonly ServerProcess[]) {
+  const ids = await Promise.all(nodes.map((node) => cluster.idOf(node)));
+  await using client = connect(cluster.urls, ADMIN);
+  for (let unknown = 0; ; unknown++) {
+    try {
+      return await client.cluster.removeMembers(ids, { timeoutMs: CHANGE_MS_MAX });
+    } catch (error) {
+      const isUnknown = error instanceof RrmqError && error.outcome === 'unknown';
+      if (!isUnknown || unknown >= UNKNOWN_MAX) throw error;
+      count('members: removal of unknown outcome');
+    }
+  }
+}

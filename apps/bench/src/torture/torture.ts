@@ -1,0 +1,183 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { Cluster } from '../cluster/cluster.ts';
+import { Links } from '../cluster/links.ts';
+import { median, percentile, type Row, Samples } from '../figures.ts';
+import { flag, namesOf, type OptionsOf } from '../flags.ts';
+import { type Calls, CallWatch } from '../load/call-watch.ts';
+import type { Run } from '../run.ts';
+import { stopwatch, within } from '../waiting.ts';
+import { auditCounts, auditStates } from './audit.ts';
+import { backUpAndRestore, catchUpBySnapshot } from './faults/copies.ts';
+import { fillDisk, mountDisk } from './faults/disk.ts';
+import {
+  bounceLeader,
+  changeMembers,
+  isolateLeader,
+  killAll,
+  killAny,
+  killLeader,
+  restartEach,
+  stopLeader,
+  terminateLeader,
+} from './faults/nodes.ts';
+import { soak } from './faults/soak.ts';
+import { Ledger, VIOLATIONS } from './ledger.ts';
+import { startFlood } from './loads/flood.ts';
+import { startMixed } from './loads/mixed.ts';
+import { startConsumers, startOrdered } from './loads/sdk-clients.ts';
+import { ADMIN, type Load, PROBE_TOPIC, type Trial, TRIAL_FLAGS } from './trial.ts';
+
+const LOADS = {
+  ordered: (trial) => startOrdered(trial, { pops: false }),
+  popped: (trial) => startOrdered(trial, { pops: true }),
+  consumers: startConsumers,
+  mixed: startMixed,
+  flood: async (trial) => {
+    const flood = await startFlood(trial);
+    return { finish: () => flood.finish() };
+  },
+  none: async () => ({ finish: async () => undefined }),
+} satisfies Record<string, (trial: Trial) => Promise<Load>>;
+
+/** Each does its harm, repairs it, and resolves when all nodes run again. */
+const FAULTS = {
+  kill: killLeader,
+  stop: stopLeader,
+  term: terminateLeader,
+  partition: isolateLeader,
+  bounce: bounceLeader,
+  'kill-any': killAny,
+  'kill-all': killAll,
+  rolling: restartEach,
+  disk: fillDisk,
+  members: changeMembers,
+  snapshot: catchUpBySnapshot,
+  backup: backUpAndRestore,
+  soak,
+} satisfies Record<string, (trial: Trial) => Promise<void>>;
+type FaultName = keyof typeof FAULTS;
+
+/** Nodes hand over before they leave, so no call may fail. */
+const GRACEFUL: readonly FaultName[] = ['term', 'rolling'];
+/** These strike while the last victim may still be catching up. */
+const RESTLESS: readonly FaultName[] = ['bounce', 'kill-any'];
+const SDK_LOADS: readonly (keyof typeof LOADS)[] = ['ordered', 'popped', 'consumers'];
+
+/** What a percentile of a figure should not exceed. A missed aim is shown and fails nothing: it depends on the machine. */
+const AIMS = [
+  ['kill: ms until an ack', 50, 200],
+  ['kill: ms until an ack', 99, 1000],
+  ['stop: ms until an ack', 99, 1500],
+  ['partition: ms until an ack', 99, 1500],
+  ['term: longest publish, ms above the usual', 100, 100],
+] as const;
+
+export const TORTURE_FLAGS = {
+  fault: flag.names('in this order', namesOf(FAULTS)).or(['kill', 'stop', 'term', 'partition']),
+  load: flag.names('all at once', namesOf(LOADS)).or(['ordered', 'consumers']),
+  rounds: flag.count('how often each fault strikes', 1000).or(1),
+  seconds: flag.duration('add rounds until this time has passed', 86_400).or(0),
+  calmSeconds: flag.duration('mean time before each fault', 3600).or(2),
+  timeoutSeconds: flag.duration('give the run up after this time', 172_800).or(172_800),
+  from: flag.path('a built clone of another release: begin with it, and mix it with this one'),
+  verify: flag.switch("at the end, compare the nodes' stored states: up to 6 minutes more"),
+  ...TRIAL_FLAGS,
+};
+type TortureOptions = OptionsOf<typeof TORTURE_FLAGS>;
+
+/** Fails when any line of the ledger is not 0, or the cluster does not recover. */
+export async function runTorture(run: Run, options: TortureOptions): Promise<void> {
+  const mountPoint = options.fault.includes('disk') ? await mountDisk(run) : undefined;
+  const faults = options.fault.filter((name) => name !== 'disk' || mountPoint !== undefined);
+  if (faults.length === 0) return;
+  const links = faults.includes('partition') ? new Links(run) : undefined;
+  const settings = { ...options, ...ADMIN, links, dataParent: mountPoint };
+  const events = new Map<string, number>();
+  const trial: Trial = {
+    run,
+    options,
+    cluster: await Cluster.start(run, settings, [PROBE_TOPIC]),
+    ledger: new Ledger(),
+    calls: new CallWatch(),
+    hasCallers: options.load.some((name) => SDK_LOADS.includes(name)),
+    samples: new Samples(),
+    count: (event) => events.set(event, (events.get(event) ?? 0) + 1),
+    links,
+    mountPoint,
+  };
+  const { ledger, samples } = trial;
+  try {
+    await within(options.timeoutSeconds * 1000, 'end of the run', torture(trial, faults, options));
+  } finally {
+    // What was seen so far also helps to explain a run that broke off.
+    run.table(samples.rows('figure'));
+    run.table(aimRows(samples));
+    run.table([...events.keys()].toSorted().map((event) => ({ event, times: events.get(event) })));
+    run.table(ledger.accounts.map(({ topic, totals }) => ({ topic, ...totals })));
+    for (const example of ledger.examples) run.fail(example);
+  }
+  run.table(VIOLATIONS.map((kind) => ({ ledger: kind, times: ledger.violations.get(kind) ?? 0 })));
+  if (ledger.violations.size === 0) run.print('Everything adds up.');
+}
+
+async function torture(trial: Trial, faults: readonly FaultName[], options: TortureOptions) {
+  const { run, cluster, calls, ledger } = trial;
+  const loads: Load[] = [];
+  for (const name of options.load) loads.push(await LOADS[name](trial));
+
+  const elapsedMs = stopwatch();
+  let struck = 0;
+  for (let round = 1; round <= options.rounds || elapsedMs() < options.seconds * 1000; round++) {
+    for (const fault of faults) {
+      run.progress(`round ${round}: ${fault}`);
+      struck++;
+      for (const load of loads) await load.readyFor?.(struck, options.rounds * faults.length);
+      if (!RESTLESS.includes(fault)) await cluster.untilCaughtUp();
+      await delay(options.calmSeconds * 1000 * (0.5 + Math.random()));
+      cluster.pids(); // A node that ended by itself must not be restarted unnoticed.
+      const before = checkCalls(trial, calls.take(), faults);
+      await FAULTS[fault](trial);
+      sampleCalls(trial.samples, fault, before, checkCalls(trial, calls.take(), [fault]));
+      trial.count(`fault ${fault}`);
+    }
+  }
+
+  run.progress('emptying the topics');
+  await cluster.untilCaughtUp();
+  await Promise.all(loads.map((load) => load.finish()));
+  trial.samples.add('seconds under load', elapsedMs() / 1000);
+  checkCalls(trial, calls.take(), faults);
+  for (const account of ledger.accounts) account.close();
+  await auditCounts(trial);
+  if (options.verify) await auditStates(trial);
+}
+
+/** A failed call is a violation if all the faults that may have caused it are graceful. */
+export function checkCalls(
+  { ledger, count }: Pick<Trial, 'ledger' | 'count'>,
+  calls: Calls,
+  causes: readonly FaultName[],
+): Calls {
+  for (const failure of calls.failures) {
+    if (causes.every((fault) => GRACEFUL.includes(fault))) ledger.note('failed call', failure);
+    else count(`failed ${failure.slice(0, 100)}`);
+  }
+  return calls;
+}
+
+export function sampleCalls(samples: Samples, fault: FaultName, before: Calls, during: Calls) {
+  for (const kind of ['publish', 'pop'] as const) {
+    const usualMs = median(before.tookMs[kind]);
+    const longestMs = percentile(during.tookMs[kind], 100);
+    samples.add(`${fault}: longest ${kind}, ms above the usual`, Math.max(0, longestMs - usualMs));
+    samples.add(`usual ${kind}, ms`, usualMs);
+  }
+}
+
+export function aimRows(samples: Samples): Row[] {
+  return AIMS.flatMap(([name, percent, most]) => {
+    const is = percentile(samples.of(name), percent);
+    const verdict = is <= most ? 'reached' : 'missed';
+    return Number.isNaN(is) ? [] : [{ aim: `${name}, p${percent}`, is, 'at most': most, verdict }];
+  });
+}

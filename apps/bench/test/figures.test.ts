@@ -1,0 +1,226 @@
+import { describe, expect, it } from '@jest/globals';
+import { comparisonRows } from '../src/compare/compare.ts';
+import { failoverRows } from '../src/compare/failover.ts';
+import {
+  formatCell,
+  formatTable,
+  median,
+  MIB,
+  percentile,
+  spreadOf,
+  times,
+} from '../src/figures.ts';
+import { sizedPutCall } from '../src/load/http-load.ts';
+import { type LoadResult, Tally } from '../src/load/load-loop.ts';
+import { checkRounds, type Measurement, ratioOf } from '../src/load/measurement.ts';
+import { latencyRow, loopDelayMs, rateRow, warnOfIdleEcho } from '../src/put/put.ts';
+import { raftRow } from '../src/put/raft.ts';
+import type { Run } from '../src/run.ts';
+import { fallen, medianRatio, ratioRows } from '../src/smoke.ts';
+
+describe('statistics', () => {
+  it.each([
+    [[5], 5],
+    [[3, 1, 2], 2],
+    [[10, 1, 2, 3], 2.5],
+  ])('the median of %j is %d', (values, expected) => {
+    expect(median(values)).toBe(expected);
+  });
+
+  it.each([
+    [50, 50],
+    [99, 99],
+    [99.5, 100],
+    [100, 100],
+    [0.1, 1],
+  ])('of 1 to 100 the percentile %d is %d', (percent, expected) => {
+    const values = Array.from({ length: 100 }, (_, at) => 100 - at);
+    expect(percentile(values, percent)).toBe(expected);
+  });
+
+  it('figures are sorted as numbers, and the given ones stay as they are', () => {
+    const values = [9, 100, 10];
+    expect(spreadOf(values)).toEqual({ times: 3, min: 9, p50: 10, p90: 100, p99: 100, max: 100 });
+    expect(values).toEqual([9, 100, 10]);
+  });
+
+  it('there is no median and no percentile of nothing', () => {
+    expect(median([])).toBeNaN();
+    expect(percentile([], 50)).toBeNaN();
+  });
+});
+
+describe('a table', () => {
+  it('has its first column flush left and the others flush right, as wide as they must be', () => {
+    const rows = [
+      { what: 1, ratio: '0.7', x: 12_345 },
+      { what: 'a long name', ratio: 0.55, x: 9 },
+    ];
+    expect(formatTable(rows).split('\n')).toEqual([
+      'what         ratio       x',
+      '-----------  -----  ------',
+      '1              0.7  12,345',
+      'a long name   0.55       9',
+    ]);
+  });
+
+  it('takes rows with cells missing', () => {
+    expect(formatTable([{ a: 1 }, { b: 2 }])).toBe('a  b\n-  -\n1\n   2');
+  });
+
+  it.each([
+    [0, '0'],
+    [0.444, '0.44'],
+    [12.34, '12.3'],
+    [123.4, '123'],
+    [1_234_567.8, '1,234,568'],
+    [NaN, '–'],
+    [[90, NaN, 40], '90 – 40'],
+  ])('shows %p as %s', (value, text) => expect(formatCell(value)).toBe(text));
+});
+
+/** Two seconds of load on three processes. */
+function measured(requests: number, more: Partial<LoadResult> = {}): Measurement {
+  const memory = { residentBytes: 100 * MIB, anonymousBytes: 60 * MIB };
+  const processes = [1000, 400, 600].map((cpuMs) => ({
+    cpuMs,
+    cpuPercent: cpuMs / 20,
+    ...memory,
+    diskWriteBytes: 0,
+    writeCalls: 7500,
+  }));
+  const load = { ...new Tally().result(), requests, seconds: 2, p50Ms: 1, ...more };
+  return { load, processes, loaderCpuPercent: 50, othersCpuPercent: 10 };
+}
+
+const rounds = (title: string, ...measurements: Measurement[]) => ({ title, measurements });
+const rrmq = rounds('RRMQ', measured(5000), measured(9000, { non2xx: 1 }), measured(7000));
+const echo = rounds('echo', ...times(3, () => measured(10_000, { p50Ms: 0.5 })));
+
+function said(work: (run: Pick<Run, 'print' | 'fail'>) => void): string[] {
+  const lines: string[] = [];
+  work({ print: (text) => lines.push(text), fail: (text) => lines.push(`failed: ${text}`) });
+  return lines;
+}
+
+describe('rounds', () => {
+  it.each([{ non2xx: 1 }, { errors: 1 }, { requests: 0 }])('with %j do not count', (flaw) => {
+    const bad = rounds('bad', measured(1, flaw));
+    expect(ratioOf(bad, echo)).toBeNaN();
+    expect(ratioOf(echo, bad)).toBeNaN();
+    expect(said((run) => checkRounds(run, [bad]))).toContain('failed: bad: no valid round');
+  });
+
+  it('that do not count are named, and fail nothing while one does', () => {
+    expect(said((run) => checkRounds(run, [rrmq, echo]))).toEqual([
+      '! RRMQ: invalid round: 9000 answers, 1 not 2xx, 0 errors',
+    ]);
+  });
+
+  it('share processor time and system calls out over the requests', () => {
+    expect(rateRow(rounds('RRMQ', measured(5000)), echo)).toMatchObject({
+      'servers µs': 400,
+      'by node': [200, 80, 120],
+      'servers %': 100,
+      writes: 1.5,
+      'own MiB': [60, 60, 60],
+      mapped: 120,
+    });
+  });
+});
+
+describe('put', () => {
+  it('shows medians of the valid rounds, the ratio first', () => {
+    expect(formatTable([rateRow(rrmq, echo)])).toMatch(/^RRMQ +0\.60 +3,000 +1 .* 2\/3$/m);
+  });
+
+  it('says when the echo was not at its limit', () => {
+    expect(said((run) => warnOfIdleEcho(run, echo))[0]).toContain('echo used 50% of a core');
+  });
+
+  it('has bodies of exactly the wished size', () => {
+    const [, body = ''] = sizedPutCall('bench', 100);
+    expect(body).toHaveLength(100);
+    expect(JSON.parse(body)).toMatchObject({ topic: 'bench' });
+  });
+
+  it('shows latencies beside the echo, and a rate that was not kept', () => {
+    const paced = [{ p50Ms: 1 }, { p50Ms: 3 }, { p50Ms: 2, unsent: 40 }].map((each) =>
+      measured(3000, each),
+    );
+    expect(latencyRow(rounds('50%', ...paced), echo)).toMatchObject({
+      'p50 by echo': 4,
+      'p50 ms': 2,
+      'requests/s': 1500,
+      unsent: 40,
+    });
+  });
+
+  const bucket = (end: string, count: number) =>
+    `rrmq_event_loop_delay_seconds_bucket{le="${end}"} ${count}`;
+
+  const expose = (counts: readonly [number, number, number]) =>
+    [
+      '# TYPE rrmq_event_loop_delay_seconds histogram',
+      bucket('0.001', counts[0]),
+      bucket('0.01', counts[1]),
+      bucket('+Inf', counts[2]),
+      'rrmq_event_loop_delay_seconds_sum 1.5',
+    ].join('\n');
+
+  it('takes the delays of the event loop between two readings', () => {
+    const [before, after] = [expose([100, 100, 150]), expose([198, 200, 250])];
+    expect([98, 99, 100].map((percent) => loopDelayMs(before, after, percent))).toEqual([
+      1, 10, 10,
+    ]);
+    expect(loopDelayMs(after, after, 50)).toBeNaN();
+  });
+
+  it('shows the Raft library beside its aim, with the share of each durable write', () => {
+    const disk = { writes: 100, writtenBytes: 30_000_000, writingMs: 250 };
+    const all = [measured(200_000), measured(600_000, { errors: 1 })].map((each) => ({
+      ...each,
+      load: { ...each.load, ...disk },
+    }));
+    expect(raftRow(256, all)).toMatchObject({
+      'entries/s': 100_000,
+      aim: 200_000,
+      'MB/s': 25.6,
+      'entries/write': 2000,
+      'ms/write': 2.5,
+      valid: '1/2',
+    });
+    expect(formatTable([raftRow(7, [])])).toMatch(/^7 B +– +– +– /m);
+  });
+});
+
+describe('compare', () => {
+  it('has the ratio first and says how many rounds count', () => {
+    const table = formatTable(comparisonRows('put', [echo, rrmq], 100));
+    expect(table).toMatch(/^put +ratio +messages\/s/);
+    expect(table).toMatch(/^RRMQ +1\.71 +3,000 +0\.30 .* 2\/3$/m);
+  });
+
+  it('compares failovers by their medians', () => {
+    const table = formatTable(
+      failoverRows([
+        { title: 'RRMQ', failoversMs: [90, 100, 300] },
+        { title: 'slow', failoversMs: [4000] },
+      ]),
+    );
+    expect(table).toMatch(/^RRMQ +1 +100 +300 +300 +3$/m);
+    expect(table).toMatch(/^slow +40 +4,000 +4,000 +4,000 +1$/m);
+  });
+});
+
+describe('smoke', () => {
+  it('takes the median of all rounds', () => expect(medianRatio(rrmq, echo)).toBe(0.7));
+
+  it('finds ratios that are less than half of what was recorded, or no numbers', () => {
+    const recorded = { put: 0.5, publish: 8, consume: 4 };
+    expect(fallen({ put: 0.25, publish: 100, consume: 2 }, recorded)).toEqual([]);
+    const bad = { put: 0.24, publish: 4, consume: NaN };
+    expect(fallen(bad, recorded)).toEqual(['put', 'consume']);
+    expect(formatTable(ratioRows(bad, recorded))).toMatch(/^client: publishMany +4 +8 +fine$/m);
+  });
+});

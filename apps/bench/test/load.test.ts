@@ -1,0 +1,173 @@
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { CallWatch } from '../src/load/call-watch.ts';
+import { ReplyReader } from '../src/load/connection.ts';
+import { type HttpLoad, loadByHttp } from '../src/load/http-load.ts';
+import { closedLoop, gapsOf, type Pace, Tally } from '../src/load/load-loop.ts';
+import { Worker } from '../src/load/worker.ts';
+import { Run } from '../src/run.ts';
+
+const reply = (status: string, body: string) =>
+  Buffer.from(`HTTP/1.1 ${status}\r\nDate: x\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
+
+describe('the reply reader', () => {
+  it('gives the status of each whole reply', () => {
+    const reader = new ReplyReader();
+    expect(reader.take(reply('200 OK', '{"success":true}'))).toBe(200);
+    expect(reader.take(reply('404 Not Found', '{"success":false}'))).toBe(404);
+    expect(reader.take(reply('204 No Content', ''))).toBe(204);
+  });
+
+  it('keeps the last body, and the port of the leader if that is named', () => {
+    const reader = new ReplyReader();
+    reader.take(reply('200 OK', '{"success":true}'));
+    expect(reader.body).toBe('{"success":true}');
+    expect(reader.leaderPort).toBeUndefined();
+    const head = 'HTTP/1.1 400 Bad Request\r\nRRMQ-Leader: http://127.0.0.1:7002\r\n';
+    reader.take(Buffer.from(`${head}Content-Length: 2\r\n\r\n{}`));
+    expect(reader.body).toBe('{}');
+    expect(reader.leaderPort).toBe(7002);
+  });
+
+  it('waits for the rest of a reply, wherever it was cut', () => {
+    const whole = reply('400 Bad Request', '{"success":false}');
+    for (let cut = 1; cut < whole.length; cut++) {
+      const reader = new ReplyReader();
+      expect(reader.take(whole.subarray(0, cut))).toBeUndefined();
+      expect(reader.take(whole.subarray(cut))).toBe(400);
+    }
+  });
+
+  it.each([
+    ['two replies', Buffer.concat([reply('200 OK', 'a'), reply('200 OK', 'b')]), 'more than one'],
+    ['no length', Buffer.from('HTTP/1.1 200 OK\r\n\r\nbody'), 'Content-Length'],
+    ['no end of the head', Buffer.alloc(20_000, 'x'), 'no end'],
+  ])('refuses %s', (_what, bytes, message) => {
+    expect(() => new ReplyReader().take(bytes)).toThrow(message);
+  });
+});
+
+describe('the gaps between requests', () => {
+  it('are all the same when they are constant', () => {
+    const gap = gapsOf({ perSecond: 200, spacing: 'constant' }, Math.random);
+    expect([gap(), gap()]).toEqual([5, 5]);
+  });
+
+  it('follow an exponential distribution when they are those of a Poisson process', () => {
+    const chances = [0, 0.5, 0.999];
+    const gap = gapsOf({ perSecond: 1000, spacing: 'poisson' }, () => chances.shift() ?? 0);
+    expect(gap()).toBeCloseTo(0);
+    expect(gap()).toBeCloseTo(Math.LN2);
+    expect(gap()).toBeCloseTo(6.9, 1);
+  });
+});
+
+describe('the open loop', () => {
+  /** Answers nothing before the stall is over, and all from then on. */
+  const STALL_MS = 400;
+  let firstMs: number | undefined;
+  const server = createServer((request, response) => {
+    firstMs ??= performance.now();
+    const waitMs = Math.max(0, firstMs + STALL_MS - performance.now());
+    request.resume();
+    setTimeout(() => response.writeHead(200, { 'Content-Length': 2 }).end('ok'), waitMs);
+  });
+  const pace: Pace = { perSecond: 200, spacing: 'constant' };
+  const load: HttpLoad = { connections: 2, seconds: 1, calls: [['PUT /message', '{}']], pace };
+
+  beforeAll(async () => {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+  });
+  afterAll(() => {
+    server.close();
+  });
+
+  it('starts what its schedule asks for, and counts the waits of all that came during a stall', async () => {
+    firstMs = undefined;
+    const { port } = server.address() as AddressInfo;
+    const result = await loadByHttp({ ...load, port }, () => undefined);
+    expect(Math.abs(result.requests + result.unsent - 199.5)).toBe(0.5);
+    expect([result.non2xx, result.errors]).toEqual([0, 0]);
+    // Only two requests were at the server during the stall, but a third of all came then.
+    expect(result.p99Ms).toBeGreaterThan(STALL_MS / 2);
+  });
+
+  it('says how many requests never found a connection', async () => {
+    firstMs = performance.now() + 1000;
+    const { port } = server.address() as AddressInfo;
+    const result = await loadByHttp({ ...load, port }, () => undefined);
+    expect(Math.abs(result.unsent - 197.5)).toBe(0.5);
+    expect(result.maxMs).toBeGreaterThan(900);
+  });
+});
+
+describe('the closed loop', () => {
+  it('ends at its limit of messages, and goes on without a caller that failed', async () => {
+    const callers = [() => Promise.reject(new Error('gone')), () => Promise.resolve()];
+    const result = await closedLoop(callers, { seconds: 60, messagesMax: 50, messagesPerCall: 10 });
+    expect(result).toMatchObject({ requests: 40, errors: 1, firstError: 'Error: gone' });
+  });
+});
+
+describe('a tally', () => {
+  it('knows percentiles to a thousandth, and takes what is far too long', () => {
+    const tally = new Tally();
+    expect(tally.result().p50Ms).toBeNaN();
+    for (let ms = 1; ms <= 99; ms++) tally.answer(ms);
+    tally.answer(1e9);
+    expect(tally.result().p50Ms).toBeCloseTo(50, 1);
+    expect(tally.result().p99Ms).toBeCloseTo(99, 1);
+    expect(tally.result().maxMs).toBeGreaterThan(400_000);
+  });
+});
+
+describe('the watch over calls', () => {
+  it('tells times and failures stretch by stretch', async () => {
+    const calls = new CallWatch();
+    await calls.watch('publish', async () => 1);
+    await calls.watch('pop', () => Promise.reject(new Error('gone'))).catch(() => undefined);
+    const one = [expect.any(Number)];
+    expect(calls.take()).toEqual({
+      tookMs: { publish: one, pop: one },
+      failures: ['pop: Error: gone'],
+    });
+    expect(calls.take()).toEqual({ tookMs: { publish: [], pop: [] }, failures: [] });
+  });
+
+  it('takes no publish from before a fault for the first ack after it', async () => {
+    const calls = new CallWatch();
+    const earlier = calls.watch('publish', async () => 1);
+    const acked = calls.msUntilAck();
+    await earlier;
+    expect(await Promise.race([acked, Promise.resolve('not yet')])).toBe('not yet');
+    await calls.watch('publish', async () => 2);
+    expect(await acked).toBeGreaterThan(0);
+  });
+});
+
+it('a worker loses none of the messages that come at once, and fails a call when it ends', async () => {
+  const run = new Run(tmpdir());
+  const program = join(run.directory, 'worker.cjs');
+  writeFileSync(
+    program,
+    `process.once('message', () => {
+      process.channel.ref();
+      process.send({ kind: 'begun' });
+      process.send({ kind: 'done', result: true });
+      process.once('message', () => process.exit(1));
+    });`,
+  );
+  const worker = new Worker(run, program);
+  let begun = 0;
+  const calling = worker.call('leadsRaft', undefined, () => begun++);
+  // As a parent on a loaded machine: it has its turn when both are there.
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
+  expect([await calling, begun]).toEqual([true, 1]);
+  await expect(worker.call('leadsRaft', undefined)).rejects.toThrow('the worker ended');
+  await run.cleanUp();
+});
