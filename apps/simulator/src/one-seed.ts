@@ -21,8 +21,8 @@ export async function runOneSeed(seed: number, options: OneSeedOptions): Promise
     columns: process.stdout.isTTY ? process.stdout.columns : undefined,
   });
   try {
-    const log = verbose ? { log: timeline.add.bind(timeline) } : {};
-    const report = await runSeed(seed, { length, families, ...log });
+    const log = verbose ? timeline.add.bind(timeline) : undefined;
+    const report = await runSeed(seed, { length, families, log });
     timeline.end();
     print(report, options.output);
     if (!twice) return true;

@@ -63,7 +63,7 @@ const CONSUMERS = ['consumer-1', 'consumer-2', 'consumer-3'];
 const PADDING_BYTES = [0, 0, 500, 2_000] as const;
 
 export interface RunOptions {
-  readonly log?: Log;
+  readonly log?: Log | undefined;
   /** Numbers of faults that are left out; the others come as they would. */
   readonly without?: ReadonlySet<number>;
   /** Default: full. */

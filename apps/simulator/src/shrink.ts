@@ -1,8 +1,9 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Worker } from './campaign/worker.ts';
 import { SeedFailed } from './report.ts';
 import { type RunOptions, type SeedLength, runSeed } from './scenario.ts';
-import { type Moment, firstLine } from './timeline.ts';
+import { firstLine } from './timeline.ts';
 
 const RUNS_MAX = 200;
 
@@ -106,11 +107,6 @@ interface Regression {
   readonly found: string;
 }
 
-/** What became of a case. `stale`: what a seed means has changed since, so that it says nothing any more. */
-type Replay =
-  | { readonly kind: 'passed' | 'stale' }
-  | { readonly kind: 'failed'; readonly error: SeedFailed };
-
 export function readRegressions(folder: string): Regression[] {
   return readdirSync(folder)
     .filter((name) => name.endsWith('.json'))
@@ -118,15 +114,13 @@ export function readRegressions(folder: string): Regression[] {
     .map((name) => JSON.parse(readFileSync(join(folder, name), 'utf8')) as Regression);
 }
 
-export async function replay({ seed, length, keep }: Regression): Promise<Replay> {
+/** Runs a case again. `stale`: its seed draws other faults than it names, so it proves nothing. */
+export async function replay({ seed, length, keep }: Regression, worker: Worker) {
   const all = Array.from({ length: DRAWN_MAX }, (_, number) => number);
   const without = new Set(all.filter((number) => keep[number] === undefined));
-  const drawn: string[] = [];
-  const log = ({ who, what }: Moment): void => {
-    if (who.startsWith('fault ')) drawn.push(what.replace(' (left out)', ''));
-  };
-  const error = await failureOf(seed, { length, without, log });
-  if (error !== undefined) return { kind: 'failed', error };
+  const { ok, timeline } = await worker.run({ seed, length, without, withTimeline: true });
+  if (!ok) return 'failed';
+  const drawn = timeline.filter(({ who }) => who.startsWith('fault ')).map(({ what }) => what);
   const isSame = Object.entries(keep).every(([number, name]) => drawn[Number(number)] === name);
-  return { kind: isSame ? 'passed' : 'stale' };
+  return isSame ? 'passed' : 'stale';
 }

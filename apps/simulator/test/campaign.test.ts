@@ -1,9 +1,10 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
+import { Worker } from '../src/campaign/worker.ts';
 
 const program = join(import.meta.dirname, '../dist/main.js');
 
@@ -15,6 +16,19 @@ it('a seed means the same again', () => {
   const { stdout } = simulate('--short', '--seed', '7', '--twice');
   expect(stdout).toMatch(/trace [0-9a-f]{8}/);
   expect(stdout).toContain('a second run was the same');
+});
+
+it('a worker whose process dies fails that seed, and starts another for the next', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'rrmq-worker-'));
+  const dying = join(folder, 'dying.mjs');
+  writeFileSync(dying, "process.on('message', ({ seed }) => process.exit(seed));");
+  using worker = new Worker(dying);
+  const results = await Promise.all([worker.run({ seed: 3 }), worker.run({ seed: 4 })]);
+  rmSync(folder, { recursive: true });
+  expect(results).toMatchObject([
+    { ok: false, error: 'its process ended (exit code 3)' },
+    { ok: false, error: 'its process ended (exit code 4)' },
+  ]);
 });
 
 describe('a campaign', () => {

@@ -1,11 +1,19 @@
 import { join } from 'node:path';
-import { describe, expect, it } from '@jest/globals';
+import { afterAll, describe, expect, it } from '@jest/globals';
+import { type Job, Worker } from '../src/campaign/worker.ts';
 import type { Report } from '../src/report.ts';
-import { runSeed } from '../src/scenario.ts';
 import { readRegressions, replay } from '../src/shrink.ts';
-import type { Moment } from '../src/timeline.ts';
 
-// All that runs seeds stands in this file: the first ones of a process take several times as long as the others.
+// All seeds run in one process of the built simulator: Jest slows down every promise, and the first seeds of a process
+// take several times as long as the others.
+const worker = new Worker(join(import.meta.dirname, '../dist/main.js'));
+afterAll(() => worker[Symbol.dispose]());
+
+async function runShort(job: Job) {
+  const result = await worker.run({ ...job, length: 'short' });
+  if (!result.ok) throw new Error(result.error);
+  return result;
+}
 
 /** Seeds of each run of the test suite; `pnpm simulate --seeds 2000` runs more. */
 const SEEDS = 50;
@@ -16,7 +24,7 @@ describe('simulated clusters', () => {
     async () => {
       const failed: string[] = [];
       for (let seed = 1; seed <= SEEDS; seed += 1) {
-        await runSeed(seed, { length: 'short' }).catch((error: unknown) => {
+        await runShort({ seed }).catch((error: unknown) => {
           failed.push(`seed ${seed}: ${String(error)}`);
         });
       }
@@ -26,7 +34,7 @@ describe('simulated clusters', () => {
   );
 
   it('keep the leader that they elected first where there are no faults', async () => {
-    const report = await runSeed(1, { families: [], length: 'short' });
+    const { report } = await runShort({ seed: 1, families: [] });
     expect(report.faults).toEqual({});
     expect(report.injections).toBe(0);
   });
@@ -58,7 +66,7 @@ describe('families of faults', () => {
   it.each(MET)('%j bring about what they are there for', async (families, marks) => {
     const missing = new Set(marks);
     for (let seed = 1; seed <= SEEDS_MET && missing.size > 0; seed += 1) {
-      const { seen } = await runSeed(seed, { families, length: 'short' });
+      const { seen } = (await runShort({ seed, families })).report;
       for (const mark of marks) if ((seen[mark] ?? 0) > 0) missing.delete(mark);
     }
     expect([...missing]).toEqual([]);
@@ -69,11 +77,11 @@ describe('families of faults', () => {
 const MIXED = 11;
 
 async function faultsOf(without: ReadonlySet<number>): Promise<{ drawn: string[]; done: Report }> {
-  const drawn: string[] = [];
-  const log = ({ atMs, who, what }: Moment): void => {
-    if (who.startsWith('fault')) drawn.push(`${atMs} ${who} ${what.replace(' (left out)', '')}`);
-  };
-  return { done: await runSeed(MIXED, { log, without, length: 'short' }), drawn };
+  const { report, timeline } = await runShort({ seed: MIXED, without, withTimeline: true });
+  const drawn = timeline
+    .filter(({ who }) => who.startsWith('fault'))
+    .map(({ atMs, who, what }) => `${atMs} ${who} ${what.replace(' (left out)', '')}`);
+  return { done: report, drawn };
 }
 
 describe('a fault that is left out', () => {
@@ -99,11 +107,11 @@ const totalOf = (counts: Readonly<Record<string, number>>): number =>
 
 const cases = readRegressions(join(import.meta.dirname, '../regressions'));
 
-describe('what the simulator has found stays mended', () => {
+describe('what the simulator has found stays fixed', () => {
   it(`in each of ${cases.length} cases`, async () => {
     const failed: string[] = [];
     for (const { found, ...each } of cases) {
-      const { kind } = await replay({ found, ...each });
+      const kind = await replay({ found, ...each }, worker);
       if (kind === 'failed') failed.push(`seed ${each.seed}: ${found}`);
       if (kind === 'stale') {
         const text = `seed ${each.seed} means something else now; a script must take its place: ${found}`;
@@ -114,12 +122,7 @@ describe('what the simulator has found stays mended', () => {
   });
 
   it('a case whose faults are others by now says so', async () => {
-    const { kind } = await replay({
-      seed: 7,
-      length: 'short',
-      keep: { 0: 'no such fault' },
-      found: '',
-    });
-    expect(kind).toBe('stale');
+    const stale = { seed: 7, length: 'short', keep: { 0: 'no such fault' }, found: '' } as const;
+    expect(await replay(stale, worker)).toBe('stale');
   });
 });

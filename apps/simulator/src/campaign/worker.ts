@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { Report } from '../report.ts';
 import { type RunOptions, runSeed } from '../scenario.ts';
+import type { Moment } from '../timeline.ts';
 
 /** Most objects of a simulated event die young, so rare, large collections cost least. */
 const WORKER_FLAGS = [
@@ -13,25 +14,28 @@ const WORKER_FLAGS = [
 const SEED_MS_MAX = 180_000;
 
 /** A seed, and how to run it. */
-export interface Job extends Pick<RunOptions, 'length' | 'families'> {
+export interface Job extends Omit<RunOptions, 'log'> {
   readonly seed: number;
+  readonly withTimeline?: boolean;
 }
 
-/** How a seed ended, and the processor time that it took. */
-export type JobResult = { readonly cpuMs: number } & (
+/** How a seed ended, the processor time that it took, and its timeline if the job asked for it. */
+export type JobResult = { readonly cpuMs: number; readonly timeline: readonly Moment[] } & (
   | { readonly ok: true; readonly report: Report }
   | { readonly ok: false; readonly error: string }
 );
 
 /** Runs a job in this process. */
-export async function runJob({ seed, ...options }: Job): Promise<JobResult> {
+export async function runJob({ seed, withTimeline, ...options }: Job): Promise<JobResult> {
   const before = process.cpuUsage();
-  const outcome = await runSeed(seed, options).then(
+  const timeline: Moment[] = [];
+  const log = withTimeline ? (moment: Moment) => void timeline.push(moment) : undefined;
+  const outcome = await runSeed(seed, { ...options, log }).then(
     (report) => ({ ok: true, report }) as const,
     (error: Error) => ({ ok: false, error: error.message }) as const,
   );
   const { user, system } = process.cpuUsage(before);
-  return { ...outcome, cpuMs: (user + system) / 1_000 };
+  return { ...outcome, timeline, cpuMs: (user + system) / 1_000 };
 }
 
 /** The child's side of `Worker`: runs the jobs that its parent sends. */
@@ -65,7 +69,10 @@ export class Worker implements Disposable {
 
   #connect(): ChildProcess {
     if (this.#child !== undefined && children.has(this.#child)) return this.#child;
-    const child = fork(this.#program, ['worker'], { execArgv: WORKER_FLAGS });
+    const child = fork(this.#program, ['worker'], {
+      execArgv: WORKER_FLAGS,
+      serialization: 'advanced',
+    });
     children.add(child);
     child.once('exit', () => children.delete(child));
     this.#child = child;
@@ -89,7 +96,7 @@ function send(child: ChildProcess, job: Job): Promise<JobResult> {
       const error = child.killed
         ? `no end within ${SEED_MS_MAX / 1_000} s`
         : `its process ended (${signal ?? `exit code ${code}`})`;
-      finish({ ok: false, error, cpuMs: 0 });
+      finish({ ok: false, error, cpuMs: 0, timeline: [] });
     };
     child.on('message', finish).on('exit', exited).send(job);
   });
