@@ -87,7 +87,6 @@ class MutantCampaign implements Disposable {
   readonly #mutants: readonly Mutant[];
   readonly #builder: MutantBuilder;
   readonly #flags: MutantFlags;
-  readonly #knownSeeds = JSON.parse(readFileSync(KNOWN_SEEDS, 'utf8')) as Record<string, number>;
   /** Runs seeds without a mutant. Most mutants fail with the same few, so the results are kept. */
   readonly #control = new Worker();
   readonly #controlResults = new Map<number, Promise<JobResult>>();
@@ -138,7 +137,7 @@ class MutantCampaign implements Disposable {
       const control = this.#controlResults.get(seed) ?? this.#control.run({ seed, length });
       this.#controlResults.set(seed, control);
       if ((await control).ok) {
-        if (this.#flags.record) this.#record(mutant, seed);
+        if (this.#flags.record) recordSeed(mutant, seed);
         return { ...tried, kind: 'caught', text: error };
       }
       this.failingSeeds.add(seed);
@@ -148,17 +147,10 @@ class MutantCampaign implements Disposable {
 
   *#seedsFor({ name }: Mutant): Generator<number> {
     const { from, seeds, short } = this.#flags;
-    const known = from === undefined && !short ? this.#knownSeeds[name] : undefined;
+    const known = from === undefined && !short ? knownSeeds()[name] : undefined;
     if (known !== undefined) yield known;
     const first = from ?? 1;
     for (let seed = first; seed < first + seeds; seed += 1) if (seed !== known) yield seed;
-  }
-
-  /** Writes at once, so that an interrupted search is not lost, and leaves out names that no mutant has. */
-  #record(mutant: Mutant, seed: number): void {
-    this.#knownSeeds[mutant.name] = seed;
-    const names = MUTANTS.map(({ name }) => name);
-    writeFileSync(KNOWN_SEEDS, `${JSON.stringify(this.#knownSeeds, names, 2)}\n`);
   }
 
   #showProgress(mutant: Mutant, seed: number): void {
@@ -170,6 +162,15 @@ class MutantCampaign implements Disposable {
   [Symbol.dispose](): void {
     this.#control[Symbol.dispose]();
   }
+}
+
+const knownSeeds = () => JSON.parse(readFileSync(KNOWN_SEEDS, 'utf8')) as Record<string, number>;
+
+/** Writes at once, so that an interrupted search is not lost, and leaves out names that no mutant has. */
+function recordSeed(mutant: Mutant, seed: number): void {
+  const seeds = { ...knownSeeds(), [mutant.name]: seed };
+  const names = MUTANTS.map(({ name }) => name);
+  writeFileSync(KNOWN_SEEDS, `${JSON.stringify(seeds, names, 2)}\n`);
 }
 
 function markdownTable(verdicts: readonly Verdict[]): string {
