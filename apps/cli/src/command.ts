@@ -65,3 +65,11 @@ function withTopicName(command: Command, error: unknown): unknown {
   const what = `there is no topic ${name} [${error.code}]`;
   return new Failure(what, nextStepAfter(error), exitCodes.notFound);
 }
+
+type Defined<Fields> = { [Name in keyof Fields]?: Exclude<Fields[Name], undefined> };
+
+/** Leaves out the options that were not given. */
+export function defined<Fields extends object>(fields: Fields): Defined<Fields> {
+  const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(entries) as Defined<Fields>;
+}

@@ -2,13 +2,13 @@ import type { Readable, Writable } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import { types } from 'node:util';
 
-/** Everything the program has of its surroundings. Tests pass their own. */
+/** The program's streams, environment and signals. Tests pass their own. */
 export interface Io {
   readonly stdin: Readable;
   readonly stdout: Writable;
   readonly stderr: Writable;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Whether a person writes standard input, reads standard output, reads standard error. */
+  /** Which of the streams are terminals. */
   readonly isTerminal: {
     readonly stdin: boolean;
     readonly stdout: boolean;
@@ -24,7 +24,7 @@ export interface Io {
   readonly stop: AbortSignal;
   /** Aborted when it is asked again: the program ends right after its listeners, and what they have `endAfter` wait for. */
   readonly stopNow: AbortSignal;
-  /** The end waits for this, but not for long. */
+  /** Makes the exit after a second signal wait briefly for `work`. */
   readonly endAfter: (work: Promise<unknown>) => void;
 }
 
@@ -68,8 +68,8 @@ function isClosed(error: NodeJS.ErrnoException): boolean {
 }
 
 /**
- * Why something failed, for a person. Errors of the system are told without the call and the path that failed: whoever
- * reports them names what was asked for, not files of our own.
+ * Why something failed, for a person. System errors lose their call and path: the caller names the file
+ * that the user asked for, not a temporary one.
  */
 export function reasonOf(error: unknown): string {
   if (!types.isNativeError(error)) return String(error);

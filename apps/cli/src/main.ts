@@ -8,7 +8,7 @@ import { endWith, endsOnHangUp, openOutput } from './standard-streams.ts';
 const stop = new AbortController();
 const stopNow = new AbortController();
 setMaxListeners(0, stop.signal); // as many as there are calls under way
-/** How long the end waits for what must not be left undone when the program is asked twice, in ms. */
+/** How long the exit after a second signal waits for `endAfter`. */
 const LAST_MS = 1000;
 const lastWork: Promise<unknown>[] = [];
 const exit = (): never => process.exit(exitCodes.interrupted);
@@ -21,7 +21,7 @@ const onSignal = (): void => {
     return void Promise.allSettled(lastWork).then(exit);
   }
   stop.abort();
-  process.stdin.destroy(); // whoever waits for input is woken
+  process.stdin.destroy(); // wakes a pending read
 };
 process.on('SIGINT', onSignal).on('SIGTERM', onSignal);
 process.on('SIGHUP', () => {
@@ -61,7 +61,7 @@ process.exitCode = await run(
   },
   version,
 );
-process.stdin.destroy(); // an unread pipe on standard input keeps nobody waiting
+process.stdin.destroy(); // an unread pipe on standard input must not keep the process alive
 if (stop.signal.aborted) await endWith([stdout, stderr]);
 
 function sizeOfInput(): number | undefined {

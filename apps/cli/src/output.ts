@@ -22,7 +22,7 @@ export class Output {
     this.#colors = colorsOf(io);
   }
 
-  /** Whether a person reads along, and no format for programs was asked for. */
+  /** Whether the output is a terminal, and no format for programs was asked for. */
   get isForPeople(): boolean {
     return this.#io.isTerminal.stdout && (this.#format ?? 'table') === 'table';
   }
@@ -40,11 +40,9 @@ export class Output {
   /** Writes all records at once. */
   async records<Row>(rows: readonly Row[], columns: readonly Column<Row>[]): Promise<void> {
     if (this.#format === 'json') return this.#line(json(rows, 2));
-    if (this.#format === 'jsonl') {
-      return this.text(rows.map((row) => `${json(row)}\n`).join(''));
-    }
     if (this.isTable) return this.#line(this.#table(rows, columns));
-    const line = (row: Row): string => columns.map((c) => onOneLine(c.text(row))).join('\t');
+    const line = (row: Row): string =>
+      this.#format === 'jsonl' ? json(row) : columns.map((c) => onOneLine(c.text(row))).join('\t');
     return this.text(rows.map((row) => `${line(row)}\n`).join(''));
   }
 

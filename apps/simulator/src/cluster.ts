@@ -7,7 +7,6 @@ import {
   type SimProcess,
   SimRandom,
 } from '@rrmq/raft/testing';
-import { drain } from './event-loop.ts';
 
 export type Cluster = SimCluster<QueueResult, QueueMachine>;
 export type Boot = SimBoot<QueueResult, QueueMachine>;
@@ -65,7 +64,7 @@ export function optionsOf(
     size: random.pick(installs ? [3] : [3, 3, 3, 5, 1]),
     seed,
     machines: (ofNode, id) => {
-      const host = new SimQueueHost(ofNode, { diskMs, chunkPayloadBytes });
+      const host = new SimQueueHost(ofNode, diskMs, chunkPayloadBytes);
       stores.set(id, host);
       return host;
     },
@@ -159,13 +158,6 @@ const DURABLE = new Set(['flush', 'keep', 'commit']);
 /** How long a store leaves the disk to others when it rests, in ms: as on a real disk. */
 const REST_MS = 50;
 
-interface SimQueueHostOptions {
-  /** A durable operation takes as many ms, uniform between the two. */
-  readonly diskMs: Range;
-  /** What one chunk of a snapshot carries at most. */
-  readonly chunkPayloadBytes: number;
-}
-
 /** Where the queue of one node keeps its state, over a store in memory that forgets what was not flushed. */
 export class SimQueueHost implements SimMachineHost<QueueMachine> {
   #stores: MemoryStoreHost;
@@ -177,7 +169,8 @@ export class SimQueueHost implements SimMachineHost<QueueMachine> {
   openMs: Range = [0, 0];
   #process: SimProcess | undefined;
 
-  constructor(random: SimRandom, { diskMs, chunkPayloadBytes }: SimQueueHostOptions) {
+  /** `chunkPayloadBytes`: the most that one chunk of a snapshot carries. */
+  constructor(random: SimRandom, diskMs: Range, chunkPayloadBytes: number) {
     this.diskMs = diskMs;
     this.#chunkPayloadBytes = chunkPayloadBytes;
     this.#newStores = () =>
@@ -216,8 +209,40 @@ export class SimQueueHost implements SimMachineHost<QueueMachine> {
     this.#stores.failNext(kind, code);
   }
 
-  /** Failures that were ordered and have not been met are taken back. */
+  /** Cancels the failures that have not happened yet. */
   failNever(): void {
     this.#stores.failNever();
   }
+}
+
+/** So often the event loop gets a turn, for signals and messages from the parent process. */
+const EVENT_LOOP_EVERY = 4096;
+
+let drained = 0;
+
+/** Turns of the event loop come at the same events of a seed, whatever was run before: uncaught errors surface in them. */
+export async function beginDraining(): Promise<void> {
+  drained = 0;
+  await eventLoopTurn();
+  // From here on promises are being handled, as `drain` needs it, whoever called.
+  await Promise.resolve();
+}
+
+export async function eventLoopTurn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}
+
+/**
+ * Resolves when no promise can go on any more. A tick that is asked for while promises are handled comes after the
+ * last of them; that saves a turn of the event loop, which costs more than a simulated event. To be called while
+ * promises are handled: in a callback of the event loop the tick would come before the first of them.
+ */
+export function drain(): Promise<void> {
+  drained += 1;
+  if (drained % EVENT_LOOP_EVERY === 0) return eventLoopTurn();
+  return new Promise(resolveLater);
+}
+
+function resolveLater(resolve: () => void): void {
+  process.nextTick(resolve);
 }

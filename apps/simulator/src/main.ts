@@ -4,9 +4,9 @@ import { runCampaign } from './campaign/campaign.ts';
 import type { MutantFlags } from './campaign/mutant-campaign.ts';
 import { serveParent } from './campaign/worker.ts';
 import { FAMILY_NAMES } from './faults/schedule.ts';
-import { runOneSeed } from './one-seed.ts';
+import { type OneSeedOptions, runOneSeed } from './one-seed.ts';
 
-interface Flags {
+interface Flags extends Omit<OneSeedOptions, 'length'> {
   readonly seed?: number;
   readonly seeds?: number;
   readonly from?: number;
@@ -14,11 +14,6 @@ interface Flags {
   readonly workers: number;
   readonly untilFailure: boolean;
   readonly short: boolean;
-  readonly families?: readonly string[];
-  readonly verbose: boolean;
-  readonly twice: boolean;
-  readonly shrink: boolean;
-  readonly output: 'text' | 'json';
   readonly out?: string;
 }
 

@@ -1,7 +1,7 @@
 import { type Report, SeedFailed } from './report.ts';
 import { type SeedLength, runSeed } from './scenario.ts';
 import { shrinkSeed } from './shrink.ts';
-import { Timeline, firstLine, showStatus } from './timeline.ts';
+import { Timeline, showStatus } from './timeline.ts';
 
 export interface OneSeedOptions {
   readonly length: SeedLength;
@@ -77,19 +77,11 @@ async function showShrunk(seed: number, length: SeedLength): Promise<boolean> {
     console.log(`seed ${seed} does not fail`);
     return true;
   }
-  const { error, needed, drawn } = shrunk;
-  console.log(`seed ${seed}: ${error}`);
-  console.log(`needs ${needed.length} of ${drawn} faults:`);
-  for (const { number, name } of needed) console.log(`  ${number} ${name}`);
-  const found = firstLine(error);
-  console.log('as a regression case:');
-  console.log(
-    JSON.stringify({
-      seed,
-      length,
-      keep: Object.fromEntries(needed.map(({ number, name }) => [number, name])),
-      found,
-    }),
-  );
+  const { failure, regression } = shrunk;
+  const needed = Object.entries(regression.keep);
+  console.log(`seed ${seed}: ${failure.message}`);
+  console.log(`needs ${needed.length} of ${failure.drawn.length} faults:`);
+  for (const [number, name] of needed) console.log(`  ${number} ${name}`);
+  console.log(`as a regression case:\n${JSON.stringify(regression)}`);
   return false;
 }

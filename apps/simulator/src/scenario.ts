@@ -9,9 +9,16 @@ import { Producer } from './clients/producer.ts';
 import { QueueAdmin } from './clients/queue-admin.ts';
 import { Reads } from './clients/reads.ts';
 import { type WorkTopic, workTopics } from './clients/work-topics.ts';
-import { type Boot, type Cluster, type SimQueueHost, contentHash, optionsOf } from './cluster.ts';
+import {
+  type Boot,
+  type Cluster,
+  type SimQueueHost,
+  beginDraining,
+  contentHash,
+  eventLoopTurn,
+  optionsOf,
+} from './cluster.ts';
 import { Coverage } from './coverage.ts';
-import { beginDraining, eventLoopTurn } from './event-loop.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { FaultSchedule, chooseFamilies } from './faults/schedule.ts';
 import { History } from './linearizability/fifo-history.ts';

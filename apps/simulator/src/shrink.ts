@@ -7,21 +7,12 @@ import { firstLine } from './timeline.ts';
 
 const RUNS_MAX = 200;
 
-/** A failure with the faults that it needs. */
-interface Shrunk {
-  readonly error: string;
-  /** Numbers of the faults that are needed, with their names. */
-  readonly needed: readonly { readonly number: number; readonly name: string }[];
-  /** How many there were. */
-  readonly drawn: number;
-}
-
 /** Leaves faults out of a seed that fails for as long as it fails in the same way. `undefined`: it does not fail. */
 export async function shrinkSeed(
   seed: number,
   length: SeedLength,
   onAttempt: (kept: number, run: number) => void,
-): Promise<Shrunk | undefined> {
+) {
   const failure = await failureOf(seed, { length });
   if (failure === undefined) return undefined;
   const { drawn } = failure;
@@ -33,8 +24,9 @@ export async function shrinkSeed(
     return again !== undefined && kindOf(again) === kindOf(failure);
   };
   const kept = await shrink(all, fails, { runsMax: RUNS_MAX, onAttempt });
-  const needed = kept.map((number) => ({ number, name: drawn[number] ?? '' }));
-  return { error: failure.message, needed, drawn: drawn.length };
+  const keep = Object.fromEntries(kept.map((number) => [number, drawn[number] ?? '']));
+  const regression: Regression = { seed, length, keep, found: firstLine(failure.message) };
+  return { failure, regression };
 }
 
 async function failureOf(seed: number, options: RunOptions): Promise<SeedFailed | undefined> {

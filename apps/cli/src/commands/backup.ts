@@ -1,7 +1,8 @@
-import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { createReadStream, existsSync } from 'node:fs';
+import { type FileHandle, link, open, rename, stat, unlink } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { types } from 'node:util';
 import { type BackupSummary, BackupVerifier, RrmqError } from '@rrmq/client';
-import { AtomicFile } from '../atomic-file.ts';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, exitCodes, usageFailure } from '../failure.ts';
 import { type Io, reasonOf, toBytes, write } from '../io.ts';
@@ -16,12 +17,7 @@ const STREAM = '-';
 /** `rrmq backup …` */
 export function addBackupCommands(program: RrmqCommand): void {
   const backup = program.command('backup').description('save and restore a whole cluster');
-  addSave(backup);
-  addVerify(backup);
-  addRestore(backup);
-}
 
-function addSave(backup: RrmqCommand): void {
   backup
     .command('save')
     .description('write all topics and messages of the running cluster to a file')
@@ -37,6 +33,42 @@ Examples:
   $ rrmq backup save orders.backup
   $ rrmq backup save - --token-file token | zstd > orders.backup.zst`)
     .run(save);
+
+  backup
+    .command('verify')
+    .description('check a backup, without any node')
+    .argument('<file>', 'its name, or - for standard input')
+    .details(`
+Every byte is checked by checksums and by a SHA-256. Exits with 1 when the
+backup is damaged or not whole.
+
+Examples:
+  $ rrmq backup verify orders.backup
+  $ zstd -dc orders.backup.zst | rrmq backup verify -`)
+    .run(async ({ io, output }, file: string) => {
+      await output.record({ file, ...(await verify(io, file)) }, columns);
+      await output.note('the backup is whole');
+    });
+
+  backup
+    .command('restore')
+    .description('fill an empty cluster with a backup')
+    .argument('<file>', 'its name, or - for standard input')
+    .details(`
+A file is checked before anything is sent; standard input is checked by the
+cluster while it comes. The cluster takes nothing else meanwhile. Nobody sees
+anything of it before all of it is there: when it breaks off, the cluster is
+empty as before.
+
+Examples:
+  $ rrmq backup restore orders.backup
+  $ zstd -dc orders.backup.zst | rrmq backup restore -`)
+    .run(async ({ io, output, connect }, file: string) => {
+      if (file !== STREAM) await verify(io, file);
+      const { client, call } = connect();
+      const restored = await client.backup.restore(readBackup(io, file, 'restored'), call);
+      await output.record(restored, [field('topics'), field('messages')]);
+    });
 }
 
 async function save(context: Context, path: string, { force = false }): Promise<void> {
@@ -73,46 +105,6 @@ async function writeWhole(io: Io, bytes: Uint8Array): Promise<void> {
     const next = 'throw away what was written, and save it again';
     throw new Failure(`the backup could not be written to its end: ${why}`, next);
   }
-}
-
-function addVerify(backup: RrmqCommand): void {
-  backup
-    .command('verify')
-    .description('check a backup, without any node')
-    .argument('<file>', 'its name, or - for standard input')
-    .details(`
-Every byte is checked by checksums and by a SHA-256. Exits with 1 when the
-backup is damaged or not whole.
-
-Examples:
-  $ rrmq backup verify orders.backup
-  $ zstd -dc orders.backup.zst | rrmq backup verify -`)
-    .run(async ({ io, output }, file: string) => {
-      await output.record({ file, ...(await verify(io, file)) }, columns);
-      await output.note('the backup is whole');
-    });
-}
-
-function addRestore(backup: RrmqCommand): void {
-  backup
-    .command('restore')
-    .description('fill an empty cluster with a backup')
-    .argument('<file>', 'its name, or - for standard input')
-    .details(`
-A file is checked before anything is sent; standard input is checked by the
-cluster while it comes. The cluster takes nothing else meanwhile. Nobody sees
-anything of it before all of it is there: when it breaks off, the cluster is
-empty as before.
-
-Examples:
-  $ rrmq backup restore orders.backup
-  $ zstd -dc orders.backup.zst | rrmq backup restore -`)
-    .run(async ({ io, output, connect }, file: string) => {
-      if (file !== STREAM) await verify(io, file);
-      const { client, call } = connect();
-      const restored = await client.backup.restore(readBackup(io, file, 'restored'), call);
-      await output.record(restored, [field('topics'), field('messages')]);
-    });
 }
 
 async function verify(io: Io, file: string): Promise<BackupSummary> {
@@ -154,3 +146,95 @@ const columns: readonly Column<BackupSummary>[] = [
   field('createdAt', 'created'),
   { title: 'state', text: ({ bytes }) => formatBytes(bytes) },
 ];
+
+/** A backup holds every message: it is for its owner only. */
+const MODE = 0o600;
+
+/**
+ * A file that appears under its name when it is whole and on disk, or not at all. Until then it is beside it, under a
+ * name that ends in `.partial`.
+ */
+class AtomicFile implements AsyncDisposable {
+  readonly #path: string;
+  readonly #partial: string;
+  readonly #force: boolean;
+  readonly #handle: FileHandle;
+
+  private constructor(path: string, force: boolean, handle: FileHandle) {
+    this.#path = path;
+    this.#partial = partialOf(path);
+    this.#force = force;
+    this.#handle = handle;
+  }
+
+  /** `force`: may take the place of an older file. @throws {Failure} when it may not, or cannot be written. */
+  static async create(path: string, force: boolean): Promise<AtomicFile> {
+    if (!force && existsSync(path)) throw taken(path);
+    const handle = await open(partialOf(path), 'wx', MODE).catch((error: unknown) => {
+      throw unwritable(path, error);
+    });
+    return new AtomicFile(path, force, handle);
+  }
+
+  async write(bytes: Uint8Array): Promise<void> {
+    try {
+      await this.#handle.writeFile(bytes);
+    } catch (error) {
+      throw unwritable(this.#path, error);
+    }
+  }
+
+  /** Gives the file its name, durably. */
+  async finish(): Promise<void> {
+    try {
+      await this.#handle.sync();
+      await this.#handle.close();
+      await this.#giveName();
+      await using directory = await open(dirname(this.#path), 'r');
+      await directory.sync();
+    } catch (error) {
+      throw error instanceof Failure ? error : unwritable(this.#path, error);
+    }
+  }
+
+  /** Removes what was written, unless it was finished. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#handle.close().catch(() => undefined);
+    await unlink(this.#partial).catch(() => undefined);
+  }
+
+  /** A link fails where a file has appeared meanwhile; a rename would take its place in silence. */
+  async #giveName(): Promise<void> {
+    if (this.#force) return rename(this.#partial, this.#path);
+    try {
+      await link(this.#partial, this.#path);
+    } catch (error) {
+      if (codeOf(error) === 'EEXIST' || existsSync(this.#path)) throw taken(this.#path);
+      // Some file systems have no links.
+      return rename(this.#partial, this.#path);
+    }
+    await unlink(this.#partial);
+  }
+}
+
+function partialOf(path: string): string {
+  return `${path}.${process.pid}.partial`;
+}
+
+function taken(path: string): Failure {
+  const next = 'choose another name, or pass --force to replace it';
+  return new Failure(`${path} exists already`, next);
+}
+
+function unwritable(path: string, error: unknown): Failure {
+  if (codeOf(error) === 'ENOENT') {
+    const what = `cannot write ${path}: there is no folder ${dirname(path)}`;
+    return new Failure(what, 'create the folder, or choose another');
+  }
+  const next = 'choose a place that can be written and has room';
+  return new Failure(`cannot write ${path}: ${reasonOf(error)}`, next);
+}
+
+function codeOf(error: unknown): string | undefined {
+  return types.isNativeError(error) && 'code' in error ? String(error.code) : undefined;
+}

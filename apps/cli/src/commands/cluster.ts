@@ -119,10 +119,7 @@ Examples:
     });
 }
 
-interface AddOptions {
-  readonly as: 'voter' | 'learner';
-  readonly replaces?: number;
-}
+type AddOptions = Pick<NewMember, 'as' | 'replaces'>;
 
 type Address = NewMember['address'];
 

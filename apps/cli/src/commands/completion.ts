@@ -4,13 +4,13 @@ import { write } from '../io.ts';
 import type { Context } from '../session.ts';
 import { onOneLine } from '../terminal/text.ts';
 
-/** Printed in index of candidates where file names fit: each shell has its own way with them. */
+/** Printed in place of candidates where file names fit: each shell has its own way with them. */
 const FILES = ':files';
 
 /** The hidden command that the scripts call. */
 const COMPLETE = '__complete';
 
-/** Shells write variables as templates do. */
+/** Lets a template hold the `${…}` of a shell. */
 const $ = '$';
 
 /** What a shell runs to complete `rrmq`: the program itself says how a line can go on. */
@@ -65,7 +65,7 @@ complete -c rrmq -f -a '(__rrmq_complete)'
 /** How long names of topics are waited for, in ms: a person has pressed a key. */
 const TOPICS_MS = 1000;
 
-/** Nobody reads more than that. */
+/** More candidates would help nobody. */
 const TOPICS_MAX = 1000;
 
 /** `rrmq completion`, and the hidden command that its scripts call. */
@@ -118,7 +118,7 @@ interface Candidate {
   readonly description: string;
 }
 
-/** What may stand in state of the last word: words of the program, and what only others know. */
+/** What may stand in place of the last word: words of the program, and names that must be looked up. */
 interface Completion {
   readonly candidates: readonly Candidate[];
   /** Names of topics fit, or files. */
@@ -200,7 +200,7 @@ function operandAt(command: Command, index: number): Completion {
   return operand.argChoices === undefined ? byName(operand.name()) : choices(operand.argChoices);
 }
 
-/** Arguments are named parseWord what they take: this is the one state that relies on it. */
+/** Arguments are named after what they take: this is the one place that relies on it. */
 function byName(name: string): Completion {
   if (/^(topic|target)$/.test(name)) return { candidates: [], also: 'topics' };
   return /^(file|dir|handler)$/.test(name) ? { candidates: [], also: 'files' } : nothing;

@@ -19,9 +19,8 @@ interface ConsumeOptions {
 /** `rrmq consume TOPIC` */
 export function addConsumeCommand(program: RrmqCommand): void {
   program
-    .command('consume')
+    .command('consume <topic>')
     .description('take messages as they come, and print them')
-    .argument('<topic>')
     .option('-n, --number <n>', 'end after so many', parseWhole(1, 1e12))
     .option('--until-empty', 'end when nothing is left to receive')
     .details(`
@@ -99,9 +98,8 @@ interface PopOptions {
 /** `rrmq pop TOPIC` */
 export function addPopCommand(program: RrmqCommand): void {
   program
-    .command('pop')
+    .command('pop <topic>')
     .description('take messages off a topic and print them, first in first out')
-    .argument('<topic>')
     .option('-n, --number <n>', 'at most so many (default: 1)', parseWhole(1, 1e12))
     .option('--all', 'until the topic is empty')
     .details(`

@@ -1,4 +1,4 @@
-import type { RrmqCommand } from '../command.ts';
+import { type RrmqCommand, defined } from '../command.ts';
 import { pause } from '../io.ts';
 import type { Session } from '../session.ts';
 import { field } from '../terminal/drawing.ts';
@@ -12,18 +12,10 @@ export function addDeadCommands(program: RrmqCommand): void {
   const dead = program
     .command('dead')
     .description('dead letters: messages that failed too often, were rejected, or expired');
-  addList(dead);
-  addShow(dead);
-  addRedrive(dead);
-  addCancel(dead);
-  addPurge(dead);
-}
 
-function addList(dead: RrmqCommand): void {
   dead
-    .command('ls')
+    .command('ls <topic>')
     .description('list dead letters, the oldest first')
-    .argument('<topic>')
     .option('-n, --number <n>', 'at most so many', parseWhole(1, 1e12), 50)
     .details(`
 Examples:
@@ -32,33 +24,18 @@ Examples:
     .runConnected(async (session, topic: string, { number }: { number: number }) =>
       peek(session, topic, { state: 'dead', number }),
     );
-}
 
-function addShow(dead: RrmqCommand): void {
   dead
-    .command('show')
+    .command('show <topic> <id>')
     .description('show one dead letter, and how it failed')
-    .argument('<topic>')
-    .argument('<id>')
     .details(`
 Examples:
   $ rrmq dead show orders 7-1041`)
     .runConnected(showMessage);
-}
 
-interface RedriveOptions {
-  readonly to?: string;
-  readonly max?: number;
-  readonly rate?: number;
-  readonly dryRun?: boolean;
-}
-
-function addRedrive(dead: RrmqCommand): void {
   dead
-    .command('redrive')
+    .command('redrive <topic> [id...]')
     .description('publish dead letters again: all, or these')
-    .argument('<topic>')
-    .argument('[id...]')
     .option('--to <topic>', 'into this topic instead of their own')
     .option('--max <n>', 'at most so many, the oldest first', parseWhole(1, 1e12))
     .option('--rate <n>', 'so many a second, for consumers that need rest', parseWhole(1, 1e6))
@@ -73,21 +50,45 @@ Examples:
   $ rrmq dead redrive orders --max 100 --rate 10
   $ rrmq dead redrive orders --to orders-by-hand --dry-run`)
     .runConnected(redrive);
+
+  dead
+    .command('cancel <topic>')
+    .description('end the redrive that goes on; what it has moved stays moved')
+    .details(`
+Examples:
+  $ rrmq dead cancel orders`)
+    .runConnected(async ({ client, output, call }, topic: string) => {
+      const result = await client.topic(topic).deadLetters.cancel(call);
+      await output.record(result, [field('moved'), field('remaining', 'left')]);
+    });
+
+  addPurgeOptions(dead.command('purge <topic>'))
+    .description('discard dead letters for good')
+
+    .details(`
+Examples:
+  $ rrmq dead purge orders
+  $ rrmq dead purge orders --older-than 7d --yes`)
+    .runConnected((session, topic: string, options: PurgeOptions) =>
+      purge(session, topic, { ...options, state: 'dead' }),
+    );
+}
+
+interface RedriveOptions {
+  readonly to?: string;
+  readonly max?: number;
+  readonly rate?: number;
+  readonly dryRun?: boolean;
 }
 
 async function redrive(
   session: Session,
   topic: string,
-  ids: readonly string[],
+  ids: string[],
   { to, max, rate, dryRun = false }: RedriveOptions,
 ): Promise<void> {
   const { client, output, call } = session;
-  const which = {
-    ...(ids.length === 0 ? {} : { ids: [...ids] }),
-    ...(max === undefined ? {} : { max }),
-    ...(to === undefined ? {} : { to }),
-    ...(rate === undefined ? {} : { ratePerSecond: rate }),
-  };
+  const which = defined({ ids: ids.length > 0 ? ids : undefined, max, to, ratePerSecond: rate });
   const letters = client.topic(topic).deadLetters;
   const before = (await client.topics.get(topic, call)).stats.redriven;
   const { moved, remaining } = await letters.redrive({ ...call, ...which, dryRun });
@@ -115,32 +116,4 @@ async function untilMoved({ io, client, call }: Session, topic: string, total: n
     progress.reach(going.moved);
     await pause(POLL_MS, io.stop);
   }
-}
-
-function addCancel(dead: RrmqCommand): void {
-  dead
-    .command('cancel')
-    .description('end the redrive that goes on; what it has moved stays moved')
-    .argument('<topic>')
-    .details(`
-Examples:
-  $ rrmq dead cancel orders`)
-    .runConnected(async ({ client, output, call }, topic: string) => {
-      const result = await client.topic(topic).deadLetters.cancel(call);
-      await output.record(result, [field('moved'), field('remaining', 'left')]);
-    });
-}
-
-function addPurge(dead: RrmqCommand): void {
-  addPurgeOptions(dead.command('purge'))
-    .description('discard dead letters for good')
-    .argument('<topic>')
-
-    .details(`
-Examples:
-  $ rrmq dead purge orders
-  $ rrmq dead purge orders --older-than 7d --yes`)
-    .runConnected((session, topic: string, options: PurgeOptions) =>
-      purge(session, topic, { ...options, state: 'dead' }),
-    );
 }

@@ -23,9 +23,8 @@ interface PeekOptions {
 /** `rrmq peek TOPIC` */
 export function addPeekCommand(program: RrmqCommand): void {
   program
-    .command('peek')
+    .command('peek <topic>')
     .description('show messages of a topic without taking them')
-    .argument('<topic>')
     .option('-n, --number <n>', 'at most so many', parseWhole(1, 1e12), 10)
     .choice('--state <state>', 'those that are in this state', MESSAGE_STATES, 'ready')
     .option('--id <id>', 'this message alone, with all that has become of it')
@@ -141,9 +140,8 @@ interface TailOptions {
 /** `rrmq tail TOPIC` */
 export function addTailCommand(program: RrmqCommand): void {
   program
-    .command('tail')
+    .command('tail <topic>')
     .description('follow what is published to a topic, without taking anything')
-    .argument('<topic>')
     .option('-n, --number <n>', 'begin with the last so many', parseWhole(0, 1e6), 10)
     .option('--interval <duration>', 'between two looks (default: 500ms)', parseDuration, 500)
     .details(`

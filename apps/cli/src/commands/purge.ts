@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline/promises';
-import type { RrmqCommand } from '../command.ts';
+import { type RrmqCommand, defined } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { type Io, pause } from '../io.ts';
 import { MESSAGE_STATES, type MessageState } from '../message-content.ts';
@@ -17,9 +17,8 @@ interface DestroyOptions {
 /** `rrmq topic delete` */
 export function addDelete(topic: RrmqCommand): void {
   topic
-    .command('delete')
+    .command('delete <topic...>')
     .description('delete topics with all that is in them')
-    .argument('<topic...>')
     .option('--yes', 'do not ask')
     .option('--dry-run', 'say what would be lost, and do nothing')
     .details(`
@@ -41,7 +40,7 @@ async function deleteOne(session: Session, name: string, options: DestroyOptions
   if (!dryRun && !yes) await confirm(io, `delete ${what}?`);
   // Only the topic that was confirmed is deleted: not a new topic of this name, nor one with other settings.
   const gone = dryRun ? would : await client.topics.delete(name, { ...call, ifMatch: found });
-  // The answer that said how many may have been lost.
+  // The count is unknown if the first answer was lost.
   const messages = Number.isNaN(gone.messages) ? would.messages : gone.messages;
   if (output.isForPeople) return output.note(`${dryRun ? 'would delete' : 'deleted'} ${what}`);
   return output.record({ topic: name, messages }, [field('topic'), field('messages')]);
@@ -50,9 +49,8 @@ async function deleteOne(session: Session, name: string, options: DestroyOptions
 /** `rrmq topic purge` */
 export function addPurge(topic: RrmqCommand): void {
   const command = topic
-    .command('purge')
+    .command('purge <topic>')
     .description('discard messages of a topic; the topic stays')
-    .argument('<topic>')
     .choice('--state <state>', 'only those that are in this state', MESSAGE_STATES);
   addPurgeOptions(command)
     .details(`
@@ -84,10 +82,7 @@ export const POLL_MS = 200;
 export async function purge(session: Session, topic: string, options: PurgeOptions): Promise<void> {
   const { io, client, output, call } = session;
   const { state, olderThan: olderThanMs, yes, dryRun } = options;
-  const which = {
-    ...(state === undefined ? {} : { state }),
-    ...(olderThanMs === undefined ? {} : { olderThanMs }),
-  };
+  const which = defined({ state, olderThanMs });
   const would = await client.topics.purge(topic, { ...call, ...which, dryRun: true });
   const what = `${would.goesOn ? 'more than ' : ''}${formatWhole(would.purged)} messages of ${topic}`;
   if (!dryRun && !yes) await confirm(io, `discard ${what}?`);

@@ -16,9 +16,8 @@ interface ReceiveOptions {
 /** `rrmq receive TOPIC` */
 export function addReceiveCommand(program: RrmqCommand): void {
   program
-    .command('receive')
+    .command('receive <topic>')
     .description('lease messages, and print them with the tokens that settle them')
-    .argument('<topic>')
     .option('-n, --number <n>', 'at most so many', parseWhole(1, 1000), 1)
     .option(
       '--wait <duration>',

@@ -1,19 +1,14 @@
 import type { TokenInfo } from '@rrmq/client';
 import { Argument } from 'commander';
 import type { RrmqCommand } from '../command.ts';
+import type { Session } from '../session.ts';
 import { type Column, field } from '../terminal/drawing.ts';
 import { parseLongDuration } from '../units.ts';
 
 /** `rrmq token …` */
 export function addTokenCommands(program: RrmqCommand): void {
   const token = program.command('token').description('say who may call, and for what');
-  addCreate(token);
-  addList(token);
-  addRemove(token);
-  addRequire(token);
-}
 
-function addCreate(token: RrmqCommand): void {
   token
     .command('create')
     .description('make a token and print it, this once')
@@ -31,34 +26,8 @@ TOPIC may end in *. Clients send the token with each call: RRMQ_TOKEN or
 Examples:
   $ rrmq token create billing 'publish:orders.*' receive:invoices --ttl 90d
   $ rrmq token create operator admin > operator.token`)
-    .runConnected(
-      async (
-        { client, output, lastCall },
-        name: string,
-        scopes: string[],
-        options: { ttl?: number },
-      ) => {
-        const until = options.ttl === undefined ? {} : { ttlMs: options.ttl };
-        // Not aborted at Ctrl-C: a token that was created and never shown is useless.
-        const made = await client.tokens.create({ name, scopes, ...until }, lastCall);
-        await output.record(made, [field('token')]);
-        await output.note(`keep it, it is not shown again; \`rrmq token rm ${made.id}\` ends it`);
-      },
-    );
-}
+    .runConnected(create);
 
-const columns: readonly Column<TokenInfo>[] = [
-  field('id'),
-  field('name'),
-  { title: 'allows', text: ({ scopes }) => scopes.join(' ') },
-  field('createdAt', 'created'),
-  {
-    title: 'expires',
-    text: ({ expiresAt, expired }) => (expired ? 'expired' : (expiresAt ?? 'never')),
-  },
-];
-
-function addList(token: RrmqCommand): void {
   token
     .command('ls')
     .description('list tokens, without their secrets')
@@ -71,9 +40,7 @@ Examples:
       for await (const each of client.tokens.list(call)) tokens.push(each);
       await output.records(tokens, columns);
     });
-}
 
-function addRemove(token: RrmqCommand): void {
   token
     .command('rm')
     .description('end tokens: they let nobody in any more, and what waits with them ends')
@@ -87,9 +54,7 @@ Examples:
         await output.note(`${id} lets nobody in any more`);
       }
     });
-}
 
-function addRequire(token: RrmqCommand): void {
   token
     .command('require')
     .description('say whether every call needs a token')
@@ -108,3 +73,22 @@ Examples:
       await output.note(now);
     });
 }
+
+async function create(session: Session, name: string, scopes: string[], { ttl }: { ttl?: number }) {
+  const { client, output, lastCall } = session;
+  // Not aborted at Ctrl-C: a token that was created and never shown is useless.
+  const made = await client.tokens.create({ name, scopes, ttlMs: ttl }, lastCall);
+  await output.record(made, [field('token')]);
+  await output.note(`keep it, it is not shown again; \`rrmq token rm ${made.id}\` ends it`);
+}
+
+const columns: readonly Column<TokenInfo>[] = [
+  field('id'),
+  field('name'),
+  { title: 'allows', text: ({ scopes }) => scopes.join(' ') },
+  field('createdAt', 'created'),
+  {
+    title: 'expires',
+    text: ({ expiresAt, expired }) => (expired ? 'expired' : (expiresAt ?? 'never')),
+  },
+];

@@ -67,23 +67,15 @@ export function addSettingOptions(command: RrmqCommand): RrmqCommand {
 
 /** The options that were given, as a change of settings. */
 export function patchOf(options: SettingOptions): TopicPatch {
+  const { lease: leaseMs, maxFailures, ttl: ttlMs, onExpiry, dedup: dedupMs } = options;
+  const { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow } = options;
   const backoff = given({ initialMs: options.backoff, maxMs: options.backoffMax });
-  const limits = given({
-    maxMessages: options.maxMessages,
-    maxBytes: options.maxBytes,
-    maxMessageBytes: options.maxMessageBytes,
-    maxInFlight: options.maxInFlight,
-    overflow: options.overflow,
-  });
-  return given({
-    leaseMs: options.lease,
-    maxFailures: options.maxFailures,
-    ttlMs: options.ttl,
-    onExpiry: options.onExpiry,
-    dedupMs: options.dedup,
-    backoff: isEmpty(backoff) ? undefined : backoff,
-    limits: isEmpty(limits) ? undefined : limits,
-  });
+  const limits = given({ maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow });
+  return {
+    ...given({ leaseMs, maxFailures, ttlMs, onExpiry, dedupMs }),
+    ...(isEmpty(backoff) ? {} : { backoff }),
+    ...(isEmpty(limits) ? {} : { limits }),
+  };
 }
 
 export function isEmpty(patch: object): boolean {

@@ -1,4 +1,4 @@
-import type { TopicInfo, TopicSummary } from '@rrmq/client';
+import type { PauseOptions, TopicInfo, TopicSummary } from '@rrmq/client';
 import type { RrmqCommand } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import type { MessageState } from '../message-content.ts';
@@ -21,8 +21,13 @@ export function addTopicCommands(program: RrmqCommand): void {
   addShow(topic);
   addCreate(topic);
   addSet(topic);
-  addPause(topic, 'pause');
-  addPause(topic, 'resume');
+  addPause(topic, 'pause', 'refuse new messages, and give none out, until resumed').details(`
+Examples:
+  $ rrmq topic pause orders
+  $ rrmq topic pause orders --only receiving    publishing goes on`);
+  addPause(topic, 'resume', 'end a pause').details(`
+Examples:
+  $ rrmq topic resume orders`);
   addDelete(topic);
   addPurge(topic);
 }
@@ -77,9 +82,8 @@ function pausedText({ publishing, receiving }: TopicInfo['paused']): string | un
 
 function addShow(topic: RrmqCommand): void {
   topic
-    .command('show')
+    .command('show <topic>')
     .description('show the settings and counts of a topic, and what goes on in it')
-    .argument('<topic>')
     .details(`
 Examples:
   $ rrmq topic show orders
@@ -144,9 +148,8 @@ Examples:
     });
 }
 
-interface CreateOptions extends SettingOptions {
+interface CreateOptions extends SetOptions {
   readonly ifNotExists?: true;
-  readonly dryRun?: true;
 }
 
 function createdText(created: boolean, dryRun: boolean): string {
@@ -166,9 +169,8 @@ function withoutNulls(patch: object): object {
 
 function addSet(topic: RrmqCommand): void {
   const set = topic
-    .command('set')
+    .command('set <topic>')
     .description('change settings of a topic; the others stay')
-    .argument('<topic>')
     .option('--dry-run', 'say what would change, and change nothing');
   addSettingOptions(set)
     .details(`
@@ -205,28 +207,12 @@ function changes(before: TopicInfo, after: TopicInfo): Facts {
     .map(([name, value]) => [name, `${earlier.get(name)} → ${value}`]);
 }
 
-const pausing = {
-  pause: {
-    description: 'refuse new messages, and give none out, until resumed',
-    examples: `
-  $ rrmq topic pause orders
-  $ rrmq topic pause orders --only receiving    publishing goes on`,
-  },
-  resume: {
-    description: 'end a pause',
-    examples: `
-  $ rrmq topic resume orders`,
-  },
-} as const;
-
-function addPause(topic: RrmqCommand, verb: 'pause' | 'resume'): void {
-  const { description, examples } = pausing[verb];
-  topic
+function addPause(topic: RrmqCommand, verb: 'pause' | 'resume', description: string): RrmqCommand {
+  return topic
     .command(verb)
     .description(description)
     .argument('<topic>')
     .choice('--only <what>', 'default: both', ['publishing', 'receiving'])
-    .details(`\nExamples:${examples}`)
     .runConnected(async ({ client, output, call }, name: string, options: PauseOptions) => {
       const paused = await client.topics[verb](name, { ...call, ...options });
       await output.record(paused, [
@@ -234,8 +220,4 @@ function addPause(topic: RrmqCommand, verb: 'pause' | 'resume'): void {
         { title: 'receiving', text: ({ receiving }) => (receiving ? 'paused' : 'goes on') },
       ]);
     });
-}
-
-interface PauseOptions {
-  readonly only?: 'publishing' | 'receiving';
 }

@@ -189,7 +189,7 @@ export class Audit {
     const topic = this.#topics.get(command.topic);
     if (topic === undefined) {
       if (result.ok) this.#fail(`${command.kind} succeeds in ${command.topic}, which is not there`);
-      return undefined;
+      return;
     }
     if (!result.ok) {
       if (result.code === 'unknown-topic') this.#fail(`${command.topic} is there, and not found`);
@@ -197,7 +197,7 @@ export class Audit {
     }
     if (command.kind === 'delete-topic') {
       this.#topics.delete(command.topic);
-      return undefined;
+      return;
     }
     if (!('topicNumber' in result)) return this.#mismatch(command, result);
     if (result.topicNumber !== topic.number) {
@@ -228,7 +228,7 @@ export class Audit {
         const stats = machine.stats(topic.name);
         const wrong = stats && result.count > 0 ? wrongFill(stats, topic.settings) : undefined;
         if (wrong !== undefined && !topic.isUpdated) this.#fail(`${topic.name}: ${wrong}`);
-        return undefined;
+        return;
       }
       case 'popped':
         return topic.popped(result.message, now);
@@ -241,14 +241,14 @@ export class Audit {
         return topic.settled(command.settle, result.settled, now);
       case 'purged':
         topic.isPurged = true;
-        return undefined;
+        return;
       case 'topic-updated':
         if (command.kind !== 'update-topic') return this.#mismatch(command, result);
         topic.isUpdated = true;
         topic.settings = command.settings;
-        return undefined;
+        return;
       default:
-        return undefined;
+        return;
     }
   }
 

@@ -33,7 +33,7 @@ export const FULL_DISKS: Family = {
     fault('store-full', 1, (nemesis, random) => {
       const id = nemesis.anyNode(random);
       const kind = random.pick<'commit' | 'flush'>(['commit', 'commit', 'flush']);
-      failStore(nemesis, random, { id, failure: [kind, 'ENOSPC'] });
+      failStore(nemesis, random, id, kind, 'ENOSPC');
       // What could not be written at first must be there when it is needed.
       if (random.chance(0.5)) {
         nemesis.later(random.between(...RETRIED_MS), () => nemesis.down(random, id, 'crash'));
@@ -61,7 +61,7 @@ export const FAILING_DISKS: Family = {
     }),
     fault('store-error', 1, (nemesis, random) => {
       const kind = random.pick<'commit' | 'flush' | 'keep'>(['commit', 'flush', 'keep']);
-      failStore(nemesis, random, { id: nemesis.anyNode(random), failure: [kind, 'EIO'] });
+      failStore(nemesis, random, nemesis.anyNode(random), kind, 'EIO');
     }),
   ],
 };
@@ -107,7 +107,8 @@ function failLog(kind: 'write' | 'sync' | 'syncDirectory' | 'read'): Fault['inje
 function failStore(
   nemesis: Nemesis,
   random: SimRandom,
-  { id, failure }: { id: NodeId; failure: Parameters<SimQueueHost['failNext']> },
+  id: NodeId,
+  ...failure: Parameters<SimQueueHost['failNext']>
 ): void {
   const store = nemesis.storeOf(id);
   store?.failNext(...failure);

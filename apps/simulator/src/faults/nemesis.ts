@@ -133,7 +133,7 @@ export class Nemesis {
     this.healLater(random, healIfLast, range);
   }
 
-  /** Supervisor the process of a node. */
+  /** Ends the process of a node. */
   end(id: NodeId, how: 'crash' | 'kill'): void {
     const core = this.cluster.bootOf(id)?.core;
     if (core !== undefined) this.coverage.ending(core);
@@ -177,16 +177,16 @@ export class Nemesis {
     { storeMs = diskMs, openMs = [0, 0], lastsMs = LASTS_MS }: Slowness = {},
   ): void {
     const { cluster } = this;
-    const take = (ms: Range, ofStore: Range, ofOpening: Range): void => {
+    const setTimes = (ms: Range, ofStore: Range, ofOpening: Range): void => {
       const store = this.storeOf(id);
       if (store === undefined) return;
       store.diskMs = ofStore;
       store.openMs = ofOpening;
       cluster.setDiskMs(id, ms);
     };
-    take(diskMs, storeMs, openMs);
+    setTimes(diskMs, storeMs, openMs);
     const heal = (): void => {
-      take(cluster.usualDiskMs, cluster.usualDiskMs, [0, 0]);
+      setTimes(cluster.usualDiskMs, cluster.usualDiskMs, [0, 0]);
       const longestMs = Math.max(diskMs[1], storeMs[1], openMs[1]);
       this.#hangsUntilMs = Math.max(this.#hangsUntilMs, cluster.world.now() + longestMs);
     };

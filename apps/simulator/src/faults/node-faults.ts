@@ -72,7 +72,7 @@ export const USURPATION: Family = {
   ],
 };
 
-/** Somebody sets a wall clock wrong by up to so much, or right again. */
+/** The largest jump of a wall clock, in either direction. */
 const JUMP_MS = 180_000;
 
 /** Clocks of real machines are wrong by less than a hundredth of this; nothing may depend on it. */

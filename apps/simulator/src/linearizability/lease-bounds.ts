@@ -17,34 +17,24 @@ interface Asked {
 /** What calls to a topic of one name tell about all of its messages, whichever settings are in force when. */
 export class TopicFacts {
   readonly #asked: Asked[];
-  readonly #purges: Call[] = [];
-  readonly #poppedFrom: number[] = [];
-  readonly #unseen: number[] = [];
+  readonly #purges: readonly Call[];
+  /** When pops and receives without an answer began. */
+  readonly #poppedFrom: readonly number[];
+  readonly #unseen: readonly number[];
 
-  /** `settings`: those that it is created with at first. */
+  /** `settings`: those that the topic is first created with. */
   constructor(settings: TopicSettings, calls: readonly Call[]) {
+    const ofKind = (...kinds: Call['command']['kind'][]): Call[] =>
+      calls.filter(({ command }) => kinds.includes(command.kind));
+    const unanswered = (kind: 'pop' | 'receive'): number[] =>
+      ofKind(kind).flatMap(({ result, beganAt }) => (result === undefined ? beganAt : []));
+    this.#purges = ofKind('purge', 'delete-topic').filter(({ result }) => result?.ok !== false);
+    this.#poppedFrom = unanswered('pop');
+    this.#unseen = unanswered('receive');
     this.#asked = [{ settings, beganAt: 0 }];
-    for (const call of calls) this.#add(call);
-  }
-
-  #add(call: Call): void {
-    const { command, beganAt, result } = call;
-    switch (command.kind) {
-      case 'create-topic':
-      case 'update-topic':
-        this.#asked.push({ settings: command.settings ?? defaultTopicSettings, beganAt });
-        break;
-      case 'purge':
-      case 'delete-topic':
-        if (result?.ok !== false) this.#purges.push(call);
-        break;
-      case 'pop':
-        if (result === undefined) this.#poppedFrom.push(beganAt);
-        break;
-      case 'receive':
-        if (result === undefined) this.#unseen.push(beganAt);
-        break;
-      default:
+    for (const { command, beganAt } of calls) {
+      if (command.kind !== 'create-topic' && command.kind !== 'update-topic') continue;
+      this.#asked.push({ settings: command.settings ?? defaultTopicSettings, beganAt });
     }
   }
 

@@ -8,7 +8,7 @@ import { type Findings, searchHistory } from './search.ts';
 /** A window of a few calls needs some tens of steps. */
 const STEPS_MAX = 20_000;
 
-/** So many operations before a window are told of. */
+/** Operations before a failing window that are printed. */
 const BEFORE_MAX = 20;
 
 type Violation = NonNullable<Findings<GroupOperation>['violation']>;
@@ -95,9 +95,7 @@ function answerOf({ answer, delayMs }: Settling): string {
 }
 
 /** A group that grows. */
-interface Draft {
-  readonly name: string;
-  readonly topic: string;
+interface Draft extends Group {
   readonly operations: GroupOperation[];
   readonly lifetimes: Map<number, Lifetime>;
 }
@@ -139,14 +137,7 @@ class LeaseGroups {
 
   /** All groups, those with the most calls last. */
   groups(): Group[] {
-    return [...this.#drafts.values()]
-      .map(({ topic, ...group }) => {
-        const facts = this.#factsOf(topic);
-        const backoffMs = (failures: number): number => facts.backoffMs(failures);
-        const { failuresMin } = facts;
-        return { ...group, failuresMin, backoffMs, steppedMs: this.#steppedMs };
-      })
-      .toSorted((a, b) => a.operations.length - b.operations.length);
+    return [...this.#drafts.values()].toSorted((a, b) => a.operations.length - b.operations.length);
   }
 
   #factsOf(topic: string): TopicFacts {
@@ -197,7 +188,15 @@ class LeaseGroups {
     const name = `${topic} (topic ${topicNumber}), ${what}`;
     const known = this.#drafts.get(name);
     if (known !== undefined) return known;
-    const draft = { name, topic, operations: [], lifetimes: new Map<number, Lifetime>() };
+    const facts = this.#factsOf(topic);
+    const draft: Draft = {
+      name,
+      operations: [],
+      lifetimes: new Map(),
+      failuresMin: facts.failuresMin,
+      backoffMs: (failures) => facts.backoffMs(failures),
+      steppedMs: this.#steppedMs,
+    };
     this.#drafts.set(name, draft);
     return draft;
   }
@@ -270,7 +269,7 @@ class LeaseGroups {
 
 type Success = Extract<QueueResult, { ok: true }>;
 
-/** No token of this topic: never the right answer where one is. */
+/** An answer that the specification never allows: it stands for accepting the token of a deleted topic. */
 const FORGED: Settled = { ok: false, code: 'invalid-token' };
 
 const topicOf = ({ command }: Call): string => ('topic' in command ? command.topic : '');

@@ -34,7 +34,7 @@ export async function benchFailover(context: Context, options: FailoverOptions):
   try {
     showStatus(io, `starting ${options.nodes} nodes`);
     await untilHealthy(io, client, nodes);
-    const failovers = await new Run({ io, client, nodes }).rounds(options.rounds);
+    const failovers = await killLeaders(io, client, nodes, options.rounds);
     showStatus(io, '');
     await reportFailovers(context, failovers);
   } finally {
@@ -44,78 +44,69 @@ export async function benchFailover(context: Context, options: FailoverOptions):
   }
 }
 
-interface Parts {
-  readonly io: Io;
-  readonly client: RrmqClient;
-  readonly nodes: LocalNodes;
+async function killLeaders(io: Io, client: RrmqClient, nodes: LocalNodes, rounds: number) {
+  await client.topics.create('traffic', {}, { signal: io.stop });
+  const traffic = new Traffic(client.topic('traffic'), io.stop);
+  const outagesMs: number[] = [];
+  try {
+    while (outagesMs.length < rounds && !io.stop.aborted) {
+      showStatus(io, `killing the leader: ${outagesMs.length + 1} of ${rounds}`);
+      const { leader } = await untilHealthy(io, client, nodes);
+      await pause(CALM_MS, io.stop);
+      const index = (leader ?? 1) - 1;
+      const [outageMs] = await Promise.all([traffic.nextAckMs(), nodes.kill(index)]);
+      outagesMs.push(outageMs);
+      nodes.start(index);
+    }
+  } finally {
+    await traffic.end();
+  }
+  return { outagesMs, latencies: traffic.latencies, failed: traffic.failed };
 }
 
-/** Traffic, and what the kills do to it. */
-class Run {
-  readonly #parts: Parts;
-  readonly #latencies = new Latencies();
-  #failed = 0;
+/** Publishes steadily until it is ended. */
+class Traffic {
+  readonly latencies = new Latencies();
+  failed = 0;
+  readonly #publishers: Promise<void>[];
   #isOver = false;
-  /** Called with the time of the call of each publish that was acked. */
   #onAck: (calledMs: number) => void = () => undefined;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(topic: Topic, stop: AbortSignal) {
+    this.#publishers = Array.from({ length: PUBLISHERS }, () => this.#publish(topic, stop));
   }
 
-  async rounds(count: number): Promise<Failovers> {
-    const { io, client } = this.#parts;
-    await client.topics.create('traffic', {}, { signal: io.stop });
-    const traffic = Array.from({ length: PUBLISHERS }, () =>
-      this.#publish(client.topic('traffic')),
-    );
-    const outagesMs: number[] = [];
-    try {
-      while (outagesMs.length < count && !io.stop.aborted) {
-        showStatus(io, `killing the leader: ${outagesMs.length + 1} of ${count}`);
-        outagesMs.push(await this.#killLeader());
-      }
-    } finally {
-      this.#isOver = true;
-      await Promise.all(traffic);
-    }
-    return { outagesMs, latencies: this.#latencies, failed: this.#failed };
+  /** Resolves to the time until a publish is acked that begins after this call. */
+  nextAckMs(): Promise<number> {
+    const fromMs = performance.now();
+    return new Promise((resolve) => {
+      this.#onAck = (calledMs) => {
+        if (calledMs >= fromMs) resolve(performance.now() - fromMs);
+      };
+    });
   }
 
-  async #publish(topic: Topic): Promise<void> {
+  async end(): Promise<void> {
+    this.#isOver = true;
+    await Promise.all(this.#publishers);
+  }
+
+  async #publish(topic: Topic, stop: AbortSignal): Promise<void> {
     while (!this.#isOver) {
       const calledMs = performance.now();
       try {
         await topic.publish('x');
-        this.#latencies.add(performance.now() - calledMs);
+        this.latencies.add(performance.now() - calledMs);
         this.#onAck(calledMs);
       } catch {
-        this.#failed += 1;
+        this.failed += 1;
       }
-      await pause(PAUSE_MS, this.#parts.io.stop);
+      await pause(PAUSE_MS, stop);
     }
-  }
-
-  /** Resolves with the time in ms until a publish was acked that began after the death. */
-  async #killLeader(): Promise<number> {
-    const { io, client, nodes } = this.#parts;
-    const { leader } = await untilHealthy(io, client, nodes);
-    await pause(CALM_MS, io.stop);
-    const index = (leader ?? 1) - 1;
-    const killedMs = performance.now();
-    const acked = new Promise<number>((resolve) => {
-      this.#onAck = (calledMs) => {
-        if (calledMs >= killedMs) resolve(performance.now() - killedMs);
-      };
-    });
-    await nodes.kill(index);
-    const outageMs = await acked;
-    nodes.start(index);
-    return outageMs;
   }
 }
 
-/** Waits until all nodes follow one leader: the next death must leave a majority. */
+/** Waits until all nodes follow one leader: the next kill must leave a majority. */
 async function untilHealthy(io: Io, client: RrmqClient, nodes: LocalNodes): Promise<ClusterView> {
   const giveUpMs = performance.now() + TIMEOUT_MS;
   while (performance.now() < giveUpMs) {
@@ -137,9 +128,9 @@ function showStatus(io: Io, text: string): void {
   if (io.isTerminal.stderr) io.stderr.write(`\r\u001b[K${text}`);
 }
 
-/** What the deaths of leaders did to those who published meanwhile. */
+/** What publishers saw of the kills. */
 interface Failovers {
-  /** From each death until a publish was acked that began after it. */
+  /** From each kill until a publish was acked that began after it. */
   readonly outagesMs: readonly number[];
   /** Latencies of all publishes. */
   readonly latencies: Latencies;
@@ -148,7 +139,7 @@ interface Failovers {
 
 const BAR_WIDTH = 40;
 
-/** A bar for each death. */
+/** A bar for each kill. */
 export function failoverLines(
   { outagesMs, latencies, failed }: Failovers,
   colors: Colors,

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import type { RrmqCommand } from '../../command.ts';
+import { type RrmqCommand, defined } from '../../command.ts';
 import { usageFailure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
 import { parseLongDuration, parseWhole } from '../../units.ts';
@@ -26,9 +26,8 @@ interface PublishOptions {
 /** `rrmq publish TOPIC [MESSAGE…]` */
 export function addPublishCommand(program: RrmqCommand): void {
   program
-    .command('publish')
+    .command('publish <topic>')
     .description('publish messages: arguments, a file, or standard input')
-    .argument('<topic>')
     .argument('[message...]', 'one message each; none, or -, reads standard input')
     .option('-f, --file <file>', 'read this file instead of standard input')
     .option('--lines', 'every line of the input is a message')
@@ -109,7 +108,7 @@ function formatOf({ lines, jsonl, messages, contentType }: PublishOptions): Form
 async function* withOptions(messages: Source['messages'], options: PublishOptions) {
   const { key, priority, delay, ttl, dedupId, attribute } = options;
   const all = { key, priority, delayMs: delay, ttlMs: ttl, dedupId, attributes: attribute };
-  const fields = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+  const fields = defined(all);
   let { skip } = options;
   for await (const message of messages) {
     if (skip > 0) skip -= 1;

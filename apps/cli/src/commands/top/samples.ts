@@ -1,4 +1,5 @@
 import type { ClusterView, MemberView, TopicSummary } from '@rrmq/client';
+import type { MessageState } from '../../message-content.ts';
 import type { Session } from '../../session.ts';
 
 /** The state of the cluster at one moment. */
@@ -28,19 +29,9 @@ export interface NodeSample {
   readonly room?: boolean | undefined;
 }
 
-export interface TopicSample {
-  readonly name: string;
-  /** Tells a topic from a later one of the same name. */
-  readonly number: number;
-  readonly paused: { readonly publishing: boolean; readonly receiving: boolean };
-  readonly ready: number;
-  readonly leased: number;
-  readonly delayed: number;
-  readonly dead: number;
-  /** Since the topic was created. */
-  readonly published: number;
-  readonly acked: number;
-}
+/** Its `number` tells a topic from a later one of the same name. */
+export type TopicSample = Pick<TopicSummary, 'name' | 'number' | 'paused'> &
+  Pick<TopicSummary['stats'], MessageState | 'published' | 'acked'>;
 
 /** More topics than anybody looks at, and few enough to ask for each second. */
 const TOPICS_MAX = 2000;
@@ -66,14 +57,9 @@ async function topicsOf({
   const topics: TopicSample[] = [];
   for await (const topic of client.topics.list(call)) {
     if (topics.length === TOPICS_MAX) return { topics, isTruncated: true };
-    topics.push(sampleTopic(topic));
+    topics.push({ ...topic, ...topic.stats });
   }
   return { topics, isTruncated: false };
-}
-
-function sampleTopic({ name, number, paused, stats }: TopicSummary): TopicSample {
-  const { ready, leased, delayed, dead, published, acked } = stats;
-  return { name, number, paused, ready, leased, delayed, dead, published, acked };
 }
 
 async function sampleNode(

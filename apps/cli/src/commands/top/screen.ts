@@ -22,11 +22,11 @@ export interface Frame {
   readonly rows: number | undefined;
   readonly colors: Colors;
   readonly order: TopicOrder;
-  /** Topics passed over at the top. */
+  /** Topics scrolled off the top. */
   readonly offset: number;
   /** Why the last sample failed; what is shown is older. */
   readonly error?: string | undefined;
-  /** The last line, of the keys that do something. */
+  /** The last line, which lists the keys. */
   readonly keys?: string | undefined;
 }
 
@@ -37,7 +37,8 @@ export function topScreen(history: History, frame: Frame): string[] {
   const errors = error === undefined ? [] : [colors.red(fit(onOneLine(error), columns))];
   const foot = keys === undefined ? [] : ['', colors.dim(fit(keys, columns))];
   if (last === undefined) return [...errors, ...foot];
-  const head = [summary(history, last, frame), ...errors, '', ...nodeLines(last, frame), ''];
+  const nodes = gridLines(last.nodes, nodeColumns, { colors, width: columns });
+  const head = [summary(history, last, frame), ...errors, '', ...nodes, ''];
   const room = rows === undefined ? undefined : Math.max(1, rows - head.length - foot.length);
   const lines = [...head, ...topicLines(history, last, { ...frame, rows: room }), ...foot];
   return rows === undefined ? lines : lines.slice(0, rows);
@@ -48,7 +49,7 @@ function summary(history: History, { nodes, topics }: Sample, { colors, columns 
   const sum = (count: (topic: TopicSample) => number): number =>
     topics.reduce((total, topic) => total + count(topic), 0);
   const now = (kind: 'published' | 'acked'): string =>
-    `${formatCount(sum((topic) => ratesOf(history, topic)[kind].at(-1) ?? 0))}/s ${kind}`;
+    `${formatCount(sum((topic) => rateOf(history, topic, kind)))}/s ${kind}`;
   const led = leader === undefined ? 'no leader' : `node ${leader.id} leads in term ${leader.term}`;
   const rest = `${formatWhole(sum(({ ready }) => ready))} ready, ${now('published')}, ${now('acked')}`;
   const text = fit(`${led}   ${rest}`, columns);
@@ -57,9 +58,8 @@ function summary(history: History, { nodes, topics }: Sample, { colors, columns 
   );
 }
 
-function nodeLines({ nodes }: Sample, { colors, columns }: Frame): string[] {
-  return gridLines(nodes, nodeColumns, { colors, width: columns });
-}
+const rateOf = (history: History, topic: TopicSample, kind: 'published' | 'acked'): number =>
+  ratesOf(history, topic)[kind].at(-1) ?? 0;
 
 const nodeColumns: readonly Column<NodeSample>[] = [
   numeric('id', 'node'),
@@ -103,7 +103,7 @@ const NAME_WIDTH_MAX = 32;
 function topicLines(history: History, last: Sample, frame: Frame): string[] {
   const { colors, columns, rows = Number.POSITIVE_INFINITY, offset } = frame;
   if (last.topics.length === 0) return [colors.dim('no topics yet: rrmq topic create NAME')];
-  const sorted = last.topics.toSorted(comparing(history, frame.order));
+  const sorted = sortTopics(last.topics, history, frame.order);
   const from = sorted.slice(Math.min(offset, sorted.length - 1));
   // One line is the heading, and one counts the topics that do not fit.
   const fits = from.length + 1 <= rows && !last.isTruncated;
@@ -117,31 +117,21 @@ function topicLines(history: History, last: Sample, frame: Frame): string[] {
   return [...lines, colors.dim(`… ${left}${last.isTruncated ? ' and' : ''} more`)];
 }
 
-function comparing(
-  history: History,
-  order: TopicOrder,
-): (a: TopicSample, b: TopicSample) => number {
-  const busy = (topic: TopicSample): number => {
-    const { published, acked } = ratesOf(history, topic);
-    return (published.at(-1) ?? 0) + (acked.at(-1) ?? 0);
+function sortTopics(topics: readonly TopicSample[], history: History, order: TopicOrder) {
+  const busy = (topic: TopicSample): number =>
+    rateOf(history, topic, 'published') + rateOf(history, topic, 'acked');
+  const orders: Record<TopicOrder, (a: TopicSample, b: TopicSample) => number> = {
+    busiest: (a, b) => busy(b) - busy(a) || b.ready - a.ready || a.number - b.number,
+    deepest: (a, b) => b.ready - a.ready || a.number - b.number,
+    name: (a, b) => (a.name < b.name ? -1 : 1),
+    oldest: (a, b) => a.number - b.number,
   };
-  switch (order) {
-    case 'busiest':
-      return (a, b) => busy(b) - busy(a) || b.ready - a.ready || a.number - b.number;
-    case 'deepest':
-      return (a, b) => b.ready - a.ready || a.number - b.number;
-    case 'name':
-      return (a, b) => (a.name < b.name ? -1 : 1);
-    case 'oldest':
-      return (a, b) => a.number - b.number;
-    default:
-      return order satisfies never;
-  }
+  return topics.toSorted(orders[order]);
 }
 
 function topicColumns(history: History, sparkWidth: number): Column<TopicSample>[] {
   const rate = (topic: TopicSample, kind: 'published' | 'acked'): string =>
-    formatCount(ratesOf(history, topic)[kind].at(-1) ?? 0);
+    formatCount(rateOf(history, topic, kind));
   const count = (title: MessageState): Column<TopicSample> => ({
     title,
     text: (topic) => formatCount(topic[title]),

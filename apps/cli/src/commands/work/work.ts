@@ -11,9 +11,8 @@ const GRACE_MS = 20_000;
 /** `rrmq work TOPIC -- ./handler` */
 export function addWorkCommand(program: RrmqCommand): void {
   program
-    .command('work')
+    .command('work <topic>')
     .description('run a program for each message of a topic')
-    .argument('<topic>')
     .argument('<handler...>', 'the program and its arguments, behind --')
     .option('-c, --concurrency <n>', 'so many at once (default: 1)', parseWhole(1, 1000), 1)
     .option(
