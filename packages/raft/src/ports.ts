@@ -32,13 +32,16 @@ export interface Random {
 export interface Disk {
   /** Creates a directory with its parents; existing ones are fine. Durable after `syncParents`. */
   makeDirectory(path: string): Promise<void>;
-  /** Makes the name of a directory or file durable, with those of all directories that it lies in. */
-  syncParents(path: string): Promise<void>;
+  /** Makes a name durable, with those of all directories above it. Not needed where `makeDirectory` is durable. */
+  syncParents?(path: string): Promise<void>;
   /** Names (not paths) in a directory, sorted. */
   list(directory: string): Promise<readonly string[]>;
   open(path: string, mode: OpenMode): Promise<DiskFile>;
-  /** Opens a file for reads that block: of bytes that mostly are in memory. Throws what `open` rejects with. */
-  openNow(path: string): BlockingFile;
+  /**
+   * Opens a file for blocking reads, of bytes that are mostly cached. Throws what `open` rejects with. Needed only for a
+   * state machine that reads `LoggedCommands`.
+   */
+  openNow?(path: string): BlockingFile;
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
   /** Makes creations, renames and unlinks in this directory durable. */
@@ -175,9 +178,12 @@ export interface StateMachine<Result> {
    * A clock entry was committed: the group's time has gone forward to `at` by `steppedMs` that never passed, and is
    * ahead of the wall clocks by `aheadMs` from now on.
    */
-  clocksSet(at: LogTime, step: ClockStep, index: LogIndex): void;
-  /** `aheadMs` of the last clock entry that was applied; 0 before the first. */
-  readonly aheadMs: number;
+  clocksSet?(at: LogTime, step: ClockStep, index: LogIndex): void;
+  /**
+   * `aheadMs` of the last clock entry that was applied; 0 before the first. A machine has both this and `clocksSet`, or
+   * neither: then a step forward reaches it as the gap of a `termStart`.
+   */
+  readonly aheadMs?: number | undefined;
   /** Reported to the leader, whose host may compare the hashes. Cheap. */
   readonly reached: StateReached;
   /** All that was applied through this entry is durable in the store; 0 for an empty state, and always for a machine that keeps nothing. */

@@ -111,7 +111,8 @@ export function onRequestVote(core: CoreState, rpc: RequestVote): void {
   if (rpc.pre) {
     const couldWin =
       !live && rpc.term > core.term && core.log.isUpToDate(rpc.lastIndex, rpc.lastTerm);
-    answerVoteRequest(core, rpc, couldWin || isClockRequest(core, rpc));
+    const grantsClock = core.settings.knowsClockSteps && isClockRequest(core, rpc);
+    answerVoteRequest(core, rpc, couldWin || grantsClock);
     return;
   }
   if (live && rpc.term > core.term) return;

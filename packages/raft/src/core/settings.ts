@@ -23,6 +23,8 @@ export interface Settings {
   readonly windowBytes: number;
   /** Bytes of committed and durable entries kept in memory, besides, for a state machine that is slower than the log. */
   readonly unappliedBytesMax: number;
+  /** Whether the state machine understands clock entries. They are written only when every member does. */
+  readonly knowsClockSteps: boolean;
 }
 
 /** Default timing and limits. */
@@ -37,4 +39,5 @@ export const DEFAULT_SETTINGS = {
   uncommittedBytesMax: 67_108_864,
   windowBytes: 16_777_216,
   unappliedBytesMax: 33_554_432,
+  knowsClockSteps: true,
 } as const satisfies Omit<Settings, 'id' | 'groupId'>;

@@ -168,7 +168,8 @@ function maybeSetTime(core: CoreState, leader: Leader): void {
   if (leader.transfer !== undefined || !isConfirmed(core, leader)) return;
   const time = clock.peek(now.monotonicMs, slewTargetMs(core, now.monotonicMs));
   const wallMs = Math.floor(now.monotonicMs + wallOffsetMs);
-  const knowsSteps = (id: NodeId): boolean => id === core.id || core.knowClockSteps.has(id);
+  const knowsSteps = (id: NodeId): boolean =>
+    id === core.id ? core.settings.knowsClockSteps : core.knowClockSteps.has(id);
   const isKnown = machine.aheadMs > 0 || receiversOf(core.configuration).every(knowsSteps);
   const wantedAheadMs = isKnown ? clocks.wantedAheadMs : 0;
   if (wantedAheadMs === 0 && Math.abs(wallMs + machine.aheadMs - time) < AGREEING_MS) return;

@@ -179,6 +179,7 @@ export class Applier<Result> {
       case EntryType.noOp: {
         const said = decodeNoOp(payload);
         if (typeof said === 'number') machine.termStart(at, said, index);
+        else if (machine.clocksSet === undefined) machine.termStart(at, 0, index);
         else machine.clocksSet(at, said, index);
         this.#lastApplied = { index, at };
         return;

@@ -60,6 +60,7 @@ export function settingsOf(options: RaftNodeOptions<unknown>, log: DurableLog): 
     ...DEFAULT_SETTINGS,
     ...options.timing,
     ...options.limits,
+    knowsClockSteps: options.machine.aheadMs !== undefined,
     id: log.recovered.identity.nodeId,
     groupId: GROUP_ID,
   };

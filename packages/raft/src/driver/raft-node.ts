@@ -237,7 +237,7 @@ export class RaftNode<Result> implements Group<Result> {
     });
     // What cannot be applied would only pile up.
     const flusher = this.#flusher;
-    const { reached, aheadMs } = this.#options.machine;
+    const { reached, aheadMs = 0 } = this.#options.machine;
     core.setMachine({ held: flusher.isFull, reached, aheadMs });
     if (flusher.isFull) this.#proposals.refuseAll(flusher.lacksRoom ? 'disk-full' : 'overloaded');
     this.#offer(nowMs);

@@ -50,7 +50,7 @@ const BEFORE_ALL: FrameName = { segment: 0, sequence: 0, checksum: 0 };
 /** Makes the first segment of a new log, with term 1, no vote, and entry 1 in it unless the node joins. */
 export async function createFirstSegment(booting: Booting, made: NewDirectory): Promise<BootedLog> {
   const { directory, groupId } = booting;
-  await directory.disk.syncParents(directory.path);
+  await directory.disk.syncParents?.(directory.path);
   const salt = booting.newSalt();
   const summary = firstSummary(made);
   const head: Head = {

@@ -248,10 +248,12 @@ export class CommandReader {
   }
 
   #open(segment: number): BlockingFile {
+    const { disk } = this.#directory;
+    if (disk.openNow === undefined) throw new TypeError('reading commands needs Disk.openNow');
     const path = this.#directory.file(segmentName(segment));
     for (;;) {
       try {
-        return this.#directory.disk.openNow(path);
+        return disk.openNow(path);
       } catch (error) {
         if (!isOutOfDescriptors(error) || this.#files.size === 0) throw error;
         this.#closeOldest();

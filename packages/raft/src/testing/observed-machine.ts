@@ -48,7 +48,7 @@ export class ObservedMachine<Result> implements StateMachine<Result> {
     this.#observer = observer;
   }
 
-  get aheadMs(): number {
+  get aheadMs(): number | undefined {
     return this.#machine.aheadMs;
   }
 
@@ -96,7 +96,7 @@ export class ObservedMachine<Result> implements StateMachine<Result> {
   }
 
   clocksSet(at: LogTime, step: ClockStep, index: LogIndex): void {
-    this.#machine.clocksSet(at, step, index);
+    this.#machine.clocksSet?.(at, step, index);
     this.#observer.clocksSet({ index, at, ...step });
     this.#observer.changed(index);
   }

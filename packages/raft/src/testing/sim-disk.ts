@@ -38,7 +38,7 @@ export class SimDisk implements Disk {
   }
 
   /** The disk for one life of a process: after `crash` and `kill` nothing that it asks ever ends or has an effect. */
-  mount(): Disk {
+  mount(): Required<Disk> {
     return new SimMount(this.#store);
   }
 

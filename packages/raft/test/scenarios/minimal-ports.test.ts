@@ -1,0 +1,68 @@
+import { appendSingly, openLog, simDisk } from '../log/log-kit.ts';
+import { setImmediate } from 'node:timers/promises';
+import { describe, expect, it } from '@jest/globals';
+import { logIndex } from '../../src/core/numbers.ts';
+import type { StateMachine } from '../../src/ports.ts';
+import { SimCluster } from '../../src/testing/sim-cluster.ts';
+
+/** Counts commands, with none of the optional members of a state machine. */
+function counter(gaps: number[]): StateMachine<number> {
+  let count = 0;
+  const reached = { index: logIndex(0), hash: 0 };
+  const noStore = (): never => {
+    throw new Error('there is no store');
+  };
+  return {
+    reached,
+    flushedIndex: logIndex(0),
+    dirtyBytes: 0,
+    reusableBytes: 0,
+    open: async () => undefined,
+    apply: () => (count += 1),
+    termStart: (_at, gapMs, index) => {
+      reached.index = index;
+      gaps.push(gapMs);
+    },
+    flush: async () => logIndex(0),
+    openSnapshot: noStore,
+    receive: noStore,
+    adopt: noStore,
+    close: async () => undefined,
+  };
+}
+
+describe('ports without their optional members', () => {
+  it('a state machine that knows nothing of clocks gets commands, and steps as gaps', async () => {
+    const gaps: number[] = [];
+    const cluster = new SimCluster<number, StateMachine<number>>({
+      size: 3,
+      seed: 1,
+      machines: () => ({
+        boot: () => counter(gaps),
+        crash: () => undefined,
+        kill: () => undefined,
+      }),
+      hashOf: () => 0,
+      drain: () => setImmediate(),
+    });
+    cluster.startAll();
+    // Long enough for the leader to have compared clocks.
+    await cluster.run(3_000);
+    const outcomes: unknown[] = [];
+    cluster.leader?.node.propose(Buffer.from('x'), (outcome) => outcomes.push(outcome));
+    await cluster.run(3_200);
+    expect(outcomes).toMatchObject([{ kind: 'committed', result: 1 }]);
+    for (const id of cluster.ids) cluster.clockOf(id).jump(60_000);
+    await cluster.run(8_000);
+    expect(gaps.filter((gapMs) => gapMs > 59_000)).toHaveLength(3);
+  });
+
+  it('a disk without blocking reads and syncParents holds a log', async () => {
+    const disk = simDisk().mount();
+    Object.assign(disk, { openNow: undefined, syncParents: undefined });
+    const log = await openLog(disk);
+    await appendSingly(log, 2);
+    expect(await log.read(logIndex(3), 1)).toHaveLength(1);
+    expect(() => log.readCommand(logIndex(3))).toThrow('needs Disk.openNow');
+  });
+});
