@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { crc32 } from './crc32.ts';
+import { anyString } from './fields.ts';
 import { findForeignFormat } from './file-text.ts';
 
 /**
@@ -38,14 +39,14 @@ const TRAILER_BYTES = 52;
 export const backupHeaderSchema = z.object({
   format: z.literal(BACKUP_FORMAT),
   /** Id of the cluster that the backup was taken from. */
-  clusterId: z.string(),
+  clusterId: anyString,
   /** The last log entry that it includes, and that entry's time in ms since the Unix epoch. */
   index: z.number().int().min(0),
   at: z.number().int().min(0),
   /** RFC 3339, by the clock of the node that wrote it. */
-  createdAt: z.string(),
+  createdAt: anyString,
   /** Version of the program that wrote the backup. */
-  version: z.string(),
+  version: anyString,
 });
 
 export type BackupHeader = z.infer<typeof backupHeaderSchema>;

@@ -63,8 +63,10 @@ export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER) 
 export const oneOf = <const Values extends readonly [string, ...string[]]>(values: Values) =>
   z.enum(values, `must be one of ${values.join(', ')}`);
 
-/** In answers: one schema for all, as a start makes all schemas. */
+/** Plain fields share these: every schema that is made adds to each start. */
 export const integer = z.number().int();
+export const anyString = z.string();
+export const anyBoolean = z.boolean();
 
 /** Well-formed Unicode, not empty. */
 export function shortText(bytesMax: number) {

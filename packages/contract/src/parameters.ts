@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import {
   type ParsedBody,
+  anyString,
   decimal,
   messageStates,
   oneOf,
@@ -67,7 +68,7 @@ export const v1Parameters = {
   cursor: {
     in: 'query',
     name: 'cursor',
-    schema: z.string().regex(/^\d{1,15}$/, 'must be the nextCursor of a page'),
+    schema: anyString.regex(/^\d{1,15}$/, 'must be the nextCursor of a page'),
     summary:
       'Where the page begins: the `nextCursor` of the page before. Of messages also the sequence of one: the page begins behind it.',
   },
@@ -130,7 +131,7 @@ export const v1Parameters = {
   ifDocumentChanged: {
     in: 'header',
     name: 'If-None-Match',
-    schema: z.string(),
+    schema: anyString,
     summary:
       'The `ETag` of the document that you have: 304, and no body, when it is still the same.',
   },
@@ -193,20 +194,20 @@ export const v1Parameters = {
   traceParent: {
     in: 'header',
     name: headers.traceParent,
-    schema: z.string(),
+    schema: anyString,
     summary:
       'Trace context (W3C), kept as an attribute of each message that has none; not with an `Idempotency-Key`.',
   },
   traceState: {
     in: 'header',
     name: headers.traceState,
-    schema: z.string(),
+    schema: anyString,
     summary: 'Goes with `traceparent`.',
   },
   prefer: {
     in: 'header',
     name: headers.prefer,
-    schema: z.string(),
+    schema: anyString,
     summary:
       '`return=minimal` (RFC 7240): what the messages of the answer have in common is said once. `fetch=ahead`, with a receive or an extend: you do not handle the messages yet; when such a lease ends nothing has failed.',
   },

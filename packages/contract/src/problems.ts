@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { ErrorCodeInfo } from './error-codes.ts';
-import { integer, object } from './fields.ts';
+import { anyBoolean, anyString, integer, object } from './fields.ts';
 import { PROBLEM_DETAIL_LENGTH_MAX } from './limits.ts';
 
 /** One row of `problemCodes`. */
@@ -147,19 +147,19 @@ export const PROBLEM_MEDIA_TYPE = 'application/problem+json';
 
 /** The body of every refusal under `/v1`. Its `code` may be one that this version does not know. */
 export const problemSchema = object({
-  type: [z.string(), '`urn:rrmq:problem:` and the code.'],
-  title: [z.string(), 'The same for every problem of this code.'],
+  type: [anyString, '`urn:rrmq:problem:` and the code.'],
+  title: [anyString, 'The same for every problem of this code.'],
   status: [integer, 'That of the answer.'],
-  code: [z.string(), 'What to decide by.'],
+  code: [anyString, 'What to decide by.'],
   retryable: [
-    z.boolean(),
+    anyBoolean,
     'Whether the same call may succeed later, with nothing changed by a human.',
   ],
   outcome: [
     z.enum(['none', 'unknown']),
     '`none`: nothing was done, and will not be. `unknown`: it may have been done.',
   ],
-  detail: [z.string(), 'What happened this time, for people.'],
+  detail: [anyString, 'What happened this time, for people.'],
 });
 
 export type Problem = z.infer<typeof problemSchema>;

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
-import { integer, object } from '../fields.ts';
+import { anyBoolean, anyString, integer, object } from '../fields.ts';
 
 /** The calls under `/v1/cluster`. Requests may carry further keys, which are ignored. */
 
@@ -77,13 +77,13 @@ export const transferBodySchema = object(
 /** A member as the answering node knows it. The last five are known to the leader only, and not of itself. */
 export const memberViewSchema = object({
   id: [integer, 'Given when it was added, and never again.'],
-  url: [z.string(), 'Where clients reach it.'],
+  url: [anyString, 'Where clients reach it.'],
   address: [nodeAddressSchema, 'Where it can be reached.'],
   role: [
     z.enum(['voter', 'learner', 'leaving']),
     '`leaving`: a voter until the change under way is over.',
   ],
-  isLeader: [z.boolean(), 'As the answering node knows it.'],
+  isLeader: [anyBoolean, 'As the answering node knows it.'],
   promoting: [
     z.literal(true).exactOptional(),
     'A learner that becomes a voter once it has caught up.',
@@ -96,14 +96,14 @@ export const memberViewSchema = object({
   ],
   match: [integer.exactOptional(), 'The last entry of the log that it is known to hold.'],
   lagEntries: [integer.exactOptional(), 'Entries that it is not known to hold.'],
-  live: [z.boolean().exactOptional(), 'It answers heartbeats.'],
-  room: [z.boolean().exactOptional(), 'It has room on its disk for more.'],
+  live: [anyBoolean.exactOptional(), 'It answers heartbeats.'],
+  room: [anyBoolean.exactOptional(), 'It has room on its disk for more.'],
 });
 
 export type MemberView = z.infer<typeof memberViewSchema>;
 
 const identityFields = {
-  clusterId: [z.string(), 'Of the cluster, for ever.'],
+  clusterId: [anyString, 'Of the cluster, for ever.'],
   clusterEpoch: [integer, 'Raised when a new cluster was forced from what was left of an old one.'],
 } as const;
 
@@ -114,9 +114,9 @@ export const clusterViewSchema = object({
   role: z.enum(['leader', 'follower', 'candidate', 'pre-candidate']),
   term: integer,
   leader: [integer.nullable(), '`null` when it knows none.'],
-  ready: [z.boolean(), 'A leader: a majority answers it. Others: a leader is known.'],
+  ready: [anyBoolean, 'A leader: a majority answers it. Others: a leader is known.'],
   members: z.array(memberViewSchema),
-  isSettled: [z.boolean(), 'No change of the voters is under way.'],
+  isSettled: [anyBoolean, 'No change of the voters is under way.'],
   indexes: [
     object({
       committed: integer,
@@ -146,7 +146,7 @@ export const configurationSchema = object({
     object({
       id: integer,
       address: nodeAddressSchema,
-      instanceId: z.string().exactOptional(),
+      instanceId: anyString.exactOptional(),
     }),
   ),
   voters: z.array(integer),

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
 import {
+  anyString,
   integer,
   messageStates,
   object,
@@ -13,17 +14,17 @@ import { attributesSchema } from './publishing.ts';
 
 /** What everybody sees of a message. */
 export const messageFields = {
-  id: [z.string(), 'Names the message for ever: the number of its topic, and its `sequence`.'],
+  id: [anyString, 'Names the message for ever: the number of its topic, and its `sequence`.'],
   sequence: [integer, 'Its place in the order of publishing, from 1.'],
   body: [z.unknown().exactOptional(), 'The message, when its `contentType` is `application/json`.'],
-  bodyBase64: [z.string().exactOptional(), 'The bytes of the message, when it has another type.'],
-  contentType: [z.string(), 'The type of the content.'],
-  key: [z.string().exactOptional(), 'Messages of one key come one at a time, in order.'],
+  bodyBase64: [anyString.exactOptional(), 'The bytes of the message, when it has another type.'],
+  contentType: [anyString, 'The type of the content.'],
+  key: [anyString.exactOptional(), 'Messages of one key come one at a time, in order.'],
   priority: [integer, 'The highest comes first.'],
   attributes: [attributesSchema, 'What the producer said of it, by name.'],
   publishedAt: [timeSchema, 'When it was published.'],
   expiresAt: [timeSchema.exactOptional(), 'When its time to live is over.'],
-  dedupId: [z.string().exactOptional(), 'What told repetitions apart.'],
+  dedupId: [anyString.exactOptional(), 'What told repetitions apart.'],
 } as const;
 
 /** A message and what has become of it. */
@@ -38,7 +39,7 @@ export const peekedSchema = object({
         at: timeSchema,
         kind: z.enum(['nack', 'lease-expired', 'rejected']),
         /** Given by the consumer; may be empty. */
-        reason: z.string(),
+        reason: anyString,
       }),
     ),
     'Its last failures, the oldest first.',
@@ -59,7 +60,7 @@ export type PeekedBody = z.infer<typeof peekedSchema>;
 export const messagePageSchema = object({
   messages: [z.array(peekedSchema), 'In the order of publishing.'],
   /** The `cursor` of the next page; `null` at the end. A page may hold less than asked for, nothing even. */
-  nextCursor: [z.string().nullable(), 'The `cursor` of the next page; `null` at the end.'],
+  nextCursor: [anyString.nullable(), 'The `cursor` of the next page; `null` at the end.'],
 });
 
 /** `POST /v1/topics/{topic}/dead/redrive`: some dead letters by their ids, or up to `max`, the oldest first. */

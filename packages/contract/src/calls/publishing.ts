@@ -2,6 +2,8 @@ import * as z from 'zod';
 import { BYTES_CODING } from '../bytes-coding.ts';
 import type { V1Endpoint } from '../endpoint.ts';
 import {
+  anyBoolean,
+  anyString,
   integer,
   isWellFormed,
   object,
@@ -106,16 +108,13 @@ export const publishedSchema = object({
   messages: [
     z.array(
       object({
-        id: [
-          z.string(),
-          'Names the message for ever: the number of its topic, and its `sequence`.',
-        ],
+        id: [anyString, 'Names the message for ever: the number of its topic, and its `sequence`.'],
         sequence: [integer, 'Its place in the order of publishing, from 1.'],
         publishedAt: [
           timeSchema.exactOptional(),
           'Of the first time; missing when that is not known any more.',
         ],
-        duplicate: [z.boolean(), 'It had been published before, and nothing was added now.'],
+        duplicate: [anyBoolean, 'It had been published before, and nothing was added now.'],
       }),
     ),
     'In the order in which they were sent.',
@@ -132,13 +131,13 @@ export const publishedRangesSchema = object({
   ranges: [
     z.array(
       object({
-        id: [z.string(), 'Of the first message; those of the others count on from it.'],
+        id: [anyString, 'Of the first message; those of the others count on from it.'],
         sequence: [integer, 'Likewise.'],
         publishedAt: [
           timeSchema.exactOptional(),
           'Of each of them; missing when that is not known any more.',
         ],
-        duplicate: [z.boolean(), 'They had been published before, and nothing was added now.'],
+        duplicate: [anyBoolean, 'They had been published before, and nothing was added now.'],
         count: [integer, 'So many messages.'],
       }),
     ),
@@ -163,7 +162,7 @@ export const partlyPublishedSchema = problemSchema.extend({
   /** So many lines behind `lines` may have been published, or may still be: when `outcome` is `unknown`. */
   uncertain: integer,
   /** The code of the problem that ended it. */
-  reason: z.string(),
+  reason: anyString,
 });
 
 export type PartlyPublished = z.infer<typeof partlyPublishedSchema>;

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { BYTES_CODING } from '../bytes-coding.ts';
 import type { V1Endpoint } from '../endpoint.ts';
-import { integer, object, strictObject, timeSchema, wholeNumber } from '../fields.ts';
+import { anyString, integer, object, strictObject, timeSchema, wholeNumber } from '../fields.ts';
 import { MESSAGES_PER_CALL_MAX, RECEIVE_WAIT_MS_DEFAULT, RECEIVE_WAIT_MS_MAX } from '../limits.ts';
 import { exampleMessage, messageFields } from './messages.ts';
 import { leaseMsSchema, settleBodySchema, settledSchema } from './settling.ts';
@@ -31,7 +31,7 @@ export type ReceiveBody = z.infer<typeof receiveBodySchema>;
 /** A message that is leased to whoever has the token. */
 export const deliverySchema = object({
   ...messageFields,
-  token: [z.string(), 'Proves this delivery: whoever has it settles it.'],
+  token: [anyString, 'Proves this delivery: whoever has it settles it.'],
   deliveries: [integer, 'How often it was delivered, from 1.'],
   failures: [integer, 'How often it has failed so far.'],
   leaseExpiresAt: [timeSchema, 'Settled later, the message may be with somebody else.'],
@@ -57,14 +57,11 @@ export type ReceivedBody = z.infer<typeof receivedSchema>;
  * else of its own. `<token>.<place>` is the token of each, counted from 0.
  */
 export const deliveryRunSchema = object({
-  id: [z.string(), 'Of the first message; those of the others count on from it.'],
+  id: [anyString, 'Of the first message; those of the others count on from it.'],
   sequence: [integer, 'Likewise.'],
   priority: [integer, 'Of each of them.'],
   publishedAt: [timeSchema, 'Likewise.'],
-  token: [
-    z.string(),
-    'That of each message is this one, a dot, and its place in `bodies`, from 0.',
-  ],
+  token: [anyString, 'That of each message is this one, a dot, and its place in `bodies`, from 0.'],
   leaseExpiresAt: [timeSchema, 'Settled later, a message may be with somebody else.'],
   bodies: [
     z.array(z.unknown()),

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { Access, CallDocs } from '../endpoint.ts';
 import type { ErrorCode } from '../error-codes.ts';
-import { object, topicNameSchema } from '../fields.ts';
+import { anyString, object, topicNameSchema } from '../fields.ts';
 
 /**
  * Bodies of the seed API. Requests may carry further keys, which are ignored; replies carry exactly the
@@ -30,7 +30,7 @@ export const successSchema = object({ success: z.literal(true) });
 export const refusalSchema = object({ success: z.literal(false) });
 
 /** `{"success":true,"topics":["orders"]}` in creation order. */
-export const topicsSchema = object({ success: z.literal(true), topics: z.array(z.string()) });
+export const topicsSchema = object({ success: z.literal(true), topics: z.array(anyString) });
 
 /** `{"success":true,"message":"hello"}`; a message that was published under `/v1` may be any JSON value. */
 export const poppedSchema = object({ success: z.literal(true), message: z.unknown() });

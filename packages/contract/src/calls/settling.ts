@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
-import { integer, object, strictObject, timeSchema, wholeNumber } from '../fields.ts';
+import { anyString, integer, object, strictObject, timeSchema, wholeNumber } from '../fields.ts';
 import { deliveriesOf, tokenSchema } from '../lease-token.ts';
 import {
   DELAY_MS_MAX,
@@ -90,7 +90,7 @@ const count = integer.exactOptional();
 /** What came of one settlement. */
 const settlement = z.union([
   object({
-    token: z.string(),
+    token: anyString,
     count,
     ok: z.literal(true),
     /** Whether the same was done with this delivery before. */
@@ -99,11 +99,11 @@ const settlement = z.union([
     leaseExpiresAt: timeSchema.exactOptional(),
   }),
   object({
-    token: z.string(),
+    token: anyString,
     count,
     ok: z.literal(false),
     /** `invalid-token`, `lease-lost` or `settled-otherwise`. */
-    code: z.string(),
+    code: anyString,
   }),
 ]);
 

@@ -1,6 +1,8 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
 import {
+  anyBoolean,
+  anyString,
   fitsBytes,
   isWellFormed,
   object,
@@ -85,14 +87,14 @@ export type CreateTokenBody = z.infer<typeof createTokenBodySchema>;
 
 /** A client token, without its secret: nobody knows that but whoever has the token. */
 export const clientTokenSchema = object({
-  id: z.string(),
-  name: z.string(),
-  scopes: z.array(z.string()),
+  id: anyString,
+  name: anyString,
+  scopes: z.array(anyString),
   createdAt: timeSchema,
   /** `null`: never. */
   expiresAt: timeSchema.nullable(),
   /** The token is there, and is refused. */
-  expired: z.boolean(),
+  expired: anyBoolean,
 });
 
 export type ClientTokenBody = z.infer<typeof clientTokenSchema>;
@@ -100,7 +102,7 @@ export type ClientTokenBody = z.infer<typeof clientTokenSchema>;
 /** The only answer that ever holds a token. */
 export const tokenCreatedSchema = clientTokenSchema.extend({
   /** `rrmq_<id>_<secret>`, to be sent as `Authorization: Bearer <token>`. */
-  token: z.string(),
+  token: anyString,
 });
 
 export type TokenCreated = z.infer<typeof tokenCreatedSchema>;
@@ -108,7 +110,7 @@ export type TokenCreated = z.infer<typeof tokenCreatedSchema>;
 export const clientTokenPageSchema = object({
   tokens: z.array(clientTokenSchema),
   /** The `cursor` of the next page; `null` on the last one. */
-  nextCursor: z.string().nullable(),
+  nextCursor: anyString.nullable(),
 });
 
 export type ClientTokenPage = z.infer<typeof clientTokenPageSchema>;
@@ -122,7 +124,7 @@ export const putAccessBodySchema = strictObject({
 });
 
 /** `GET /v1/access` */
-export const accessSchema = object({ tokensRequired: z.boolean() });
+export const accessSchema = object({ tokensRequired: anyBoolean });
 
 export type AccessBody = z.infer<typeof accessSchema>;
 

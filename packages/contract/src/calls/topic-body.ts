@@ -1,5 +1,14 @@
 import * as z from 'zod';
-import { integer, object, oneOf, partialObject, timeSchema, wholeNumber } from '../fields.ts';
+import {
+  anyBoolean,
+  anyString,
+  integer,
+  object,
+  oneOf,
+  partialObject,
+  timeSchema,
+  wholeNumber,
+} from '../fields.ts';
 import {
   DEDUP_MS_MAX,
   DELAY_MS_MAX,
@@ -78,7 +87,7 @@ export type PutTopicBody = z.infer<typeof putTopicBodySchema>;
 export const patchTopicBodySchema = z.looseObject({}, 'must be an object');
 
 /** What is paused. */
-export const pausedSchema = object({ publishing: z.boolean(), receiving: z.boolean() });
+export const pausedSchema = object({ publishing: anyBoolean, receiving: anyBoolean });
 
 /** Counts of one topic. */
 export const topicStatsSchema = object({
@@ -129,7 +138,7 @@ export const emptyTopicStats: TopicStatsBody = {
 
 /** A topic. */
 export const topicSchema = object({
-  name: z.string(),
+  name: anyString,
   number: [integer, 'Counts the topics ever created, from 1.'],
   version: [integer, 'Counts its settings, from 1.'],
   createdAt: [timeSchema.nullable(), '`null` for a topic of an early release.'],
@@ -143,11 +152,11 @@ export const topicSchema = object({
   ],
   redrive: [
     object({
-      to: [z.string(), 'The topic that gets the messages.'],
+      to: [anyString, 'The topic that gets the messages.'],
       moved: [integer, 'So far.'],
       remaining: [integer, 'Yet to be moved.'],
       ratePerSecond: [integer.exactOptional(), 'As it was asked for.'],
-      waiting: [z.boolean(), 'The target is paused, or has no room.'],
+      waiting: [anyBoolean, 'The target is paused, or has no room.'],
     }).exactOptional(),
     'The redrive that goes on.',
   ],

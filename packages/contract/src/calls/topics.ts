@@ -1,6 +1,14 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
-import { integer, object, oneOf, strictObject, wholeNumber } from '../fields.ts';
+import {
+  anyBoolean,
+  anyString,
+  integer,
+  object,
+  oneOf,
+  strictObject,
+  wholeNumber,
+} from '../fields.ts';
 import {
   emptyTopicStats,
   patchTopicBodySchema,
@@ -17,7 +25,7 @@ export const topicPageSchema = object({
     ),
     'In the order of their creation.',
   ],
-  nextCursor: [z.string().nullable(), 'The `cursor` of the next page; `null` at the end.'],
+  nextCursor: [anyString.nullable(), 'The `cursor` of the next page; `null` at the end.'],
 });
 
 export type TopicPage = z.infer<typeof topicPageSchema>;
@@ -58,7 +66,7 @@ export type PurgeBody = z.infer<typeof purgeBodySchema>;
 export const purgedSchema = object({
   purged: [integer, 'Discarded by now.'],
   goesOn: [
-    z.boolean(),
+    anyBoolean,
     'It takes longer, and discards more: `purge` of the topic tells when it is over.',
   ],
 });
