@@ -16,9 +16,9 @@ import { Connections, OpenResponses } from './connections.ts';
 import { forEventSource } from './event-stream.ts';
 import { FastHttpConnection, type FastHttpOptions } from './fast-http/connection.ts';
 import type { HttpLimits } from './limits.ts';
-import { Refusal, type Reply } from './reply.ts';
+import { Refusal } from './reply.ts';
 import { hasBody, watchUpload } from './request-body.ts';
-import { seedRefusal } from './seed-dialect.ts';
+import { seedDialect } from './seed-dialect.ts';
 import { CLOSE, answerEarly } from './send.ts';
 import { answerMalformed, declineOffer } from './unusual-requests.ts';
 
@@ -35,8 +35,7 @@ const UNACCEPTED_MAX = 4_096;
 const PROBES: ReadonlySet<string | undefined> = new Set(['/livez', '/health', '/readyz']);
 
 const TOO_MANY = 'this node has as many connections as it takes';
-const FULL: Reply = seedRefusal('overloaded', TOO_MANY, CLOSE);
-const V1_FULL: Reply = new Refusal('overloaded', TOO_MANY, CLOSE);
+const FULL = new Refusal('overloaded', TOO_MANY, CLOSE, 'upload');
 
 /** Makes a port one for HTTPS. Both in PEM. */
 export interface PortTls {
@@ -255,8 +254,8 @@ function refuse(request: IncomingMessage, response: ServerResponse): boolean {
   const { url = '' } = request;
   response.shouldKeepAlive = false;
   if (PROBES.has(url.split('?')[0])) return false;
-  const reply = url.startsWith('/v1/') ? forEventSource(request, V1_FULL) : FULL;
-  answerEarly(request, response, reply);
+  if (url.startsWith('/v1/')) answerEarly(request, response, forEventSource(request, FULL));
+  else seedDialect.send(request, response, FULL);
   return true;
 }
 

@@ -43,7 +43,7 @@ export async function publishLines(call: Call, input: Input<'publishMessages'>):
     if (!node.queue.has(input.topic)) return queueRefusals['unknown-topic'];
   }
   const upload = new LineUpload(call, input);
-  const unwatch = node.openCalls.add(request, (why) => upload.revoke(why));
+  const unwatch = node.openCalls.add(request, (why) => (upload.revoked = why));
   const ahead = new PassThrough({ highWaterMark: AHEAD_BYTES });
   call.onOver(() => ahead.destroy());
   try {
@@ -75,7 +75,8 @@ class LineUpload {
   readonly #done: PublishedLines = { lines: 0, published: 0, duplicates: 0 };
   /** Lines behind these whose outcome is unknown. */
   #uncertain = 0;
-  #revoked: Refusal | undefined;
+  /** Why the client may not go on: no further batch is published. */
+  revoked: Refusal | undefined;
   /** Bytes of the line that is still arriving, as counted in `BodyBudget`. */
   #heldBytes = 0;
 
@@ -101,11 +102,6 @@ class LineUpload {
     }
   }
 
-  /** The client may not go on: no further batch is published. */
-  revoke(why: Refusal): void {
-    this.#revoked = why;
-  }
-
   /** The refusal of a line of which too much has arrived. */
   #hold(bytes: number): Refusal | undefined {
     const { bodyBudget, limits } = this.#call.node;
@@ -121,7 +117,7 @@ class LineUpload {
 
   async #publishAll(lines: readonly Buffer[]): Promise<Refusal | undefined> {
     for (let from = 0; from < lines.length;) {
-      if (this.#revoked !== undefined) return this.#revoked;
+      if (this.revoked !== undefined) return this.revoked;
       const batch = this.#gather(lines, from);
       const refused = batch.messages.length === 0 ? undefined : await this.#publish(batch);
       if (refused !== undefined) return refused;

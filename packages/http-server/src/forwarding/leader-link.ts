@@ -91,9 +91,9 @@ export interface LeaderRequest {
   /** After so long without a byte either way it is given up. */
   readonly silenceMsMax: number;
   /** The client has no room for more of the answer: it is not the leader that is silent. */
-  readonly isHeld: () => boolean;
+  readonly isHeld?: () => boolean;
   /** Called when the leader says that the body is arriving, if the head asks for that. */
-  readonly onProgress: () => void;
+  readonly onProgress?: () => void;
 }
 
 /** How far a request came. */
@@ -130,9 +130,11 @@ export class LeaderLink {
   }
 
   /** Resolves when the head of an answer has come, or none will. `onStart` gets what gives the request up. */
-  send(leaderRequest: LeaderRequest, onStart: (giveUp: () => void) => void): Promise<Sent> {
+  send(leaderRequest: LeaderRequest, onStart?: (giveUp: () => void) => void): Promise<Sent> {
+    const { head, body, isHeld, onProgress } = leaderRequest;
+    const isWhole = body === undefined || Buffer.isBuffer(body);
     return new Promise((resolve) => {
-      const outgoing = this.#request(leaderRequest, ['Host', this.#host, ...leaderRequest.head]);
+      const outgoing = this.#request(leaderRequest, ['Host', this.#host, ...head]);
       let kind: 'unsent' | 'lost' = 'unsent';
       const timer = setTimeout(
         () => outgoing.destroy(new Error('it accepts no connection')),
@@ -141,10 +143,10 @@ export class LeaderLink {
       const begin = (): void => {
         clearTimeout(timer);
         kind = 'lost';
-        if (leaderRequest.body === undefined || Buffer.isBuffer(leaderRequest.body)) return;
+        if (isWhole) return;
         // The leader may refuse before anything of the body has come.
         outgoing.flushHeaders();
-        leaderRequest.body.pipe(outgoing);
+        body.pipe(outgoing);
       };
       this.#underWay.add(outgoing);
       outgoing.on('socket', (socket) => {
@@ -152,10 +154,10 @@ export class LeaderLink {
         else socket.once(this.#opened, begin);
       });
       outgoing.on('timeout', () => {
-        if (leaderRequest.isHeld()) outgoing.setTimeout(outgoing.socket?.timeout ?? 0);
+        if (isHeld?.()) outgoing.setTimeout(outgoing.socket?.timeout ?? 0);
         else outgoing.destroy(new Error('it does not answer'));
       });
-      outgoing.on('information', leaderRequest.onProgress);
+      outgoing.on('information', () => onProgress?.());
       outgoing.on('response', (answer) => {
         // What has a length comes to its end also when another node leads; streams are to be ended by the one that led.
         if (answer.headers['content-length'] !== undefined) this.#underWay.delete(outgoing);
@@ -167,27 +169,21 @@ export class LeaderLink {
         this.#underWay.delete(outgoing);
         resolve({ kind, why: 'it was given up' });
       });
-      onStart(() => outgoing.destroy());
-      if (leaderRequest.body === undefined || Buffer.isBuffer(leaderRequest.body))
-        outgoing.end(leaderRequest.body);
+      onStart?.(() => outgoing.destroy());
+      if (isWhole) outgoing.end(body);
     });
   }
 
   /** Tells how far answers are: see `RelayedAnswers`. Resolves to whether the node there wants to hear it. */
   async report(lines: string): Promise<boolean> {
     const body = Buffer.from(lines);
-    const sent = await this.send(
-      {
-        method: 'POST',
-        path: RELAYED_PATH,
-        head: ['Content-Type', 'text/plain', 'Content-Length', String(body.length)],
-        body,
-        silenceMsMax: CONNECT_MS_MAX,
-        isHeld: () => false,
-        onProgress: () => undefined,
-      },
-      () => undefined,
-    );
+    const sent = await this.send({
+      method: 'POST',
+      path: RELAYED_PATH,
+      head: ['Content-Type', 'text/plain', 'Content-Length', String(body.length)],
+      body,
+      silenceMsMax: CONNECT_MS_MAX,
+    });
     if (sent.kind !== 'answered') return true;
     sent.answer.resume();
     return sent.answer.statusCode !== 404;

@@ -48,7 +48,8 @@ export class Relay implements ArrivalListener {
   /** Bytes of the body that were written. */
   #bytes = 0;
   #isHandedOn = false;
-  #isWhole = false;
+  /** Nothing is left to be asked of the leader. */
+  isWhole = false;
   /** The leader was told last that something was on its way. */
   #isBehind = false;
 
@@ -60,7 +61,7 @@ export class Relay implements ArrivalListener {
   /** The answer was written in one piece. */
   sent(bytes: number): void {
     this.#isHandedOn = true;
-    this.#isWhole = true;
+    this.isWhole = true;
     this.#bytes = bytes;
     if (bytes >= LONG_BYTES_MIN) this.#relays.responses.sent(this.#socket, bytes, this);
   }
@@ -73,24 +74,19 @@ export class Relay implements ArrivalListener {
     this.#isHandedOn = true;
     const sent = this.#relays.responses.sending(this.#socket, this);
     const end = (): void => {
-      this.#isWhole = true;
+      this.isWhole = true;
       sent(this.#bytes);
     };
     return {
       passed: (piece) => {
         this.#bytes += piece.length;
         if (this.#bytes < length || Number.isNaN(length)) return;
-        this.#isWhole = true;
+        this.isWhole = true;
         // Whoever writes the piece hears of it after this.
         process.nextTick(end);
       },
       end,
     };
-  }
-
-  /** Nothing is left to be asked of the leader. */
-  get isWhole(): boolean {
-    return this.#isWhole;
   }
 
   /** The client has gone, or has its answer. */
@@ -100,7 +96,7 @@ export class Relay implements ArrivalListener {
 
   /** Its last byte counts as missing for as long as it may be on its way beyond this machine. */
   underWay(leftBytes: number): void {
-    const left = this.#isWhole ? Math.max(leftBytes, 1) : leftBytes;
+    const left = this.isWhole ? Math.max(leftBytes, 1) : leftBytes;
     if (left === 0 && !this.#isBehind) return;
     this.#isBehind = left > 0;
     this.#tell(left, false);
@@ -112,7 +108,7 @@ export class Relay implements ArrivalListener {
 
   /** The connection has broken. When all was written the client may have every byte, so its messages stay leased. */
   lost(leftBytes: number): void {
-    if (this.#isWhole) this.#tell(0, false);
+    if (this.isWhole) this.#tell(0, false);
     else this.#tell(leftBytes, true);
   }
 

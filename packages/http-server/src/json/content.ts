@@ -193,8 +193,7 @@ function checkSize(size: unknown, message: Fields, left: number): string | undef
 /** The message as it would be if its body had stood in the JSON. */
 function withJson(message: Fields, sent: Buffer): Fields {
   const { contentType: _, ...rest } = message;
-  const text = withoutMark(sent);
-  const start = sent.length - text.length;
+  const start = sent.length - withoutMark(sent).length;
   return { ...rest, body: new JsonBytes(sent, start, sent.length) };
 }
 

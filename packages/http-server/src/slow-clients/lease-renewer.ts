@@ -109,10 +109,6 @@ class RenewedLeases implements ArrivalListener {
     this.#settle(early.map(({ token }) => ({ action: 'extend', token, leaseMs })));
   }
 
-  arrived(): void {
-    // The leases run from here on.
-  }
-
   lost(leftBytes: number): void {
     if (this.#messages.isKept === true) return;
     this.#settle(this.#left(leftBytes).map(({ token }) => ({ action: 'release', token })));

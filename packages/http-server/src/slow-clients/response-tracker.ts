@@ -26,7 +26,7 @@ export interface ArrivalListener {
   /** Called now and then while it is slow: its last `leftBytes` have not arrived. */
   underWay(leftBytes: number): void;
   /** Called at the end, if anything had been told: all has arrived. */
-  arrived(): void;
+  arrived?(): void;
   /** The last `leftBytes` never will arrive. */
   lost(leftBytes: number): void;
 }
@@ -201,7 +201,7 @@ export class ResponseTracker {
     const there = tracked.responses.filter((response) => !isOnItsWay(response));
     if (there.length > 0) tracked.responses = tracked.responses.filter(isOnItsWay);
     if (tracked.responses.length === 0) this.#forget(tracked);
-    for (const { listener } of there) listener.arrived();
+    for (const { listener } of there) listener.arrived?.();
   }
 
   #forget(tracked: TrackedConnection): void {
