@@ -5,7 +5,7 @@ import { MUTANTS } from '../src/mutants.ts';
 
 const program = join(import.meta.dirname, '../dist/main.js');
 
-/** Those that a few seeds catch; the first dozen, one of each area and more, by seed 1. `pnpm mutants` runs all there are. */
+/** Mutants that few seeds catch; the first dozen cover every area. `pnpm mutants` runs all there are. */
 const QUICK = [
   'forget-vote-on-restart',
   'truncate-on-stale-append',
@@ -62,7 +62,7 @@ const QUICK = [
 /** So many of them are run; more by the environment variable. */
 const RUN = QUICK.slice(0, Number(process.env['RRMQ_MUTANTS'] ?? 12));
 
-/** Thirty times as many as the most patient one takes. */
+/** Seeds that a mutant gets when its known seed misses. */
 const SEEDS = 100;
 
 const TIMEOUT_MS = 40 * 60_000;
