@@ -242,6 +242,12 @@ describe('a crafted backup', () => {
     await expect(installed).rejects.toThrow('does not account for each message');
   });
 
+  it('whose meta record has the version of a store is rejected', async () => {
+    const records = await recordsOfEveryRow();
+    records[0]?.fields.writeUInt8(3, 0);
+    expect(await isTaken(records)).toBe(false);
+  });
+
   it('that is not changed by any edit is taken', async () => {
     const edits = new BackupEdits(await recordsOfEveryRow());
     const same = edits

@@ -6,7 +6,7 @@ import type { DeliveryHistory } from '../state/delivery-history.ts';
 import { type DueItem, type DueItems, DueKind } from '../state/due-items.ts';
 import { type KeyRecord, type KeyedRow, newKeyRecord } from '../state/key-records.ts';
 import { type StoredLeases, leaseEnd } from '../state/leases.ts';
-import type { StoreMeta } from '../state/meta-record.ts';
+import { type StoreMeta, sentMeta } from '../state/meta-record.ts';
 import type { ProducerMemory } from '../state/producers.ts';
 import type { QueueState, Restore, RestoredTopic } from '../state/queue-state.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/records.ts';
@@ -73,6 +73,7 @@ class RecordRestorer {
     const restored = this.#restore.topics.get(this.#restore.progress.base + record.key.place);
     switch (record.kind) {
       case 'meta':
+        ensure(sentMeta(entry.value).value.equals(entry.value), 'meta has the version of backups');
         return this.#meta(record.value);
       case 'topic':
         return this.#topic(record.value);
