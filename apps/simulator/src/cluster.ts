@@ -237,7 +237,7 @@ export async function eventLoopTurn(): Promise<void> {
  * last of them; that saves a turn of the event loop, which costs more than a simulated event. To be called while
  * promises are handled: in a callback of the event loop the tick would come before the first of them.
  */
-export function drain(): Promise<void> {
+function drain(): Promise<void> {
   drained += 1;
   if (drained % EVENT_LOOP_EVERY === 0) return eventLoopTurn();
   return new Promise(resolveLater);
