@@ -101,6 +101,11 @@ export class HttpPort {
     this.server.setSecureContext({ key, cert });
   }
 
+  /** `openFastHttp` under the name, and with the argument, of the first release. */
+  openQuickLane(serve: FastHttpOptions['serve']): void {
+    this.openFastHttp({ serve, end: (socket) => void socket.end() });
+  }
+
   /**
    * Serves what `serve` takes without `node:http`, which costs as much as all else about a small call: see
    * `FastHttpConnection`. Not for a port with TLS.
