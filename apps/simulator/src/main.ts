@@ -68,7 +68,7 @@ program
   .addOption(
     new Option('--record', 'keep the seeds that catch them in known-seeds.json').conflicts('short'),
   )
-  .option('--markdown', 'print the table as docs/TESTING.md has it', false)
+  .option('--markdown', 'print the table as Markdown', false)
   .option('--list', 'print what there is, and run nothing', false)
   .option('--build', 'only build each one: its patches must fit the source', false)
   .action(async (flags: MutantFlags) => {
