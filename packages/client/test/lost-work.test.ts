@@ -90,7 +90,8 @@ describe('work that does not count', () => {
     const onError = (_: unknown, { id, body }: Delivery): void => void told.push([id, body]);
     client.topic('t').consume(() => undefined, { ...options, onError });
     await until(() => told.length === given.length);
-    expect(told).toEqual(given.map((_, at) => [`1-${at}`, at]));
+    // Several calls with acks are under way at once, and are answered in any order.
+    expect(new Set(told)).toEqual(new Set(given.map((_, at) => [`1-${at}`, at])));
   });
 
   it('is told to onError of a loop that awaits no ack', async () => {
@@ -103,7 +104,7 @@ describe('work that does not count', () => {
       void delivery.ack();
       if (delivery.id === '1-1') break;
     }
-    expect(told).toEqual(['1-0', '1-1']);
+    expect(told.toSorted()).toEqual(['1-0', '1-1']);
   });
 
   it('is told once when the handler itself has waited for its ack', async () => {
