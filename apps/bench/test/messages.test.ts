@@ -64,6 +64,11 @@ describe('what nodes write to disk', () => {
     expect(report).not.toContain('echo');
   });
 
+  it('is shared among the nodes when the device has counted it', () => {
+    const written = { publishedBytes: 100, publishing: [150, 250], consuming: [0, 100] };
+    expect(writtenRows('RRMQ', written, 300)).toMatchObject([{ 'by the device': 1.5 }]);
+  });
+
   it('belongs to the work that began last', () => {
     const written = new WriteMeter([process.pid]);
     written.begin('publishing');

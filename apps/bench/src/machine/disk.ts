@@ -1,4 +1,4 @@
-import { constants, readdirSync, statSync } from 'node:fs';
+import { constants, readFileSync, readdirSync, statSync } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { mean, type Row, sum } from '../figures.ts';
@@ -66,6 +66,22 @@ export function measureData(directory: string) {
   };
 }
 
+/**
+ * Bytes that the device of a folder has written so far, for anybody; `undefined` where Linux does not tell. What the kernel
+ * counts for a process may be more: a small write counts as the whole piece of the page cache that it lies in.
+ */
+export function deviceWrittenBytes(directory: string): number | undefined {
+  const { dev } = statSync(directory, { bigint: true });
+  const major = (dev >> 8n) & 0xfffn;
+  const minor = (dev & 0xffn) | ((dev >> 12n) & 0xfff00n);
+  try {
+    const fields = readFileSync(`/sys/dev/block/${major}:${minor}/stat`, 'utf8').trim().split(/ +/);
+    return Number(fields[6]) * BLOCK_BYTES;
+  } catch {
+    return undefined;
+  }
+}
+
 /** The bytes that each process wrote to disk while messages were published, and while they were consumed. */
 interface Written {
   publishedBytes: number;
@@ -108,8 +124,8 @@ export class WriteMeter {
   }
 }
 
-/** One row, or none if nothing was published. */
-export function writtenRows(title: string, written: Written): Row[] {
+/** One row, or none if nothing was published. `deviceBytes`: what the device wrote meanwhile, if no other system ran. */
+export function writtenRows(title: string, written: Written, deviceBytes?: number): Row[] {
   const { publishedBytes, publishing, consuming } = written;
   if (publishedBytes === 0) return [];
   const byNode = publishing.map((bytes, node) => (bytes + (consuming[node] ?? 0)) / publishedBytes);
@@ -120,5 +136,6 @@ export function writtenRows(title: string, written: Written): Row[] {
     consume: mean(consuming) / publishedBytes,
     'by node': byNode,
   };
-  return [row];
+  if (deviceBytes === undefined) return [row];
+  return [{ ...row, 'by the device': deviceBytes / byNode.length / publishedBytes }];
 }

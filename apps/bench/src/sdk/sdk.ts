@@ -15,7 +15,7 @@ import {
 } from '../load/measurement.ts';
 import { MESSAGE_KINDS, messagesOf } from '../load/messages.ts';
 import { clientFlow, startEcho, Worker } from '../load/worker.ts';
-import { WriteMeter, writtenRows } from '../machine/disk.ts';
+import { deviceWrittenBytes, WriteMeter, writtenRows } from '../machine/disk.ts';
 import type { Run } from '../run.ts';
 import { runDelayed, runPipeline } from './delivery-times.ts';
 
@@ -83,8 +83,11 @@ async function measureRates(run: Run, cluster: Cluster, keys: number, options: S
   const inOrder = [...works, echo].map((each) => [each]);
   await takeTurns(run, inOrder, { rounds: 1, seconds: options.warmUpSeconds });
   written.take();
+  const before = deviceWrittenBytes(run.directory);
   await takeTurns(run, inOrder, options);
   await delay(LAST_WRITES_MS);
+  const after = deviceWrittenBytes(run.directory);
+  const deviceBytes = before === undefined || after === undefined ? undefined : after - before;
 
   const rows = works.map(({ title, measurements, aim }) => ({
     [keys === 0 ? 'no keys' : `keys: ${keys}`]: title,
@@ -97,7 +100,7 @@ async function measureRates(run: Run, cluster: Cluster, keys: number, options: S
   }));
   run.table(rows);
   run.print(`bare node:http echo: ${formatCell(medianOf(echo.measurements, rateOf))} requests/s`);
-  run.table(writtenRows('RRMQ', written.take()));
+  run.table(writtenRows('RRMQ', written.take(), deviceBytes));
   for (const { measurements } of works) measurements.forEach(assertNoErrors);
   run.details[keys === 0 ? 'rounds' : topic] = [...works, echo];
 }
