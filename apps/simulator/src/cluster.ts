@@ -94,7 +94,7 @@ export function optionsOf(
         flushBytes: random.pick([4_000, 20_000, 200_000]),
         flushEntries: random.pick(installs ? [20] : [20, 100, 1_000]),
         flushAfterMs: random.pick(installs ? [200] : [200, 2_000, 30_000]),
-        // Little: nothing is executed while a slow store takes a flush.
+        // Little: nothing is applied while a slow store takes a flush.
         dirtyBytesMax: new SimRandom(seed ^ 0xd1f7).pick([250_000, 33_554_432]),
       },
       ...retentionOf(seed, random.pick(installs ? [0] : [0, 8_192, 65_536]), chunkPayloadBytes),

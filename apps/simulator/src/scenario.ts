@@ -151,8 +151,8 @@ class Scenario {
       ...optionsOf(this.#seed, this.#families, stores),
       onBooted: (boot) => startBackgroundTasks(boot, this.#fail),
       onExecuted: (_id, machine, entry) => {
-        this.#audit.executed(machine, entry);
-        this.#replay.executed(entry);
+        this.#audit.applied(machine, entry);
+        this.#replay.applied(entry);
       },
       onTermStarted: (_id, _machine, start) => oracles.forEach((each) => each.termStarted(start)),
       onClocksSet: (_id, _machine, set) => oracles.forEach((each) => each.clocksSet(set)),

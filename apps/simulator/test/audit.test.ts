@@ -57,7 +57,7 @@ class Told {
     return result;
   }
 
-  /** The audit is told of an entry that the machine did not execute. */
+  /** The audit is told of an entry that the machine did not apply. */
   lie(command: Command, result: QueueResult, at = 0): void {
     this.#index += 1;
     this.#tell(encodeCommand(command), at, result);
@@ -65,7 +65,7 @@ class Told {
 
   #tell(command: Buffer, at: number, result: QueueResult): void {
     const entry = { index: logIndex(this.#index), at: logTime(at), command, result };
-    this.audit.executed(this.#machine, entry);
+    this.audit.applied(this.#machine, entry);
   }
 }
 
@@ -133,7 +133,7 @@ describe('an audit', () => {
     expect(() => told.lie(publish('a'), result)).toThrow('two messages under dedup id a');
   });
 
-  it('sees a request that is executed twice', async () => {
+  it('sees a request that is applied twice', async () => {
     const once: Command = { kind: 'once', key: 'k', command: publish('a') };
     const told = await Told.open(create, once);
     const result = { ok: true, kind: 'published', topicNumber: 1, firstSequence: 2 } as const;

@@ -19,31 +19,31 @@ const isUnknown = (kind: Kind): boolean =>
 
 /** All orders of the beginnings and ends of so many operations, as [beganAt, endedAt] of each. */
 function* intervals(kinds: readonly Kind[]): Generator<[number, number][]> {
-  const places = kinds.map((): [number, number] => [-1, -1]);
+  const positions = kinds.map((): [number, number] => [-1, -1]);
   const ends = kinds.reduce((sum, kind) => sum + (isUnknown(kind) ? 1 : 2), 0);
-  function* place(at: number): Generator<[number, number][]> {
+  function* arrange(at: number): Generator<[number, number][]> {
     if (at === ends) {
-      yield places.map(([began, ended]) => [began, ended === -1 ? Infinity : ended]);
+      yield positions.map(([began, ended]) => [began, ended === -1 ? Infinity : ended]);
       return;
     }
     for (const [index, kind] of kinds.entries()) {
-      const own = places[index];
+      const own = positions[index];
       if (own === undefined) continue;
       const side = own[0] === -1 ? 0 : 1;
       if (own[side] !== -1 || (side === 1 && isUnknown(kind))) continue;
       own[side] = at;
-      yield* place(at + 1);
+      yield* arrange(at + 1);
       own[side] = -1;
     }
   }
-  yield* place(0);
+  yield* arrange(0);
 }
 
-function historyOf(kinds: readonly Kind[], places: readonly [number, number][]): FifoHistory {
+function historyOf(kinds: readonly Kind[], positions: readonly [number, number][]): FifoHistory {
   const publishes: Publish[] = [];
   const pops: Pop[] = [];
   for (const [index, kind] of kinds.entries()) {
-    const [beganAt, endedAt] = places[index] ?? [0, 0];
+    const [beganAt, endedAt] = positions[index] ?? [0, 0];
     if ('publish' in kind) publishes.push({ values: kind.publish, beganAt, endedAt });
     else pops.push({ got: kind.pop, beganAt, endedAt });
   }
@@ -81,7 +81,7 @@ class Comparison {
 
   /** All histories of these operations. */
   addAll(kinds: readonly Kind[]): void {
-    for (const places of intervals(kinds)) this.add(historyOf(kinds, places));
+    for (const positions of intervals(kinds)) this.add(historyOf(kinds, positions));
   }
 }
 

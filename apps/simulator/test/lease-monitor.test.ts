@@ -102,13 +102,13 @@ describe('what no queue could have told its clients is found out', () => {
 
 describe('what a queue could have told its clients is left alone', () => {
   it('a message that was acked without an answer does not come again, or does', () => {
-    for (const isExecuted of [true, false]) {
+    for (const isApplied of [true, false]) {
       const told = new ToldCalls();
       told.call(publish('a'), { from: 10 });
       const token = tokenOf(told.call(receive(), { from: 20 }));
       const ack = settle({ action: 'ack', token });
       told.claim(ack, undefined, { from: 30 });
-      if (isExecuted) told.secretly(ack, 31);
+      if (isApplied) told.secretly(ack, 31);
       told.call(receive(), { from: LEASE_MS + 40 });
       expect(told.search()).toMatchObject({ violation: undefined, searched: { unknown: 0 } });
     }
@@ -144,7 +144,7 @@ describe('what a queue could have told its clients is left alone', () => {
 
 const ACTIONS: readonly Settlement['action'][] = ['ack', 'nack', 'release', 'reject', 'extend'];
 
-/** Calls at random: an answer of five is lost, and of these one of two was not executed either. */
+/** Calls at random: an answer of five is lost, and of these one of two was not applied either. */
 function randomCalls(random: SimRandom): ToldCalls {
   const told = new ToldCalls();
   let tokens: readonly Buffer[] = [];

@@ -80,18 +80,18 @@ const groupOf = (operations: readonly GroupOperation[]): Group => ({
 
 /** All orders of the beginnings and ends of so many operations. */
 function* intervals(count: number): Generator<readonly Ends[]> {
-  const places = Array.from({ length: count }, (): [number, number] => [-1, -1]);
-  function* place(at: number): Generator<readonly Ends[]> {
-    if (at === 2 * count) yield places.map(([began, ended]): Ends => [began, ended]);
-    for (const own of places) {
+  const positions = Array.from({ length: count }, (): [number, number] => [-1, -1]);
+  function* arrange(at: number): Generator<readonly Ends[]> {
+    if (at === 2 * count) yield positions.map(([began, ended]): Ends => [began, ended]);
+    for (const own of positions) {
       const side = own[0] === -1 ? 0 : 1;
       if (own[side] !== -1) continue;
       own[side] = at;
-      yield* place(at + 1);
+      yield* arrange(at + 1);
       own[side] = -1;
     }
   }
-  yield* place(0);
+  yield* arrange(0);
 }
 
 /** All selections of so many of a list, repetitions included. */

@@ -18,17 +18,17 @@ const publish = (body: string): Command => ({
 });
 const pop: Command = { kind: 'pop', topic: 't' };
 
-/** A machine that executes one log while another one is replayed. */
+/** A machine that applies one log while another one is replayed. */
 async function replayed(log: readonly (readonly [Command, Command?])[]): Promise<Replay> {
   const machine = new QueueMachine({ host: new MemoryStoreHost() });
   await machine.open(1);
   const replay = new Replay((error) => {
     throw error;
   });
-  for (const [at, [executed, told = executed]] of log.entries()) {
+  for (const [at, [applied, told = applied]] of log.entries()) {
     const [index, time] = [logIndex(at + 1), logTime(at * 10)];
-    const result: QueueResult = machine.apply(encodeCommand(executed), time, index);
-    replay.executed({ index, at: time, command: encodeCommand(told), result });
+    const result: QueueResult = machine.apply(encodeCommand(applied), time, index);
+    replay.applied({ index, at: time, command: encodeCommand(told), result });
   }
   replay.finish(machine);
   return replay;
@@ -46,7 +46,7 @@ describe('a replay in the reference model', () => {
     const replay = await replayed(log);
     const index = logIndex(1);
     const result = { ok: false, code: 'no-message' } as const;
-    replay.executed({ index, at: logTime(0), command: encodeCommand(pop), result });
+    replay.applied({ index, at: logTime(0), command: encodeCommand(pop), result });
   });
 
   it('finds a result that is another one', async () => {

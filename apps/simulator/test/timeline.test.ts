@@ -4,7 +4,7 @@ import { Timeline } from '../src/timeline.ts';
 function printed(columns: number | undefined, ...moments: readonly [string, string][]): string[] {
   let text = '';
   const timeline = new Timeline({ write: (more) => (text += more), columns });
-  for (const [place, [who, what]] of moments.entries()) timeline.add({ atMs: place, who, what });
+  for (const [index, [who, what]] of moments.entries()) timeline.add({ atMs: index, who, what });
   timeline.end();
   return text.split('\n').slice(0, -1);
 }

@@ -31,14 +31,14 @@ export class ToldCalls {
     this.secretly({ kind: 'create-topic', topic: TOPIC, settings: this.#settings }, 0);
   }
 
-  /** Executed, and told of. */
+  /** Applied, and told of. */
   call(command: Command, { from, to = from + 1, effectAt = to }: When): QueueResult {
     const result = this.secretly(command, effectAt);
     this.claim(command, result, { from, to });
     return result;
   }
 
-  /** Executed, and nobody is told. */
+  /** Applied, and nobody is told. */
   secretly(command: Command, at: number): QueueResult {
     if (command.kind !== 'advance') this.#model.run({ kind: 'advance' }, at);
     return this.#model.run(command, at);

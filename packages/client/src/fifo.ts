@@ -42,8 +42,8 @@ export class Fifo<Entry> {
   }
 
   *[Symbol.iterator](): Generator<Entry, void, undefined> {
-    for (let place = this.#head; place < this.#entries.length; place++) {
-      const entry = this.#entries[place];
+    for (let index = this.#head; index < this.#entries.length; index++) {
+      const entry = this.#entries[index];
       if (entry !== undefined) yield entry;
     }
   }

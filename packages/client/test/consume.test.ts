@@ -127,14 +127,14 @@ describe('a consumer', () => {
       acks.push(delivery.ack());
       if (seen.length === bodies.length) break;
     }
-    const places = bodies.map((body, place) => [
-      `7-${41 + place}`,
-      41 + place,
+    const expected = bodies.map((body, index) => [
+      `7-${41 + index}`,
+      41 + index,
       body,
-      `T.${place}`,
+      `T.${index}`,
       1,
     ]);
-    expect(seen).toEqual(places);
+    expect(seen).toEqual(expected);
     const results = await Promise.allSettled(acks);
     expect(results.map(({ status }) => status === 'fulfilled')).toEqual([
       true,

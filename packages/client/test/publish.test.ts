@@ -138,7 +138,7 @@ describe('publishes that nobody awaits', () => {
     const receipts = await Promise.all(texts.map((text) => client.topic('t').publish(text)));
     expect(cluster.topics.get('t')).toEqual(texts);
     expect(cluster.leaderCalls).toHaveLength(1);
-    expect(receipts.map(({ sequence }) => sequence)).toEqual(texts.map((_, place) => place + 1));
+    expect(receipts.map(({ sequence }) => sequence)).toEqual(texts.map((_, index) => index + 1));
   });
 
   it.each([
@@ -165,7 +165,7 @@ describe('publishes that nobody awaits', () => {
     cluster.topics.set('t', []);
     const client = fixture().connect({ maxConcurrentPublishes: 3 });
     cluster.faults.push({ kind: 'reset', applied: true });
-    const many = Array.from({ length: 5000 }, (_, place) => place);
+    const many = Array.from({ length: 5000 }, (_, index) => index);
     await Promise.all(many.map((number) => client.topic('t').publish(number)));
     const found = cluster.topics.get('t') as number[];
     expect(found.toSorted((a, b) => a - b)).toEqual(many);
@@ -180,7 +180,7 @@ describe('publishes that nobody awaits', () => {
     cluster.refused = 'm17';
     const client = fixture().connect();
     const settled = await Promise.allSettled(texts.map((text) => client.topic('t').publish(text)));
-    const failed = settled.flatMap((each, place) => (each.status === 'rejected' ? [place] : []));
+    const failed = settled.flatMap((each, index) => (each.status === 'rejected' ? [index] : []));
     expect(failed).toEqual([17]);
     expect(settled[17]).toMatchObject({ reason: { code: 'message-too-large', outcome: 'none' } });
     expect(cluster.topics.get('t')).toEqual(texts.filter((text) => text !== 'm17'));

@@ -207,9 +207,9 @@ export class ScriptedCluster implements AsyncDisposable {
 }
 
 function published(count: number, { duplicate }: { readonly duplicate: boolean }): Reply {
-  const messages = Array.from({ length: count }, (_, place) => ({
-    id: `1-${place + 1}`,
-    sequence: place + 1,
+  const messages = Array.from({ length: count }, (_, index) => ({
+    id: `1-${index + 1}`,
+    sequence: index + 1,
     duplicate,
   }));
   return { status: duplicate ? 200 : 201, body: JSON.stringify({ messages }) };

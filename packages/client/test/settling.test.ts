@@ -17,15 +17,15 @@ async function nodeWith(count: number) {
     const given = call.endsWith('/settle') ? other : (settle ?? {});
     if (Object.keys(given).length > 0) settled.push(given);
     const alike = { contentType: 'application/json', priority: 4, attributes: {}, failures: 0 };
-    const messages = Array.from({ length: max === undefined ? 0 : left }, (_, place) => ({
+    const messages = Array.from({ length: max === undefined ? 0 : left }, (_, index) => ({
       ...alike,
-      id: `1-${place}`,
-      sequence: place,
-      body: place,
+      id: `1-${index}`,
+      sequence: index,
+      body: index,
       publishedAt: at,
       leaseExpiresAt: at,
       deliveries: 1,
-      token: `token-${place}`,
+      token: `token-${index}`,
     }));
     left -= messages.length;
     const results = Object.values(given)

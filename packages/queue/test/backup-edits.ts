@@ -8,7 +8,7 @@ import { decodeMessage, writePrefix } from '../src/store/message-run.ts';
 import { type Fields, checksumOf } from './chunk-records.ts';
 
 /** Topic t of `machineWithEveryRow`. */
-const PLACE = 2;
+const SLOT = 2;
 
 /** The records of a backup, which can be changed by name; those of topic t. */
 export class BackupEdits {
@@ -23,9 +23,9 @@ export class BackupEdits {
     return this.#records.toSorted((a, b) => Buffer.compare(a.key, b.key));
   }
 
-  topic(change: (record: TopicRecord) => Partial<TopicRecord>, place = PLACE): this {
-    return this.#change(keyOf(KeyKind.topic, place), (entry) => {
-      const record = decodeTopic(place, entry);
+  topic(change: (record: TopicRecord) => Partial<TopicRecord>, slot = SLOT): this {
+    return this.#change(keyOf(KeyKind.topic, slot), (entry) => {
+      const record = decodeTopic(slot, entry);
       return encodeTopic({ ...record, ...change(record) });
     });
   }
@@ -42,7 +42,7 @@ export class BackupEdits {
   }
 
   keyRecord(name: string, change: (record: KeyRecord) => Partial<KeyRecord>): this {
-    return this.row(keyOf(RowKind.key, PLACE) + name, (held) => {
+    return this.row(keyOf(RowKind.key, SLOT) + name, (held) => {
       const record = readKeyRecord(new ByteReader(held));
       return encodeKeyRecord({ ...record, ...change(record) });
     });
@@ -92,8 +92,8 @@ const entryOf = (record: Fields): StoreEntry => ({
   value: Buffer.concat([record.fields, checksumOf(record)]),
 });
 
-export const keyOf = (kind: number, place = PLACE): string =>
-  String.fromCharCode(kind) + u64Text(place);
+export const keyOf = (kind: number, slot = SLOT): string =>
+  String.fromCharCode(kind) + u64Text(slot);
 
 export const rowOf = (kind: RowKind, sequence: number): string => keyOf(kind) + u64Text(sequence);
 export const rowOfPriority = (kind: RowKind, priority: number, sequence: number): string =>

@@ -63,9 +63,9 @@ describe('the bytes of commands', () => {
 
   it('any damage to any command is refused or has a meaning of its own', () => {
     fc.assert(
-      fc.property(anyCommand, fc.nat(), fc.nat({ max: 255 }), (command, place, value) => {
+      fc.property(anyCommand, fc.nat(), fc.nat({ max: 255 }), (command, offset, value) => {
         const bytes = encodeCommand(command);
-        bytes[place % bytes.length] = value;
+        bytes[offset % bytes.length] = value;
         expect(isReadWell(bytes)).toBe(true);
       }),
       { numRuns: 2000 },

@@ -327,9 +327,9 @@ describe('a backup of wrong contents under right checksums', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(someChange, { minLength: 1, maxLength: 2 }), async (changes) => {
         const changed = records.map(({ key, fields }) => ({ key, fields: Buffer.from(fields) }));
-        for (const [record, place, value] of changes) {
+        for (const [record, offset, value] of changes) {
           const { fields } = changed[record] ?? { fields: Buffer.alloc(1) };
-          fields[place % fields.length] = value;
+          fields[offset % fields.length] = value;
         }
         if (await isTaken(changed)) taken += 1;
         else rejected += 1;

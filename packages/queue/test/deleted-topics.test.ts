@@ -34,9 +34,9 @@ async function flushAgain(machine: QueueMachine): Promise<void> {
   await machine.flush();
 }
 
-/** Rows of a place, and its records; what is due stands among that of others. */
-const isOf = ({ key }: StoreEntry, place: number): boolean =>
-  key.length >= 9 && ![16, 17, 18].includes(key[0] ?? 0) && key.readUIntBE(3, 6) === place;
+/** Rows of a slot, and its records; what is due stands among that of others. */
+const isOf = ({ key }: StoreEntry, slot: number): boolean =>
+  key.length >= 9 && ![16, 17, 18].includes(key[0] ?? 0) && key.readUIntBE(3, 6) === slot;
 
 /** Of topic `t`, or of none. */
 const isOther = (entry: StoreEntry): boolean =>

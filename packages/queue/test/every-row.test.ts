@@ -184,10 +184,10 @@ describe('a backup with every kind of row', () => {
     );
     let [taken, rejected] = [0, 0];
     await fc.assert(
-      fc.asyncProperty(someChange, async ([record, place, value]) => {
+      fc.asyncProperty(someChange, async ([record, offset, value]) => {
         const changed = records.map(({ key, fields }) => ({ key, fields: Buffer.from(fields) }));
         const { fields } = changed[record] ?? { fields: Buffer.alloc(1) };
-        fields[place % fields.length] = value;
+        fields[offset % fields.length] = value;
         const host = new MemoryStoreHost();
         const machine = await openMachine({ host });
         const results = runAll(machine, restoreOf(chunkOf(changed)));

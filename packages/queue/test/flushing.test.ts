@@ -43,7 +43,7 @@ const someEvent = fc.oneof(
 
 const someRun = fc.array(fc.tuple(someHistoryStep, someEvent), { maxLength: 80, size: 'max' });
 
-/** A machine that is flushed, stopped and replaced, with its log; what is not flushed is executed again. */
+/** A machine that is flushed, stopped and replaced, with its log; what is not flushed is applied again. */
 class Flushed {
   readonly #host: MemoryStoreHost;
   #life: StoreHost;

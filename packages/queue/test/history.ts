@@ -101,7 +101,7 @@ export function runStep(target: Target, step: Step, memory: Memory): QueueResult
 function runTokenOf({ topicNumber, deliveries }: Received): Uint8Array {
   const sequence = deliveries[0]?.message.sequence ?? 0;
   const end = deliveries.findIndex(
-    ({ message, deliveries: times }, place) => times > 1 || message.sequence !== sequence + place,
+    ({ message, deliveries: times }, index) => times > 1 || message.sequence !== sequence + index,
   );
   const count = end < 0 ? deliveries.length : end;
   return new TokenSigner(SECRET).signRun({ topicNumber, sequence, count });

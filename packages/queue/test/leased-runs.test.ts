@@ -42,8 +42,8 @@ function messagesOf({ bodies, ...its }: DeliveryRun): Told[] {
   const parts = new TokenSigner(SECRET).open(tokenWords(its.token));
   assert.deepEqual([parts?.sequence, parts?.count], [its.sequence, bodies.length]);
   const { priority, publishedAt, leaseExpiresAt } = its;
-  return bodies.map(({ bytes, start, end }, place) => ({
-    sequence: its.sequence + place,
+  return bodies.map(({ bytes, start, end }, index) => ({
+    sequence: its.sequence + index,
     body: bytes.toString('utf8', start, end),
     contentType: 'application/json',
     publishedAt,

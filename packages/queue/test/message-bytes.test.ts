@@ -74,7 +74,7 @@ const hashOf = (all: readonly Buffer[]): string => {
 /** Keys of messages, alone or on pages, and of dead letters begin with these. */
 const KINDS = [3, 13];
 
-/** What the store has of messages, below its pages, once these were executed. */
+/** What the store has of messages, below its pages, once these were applied. */
 async function storedAfter(
   all: readonly Command[],
   bodies: 'logged' | 'stored' | 'moved',

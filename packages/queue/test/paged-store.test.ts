@@ -13,11 +13,11 @@ import { StoreModel, contentsOf } from './store-conformance.ts';
 const someSize = fc.constantFrom(0, 1, 100, 1024, 1025, 3000);
 /** Around the ends of blocks, in two topics. */
 const someMessage = fc.record({
-  place: fc.constantFrom(1, 2),
+  slot: fc.constantFrom(1, 2),
   sequence: fc.oneof(fc.integer({ min: 1, max: 8 }), fc.integer({ min: 60, max: 132 })),
 });
 const someKey: fc.Arbitrary<Buffer> = fc.oneof(
-  { weight: 5, arbitrary: someMessage.map(({ place, sequence }) => messageKey(place, sequence)) },
+  { weight: 5, arbitrary: someMessage.map(({ slot, sequence }) => messageKey(slot, sequence)) },
   fc.constantFrom<Buffer[]>(Buffer.from([0]), Buffer.from([2, 9]), Buffer.from([4])),
 );
 /** The first key behind it. */
@@ -42,11 +42,11 @@ function jointly(changes: readonly Change[]): AnyChange[] {
       others.push(change);
       continue;
     }
-    const { place, start, at } = lies;
-    const name = `${place} ${start}`;
+    const { slot, start, at } = lies;
+    const name = `${slot} ${start}`;
     const positions = removals.get(name)?.positions ?? new BlockPositions();
     positions.add(at);
-    removals.set(name, { kind: 'remove', place, start, positions });
+    removals.set(name, { kind: 'remove', place: slot, start, positions });
   }
   return [...others, ...removals.values()];
 }
@@ -72,7 +72,7 @@ describe('a store of pages', () => {
         async (sizes, earlier, writes, ranges) => {
           const inner = await openInner();
           const model = new StoreModel();
-          const old = earlier.map(({ place, sequence }) => messageKey(place, sequence));
+          const old = earlier.map(({ slot, sequence }) => messageKey(slot, sequence));
           const before = old.map((key) => ({ key, value: valueOf(key, sizes) }));
           model.write(before);
           await inner.write(before).flushed;
@@ -90,8 +90,8 @@ describe('a store of pages', () => {
             await store.write(number % 2 === 0 ? last : jointly(last)).flushed;
           }
           expect(everything(store)).toEqual(model.contents());
-          for (const { place, sequence } of earlier) {
-            const key = messageKey(place, sequence);
+          for (const { slot, sequence } of earlier) {
+            const key = messageKey(slot, sequence);
             expect(store.get(key) === undefined).toBe(
               model.contents(key, behind(key)).length === 0,
             );
@@ -122,7 +122,7 @@ describe('a store of pages', () => {
   it('needs one entry for 64 messages side by side', async () => {
     const inner = await openInner();
     const store = pagedOn(inner);
-    const keys = Array.from({ length: 640 }, (_, place) => messageKey(3, 64 + place));
+    const keys = Array.from({ length: 640 }, (_, index) => messageKey(3, 64 + index));
     await store.write(keys.map((key) => ({ key, value: Buffer.from('x') }))).flushed;
     expect(contentsOf(inner)).toHaveLength(10);
     await store.write(keys.slice(0, 100).map((key) => ({ key, value: undefined }))).flushed;

@@ -13,8 +13,8 @@ const everything = { entries: Infinity, bytes: Infinity };
 /** When the ids of `START` need not be remembered, unless their messages are there. */
 const OVER = START + 2500;
 
-/** Topic t; the deleted one is at place 1, topic u at place 3. */
-const PLACE = 2;
+/** Topic t; the deleted one is at slot 1, topic u at slot 3. */
+const SLOT = 2;
 
 /**
  * A store with every kind of row, some of a deleted topic among them; of dedup ids there are two whose messages are gone:
@@ -53,8 +53,8 @@ const problemIn = async (store: Store): Promise<string | undefined> =>
 const entriesOf = (store: Store): StoreEntry[] =>
   store.range(Buffer.from([0]), Buffer.from([255]), everything);
 
-/** Kinds of keys without a place, or whose place is no topic's. */
-const NO_PLACE: ReadonlySet<number> = new Set([
+/** Kinds of keys without a slot, or whose slot is no topic's. */
+const NO_SLOT: ReadonlySet<number> = new Set([
   KeyKind.meta,
   RowKind.request,
   RowKind.requestOrder,
@@ -64,7 +64,7 @@ const NO_PLACE: ReadonlySet<number> = new Set([
 
 const isLeftover = ({ key }: StoreEntry): boolean => {
   const at = key[0] === RowKind.due ? 9 : 1;
-  return !NO_PLACE.has(key[0] ?? 0) && key.readUIntBE(at + 2, 6) === 1;
+  return !NO_SLOT.has(key[0] ?? 0) && key.readUIntBE(at + 2, 6) === 1;
 };
 
 interface Row {
@@ -99,7 +99,7 @@ const u64 = (value: number): Buffer => {
   return bytes;
 };
 
-/** The bytes with others from a place on. */
+/** The bytes with others from an offset on. */
 function spliced(bytes: Buffer, at: number, others: Buffer): Buffer {
   const copy = Buffer.from(bytes);
   copy.set(others, at);
@@ -154,11 +154,11 @@ const plants: [RowKind, string, (rows: readonly Row[]) => ChangedRow][] = [
   [
     RowKind.deletedTopic,
     'topic',
-    () => ({ key: keyOf(RowKind.deletedTopic, PLACE), held: Buffer.alloc(0) }),
+    () => ({ key: keyOf(RowKind.deletedTopic, SLOT), held: Buffer.alloc(0) }),
   ],
 ];
 
-const keyOf = (kind: RowKind, place: number): string => String.fromCharCode(kind) + u64Text(place);
+const keyOf = (kind: RowKind, slot: number): string => String.fromCharCode(kind) + u64Text(slot);
 
 /** The row under a key whose last number is another one. */
 function moved(row: Row | undefined, by: number): ChangedRow {

@@ -23,8 +23,8 @@ export function sipHash24(key: Buffer, bytes: Buffer): bigint {
   const padded = Buffer.alloc(8 * (Math.floor(bytes.length / 8) + 1));
   bytes.copy(padded);
   padded[padded.length - 1] = bytes.length % 256;
-  for (let place = 0; place < padded.length; place += 8) {
-    const word = padded.readBigUInt64LE(place);
+  for (let offset = 0; offset < padded.length; offset += 8) {
+    const word = padded.readBigUInt64LE(offset);
     v3 ^= word;
     round();
     round();

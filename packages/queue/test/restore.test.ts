@@ -178,9 +178,9 @@ describe('a restored backup', () => {
     const [whole] = chunks;
     if (whole === undefined) throw new Error('there is a chunk');
     const machine = await openMachine();
-    for (let place = 0; place < whole.length; place += 1) {
+    for (let offset = 0; offset < whole.length; offset += 1) {
       const damaged = Buffer.from(whole);
-      damaged.writeUInt8(damaged.readUInt8(place) ^ 0x10, place);
+      damaged.writeUInt8(damaged.readUInt8(offset) ^ 0x10, offset);
       run(machine, begin);
       const result = run(machine, { kind: 'restore-chunk', number: 0, chunk: damaged });
       expect(result).toEqual({ ok: false, code: 'backup-rejected' });
@@ -205,10 +205,10 @@ describe('a restored backup', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(someChange, { minLength: 1, maxLength: 2 }), async (changes) => {
         const changed = records.map(({ key, fields }) => ({ key, fields: Buffer.from(fields) }));
-        for (const [record, place, value] of changes) {
+        for (const [record, offset, value] of changes) {
           const { key, fields } = changed[record % changed.length] ?? { key: '', fields: '' };
-          const bytes = place % 4 === 0 ? key : fields;
-          if (typeof bytes !== 'string') bytes[(place >> 2) % bytes.length] = value;
+          const bytes = offset % 4 === 0 ? key : fields;
+          if (typeof bytes !== 'string') bytes[(offset >> 2) % bytes.length] = value;
         }
         const machine = await machineAfter([begin]);
         const results = [

@@ -45,9 +45,9 @@ describe('the bytes of results', () => {
 
   it('any damage to any result is refused or has a meaning of its own', () => {
     fc.assert(
-      fc.property(anyResult, fc.nat(), fc.nat({ max: 255 }), (result, place, value) => {
+      fc.property(anyResult, fc.nat(), fc.nat({ max: 255 }), (result, offset, value) => {
         const bytes = encodeResult(result);
-        bytes[place % bytes.length] = value;
+        bytes[offset % bytes.length] = value;
         expect(isReadWell(bytes)).toBe(true);
       }),
       { numRuns: 1000 },

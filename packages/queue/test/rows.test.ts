@@ -3,16 +3,16 @@ import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, type Store } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { LISTS_AHEAD_MAX, OrderedRows, ROW_BYTES, Rows } from '../src/state/rows.ts';
-import { RowKind, placePrefix, u8Text } from '../src/store/keys.ts';
+import { RowKind, slotPrefix, u8Text } from '../src/store/keys.ts';
 import { openRow } from '../src/store/sealing.ts';
 
 type Step =
   | { readonly kind: 'put' | 'delete' | 'get' | 'after'; readonly suffix: number }
   | { readonly kind: 'first' | 'take' | 'taken' | 'put-back' | 'reload' };
 
-const PREFIX = placePrefix(RowKind.turn, 1);
-const OTHER = placePrefix(RowKind.turn, 2);
-const UNORDERED = placePrefix(RowKind.key, 1);
+const PREFIX = slotPrefix(RowKind.turn, 1);
+const OTHER = slotPrefix(RowKind.turn, 2);
+const UNORDERED = slotPrefix(RowKind.key, 1);
 
 const someStep: fc.Arbitrary<Step> = fc.oneof(
   {
@@ -239,7 +239,7 @@ describe('Rows that were read ahead', () => {
     };
     const rows = new Rows(counting);
     const prefixes = Array.from({ length: LISTS_AHEAD_MAX + 1 }, (_, i) =>
-      placePrefix(RowKind.turn, i + 1),
+      slotPrefix(RowKind.turn, i + 1),
     );
     for (const prefix of prefixes) {
       for (const suffix of ['a', 'b', 'c']) rows.put(prefix + suffix, Buffer.from(suffix));

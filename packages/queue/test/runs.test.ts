@@ -49,9 +49,9 @@ function commandOf(step: Step, held: readonly Held[]): Command | undefined {
   switch (step.kind) {
     case 'publish': {
       const { count, bytes } = step;
-      const messages = Array.from({ length: count }, (_, place) => ({
+      const messages = Array.from({ length: count }, (_, index) => ({
         contentType: 'application/json',
-        body: `${place % 10}`.repeat(bytes),
+        body: `${index % 10}`.repeat(bytes),
       }));
       return { kind: 'publish', topic: 't', producer: undefined, messages };
     }
@@ -82,9 +82,9 @@ it('Batches are the same to everybody, wherever they lie: in memory, on pages, i
       let machine = await openMachine({ host });
       const log: Command[] = [];
       const held: Held[] = [];
-      const execute = (on: QueueMachine, at: number) => run(on, log[at - 1] ?? create('t'), at);
+      const apply = (on: QueueMachine, at: number) => run(on, log[at - 1] ?? create('t'), at);
       log.push(create('t'));
-      for (const on of [reference, machine]) execute(on, 1);
+      for (const on of [reference, machine]) apply(on, 1);
       for (const step of steps) {
         if (step.kind === 'flush') await machine.flush();
         else if (step.kind === 'fail') {
@@ -94,13 +94,13 @@ it('Batches are the same to everybody, wherever they lie: in memory, on pages, i
         } else if (step.kind === 'restart') {
           host.crash();
           machine = await openMachine({ host });
-          for (let at = machine.appliedIndex + 1; at <= log.length; at += 1) execute(machine, at);
+          for (let at = machine.appliedIndex + 1; at <= log.length; at += 1) apply(machine, at);
         }
         const command = commandOf(step, held);
         if (command === undefined) continue;
         log.push(command);
-        const result = execute(reference, log.length);
-        expect(execute(machine, log.length)).toEqual(result);
+        const result = apply(reference, log.length);
+        expect(apply(machine, log.length)).toEqual(result);
         if (!result.ok || result.kind !== 'received') continue;
         for (const each of result.leased?.list() ?? []) {
           const count = 'bodies' in each ? each.bodies.length : 1;

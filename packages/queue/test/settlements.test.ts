@@ -4,7 +4,7 @@ import { MemoryStoreHost, StoreCorrupt } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { Rows } from '../src/state/rows.ts';
 import { SettledAs, Settlements } from '../src/state/settlements.ts';
-import { RowKind, placePrefix, u64Text } from '../src/store/keys.ts';
+import { RowKind, slotPrefix, u64Text } from '../src/store/keys.ts';
 
 const REMEMBERED = 100_000;
 const PAGE = 256;
@@ -20,7 +20,7 @@ async function begin() {
     rows.taken();
   };
   const pages = (): number => {
-    const from = Buffer.from(placePrefix(RowKind.settlements, 0), 'latin1');
+    const from = Buffer.from(slotPrefix(RowKind.settlements, 0), 'latin1');
     return store.range(from, Buffer.from([16]), { entries: Infinity, bytes: Infinity }).length;
   };
   return { rows, flush, pages };
@@ -77,7 +77,7 @@ describe('settlements', () => {
       settlements.add({ sequence: i, delivery: 1 }, SettledAs.ack);
     await flush(settlements);
     for (const page of [0, 1]) {
-      const key = placePrefix(RowKind.settlements, 1) + u64Text(page);
+      const key = slotPrefix(RowKind.settlements, 1) + u64Text(page);
       const value = rows.get(key) ?? Buffer.alloc(0);
       rows.delete(key);
       const reloaded = new Settlements(rows, 1, settlements.count);

@@ -163,9 +163,9 @@ describe('a snapshot', () => {
     const whole = (await chunksOf(machine))[0] ?? Buffer.alloc(0);
     const target = await machineAfter([create('mine'), publish('mine', 'y')]);
     const before = portrait(target);
-    for (let place = 0; place < whole.length; place += 1) {
+    for (let offset = 0; offset < whole.length; offset += 1) {
       const damaged = Buffer.from(whole);
-      damaged.writeUInt8(damaged.readUInt8(place) ^ 0x10, place);
+      damaged.writeUInt8(damaged.readUInt8(offset) ^ 0x10, offset);
       await expect(install(target, [damaged], 2)).rejects.toThrow(SnapshotRejected);
     }
     expect(portrait(target)).toEqual(before);

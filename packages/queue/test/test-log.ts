@@ -45,7 +45,7 @@ export function logOf(host: StoreHost): TestLog | undefined {
 }
 
 /**
- * Opens a machine that finds in the log what it executes. After each third flush the log drops what it can: so all
+ * Opens a machine that finds in the log what it applies. After each third flush the log drops what it can: so all
  * that is tested is tested with bodies in either place.
  */
 export async function openLogged(

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { decodeTopic, encodeTopic, newTopicRecord } from '../src/state/topic-record.ts';
 
-const PLACE = 3;
-const record = newTopicRecord({ number: 7, place: PLACE, name: 't', createdAt: 1 });
+const SLOT = 3;
+const record = newTopicRecord({ number: 7, slot: SLOT, name: 't', createdAt: 1 });
 const redrive = {
   to: { name: 'ü', number: 8 },
   moved: 0,
@@ -24,6 +24,6 @@ describe('the record of a topic', () => {
     const entry = encodeTopic({ ...record, redrive: job });
     const { value } = entry;
     expect(value).toBeDefined();
-    expect(decodeTopic(PLACE, { key: entry.key, value }).redrive).toEqual(job);
+    expect(decodeTopic(SLOT, { key: entry.key, value }).redrive).toEqual(job);
   });
 });

@@ -25,16 +25,16 @@ async function verifyAfter(change: (store: Store) => Promise<void>) {
   return verifyStore(folder, 1);
 }
 
-const message = (place: number, sequence: number): Buffer => {
+const message = (slot: number, sequence: number): Buffer => {
   const key = Buffer.alloc(17);
   key.writeUInt8(3, 0);
-  key.writeUInt32BE(place, 5);
+  key.writeUInt32BE(slot, 5);
   key.writeUInt32BE(sequence, 13);
   return key;
 };
 
 /** The key of the first page of a topic: see `message-page.ts`. */
-const page = (place: number): Buffer => Buffer.concat([message(place, 0), Buffer.alloc(1)]);
+const page = (slot: number): Buffer => Buffer.concat([message(slot, 0), Buffer.alloc(1)]);
 
 const put = async (store: Store, key: Buffer, value: Buffer | undefined) =>
   store.write([{ key, value }]).flushed;

@@ -33,7 +33,7 @@ type Step =
 
 /** Where the first topic's message lies in the store. */
 /** Of the page with the first messages of the first topic. */
-const pageOfFirst = pageKeyOf({ place: 1, start: 0 });
+const pageOfFirst = pageKeyOf({ slot: 1, start: 0 });
 
 const someSteps: fc.Arbitrary<Step[]> = fc.array(
   fc.oneof(
@@ -86,7 +86,7 @@ class Node {
     equal(this.machine.dirtyBytes, 0);
   }
 
-  /** What is not flushed is executed again. */
+  /** What is not flushed is applied again. */
   async restart(stop: 'close' | 'crash'): Promise<void> {
     if (stop === 'close') await this.machine.close();
     this.#flush = Promise.resolve();
@@ -97,7 +97,7 @@ class Node {
     this.#replay();
   }
 
-  /** Takes its own snapshot as if it came from elsewhere; the log after it is executed again. */
+  /** Takes its own snapshot as if it came from elsewhere; the log after it is applied again. */
   async install(): Promise<void> {
     await this.#flush;
     const chunks = await chunksOf(this.machine);

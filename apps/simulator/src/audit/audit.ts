@@ -33,7 +33,7 @@ interface Request {
 }
 
 /**
- * Follows the log as nodes execute it, each entry once, and knows by commands and results alone what becomes of each
+ * Follows the log as nodes apply it, each entry once, and knows by commands and results alone what becomes of each
  * message. Fails with `AccountWrong` at the entry at which a promise of the queue is broken; what it promises is in
  * `docs/SEMANTICS.md`. `Safety` checks that all nodes agree.
  */
@@ -55,10 +55,10 @@ export class Audit {
     this.#coverage = coverage;
   }
 
-  /** A node has executed an entry on this machine. */
-  executed(machine: QueueMachine, entry: Entry): void {
+  /** A node has applied an entry on this machine. */
+  applied(machine: QueueMachine, entry: Entry): void {
     if (entry.index <= this.#now.index) return;
-    this.#guard(() => this.#execute(machine, entry));
+    this.#guard(() => this.#apply(machine, entry));
   }
 
   #guard(check: () => void): void {
@@ -69,7 +69,7 @@ export class Audit {
     }
   }
 
-  #execute(machine: QueueMachine, entry: Entry): void {
+  #apply(machine: QueueMachine, entry: Entry): void {
     const { index, at, result } = entry;
     this.#now = { ...this.#now, index, at };
     const command = Buffer.from(entry.command);
@@ -166,7 +166,7 @@ export class Audit {
     }
   }
 
-  /** Whether the command under this key is executed now, and not only answered as before. */
+  /** Whether the command under this key is applied now, and not only answered as before. */
   #isNew(key: string, command: Buffer, result: QueueResult): boolean {
     const { at } = this.#now;
     const before = this.#requests.get(key);

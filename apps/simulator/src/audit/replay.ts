@@ -11,7 +11,7 @@ const STATES: readonly MessageState[] = ['ready', 'leased', 'delayed', 'dead'];
 const PAGE = 100;
 
 /**
- * Executes the log once more, in the reference model of the queue, each entry when the first node has executed it. What
+ * Applies the log once more, in the reference model of the queue, each entry when the first node has applied it. What
  * comes of each entry must be the same, and in the end what topics hold and count.
  */
 export class Replay {
@@ -24,7 +24,7 @@ export class Replay {
     this.#failed = failed;
   }
 
-  executed({ index, at, command, result }: ExecutedEntry<QueueResult>): void {
+  applied({ index, at, command, result }: ExecutedEntry<QueueResult>): void {
     if (index <= this.#index) return;
     this.#index = index;
     const known = commandOf(Buffer.from(command));

@@ -28,7 +28,7 @@ export interface Shared {
   readonly leases: Map<string, Lease>;
 }
 
-/** An entry that was executed, and the state after it. */
+/** An entry that was applied, and the state after it. */
 interface Step extends LogPosition {
   readonly view: QueueView;
 }
@@ -50,7 +50,7 @@ export class TopicAudit {
   readonly #byKey = new Map<string, Tracked[]>();
   /** The last message of each dedup id. */
   readonly #byDedupId = new Map<string, Tracked>();
-  /** What the first execution of each producer step answered. */
+  /** What the first application of each producer step answered. */
   readonly #steps = new Map<string, Published>();
   readonly #shared: Shared;
   /** Messages of publish commands; acks and pops; deliveries; nacks. */

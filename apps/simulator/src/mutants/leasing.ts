@@ -116,8 +116,8 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/state/dedup.ts',
-        find: 'if (record.until <= at) this.#rows.delete(keyOf(place, dedupId));\n    else',
-        replace: 'this.#rows.delete(keyOf(place, dedupId));\n    if (false)',
+        find: 'if (record.until <= at) this.#rows.delete(keyOf(slot, dedupId));\n    else',
+        replace: 'this.#rows.delete(keyOf(slot, dedupId));\n    if (false)',
       },
     ],
   },

@@ -12,7 +12,7 @@ const IMPORT_ROW_KIND: Patch = {
   replace: 'import { KeyKind, RowKind,',
 };
 
-/** Bugs between log, queue and store: executed twice, not at all, or not alike everywhere. */
+/** Bugs between log, queue and store: applied twice, not at all, or not alike everywhere. */
 export const QUEUE_MUTANTS: readonly Mutant[] = [
   {
     name: 'marked-before-sync',
@@ -85,8 +85,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'return places.has(place) ||',
-        replace: 'return (places.has(place) && key[0] !== KeyKind.producer) ||',
+        find: 'return slots.has(slot) ||',
+        replace: 'return (slots.has(slot) && key[0] !== KeyKind.producer) ||',
       },
     ],
   },
@@ -96,7 +96,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/state/live-messages.ts',
-        find: 'if (this.#removing !== undefined && this.#removing.size > 0) this.#stored.forget(this.#place);',
+        find: 'if (this.#removing !== undefined && this.#removing.size > 0) this.#stored.forget(this.#slot);',
         replace: '',
       },
     ],
@@ -107,10 +107,10 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'yield* leasesOneByOne(withoutLeftovers(view, start, places));',
-        replace: `for (const row of leasesOneByOne(withoutLeftovers(view, start, places))) {
+        find: 'yield* leasesOneByOne(withoutLeftovers(view, start, slots));',
+        replace: `for (const row of leasesOneByOne(withoutLeftovers(view, start, slots))) {
           const isDue = row.key[0] === RowKind.due;
-          if (!isDue || places.has(parseKey(row.key).place)) yield row;
+          if (!isDue || slots.has(parseKey(row.key).slot)) yield row;
         }`,
       },
     ],
@@ -132,9 +132,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'yield* leasesOneByOne(withoutLeftovers(view, start, places));',
+        find: 'yield* leasesOneByOne(withoutLeftovers(view, start, slots));',
         replace:
-          'for (const row of leasesOneByOne(withoutLeftovers(view, start, places))) if (row.key[0] !== RowKind.dedup) yield row;',
+          'for (const row of leasesOneByOne(withoutLeftovers(view, start, slots))) if (row.key[0] !== RowKind.dedup) yield row;',
       },
     ],
   },
@@ -169,7 +169,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: FLUSH_PLAN,
-        find: 'yield { key: leaseKey(topic.place, sequence), held };',
+        find: 'yield { key: leaseKey(topic.slot, sequence), held };',
         replace: '',
       },
     ],
@@ -207,9 +207,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/store/body-mover.ts',
-        find: "step.moves.push({ kind: 'move', place, from: sequence, through: next - 1 });",
+        find: "step.moves.push({ kind: 'move', place: slot, from: sequence, through: next - 1 });",
         replace:
-          "if (place === 0) step.moves.push({ kind: 'move', place, from: sequence, through: next - 1 });",
+          "if (slot === 0) step.moves.push({ kind: 'move', place: slot, from: sequence, through: next - 1 });",
       },
     ],
   },

@@ -1,7 +1,7 @@
 import type { SettleBody } from '@rrmq/contract';
 import type { ReplyBody } from '../calls/reply.ts';
 import { reasonOf } from '../error.ts';
-import type { ReceivedMessage, RunPlace } from '../messages/bodies-apart.ts';
+import type { ReceivedMessage, RunPosition } from '../messages/bodies-apart.ts';
 import { bodyOf, decodeReceived } from '../messages/message-codec.ts';
 
 /** Makes a delivery again, by its token. */
@@ -12,8 +12,8 @@ export type SettleItem = {
   readonly [Kind in keyof SettleBody]-?: {
     readonly kind: Kind;
     readonly item: NonNullable<SettleBody[Kind]>[number];
-    /** Place of an acked delivery in its run: deliveries that are acked side by side need one token. */
-    readonly at?: RunPlace | undefined;
+    /** Position of an acked delivery in its run: deliveries that are acked side by side need one token. */
+    readonly at?: RunPosition | undefined;
     /** The delivery, for whoever hears what came of it. */
     readonly delivery?: Delivery | undefined;
     /** Makes the delivery again; an ack has this instead of `delivery`. */
@@ -26,7 +26,7 @@ export interface Lease {
   readonly sinceMs: number;
   readonly endsMs: number;
   /**
-   * The deliveries that have this lease, at the places that they had from the start: bodies of what was settled do not
+   * The deliveries that have this lease, at the indexes that they had from the start: bodies of what was settled do not
    * stay in memory.
    */
   readonly deliveries: (Delivery | undefined)[];
@@ -56,7 +56,7 @@ export interface NackOptions {
 export class Delivery<Body = unknown> {
   /** Unique in the cluster. */
   readonly id: string;
-  /** The place of the message in its topic, from 1. */
+  /** The position of the message in its topic, from 1. */
   readonly sequence: number;
   /** What was published; bytes come as a `Buffer`. */
   readonly body: Body;
@@ -75,15 +75,15 @@ export class Delivery<Body = unknown> {
   readonly leaseExpiresAt: string;
   /** Proves the lease, also to the HTTP API. */
   readonly token: string;
-  readonly #at: RunPlace | undefined;
+  readonly #at: RunPosition | undefined;
   readonly #settler: DeliverySettler;
   /** What it is made of, if the body came apart. */
   readonly #apart: ReceivedMessage | undefined;
   /** The lease, as long as somebody extends it. */
   #lease: Lease | undefined;
-  #leasePlace = -1;
-  /** Place in the `SharedLeaseTable`; `undefined` before the delivery is in it. */
-  #place: number | undefined;
+  #leaseIndex = -1;
+  /** Index in the `SharedLeaseTable`; `undefined` before the delivery is in it. */
+  #tableIndex: number | undefined;
   #lost: AbortController | undefined;
 
   /** What its `ack` sends. To be called while it has its lease: then its body need not stay until the ack is answered. */
@@ -110,26 +110,26 @@ export class Delivery<Body = unknown> {
     opened.#lost = delivery.#lost;
     const lease = delivery.#lease;
     if (lease !== undefined) {
-      lease.deliveries[delivery.#leasePlace] = opened;
-      Delivery.setLease(opened, lease, delivery.#leasePlace);
+      lease.deliveries[delivery.#leaseIndex] = opened;
+      Delivery.setLease(opened, lease, delivery.#leaseIndex);
       Delivery.setLease(delivery, undefined);
     }
     return Object.assign(opened, { body: bodyOf(apart) as Body });
   }
 
   /** For `LeaseExtender`. */
-  static runOf(delivery: Delivery): RunPlace | undefined {
+  static runOf(delivery: Delivery): RunPosition | undefined {
     return delivery.#at;
   }
 
   /** For `LeaseExtender`. */
-  static placeOf(delivery: Delivery): number | undefined {
-    return delivery.#place;
+  static tableIndexOf(delivery: Delivery): number | undefined {
+    return delivery.#tableIndex;
   }
 
   /** For `LeaseExtender`. */
-  static setPlace(delivery: Delivery, place: number): void {
-    delivery.#place = place;
+  static setTableIndex(delivery: Delivery, index: number): void {
+    delivery.#tableIndex = index;
   }
 
   /** Its lease is over: whoever handles it may want to know. */
@@ -144,14 +144,14 @@ export class Delivery<Body = unknown> {
   }
 
   /** For `LeaseExtender`. */
-  static setLease(delivery: Delivery, lease: Lease | undefined, place = -1): void {
+  static setLease(delivery: Delivery, lease: Lease | undefined, index = -1): void {
     delivery.#lease = lease;
-    delivery.#leasePlace = place;
+    delivery.#leaseIndex = index;
   }
 
   /** For `LeaseExtender`: where the delivery stands among those of its lease. */
-  static leasePlaceOf(delivery: Delivery): number {
-    return delivery.#leasePlace;
+  static leaseIndexOf(delivery: Delivery): number {
+    return delivery.#leaseIndex;
   }
 
   constructor(message: ReceivedMessage, settler: DeliverySettler) {

@@ -74,8 +74,8 @@ export class LeaseExtender {
 
   /** Notes that a handler has the delivery. */
   begin(delivery: Delivery): void {
-    const place = this.#options.leaseTable.add(delivery.token, Delivery.runOf(delivery));
-    Delivery.setPlace(delivery, place);
+    const index = this.#options.leaseTable.add(delivery.token, Delivery.runOf(delivery));
+    Delivery.setTableIndex(delivery, index);
   }
 
   /** Begins to handle the delivery, and resolves once the cluster knows. `false`: it is somebody else's by now. */
@@ -100,8 +100,8 @@ export class LeaseExtender {
   /** Extends it no more. Returns whether it was still held. */
   drop(delivery: Delivery): boolean {
     if (!this.#leave(delivery)) return false;
-    const place = Delivery.placeOf(delivery);
-    if (place !== undefined) this.#options.leaseTable.remove(place);
+    const index = Delivery.tableIndexOf(delivery);
+    if (index !== undefined) this.#options.leaseTable.remove(index);
     return true;
   }
 
@@ -123,7 +123,7 @@ export class LeaseExtender {
     for (const lease of this.#leases) {
       if (lease.endsMs - now > leaseMs * EXTEND_SHARE) continue;
       const held = holdersOf(lease);
-      const isHandled = (each: Delivery): boolean => Delivery.placeOf(each) !== undefined;
+      const isHandled = (each: Delivery): boolean => Delivery.tableIndexOf(each) !== undefined;
       const waiting = held.filter((each) => !isHandled(each));
       const handled = held.filter(isHandled);
       const until = { sinceMs: now, endsMs: now + leaseMs };
@@ -160,14 +160,14 @@ export class LeaseExtender {
   }
 
   #lose(delivery: Delivery, code: string): void {
-    const isHandled = Delivery.placeOf(delivery) !== undefined;
+    const isHandled = Delivery.tableIndexOf(delivery) !== undefined;
     if (this.drop(delivery) && isHandled) this.#options.onLost(settleError(code), delivery);
   }
 
   #leave(delivery: Delivery): boolean {
     const lease = Delivery.leaseOf(delivery);
     if (lease === undefined) return false;
-    lease.deliveries[Delivery.leasePlaceOf(delivery)] = undefined;
+    lease.deliveries[Delivery.leaseIndexOf(delivery)] = undefined;
     Delivery.setLease(delivery, undefined);
     lease.held -= 1;
     if (lease.held === 0) this.#leases.delete(lease);

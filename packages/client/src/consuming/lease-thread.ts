@@ -1,8 +1,8 @@
 import { Worker } from 'node:worker_threads';
 import { TOKEN_LENGTH } from '@rrmq/contract';
-import type { RunPlace } from '../messages/bodies-apart.ts';
+import type { RunPosition } from '../messages/bodies-apart.ts';
 
-/** What stands in `parts` of a place: nothing, a delivery with a token of its own, or its place in a run, from 0. */
+/** What stands in `parts` at an index: nothing, a delivery with a token of its own, or its position in a run, from 0. */
 const LeaseSlot = { free: -2, alone: -1 } as const;
 
 /** The memory of a `SharedLeaseTable`, for another thread. */
@@ -10,7 +10,7 @@ interface SharedLeaseMemory {
   /** Changes as long as the thread of the handlers does not stand still. */
   readonly beats: Int32Array;
   readonly parts: Int32Array;
-  /** `TOKEN_LENGTH` characters for each place. */
+  /** `TOKEN_LENGTH` characters for each index. */
   readonly tokens: Uint8Array;
 }
 
@@ -35,35 +35,35 @@ export class SharedLeaseTable {
       tokens: new Uint8Array(new SharedArrayBuffer(size * TOKEN_LENGTH)),
     };
     this.#written = Array.from({ length: size });
-    this.#free = Array.from({ length: size }, (_, place) => size - 1 - place);
+    this.#free = Array.from({ length: size }, (_, index) => size - 1 - index);
   }
 
   beat(): void {
     Atomics.add(this.shared.beats, 0, 1);
   }
 
-  /** Returns its place; -1 when there is none left. */
-  add(token: string, at: RunPlace | undefined): number {
+  /** Returns its index; -1 when there is none left. */
+  add(token: string, at: RunPosition | undefined): number {
     this.beat();
-    const place = this.#free.pop() ?? -1;
-    if (place < 0) return place;
+    const index = this.#free.pop() ?? -1;
+    if (index < 0) return index;
     const text = at?.run ?? token;
-    if (this.#written[place] !== text) {
-      this.#written[place] = text;
+    if (this.#written[index] !== text) {
+      this.#written[index] = text;
       if (this.#text !== text) {
         this.#text = text;
         this.#bytes = Buffer.from(text.slice(0, TOKEN_LENGTH), 'latin1');
       }
-      this.shared.tokens.set(this.#bytes, place * TOKEN_LENGTH);
+      this.shared.tokens.set(this.#bytes, index * TOKEN_LENGTH);
     }
-    this.shared.parts[place] = at?.place ?? LeaseSlot.alone;
-    return place;
+    this.shared.parts[index] = at?.position ?? LeaseSlot.alone;
+    return index;
   }
 
-  remove(place: number): void {
-    if (place < 0) return;
-    this.shared.parts[place] = LeaseSlot.free;
-    this.#free.push(place);
+  remove(index: number): void {
+    if (index < 0) return;
+    this.shared.parts[index] = LeaseSlot.free;
+    this.#free.push(index);
   }
 }
 
@@ -220,9 +220,9 @@ function keepLeases(): void {
 
     tokensOf({ parts, tokens }: SharedLeaseMemory): string[] {
       const found: string[] = [];
-      for (const [place, part] of parts.entries()) {
+      for (const [index, part] of parts.entries()) {
         if (part === kind.free) continue;
-        const bytes = tokens.slice(place * tokenLength, (place + 1) * tokenLength);
+        const bytes = tokens.slice(index * tokenLength, (index + 1) * tokenLength);
         const text = Buffer.from(bytes).toString('latin1');
         found.push(part === kind.alone ? text : `${text}.${part}`);
       }

@@ -23,7 +23,7 @@ import {
 const WAIT_MS = 5000;
 
 /**
- * Receives under way at once, at most: while one is on its way to the disks, nodes execute another and answer a third. More
+ * Receives under way at once, at most: while one is on its way to the disks, nodes apply another and answer a third. More
  * bring nothing, and leave more leases to be stored by the nodes.
  */
 const RECEIVES_MAX = 3;

@@ -9,7 +9,7 @@ import {
 } from '@rrmq/contract';
 import type { ApiCaller, DataRequest } from '../calls/api-caller.ts';
 import { RrmqError, type RrmqErrorCode } from '../error.ts';
-import type { RunPlace } from '../messages/bodies-apart.ts';
+import type { RunPosition } from '../messages/bodies-apart.ts';
 import { type Settlement, decodeSettled, encodeSettle } from '../messages/message-codec.ts';
 import { wholeNumber } from '../options.ts';
 import type { SettleItem } from './delivery.ts';
@@ -56,7 +56,7 @@ export class Settler {
 
   /** Settlements that wait, but for those that the next call takes. */
   get waitingBehind(): number {
-    return this.#waiting.reduce((sum, { size }, place) => (place === 0 ? 0 : sum + size), 0);
+    return this.#waiting.reduce((sum, { size }, index) => (index === 0 ? 0 : sum + size), 0);
   }
 
   /** Rejects with `lease-lost`, `settled-otherwise` or `invalid-token` when it is refused. */
@@ -177,14 +177,14 @@ class AckedTokens {
   #first = 0;
   #last = 0;
 
-  add(token: string, at: RunPlace | undefined): void {
-    if (at !== undefined && at.run === this.#run && at.place === this.#last + 1) {
-      this.#last = at.place;
+  add(token: string, at: RunPosition | undefined): void {
+    if (at !== undefined && at.run === this.#run && at.position === this.#last + 1) {
+      this.#last = at.position;
       return;
     }
     this.#end();
     if (at === undefined) this.#tokens.push(token);
-    else [this.#run, this.#first, this.#last] = [at.run, at.place, at.place];
+    else [this.#run, this.#first, this.#last] = [at.run, at.position, at.position];
   }
 
   get tokens(): readonly string[] {
@@ -239,11 +239,11 @@ export class SettleBatch {
     for (const kind of KINDS) {
       const [items, waiters] = [this.#items[kind], this.#waiters[kind]];
       // Not by `entries`: there are a thousand of them, and many of these a second.
-      for (let place = 0; place < items.length; place++) {
+      for (let index = 0; index < items.length; index++) {
         const settlement = settlements[next++];
-        const item = items[place];
+        const item = items[index];
         if (settlement !== undefined && item !== undefined) {
-          waiters[place]?.settled(settlement, item);
+          waiters[index]?.settled(settlement, item);
         }
       }
     }
@@ -251,8 +251,8 @@ export class SettleBatch {
 
   fail(error: unknown): void {
     for (const kind of KINDS) {
-      for (const [place, waiter] of this.#waiters[kind].entries()) {
-        const item = this.#items[kind][place];
+      for (const [index, waiter] of this.#waiters[kind].entries()) {
+        const item = this.#items[kind][index];
         if (item !== undefined) waiter.failed(error, item);
       }
     }

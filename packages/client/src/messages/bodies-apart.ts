@@ -2,21 +2,21 @@ import { type DeliveryBody, beginApart } from '@rrmq/contract';
 import { decodeUtf8, encodeUtf8 } from './utf8.ts';
 
 /** Where a delivery stands in a run: messages that were leased together, and have one token. */
-export interface RunPlace {
+export interface RunPosition {
   readonly run: string;
-  /** Place in the run, from 0. */
-  readonly place: number;
+  /** Position in the run, from 0. */
+  readonly position: number;
 }
 
 export type ReceivedMessage = DeliveryBody & {
-  readonly at?: RunPlace;
+  readonly at?: RunPosition;
   /** Size of a body that stands behind the JSON, and then its bytes. */
   readonly bodyBytes?: number | undefined;
   readonly bytes?: Buffer;
 };
 
 /** Stands in the text of a message for a body that is apart: JSON writes this character in another way wherever it is meant. */
-export const BODY_PLACE = '\0';
+export const BODY_PLACEHOLDER = '\0';
 
 /** What base64, and the name of its field, add to a text. */
 const FIELD_CHARS = 15;
@@ -68,8 +68,8 @@ function fill(
   apart: readonly BodyApart[],
   fieldOf: (body: BodyApart) => string,
 ): string {
-  const [first = '', ...parts] = text.split(BODY_PLACE);
-  return apart.reduce((all, body, place) => all + fieldOf(body) + (parts[place] ?? ''), first);
+  const [first = '', ...parts] = text.split(BODY_PLACEHOLDER);
+  return apart.reduce((all, body, index) => all + fieldOf(body) + (parts[index] ?? ''), first);
 }
 
 /** Gives messages their bodies, which came behind the JSON; `undefined`: these are not theirs. */

@@ -30,8 +30,8 @@ export function isPlain(value: unknown, depth = 0): boolean {
 function hasPlainParts(value: object, depth: number): boolean {
   if (Array.isArray(value)) {
     // Not by `every`, which leaves out what is missing.
-    for (let place = 0; place < value.length; place++) {
-      const part: unknown = value[place];
+    for (let index = 0; index < value.length; index++) {
+      const part: unknown = value[index];
       if (typeof part !== 'string' && !isPlain(part, depth)) return false;
     }
     return true;

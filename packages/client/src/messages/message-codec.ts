@@ -12,7 +12,7 @@ import {
 } from '@rrmq/contract';
 import { type ReplyBody, parseJson } from '../calls/reply.ts';
 import {
-  BODY_PLACE,
+  BODY_PLACEHOLDER,
   type MessagesText,
   NONE_APART,
   type ReceivedMessage,
@@ -78,7 +78,7 @@ export interface ReceivedText {
 export function encodeMessage(body: unknown, fields: MessageFields, name = 'body'): MessagesText {
   const given = bytesOf(body);
   if (given !== undefined) {
-    const text = `{${BODY_PLACE}${encodeFields(fields, fields.contentType)}}`;
+    const text = `{${BODY_PLACEHOLDER}${encodeFields(fields, fields.contentType)}}`;
     // A copy: whoever owns it may write into it after that.
     return { text, apart: [{ bytes: Buffer.from(given), isJson: false }] };
   }
@@ -86,7 +86,7 @@ export function encodeMessage(body: unknown, fields: MessageFields, name = 'body
   const rest = encodeFields(fields, undefined);
   if (json.length < LARGE_CHARS) return { text: `{"body":${json}${rest}}`, apart: NONE_APART };
   const apart = [{ bytes: encodeUtf8(json), isJson: true }];
-  return { text: `{${BODY_PLACE}${rest}}`, apart };
+  return { text: `{${BODY_PLACEHOLDER}${rest}}`, apart };
 }
 
 /** A body that is bytes or numbers of any kind, as a `Buffer` over the same memory; `undefined` for any other body. */
@@ -246,18 +246,18 @@ function addDeliveries(its: ReceivedRun, messages: ReceivedMessage[]): void {
   const { sequence: first, token: run, priority, publishedAt, leaseExpiresAt } = its;
   const { bodies = [], bodyBytes = [] } = its;
   const topic = its.id.slice(0, its.id.lastIndexOf('-') + 1);
-  for (let place = 0; place < bodies.length + bodyBytes.length; place++) {
+  for (let position = 0; position < bodies.length + bodyBytes.length; position++) {
     messages.push({
-      id: `${topic}${first + place}`,
-      sequence: first + place,
-      body: bodies[place],
-      bodyBytes: bodyBytes[place],
+      id: `${topic}${first + position}`,
+      sequence: first + position,
+      body: bodies[position],
+      bodyBytes: bodyBytes[position],
       contentType: JSON_TYPE,
       priority,
       attributes: NO_ATTRIBUTES,
       publishedAt,
-      token: tokenOfPart(run, { first: place, last: place }),
-      at: { run, place },
+      token: tokenOfPart(run, { first: position, last: position }),
+      at: { run, position },
       deliveries: 1,
       failures: 0,
       leaseExpiresAt,

@@ -32,7 +32,7 @@ export interface PendingPublish {
   reject(error: unknown): void;
   /** Counts it until it is settled. */
   readonly pending: PendingCalls;
-  /** Its place among all publishes of the topic; given by the publisher. */
+  /** Its position among all publishes of the topic; given by the publisher. */
   order: number;
   isSettled: boolean;
   /** Called once, when it is settled. */

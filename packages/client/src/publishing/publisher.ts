@@ -105,19 +105,19 @@ export class Publisher {
 
   /** Puts idle senders to work as far as it is worth it. */
   #start(): void {
-    for (let place = 0; place < this.#options.requestsMax; place++) {
-      const sender = (this.#senders[place] ??= this.#newSender(place));
+    for (let index = 0; index < this.#options.requestsMax; index++) {
+      const sender = (this.#senders[index] ??= this.#newSender(index));
       if (sender.isBusy) continue;
       const isFurther = this.#senders.some(({ isBusy }) => isBusy);
-      const isKeyed = place === 0 && this.#keyed.size > 0;
+      const isKeyed = index === 0 && this.#keyed.size > 0;
       const isWorthIt = isFurther ? this.#unkeyed.areMany : this.#unkeyed.size > 0;
       if (!isKeyed && !isWorthIt) continue;
-      void this.#run(sender, this.#take(place === 0));
+      void this.#run(sender, this.#take(index === 0));
     }
   }
 
-  #newSender(place: number): Sender {
-    const producer = new ProducerSession(`${this.#options.producerId}.${place}`);
+  #newSender(index: number): Sender {
+    const producer = new ProducerSession(`${this.#options.producerId}.${index}`);
     return { producer, batch: undefined, later: [], isBusy: false };
   }
 

@@ -147,8 +147,8 @@ function bundlesOf(messages: readonly NewMessage[]): Bundle[] {
   const bundles: Bundle[] = [];
   for (let from = 0; from < messages.length; from += MESSAGES_PER_CALL_MAX) {
     const some = messages.slice(from, from + MESSAGES_PER_CALL_MAX);
-    const encode = (message: NewMessage, place: number): MessagesText =>
-      encodeMessage(message.body, message, `messages[${from + place}].body`);
+    const encode = (message: NewMessage, index: number): MessagesText =>
+      encodeMessage(message.body, message, `messages[${from + index}].body`);
     const first = some.slice(0, 1).map(encode);
     // Those behind a large one are large, too, more likely than not.
     const areSmall = first.every(({ apart }) => apart.length === 0);
@@ -162,7 +162,7 @@ function bundlesOf(messages: readonly NewMessage[]): Bundle[] {
         hasDedupId: false,
       });
     } else {
-      const others = some.slice(1).map((message, place) => encode(message, place + 1));
+      const others = some.slice(1).map((message, index) => encode(message, index + 1));
       bundles.push(...bundlesOfAny(some, [...first, ...others]));
     }
   }
@@ -220,8 +220,8 @@ function noList(): RrmqError {
   return refused('invalid-body', text);
 }
 
-function receiptAt(receipts: readonly PublishReceipt[], place: number): PublishReceipt {
-  const receipt = receipts[place];
+function receiptAt(receipts: readonly PublishReceipt[], index: number): PublishReceipt {
+  const receipt = receipts[index];
   if (receipt === undefined) throw new TypeError('there are as many receipts as messages');
   return receipt;
 }

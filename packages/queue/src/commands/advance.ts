@@ -62,7 +62,7 @@ function applyDueItems(state: QueueState, budget: Budget): void {
     if (first === undefined || first.at > state.at) return;
     const { from, row } = first;
     from.delete(row.item);
-    const topic = state.places.get(row.item.place);
+    const topic = state.slots.get(row.item.slot);
     if (topic === undefined) obsolete += 1;
     else {
       budget.bytes += applyDueItem(state, topic, row);
@@ -89,7 +89,7 @@ function firstDue({ due, dueByClock, aheadMs }: QueueState): FirstDue | undefine
 
 const isBefore = (a: FirstDue, b: FirstDue): boolean =>
   (a.at - b.at ||
-    a.row.item.place - b.row.item.place ||
+    a.row.item.slot - b.row.item.slot ||
     a.row.item.sequence - b.row.item.sequence ||
     a.row.item.kind - b.row.item.kind) < 0;
 
@@ -102,7 +102,7 @@ function applyDueItem(state: QueueState, topic: Topic, { item, note }: DueRow): 
     case DueKind.expiry:
       return expireNow(state, topic, item);
     case DueKind.dedup:
-      state.dedup.forget(topic.place, note, sequence);
+      state.dedup.forget(topic.slot, note, sequence);
       return 0;
     default:
       return kind satisfies never;

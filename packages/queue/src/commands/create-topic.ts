@@ -25,9 +25,9 @@ export const CREATE_TOPIC = defineCommand<CreateTopic>({
 function createTopic(state: QueueState, { topic: name, settings }: CreateTopic): QueueResult {
   if (state.topics.has(name)) return refused('topic-exists');
   state.topicsCreated += 1;
-  state.placesUsed += 1;
+  state.slotsUsed += 1;
   const number = state.topicsCreated;
-  const origin = { number, place: state.placesUsed, name, createdAt: state.at };
+  const origin = { number, slot: state.slotsUsed, name, createdAt: state.at };
   const topic = topicOf(newTopicRecord(origin, settings), state);
   showTopic(state, topic);
   state.dirty.touched(topic);

@@ -3,7 +3,7 @@ import { type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
 import { type Topic, liveCount } from '../state/topic.ts';
-import { RowKind, placePrefix } from '../store/keys.ts';
+import { RowKind, slotPrefix } from '../store/keys.ts';
 import { defineCommand, onTopic } from './definition.ts';
 import { endRedrivesTo } from './redrive.ts';
 import { TOPIC_VERSION, type TopicVersion, isExpected } from './update-topic.ts';
@@ -27,17 +27,17 @@ export const DELETE_TOPIC = defineCommand<DeleteTopic>({
 /** What the topic had in the store is removed later, in small steps (`Sweeper`): nobody sees it any more. */
 function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic): QueueResult {
   if (!isExpected(topic, expected)) return refused('version-mismatch');
-  const { number: topicNumber, place, dead } = topic;
+  const { number: topicNumber, slot, dead } = topic;
   const messages = liveCount(topic) + dead.count;
   topic.leases.end();
   state.topics.delete(topic.name);
-  state.places.delete(place);
+  state.slots.delete(slot);
   state.numbers.delete(topic);
   state.busy.delete(topic);
   endRedrivesTo(state, topic);
   state.dirty.forget(topic);
-  state.producers.forgetPlace(place);
-  state.deletedTopics.set(place, state.index);
-  state.rows.put(placePrefix(RowKind.deletedTopic, place), Buffer.alloc(0));
+  state.producers.forgetSlot(slot);
+  state.deletedTopics.set(slot, state.index);
+  state.rows.put(slotPrefix(RowKind.deletedTopic, slot), Buffer.alloc(0));
   return { ok: true, kind: 'topic-deleted', topicNumber, messages };
 }

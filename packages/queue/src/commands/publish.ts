@@ -55,7 +55,7 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
   const { producer } = command;
   const { number: topicNumber } = topic;
   if (producer !== undefined) {
-    const decision = state.producers.judge(topic.place, producer);
+    const decision = state.producers.judge(topic.slot, producer);
     if (decision.kind === 'refused') return refused(decision.code);
     if (decision.kind === 'duplicate') {
       const { first: firstSequence, count } = decision.answer;
@@ -76,7 +76,7 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
   if (run !== undefined) addRun(state, topic, run);
   for (const message of added) addMessage(state, topic, message);
   if (producer !== undefined) {
-    state.producers.remember(topic.place, producer, { first: firstSequence, count });
+    state.producers.remember(topic.slot, producer, { first: firstSequence, count });
   }
   const now = { topicNumber, firstSequence, count, duplicate: false, repeated };
   return { ok: true, kind: 'published', ...now };
@@ -177,7 +177,7 @@ function deduplicate(
     const sequence =
       dedupId === undefined
         ? undefined
-        : (earlier.get(dedupId) ?? state.dedup.find(topic.place, dedupId, state.at));
+        : (earlier.get(dedupId) ?? state.dedup.find(topic.slot, dedupId, state.at));
     if (sequence !== undefined) {
       repeated.push({ position, sequence });
       continue;

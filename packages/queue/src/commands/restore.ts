@@ -14,7 +14,7 @@ import { liveCount } from '../state/topic.ts';
 import { type CommandDefinition, defineCommand } from './definition.ts';
 
 /*
- * A backup enters an empty queue through the log, so that every node restores it. Its topics get fresh places and stay
+ * A backup enters an empty queue through the log, so that every node restores it. Its topics get fresh slots and stay
  * hidden until the end. A restore that is thrown away lies below `discardedThrough`, and is swept later.
  */
 
@@ -42,19 +42,19 @@ export const RESTORE_BEGIN = defineCommand<RestoreBegin>({
 function beginRestore(state: QueueState, { backupId, text }: RestoreBegin): QueueResult {
   if (state.topics.size > 0) return refused('not-empty');
   discardRestore(state);
-  const counters = { topicsCreated: 0, placesUsed: 0, publishes: 0, gapMs: 0 };
+  const counters = { topicsCreated: 0, slotsUsed: 0, publishes: 0, gapMs: 0 };
   const source = { ...counters, tokensRequired: false };
   const progress = {
     backupId,
     text,
-    base: state.placesUsed,
+    base: state.slotsUsed,
     nextChunk: 0,
     stream: STREAM_START,
     source,
     lastNumber: 0,
     awaited: 0,
     tally: { lastKey: Buffer.alloc(0), count: 0, bytes: 0 },
-    filled: { place: 0, sequence: 0 },
+    filled: { slot: 0, sequence: 0 },
   };
   state.restore = { progress, topics: new Map(), names: new Set() };
   state.dirty.restore = true;
@@ -158,7 +158,7 @@ function discardRestore(state: QueueState): void {
   for (const { topic } of state.restore.topics.values()) topic.leases.end();
   state.tokens.dropRestored();
   state.restore = undefined;
-  state.discardedThrough = state.placesUsed;
+  state.discardedThrough = state.slotsUsed;
   state.producers.clear();
   state.dirty.clear();
   state.dirty.discardedBy = state.index;

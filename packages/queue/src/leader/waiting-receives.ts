@@ -216,7 +216,7 @@ export class WaitingReceives {
     waiter.line.ended(waiter, max);
     switch (outcome.kind) {
       case 'committed':
-        this.#executed(waiter, outcome.result);
+        this.#applied(waiter, outcome.result);
         break;
       case 'refused':
         this.#refused(waiter, outcome.reason);
@@ -230,7 +230,7 @@ export class WaitingReceives {
     this.#tidy(waiter.line);
   }
 
-  #executed(waiter: Waiter, result: QueueResult): void {
+  #applied(waiter: Waiter, result: QueueResult): void {
     if (!result.ok) return this.#deny(waiter, result.code);
     assert(result.kind === 'received', 'a receive receives');
     const { topicNumber, leased } = result;

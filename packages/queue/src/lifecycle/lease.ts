@@ -91,7 +91,7 @@ function grantOf(state: QueueState, topic: Topic, leaseMs: number | undefined): 
   if (state.allLeases.first === undefined) state.steppedMs = 0;
   const lengthMs = leaseMs ?? topic.settings.leaseMs;
   const deadline = leaseTime(state) + lengthMs;
-  return { place: topic.place, deadline, lengthMs, gapMsBefore: state.gapMs };
+  return { slot: topic.slot, deadline, lengthMs, gapMsBefore: state.gapMs };
 }
 
 /** Leases a whole run, at a fraction of the cost of `leaseOne` for each message. */
@@ -112,9 +112,9 @@ function leaseOne(state: QueueState, topic: Topic, grant: Grant, found: FoundMes
   const history = delivered(found.history);
   topic.ready.serve(meta, true);
   unwatchExpiry(state, topic, meta);
-  const { place, deadline, lengthMs, gapMsBefore } = grant;
+  const { slot, deadline, lengthMs, gapMsBefore } = grant;
   const { sequence } = meta;
-  const granted = { place, sequence, meta, history, deadline, lengthMs, gapMsBefore };
+  const granted = { slot, sequence, meta, history, deadline, lengthMs, gapMsBefore };
   topic.leases.set(granted);
   const leased = { run: message, isAlone: true, history, deadline: deadline + state.steppedMs };
   hashLease(state.hash, sequence, meta.bytes, leased);
@@ -151,7 +151,7 @@ export function endLeases(state: QueueState, budget: Budget): void {
   for (; hasBudget(budget); budget.left -= 1) {
     const lease = state.allLeases.first;
     if (lease === undefined || lease.deadline > leaseTime(state)) return;
-    const topic = state.places.get(lease.place);
+    const topic = state.slots.get(lease.slot);
     if (topic === undefined) return;
     const { bytes: deadBytes } = topic.dead;
     endLease(state, topic, lease);

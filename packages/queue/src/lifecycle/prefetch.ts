@@ -46,21 +46,21 @@ export function nextRelease({ allLeases, restore, steppedMs }: QueueState): numb
  * none. `at`: the log's time.
  */
 export function findUnbegunMessages(state: QueueState, at: number): UnbegunMessages | undefined {
-  const { allLeases, places, secret, gapMs, steppedMs } = state;
+  const { allLeases, slots, secret, gapMs, steppedMs } = state;
   const now = leaseTime({ at, steppedMs });
   const signer = secret && new TokenSigner(secret);
   let found:
-    | { readonly place: number; readonly topic: string; readonly tokens: Buffer[] }
+    | { readonly slot: number; readonly topic: string; readonly tokens: Buffer[] }
     | undefined;
   for (const each of allLeases.order) {
     if (releaseAt(each.deadline) > now) break;
-    const topic = places.get(each.place);
+    const topic = slots.get(each.slot);
     const grant = each instanceof LeaseRun ? each.grant : each;
     const isOver = releaseAt(leaseEnd(grant, gapMs)) <= now;
     if (signer === undefined || topic === undefined || !isOver) continue;
     if (!isAheadLease(grant.lengthMs, topic.settings.leaseMs)) continue;
-    found ??= { place: each.place, topic: topic.name, tokens: [] };
-    if (found.place !== each.place) continue;
+    found ??= { slot: each.slot, topic: topic.name, tokens: [] };
+    if (found.slot !== each.slot) continue;
     for (const lease of leasesOf(each)) {
       const { sequence, history } = lease;
       const name = { topicNumber: topic.number, sequence, delivery: history.deliveries };

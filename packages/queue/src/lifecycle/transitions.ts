@@ -20,7 +20,7 @@ export function addMessage(state: QueueState, topic: Topic, message: DecodedMess
   topic.counters.published += 1;
   state.dirty.added(topic, 1, meta.bytes);
   if (dedupId !== undefined) {
-    state.dedup.remember(topic.place, meta, state.at + topic.settings.dedupMs);
+    state.dedup.remember(topic.slot, meta, state.at + topic.settings.dedupMs);
   }
   watchExpiry(state, topic, meta);
   const byClock = message.deliverAt !== undefined;
@@ -54,7 +54,7 @@ export function delayMessage(
   const { until, byClock } = row;
   topic.delayed.add(sequence, row);
   const { due, dueByClock } = state;
-  const item = { at: until, place: topic.place, sequence, kind: DueKind.delay };
+  const item = { at: until, slot: topic.slot, sequence, kind: DueKind.delay };
   (byClock && until <= state.at ? dueByClock : due).add(item);
 }
 
@@ -63,8 +63,8 @@ export function endDelay(state: QueueState, topic: Topic, sequence: number): num
   const row = topic.delayed.find(sequence);
   if (row === undefined) return 0;
   if (row.byClock && row.until > wallTime(state)) {
-    const { place } = topic;
-    state.dueByClock.add({ at: row.until, place, sequence, kind: DueKind.delay });
+    const { slot } = topic;
+    state.dueByClock.add({ at: row.until, slot, sequence, kind: DueKind.delay });
     return 0;
   }
   const meta = topic.live.get(sequence).readHead();
@@ -93,7 +93,7 @@ export function leaveState(state: QueueState, topic: Topic, meta: MessageMeta): 
     return history;
   }
   topic.delayed.remove(sequence);
-  const item = { at: row.until, place: topic.place, sequence, kind: DueKind.delay };
+  const item = { at: row.until, slot: topic.slot, sequence, kind: DueKind.delay };
   const awaitsClock = row.byClock && row.until <= state.at && state.dueByClock.has(item);
   (awaitsClock ? state.dueByClock : state.due).delete(item);
   if (row.blocks) topic.ready.unblock(meta);
@@ -103,20 +103,20 @@ export function leaveState(state: QueueState, topic: Topic, meta: MessageMeta): 
 /** Removes a message that has left its state. */
 export function removeMessage(state: QueueState, topic: Topic, meta: MessageMeta): void {
   removeBodies(state, topic, meta.sequence, [meta.bytes]);
-  state.dedup.left(topic.place, meta, state.at);
+  state.dedup.left(topic.slot, meta, state.at);
 }
 
 /** While a message is ready or delayed, its expiry is due. */
 export function watchExpiry(state: QueueState, topic: Topic, meta: MessageMeta): void {
   const { expiresAt, sequence } = meta;
   if (expiresAt === undefined) return;
-  state.due.add({ at: expiresAt, place: topic.place, sequence, kind: DueKind.expiry });
+  state.due.add({ at: expiresAt, slot: topic.slot, sequence, kind: DueKind.expiry });
 }
 
 export function unwatchExpiry(state: QueueState, topic: Topic, meta: MessageMeta): void {
   const { expiresAt, sequence } = meta;
   if (expiresAt === undefined) return;
-  state.due.delete({ at: expiresAt, place: topic.place, sequence, kind: DueKind.expiry });
+  state.due.delete({ at: expiresAt, slot: topic.slot, sequence, kind: DueKind.expiry });
 }
 
 /** Removes consecutive messages from the live ones. `sizes` has the size of each body. */

@@ -8,12 +8,12 @@ import { type TopicRecord, liveCountOf } from '../state/topic-record.ts';
 import type { Topic } from '../state/topic.ts';
 import {
   KeyKind,
-  PLACE_KEY_BYTES,
+  SLOT_KEY_BYTES,
   RowKind,
   endOf,
   lastU64Of,
   parseKey,
-  placePrefix,
+  slotPrefix,
   u64Text,
   u8Text,
 } from '../store/keys.ts';
@@ -43,7 +43,7 @@ export const Balance = {
   waitingKeys: PRIORITY_MAX + 3,
 } as const;
 
-/** Bytes of a key that name its section, where that is more than kind and place. */
+/** Bytes of a key that name its section, where that is more than kind and slot. */
 const SECTION_BYTES: Readonly<Record<number, number>> = {
   [RowKind.fresh]: 10,
   [RowKind.returned]: 10,
@@ -53,7 +53,7 @@ const SECTION_BYTES: Readonly<Record<number, number>> = {
 function sectionOf(key: Buffer): Buffer {
   const kind = key[0] ?? 0;
   const isContent = kind === KeyKind.message || (kind >= RowKind.fresh && kind < RowKind.due);
-  return key.subarray(0, isContent ? (SECTION_BYTES[kind] ?? PLACE_KEY_BYTES) : 1);
+  return key.subarray(0, isContent ? (SECTION_BYTES[kind] ?? SLOT_KEY_BYTES) : 1);
 }
 
 /**
@@ -107,39 +107,39 @@ export class RestoreLedger {
 
   /** Owes all that the record of a topic counts. */
   open(record: TopicRecord): void {
-    const { place, ready } = record;
+    const { slot, ready } = record;
     const counts = countsOf(record);
     for (const what of Object.values(COUNTED_AS)) this.owe(counts[what]);
     this.owe(record.delayed); // each of them is due as well
     for (const { priority, freshCount, returnedCount } of ready.queues) {
-      this.book(place, Balance.ready + priority, -(freshCount + returnedCount));
+      this.book(slot, Balance.ready + priority, -(freshCount + returnedCount));
     }
-    this.book(place, Balance.unreadyBytes, ready.bytes - record.bytes);
-    this.book(place, Balance.blockedBytes, -ready.keys.blockedBytes);
-    this.book(place, Balance.waitingKeys, -ready.keys.waiting);
+    this.book(slot, Balance.unreadyBytes, ready.bytes - record.bytes);
+    this.book(slot, Balance.blockedBytes, -ready.keys.blockedBytes);
+    this.book(slot, Balance.waitingKeys, -ready.keys.waiting);
     ensure(this.#restore.progress.awaited <= COUNTER_MAX, 'counts are within bounds');
   }
 
   /** Adds to a `Balance` of a topic. */
-  book(place: number, balance: number, amount: number): void {
+  book(slot: number, balance: number, amount: number): void {
     if (amount === 0) return;
-    const key = markPrefix(place, BALANCE) + u64Text(balance);
+    const key = markPrefix(slot, BALANCE) + u64Text(balance);
     const sum = (this.#unmark(key) ?? ZERO) - ZERO + amount;
     ensure(Math.abs(sum) <= COUNTER_MAX, 'counts are within bounds');
     if (sum !== 0) this.#mark(key, sum + ZERO);
   }
 
   /** A message without a key, which came behind message `last`, waits for a row or range to say its state. */
-  leaveUnclaimed(place: number, { priority, sequence }: Message, last: number): void {
-    const prefix = markPrefix(place, UNCLAIMED + priority);
+  leaveUnclaimed(slot: number, { priority, sequence }: Message, last: number): void {
+    const prefix = markPrefix(slot, UNCLAIMED + priority);
     this.#mark(prefix + u64Text(sequence), this.#unmark(prefix + u64Text(last)) ?? sequence);
   }
 
   /** A row or range says the state of messages `from … to`. Each can be claimed once, so it is in one state. */
-  claim({ place, live }: Topic, priority: number, from: number, to = from): void {
+  claim({ slot, live }: Topic, priority: number, from: number, to = from): void {
     const sequence = live.first(from, to)?.sequence;
     if (sequence === undefined) return;
-    const prefix = markPrefix(place, UNCLAIMED + priority);
+    const prefix = markPrefix(slot, UNCLAIMED + priority);
     const mark = this.#rows.next(prefix + u64Text(sequence - 1), endOf(prefix));
     ensure(mark !== undefined, 'a message is in one state');
     const [first = 0, last] = [this.#unmark(mark.key), lastU64Of(mark.key)];
@@ -166,8 +166,8 @@ export class RestoreLedger {
   #isSectionComplete(): boolean {
     const { lastKey, count, bytes } = this.section;
     if (sectionOf(lastKey).length <= 1) return true;
-    const { kind, place, priority, sequence } = parseKey(lastKey);
-    const restored = this.#restore.topics.get(this.#restore.progress.base + place);
+    const { kind, slot, priority, sequence } = parseKey(lastKey);
+    const restored = this.#restore.topics.get(this.#restore.progress.base + slot);
     if (restored === undefined) return false;
     const { topic, record } = restored;
     const { keys, queues } = record.ready;
@@ -200,5 +200,5 @@ export class RestoreLedger {
   }
 }
 
-const markPrefix = (place: number, mark: number): string =>
-  placePrefix(RowKind.fresh, place) + u8Text(mark);
+const markPrefix = (slot: number, mark: number): string =>
+  slotPrefix(RowKind.fresh, slot) + u8Text(mark);

@@ -12,13 +12,7 @@ import type { QueueState, Restore, RestoredTopic } from '../state/queue-state.ts
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/records.ts';
 import type { TopicRecord } from '../state/topic-record.ts';
 import { type Topic, stateOf, topicOf } from '../state/topic.ts';
-import {
-  type KindName,
-  PLACE_KEY_BYTES,
-  type ParsedKey,
-  parseKey,
-  u64Text,
-} from '../store/keys.ts';
+import { type KindName, SLOT_KEY_BYTES, type ParsedKey, parseKey, u64Text } from '../store/keys.ts';
 import { openRow } from '../store/sealing.ts';
 import { StoreCorrupt, type StoreEntry, ensure } from '../store/store-map.ts';
 import {
@@ -70,7 +64,7 @@ class RecordRestorer {
   }
 
   #take(record: StoreRecord, entry: StoreEntry): void {
-    const restored = this.#restore.topics.get(this.#restore.progress.base + record.key.place);
+    const restored = this.#restore.topics.get(this.#restore.progress.base + record.key.slot);
     switch (record.kind) {
       case 'meta':
         ensure(sentMeta(entry.value).value.equals(entry.value), 'meta has the version of backups');
@@ -101,7 +95,7 @@ class RecordRestorer {
     this.#content(restored, record);
     if (!COPIED.has(record.kind)) return;
     const key = entry.key.toString('latin1');
-    const moved = key.charAt(0) + u64Text(restored.topic.place) + key.slice(PLACE_KEY_BYTES);
+    const moved = key.charAt(0) + u64Text(restored.topic.slot) + key.slice(SLOT_KEY_BYTES);
     this.#state.rows.put(moved, Buffer.from(openRow(entry.key, entry.value)), true);
   }
 
@@ -145,15 +139,15 @@ class RecordRestorer {
   }
 
   #meta(meta: StoreMeta): void {
-    const { topicsCreated, placesUsed, publishes, gapMs, secret, access, clocks } = meta;
+    const { topicsCreated, slotsUsed, publishes, gapMs, secret, access, clocks } = meta;
     const { progress } = this.#restore;
-    ensureBounded(topicsCreated, progress.base + placesUsed, publishes);
-    this.#state.placesUsed = progress.base + placesUsed;
+    ensureBounded(topicsCreated, progress.base + slotsUsed, publishes);
+    this.#state.slotsUsed = progress.base + slotsUsed;
     // The leases of the backup keep their tokens and deadlines; this queue has no others.
     if (secret !== undefined) this.#state.secret = secret;
     this.#state.steppedMs = clocks.steppedMs;
     const tokensRequired = access?.required ?? false;
-    progress.source = { topicsCreated, placesUsed, publishes, gapMs, tokensRequired };
+    progress.source = { topicsCreated, slotsUsed, publishes, gapMs, tokensRequired };
     this.#ledger.owe(access?.tokens ?? 0);
   }
 
@@ -161,7 +155,7 @@ class RecordRestorer {
     const { progress, topics, names } = this.#restore;
     const { source, base, lastNumber } = progress;
     const { number, name, ready, lastSequence, bytes, dead, settlements } = given;
-    ensure(given.place >= 1 && given.place <= source.placesUsed, 'a topic is counted');
+    ensure(given.slot >= 1 && given.slot <= source.slotsUsed, 'a topic is counted');
     ensure(number > lastNumber && number <= source.topicsCreated, 'topics stand in creation order');
     ensure(!names.has(name) && problemOfTopic(given) === undefined, 'a topic is new and sound');
     ensureBounded(lastSequence, bytes, dead.bytes, settlements, ready.turns);
@@ -171,26 +165,26 @@ class RecordRestorer {
       ...ready.keys,
       keyNumbers: ready.keys.keyNumbers + given.leases + given.delayed,
     };
-    const record = { ...given, place: base + given.place, ready: { ...ready, keys } };
+    const record = { ...given, slot: base + given.slot, ready: { ...ready, keys } };
     this.#ledger.open(record);
     const topic = topicOf(record, this.#state, 0);
-    topics.set(record.place, { topic, record });
+    topics.set(record.slot, { topic, record });
     names.add(name);
     progress.lastNumber = number;
     this.#state.dirty.touched(topic);
   }
 
-  #producer({ place, lastSequence }: Topic, memory: ProducerMemory): void {
+  #producer({ slot, lastSequence }: Topic, memory: ProducerMemory): void {
     const { producers } = this.#state;
     ensure(answersFit(memory, lastSequence), 'the answers of a producer fit its topic');
     ensure(memory.order <= this.#restore.progress.source.publishes, 'publishes are counted');
     ensure(producers.size < PRODUCERS_MAX, 'there is room for the producers');
-    producers.restore({ ...memory, place });
+    producers.restore({ ...memory, slot });
   }
 
   #message({ topic, record }: RestoredTopic, message: Message): void {
     const { progress } = this.#restore;
-    const { place } = topic;
+    const { slot } = topic;
     const { sequence, key, priority, body } = message;
     // The first and the last range of each priority stand in the topic's record, and have no row to claim messages.
     const queues = record.ready.queues.filter(({ head, tail }) =>
@@ -199,15 +193,15 @@ class RecordRestorer {
     const fits = queues.every((queue) => key === undefined && queue.priority === priority);
     ensure(fits, 'a range holds only messages of its priority without keys');
     if (key === undefined) {
-      const last = progress.filled.place === place ? progress.filled.sequence : 0;
-      this.#ledger.book(place, Balance.ready + priority, 1);
-      if (queues.length === 0) this.#ledger.leaveUnclaimed(place, message, last);
+      const last = progress.filled.slot === slot ? progress.filled.sequence : 0;
+      this.#ledger.book(slot, Balance.ready + priority, 1);
+      if (queues.length === 0) this.#ledger.leaveUnclaimed(slot, message, last);
     }
     if (message.expiresAt !== undefined) this.#ledger.owe(1); // a due row, or a lease
     this.#countMessage(message);
     topic.live.add(sequence, { fields: message, lifetime: message, body }, this.#state);
     this.#state.dirty.added(topic, 1, body.length);
-    progress.filled = { place, sequence };
+    progress.filled = { slot, sequence };
   }
 
   #countMessage({ body, dedupId }: Message): void {
@@ -229,10 +223,10 @@ class RecordRestorer {
   #unready(topic: Topic, sequence: number, history: DeliveryHistory): MessageMeta {
     const meta = topic.live.get(sequence).readHead();
     ensure(mayHaveFailed(topic, history), 'a message that has failed too often is dead');
-    this.#ledger.book(topic.place, Balance.unreadyBytes, meta.bytes);
+    this.#ledger.book(topic.slot, Balance.unreadyBytes, meta.bytes);
     if (meta.key !== undefined) return meta;
     this.#ledger.claim(topic, meta.priority, sequence);
-    this.#ledger.book(topic.place, Balance.ready + meta.priority, -1);
+    this.#ledger.book(topic.slot, Balance.ready + meta.priority, -1);
     return meta;
   }
 
@@ -247,7 +241,7 @@ class RecordRestorer {
       givenKeyNumbers(record) + numbersTaken + this.#ledger.section.count,
     );
     blocked.blocked = true;
-    this.#state.keyRecords.put(topic.place, key, blocked, true);
+    this.#state.keyRecords.put(topic.slot, key, blocked, true);
     this.#ledger.owe(1);
   }
 
@@ -264,25 +258,25 @@ class RecordRestorer {
     if (meta.expiresAt !== undefined) this.#ledger.owe(-1);
     const deadline = leaseEnd(lease, gapMs);
     const lengthMs = lease.lengthMs - (deadline - lease.deadline);
-    const held = { place: topic.place, sequence, meta, history: lease.history };
+    const held = { slot: topic.slot, sequence, meta, history: lease.history };
     topic.leases.set({ ...held, deadline, lengthMs, gapMsBefore: this.#state.gapMs });
     this.#state.dirty.touched(topic);
   }
 
   #key({ topic, record }: RestoredTopic, name: string, key: KeyRecord): void {
-    const { place, ready } = topic;
+    const { slot, ready } = topic;
     const blocker = ready.keys.find(name);
     ensure(key.keyNumber <= givenKeyNumbers(record), 'a key number was given out');
     ensure(key.blocked === (blocker !== undefined), 'a key is blocked when a message blocks it');
     this.#ledger.section.count += key.count - 1;
-    if (key.turn > 0) this.#ledger.book(place, Balance.waitingKeys, 1);
+    if (key.turn > 0) this.#ledger.book(slot, Balance.waitingKeys, 1);
     if (key.blocked) {
-      this.#ledger.book(place, Balance.blockedBytes, key.bytes);
+      this.#ledger.book(slot, Balance.blockedBytes, key.bytes);
       this.#ledger.section.bytes += key.count;
       this.#ledger.owe(-1);
     }
     const { keyNumber } = key.count === 0 ? (blocker ?? key) : key;
-    this.#state.keyRecords.put(place, name, { ...key, keyNumber }, !key.blocked);
+    this.#state.keyRecords.put(slot, name, { ...key, keyNumber }, !key.blocked);
   }
 
   #keyed(topic: Topic, { number, sequence }: ParsedKey, { priority, bytes }: KeyedRow): void {
@@ -300,28 +294,28 @@ class RecordRestorer {
     section.bytes += bytes;
   }
 
-  #dedup({ place, live, dead }: Topic, id: string, record: DedupRecord): void {
+  #dedup({ slot, live, dead }: Topic, id: string, record: DedupRecord): void {
     const { sequence, until, isThere } = record;
     const message = live.find(sequence)?.readHead() ?? dead.find(sequence)?.message;
     ensure((message?.dedupId === id) === isThere, 'a dedup id knows whether its message is there');
     ensureBounded(until);
-    this.#state.due.add({ at: until, place, sequence, kind: DueKind.dedup }, id);
+    this.#state.due.add({ at: until, slot, sequence, kind: DueKind.dedup }, id);
     if (isThere) this.#ledger.owe(-1);
   }
 
-  #due({ place, live, delayed, leases }: Topic, items: DueItems, item: DueItem): void {
+  #due({ slot, live, delayed, leases }: Topic, items: DueItems, item: DueItem): void {
     const { at, sequence, kind } = item;
     const isDue =
       kind === DueKind.delay
         ? delayed.find(sequence)?.until === at
         : live.get(sequence).readHead().expiresAt === at && leases.get(sequence) === undefined;
     ensure(isDue, 'what is due is what a message waits for');
-    items.add({ ...item, place });
+    items.add({ ...item, slot });
     this.#ledger.owe(-1);
   }
 }
 
-/** Rows that go into the store as they are, under the place that their topic has here. */
+/** Rows that go into the store as they are, under the slot that their topic has here. */
 const COPIED = new Set<KindName>([
   'fresh',
   'returned',

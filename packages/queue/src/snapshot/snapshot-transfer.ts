@@ -21,7 +21,7 @@ import {
   kindRange,
   maybeParseKey,
   parseKey,
-  placeKey,
+  slotKey,
 } from '../store/keys.ts';
 import { Arena, openRow, sealRow } from '../store/sealing.ts';
 import {
@@ -141,42 +141,42 @@ function* entriesOf(view: StoreReader): Generator<StoreEntry> {
   yield sentMeta(meta);
   const { discardedThrough } = decodeMeta(meta);
   const deletedTopics = deletedTopicsIn(view);
-  const places = new Set<number>();
+  const slots = new Set<number>();
   for (const entry of entriesIn(view, ...kindRange(KeyKind.topic, discardedThrough))) {
-    const { place } = parseKey(entry.key);
-    if (deletedTopics.has(place)) continue;
-    places.add(place);
+    const { slot } = parseKey(entry.key);
+    if (deletedTopics.has(slot)) continue;
+    slots.add(slot);
     yield entry;
   }
-  for (const place of places) {
-    yield* entriesIn(view, placeKey(KeyKind.message, place), placeKey(KeyKind.message, place + 1));
+  for (const slot of slots) {
+    yield* entriesIn(view, slotKey(KeyKind.message, slot), slotKey(KeyKind.message, slot + 1));
   }
-  const start = placeKey(KeyKind.producer, discardedThrough + 1);
-  yield* leasesOneByOne(withoutLeftovers(view, start, places));
+  const start = slotKey(KeyKind.producer, discardedThrough + 1);
+  yield* leasesOneByOne(withoutLeftovers(view, start, slots));
   yield* entriesIn(view, Buffer.of(RowKind.clientToken), END_KEY);
 }
 
 /**
- * Producers and rows, without those of other places. A deleted topic may have left millions, and nothing else runs before a
+ * Producers and rows, without those of other slots. A deleted topic may have left millions, and nothing else runs before a
  * chunk is full, so they are skipped unread. What is due in deleted topics stays: an `advance` drops only so much of it, and
  * must do so alike on every node.
  */
 function* withoutLeftovers(
   view: StoreReader,
   start: Buffer,
-  places: ReadonlySet<number>,
+  slots: ReadonlySet<number>,
 ): Generator<StoreEntry> {
-  const leftPlaceOf = (key: Buffer): number | undefined => {
-    const { place } = parseKey(key);
-    return places.has(place) || !TOPIC_KINDS.includes(key.readUInt8(0)) ? undefined : place;
+  const leftSlotOf = (key: Buffer): number | undefined => {
+    const { slot } = parseKey(key);
+    return slots.has(slot) || !TOPIC_KINDS.includes(key.readUInt8(0)) ? undefined : slot;
   };
   for (let next = start; ;) {
     const [entries = []] = portionsOf(view, next, Buffer.of(RowKind.deletedTopic));
     const last = entries.at(-1);
     if (last === undefined) return;
-    for (const entry of entries) if (leftPlaceOf(entry.key) === undefined) yield entry;
-    const left = leftPlaceOf(last.key);
-    next = left === undefined ? keyAfter(last.key) : placeKey(last.key.readUInt8(0), left + 1);
+    for (const entry of entries) if (leftSlotOf(entry.key) === undefined) yield entry;
+    const left = leftSlotOf(last.key);
+    next = left === undefined ? keyAfter(last.key) : slotKey(last.key.readUInt8(0), left + 1);
   }
 }
 
@@ -191,11 +191,11 @@ function* leasesOneByOne(entries: Iterable<StoreEntry>): Generator<StoreEntry> {
       yield entry;
       continue;
     }
-    const { place, sequence } = row.key;
+    const { slot, sequence } = row.key;
     const held = openRow(entry.key, entry.value).subarray(0, -COUNT_BYTES);
     const arena = new Arena();
     for (let at = 0; at < row.value.count; at += 1) {
-      yield sealRow(leaseKey(place, sequence + at), held, arena);
+      yield sealRow(leaseKey(slot, sequence + at), held, arena);
     }
   }
 }

@@ -3,7 +3,7 @@ import { encode } from '../bytes/byte-writer.ts';
 import { readStored, writeHead } from '../message/message-encoding.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
 import type { Death } from '../queue-view.ts';
-import { RowKind, lastU64Of, placePrefix, u64Text } from '../store/keys.ts';
+import { RowKind, lastU64Of, slotPrefix, u64Text } from '../store/keys.ts';
 import type { Row } from '../store/store-map.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 import { OrderedRows, type Rows } from './rows.ts';
@@ -27,8 +27,8 @@ export class DeadLetters {
    */
   #gap = { after: 0, before: 0 };
 
-  constructor(rows: Rows, place: number, { count, bytes }: DeadCounts) {
-    this.#letters = new OrderedRows(rows, placePrefix(RowKind.dead, place), count);
+  constructor(rows: Rows, slot: number, { count, bytes }: DeadCounts) {
+    this.#letters = new OrderedRows(rows, slotPrefix(RowKind.dead, slot), count);
     this.#bytes = bytes;
   }
 

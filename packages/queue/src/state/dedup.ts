@@ -1,7 +1,7 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
 import type { MessageMeta } from '../message/message.ts';
-import { RowKind, nameText, placePrefix } from '../store/keys.ts';
+import { RowKind, nameText, slotPrefix } from '../store/keys.ts';
 import { type DueItems, DueKind } from './due-items.ts';
 import type { Rows } from './rows.ts';
 
@@ -26,42 +26,42 @@ export class Dedup {
   }
 
   /** The sequence of the message that was published under this id, if it is remembered. */
-  find(place: number, id: string, at: number): number | undefined {
-    const record = this.#get(place, id);
+  find(slot: number, id: string, at: number): number | undefined {
+    const record = this.#get(slot, id);
     if (record === undefined || (!record.isThere && record.until <= at)) return undefined;
     return record.sequence;
   }
 
   /** The message was published; its id is remembered. */
-  remember(place: number, { sequence, dedupId }: MessageMeta, until: number): void {
+  remember(slot: number, { sequence, dedupId }: MessageMeta, until: number): void {
     if (dedupId === undefined) return;
-    this.#put(place, dedupId, { sequence, until, isThere: true });
-    this.#due.add({ at: until, place, sequence, kind: DueKind.dedup }, dedupId);
+    this.#put(slot, dedupId, { sequence, until, isThere: true });
+    this.#due.add({ at: until, slot, sequence, kind: DueKind.dedup }, dedupId);
   }
 
   /** The message has left the topic. */
-  left(place: number, { sequence, dedupId }: MessageMeta, at: number): void {
-    const record = dedupId === undefined ? undefined : this.#get(place, dedupId);
+  left(slot: number, { sequence, dedupId }: MessageMeta, at: number): void {
+    const record = dedupId === undefined ? undefined : this.#get(slot, dedupId);
     if (dedupId === undefined || record?.sequence !== sequence) return;
-    if (record.until <= at) this.#rows.delete(keyOf(place, dedupId));
-    else this.#put(place, dedupId, { ...record, isThere: false });
+    if (record.until <= at) this.#rows.delete(keyOf(slot, dedupId));
+    else this.#put(slot, dedupId, { ...record, isThere: false });
   }
 
   /** The id need not be remembered any more, unless its message is still there. */
-  forget(place: number, id: string, sequence: number): void {
-    const record = this.#get(place, id);
+  forget(slot: number, id: string, sequence: number): void {
+    const record = this.#get(slot, id);
     if (record?.sequence !== sequence || record.isThere) return;
-    this.#rows.delete(keyOf(place, id));
+    this.#rows.delete(keyOf(slot, id));
   }
 
-  #get(place: number, id: string): DedupRecord | undefined {
-    const value = this.#rows.get(keyOf(place, id));
+  #get(slot: number, id: string): DedupRecord | undefined {
+    const value = this.#rows.get(keyOf(slot, id));
     return value && readDedupRecord(new ByteReader(value));
   }
 
-  #put(place: number, id: string, { sequence, until, isThere }: DedupRecord): void {
+  #put(slot: number, id: string, { sequence, until, isThere }: DedupRecord): void {
     const value = encode((to) => to.u64(sequence).u64(until).u8(Number(isThere)));
-    this.#rows.put(keyOf(place, id), value);
+    this.#rows.put(keyOf(slot, id), value);
   }
 }
 
@@ -70,5 +70,4 @@ export function readDedupRecord(reader: ByteReader): DedupRecord {
   return { sequence: reader.u64(), until: reader.u64(), isThere: reader.u8() === 1 };
 }
 
-const keyOf = (place: number, id: string): string =>
-  placePrefix(RowKind.dedup, place) + nameText(id);
+const keyOf = (slot: number, id: string): string => slotPrefix(RowKind.dedup, slot) + nameText(id);

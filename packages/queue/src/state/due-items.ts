@@ -1,6 +1,6 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { encode } from '../bytes/byte-writer.ts';
-import { RowKind, lastU64Of, placePrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
+import { RowKind, lastU64Of, slotPrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 import { OrderedRows, type Rows } from './rows.ts';
 
@@ -12,7 +12,7 @@ export type DueKind = (typeof DueKind)[keyof typeof DueKind];
 export interface DueItem {
   /** In ms since the Unix epoch. */
   readonly at: number;
-  readonly place: number;
+  readonly slot: number;
   readonly sequence: number;
   readonly kind: DueKind;
 }
@@ -28,7 +28,7 @@ type DueRowKind = typeof RowKind.due | typeof RowKind.dueByClock;
 
 const NOTHING = Buffer.alloc(0);
 
-/** What is to be done, all topics together, by (time, place, sequence, kind). */
+/** What is to be done, all topics together, by (time, slot, sequence, kind). */
 export class DueItems {
   readonly #items: OrderedRows;
 
@@ -54,13 +54,13 @@ export class DueItems {
   }
 }
 
-export const dueSuffixOf = ({ at, place, sequence, kind }: DueItem): string =>
-  u64Text(at) + u64Text(place) + u64Text(sequence) + u8Text(kind);
+export const dueSuffixOf = ({ at, slot, sequence, kind }: DueItem): string =>
+  u64Text(at) + u64Text(slot) + u64Text(sequence) + u8Text(kind);
 
 function parseDueKey(key: string): DueItem {
   return {
     at: readU64Text(key, 1),
-    place: readU64Text(key, 9),
+    slot: readU64Text(key, 9),
     sequence: readU64Text(key, 17),
     kind: dueKindOf(key.charCodeAt(25)),
   };
@@ -86,8 +86,8 @@ export interface DelayedRow {
 export class Delayed {
   readonly #rows: OrderedRows;
 
-  constructor(rows: Rows, place: number, count: number) {
-    this.#rows = new OrderedRows(rows, placePrefix(RowKind.delayed, place), count);
+  constructor(rows: Rows, slot: number, count: number) {
+    this.#rows = new OrderedRows(rows, slotPrefix(RowKind.delayed, slot), count);
   }
 
   get count(): number {

@@ -1,4 +1,4 @@
-import { KeyKind, RESTORE_KEY, placeKey } from '../store/keys.ts';
+import { KeyKind, RESTORE_KEY, slotKey } from '../store/keys.ts';
 import type { Change, RowChange } from '../store/store-map.ts';
 import type { AnyChange } from '../store/store.ts';
 import { type LeaseRow, leaseKey } from './leases.ts';
@@ -41,9 +41,9 @@ export function planFlush(state: QueueState): FlushPlan {
   const flushes = planTopics(state, topics, changes);
   state.keyRecords.save();
   const rows = state.rows.take();
-  for (const { place, id } of producers.values()) {
-    const memory = state.producers.find(place, id);
-    if (memory === undefined) changes.push({ key: producerKey(place, id), value: undefined });
+  for (const { slot, id } of producers.values()) {
+    const memory = state.producers.find(slot, id);
+    if (memory === undefined) changes.push({ key: producerKey(slot, id), value: undefined });
     else changes.push(encodeProducer(memory));
   }
   if (restoreTouched) changes.push(restoreChange(state));
@@ -59,8 +59,8 @@ export function planFlush(state: QueueState): FlushPlan {
     },
     failed() {
       state.rows.putBack();
-      const isThere = ({ place }: Topic) =>
-        place > state.discardedThrough && !state.deletedTopics.has(place);
+      const isThere = ({ slot }: Topic) =>
+        slot > state.discardedThrough && !state.deletedTopics.has(slot);
       for (const { topic, leases } of flushes) {
         if (!isThere(topic)) continue;
         topic.live.putBack();
@@ -81,7 +81,7 @@ interface TopicFlush {
 function* allRows(flushes: readonly TopicFlush[], rows: Iterable<RowChange>): Generator<RowChange> {
   for (const { topic, leases } of flushes) {
     for (const { sequence, value: held } of leases) {
-      yield { key: leaseKey(topic.place, sequence), held };
+      yield { key: leaseKey(topic.slot, sequence), held };
     }
   }
   yield* rows;
@@ -97,7 +97,7 @@ function planTopics(
     const { live, leases, settlements } = topic;
     for (const change of live.take()) changes.push(change);
     settlements.save();
-    changes.push(encodeTopic(restore?.topics.get(topic.place)?.record ?? recordOf(topic)));
+    changes.push(encodeTopic(restore?.topics.get(topic.slot)?.record ?? recordOf(topic)));
     flushes.push({ topic, leases: leases.take() });
   }
   return flushes;
@@ -110,10 +110,10 @@ function restoreChange({ restore }: QueueState): Change {
 }
 
 function metaChange(state: QueueState): Change {
-  const { index, at, hash, gapMs, secret, topicsCreated, placesUsed, discardedThrough, requests } =
+  const { index, at, hash, gapMs, secret, topicsCreated, slotsUsed, discardedThrough, requests } =
     state;
   const { publishes } = state.producers;
-  const counters = { topicsCreated, placesUsed, discardedThrough, publishes, gapMs };
+  const counters = { topicsCreated, slotsUsed, discardedThrough, publishes, gapMs };
   const { isUnused, required, size: tokens, lastOrder } = state.tokens;
   const { allLeases, aheadMs, dueByClock } = state;
   const steppedMs = allLeases.first === undefined ? 0 : state.steppedMs;
@@ -131,8 +131,8 @@ function metaChange(state: QueueState): Change {
 
 /** Removes the records of deleted topics, in the transaction that writes their marks. */
 function* deletions({ dirty, deletedTopics }: QueueState): Generator<Change> {
-  for (const [place, deletedBy] of deletedTopics) {
+  for (const [slot, deletedBy] of deletedTopics) {
     if (deletedBy <= dirty.flushedThrough) continue;
-    yield { key: placeKey(KeyKind.topic, place), value: undefined };
+    yield { key: slotKey(KeyKind.topic, slot), value: undefined };
   }
 }

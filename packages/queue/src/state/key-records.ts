@@ -1,6 +1,6 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter, encode } from '../bytes/byte-writer.ts';
-import { RowKind, nameText, placePrefix } from '../store/keys.ts';
+import { RowKind, nameText, slotPrefix } from '../store/keys.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 import { ROW_BYTES, type Rows } from './rows.ts';
 
@@ -114,8 +114,8 @@ export class KeyRecords {
   }
 
   /** The one record of a key: whoever changes it puts it back. */
-  find(place: number, key: string): KeyRecord | undefined {
-    const rowKey = rowKeyOf(place, key);
+  find(slot: number, key: string): KeyRecord | undefined {
+    const rowKey = rowKeyOf(slot, key);
     const known = this.#changed.get(rowKey)?.record ?? this.#remembered.get(rowKey);
     if (known !== undefined) return known;
     const record = this.#fading.get(rowKey) ?? this.#stored(rowKey);
@@ -124,15 +124,15 @@ export class KeyRecords {
   }
 
   /** Notes a changed record; `isNew`: there is no row of this key. */
-  put(place: number, key: string, record: KeyRecord, isNew: boolean): void {
-    const rowKey = rowKeyOf(place, key);
+  put(slot: number, key: string, record: KeyRecord, isNew: boolean): void {
+    const rowKey = rowKeyOf(slot, key);
     const before = this.#changed.get(rowKey);
     if (before?.record === record) return;
     this.#changed.set(rowKey, { record, isNew: before?.isNew ?? isNew });
   }
 
-  delete(place: number, key: string): void {
-    const rowKey = rowKeyOf(place, key);
+  delete(slot: number, key: string): void {
+    const rowKey = rowKeyOf(slot, key);
     if (this.#changed.get(rowKey)?.isNew !== true) this.#rows.delete(rowKey);
     this.#changed.delete(rowKey);
     this.#remembered.delete(rowKey);
@@ -162,5 +162,5 @@ export class KeyRecords {
   }
 }
 
-const rowKeyOf = (place: number, key: string): string =>
-  placePrefix(RowKind.key, place) + nameText(key);
+const rowKeyOf = (slot: number, key: string): string =>
+  slotPrefix(RowKind.key, slot) + nameText(key);

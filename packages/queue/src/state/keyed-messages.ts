@@ -1,6 +1,6 @@
 import { assert } from '@rrmq/raft';
 import type { MessageMeta } from '../message/message.ts';
-import { RowKind, endOf, lastU64Of, placePrefix, u64Text, u8Text } from '../store/keys.ts';
+import { RowKind, endOf, lastU64Of, slotPrefix, u64Text, u8Text } from '../store/keys.ts';
 import type { DeliveryHistory } from './delivery-history.ts';
 import {
   type KeyRecord,
@@ -43,7 +43,7 @@ export const NO_KEYS: KeysRecord = {
 export class KeyedMessages {
   readonly #rows: Rows;
   readonly #records: KeyRecords;
-  readonly #place: number;
+  readonly #slot: number;
   readonly #keyedPrefix: string;
   readonly #nextTurn: () => number;
   /** The rings of the keys that can be served, by priority. */
@@ -51,11 +51,11 @@ export class KeyedMessages {
   readonly #counts: KeyCounts;
 
   /** `nextTurn` counts what is served in the topic. */
-  constructor({ rows, place, keyRecords }: KeysOrigin, record: KeysRecord, nextTurn: () => number) {
+  constructor({ rows, slot, keyRecords }: KeysOrigin, record: KeysRecord, nextTurn: () => number) {
     this.#rows = rows;
     this.#records = keyRecords;
-    this.#place = place;
-    this.#keyedPrefix = placePrefix(RowKind.keyed, place);
+    this.#slot = slot;
+    this.#keyedPrefix = slotPrefix(RowKind.keyed, slot);
     this.#nextTurn = nextTurn;
     this.#counts = { ...record };
   }
@@ -88,7 +88,7 @@ export class KeyedMessages {
 
   /** A message becomes ready. */
   add(key: string, { sequence, priority, bytes }: MessageMeta, history: DeliveryHistory): void {
-    const known = this.#records.find(this.#place, key);
+    const known = this.#records.find(this.#slot, key);
     const record = known ?? this.#newRecord();
     const value = encodeKeyedRow({ priority, bytes, history });
     this.#rows.put(this.#keyedKey(record.keyNumber, sequence), value, true);
@@ -176,8 +176,8 @@ export class KeyedMessages {
   #settle(key: string, record: KeyRecord, isNew: boolean): void {
     const { turn, blocked, count } = record;
     if (turn === 0 && !blocked && count > 0) this.#enterRing(key, record, this.#nextTurn());
-    if (count === 0 && !blocked) this.#records.delete(this.#place, key);
-    else this.#records.put(this.#place, key, record, isNew);
+    if (count === 0 && !blocked) this.#records.delete(this.#slot, key);
+    else this.#records.put(this.#slot, key, record, isNew);
   }
 
   #enterRing(key: string, record: KeyRecord, turn: number): void {
@@ -208,11 +208,11 @@ export class KeyedMessages {
   }
 
   find(key: string): KeyRecord | undefined {
-    return this.#records.find(this.#place, key);
+    return this.#records.find(this.#slot, key);
   }
 
   #record(key: string): KeyRecord {
-    const record = this.#records.find(this.#place, key);
+    const record = this.#records.find(this.#slot, key);
     assert(record !== undefined, 'a key is known while it has messages that are ready or leased');
     return record;
   }
@@ -231,7 +231,7 @@ export class KeyedMessages {
   }
 
   #newRing(priority: number): OrderedRows {
-    const prefix = placePrefix(RowKind.turn, this.#place) + u8Text(priority);
+    const prefix = slotPrefix(RowKind.turn, this.#slot) + u8Text(priority);
     return new OrderedRows(this.#rows, prefix, this.#counts.waiting === 0 ? 0 : Infinity);
   }
 }
@@ -257,6 +257,6 @@ function nextOf(record: KeyRecord): readonly MessageOfKey[] {
 
 interface KeysOrigin {
   readonly rows: Rows;
-  readonly place: number;
+  readonly slot: number;
   readonly keyRecords: KeyRecords;
 }

@@ -3,7 +3,7 @@ import { DELIVERED_ONCE, type DeliveryHistory } from './delivery-history.ts';
 
 /** What the leases that one command grants have in common. */
 export interface Grant {
-  readonly place: number;
+  readonly slot: number;
   /** When the lease ends by `leaseTime`, unless the group was without a leader since: see `leaseEnd`. */
   readonly deadline: number;
   /** What the lease was granted for. */
@@ -50,8 +50,8 @@ export class LeaseRun {
     this.held = sizes.length;
   }
 
-  get place(): number {
-    return this.grant.place;
+  get slot(): number {
+    return this.grant.slot;
   }
 
   get deadline(): number {
@@ -99,7 +99,7 @@ export class LeaseRun {
 
   lease(sequence: number): Lease {
     const { priority } = this;
-    const { place, deadline, lengthMs, gapMsBefore } = this.grant;
+    const { slot, deadline, lengthMs, gapMsBefore } = this.grant;
     const bytes = this.#bytes[sequence - this.sequence] ?? 0;
     const meta = {
       sequence,
@@ -109,7 +109,7 @@ export class LeaseRun {
       expiresAt: undefined,
       dedupId: undefined,
     };
-    return { place, sequence, meta, history: DELIVERED_ONCE, deadline, lengthMs, gapMsBefore };
+    return { slot, sequence, meta, history: DELIVERED_ONCE, deadline, lengthMs, gapMsBefore };
   }
 
   get firstLease(): Lease {

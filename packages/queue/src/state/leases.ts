@@ -3,7 +3,7 @@ import { encode } from '../bytes/byte-writer.ts';
 import { SortedList } from '../collections/sorted-list.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { LeaseWatcher } from '../queue-view.ts';
-import { RowKind, placePrefix, u64Text } from '../store/keys.ts';
+import { RowKind, slotPrefix, u64Text } from '../store/keys.ts';
 import {
   type DeliveryHistory,
   isDeliveredOnce,
@@ -20,7 +20,7 @@ export const SETTLED = 0;
 
 /** When a lease ends: later by the time without a leader, by its own length at most. */
 export function leaseEnd(
-  { deadline, lengthMs, gapMsBefore }: Omit<Grant, 'place'>,
+  { deadline, lengthMs, gapMsBefore }: Omit<Grant, 'slot'>,
   gapMs: number,
 ): number {
   return deadline + Math.min(gapMs - gapMsBefore, lengthMs);
@@ -29,8 +29,8 @@ export function leaseEnd(
 /** The leases of all topics. */
 export class AllLeases {
   /** In the order of their deadlines. */
-  readonly order = new SortedList<Lease | LeaseRun, Pick<Lease, 'deadline' | 'place' | 'sequence'>>(
-    (a, b) => a.deadline - b.deadline || a.place - b.place || a.sequence - b.sequence,
+  readonly order = new SortedList<Lease | LeaseRun, Pick<Lease, 'deadline' | 'slot' | 'sequence'>>(
+    (a, b) => a.deadline - b.deadline || a.slot - b.slot || a.sequence - b.sequence,
   );
   /** How many rows a flush must write or delete, about. */
   changes = 0;
@@ -251,8 +251,8 @@ export interface LeaseRow {
   readonly value: Buffer | undefined;
 }
 
-export const leaseKey = (place: number, sequence: number): string =>
-  placePrefix(RowKind.lease, place) + u64Text(sequence);
+export const leaseKey = (slot: number, sequence: number): string =>
+  slotPrefix(RowKind.lease, slot) + u64Text(sequence);
 
 /**
  * | u64 deadline | u64 length | u64 gap before | history | [u32 count] |
@@ -267,7 +267,7 @@ function encodeLease({ deadline, lengthMs, gapMsBefore, history }: Lease, count:
 }
 
 /** The value of a lease row. */
-export interface StoredLeases extends Omit<Grant, 'place'> {
+export interface StoredLeases extends Omit<Grant, 'slot'> {
   readonly history: DeliveryHistory;
   /** Number of messages whose leases the row stands for, from 1. */
   readonly count: number;

@@ -19,7 +19,7 @@ export const MESSAGE_BYTES = 128;
  *         in the store       | in memory, and in the flush in progress | in memory
  */
 export class LiveMessages {
-  readonly #place: number;
+  readonly #slot: number;
   readonly #stored: StoredMessages;
   readonly #recent = new RecentMessages();
   /** Messages that the next flush must remove from the store. */
@@ -34,8 +34,8 @@ export class LiveMessages {
   /** There is no live message before this one. */
   #oldest = 1;
 
-  constructor(place: number, storedThrough: number, stored: StoredMessages) {
-    this.#place = place;
+  constructor(slot: number, storedThrough: number, stored: StoredMessages) {
+    this.#slot = slot;
     this.#stored = stored;
     this.#storedThrough = storedThrough;
     this.#flushingThrough = storedThrough;
@@ -75,7 +75,7 @@ export class LiveMessages {
     const recent = this.#recent.find(sequence);
     if (recent !== undefined) return recent;
     if (sequence > this.#storedThrough || this.#isRemoved(sequence)) return undefined;
-    return this.#stored.find(this.#place, sequence);
+    return this.#stored.find(this.#slot, sequence);
   }
 
   /** The first message of `start … through`, and those that lie together with it. Cheap when asked for in ascending order. */
@@ -114,13 +114,13 @@ export class LiveMessages {
 
   /** A flush takes what is not stored and what is to be removed. */
   take(): AnyChange[] {
-    const place = this.#place;
+    const slot = this.#slot;
     const changes: AnyChange[] = [];
     for (const run of this.#recent.after(this.#flushingThrough)) {
-      changes.push({ kind: 'put', place, run });
+      changes.push({ kind: 'put', place: slot, run });
     }
     for (const [start, positions] of this.#removed.blocks) {
-      changes.push({ kind: 'remove', place, start, positions });
+      changes.push({ kind: 'remove', place: slot, start, positions });
     }
     this.#removing = this.#removed;
     this.#removed = new SequenceSet();
@@ -130,7 +130,7 @@ export class LiveMessages {
 
   /** The flush is durable. */
   taken(): void {
-    if (this.#removing !== undefined && this.#removing.size > 0) this.#stored.forget(this.#place);
+    if (this.#removing !== undefined && this.#removing.size > 0) this.#stored.forget(this.#slot);
     this.#removing = undefined;
     this.#storedThrough = this.#flushingThrough;
     this.#recent.deleteThrough(this.#storedThrough);
@@ -142,7 +142,7 @@ export class LiveMessages {
     this.#removing = undefined;
     this.#triedThrough = Math.max(this.#triedThrough, this.#flushingThrough);
     this.#flushingThrough = this.#storedThrough;
-    this.#stored.forget(this.#place);
+    this.#stored.forget(this.#slot);
   }
 
   /** Bytes of the bodies that are only in memory, and how many. */
@@ -160,7 +160,7 @@ export class LiveMessages {
     const storedThrough = Math.min(through, this.#storedThrough);
     if (from <= storedThrough) {
       const isGone = (sequence: number) => this.#isRemoved(sequence);
-      const range = { place: this.#place, from, through: storedThrough };
+      const range = { place: this.#slot, from, through: storedThrough };
       const run = this.#stored.first(range, isGone);
       if (run !== undefined) return run;
     }
@@ -185,7 +185,7 @@ const AHEAD_BYTES_MAX = 131_072;
 /** Topics with messages read ahead: they hold 8 MiB together at most. */
 const TOPICS_AHEAD_MAX = 64;
 
-/** Messages of a place from `from` on, as far as they were read. */
+/** Messages of a slot from `from` on, as far as they were read. */
 interface ReadAhead {
   readonly from: number;
   readonly last: number;
@@ -197,7 +197,7 @@ interface ReadAhead {
 /** Reads the messages of the store, some at a time. */
 export class StoredMessages {
   readonly #store: Store;
-  /** By place. */
+  /** By slot. */
   readonly #ahead = new Cache<number, ReadAhead>(TOPICS_AHEAD_MAX);
   #moves = 0;
 
@@ -206,17 +206,17 @@ export class StoredMessages {
   }
 
   /** One message, by itself. */
-  find(place: number, sequence: number): MessageRun | undefined {
-    return this.#store.message(place, sequence);
+  find(slot: number, sequence: number): MessageRun | undefined {
+    return this.#store.message(slot, sequence);
   }
 
   /**
    * The first messages of the range that are not gone and lie together. Cheap when asked for in ascending order.
    */
   first(range: MessageRange, isGone: (sequence: number) => boolean): MessageRun | undefined {
-    const { place, through } = range;
+    const { place: slot, through } = range;
     for (let { from } = range; from <= through;) {
-      const run = this.#runAt({ place, from, through });
+      const run = this.#runAt({ place: slot, from, through });
       if (run === undefined || run.sequence > through) return undefined;
       const end = Math.min(run.last, through);
       let first = Math.max(from, run.sequence);
@@ -230,8 +230,8 @@ export class StoredMessages {
   }
 
   /** Drops what was read ahead for a topic whose stored messages have changed. */
-  forget(place: number): void {
-    this.#ahead.delete(place);
+  forget(slot: number): void {
+    this.#ahead.delete(slot);
   }
 
   /** Runs that were read ahead may point into the log, at bodies that have moved since. */
@@ -252,15 +252,15 @@ export class StoredMessages {
   }
 
   #aheadOf(range: MessageRange): ReadAhead | undefined {
-    const { place, from } = range;
+    const { place: slot, from } = range;
     this.#forgetMoved();
-    const known = this.#ahead.get(place);
+    const known = this.#ahead.get(slot);
     if (known !== undefined && known.from <= from && from <= known.last) return known;
     const runs = this.#store.runs(range);
-    this.#ahead.delete(place);
+    this.#ahead.delete(slot);
     const last = runs.at(-1);
     if (last === undefined) return undefined;
     const ahead = { from, last: last.last, runs, at: 0 };
-    return last.storedBytes <= AHEAD_BYTES_MAX ? this.#ahead.set(place, ahead) : ahead;
+    return last.storedBytes <= AHEAD_BYTES_MAX ? this.#ahead.set(slot, ahead) : ahead;
   }
 }

@@ -46,14 +46,14 @@ export async function loadState(source: LoadSource): Promise<QueueState> {
   }
   const meta = decodeMeta(value);
   const state = emptyState(store, producersMax, meta.requests);
-  const { index, at, topicsCreated, placesUsed, discardedThrough, gapMs, secret } = meta;
+  const { index, at, topicsCreated, slotsUsed, discardedThrough, gapMs, secret } = meta;
   const { steppedMs, aheadMs } = meta.clocks;
-  Object.assign(state, { index, at, topicsCreated, placesUsed, discardedThrough, gapMs, secret });
+  Object.assign(state, { index, at, topicsCreated, slotsUsed, discardedThrough, gapMs, secret });
   Object.assign(state, { steppedMs, aheadMs });
   state.hash = new RunningHash(meta.hash);
   state.dirty.flushedThrough = index;
   await eachOf(source, kindRange(RowKind.deletedTopic, 0), ({ key }) => {
-    state.deletedTopics.set(parseKey(key).place, 0);
+    state.deletedTopics.set(parseKey(key).slot, 0);
   });
   await loadTopics(state, source);
   await eachLive(state, source, 'lease', (record) => loadLease(state, record));
@@ -79,15 +79,15 @@ async function loadTopics(state: QueueState, source: LoadSource): Promise<void> 
   await eachLive(state, source, 'topic', ({ value: record }) => {
     if (restore === undefined) return showTopic(state, topicOf(record, state));
     const topic = topicOf(record, state, storedThrough(record, restore.progress));
-    restore.topics.set(record.place, { topic, record });
+    restore.topics.set(record.slot, { topic, record });
     restore.names.add(record.name);
   });
 }
 
 /** Messages of a backup come topic by topic. */
-function storedThrough({ place, lastSequence }: TopicRecord, { filled }: RestoreProgress): number {
-  if (place < filled.place) return lastSequence;
-  return place === filled.place ? filled.sequence : 0;
+function storedThrough({ slot, lastSequence }: TopicRecord, { filled }: RestoreProgress): number {
+  if (slot < filled.slot) return lastSequence;
+  return slot === filled.slot ? filled.sequence : 0;
 }
 
 /** No token may get lost: a cluster that needs them would be open, or closed to its clients. */
@@ -107,18 +107,18 @@ async function loadTokens(
 
 /** Leases hold what is needed of their messages, which are read for it. */
 function loadLease(state: QueueState, { key, value }: StoreRecord<'lease'>): void {
-  const { place, sequence } = key;
-  const topic = state.places.get(place) ?? state.restore?.topics.get(place)?.topic;
+  const { slot, sequence } = key;
+  const topic = state.slots.get(slot) ?? state.restore?.topics.get(slot)?.topic;
   if (topic === undefined) return;
   const { count, ...lease } = value;
   const meta = leasedMeta(topic, sequence);
-  if (count === 1) return topic.leases.load({ ...lease, place, sequence, meta });
+  if (count === 1) return topic.leases.load({ ...lease, slot, sequence, meta });
   const metas = Array.from({ length: count }, (_, at) => leasedMeta(topic, sequence + at));
   if (!metas.every(fitsInRun)) {
     throw new StoreCorrupt(`the lease of message ${sequence} is of others that need their own`);
   }
   const sizes = metas.map(({ bytes }) => bytes);
-  topic.leases.loadRun({ ...lease, place }, sequence, meta.priority, sizes);
+  topic.leases.loadRun({ ...lease, slot }, sequence, meta.priority, sizes);
 }
 
 const fitsInRun = ({ key, expiresAt, dedupId }: MessageMeta): boolean =>
@@ -139,7 +139,7 @@ async function eachLive<Kind extends KindName>(
 ): Promise<void> {
   await eachOf(source, kindRange(KIND_NUMBERS[kind], state.discardedThrough), (entry) => {
     const record = readRecord(entry, kind);
-    if (!state.deletedTopics.has(record.key.place)) take(record);
+    if (!state.deletedTopics.has(record.key.slot)) take(record);
   });
 }
 

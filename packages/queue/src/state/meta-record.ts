@@ -12,7 +12,7 @@ import { StoreCorrupt, type StoreEntry } from '../store/store-map.ts';
  *
  *     meta          version 3, and 1 in snapshots and backups:
  *                   | u16 format | u64 index | u64 at | u64 state hash | u64 topics created
- *                   | u64 places used | u64 discarded through | u64 publishes by producers
+ *                   | u64 slots used | u64 discarded through | u64 publishes by producers
  *                   | u64 time without a leader | u64 requests ever | u64 requests remembered
  *                   | field: the secret of lease tokens, empty before there is one |
  *      format 3:    … | u8 every call needs a token: 0 or 1 | u64 client tokens in force | u64 order of the last one |
@@ -40,7 +40,7 @@ export interface StoreMeta {
   readonly at: number;
   readonly hash: number;
   readonly topicsCreated: number;
-  readonly placesUsed: number;
+  readonly slotsUsed: number;
   readonly discardedThrough: number;
   readonly publishes: number;
   /** Time without a leader so far, all in all, in ms. */
@@ -80,7 +80,7 @@ export function encodeMeta(meta: StoreMeta): StoreEntry {
   return sealed(META_KEY, STORED_META_VERSION, (to) => {
     to.u16(hasClocks ? CLOCKS_FORMAT : plain);
     to.u64(meta.index).u64(meta.at).u64(meta.hash).u64(meta.topicsCreated);
-    to.u64(meta.placesUsed).u64(meta.discardedThrough).u64(meta.publishes).u64(meta.gapMs);
+    to.u64(meta.slotsUsed).u64(meta.discardedThrough).u64(meta.publishes).u64(meta.gapMs);
     to.u64(requests.total).u64(requests.count).field(secret);
     if (access !== undefined) {
       to.u8(access.required ? 1 : 0).u64(access.tokens);
@@ -111,7 +111,7 @@ export function decodeMeta(value: Buffer): StoreMeta {
     throw new StoreCorrupt(`the store has format ${format}; this release knows ${known}`);
   }
   const [index, at, hash, topicsCreated] = [reader.u64(), reader.u64(), reader.u64(), reader.u64()];
-  const [placesUsed, discardedThrough, publishes] = [reader.u64(), reader.u64(), reader.u64()];
+  const [slotsUsed, discardedThrough, publishes] = [reader.u64(), reader.u64(), reader.u64()];
   const gapMs = reader.u64();
   const requests = { total: reader.u64(), count: reader.u64() };
   const bytes = reader.field();
@@ -121,7 +121,7 @@ export function decodeMeta(value: Buffer): StoreMeta {
   const [steppedMs, aheadMs] = hasRows ? [reader.u64(), reader.u64()] : [0, 0];
   ensureComplete(reader, META_KEY);
   const secret = bytes.length === 0 ? undefined : Buffer.from(bytes);
-  const counters = { topicsCreated, placesUsed, discardedThrough, publishes };
+  const counters = { topicsCreated, slotsUsed, discardedThrough, publishes };
   const clocks = { steppedMs, aheadMs, hasRows };
   return { index, at, hash, ...counters, gapMs, requests, secret, access, clocks };
 }
@@ -137,7 +137,7 @@ export interface RestoreProgress {
   /** Identifies the backup in `QueueView.restoring`. */
   readonly backupId: string;
   readonly text: string;
-  /** A topic at place `p` in the backup comes to place `base + p`. */
+  /** A topic at slot `p` in the backup comes to slot `base + p`. */
   readonly base: number;
   /** Number of the chunk that is wanted next. */
   nextChunk: number;
@@ -149,8 +149,8 @@ export interface RestoreProgress {
   /** Records that the topics so far should have and have not. */
   awaited: number;
   tally: RestoreTally;
-  /** The last message that came: its place here, and its sequence; 0 and 0 before the first. */
-  filled: { readonly place: number; readonly sequence: number };
+  /** The last message that came: its slot here, and its sequence; 0 and 0 before the first. */
+  filled: { readonly slot: number; readonly sequence: number };
 }
 
 /** What has come of the section that is coming; see `restore-ledger.ts`. */
@@ -165,7 +165,7 @@ export interface RestoreTally {
 
 interface SourceCounters {
   readonly topicsCreated: number;
-  readonly placesUsed: number;
+  readonly slotsUsed: number;
   readonly publishes: number;
   /** Time without a leader, in ms. */
   readonly gapMs: number;
@@ -179,16 +179,16 @@ const LOCKING_RESTORE_VERSION = 4;
 
 export function encodeRestore(progress: RestoreProgress): StoreEntry {
   const { backupId, text, base, nextChunk, stream, source } = progress;
-  const { place, sequence } = progress.filled;
+  const { slot, sequence } = progress.filled;
   const { lastKey, count, bytes } = progress.tally;
   const version = source.tokensRequired ? LOCKING_RESTORE_VERSION : RESTORE_VERSION;
   return sealed(RESTORE_KEY, version, (to) => {
     to.field(backupId).field(text).u64(base).u32(nextChunk);
     to.u64(stream.records).u32(stream.checksum);
     to.u8(stream.complete ? 1 : 0).u64(source.topicsCreated);
-    to.u64(source.placesUsed).u64(source.publishes);
+    to.u64(source.slotsUsed).u64(source.publishes);
     to.u64(progress.lastNumber).u64(progress.awaited).field(stream.rest);
-    to.u64(source.gapMs).u64(place).u64(sequence);
+    to.u64(source.gapMs).u64(slot).u64(sequence);
     to.field(lastKey).u64(count).u64(bytes);
   });
 }
@@ -199,11 +199,11 @@ export function decodeRestore(value: Buffer): RestoreProgress {
   const [backupId, text] = [reader.text(), reader.text()];
   const [base, nextChunk] = [reader.u64(), reader.u32()];
   const [records, checksum, complete] = [reader.u64(), reader.u32(), reader.u8() === 1];
-  const [topicsCreated, placesUsed, publishes] = [reader.u64(), reader.u64(), reader.u64()];
+  const [topicsCreated, slotsUsed, publishes] = [reader.u64(), reader.u64(), reader.u64()];
   const [lastNumber, awaited, rest] = [reader.u64(), reader.u64(), Buffer.from(reader.field())];
   const tokensRequired = version === LOCKING_RESTORE_VERSION;
-  const source = { topicsCreated, placesUsed, publishes, gapMs: reader.u64(), tokensRequired };
-  const filled = { place: reader.u64(), sequence: reader.u64() };
+  const source = { topicsCreated, slotsUsed, publishes, gapMs: reader.u64(), tokensRequired };
+  const filled = { slot: reader.u64(), sequence: reader.u64() };
   const lastKey = Buffer.from(reader.field());
   const tally = { lastKey, count: reader.u64(), bytes: reader.u64() };
   ensureComplete(reader, RESTORE_KEY);

@@ -1,5 +1,5 @@
 import { U64, fromBytes, toBytes } from '../bytes/layout.ts';
-import { RowKind, lastU64Of, placePrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
+import { RowKind, lastU64Of, slotPrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
 import { type DeliveryHistory, HISTORY, UNTOUCHED } from './delivery-history.ts';
@@ -29,7 +29,7 @@ export interface PriorityQueueRecord {
 export interface PriorityQueueOrigin {
   readonly rows: Rows;
   readonly live: LiveMessages;
-  readonly place: number;
+  readonly slot: number;
 }
 
 const NO_RANGE: Readonly<Range> = { from: 0, to: 0 };
@@ -67,13 +67,13 @@ export class PriorityQueue {
   /** When the queue is served, among all that take turns in its priority. */
   turn: number;
 
-  constructor({ rows, live, place }: PriorityQueueOrigin, record: PriorityQueueRecord) {
+  constructor({ rows, live, slot }: PriorityQueueOrigin, record: PriorityQueueRecord) {
     const { priority, middleCount, freshCount, returnedCount } = record;
     this.priority = priority;
     this.#live = live;
     const suffix = u8Text(priority);
-    const fresh = placePrefix(RowKind.fresh, place) + suffix;
-    const returned = placePrefix(RowKind.returned, place) + suffix;
+    const fresh = slotPrefix(RowKind.fresh, slot) + suffix;
+    const returned = slotPrefix(RowKind.returned, slot) + suffix;
     this.#middle = new OrderedRows(rows, fresh, middleCount);
     this.#returned = new OrderedRows(rows, returned, returnedCount);
     this.#freshCount = freshCount;

@@ -1,6 +1,6 @@
 import { assert } from '@rrmq/raft';
 import { ANSWERS_PER_PRODUCER_MAX, PRODUCERS_MAX } from '../limits.ts';
-import { KeyKind, PLACE_KEY_BYTES, placeKey } from '../store/keys.ts';
+import { KeyKind, SLOT_KEY_BYTES, slotKey } from '../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../store/sealing.ts';
 import type { StoreEntry } from '../store/store-map.ts';
 
@@ -28,9 +28,9 @@ type ProducerDecision =
   | { readonly kind: 'duplicate'; readonly answer: Answer }
   | { readonly kind: 'refused'; readonly code: 'producer-gap' | 'stale-producer' };
 
-/** A producer in the topic at a place. */
+/** A producer in the topic at a slot. */
 interface ProducerName {
-  readonly place: number;
+  readonly slot: number;
   readonly id: string;
 }
 
@@ -87,8 +87,8 @@ export class Producers {
   }
 
   /** Judges a step and changes nothing. */
-  judge(place: number, step: ProducerStep): ProducerDecision {
-    const memory = this.#memories.get(keyOf(place, step.id));
+  judge(slot: number, step: ProducerStep): ProducerDecision {
+    const memory = this.#memories.get(keyOf(slot, step.id));
     if (memory === undefined || step.epoch > memory.epoch) return step.sequence === 1 ? NEXT : GAP;
     if (step.epoch < memory.epoch) return STALE;
     if (step.sequence > memory.sequence) return step.sequence === memory.sequence + 1 ? NEXT : GAP;
@@ -98,22 +98,22 @@ export class Producers {
   }
 
   /** Remembers the answer to a step that was judged `next`. */
-  remember(place: number, step: ProducerStep, answer: Answer): void {
-    const key = keyOf(place, step.id);
+  remember(slot: number, step: ProducerStep, answer: Answer): void {
+    const key = keyOf(slot, step.id);
     const before = this.#memories.get(key);
     const answers = before?.epoch === step.epoch ? before.answers : [];
     answers.push(answer);
     if (answers.length > ANSWERS_PER_PRODUCER_MAX) answers.shift();
     this.#publishes += 1;
-    const memory = { ...step, place, order: this.#publishes, answers };
+    const memory = { ...step, slot, order: this.#publishes, answers };
     this.#memories.delete(key);
     this.#memories.set(key, memory);
     this.#dirty.set(key, memory);
     this.#forgetBeyondCapacity();
   }
 
-  find(place: number, id: string): ProducerMemory | undefined {
-    return this.#memories.get(keyOf(place, id));
+  find(slot: number, id: string): ProducerMemory | undefined {
+    return this.#memories.get(keyOf(slot, id));
   }
 
   /** All memories, from the least to the most recent publish. */
@@ -124,7 +124,7 @@ export class Producers {
   /** Adds a producer from a store or backup. Call `settle` after the last one. */
   restore(memory: ProducerMemory): void {
     this.#publishes = Math.max(this.#publishes, memory.order);
-    const key = keyOf(memory.place, memory.id);
+    const key = keyOf(memory.slot, memory.id);
     this.#memories.set(key, { ...memory, answers: [...memory.answers] });
     this.#dirty.set(key, memory);
   }
@@ -147,9 +147,9 @@ export class Producers {
   }
 
   /** Forgets the producers of a topic that is gone: what the store holds of them is a leftover. */
-  forgetPlace(place: number): void {
+  forgetSlot(slot: number): void {
     for (const [key, memory] of this.#memories) {
-      if (memory.place !== place) continue;
+      if (memory.slot !== slot) continue;
       this.#memories.delete(key);
       this.#dirty.delete(key);
     }
@@ -184,27 +184,27 @@ export class Producers {
   }
 }
 
-const keyOf = (place: number, id: string): string => `${place} ${id}`;
+const keyOf = (slot: number, id: string): string => `${slot} ${id}`;
 
-/** The producer `id` in the topic at a place. */
-export function producerKey(place: number, id: string): Buffer {
-  return Buffer.concat([placeKey(KeyKind.producer, place), Buffer.from(id)]);
+/** The producer `id` in the topic at a slot. */
+export function producerKey(slot: number, id: string): Buffer {
+  return Buffer.concat([slotKey(KeyKind.producer, slot), Buffer.from(id)]);
 }
 
 const VERSION = 1;
 
 /** | u64 epoch | u64 sequence | u64 order | u32 count | count × (u64 first | u32 count) | */
 export function encodeProducer(memory: ProducerMemory): StoreEntry {
-  const { place, id, epoch, sequence, order, answers } = memory;
-  return sealed(producerKey(place, id), VERSION, (to) => {
+  const { slot, id, epoch, sequence, order, answers } = memory;
+  return sealed(producerKey(slot, id), VERSION, (to) => {
     to.u64(epoch).u64(sequence).u64(order).u32(answers.length);
     for (const { first, count } of answers) to.u64(first).u32(count);
   });
 }
 
-export function decodeProducer(place: number, entry: StoreEntry): ProducerMemory {
+export function decodeProducer(slot: number, entry: StoreEntry): ProducerMemory {
   const { key } = entry;
-  const id = key.toString('utf8', PLACE_KEY_BYTES);
+  const id = key.toString('utf8', SLOT_KEY_BYTES);
   const { reader } = openValue(entry, [VERSION]);
   const [epoch, sequence, order] = [reader.u64(), reader.u64(), reader.u64()];
   const count = reader.u32();
@@ -214,5 +214,5 @@ export function decodeProducer(place: number, entry: StoreEntry): ProducerMemory
     answers.push({ first: reader.u64(), count: reader.u32() });
   }
   ensureComplete(reader, key);
-  return { place, id, epoch, sequence, order, answers };
+  return { slot, id, epoch, sequence, order, answers };
 }

@@ -39,19 +39,19 @@ export interface QueueState {
   secret: Buffer | undefined;
   /** Topics by name, in creation order. */
   readonly topics: Map<string, Topic>;
-  /** Topics by place. */
-  readonly places: Map<number, Topic>;
+  /** Topics by slot. */
+  readonly slots: Map<number, Topic>;
   /** Topics by number, which is the order of creation, too. */
   readonly numbers: SortedList<Topic, Pick<Topic, 'number'>>;
   /** Topics with a purge or a redrive in progress. */
   readonly busy: Set<Topic>;
   /** Topics ever created. */
   topicsCreated: number;
-  /** Places ever used; see `keys.ts`. */
-  placesUsed: number;
-  /** What lies at or below this place was thrown away. */
+  /** Slots ever used; see `keys.ts`. */
+  slotsUsed: number;
+  /** What lies at or below this slot was thrown away. */
   discardedThrough: number;
-  /** Places of deleted topics whose contents the store may still hold, and the entry that deleted each one. */
+  /** Slots of deleted topics whose contents the store may still hold, and the entry that deleted each one. */
   readonly deletedTopics: Map<number, number>;
   readonly producers: Producers;
   readonly requests: Requests;
@@ -71,9 +71,9 @@ export interface QueueState {
 }
 
 /** Makes a topic visible. */
-export function showTopic({ topics, places, numbers, busy }: QueueState, topic: Topic): void {
+export function showTopic({ topics, slots, numbers, busy }: QueueState, topic: Topic): void {
   topics.set(topic.name, topic);
-  places.set(topic.place, topic);
+  slots.set(topic.slot, topic);
   numbers.add(topic);
   if (topic.purge !== undefined || topic.redrive !== undefined) busy.add(topic);
 }
@@ -87,7 +87,7 @@ export function noteJobs({ busy, dirty }: QueueState, topic: Topic): void {
 
 export interface Restore {
   readonly progress: RestoreProgress;
-  /** The topics that have come, by place, in creation order. Nobody sees them before the end. */
+  /** The topics that have come, by slot, in creation order. Nobody sees them before the end. */
   readonly topics: Map<number, RestoredTopic>;
   readonly names: Set<string>;
 }
@@ -118,11 +118,11 @@ export function emptyState(
     aheadMs: 0,
     secret: undefined,
     topics: new Map(),
-    places: new Map(),
+    slots: new Map(),
     numbers: new SortedList((a, b) => a.number - b.number),
     busy: new Set(),
     topicsCreated: 0,
-    placesUsed: 0,
+    slotsUsed: 0,
     discardedThrough: 0,
     deletedTopics: new Map(),
     producers: new Producers(producersMax),
@@ -176,7 +176,7 @@ class Dirty {
   #bytes = 0;
   /** The restore began, came on, or ended. */
   restore = false;
-  /** Up to this place the store holds nothing that was thrown away. */
+  /** Up to this slot the store holds nothing that was thrown away. */
   cleanThrough = 0;
   /** The entry that threw away what lies at or below `discardedThrough`. What was on its way then is in the store later. */
   discardedBy = 0;

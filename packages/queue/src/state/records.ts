@@ -21,9 +21,9 @@ import { decodeTopic } from './topic-record.ts';
 /** How the value of each kind of key is read. Its bytes are described where it is written. */
 const VALUES = {
   meta: ({ value }) => decodeMeta(value),
-  topic: (entry, { place }) => decodeTopic(place, entry),
+  topic: (entry, { slot }) => decodeTopic(slot, entry),
   message: (entry, { sequence }) => decodeMessage(sequence, entry),
-  producer: (entry, { place }) => decodeProducer(place, entry),
+  producer: (entry, { slot }) => decodeProducer(slot, entry),
   restore: ({ value }) => decodeRestore(value),
   fresh: row((reader, { sequence }) => ({ from: sequence, to: reader.u64() })),
   returned: row(readHistory),
@@ -91,11 +91,11 @@ function readClientToken(reader: ByteReader, { part, name: id }: ParsedKey): Cli
   return { id, ...TOKEN_ROW.read(reader) };
 }
 
-function readDue(reader: ByteReader, { number: at, place, sequence, part }: ParsedKey): DueRow {
+function readDue(reader: ByteReader, { number: at, slot, sequence, part }: ParsedKey): DueRow {
   const kind = dueKindOf(part);
   const note = readRestAsText(reader);
   if (kind !== part || (note !== '') !== (kind === DueKind.dedup)) reader.fail();
-  return { item: { at, place, sequence, kind }, note };
+  return { item: { at, slot, sequence, kind }, note };
 }
 
 function readRestAsText(reader: ByteReader): string {

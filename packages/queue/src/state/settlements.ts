@@ -1,6 +1,6 @@
 import { TWO_32 } from '../bytes/byte-reader.ts';
 import { SETTLEMENTS_MAX } from '../limits.ts';
-import { RowKind, placePrefix, u64Text } from '../store/keys.ts';
+import { RowKind, slotPrefix, u64Text } from '../store/keys.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
 import type { Rows } from './rows.ts';
 
@@ -46,7 +46,7 @@ export const SETTLEMENTS_PAGE_BYTES = ENTRY_BYTES * PAGE_ENTRIES;
  */
 export class Settlements {
   readonly #rows: Rows;
-  readonly #place: number;
+  readonly #slot: number;
   #count: number;
   #page: Buffer | undefined;
   #isDirty = false;
@@ -54,9 +54,9 @@ export class Settlements {
   readonly #spans = new Map<number, Span>();
 
   /** `count`: settlements so far. */
-  constructor(rows: Rows, place: number, count: number) {
+  constructor(rows: Rows, slot: number, count: number) {
     this.#rows = rows;
-    this.#place = place;
+    this.#slot = slot;
     this.#count = count;
   }
 
@@ -165,14 +165,14 @@ export class Settlements {
     const stored = this.#rows.get(this.#keyOf(page));
     if (stored === undefined) {
       throw new StoreCorrupt(
-        `the store has lost page ${page} of settlements at place ${this.#place}`,
+        `the store has lost page ${page} of settlements at place ${this.#slot}`,
       );
     }
     return stored;
   }
 
   #keyOf(page: number): string {
-    return placePrefix(RowKind.settlements, this.#place) + u64Text(page);
+    return slotPrefix(RowKind.settlements, this.#slot) + u64Text(page);
   }
 }
 

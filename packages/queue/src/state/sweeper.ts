@@ -1,4 +1,4 @@
-import { RowKind, TOPIC_KINDS, placeKey } from '../store/keys.ts';
+import { RowKind, TOPIC_KINDS, slotKey } from '../store/keys.ts';
 import { type Change, type StoreReader, codeOf } from '../store/store-map.ts';
 import type { Store, StoreHost } from '../store/store.ts';
 import type { QueueState } from './queue-state.ts';
@@ -90,27 +90,27 @@ function nextStep(
   const [first] = deletedTopics.keys();
   if (first === undefined || !isKnown(deletedTopics.get(first))) return undefined;
   // Topics that live for a short time lie side by side: they are looked for together.
-  const places = [first];
-  for (let place = first + 1; places.length < STEP.entries; place += 1) {
-    if (!isKnown(deletedTopics.get(place))) break;
-    places.push(place);
+  const slots = [first];
+  for (let slot = first + 1; slots.length < STEP.entries; slot += 1) {
+    if (!isKnown(deletedTopics.get(slot))) break;
+    slots.push(slot);
   }
-  const changes = leftoversBetween(store, first, first + places.length - 1);
+  const changes = leftoversBetween(store, first, first + slots.length - 1);
   if (changes.length > 0) return { changes, done: () => undefined };
   return {
-    changes: places.map((place) => ({
-      key: placeKey(RowKind.deletedTopic, place),
+    changes: slots.map((slot) => ({
+      key: slotKey(RowKind.deletedTopic, slot),
       value: undefined,
     })),
     done: () => {
-      for (const place of places) deletedTopics.delete(place);
+      for (const slot of slots) deletedTopics.delete(slot);
     },
   };
 }
 
 function leftoversBetween(store: StoreReader, first: number, last: number): Change[] {
   for (const kind of TOPIC_KINDS) {
-    const entries = store.range(placeKey(kind, first), placeKey(kind, last + 1), STEP);
+    const entries = store.range(slotKey(kind, first), slotKey(kind, last + 1), STEP);
     if (entries.length > 0) return entries.map(({ key }) => ({ key, value: undefined }));
   }
   return [];

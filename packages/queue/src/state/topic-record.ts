@@ -2,7 +2,7 @@ import { TEXT, U64, U64_OR_NONE, U8, listOf, oneOf, struct, where } from '../byt
 import { PRIORITY_MAX } from '../limits.ts';
 import type { MessageState } from '../message/message.ts';
 import type { TopicView } from '../queue-view.ts';
-import { KeyKind, placeKey } from '../store/keys.ts';
+import { KeyKind, slotKey } from '../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../store/sealing.ts';
 import type { StoreEntry } from '../store/store-map.ts';
 import type { DeadCounts } from './dead-letters.ts';
@@ -19,7 +19,7 @@ import {
 export interface TopicFields {
   readonly number: number;
   /** Where it lies in the store; see `keys.ts`. */
-  readonly place: number;
+  readonly slot: number;
   readonly name: string;
   /** In ms since the Unix epoch. */
   readonly createdAt: number;
@@ -103,7 +103,7 @@ export const remainingOf = ({ left, unmet }: RedriveJob): number => Math.min(lef
 
 /** Record of a topic in which nothing has happened. */
 export function newTopicRecord(
-  origin: Pick<TopicRecord, 'number' | 'place' | 'name' | 'createdAt'>,
+  origin: Pick<TopicRecord, 'number' | 'slot' | 'name' | 'createdAt'>,
   settings = defaultTopicSettings,
 ): TopicRecord {
   return {
@@ -154,7 +154,7 @@ const QUEUE = struct<PriorityQueueRecord>({
 });
 
 /** The value of a topic on disk: `| u8 version = 2 | these fields | u8 flags | [1: purge] | [6: redrive] | u32 crc32 |`. */
-const TOPIC = struct<Omit<TopicRecord, 'place' | 'purge' | 'redrive'>>({
+const TOPIC = struct<Omit<TopicRecord, 'slot' | 'purge' | 'redrive'>>({
   number: U64,
   name: TOPIC_NAME,
   createdAt: U64,
@@ -230,7 +230,7 @@ const REDRIVE_JOB = struct<RedriveJob>({
 const VERSION = 2;
 
 export const encodeTopic = (topic: TopicRecord): StoreEntry =>
-  sealed(placeKey(KeyKind.topic, topic.place), VERSION, (to) => {
+  sealed(slotKey(KeyKind.topic, topic.slot), VERSION, (to) => {
     const { purge, redrive } = topic;
     TOPIC.write(to, topic);
     to.u8((purge === undefined ? 0 : 1) + (redrive === undefined ? 0 : 6));
@@ -238,12 +238,12 @@ export const encodeTopic = (topic: TopicRecord): StoreEntry =>
     if (redrive !== undefined) REDRIVE_JOB.write(to, redrive);
   });
 
-export function decodeTopic(place: number, entry: StoreEntry): TopicRecord {
+export function decodeTopic(slot: number, entry: StoreEntry): TopicRecord {
   const { reader } = openValue(entry, [VERSION]);
   const fields = TOPIC.read(reader);
   const flags = reader.u8();
   const purge = (flags & 1) === 0 ? undefined : PURGE_JOB.read(reader);
   const redrive = (flags & 2) === 0 ? undefined : REDRIVE_JOB.read(reader);
   ensureComplete(reader, entry.key);
-  return Object.assign(fields, { place, purge, redrive });
+  return Object.assign(fields, { slot, purge, redrive });
 }

@@ -40,17 +40,17 @@ export function topicOf(
   storedThrough = record.lastSequence,
 ): Topic {
   const { rows, keyRecords, stored, allLeases } = shared;
-  const { place } = record;
-  const live = new LiveMessages(place, storedThrough, stored);
+  const { slot } = record;
+  const live = new LiveMessages(slot, storedThrough, stored);
   return {
     ...record,
     counters: { ...record.counters },
     live,
-    ready: new Ready({ rows, keyRecords, live, place }, record.ready),
+    ready: new Ready({ rows, keyRecords, live, slot }, record.ready),
     leases: new Leases(allLeases),
-    delayed: new Delayed(rows, place, record.delayed),
-    dead: new DeadLetters(rows, place, record.dead),
-    settlements: new Settlements(rows, place, record.settlements),
+    delayed: new Delayed(rows, slot, record.delayed),
+    dead: new DeadLetters(rows, slot, record.dead),
+    settlements: new Settlements(rows, slot, record.settlements),
     rates: new Rates(),
     purgedBefore: undefined,
   };
@@ -127,9 +127,9 @@ export function stateOf({ leases, delayed }: Topic, sequence: number): LiveState
 type LiveState = Exclude<MessageState, 'dead'>;
 
 /** A minute in steps of five seconds: `top` and people look at such spans. */
-const SLOT_MS = 5000;
-const SLOTS = 12;
-const MINUTE_MS = SLOTS * SLOT_MS;
+const STEP_MS = 5000;
+const STEPS = 12;
+const MINUTE_MS = STEPS * STEP_MS;
 
 interface Mark {
   readonly at: number;
@@ -141,7 +141,7 @@ interface Mark {
 const NOTHING: TopicRates = { publishedPerSecond: 0, deliveredPerSecond: 0, ackedPerSecond: 0 };
 
 /**
- * Remembers what the counters of a topic were at the start of each of the last slots in which something happened. Not
+ * Remembers what the counters of a topic were at the start of each of the last steps in which something happened. Not
  * part of the state: it begins anew with the process.
  */
 class Rates {
@@ -150,9 +150,9 @@ class Rates {
   /** Call it before the counters change. */
   note(at: number, { published, delivered, acked }: Readonly<TopicCounters>): void {
     const last = this.#marks.at(-1);
-    if (last !== undefined && slotOf(at) === slotOf(last.at)) return;
+    if (last !== undefined && stepOf(at) === stepOf(last.at)) return;
     this.#marks.push({ at, published, delivered, acked });
-    if (this.#marks.length > SLOTS + 1) this.#marks.shift();
+    if (this.#marks.length > STEPS + 1) this.#marks.shift();
   }
 
   /** The rates at a time that is not before anything that was noted. */
@@ -169,4 +169,4 @@ class Rates {
   }
 }
 
-const slotOf = (at: number): number => Math.floor(at / SLOT_MS);
+const stepOf = (at: number): number => Math.floor(at / STEP_MS);

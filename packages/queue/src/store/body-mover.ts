@@ -1,5 +1,5 @@
 import { NotInLog } from '@rrmq/raft';
-import { messageKey, placeKey, readU64 } from './keys.ts';
+import { messageKey, slotKey, readU64 } from './keys.ts';
 import { blockOf } from './message-block.ts';
 import { Page, isPageKey, pageKeyOf } from './message-page.ts';
 import type { MessageRun } from './message-run.ts';
@@ -35,7 +35,7 @@ interface BodyMoverOptions {
 /** What is written together. */
 export interface Batch {
   readonly changes: readonly AnyChange[];
-  /** The references that change, by place; `undefined`: the place has no body in the log. */
+  /** The references that change, by slot; `undefined`: the slot has no body in the log. */
   readonly references: ReadonlyMap<number, Reference | undefined>;
 }
 
@@ -113,22 +113,22 @@ export class BodyMover {
   }
 
   /** What one transaction moves, from the last of these topics on; those that are done are taken out. */
-  #nextBatch(left: PlacedReference[], through: number): Batch {
+  #nextBatch(left: SlotReference[], through: number): Batch {
     const step: Step = { moves: [], bytes: 0 };
     const references = new Map<number, Reference | undefined>();
     for (let looks = 0; looks < LOOKS_MAX && step.bytes < STEP_BYTES; looks += 1) {
-      const [place, { sequence }] = left.pop() ?? [0, { sequence: 0 }];
-      if (place === 0) break;
-      const next = this.#moveOf(place, sequence, through, step);
-      references.set(place, next);
-      if (next !== undefined && next.entry <= through) left.push([place, next]);
+      const [slot, { sequence }] = left.pop() ?? [0, { sequence: 0 }];
+      if (slot === 0) break;
+      const next = this.#moveOf(slot, sequence, through, step);
+      references.set(slot, next);
+      if (next !== undefined && next.entry <= through) left.push([slot, next]);
     }
     return { changes: step.moves, references };
   }
 
   /** Adds the moves of a topic to a step. Returns its first body that stays in the log. */
-  #moveOf(place: number, from: number, through: number, step: Step): Reference | undefined {
-    for (const run of this.#loggedRuns(place, from)) {
+  #moveOf(slot: number, from: number, through: number, step: Step): Reference | undefined {
+    for (const run of this.#loggedRuns(slot, from)) {
       const { sequence, entry } = run;
       if (entry > through || step.bytes >= STEP_BYTES) return { sequence, entry };
       // A run may have 64 bodies of any size.
@@ -136,17 +136,17 @@ export class BodyMover {
       for (; next <= run.last && step.bytes < STEP_BYTES; next += 1) {
         step.bytes += MESSAGE_BYTES + run.within(next).bodyBytes;
       }
-      step.moves.push({ kind: 'move', place, from: sequence, through: next - 1 });
+      step.moves.push({ kind: 'move', place: slot, from: sequence, through: next - 1 });
       if (next <= run.last) return { sequence: next, entry };
     }
     return undefined;
   }
 
   /** The runs of a topic from this message on whose bodies lie in the log. */
-  *#loggedRuns(place: number, from: number): Generator<MessageRun> {
+  *#loggedRuns(slot: number, from: number): Generator<MessageRun> {
     const { store } = this.#options;
-    const start = pageKeyOf({ place, start: blockOf(from) });
-    for (const entry of entriesIn(store, start, messageKey(place + 1, 0), PORTION)) {
+    const start = pageKeyOf({ slot, start: blockOf(from) });
+    for (const entry of entriesIn(store, start, messageKey(slot + 1, 0), PORTION)) {
       for (const run of isPageKey(entry.key) ? new Page(store, entry).runs() : []) {
         if (run.last >= from && run.isLogged) yield run.within(from, run.last);
       }
@@ -163,7 +163,7 @@ interface Step {
 /**
  * Which topics have bodies in the log. No other keys stand behind these, and who reads a state does not see them:
  *
- *     key       | u8 240 | u64 place |
+ *     key       | u8 240 | u64 slot |
  *     value     | u8 version = 1 | u64 sequence | u64 entry | u32 crc32 |
  */
 const KEY_KIND = 240;
@@ -177,17 +177,17 @@ export interface Reference {
   readonly entry: number;
 }
 
-type PlacedReference = readonly [place: number, reference: Reference];
+type SlotReference = readonly [slot: number, reference: Reference];
 
-/** The references of all places to the log. */
+/** The references of all slots to the log. */
 export class LogReferences {
-  readonly #places = new Map<number, Reference>();
+  readonly #slots = new Map<number, Reference>();
   #first: number | undefined;
 
   constructor(store: StoreReader) {
     for (const entry of entriesIn(store, REFERENCES_KEY, Buffer.of(KEY_KIND + 1))) {
       const { reader } = openValue(entry, [VERSION]);
-      this.#places.set(readU64(entry.key, 1), { sequence: reader.u64(), entry: reader.u64() });
+      this.#slots.set(readU64(entry.key, 1), { sequence: reader.u64(), entry: reader.u64() });
       ensureComplete(reader, entry.key);
     }
     this.settle();
@@ -198,34 +198,34 @@ export class LogReferences {
     return this.#first;
   }
 
-  has(place: number): boolean {
-    return this.#places.has(place);
+  has(slot: number): boolean {
+    return this.#slots.has(slot);
   }
 
   /** The references to entries up to this one. */
-  through(entry: number): PlacedReference[] {
-    return [...this.#places].filter(([, reference]) => reference.entry <= entry);
+  through(entry: number): SlotReference[] {
+    return [...this.#slots].filter(([, reference]) => reference.entry <= entry);
   }
 
   /** Notes a reference that is durable; `undefined`: the topic has no body in the log. */
-  note(place: number, reference: Reference | undefined): void {
-    if (reference === undefined) this.#places.delete(place);
-    else this.#places.set(place, reference);
+  note(slot: number, reference: Reference | undefined): void {
+    if (reference === undefined) this.#slots.delete(slot);
+    else this.#slots.set(slot, reference);
     if (reference && reference.entry < (this.#first ?? Infinity)) this.#first = reference.entry;
   }
 
   /** Recomputes `first` after references were moved on. */
   settle(): void {
     this.#first = undefined;
-    for (const { entry } of this.#places.values()) {
+    for (const { entry } of this.#slots.values()) {
       if (this.#first === undefined || entry < this.#first) this.#first = entry;
     }
   }
 }
 
 /** The change that stores a reference, or removes it. */
-export function referenceChange(place: number, reference: Reference | undefined): Change {
-  const key = placeKey(KEY_KIND, place);
+export function referenceChange(slot: number, reference: Reference | undefined): Change {
+  const key = slotKey(KEY_KIND, slot);
   if (reference === undefined) return { key, value: undefined };
   const { sequence, entry } = reference;
   return sealed(key, VERSION, (to) => to.u64(sequence).u64(entry));

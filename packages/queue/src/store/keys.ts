@@ -35,38 +35,38 @@ export type KindName = keyof typeof KIND_NUMBERS;
  * What follows the first byte. `priority` and `part` are a u8, `name` is UTF-8 up to the end, all others are a big-endian
  * u64, so that keys sort by them.
  *
- * A *place* holds a topic and all that belongs to it. It is counted from 1, never used twice, and equals the topic's number
- * unless a backup was restored. What lies at or below `discardedThrough`, or at the place of a deleted topic, is a
+ * A *slot* holds a topic and all that belongs to it. It is counted from 1, never used twice, and equals the topic's number
+ * unless a backup was restored. What lies at or below `discardedThrough`, or at the slot of a deleted topic, is a
  * *leftover*, which the `Sweeper` removes.
  */
 const KEY_FIELDS: Readonly<Record<KindName, readonly Exclude<keyof ParsedKey, 'kind'>[]>> = {
   meta: [],
-  topic: ['place'],
-  message: ['place', 'sequence'],
-  producer: ['place', 'name'],
+  topic: ['slot'],
+  message: ['slot', 'sequence'],
+  producer: ['slot', 'name'],
   restore: [], // only while a backup is restored
-  fresh: ['place', 'priority', 'sequence'], // the start of a range; see also `restore-ledger.ts`
-  returned: ['place', 'priority', 'sequence'],
-  delayed: ['place', 'sequence'],
-  lease: ['place', 'sequence'], // may stand for a run
-  key: ['place', 'name'],
-  keyed: ['place', 'number', 'sequence'], // by key number
-  turn: ['place', 'priority', 'number'],
-  dead: ['place', 'sequence'],
-  dedup: ['place', 'name'],
-  settlements: ['place', 'number'], // by page
-  due: ['number', 'place', 'sequence', 'part'], // by the log's time; the part is a `DueKind`
+  fresh: ['slot', 'priority', 'sequence'], // the start of a range; see also `restore-ledger.ts`
+  returned: ['slot', 'priority', 'sequence'],
+  delayed: ['slot', 'sequence'],
+  lease: ['slot', 'sequence'], // may stand for a run
+  key: ['slot', 'name'],
+  keyed: ['slot', 'number', 'sequence'], // by key number
+  turn: ['slot', 'priority', 'number'],
+  dead: ['slot', 'sequence'],
+  dedup: ['slot', 'name'],
+  settlements: ['slot', 'number'], // by page
+  due: ['number', 'slot', 'sequence', 'part'], // by the log's time; the part is a `DueKind`
   request: ['name'],
   requestOrder: ['number'],
-  deletedTopic: ['place'],
+  deletedTopic: ['slot'],
   clientToken: ['part', 'name'], // the part is a `TokenPart`
-  dueByClock: ['number', 'place', 'sequence', 'part'], // by the time of the wall clocks
+  dueByClock: ['number', 'slot', 'sequence', 'part'], // by the time of the wall clocks
 };
 
 /** What a key says. Fields that its kind lacks are 0, or empty. */
 export interface ParsedKey {
   kind: KindName;
-  place: number;
+  slot: number;
   priority: number;
   sequence: number;
   number: number;
@@ -78,7 +78,7 @@ const KIND_NAMES = new Map<number | undefined, KindName>(
   Object.entries(KIND_NUMBERS).map(([name, kind]) => [kind, name as KindName]),
 );
 
-/** The kinds of keys that begin with a place and go when its topic does, in the order in which they are swept. */
+/** The kinds of keys that begin with a slot and go when its topic does, in the order in which they are swept. */
 export const TOPIC_KINDS: readonly number[] = [
   KeyKind.message,
   KeyKind.producer,
@@ -92,7 +92,7 @@ const NAME_BYTES_MAX = Math.max(KEY_BYTES_MAX, PRODUCER_ID_BYTES_MAX);
 export function maybeParseKey(key: Buffer): ParsedKey | undefined {
   const kind = KIND_NAMES.get(key[0]);
   if (kind === undefined) return undefined;
-  const parsed = { kind, place: 0, priority: 0, sequence: 0, number: 0, part: 0, name: '' };
+  const parsed = { kind, slot: 0, priority: 0, sequence: 0, number: 0, part: 0, name: '' };
   let at = 1;
   for (const field of KEY_FIELDS[kind]) {
     if (field === 'name') {
@@ -117,7 +117,7 @@ export function parseKey(key: Buffer): ParsedKey {
   return parsed;
 }
 
-export const PLACE_KEY_BYTES = 9;
+export const SLOT_KEY_BYTES = 9;
 export const MESSAGE_KEY_BYTES = 17;
 
 export const META_KEY = Buffer.from([KeyKind.meta]);
@@ -126,25 +126,25 @@ export const RESTORE_KEY = Buffer.from([KeyKind.restore]);
 export const FIRST_KEY = Buffer.from([0]);
 export const END_KEY = Buffer.from([RowKind.dueByClock + 1]);
 
-/** The key of a topic; also where the keys of this kind at a place begin. */
-export function placeKey(kind: number, place: number): Buffer {
-  const key = Buffer.allocUnsafe(PLACE_KEY_BYTES);
+/** The key of a topic; also where the keys of this kind at a slot begin. */
+export function slotKey(kind: number, slot: number): Buffer {
+  const key = Buffer.allocUnsafe(SLOT_KEY_BYTES);
   key.writeUInt8(kind, 0);
-  writeU64(key, place, 1);
+  writeU64(key, slot, 1);
   return key;
 }
 
-export function messageKey(place: number, sequence: number): Buffer {
+export function messageKey(slot: number, sequence: number): Buffer {
   const key = Buffer.allocUnsafe(MESSAGE_KEY_BYTES);
   key.writeUInt8(KeyKind.message, 0);
-  writeU64(key, place, 1);
-  writeU64(key, sequence, PLACE_KEY_BYTES);
+  writeU64(key, slot, 1);
+  writeU64(key, sequence, SLOT_KEY_BYTES);
   return key;
 }
 
 /** All keys of a kind above `discardedThrough`. */
 export function kindRange(kind: number, discardedThrough: number): [from: Buffer, to: Buffer] {
-  return [placeKey(kind, discardedThrough + 1), Buffer.from([kind + 1])];
+  return [slotKey(kind, discardedThrough + 1), Buffer.from([kind + 1])];
 }
 
 function writeU64(key: Buffer, value: number, at: number): void {
@@ -156,10 +156,10 @@ export function readU64(key: Buffer, at: number): number {
   return key.readUInt32BE(at) * TWO_32 + key.readUInt32BE(at + 4);
 }
 
-/** The places of deleted topics: what lies there are leftovers. */
+/** The slots of deleted topics: what lies there are leftovers. */
 export function deletedTopicsIn(reader: StoreReader): Set<number> {
   const marks = entriesIn(reader, ...kindRange(RowKind.deletedTopic, 0));
-  return new Set(Array.from(marks, ({ key }) => parseKey(key).place));
+  return new Set(Array.from(marks, ({ key }) => parseKey(key).slot));
 }
 
 // In memory the key of a row is Latin-1 text, a character for each byte: it sorts alike, and can be the key of a map.
@@ -213,8 +213,8 @@ function isAscii(name: string): boolean {
   return true;
 }
 
-/** What the keys of a kind at a place begin with. */
-export const placePrefix = (kind: RowKind, place: number): string => u8Text(kind) + u64Text(place);
+/** What the keys of a kind at a slot begin with. */
+export const slotPrefix = (kind: RowKind, slot: number): string => u8Text(kind) + u64Text(slot);
 
 /** The first key that does not begin with the prefix. */
 export function endOf(prefix: string): string {

@@ -4,7 +4,7 @@ import { ByteWriter } from '../bytes/byte-writer.ts';
 import {
   KeyKind,
   MESSAGE_KEY_BYTES,
-  PLACE_KEY_BYTES,
+  SLOT_KEY_BYTES,
   messageKey,
   readU64,
   u64Text,
@@ -27,7 +27,7 @@ import { type RowChange, StoreCorrupt, type StoreEntry, type StoreReader } from 
  * Small messages that lie side by side share one value on disk, a *page*: each block of 64 sequences has one at most,
  * from a multiple of 64 on. The key of a page stands behind that of the first message of its block, and before all others:
  *
- *     key       | u8 3 | u64 place | u64 first sequence of the block | u8 0 |
+ *     key       | u8 3 | u64 slot | u64 first sequence of the block | u8 0 |
  *     value     | u8 version = 3 | u8 runs | runs × (u8 position of its first message in the block | u8 count | u32 length)
  *               | runs × what `MessageRun.write` writes | u32 crc32 of the key and all before |
  *     earlier   | u8 version = 2 | … the same, and no body lies in the log
@@ -45,13 +45,13 @@ export const PAGED_BYTES_MAX = 1024;
 const PAGE_KEY_BYTES = MESSAGE_KEY_BYTES + 1;
 
 interface Block {
-  readonly place: number;
+  readonly slot: number;
   /** The first sequence of the block. */
   readonly start: number;
 }
 
 /** What a block is known by in memory. */
-export const blockName = ({ place, start }: Block): string => `${place} ${start}`;
+export const blockName = ({ slot, start }: Block): string => `${slot} ${start}`;
 
 /** The block of a message, and its position in it. */
 export interface MessageLocation extends Block {
@@ -61,15 +61,15 @@ export interface MessageLocation extends Block {
 /** Where a message lies, by its key; `undefined` for all other keys. */
 export function messageLocationOf(key: Buffer): MessageLocation | undefined {
   if (key[0] !== KeyKind.message || key.length !== MESSAGE_KEY_BYTES) return undefined;
-  const [place, sequence] = [readU64(key, 1), readU64(key, PLACE_KEY_BYTES)];
-  if (!Number.isSafeInteger(place) || !Number.isSafeInteger(sequence)) return undefined;
+  const [slot, sequence] = [readU64(key, 1), readU64(key, SLOT_KEY_BYTES)];
+  if (!Number.isSafeInteger(slot) || !Number.isSafeInteger(sequence)) return undefined;
   const at = sequence % BLOCK_MESSAGES;
-  return { place, start: sequence - at, at };
+  return { slot, start: sequence - at, at };
 }
 
-export function pageKeyOf({ place, start }: Block): Buffer {
+export function pageKeyOf({ slot, start }: Block): Buffer {
   const key = Buffer.alloc(PAGE_KEY_BYTES);
-  key.set(messageKey(place, start));
+  key.set(messageKey(slot, start));
   return key;
 }
 
@@ -176,7 +176,7 @@ function partsOf(run: MessageRun, start: number, left: BlockPositions): MessageR
  * Which messages of a page are still there: it is not written again whenever one of them goes, but when half of them went.
  * These stand behind all that a state is made of, and who reads a state does not see them:
  *
- *     key       | u8 242 | u64 place | u64 first sequence of the block |
+ *     key       | u8 242 | u64 slot | u64 first sequence of the block |
  *     value     as rows: | u32, u32: a bit for each position in the block | u8 messages that the page has | u32 its checksum |
  *
  * The checksum tells of which page it speaks: a new one is seen a little earlier than that the old one's remainder has gone.
@@ -193,8 +193,8 @@ export interface PageRemainder {
   readonly checksum: number;
 }
 
-const remainderKeyOf = ({ place, start }: Block): string =>
-  u8Text(PAGE_REMAINDER_KIND) + u64Text(place) + u64Text(start);
+const remainderKeyOf = ({ slot, start }: Block): string =>
+  u8Text(PAGE_REMAINDER_KIND) + u64Text(slot) + u64Text(start);
 
 function readRemainder(store: StoreReader, block: Block): PageRemainder | undefined {
   const key = Buffer.from(remainderKeyOf(block), 'latin1');

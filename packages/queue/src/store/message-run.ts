@@ -349,7 +349,7 @@ export function pagedValueIn(entry: StoreEntry): Buffer {
 }
 
 /** The entry of a message that is on no page, by its value on one. */
-export function sealAlone(place: number, sequence: number, paged: Buffer): StoreEntry {
-  const writer = begin(messageKey(place, sequence), paged.length - VERSION_BYTES, VERSION);
+export function sealAlone(slot: number, sequence: number, paged: Buffer): StoreEntry {
+  const writer = begin(messageKey(slot, sequence), paged.length - VERSION_BYTES, VERSION);
   return seal(writer.copy(paged, VERSION_BYTES, paged.length), MESSAGE_KEY_BYTES);
 }

@@ -27,7 +27,7 @@ interface PagesOrigin {
 
 /** Turns changes of messages into changes of pages. */
 export class PagedChanges {
-  /** By place: the first message that came now, and whose body stays in the log. */
+  /** By slot: the first message that came now, and whose body stays in the log. */
   readonly logged = new Map<number, MessageRun>();
   readonly #origin: PagesOrigin;
   readonly #all: Change[] = [];
@@ -41,18 +41,18 @@ export class PagedChanges {
 
   add(change: AnyChange): void {
     if ('key' in change) return this.#addEntry(change);
-    const { place } = change;
+    const { place: slot } = change;
     switch (change.kind) {
       case 'put': {
         const { run } = change;
-        const isLogged = this.#blockOf(place, blockOf(run.sequence)).put(run);
-        if (isLogged && !this.logged.has(place)) this.logged.set(place, run);
+        const isLogged = this.#blockOf(slot, blockOf(run.sequence)).put(run);
+        if (isLogged && !this.logged.has(slot)) this.logged.set(slot, run);
         return;
       }
       case 'move':
-        return this.#blockOf(place, blockOf(change.from)).move(change.from, change.through);
+        return this.#blockOf(slot, blockOf(change.from)).move(change.from, change.through);
       case 'remove':
-        return this.#blockOf(place, change.start).remove(change.positions);
+        return this.#blockOf(slot, change.start).remove(change.positions);
       default:
         return change satisfies never;
     }
@@ -68,7 +68,7 @@ export class PagedChanges {
     const lies = messageLocationOf(change.key);
     const isPaged =
       lies !== undefined &&
-      this.#blockOf(lies.place, lies.start).take(lies.start + lies.at, change.value);
+      this.#blockOf(lies.slot, lies.start).take(lies.start + lies.at, change.value);
     if (!isPaged) this.#all.push(change);
   }
 
@@ -79,10 +79,10 @@ export class PagedChanges {
     return { entries: this.#all, remainders };
   }
 
-  #blockOf(place: number, start: number): BlockChange {
-    if (this.#newest?.place === place && this.#newest.start === start) return this.#newest;
-    const name = blockName({ place, start });
-    const block = this.#blocks.get(name) ?? new BlockChange(this.#origin, place, start, this.#all);
+  #blockOf(slot: number, start: number): BlockChange {
+    if (this.#newest?.slot === slot && this.#newest.start === start) return this.#newest;
+    const name = blockName({ slot, start });
+    const block = this.#blocks.get(name) ?? new BlockChange(this.#origin, slot, start, this.#all);
     this.#blocks.set(name, block);
     this.#newest = block;
     return block;
@@ -91,7 +91,7 @@ export class PagedChanges {
 
 /** Collects what happens to the messages of one block. */
 class BlockChange {
-  readonly place: number;
+  readonly slot: number;
   readonly start: number;
   readonly #origin: PagesOrigin;
   /** The page as the store has it; `undefined`: there is none. */
@@ -104,9 +104,9 @@ class BlockChange {
   /** What is left of the page if it is not written again. */
   #remainder: PageRemainder | undefined;
 
-  constructor(origin: PagesOrigin, place: number, start: number, entries: Change[]) {
+  constructor(origin: PagesOrigin, slot: number, start: number, entries: Change[]) {
     this.#origin = origin;
-    this.place = place;
+    this.slot = slot;
     this.start = start;
     this.#entries = entries;
     this.#stored = Page.find(origin.store, this);
@@ -141,7 +141,7 @@ class BlockChange {
     for (const one of each) {
       const value = one.value();
       if (!this.take(one.sequence, value))
-        this.#entries.push(sealAlone(this.place, one.sequence, value));
+        this.#entries.push(sealAlone(this.slot, one.sequence, value));
     }
   }
 
@@ -167,7 +167,7 @@ class BlockChange {
     for (const at of positions) {
       const sequence = this.start + at;
       if (left.has(at)) this.#page?.delete(sequence, sequence);
-      else this.#entries.push({ key: messageKey(this.place, sequence), value: undefined });
+      else this.#entries.push({ key: messageKey(this.slot, sequence), value: undefined });
     }
     if (stay.count === 0) this.#page = new MessageBlock();
     this.#remainder = { left: stay, written, checksum };

@@ -45,11 +45,11 @@ export class PagedReader implements StoreReader {
     return (location && this.#findOnPage(location)?.value()) ?? this.#inner.get(key);
   }
 
-  message(place: number, sequence: number): MessageRun | undefined {
+  message(slot: number, sequence: number): MessageRun | undefined {
     const start = blockOf(sequence);
-    const run = this.#findOnPage({ place, start, at: sequence - start });
-    if (run !== undefined) return runOf({ place, run });
-    const key = messageKey(place, sequence);
+    const run = this.#findOnPage({ slot, start, at: sequence - start });
+    if (run !== undefined) return runOf({ slot, run });
+    const key = messageKey(slot, sequence);
     const value = this.#inner.get(key);
     return value && runOf({ key, value });
   }
@@ -60,8 +60,8 @@ export class PagedReader implements StoreReader {
   }
 
   /** See `Store.runs`. */
-  runs({ place, from, through }: MessageRange): MessageRun[] {
-    const [start, end] = [messageKey(place, blockOf(from)), messageKey(place, through + 1)];
+  runs({ place: slot, from, through }: MessageRange): MessageRun[] {
+    const [start, end] = [messageKey(slot, blockOf(from)), messageKey(slot, through + 1)];
     for (const found of this.#scan(start, end, PORTION)) {
       const runs = found
         .filter((item) =>
@@ -107,10 +107,10 @@ export class PagedReader implements StoreReader {
     const runsBefore = (alone?: MessageLocation): PagedRun[] => {
       if (unread !== undefined) {
         const page = new Page(this.#inner, unread);
-        waiting = page.runs(this.#log).map((run) => ({ place: page.block.place, run }));
+        waiting = page.runs(this.#log).map((run) => ({ slot: page.block.slot, run }));
         unread = undefined;
       }
-      const end = alone && alone.place === waiting[0]?.place ? alone.start + alone.at : Infinity;
+      const end = alone && alone.slot === waiting[0]?.slot ? alone.start + alone.at : Infinity;
       return waiting.splice(0, waiting.findLastIndex(({ run }) => run.sequence < end) + 1);
     };
     for (const entries of portionsOf(this.#inner, from, to, portion)) {
@@ -142,7 +142,7 @@ export class PagedReader implements StoreReader {
 }
 
 interface PagedRun {
-  readonly place: number;
+  readonly slot: number;
   readonly run: MessageRun;
 }
 
@@ -151,14 +151,14 @@ type Item = PagedRun | StoreEntry;
 /** A run that can be read: a message with a checksum of its own is checked first. */
 function runOf(item: Item): MessageRun {
   if (!('run' in item)) return MessageRun.of(parseKey(item.key).sequence, pagedValueIn(item));
-  const { place, run } = item;
+  const { slot, run } = item;
   if (!run.isSealed) return run;
-  return runOf({ key: messageKey(place, run.sequence), value: Buffer.from(run.value()) });
+  return runOf({ key: messageKey(slot, run.sequence), value: Buffer.from(run.value()) });
 }
 
 function* entriesOf(items: readonly Item[]): Generator<StoreEntry> {
   for (const item of items) {
-    if ('run' in item) for (const run of item.run.split()) yield new PagedEntry(item.place, run);
+    if ('run' in item) for (const run of item.run.split()) yield new PagedEntry(item.slot, run);
     else yield item;
   }
 }
@@ -168,8 +168,8 @@ class PagedEntry implements StoreEntry {
   readonly key: Buffer;
   readonly run: MessageRun;
 
-  constructor(place: number, run: MessageRun) {
-    this.key = messageKey(place, run.sequence);
+  constructor(slot: number, run: MessageRun) {
+    this.key = messageKey(slot, run.sequence);
     this.run = run;
   }
 

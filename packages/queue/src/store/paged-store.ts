@@ -103,8 +103,8 @@ export class PagedStore implements Store {
     return this.#reader.runs(range);
   }
 
-  message(place: number, sequence: number): MessageRun | undefined {
-    return this.#reader.message(place, sequence);
+  message(slot: number, sequence: number): MessageRun | undefined {
+    return this.#reader.message(slot, sequence);
   }
 
   snapshot(): StoreView {
@@ -148,10 +148,10 @@ export class PagedStore implements Store {
     }
     const { entries, remainders } = pages.finish();
     const noted = new Map(references);
-    for (const [place, { sequence, entry }] of pages.logged) {
-      if (!this.#references.has(place)) noted.set(place, { sequence, entry });
+    for (const [slot, { sequence, entry }] of pages.logged) {
+      if (!this.#references.has(slot)) noted.set(slot, { sequence, entry });
     }
-    for (const [place, reference] of noted) entries.push(referenceChange(place, reference));
+    for (const [slot, reference] of noted) entries.push(referenceChange(slot, reference));
     const levels = await this.#journal.write(entries, chained(remainders, rows), arena);
     const { names } = pages;
     const forget = (): void => this.#reader.forget(names);
@@ -162,7 +162,7 @@ export class PagedStore implements Store {
     return writeLevels(levels.committed, flushed);
   }
 
-  /** Notes which places have bodies in the log once that is flushed, before the next write begins, which goes by it. */
+  /** Notes which slots have bodies in the log once that is flushed, before the next write begins, which goes by it. */
   async #note(
     references: ReadonlyMap<number, Reference | undefined>,
     flushed: Promise<void>,
@@ -170,7 +170,7 @@ export class PagedStore implements Store {
   ): Promise<void> {
     await flushed;
     if (hasMoved) this.#moves += 1;
-    for (const [place, reference] of references) this.#references.note(place, reference);
+    for (const [slot, reference] of references) this.#references.note(slot, reference);
   }
 }
 

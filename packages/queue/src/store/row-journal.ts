@@ -1,5 +1,5 @@
 import { SortedList, byCodeUnits } from '../collections/sorted-list.ts';
-import { PLACE_KEY_BYTES, RowKind, placeKey, readU64 } from './keys.ts';
+import { SLOT_KEY_BYTES, RowKind, slotKey, readU64 } from './keys.ts';
 import { PAGE_REMAINDER_KIND } from './message-page.ts';
 import { type Arena, begin, ensureComplete, openRow, openValue, seal, sealRow } from './sealing.ts';
 import {
@@ -80,7 +80,7 @@ export class RowJournal {
     this.#turn = turn;
     this.#changesMax = changesMax;
     this.overlay = new Overlay(map);
-    for (const entry of entriesIn(map, placeKey(KEY_KIND, 0), Buffer.of(KEY_KIND + 1))) {
+    for (const entry of entriesIn(map, slotKey(KEY_KIND, 0), Buffer.of(KEY_KIND + 1))) {
       const rows = readEntry(entry);
       for (const row of rows) this.overlay.set(row);
       this.#added({ number: readU64(entry.key, 1), count: rows.length });
@@ -114,7 +114,7 @@ export class RowJournal {
       if (this.#mustYield()) await this.#turn();
     }
     for (const { number } of move?.dropped ?? [])
-      all.push({ key: placeKey(KEY_KIND, number), value: undefined });
+      all.push({ key: slotKey(KEY_KIND, number), value: undefined });
     this.#adding = adding;
     const { committed, flushed } = this.#map.write(all);
     return writeLevels(committed, this.#finish(flushed, adding, move));
@@ -124,7 +124,7 @@ export class RowJournal {
   overlayOn(view: StoreReader): Overlay {
     const overlay = this.overlay.copyOn(view);
     // The transaction may be committed before this thread hears of it.
-    if (this.#adding !== undefined && view.get(placeKey(KEY_KIND, this.#next)) !== undefined) {
+    if (this.#adding !== undefined && view.get(slotKey(KEY_KIND, this.#next)) !== undefined) {
       for (const row of this.#adding.rows) overlay.set(row);
     }
     return overlay;
@@ -224,13 +224,13 @@ class Adding {
   endEntry(): void {
     if (this.#pending.length === 0) return;
     const number = this.#first + this.entries.length;
-    const writer = begin(placeKey(KEY_KIND, number), this.#bytes, VERSION);
+    const writer = begin(slotKey(KEY_KIND, number), this.#bytes, VERSION);
     for (const { key, held } of this.#pending) {
       const length = held === undefined ? 0 : held.length + 1;
       writer.u16(key.length).u32(length).latin1(key);
       if (held !== undefined) writer.bytes(held);
     }
-    this.#transaction.push(seal(writer, PLACE_KEY_BYTES));
+    this.#transaction.push(seal(writer, SLOT_KEY_BYTES));
     this.entries.push({ number, count: this.#pending.length });
     this.#pending = [];
     this.#bytes = 0;

@@ -15,7 +15,7 @@ export interface Store extends StoreMap, RowReader {
   /** The first messages of a range, in their order; one at least if there is one. */
   runs(range: MessageRange): MessageRun[];
   /** One message, by itself. */
-  message(place: number, sequence: number): MessageRun | undefined;
+  message(slot: number, sequence: number): MessageRun | undefined;
   /** The first entry of the log in which a body may lie that the store holds; `undefined`: there is none. */
   readonly neededFrom: number | undefined;
   /** Begins to copy what lies in the entries through this one, in small steps: `neededFrom` tells when that is done. */
@@ -26,7 +26,7 @@ export interface Store extends StoreMap, RowReader {
 
 /** Messages `from … through` of a topic. */
 export interface MessageRange {
-  /** Place of the topic. */
+  /** The topic's slot. */
   readonly place: number;
   readonly from: number;
   readonly through: number;
@@ -34,7 +34,7 @@ export interface MessageRange {
 
 export type AnyChange = Change | JointChange;
 
-/** A change of messages of one block, in the topic at a place. */
+/** A change of messages of one block, in the topic at a slot. */
 type JointChange = RunPut | BodyMove | BlockRemoval;
 
 /** Messages come into the store. */

@@ -71,7 +71,7 @@ export class ReferenceModel {
       case 'once':
         return this.#once(command);
       default:
-        return this.#execute(command);
+        return this.#apply(command);
     }
   }
 
@@ -149,7 +149,7 @@ export class ReferenceModel {
     const text = encodeCommand(command).toString('base64');
     const known = requests.findLast((each) => each.key === key && at < each.at + REQUEST_MS);
     if (known !== undefined) return known.command === text ? known.result : refused('key-reused');
-    const result = this.#execute(command);
+    const result = this.#apply(command);
     if (!result.ok) return result;
     this.#state.requests = [...this.#state.requests, { key, command: text, result, at }].slice(
       -REQUESTS_MAX,
@@ -157,7 +157,7 @@ export class ReferenceModel {
     return result;
   }
 
-  #execute(command: PlainCommand): QueueResult {
+  #apply(command: PlainCommand): QueueResult {
     if (command.kind === 'advance') return advance(this.#state);
     if (command.kind === 'create-topic') return this.#create(command);
     const topic = this.#find(command.topic);

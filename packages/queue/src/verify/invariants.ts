@@ -13,8 +13,8 @@ export function findViolations(state: QueueState): readonly string[] {
   const topics = [...visible, ...hidden];
   const found = visible.flatMap((topic) => topicViolations(topic, state));
   if (!ascending(topics.map(({ number }) => number))) found.push('topics stand in creation order');
-  if (!ascending(topics.map(({ place }) => place))) found.push('places ascend as topics do');
-  if ((topics.at(-1)?.place ?? 0) > state.placesUsed) found.push('places used are counted');
+  if (!ascending(topics.map(({ slot }) => slot))) found.push('places ascend as topics do');
+  if ((topics.at(-1)?.slot ?? 0) > state.slotsUsed) found.push('places used are counted');
   if ((visible.at(-1)?.number ?? 0) > state.topicsCreated) {
     found.push('no topic has a number beyond the topics created');
   }
@@ -23,7 +23,7 @@ export function findViolations(state: QueueState): readonly string[] {
   }
   for (const [name, topic] of state.topics) {
     if (name !== topic.name) found.push(`topic ${topic.number} is found under its own name`);
-    if (state.places.get(topic.place) !== topic) found.push(`topic ${topic.number} has its place`);
+    if (state.slots.get(topic.slot) !== topic) found.push(`topic ${topic.number} has its place`);
   }
   if ([...state.numbers].some((topic, at) => topic !== visible[at])) {
     found.push('topics are found by their numbers');
@@ -37,7 +37,7 @@ function topicViolations(topic: Topic, state: QueueState): string[] {
   const problem = problemOfTopic(recordOf(topic));
   const claims: [boolean, string][] = [
     [number >= 1, 'is numbered from 1'],
-    [topic.place > state.discardedThrough, 'lies above what was thrown away'],
+    [topic.slot > state.discardedThrough, 'lies above what was thrown away'],
     [tally.ready === ready.count, 'counts what is ready as it holds it'],
     [tally.leased === leases.size, 'has a live message for each lease'],
     [tally.delayed === delayed.count, 'has a live message for each delay'],
@@ -80,9 +80,9 @@ function producerViolations(
   topics: readonly Topic[],
 ): string[] {
   const memories = producers.memories();
-  const lastSequences = new Map(topics.map(({ place, lastSequence }) => [place, lastSequence]));
+  const lastSequences = new Map(topics.map(({ slot, lastSequence }) => [slot, lastSequence]));
   const found = memories.flatMap((memory) =>
-    answersFit(memory, lastSequences.get(memory.place) ?? 0)
+    answersFit(memory, lastSequences.get(memory.slot) ?? 0)
       ? []
       : [`the answers remembered of producer ${memory.id} are what its topic holds or held`],
   );

@@ -111,7 +111,7 @@ class StoreWalk {
 
   /** Records come in the order of their keys: meta, topics, messages, producers, restore, rows. */
   take(record: StoreRecord): void {
-    const { place, name, number } = record.key;
+    const { slot, name, number } = record.key;
     switch (record.kind) {
       case 'meta':
       case 'restore':
@@ -127,8 +127,8 @@ class StoreWalk {
       case 'clientToken':
         return this.#takeToken(record);
       case 'deletedTopic': {
-        const isUsed = place >= 1 && place <= this.#meta.placesUsed;
-        ensure(isUsed, `place ${place}, of a deleted topic, was used`);
+        const isUsed = slot >= 1 && slot <= this.#meta.slotsUsed;
+        ensure(isUsed, `place ${slot}, of a deleted topic, was used`);
         return this.#countLeftover();
       }
       default:
@@ -150,24 +150,24 @@ class StoreWalk {
   }
 
   #takeTopic(record: TopicRecord): void {
-    const { place, number, name } = record;
-    ensure(place <= this.#meta.placesUsed, `the topic at place ${place} is counted`);
-    if (place <= this.#meta.discardedThrough) return this.#countLeftover();
+    const { slot, number, name } = record;
+    ensure(slot <= this.#meta.slotsUsed, `the topic at place ${slot} is counted`);
+    if (slot <= this.#meta.discardedThrough) return this.#countLeftover();
     // One transaction writes the mark and removes the record.
-    ensure(!this.#deletedTopics.has(place), `topic ${number} is there, and not marked as deleted`);
+    ensure(!this.#deletedTopics.has(slot), `topic ${number} is there, and not marked as deleted`);
     ensure(!this.#names.has(name), `topic ${number} has a name of its own`);
     ensure(number > this.#lastNumber, 'topics stand in creation order');
     ensure(this.#isRestoring || number <= this.#meta.topicsCreated, `topic ${number} was created`);
     this.#lastNumber = number;
     this.#names.add(name);
-    this.#topics.set(place, new WalkedTopic(this.#reader, record, this.#meta.at));
+    this.#topics.set(slot, new WalkedTopic(this.#reader, record, this.#meta.at));
     this.#report.topics += 1;
   }
 
   #takeProducer(memory: ProducerMemory): void {
-    const { place, id, order } = memory;
-    if (this.#isLeftover(place)) return this.#countLeftover();
-    const lastSequence = this.#topics.get(place)?.record.lastSequence ?? 0;
+    const { slot, id, order } = memory;
+    if (this.#isLeftover(slot)) return this.#countLeftover();
+    const lastSequence = this.#topics.get(slot)?.record.lastSequence ?? 0;
     ensure(answersFit(memory, lastSequence), `the answers of producer ${id} fit its topic`);
     ensure(order <= this.#meta.publishes, `the publishes of ${id} are counted`);
     const isAlone = !this.#producerOrders.has(order);
@@ -207,15 +207,15 @@ class StoreWalk {
 
   #takeContent(record: ContentRecord): void {
     const { kind, key, value } = record;
-    const { place, sequence } = key;
-    const topic = this.#topics.get(place);
+    const { slot, sequence } = key;
+    const topic = this.#topics.get(slot);
     if (topic === undefined) {
       // What is due in a deleted topic stays until its time, also after the topic is swept.
       const isDue = kind === 'due' || kind === 'dueByClock';
-      const isLeftover = isDue ? place <= this.#meta.placesUsed : this.#isLeftover(place);
+      const isLeftover = isDue ? slot <= this.#meta.slotsUsed : this.#isLeftover(slot);
       const what =
         kind === 'message' ? `message ${sequence}` : `a row of kind ${KIND_NUMBERS[kind]}`;
-      ensure(isLeftover, `${what} at place ${place} has a topic`);
+      ensure(isLeftover, `${what} at place ${slot} has a topic`);
       return this.#countLeftover();
     }
     if (kind === 'message' || kind === 'dead') {
@@ -226,10 +226,10 @@ class StoreWalk {
     topic.take(record);
     const { number } = topic.record;
     if (kind === 'dead') {
-      const live = this.#reader.get(messageKey(place, sequence));
+      const live = this.#reader.get(messageKey(slot, sequence));
       ensure(live === undefined, `message ${sequence} of topic ${number} is dead or live`);
     } else if (kind === 'dedup' && !value.isThere && value.until <= this.#meta.at) {
-      const item = { at: value.until, place, sequence: value.sequence, kind: DueKind.dedup };
+      const item = { at: value.until, slot, sequence: value.sequence, kind: DueKind.dedup };
       const due = this.#find('due', dueSuffixOf(item));
       ensure(due !== undefined, `the id ${key.name} in topic ${number} will be forgotten`);
     }
@@ -241,8 +241,8 @@ class StoreWalk {
     return value && readRecord({ key, value }, kind);
   }
 
-  #isLeftover(place: number): boolean {
-    return place <= this.#meta.discardedThrough || this.#deletedTopics.has(place);
+  #isLeftover(slot: number): boolean {
+    return slot <= this.#meta.discardedThrough || this.#deletedTopics.has(slot);
   }
 
   #countLeftover(): void {

@@ -5,7 +5,7 @@ import type { KeyRecord, KeyedRow } from '../state/key-records.ts';
 import type { PriorityQueueRecord } from '../state/priority-queue.ts';
 import { type ContentRecord, readRecord } from '../state/records.ts';
 import type { TopicRecord } from '../state/topic-record.ts';
-import { type ParsedKey, RowKind, endOf, placePrefix, u8Text } from '../store/keys.ts';
+import { type ParsedKey, RowKind, endOf, slotPrefix, u8Text } from '../store/keys.ts';
 import { type StoreReader, entriesIn } from '../store/store-map.ts';
 import { COUNTED_AS, type Counted, countsOf, problemOfRecord, problemOfTopic } from './rules.ts';
 
@@ -210,9 +210,9 @@ class MessageStates {
   /** The sequence behind the last message. */
   #next = 0;
 
-  constructor(reader: StoreReader, { place, leases, delayed, ready }: TopicRecord) {
+  constructor(reader: StoreReader, { slot, leases, delayed, ready }: TopicRecord) {
     const rows = (count: number, kind: RowKind, suffix = '') =>
-      count === 0 ? [].values() : claimsOf(reader, placePrefix(kind, place) + suffix);
+      count === 0 ? [].values() : claimsOf(reader, slotPrefix(kind, slot) + suffix);
     const lists: Iterator<Claim, undefined>[] = [
       rows(leases, RowKind.lease),
       rows(delayed, RowKind.delayed),

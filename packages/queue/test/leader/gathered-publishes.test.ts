@@ -22,10 +22,10 @@ beforeEach(async () => {
 function publish(bodies: readonly string[], how: Partial<Publish & NewMessage> = {}): void {
   const { topic = 't', producer, ...more } = how;
   const messages = bodies.map((body) => ({ contentType: 'text/plain', body, ...more }));
-  const place = outcomes.length;
+  const index = outcomes.length;
   outcomes.push({ kind: 'unknown' });
   publishes.publish({ kind: 'publish', topic, producer, messages }, (outcome) => {
-    outcomes[place] = outcome;
+    outcomes[index] = outcome;
   });
 }
 

@@ -16,9 +16,9 @@ import {
 export interface Offered {
   readonly bytes: Uint8Array;
   readonly command: DecodedCommand | undefined;
-  /** It was executed; the group's progress comes later. */
+  /** It was applied; the group's progress comes later. */
   commit(result: QueueResult): void;
-  /** It was executed, and nothing else. */
+  /** It was applied, and nothing else. */
   end(result: QueueResult): void;
   refuse(reason: RefusalReason): void;
   lose(): void;

@@ -19,7 +19,7 @@ export interface OpenReceive {
   leave: () => void;
 }
 
-/** A leader with a real queue: a turn executes what was offered, as one batch. */
+/** A leader with a real queue: a turn applies what was offered, as one batch. */
 export class MachineWorld extends LeaderWorld {
   readonly machine = new QueueMachine({ host: new MemoryStoreHost() });
   readonly receives: WaitingReceives;
@@ -51,7 +51,7 @@ export class MachineWorld extends LeaderWorld {
     return this.batches.flat();
   }
 
-  /** One turn: what was offered is executed, reads are confirmed. */
+  /** One turn: what was offered is applied, reads are confirmed. */
   turn(): void {
     const batch = [...this.offered];
     if (batch.length > 0) this.batches.push(batch.map(({ command }) => command?.kind ?? '?'));
@@ -68,7 +68,7 @@ export class MachineWorld extends LeaderWorld {
     }
   }
 
-  /** Executes a command by itself. */
+  /** Applies a command by itself. */
   run(command: Command): QueueResult {
     const result = this.#apply(encodeCommand(command));
     this.progress();

@@ -41,8 +41,8 @@ class Client {
     return this.deliveries.map(({ message }) => message.body.toString());
   }
 
-  token(place: number): Buffer {
-    const delivery = this.deliveries[place];
+  token(index: number): Buffer {
+    const delivery = this.deliveries[index];
     if (delivery === undefined) throw new Error('it was delivered');
     return delivery.token;
   }

@@ -16,7 +16,7 @@ const other = (index: number): number => 10 * index + 1;
 interface Peer {
   readonly id: number;
   readonly hashAt: (index: number) => number;
-  /** Executed by it; default: as much as the leader. */
+  /** Applied by it; default: as much as the leader. */
   readonly index?: number;
   readonly live?: boolean;
 }
@@ -59,7 +59,7 @@ class ComparedWorld extends LeaderWorld {
     return { ...super.status(), id: nodeId(1), configuration: this.#configuration };
   }
 
-  /** Entries are executed, and it is time to compare. */
+  /** Entries are applied, and it is time to compare. */
   goOn(): void {
     this.pass(1000);
     this.index += 10;
@@ -182,7 +182,7 @@ describe('Comparing states', () => {
     expect(result).toEqual({ ok: true, kind: 'states-compared' });
   });
 
-  it('ends a machine whose state is another one, also one that has executed nothing since its start', async () => {
+  it('ends a machine whose state is another one, also one that has applied nothing since its start', async () => {
     const host = new MemoryStoreHost();
     const { machine, apply, create } = await someMachine(host);
     create('a');

@@ -29,7 +29,7 @@ function lease(world: MachineWorld, request: Partial<ReceiveRequest>): Buffer[] 
   return outcome?.kind === 'received' ? outcome.deliveries.map(({ token }) => token) : [];
 }
 
-/** Time passes, and what is proposed is executed. */
+/** Time passes, and what is proposed is applied. */
 function live(world: MachineWorld, ms: number): void {
   for (let passed = 0; passed < ms; passed += 50) {
     world.pass(50);

@@ -131,7 +131,7 @@ describe('When leadership moves', () => {
   });
 });
 
-describe('A leader that has not executed all entries of the terms before', () => {
+describe('A leader that has not applied all entries of the terms before', () => {
   test('does not say that a topic is not there before a quorum has confirmed', async () => {
     const world = await MachineWorld.start();
     const receive = world.receive({ topic: 'u' });

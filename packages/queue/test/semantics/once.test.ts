@@ -8,7 +8,7 @@ const once = (t: Script, key: string, command: PlainCommand) =>
 const publishA = publishOf('t', ['a']);
 
 describeRules('a command under an idempotency key', (start) => {
-  it('Q02 is executed once, and sent again gets the result that it had', async () => {
+  it('Q02 is applied once, and sent again gets the result that it had', async () => {
     const t = await start();
     const first = once(t, 'i', publishA);
     expect(first).toMatchObject({ ok: true, firstSequence: 1, duplicate: false });
@@ -28,7 +28,7 @@ describeRules('a command under an idempotency key', (start) => {
     expect(once(t, 'j', { kind: 'pop', topic: 't' })).toEqual(popped);
   });
 
-  it('is refused when another one was executed under it', async () => {
+  it('is refused when another one was applied under it', async () => {
     const t = await start();
     once(t, 'i', publishA);
     expect(once(t, 'i', publishOf('t', ['b']))).toEqual({ ok: false, code: 'key-reused' });
@@ -47,7 +47,7 @@ describeRules('a command under an idempotency key', (start) => {
     ['one ms before', 299_999, true, 1],
     ['at the end of', 300_000, true, 2],
     ['at the end of, without an advance,', 300_000, false, 2],
-  ])('Q03 is executed anew from 5 minutes on: %s them', async (_, ms, isAdvanced, sequence) => {
+  ])('Q03 is applied anew from 5 minutes on: %s them', async (_, ms, isAdvanced, sequence) => {
     const t = await start();
     once(t, 'i', publishA);
     t.pass(ms);
@@ -69,7 +69,7 @@ describeRules('a command under an idempotency key', (start) => {
     expect(t.nextDue()).toBeUndefined();
   });
 
-  it('that was executed anew is forgotten twice', async () => {
+  it('that was applied anew is forgotten twice', async () => {
     const t = await start();
     once(t, 'i', publishA);
     const again = t.pass(300_000) && once(t, 'i', publishA);

@@ -9,7 +9,7 @@ export type LogIndex = number & { readonly [unit]: 'LogIndex' };
 /** Leadership epoch, from 1. 0 means "no term yet". */
 export type Term = number & { readonly [unit]: 'Term' };
 
-/** A member of the cluster: its place in the config file plus 1, or given by a committed entry. 0 means "nobody". */
+/** A member of the cluster: its index in the config file plus 1, or given by a committed entry. 0 means "nobody". */
 export type NodeId = number & { readonly [unit]: 'NodeId' };
 
 /** The leader's time in ms since the Unix epoch, never going back within a log. */

@@ -36,7 +36,7 @@ export class MemoryBounds {
   readonly #limits: MemoryLimits;
   readonly #pending = new WeakMap<Raft, Pending>();
   /** Commands applied one after another while the machine's store lagged too far behind. */
-  readonly #executedFull = new Map<NodeId, number>();
+  readonly #appliedFull = new Map<NodeId, number>();
 
   constructor(limits: Partial<MemoryLimits> = {}) {
     const { dirtyBytesMax } = DEFAULT_FLUSH_LIMITS;
@@ -72,11 +72,11 @@ export class MemoryBounds {
   /** A node is about to apply a command, and so many bytes are applied and not in its store. */
   applying(id: NodeId, dirtyBytes: number): void {
     const { dirtyBytesMax } = this.#limits;
-    const executed = dirtyBytes < dirtyBytesMax ? 0 : (this.#executedFull.get(id) ?? 0) + 1;
-    this.#executedFull.set(id, executed);
+    const applied = dirtyBytes < dirtyBytesMax ? 0 : (this.#appliedFull.get(id) ?? 0) + 1;
+    this.#appliedFull.set(id, applied);
     // What has begun before goes on until sockets get their turn.
-    if (executed > ENTRIES_MAX) {
-      violated(`memory: node ${id} executes ${executed} commands with ${dirtyBytes} dirty bytes`);
+    if (applied > ENTRIES_MAX) {
+      violated(`memory: node ${id} executes ${applied} commands with ${dirtyBytes} dirty bytes`);
     }
   }
 
@@ -96,7 +96,7 @@ export class MemoryBounds {
 
   /** Another process of the node begins. */
   opened(id: NodeId): void {
-    this.#executedFull.delete(id);
+    this.#appliedFull.delete(id);
   }
 
   /**

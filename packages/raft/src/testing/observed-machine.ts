@@ -29,7 +29,7 @@ interface MachineObserver<Result> {
   /** Before a command is applied. */
   applying(index: LogIndex, command: Buffer): void;
   /** A command was applied, and nothing else since. */
-  executed(entry: ExecutedEntry<Result>): void;
+  applied(entry: ExecutedEntry<Result>): void;
   /** The first entry of a term was applied, and nothing else since. */
   termStarted(start: TermStart): void;
   /** A clock entry was applied, and nothing else since. */
@@ -84,7 +84,7 @@ export class ObservedMachine<Result> implements StateMachine<Result> {
   apply(command: Buffer, at: LogTime, index: LogIndex): Result {
     this.#observer.applying(index, command);
     const result = this.#machine.apply(command, at, index);
-    this.#observer.executed({ index, at, command, result });
+    this.#observer.applied({ index, at, command, result });
     this.#observer.changed(index);
     return result;
   }

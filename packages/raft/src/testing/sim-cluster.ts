@@ -321,7 +321,7 @@ export class SimCluster<Result, Machine extends StateMachine<Result>> {
         this.safety.memory.applying(id, machine.dirtyBytes);
         this.safety.applied(id, index, command);
       },
-      executed: (entry) => this.#options.onExecuted?.(id, machine, entry),
+      applied: (entry) => this.#options.onExecuted?.(id, machine, entry),
       termStarted: (start) => this.#options.onTermStarted?.(id, machine, start),
       clocksSet: (set) => this.#options.onClocksSet?.(id, machine, set),
       changed: (index) => {

@@ -8,7 +8,7 @@ const count = process.env['RRMQ_SEED'] === undefined ? SEEDS : 1;
 
 describe('cores under chaos', () => {
   it(`M S L: safe at every step and settled in the end, ${count} seeds`, () => {
-    let executed = 0;
+    let applied = 0;
     let changes = 0;
     let installs = 0;
     for (let seed = first; seed < first + count; seed += 1) {
@@ -19,11 +19,11 @@ describe('cores under chaos', () => {
       } catch (error) {
         throw new Error(`seed ${seed}`, { cause: error });
       }
-      executed += chaos.executed;
+      applied += chaos.applied;
       changes += chaos.changes;
       installs += chaos.network.nodes.reduce((sum, n) => sum + n.snapshots.installed, 0);
     }
-    expect(executed).toBeGreaterThan(10 * count);
+    expect(applied).toBeGreaterThan(10 * count);
     expect(changes).toBeGreaterThan(count);
     expect(installs).toBeGreaterThan(count);
   });

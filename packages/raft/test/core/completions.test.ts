@@ -5,8 +5,8 @@ import type { Outcome } from '../../src/driver/group.ts';
 
 function watched(count: number): { told: string[]; dones: (() => void)[] } {
   const told: string[] = [];
-  const dones = Array.from({ length: count }, (_, place) => (outcome?: { kind: string }) => {
-    told.push(`${place} ${outcome?.kind}`);
+  const dones = Array.from({ length: count }, (_, position) => (outcome?: { kind: string }) => {
+    told.push(`${position} ${outcome?.kind}`);
   });
   return { told, dones };
 }
@@ -26,14 +26,14 @@ describe('Completions', () => {
     completions.committed(entry(5, 2), 'b');
     completions.unknownAfter(logIndex(5));
     expect(told).toEqual(['0 committed', '1 committed', '2 unknown', '3 unknown']);
-    // The next leader's entries come to the same places.
+    // The next leader's entries come to the same indexes.
     completions.committed(entry(6, 3), 'c');
     completions.committed(entry(7, 3), 'd');
     completions.unknownAll();
     expect(told).toHaveLength(4);
   });
 
-  it('keeps those whose entries were known to be committed and are not executed yet', () => {
+  it('keeps those whose entries were known to be committed and are not applied yet', () => {
     const completions = new Completions<string>();
     const { told, dones } = watched(3);
     completions.add(logIndex(4), term(2), dones);

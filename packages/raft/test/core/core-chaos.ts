@@ -26,8 +26,8 @@ export class CoreChaos {
   readonly #leaders = new Map<number, number>();
   /** Terms of committed entries, by index. */
   readonly #committed: number[] = [0];
-  /** Commands in the order in which any node first executed them. */
-  readonly #executed: string[] = [];
+  /** Commands in the order in which any node first applied them. */
+  readonly #applied: string[] = [];
   readonly #commits = new Map<object, number>();
   readonly #heals: (() => void)[] = [];
   /** What each read must see at least. */
@@ -41,8 +41,8 @@ export class CoreChaos {
     this.network.observe = (node) => this.#check(node);
   }
 
-  get executed(): number {
-    return this.#executed.length;
+  get applied(): number {
+    return this.#applied.length;
   }
 
   run(steps: number): void {
@@ -238,10 +238,10 @@ export class CoreChaos {
     for (let index = before; index <= core.committed; index += 1) this.#committedAt(node, index);
     this.#commits.set(core, core.committed);
     assert(core.compacted <= core.committed && core.committed <= core.last, 'positions in order');
-    for (const [place, command] of node.commands.entries()) {
-      const known = this.#executed[place];
-      if (known === undefined) this.#executed.push(command);
-      else assert(known === command, `node ${id} executes ${command} in the place of ${known}`);
+    for (const [position, command] of node.commands.entries()) {
+      const known = this.#applied[position];
+      if (known === undefined) this.#applied.push(command);
+      else assert(known === command, `node ${id} applies ${command} in the place of ${known}`);
     }
     this.#checkReads(node);
   }

@@ -43,7 +43,7 @@ export class CoreNode {
   /** What no-op entries have said since the start. */
   noOps: (number | ClockStep)[] = [];
   snapshots: CoreSnapshots;
-  /** The state machine executes nothing, however much is committed. */
+  /** The state machine applies nothing, however much is committed. */
   applyHeld = false;
   readonly #network: CoreNetwork;
   #writes: ReadyWrite[] = [];
@@ -130,7 +130,7 @@ export class CoreNode {
     }
   }
 
-  /** The store takes in what was executed; the log drops entries through `through`, but for none that it lacks. */
+  /** The store takes in what was applied; the log drops entries through `through`, but for none that it lacks. */
   compact(through: number): void {
     this.disk.store = { index: this.core.applied, commands: [...this.commands] };
     const mark = this.core.markAt(logIndex(through));

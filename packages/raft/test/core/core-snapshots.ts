@@ -147,11 +147,11 @@ export class CoreSnapshots {
   #finish(core: Raft, rpc: InstallSnapshot, { name, commands }: Receiving): void {
     this.receiving = undefined;
     this.#disk.received = commands.filter((command) => command !== '');
-    const { configuration: payload, configurationIndex, ...place } = name;
+    const { configuration: payload, configurationIndex, ...position } = name;
     const mark: SnapshotMark = {
-      index: place.index,
-      term: place.term,
-      at: place.at,
+      index: position.index,
+      term: position.term,
+      at: position.at,
       configuration: { index: configurationIndex, payload },
       generation: this.installed + 2,
     };

@@ -117,7 +117,7 @@ describe('fast election', () => {
     expect(network.leaders).toEqual([2]);
   });
 
-  it('E22 a survivor that has much to execute first lets others lead, and campaigns when none does', () => {
+  it('E22 a survivor that has much to apply first lets others lead, and campaigns when none does', () => {
     const network = led();
     network.node(2).applyHeld = true;
     network.propose(1, ...Array.from({ length: 1_001 }, (_, at) => `${at}`));

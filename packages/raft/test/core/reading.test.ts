@@ -141,7 +141,7 @@ describe('reads', () => {
 });
 
 describe('reads of followers', () => {
-  it('L04 a follower asks its leader, and serves when it has executed what the leader names (thesis §6.4)', () => {
+  it('L04 a follower asks its leader, and serves when it has applied what the leader names (thesis §6.4)', () => {
     const network = led();
     network.node(2).applyHeld = true;
     network.propose(1, 'a');

@@ -10,7 +10,7 @@ interface Told {
   readonly core: Raft;
   roleAndTerm: string;
   committed: number;
-  executed: readonly string[];
+  applied: readonly string[];
   configuration: string;
   reads: number;
   refusedReads: number;
@@ -94,9 +94,9 @@ export class TranscriptWatch {
       const what = now.installing === undefined ? 'goes on from' : 'installs';
       this.note(`${id} ${what} the snapshot through ${now.installing ?? before.installing}`);
     }
-    const fresh = now.executed.slice(before.executed.length);
+    const fresh = now.applied.slice(before.applied.length);
     if (fresh.length > 0 && before.installing === undefined) {
-      this.note(`${id} executes ${fresh.join(' ')}`);
+      this.note(`${id} applies ${fresh.join(' ')}`);
     }
   }
 
@@ -114,7 +114,7 @@ function told({ core, commands, reads, refusedReads }: CoreNode): Told {
     core,
     roleAndTerm: role === 'follower' ? `${whom} in term ${term}` : `is ${role} in term ${term}`,
     committed: core.committed,
-    executed: [...commands],
+    applied: [...commands],
     configuration: textOfConfiguration(core.configuration),
     reads: reads.length,
     refusedReads: refusedReads.length,

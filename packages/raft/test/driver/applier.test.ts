@@ -30,7 +30,7 @@ function bench(inMemory?: readonly EntryBatch[]) {
     entriesFrom: () => inMemory && [...inMemory],
     appliedThrough: (index: LogIndex) => void (core.applied = index),
   };
-  const executed: string[] = [];
+  const applied: string[] = [];
   const held = { isHeld: false };
   const turns: (() => void)[] = [];
   const reads: { answer: (batches: EntryBatch[]) => void; fail: (error: Error) => void }[] = [];
@@ -38,7 +38,7 @@ function bench(inMemory?: readonly EntryBatch[]) {
   const applier = new Applier<void>({
     core,
     machine: {
-      apply: (command) => void executed.push(command.toString()),
+      apply: (command) => void applied.push(command.toString()),
       termStart: () => undefined,
       clocksSet: () => undefined,
     },
@@ -52,7 +52,7 @@ function bench(inMemory?: readonly EntryBatch[]) {
   });
   return {
     core,
-    executed,
+    applied,
     applier,
     failures,
     /** From `first` to `last` the log holds entries of this term. */
@@ -75,50 +75,50 @@ function bench(inMemory?: readonly EntryBatch[]) {
 }
 
 describe('the applier', () => {
-  it('executes each entry of a batch once, though it takes several turns and begins in its midst', () => {
-    const { core, executed, applier, turn } = bench([batchOf(1, 600, 1), batchOf(601, 650, 1)]);
+  it('applies each entry of a batch once, though it takes several turns and begins in its midst', () => {
+    const { core, applied, applier, turn } = bench([batchOf(1, 600, 1), batchOf(601, 650, 1)]);
     core.applied = logIndex(10);
     core.committed = logIndex(620);
     applier.poke();
     expect(core.applied).toBe(266);
     turn();
     turn();
-    expect(executed).toEqual(Array.from({ length: 610 }, (_, i) => `1:${i + 11}`));
+    expect(applied).toEqual(Array.from({ length: 610 }, (_, i) => `1:${i + 11}`));
     expect(core.applied).toBe(620);
   });
 
-  it('does not execute what was truncated between two of its turns', async () => {
-    const { core, executed, applier, failures, write, disk, turn } = bench();
+  it('does not apply what was truncated between two of its turns', async () => {
+    const { core, applied, applier, failures, write, disk, turn } = bench();
     write(1, 600, 1);
     core.committed = logIndex(300);
     applier.poke();
     await disk(batchOf(1, 600, 1));
-    expect(executed).toHaveLength(256);
+    expect(applied).toHaveLength(256);
     // Another leader replaces what is not committed, and commits its own.
     write(301, 400, 2);
     core.committed = logIndex(400);
     turn();
-    expect(executed.at(-1)).toBe('1:300');
+    expect(applied.at(-1)).toBe('1:300');
     await disk(batchOf(301, 400, 2));
-    expect(executed.slice(299, 302)).toEqual(['1:300', '2:301', '2:302']);
+    expect(applied.slice(299, 302)).toEqual(['1:300', '2:301', '2:302']);
     expect(core.applied).toBe(400);
     expect(failures).toEqual([]);
   });
 
-  it('does not execute what the disk still shows though its truncation is under way', async () => {
-    const { core, executed, applier, write, disk } = bench();
+  it('does not apply what the disk still shows though its truncation is under way', async () => {
+    const { core, applied, applier, write, disk } = bench();
     write(1, 10, 1);
     write(6, 10, 2);
     core.committed = logIndex(10);
     applier.poke();
     await disk(batchOf(1, 10, 1));
-    expect(executed.at(-1)).toBe('1:5');
+    expect(applied.at(-1)).toBe('1:5');
     await disk(batchOf(6, 10, 2));
-    expect(executed.slice(4)).toEqual(['1:5', '2:6', '2:7', '2:8', '2:9', '2:10']);
+    expect(applied.slice(4)).toEqual(['1:5', '2:6', '2:7', '2:8', '2:9', '2:10']);
   });
 
-  it('executes nothing more once it is stopped, and asks the disk once at a time', async () => {
-    const { core, executed, applier, write, disk } = bench();
+  it('applies nothing more once it is stopped, and asks the disk once at a time', async () => {
+    const { core, applied, applier, write, disk } = bench();
     write(1, 10, 1);
     core.committed = logIndex(10);
     applier.poke();
@@ -126,26 +126,26 @@ describe('the applier', () => {
     applier.stop();
     await disk(batchOf(1, 10, 1));
     await disk(batchOf(1, 10, 1));
-    expect(executed).toEqual([]);
+    expect(applied).toEqual([]);
   });
 
-  it('executes nothing while the state waits for its store, and goes on where it was', async () => {
-    const { core, executed, applier, held, write, disk } = bench();
+  it('applies nothing while the state waits for its store, and goes on where it was', async () => {
+    const { core, applied, applier, held, write, disk } = bench();
     write(1, 10, 1);
     core.committed = logIndex(10);
     applier.poke();
     held.isHeld = true;
     await disk(batchOf(1, 10, 1));
     applier.poke();
-    expect(executed).toEqual([]);
+    expect(applied).toEqual([]);
     held.isHeld = false;
     applier.poke();
-    expect(executed).toHaveLength(10);
+    expect(applied).toHaveLength(10);
     expect(applier.lastApplied).toEqual({ index: 10, at: 0 });
   });
 
   it('goes on behind a snapshot, whatever was being read or waited before it', async () => {
-    const { core, executed, applier, failures, write, disk, failRead } = bench();
+    const { core, applied, applier, failures, write, disk, failRead } = bench();
     write(1, 300, 1);
     core.committed = logIndex(300);
     applier.poke();
@@ -161,7 +161,7 @@ describe('the applier', () => {
     expect(applier.lastApplied).toEqual({ index: 500, at: 7 });
     applier.poke();
     await disk(batchOf(501, 510, 1));
-    expect(executed).toEqual(Array.from({ length: 10 }, (_, i) => `1:${501 + i}`));
+    expect(applied).toEqual(Array.from({ length: 10 }, (_, i) => `1:${501 + i}`));
     expect(failures).toEqual([]);
   });
 });

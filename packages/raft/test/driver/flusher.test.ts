@@ -77,7 +77,7 @@ function bench() {
     events,
     state,
     flushes,
-    /** Entries through `index` were executed, and are durable here through `durable`. */
+    /** Entries through `index` were applied, and are durable here through `durable`. */
     apply: (index: number, durable = index) => {
       core.applied = logIndex(index);
       core.durable = logIndex(durable);
@@ -169,14 +169,14 @@ describe('when the state is written into its store', () => {
     expect([events, flushes.length]).toEqual([['failed: Error: the node stops'], 1]);
   });
 
-  it('nothing executed means nothing to flush, for ever', () => {
+  it('nothing applied means nothing to flush, for ever', () => {
     const { flusher, flushes } = bench();
     flusher.poke(0);
     flusher.poke(1_000_000);
     expect(flushes).toHaveLength(0);
   });
 
-  it('nothing more may be executed while too much waits for the store', () => {
+  it('nothing more may be applied while too much waits for the store', () => {
     const { flusher, machine } = bench();
     machine.dirtyBytes = 3_999;
     expect(flusher.isFull).toBe(false);

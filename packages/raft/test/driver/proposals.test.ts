@@ -8,7 +8,7 @@ function proposalsOf(count: number): Proposals<string> {
 }
 
 function add(proposals: Proposals<string>, count: number): void {
-  for (let place = 0; place < count; place += 1) {
+  for (let position = 0; position < count; position += 1) {
     proposals.add(Buffer.from('x'), () => undefined, 'grows');
   }
 }

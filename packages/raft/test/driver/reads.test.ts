@@ -49,7 +49,7 @@ describe('reads', () => {
     expect(told).toEqual(['b not-leader', 'a ready']);
   });
 
-  it('a read whose entries are not executed is refused after ten seconds', () => {
+  it('a read whose entries are not applied is refused after ten seconds', () => {
     const { reads, told, ask } = bench();
     ask('a');
     reads.offer(0, () => undefined);

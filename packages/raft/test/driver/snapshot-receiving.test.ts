@@ -62,7 +62,7 @@ function bench() {
     machine: {
       receive: async () => {
         const chunks: string[] = [];
-        const place = received.push(chunks) - 1;
+        const position = received.push(chunks) - 1;
         return {
           write: async (data: Buffer) => {
             if (data.toString() === 'damaged') throw new Error('this is no chunk');
@@ -72,7 +72,7 @@ function bench() {
             new Promise((resolve) => {
               world.finish = () => resolve({ index: logIndex(50), at: logTime(9) });
             }),
-          abort: async () => void aborted.push(place),
+          abort: async () => void aborted.push(position),
         };
       },
     },

@@ -224,7 +224,7 @@ describe('segments that are lost', () => {
   });
 
   it('are refused after a compaction, too: at the beginning of what is left and in its middle (W09)', async () => {
-    for (const place of [0, 1]) {
+    for (const position of [0, 1]) {
       const disk = simDisk();
       const log = await openLog(disk, { keepBytes: 3 * 4096 });
       await appendSingly(log, 12, 1500);
@@ -232,7 +232,7 @@ describe('segments that are lost', () => {
       await appendSingly(log, 12, 1500);
       expect(log.compacted).toBeGreaterThan(1);
       await log.close({ clean: true });
-      const lost = (await segmentNames(disk))[place] ?? '';
+      const lost = (await segmentNames(disk))[position] ?? '';
       disk.lose(`${DIRECTORY}/${lost}`);
       expect((await refusal(disk)).file).toBe(lost);
     }

@@ -125,8 +125,8 @@ describe('what was done', () => {
     });
     const log = await openLog(disk, { segmentBytes: { first: 65_536, later: 65_536 } });
     writes.length = 0;
-    for (const [place, length] of [1, 900, 3000, 5000, 8000].entries()) {
-      await append(log, writeOf({ batches: [commands(place + 2, ['x'.repeat(length)])] }));
+    for (const [position, length] of [1, 900, 3000, 5000, 8000].entries()) {
+      await append(log, writeOf({ batches: [commands(position + 2, ['x'.repeat(length)])] }));
     }
     expect(writes).toHaveLength(5);
     let at = -(writes[0]?.length ?? 0);

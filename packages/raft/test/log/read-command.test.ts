@@ -42,7 +42,7 @@ describe('a single command', () => {
   it('is read from a frame with one entry, with many, and with records of another kind', async () => {
     const log = await openLog(simDisk());
     await appendSingly(log, 1);
-    const many = Array.from({ length: 50 }, (_, place) => `many ${place}`);
+    const many = Array.from({ length: 50 }, (_, position) => `many ${position}`);
     const batches = [commands(3, many.slice(0, 20)), commands(23, many.slice(20))];
     await append(log, writeOf({ hardState: [1, 2], batches }));
     await append(log, writeOf({ batches: [commands(53, ['', 'after an empty one'])] }));
@@ -53,7 +53,7 @@ describe('a single command', () => {
   it('is read alone from a large frame, and is the caller’s own', async () => {
     const log = await openLog(simDisk(), { segmentBytes: { first: 4096, later: 1_048_576 } });
     const texts = ['a', 'b', 'c', 'd'].map((letter) => letter.repeat(70_000));
-    const small = Array.from({ length: 3_000 }, (_, place) => `small ${place}`);
+    const small = Array.from({ length: 3_000 }, (_, position) => `small ${position}`);
     await append(log, writeOf({ batches: [commands(2, [...texts, ...small])] }));
     expect(toldOf(log, 2)).toEqual([...texts, ...small]);
     log.readCommand(logIndex(3)).fill(0);

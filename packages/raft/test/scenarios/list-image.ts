@@ -5,7 +5,7 @@ import { type LogIndex, type LogTime, logIndex, logTime } from '../../src/core/n
 export interface ListImage {
   readonly index: LogIndex;
   readonly at: LogTime;
-  /** Of all that was ever executed, in order. */
+  /** Of all that was ever applied, in order. */
   readonly hash: number;
   readonly items: readonly string[];
   /** By how much the group's time is ahead of the wall clocks, in ms. */

@@ -106,8 +106,8 @@ export class ListMachine implements StateMachine<number> {
 
   async flush(logged: Promise<void>): Promise<LogIndex> {
     const { items, ...image } = this.#image;
-    const rows = this.#rows.map((row, place) =>
-      this.#isLeaving(row) ? (items[place] ?? '') : row,
+    const rows = this.#rows.map((row, position) =>
+      this.#isLeaving(row) ? (items[position] ?? '') : row,
     );
     this.#rows = rows;
     const before = this.#writing;

@@ -165,7 +165,7 @@ describe('membership of whole nodes', () => {
     // A state has the index of a command: one stands between the joint configuration and the final one.
     const load = stage.load(0.3);
     const joined = await stage.join();
-    await stage.until('a command after the joint configuration is executed', () => {
+    await stage.until('a command after the joint configuration is applied', () => {
       const joint = stage
         .seen('configuration-changed', leader.id)
         .find(({ configuration }) => isJoint(configuration));

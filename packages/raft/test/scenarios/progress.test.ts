@@ -46,7 +46,7 @@ describe('progress of whole nodes', () => {
     expect(tookMs).toBeLessThan(15);
   });
 
-  scenario('who watches is called after entries were executed, and then no more', async (seed) => {
+  scenario('who watches is called after entries were applied, and then no more', async (seed) => {
     const stage = new Stage(seed);
     const { core, node } = await stage.begin();
     const seen: number[] = [];

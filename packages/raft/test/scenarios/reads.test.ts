@@ -51,7 +51,7 @@ describe('reads from whole nodes', () => {
   );
 
   scenario(
-    'L04 a read at a follower waits until it has executed what was committed',
+    'L04 a read at a follower waits until it has applied what was committed',
     async (seed) => {
       const stage = new Stage(seed);
       const { core } = await stage.begin();
@@ -80,7 +80,7 @@ describe('reads from whole nodes', () => {
     await stage.converge();
   });
 
-  scenario('L06 nothing is read while the log is executed again', async (seed) => {
+  scenario('L06 nothing is read while the log is applied again', async (seed) => {
     const stage = new Stage(seed, { size: 3, node: { flush: { flushAfterMs: 60_000 } } });
     await stage.begin();
     await stage.commit(10);

@@ -54,7 +54,7 @@ describe('a store that needs its log', () => {
     expect(offers.map(({ outcome }) => outcome?.kind)).toEqual(['refused', 'committed']);
     await stage.run(100);
     for (const { machine } of stage.cluster.running) machine.copiesNothing = false;
-    // Nothing more is executed.
+    // Nothing more is applied.
     await stage.until('all logs shrink', () =>
       stage.cluster.running.every(({ core }) => core.compacted > first + 10),
     );

@@ -102,7 +102,7 @@ describe('snapshots between whole nodes', () => {
     expect(dieAt).toBeGreaterThan(STEPS);
   });
 
-  scenario('S05 a snapshot is installed while entries are committed and executed', async (seed) => {
+  scenario('S05 a snapshot is installed while entries are committed and applied', async (seed) => {
     const [stage, away] = await behind(seed);
     const load = stage.load(4, 200);
     await stage.run(20);
@@ -159,12 +159,12 @@ describe('snapshots between whole nodes', () => {
     stage.cluster.network.tamper = (chunks) => {
       if (left === 0) return chunks;
       const bytes = Buffer.concat(chunks);
-      const place = bytes.indexOf(CHUNK_MAGIC);
-      if (place < 0) return chunks;
+      const offset = bytes.indexOf(CHUNK_MAGIC);
+      if (offset < 0) return chunks;
       seenChunks += 1;
       if (seenChunks <= goodOnes) return chunks;
       left -= 1;
-      bytes[place + 20] = (bytes[place + 20] ?? 0) ^ 1;
+      bytes[offset + 20] = (bytes[offset + 20] ?? 0) ^ 1;
       return [bytes];
     };
     const { image } = stage.node(away).machine;

@@ -10,9 +10,9 @@ const NOTHING = Buffer.alloc(0);
 /** The bytes of one write: [type, index, term] of each record. */
 export function frameOf(...records: readonly (readonly [number, number, number])[]): Buffer {
   const bytes = Buffer.alloc(recordOffset(0) + records.length * RECORD_HEADER_BYTES);
-  for (const [place, [type, index, ofTerm]] of records.entries()) {
+  for (const [position, [type, index, ofTerm]] of records.entries()) {
     const header = { type, groupId: 1, index, term: ofTerm, at: 0 };
-    writeRecordHeader(bytes, recordOffset(place), header, NOTHING);
+    writeRecordHeader(bytes, recordOffset(position), header, NOTHING);
   }
   sealFrame(bytes, records.length, { salt: 1, sequence: 1, chain: 0 });
   return Buffer.concat([bytes, Buffer.alloc(sectorAligned(bytes.length) - bytes.length)]);

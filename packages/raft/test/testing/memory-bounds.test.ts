@@ -76,7 +76,7 @@ describe('a node that passes a bound of its memory is found out: it', () => {
     expect(() => bounds.sent(append(core.last - 1), core)).toThrow('bytes in one append');
   });
 
-  it('has more proposals waiting than entries to execute, or too much queued for a peer', async () => {
+  it('has more proposals waiting than entries to apply, or too much queued for a peer', async () => {
     const stage = new Stage(1);
     await stage.begin();
     await stage.commit(3);
@@ -92,7 +92,7 @@ describe('a node that passes a bound of its memory is found out: it', () => {
     expect(() => bounds.gauged(core.id, { ...gauges, peers })).toThrow('1000000000 bytes wait');
   });
 
-  it('goes on executing while its store lags too far behind', () => {
+  it('goes on applying while its store lags too far behind', () => {
     const id = nodeId(1);
     const bounds = new MemoryBounds({ dirtyBytesMax: 100 });
     for (let nth = 0; nth < ENTRIES_MAX; nth += 1) bounds.applying(id, 100);

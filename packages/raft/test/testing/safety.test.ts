@@ -50,7 +50,7 @@ describe('a node that breaks a promise of Raft is found out: it', () => {
     ['goes back in its term', ({ term: of }) => ({ term: term(of - 1) }), 'went back to term'],
     ['takes back a commit', () => ({ committed: logIndex(1) }), 'took back a commit'],
     [
-      'executes what is not committed',
+      'applies what is not committed',
       ({ last }) => ({ applied: logIndex(last + 1) }),
       'does not hold',
     ],
@@ -256,7 +256,7 @@ describe('a node that breaks a promise of Raft is found out: it', () => {
     expect(() => safety.sent(grant(core.id, 6, 8), core)).toThrow('votes in term 8 after 9');
   });
 
-  it('executes another command, or comes to another state', () => {
+  it('applies another command, or comes to another state', () => {
     const safety = new Safety();
     safety.applied(nodeId(1), logIndex(1), Buffer.from('one'));
     safety.reached(nodeId(1), logIndex(1), 1);

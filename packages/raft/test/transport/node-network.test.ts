@@ -75,8 +75,8 @@ describe('transport over sockets', () => {
     for (let chunk = 0; chunk < chunks; chunk += 1) node.say(install(1, 2, data, chunk));
     node.say(heartbeat(1, 2));
     await until(peer, () => peer.inbox.length === chunks + 1);
-    const place = peer.inbox.findIndex(({ kind }) => kind === 'heartbeat');
-    expect(place).toBeLessThan(chunks / 2);
+    const position = peer.inbox.findIndex(({ kind }) => kind === 'heartbeat');
+    expect(position).toBeLessThan(chunks / 2);
   });
 
   it('R12 keeps the memory toward a peer that reads nothing bounded', async () => {

@@ -65,8 +65,8 @@ export function install(from: number, to: number, data: Buffer, chunk = 0): Inst
 
 export function append(from: NodeId, to: NodeId, batches: readonly EntryBatch[]): AppendEntries {
   const prevIndex = logIndex((batches[0]?.first ?? 1) - 1);
-  const places = { prevIndex, prevTerm: term(0), commit: logIndex(0) };
-  return { kind: 'append-entries', ...envelope(from, to), ...places, batches };
+  const positions = { prevIndex, prevTerm: term(0), commit: logIndex(0) };
+  return { kind: 'append-entries', ...envelope(from, to), ...positions, batches };
 }
 
 /** One of each kind, with numbers up to 2^53 - 1. */

@@ -26,9 +26,9 @@ export class VirtualTime implements SimScheduler, Timers, Clock {
 
   after(ms: number, callback: () => void): () => void {
     const due = { at: this.#now + ms, callback, isOff: false };
-    let place = this.#due.length;
-    while (place > 0 && (this.#due[place - 1]?.at ?? 0) > due.at) place -= 1;
-    this.#due.splice(place, 0, due);
+    let position = this.#due.length;
+    while (position > 0 && (this.#due[position - 1]?.at ?? 0) > due.at) position -= 1;
+    this.#due.splice(position, 0, due);
     return () => {
       due.isOff = true;
     };
