@@ -5,7 +5,7 @@ import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget, newBudget } from '../
 import { metaOf } from '../message/message.ts';
 import type { OngoingView } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import type { DeadLetter } from '../state/dead-letters.ts';
+import type { DeadLetter } from '../state/dead-letter-table.ts';
 import { type QueueState, noteJobs } from '../state/queue-state.ts';
 import { type RedriveJob, remainingOf } from '../state/topic-record.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';

@@ -1,3 +1,4 @@
+// Moves messages into and out of the dead letters of a topic, and expires them. `state/dead-letter-table.ts` stores them.
 import { RECEIVE_BYTES_MAX } from '../limits.ts';
 import type { MessageMeta } from '../message/message.ts';
 import type { DeathReason } from '../queue-view.ts';

@@ -2,7 +2,7 @@ import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
 import { type Message, type MessageState, metaOf } from '../message/message.ts';
 import type { PeekPage, PeekRange, PeekedMessage } from '../queue-view.ts';
 import type { MessageRun } from '../store/message-run.ts';
-import type { DeadLetter } from './dead-letters.ts';
+import type { DeadLetter } from './dead-letter-table.ts';
 import type { DeliveryHistory } from './delivery-history.ts';
 import { leaseEnd } from './leases.ts';
 import type { QueueState } from './queue-state.ts';

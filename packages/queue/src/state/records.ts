@@ -6,7 +6,7 @@ import { decodeMessage } from '../store/message-run.ts';
 import { openRow } from '../store/sealing.ts';
 import { StoreCorrupt, type StoreEntry, ensure } from '../store/store-map.ts';
 import { TOKEN_ROW, TokenPart, isTokenId } from './client-tokens.ts';
-import { readDeadLetter } from './dead-letters.ts';
+import { readDeadLetter } from './dead-letter-table.ts';
 import { readDedupRecord } from './dedup.ts';
 import { readHistory } from './delivery-history.ts';
 import { DueKind, type DueRow, dueKindOf, readDelayedRow } from './due-items.ts';

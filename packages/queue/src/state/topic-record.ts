@@ -5,7 +5,7 @@ import type { TopicView } from '../queue-view.ts';
 import { KeyKind, slotKey } from '../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../store/sealing.ts';
 import type { StoreEntry } from '../store/store-map.ts';
-import type { DeadCounts } from './dead-letters.ts';
+import type { DeadCounts } from './dead-letter-table.ts';
 import type { PriorityQueueRecord } from './priority-queue.ts';
 import { NOTHING_READY, type ReadyRecord } from './ready.ts';
 import {

@@ -1,6 +1,6 @@
 import type { MessageState } from '../message/message.ts';
 import type { TopicActivity, TopicRates, TopicStats, TopicView } from '../queue-view.ts';
-import { DeadLetters } from './dead-letters.ts';
+import { DeadLetters } from './dead-letter-table.ts';
 import { Delayed } from './due-items.ts';
 import type { KeyRecords } from './key-records.ts';
 import { type AllLeases, Leases } from './leases.ts';
