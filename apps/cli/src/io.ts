@@ -28,7 +28,7 @@ export interface Io {
   readonly endAfter: (work: Promise<unknown>) => void;
 }
 
-/** Thrown when whoever read our output has gone (`rrmq … | head`): the program ends quietly. */
+/** Thrown when the reader of our output has gone (`rrmq … | head`): the program ends quietly. */
 export class OutputClosed extends Error {
   override readonly name = 'OutputClosed';
 }

@@ -17,7 +17,7 @@ const RARE_PATHS = [
   'snapshot-after-interruption',
   /** Entries that came while a snapshot was put in force. */
   'acknowledged-while-installing',
-  /** A snapshot of what was known to be committed, but was not on the own disk yet. */
+  /** A snapshot of what was known to be committed, but was not on the local disk yet. */
   'snapshot-before-own-disk',
   'configuration-changed',
   'leader-ended-in-joint-configuration',

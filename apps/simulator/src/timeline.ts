@@ -63,7 +63,7 @@ export class Timeline {
   }
 }
 
-/** The first word: what nodes tell of begins with its kind. */
+/** The first word: a node's event begins with its kind. */
 const kindOf = ({ what }: Moment): string => /^[\w-]+/.exec(what)?.[0] ?? what;
 
 function coloured(who: string, what: string, line: string): string {

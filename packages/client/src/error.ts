@@ -83,7 +83,7 @@ export function isRepeated(error: unknown, code: RrmqErrorCode): boolean {
   return error instanceof RrmqError && error.code === code && error.outcome === 'unknown';
 }
 
-/** What whoever wrote the call can do about an error, by its code. What other codes say tells enough. */
+/** What the caller can do about an error, by its code. The messages of other codes need no hint. */
 const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
   'unknown-topic': 'create it first, with client.topics.create(name)',
   'unknown-target': 'create it first, with client.topics.create(name)',

@@ -44,7 +44,7 @@ export interface ConnectOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * How long the first try may wait for a node's answer after the request was sent, in ms; while nodes are slow later ones
-   * wait up to four times as long. Default 1,500: nodes answer within a second, so a longer silence mostly means that the
+   * wait up to four times as long. Default 1,500: nodes answer within a second, so a longer silence usually means that the
    * node or the way to it is gone. What must not be sent twice waits as long as its call may take, unless this is given.
    */
   readonly answerTimeoutMs?: number | undefined;

@@ -15,7 +15,7 @@ export const ANSWERS_PER_PRODUCER_MAX = 64;
 
 /** Shorter leases would end before a consumer has seen the message. */
 export const LEASE_MS_MIN = 1000;
-/** 12 hours: whoever needs longer extends. */
+/** 12 hours: a consumer that needs longer extends its lease. */
 export const LEASE_MS_MAX = 43_200_000;
 
 /** A year. */
@@ -34,7 +34,7 @@ export const PRIORITY_MAX = 9;
 /** In the middle, so that there is something below and above it. */
 export const PRIORITY_DEFAULT = 4;
 
-/** A key, a dedup id and an idempotency key are names: they stand in keys of the store. UTF-8. */
+/** A key, a dedup id and an idempotency key are names: they are part of keys of the store. UTF-8. */
 export const KEY_BYTES_MAX = 256;
 
 /** Attributes of a message: so many, and so many bytes of names and values together. */

@@ -61,7 +61,7 @@ export interface QueueView {
   /** One message, in whatever state; `undefined` when the topic does not hold it. */
   message(topic: string, sequence: number): PeekedMessage | undefined;
   /**
-   * Sets the watcher that hears of the leases of a topic from now on; `undefined` removes it. Does nothing for an unknown
+   * Sets the watcher that is notified of a topic's leases from now on; `undefined` removes it. Does nothing for an unknown
    * topic.
    */
   watchLeases(topic: string, watcher: LeaseWatcher | undefined): void;
@@ -166,7 +166,7 @@ export interface TopicStats {
   readonly delivered: number;
   /** Nacks and expired leases. */
   readonly failed: number;
-  /** Messages that became dead letters; dead letters that were published anew. */
+  /** Messages that became dead letters; dead letters that were published again. */
   readonly deadLettered: number;
   readonly redriven: number;
   /** Messages that disappeared otherwise, by cause. */
@@ -252,6 +252,6 @@ export interface UnbegunMessages {
 export interface LeaseWatcher {
   /** The message is not leased any more. `hasExpired`: its consumer did nothing in time. */
   over(sequence: number, hasExpired: boolean): void;
-  /** The topic is deleted: nothing more is heard of it. */
+  /** The topic is deleted: no further calls follow. */
   gone(): void;
 }

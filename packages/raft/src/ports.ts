@@ -38,7 +38,7 @@ export interface Disk {
   list(directory: string): Promise<readonly string[]>;
   open(path: string, mode: OpenMode): Promise<DiskFile>;
   /**
-   * Opens a file for blocking reads, of bytes that are mostly cached. Throws what `open` rejects with. Needed only for a
+   * Opens a file for blocking reads, of bytes that are usually cached. Throws what `open` rejects with. Needed only for a
    * state machine that reads `LoggedCommands`.
    */
   openNow?(path: string): BlockingFile;
@@ -146,7 +146,7 @@ export interface LoggedCommands {
    * bytes. Blocks like a read of mapped memory. Throws `NotInLog` when the log does not hold it, `LogCorrupt`
    * when it reads differently from what was written.
    *
-   * With `part` only these bytes of it, which nobody has checked: whoever wants them knows their checksum.
+   * With `part` only these bytes of it, unchecked: the caller knows their checksum.
    */
   read(index: LogIndex, part?: CommandPart): Buffer;
 }

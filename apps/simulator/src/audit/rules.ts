@@ -32,7 +32,7 @@ export interface Tracked {
   failures: number;
   /** The last delivery that was leased. */
   lease: Lease | undefined;
-  /** How it ended, if that is known. `moved`: published anew by a redrive. */
+  /** How it ended, if that is known. `moved`: published again by a redrive. */
   end: 'acked' | 'rejected' | 'failed' | 'moved' | undefined;
 }
 
@@ -214,7 +214,7 @@ function wrongRefusal(
   return `is refused (${code}), ${endOf(lease, now.gapMs) - now.at} ms before the lease is over`;
 }
 
-/** What the log tells of a topic's counters. */
+/** A topic's counters, as derived from the log. */
 interface Counted {
   readonly published: number;
   readonly acked: number;

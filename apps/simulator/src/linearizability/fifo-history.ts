@@ -62,7 +62,7 @@ export class History {
 
   /**
    * At the end, after all topics were drained until a pop found nothing. Throws when no queue could have done this, or
-   * when its counters tell of something else.
+   * when its counters disagree.
    */
   finish(machine: QueueView): void {
     for (const [topic, history] of this.#topics) {

@@ -100,7 +100,7 @@ function matchValues({ publishes, pops }: FifoHistory): Item[] | Violation {
     for (const value of publish.values) {
       const pop = popOf.get(value);
       if (items.has(value)) return { kind: 'published twice', values: [value] };
-      // Atomic: one value of a batch that was seen tells of the others.
+      // Atomic: one value of a batch that was seen implies the others.
       const happened = publish.endedAt < Infinity || publish.values.some((each) => popOf.has(each));
       if (!happened) continue;
       if (pop !== undefined && pop.endedAt < publish.beganAt) {

@@ -111,7 +111,7 @@ function plainOf(command: Command): PlainCommand | undefined {
   }
 }
 
-/** A message that was handed out to somebody who knows of it. */
+/** A message that was handed out to a client that got the answer. */
 interface Seen {
   readonly topicNumber: number;
   readonly message: Message;
@@ -210,7 +210,7 @@ export interface Added {
   readonly message: NewMessage;
   readonly beganAt: number;
   readonly endedAt: number;
-  /** The call that asked for the message first; `answered` is the one whose answer told of it. */
+  /** The call that asked for the message first; `answered` is the one whose answer named it. */
   readonly first: Call;
   readonly answered: Call | undefined;
 }

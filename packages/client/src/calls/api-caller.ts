@@ -35,7 +35,7 @@ const NODE_SHARE = 0.9;
 /** A call under `/v1` whose request and answer are JSON. */
 export interface V1Request<Name extends V1EndpointName> {
   readonly name: Name;
-  /** What stands in the path for `:topic`, `:id` or `:ids`. */
+  /** The value in the path for `:topic`, `:id` or `:ids`. */
   readonly params?: Readonly<Record<string, string>>;
   readonly query?: Readonly<Record<string, string | number | undefined>>;
   readonly headers?: Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 import { type LookupAddress, lookup as ask } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 
-/** An answer is used without asking anew for so long; an older one is used, too, while a new lookup runs. */
+/** How long an answer is used without a new lookup; an older one is used, too, while a new lookup runs. */
 const FRESH_MS = 5_000;
 
 /** More names than any cluster has. */

@@ -9,7 +9,7 @@ const LEARNT_MAX = 32;
 /** For how long nodes are let to ask a leader that cannot be reached from here, in ms; then it is tried again. */
 const HIDDEN_MS = 30_000;
 
-/** So long after a first answer the leader's is waited for, in ms: then whoever has answered will know it. */
+/** How long to wait for the leader after a first answer, in ms: by then the node that answered will know the leader. */
 const LEADER_LATE_MS = 200;
 
 /** Asks a node for its status; rejects when it does not answer. */
@@ -30,7 +30,7 @@ export class LeaderLocator {
   readonly #learnt = new Set<string>();
   readonly #probe: Probe;
   #leader: string | undefined;
-  /** The highest term heard of: a node that claims to lead an earlier one was cut off. */
+  /** The highest term seen: a node that claims to lead an earlier one was cut off. */
   #term = 0;
   #search: Promise<string> | undefined;
   #succession: Promise<string | undefined> | undefined;

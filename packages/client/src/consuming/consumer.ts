@@ -6,7 +6,7 @@ export type MakePrefetcher<Body> = (onChange: () => void) => Prefetcher<Body>;
 
 type Next<Body> = IteratorResult<Delivery<Body>, undefined>;
 
-/** Somebody who waits for the next message. */
+/** A caller that waits for the next message. */
 interface Waiter<Body> {
   resolve(next: Next<Body>): void;
   reject(error: unknown): void;
@@ -14,8 +14,8 @@ interface Waiter<Body> {
 
 /**
  * Messages as they come: `for await (const delivery of consumer)`. Settle each of them; until then its lease is extended.
- * Leaving the loop stops the consumer. What a loop may wait for, such as a new leader, it never hears of; an error that
- * waiting cannot mend, such as `unknown-topic`, it throws.
+ * Leaving the loop stops the consumer. The loop never sees an error that waiting cures, such as a change of leader. It
+ * throws any other, such as `unknown-topic`.
  */
 export class Consumer<Body = unknown> implements AsyncDisposable {
   readonly #prefetcher: Prefetcher<Body>;

@@ -7,14 +7,14 @@ import { bodyOf, decodeReceived } from '../messages/message-codec.ts';
 /** Makes a delivery again, by its token. */
 export type Recall = (token: string) => Delivery | undefined;
 
-/** How a delivery ends, or goes on: a field of the settle call, and what stands in it. */
+/** How a delivery ends, or goes on: a field of the settle call, and its value. */
 export type SettleItem = {
   readonly [Kind in keyof SettleBody]-?: {
     readonly kind: Kind;
     readonly item: NonNullable<SettleBody[Kind]>[number];
     /** Position of an acked delivery in its run: deliveries that are acked side by side need one token. */
     readonly at?: RunPosition | undefined;
-    /** The delivery, for whoever hears what came of it. */
+    /** The delivery, for the listener that gets the outcome. */
     readonly delivery?: Delivery | undefined;
     /** Makes the delivery again; an ack has this instead of `delivery`. */
     readonly recall?: Recall | undefined;
@@ -79,7 +79,7 @@ export class Delivery<Body = unknown> {
   readonly #settler: DeliverySettler;
   /** What it is made of, if the body came apart. */
   readonly #apart: ReceivedMessage | undefined;
-  /** The lease, as long as somebody extends it. */
+  /** The lease, as long as it is being extended. */
   #lease: Lease | undefined;
   #leaseIndex = -1;
   /** Index in the `SharedLeaseTable`; `undefined` before the delivery is in it. */
@@ -104,7 +104,7 @@ export class Delivery<Body = unknown> {
   static open<Body>(delivery: Delivery<Body>): Delivery<Body> {
     const message = delivery.#apart;
     if (message?.bytes === undefined || delivery.body !== undefined) return delivery;
-    // A copy: whoever keeps one message does not keep all that came with it.
+    // A copy, so that keeping one message does not keep the whole reply in memory.
     const apart = { ...message, bytes: Buffer.from(message.bytes) };
     const opened = new Delivery<Body>(apart, delivery.#settler);
     opened.#lost = delivery.#lost;
@@ -132,7 +132,7 @@ export class Delivery<Body = unknown> {
     delivery.#tableIndex = index;
   }
 
-  /** Its lease is over: whoever handles it may want to know. */
+  /** Tells the delivery's handler that its lease is over. */
   static lose(delivery: Delivery, error: unknown): void {
     delivery.#lost ??= new AbortController();
     delivery.#lost.abort(error);

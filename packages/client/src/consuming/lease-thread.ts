@@ -2,7 +2,7 @@ import { Worker } from 'node:worker_threads';
 import { TOKEN_LENGTH } from '@rrmq/contract';
 import type { RunPosition } from '../messages/bodies-apart.ts';
 
-/** What stands in `parts` at an index: nothing, a delivery with a token of its own, or its position in a run, from 0. */
+/** Special values in `parts`: a free index, or a delivery with its own token. Others are positions in a run, from 0. */
 const LeaseSlot = { free: -2, alone: -1 } as const;
 
 /** The memory of a `SharedLeaseTable`, for another thread. */
@@ -20,7 +20,7 @@ interface SharedLeaseMemory {
  */
 export class SharedLeaseTable {
   readonly shared: SharedLeaseMemory;
-  /** The last text that was written, and its bytes: neighbours mostly have the same. */
+  /** The last text that was written, and its bytes: neighbours usually have the same. */
   #text = '';
   #bytes = Buffer.alloc(0);
   readonly #free: number[];

@@ -1,4 +1,4 @@
-/** What would wait here for longer, in ms, somebody else can have. */
+/** The longest that a prefetched message should wait here, in ms: beyond that another consumer should have it. */
 export const WAITING_MS_MAX = 500;
 
 /** Between two receives, while what each brings is begun at once. */
@@ -6,7 +6,7 @@ const GROWTH_MAX = 8;
 
 /**
  * How many messages wait in the client for those who handle them: as few as suffice to be never without one, and no more
- * than are begun in `WAITING_MS_MAX`. A number that somebody has given stays as it is.
+ * than are begun in `WAITING_MS_MAX`. A number that the user has set stays as it is.
  */
 export class PrefetchSize {
   readonly #isFixed: boolean;
@@ -17,7 +17,7 @@ export class PrefetchSize {
   /** By the last receive. */
   #brought = 0;
   #filledMs = Infinity;
-  /** When somebody has found none since the last ones came. */
+  /** When a handler found no message, since the last ones arrived. */
   #starvedMs: number | undefined;
   /** Messages begun since the last look, and those that waited then. */
   #taken = 0;
@@ -30,7 +30,7 @@ export class PrefetchSize {
     this.#first = given ?? Math.min(concurrency, most);
   }
 
-  /** With 0 the next one is fetched when somebody is free. */
+  /** With 0 the next one is fetched when a handler is free. */
   get size(): number {
     if (this.#filledMs === Infinity) return Math.max(1, this.#first);
     return this.#starvedMs === undefined ? this.#size : Math.max(1, this.#size);

@@ -58,7 +58,7 @@ export interface PrefetcherOptions extends SettlerOptions {
   readonly onEnd: () => void;
 }
 
-/** Receives messages ahead of whoever handles them, and keeps their leases. */
+/** Receives messages ahead of their handlers, and keeps their leases. */
 export class Prefetcher<Body> implements DeliverySettler {
   readonly #options: PrefetcherOptions;
   readonly #settler: Settler;
@@ -75,12 +75,12 @@ export class Prefetcher<Body> implements DeliverySettler {
   #lookTimer: NodeJS.Timeout | undefined;
   /** See `ReceivedText`. */
   #maxFailures: number | undefined;
-  /** Errors that somebody has heard of. */
+  /** Errors that were already reported. */
   readonly #reported = new WeakSet<object>();
   /** What the last receive brought: all that it asked for, or nothing. */
   #isPlenty = false;
   #isQuiet = false;
-  /** When somebody last asked for a message. */
+  /** When a message was last asked for. */
   nowMs = 0;
   /** Why it cannot go on. */
   error: unknown;

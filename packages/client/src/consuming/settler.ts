@@ -27,7 +27,7 @@ export interface SettlerOptions {
   readonly isAhead?: boolean;
 }
 
-/** Hears of a settlement that did not count, beside whoever awaits it. */
+/** Called for a settlement that did not count, in addition to the caller that awaits it. */
 export interface RefusalListener {
   /** What a refusal comes to. */
   errorOf(code: string): RrmqError;
@@ -97,7 +97,7 @@ export class Settler {
     this.flush();
   }
 
-  /** What goes next; whoever takes it settles it. */
+  /** The settlements to send next; the caller that takes them must settle them. */
   take(): SettleBatch | undefined {
     return this.#waiting.shift();
   }

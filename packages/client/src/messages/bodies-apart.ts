@@ -1,7 +1,7 @@
 import { type DeliveryBody, beginApart } from '@rrmq/contract';
 import { decodeUtf8, encodeUtf8 } from './utf8.ts';
 
-/** Where a delivery stands in a run: messages that were leased together, and have one token. */
+/** The position of a delivery in a run: messages that were leased together, and have one token. */
 export interface RunPosition {
   readonly run: string;
   /** Position in the run, from 0. */

@@ -79,7 +79,7 @@ export function encodeMessage(body: unknown, fields: MessageFields, name = 'body
   const given = bytesOf(body);
   if (given !== undefined) {
     const text = `{${BODY_PLACEHOLDER}${encodeFields(fields, fields.contentType)}}`;
-    // A copy: whoever owns it may write into it after that.
+    // A copy: its owner may write into it afterwards.
     return { text, apart: [{ bytes: Buffer.from(given), isJson: false }] };
   }
   const json = encodeJson(name, body);

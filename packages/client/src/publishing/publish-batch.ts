@@ -25,7 +25,7 @@ export interface PendingPublish {
   readonly timeoutMs: number;
   /** By `performance.now()`. */
   deadlineMs: number;
-  /** The deadline is only the default: it begins anew while the topic's requests move. */
+  /** The deadline is only the default: it restarts while the topic's requests move. */
   readonly isSoftDeadline: boolean;
   /** Gets all receipts of a batch; those of this publish begin at `first`. */
   resolve(receipts: readonly PublishReceipt[], first: number): void;
@@ -178,7 +178,7 @@ export class PublishBatch {
       return send({ [names.idempotencyKey]: randomUUID() });
     }
     const receipts = await session.publish(send);
-    // What an earlier try of this very publish has brought is no duplicate to whoever called it.
+    // A message that an earlier try of this same publish added is not a duplicate to the caller.
     return receipts[0]?.duplicate === true
       ? receipts.map((receipt) => ({ ...receipt, duplicate: false }))
       : receipts;
@@ -198,7 +198,7 @@ type SendStep<Value> = (headers: Readonly<Record<string, string>>) => Promise<Va
  * One producer as the cluster sees it: an id, an epoch, and a sequence that goes up by one with every
  * publish. It serves one topic, and one publish at a time: the next sequence is used only when the fate of
  * the one before is known. When that cannot be learnt, the epoch is left for good, so that a late arrival
- * of the abandoned publish is refused once the new epoch was heard of, and never mistaken for another.
+ * of the abandoned publish is refused once the cluster has seen the new epoch, and never mistaken for another.
  */
 export class ProducerSession {
   readonly #producerId: string;

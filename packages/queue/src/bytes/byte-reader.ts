@@ -33,7 +33,7 @@ export class ByteReader {
     return !this.#failed && this.#offset === this.#end;
   }
 
-  /** What is read, and where the reader stands in it. */
+  /** The bytes being read, and the reader's offset in them. */
   get bytes(): Buffer {
     return this.#bytes;
   }

@@ -16,7 +16,7 @@ export interface CreateToken {
   readonly name: string;
   /** SHA-256 of the secret, which is nowhere in the log. */
   readonly digest: Uint8Array;
-  /** 1 … `SCOPES_MAX`, with `SCOPES_BYTES_MAX` bytes at most. What they mean is up to whoever asks. */
+  /** 1 … `SCOPES_MAX`, with `SCOPES_BYTES_MAX` bytes at most. What they mean is up to the caller. */
   readonly scopes: readonly string[];
   /** In ms since the Unix epoch, from 1; default: never. */
   readonly expiresAt?: number;

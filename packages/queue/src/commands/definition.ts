@@ -11,7 +11,7 @@ import type { Topic } from '../state/topic.ts';
  *
  *     | u8 version = 1 | u8 number | u16 flags | fields |
  *
- * These bytes stand in logs, so nothing may change its meaning: what is new gets a new number or a new flag. An unknown
+ * These bytes are stored in logs, so nothing may change its meaning: what is new gets a new number or a new flag. An unknown
  * one makes the command malformed, so a leader may use it only when every member knows it.
  */
 export interface CommandDefinition<Given extends Kinded, Decoded = Given> {

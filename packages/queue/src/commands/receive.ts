@@ -95,7 +95,7 @@ function received(
 
 const JSON_TYPE = 'application/json';
 
-/** What a consumer is told of the messages that were leased to it. */
+/** What a consumer gets for the messages that were leased to it. */
 class Deliveries {
   readonly #leased: readonly Leased[];
   readonly #topicNumber: number;

@@ -200,7 +200,7 @@ function roomFor(target: Topic, bytes: number): Room {
   return hasRoom(target, beside) ? 'now' : 'later';
 }
 
-/** Publishes a dead letter anew if the target takes it now. */
+/** Publishes a dead letter again if the target takes it now. */
 function republish(state: QueueState, topic: Topic, target: Topic, letter: DeadLetter): Room {
   const { message } = letter;
   const meta = metaOf(message);

@@ -184,7 +184,7 @@ function findLate(
   return (one) => (late.has(nameOf(one)) ? find(one) : topic.settlements.find(one));
 }
 
-/** Acks deliveries at once if one run holds all their leases, as it mostly does. Returns whether it did. */
+/** Acks deliveries at once if one run holds all their leases, as it usually does. Returns whether it did. */
 function ackRun(
   state: QueueState,
   topic: Topic,

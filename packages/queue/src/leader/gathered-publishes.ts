@@ -60,7 +60,7 @@ export class GatheredPublishes {
     this.#queue = queue;
   }
 
-  /** `done` hears of this publish as if it had a command of its own, as it has when it is more than one plain message. */
+  /** `done` gets the outcome as if this publish had its own command. It does have one unless it is a single plain message. */
   publish(command: Publish, done: Done): void {
     const { topic, producer, messages } = command;
     const [message] = messages;

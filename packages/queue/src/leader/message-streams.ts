@@ -67,7 +67,7 @@ interface Stream {
 
 /**
  * Streams of messages on the leader. Each is a receive without end: what is settled, expires or disappears otherwise gives
- * its credit back. For that the streams of a topic hear of its leases; where nobody streams this costs nothing. Streams
+ * its credit back. For that the streams of a topic watch its leases; where nobody streams this costs nothing. Streams
  * end when leadership moves.
  */
 export class MessageStreams {

@@ -34,8 +34,8 @@ export interface StateComparerOptions {
 }
 
 /**
- * Compares, at the leader, the states that its peers have come to with its own. The majority is right: when the leader is
- * with it, an entry in the log tells what the state is, and whoever has another one ends; when it is not, the leader ends.
+ * Compares, at the leader, the states of its peers with its own. The majority is right: when the leader is
+ * with it, an entry in the log records the state, and a node with another one ends; when it is not, the leader ends.
  * As long as nobody has another state nothing is written.
  */
 export class StateComparer {

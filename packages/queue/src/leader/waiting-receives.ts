@@ -51,7 +51,7 @@ export interface WaitingReceivesOptions {
  * Receives on the leader. Those that find nothing wait outside of the log, first come first served by topic, and write
  * nothing; a publish that may serve them is followed by their receive in the same batch. Nobody hears that there is
  * nothing while messages are ready: others may have asked for all of them, and get few when they are large. When
- * leadership moves all waits end. Whoever goes away gets nothing: what was leased to it meanwhile is released.
+ * leadership moves all waits end. A client that goes away gets nothing: what was leased to it meanwhile is released.
  */
 export class WaitingReceives {
   readonly #options: WaitingReceivesOptions;
@@ -197,7 +197,7 @@ export class WaitingReceives {
 
   /**
    * Waits for the outcome of a receive that was on its way when leadership was lost. Mostly the next leader commits it, and
-   * then the messages are leased to this client and nobody else: it gets them from here, once this node has heard of that.
+   * then the messages are leased to this client and nobody else: it gets them from here, once this node has learned of that.
    */
   #awaitOutcome(waiter: Waiter, max: number, later: Later): void {
     let end = (outcome: Outcome<QueueResult>): void => {

@@ -29,7 +29,7 @@ import {
  *     in an answer | u32 flags | u64 sequence | u64 published at | u8 priority | field content type | field body
  *                  | optional fields |
  *
- * The optional fields stand in the order of their flags; what is there by default has no flag and no bytes. A flag that the
+ * The optional fields follow in the order of their flags; what is there by default has no flag and no bytes. A flag that the
  * reader does not know makes the message malformed: a leader may use a new one only when every member knows it.
  *
  * Each direction has the fields written out: a loop over a table of them takes an eighth longer.

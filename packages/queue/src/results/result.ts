@@ -87,7 +87,7 @@ export interface LeasedNow {
   /** Number of messages. */
   readonly count: number;
   list(): readonly (Delivery | DeliveryRun)[];
-  /** What it takes to settle each message. Reads no body: those may have left the log when somebody asks late. */
+  /** What it takes to settle each message. Reads no body: those may have left the log by the time of a late call. */
   handles(): readonly LeaseHandle[];
 }
 

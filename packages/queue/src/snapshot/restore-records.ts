@@ -186,7 +186,7 @@ class RecordRestorer {
     const { progress } = this.#restore;
     const { slot } = topic;
     const { sequence, key, priority, body } = message;
-    // The first and the last range of each priority stand in the topic's record, and have no row to claim messages.
+    // The first and the last range of each priority are in the topic's record, and have no row to claim messages.
     const queues = record.ready.queues.filter(({ head, tail }) =>
       [head, tail].some(({ from, to }) => from <= sequence && sequence <= to),
     );

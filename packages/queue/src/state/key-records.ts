@@ -113,7 +113,7 @@ export class KeyRecords {
     return this.#changed.size * ROW_BYTES;
   }
 
-  /** The one record of a key: whoever changes it puts it back. */
+  /** The one record of a key: a caller that changes it must put it back. */
   find(slot: number, key: string): KeyRecord | undefined {
     const rowKey = rowKeyOf(slot, key);
     const known = this.#changed.get(rowKey)?.record ?? this.#remembered.get(rowKey);

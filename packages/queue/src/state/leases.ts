@@ -50,7 +50,7 @@ export class Leases {
   readonly #runs = new SortedList<LeaseRun, Pick<LeaseRun, 'last'>>((a, b) => a.last - b.last);
   /** Leases in all runs. */
   #inRuns = 0;
-  /** The run that was found last: the next message is mostly in the same one. */
+  /** The run that was found last: the next message is usually in the same one. */
   #found: LeaseRun | undefined;
   #newest: LeaseRun | undefined;
   /** Sequences whose rows the store has, or may have. */

@@ -7,7 +7,7 @@ import { ensureComplete, openValue, sealed } from '../store/sealing.ts';
 import { StoreCorrupt, type StoreEntry } from '../store/store-map.ts';
 
 /**
- * The record that describes the whole state, little-endian. Like all values it stands on disk and travels in snapshots
+ * The record that describes the whole state, little-endian. Like all values it is stored on disk and travels in snapshots
  * and backups between releases, so a version keeps its meaning.
  *
  *     meta          version 3, and 1 in snapshots and backups:
@@ -90,10 +90,10 @@ export function encodeMeta(meta: StoreMeta): StoreEntry {
   });
 }
 
-/** The meta record as it stands in snapshots and backups, which each release reads. */
+/** The meta record as it is encoded in snapshots and backups, which each release reads. */
 export const sentMeta = (value: Buffer): StoreEntry => metaWithVersion(value, VERSION);
 
-/** The meta record as it stands in a store. */
+/** The meta record as it is encoded in a store. */
 export const storedMeta = (value: Buffer): StoreEntry =>
   metaWithVersion(value, STORED_META_VERSION);
 
@@ -137,7 +137,7 @@ export interface RestoreProgress {
   /** Identifies the backup in `QueueView.restoring`. */
   readonly backupId: string;
   readonly text: string;
-  /** A topic at slot `p` in the backup comes to slot `base + p`. */
+  /** A topic in slot `s` of the backup gets slot `base + s`. */
   readonly base: number;
   /** Number of the chunk that is wanted next. */
   nextChunk: number;

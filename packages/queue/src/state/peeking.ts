@@ -54,7 +54,7 @@ function finderOf(
     case 'dead':
       return (after) => peekDead(dead.after(after));
     case 'leased': {
-      // Leases stand in no order: they are sorted once for a page.
+      // Leases are not ordered: they are sorted once for a page.
       const sequences = leases.above(range.after, MESSAGES_PER_COMMAND_MAX).values();
       return () => at(sequences.next().value);
     }

@@ -28,7 +28,7 @@ type ProducerDecision =
   | { readonly kind: 'duplicate'; readonly answer: Answer }
   | { readonly kind: 'refused'; readonly code: 'producer-gap' | 'stale-producer' };
 
-/** A producer in the topic at a slot. */
+/** A producer, and the slot of its topic. */
 interface ProducerName {
   readonly slot: number;
   readonly id: string;
@@ -54,7 +54,7 @@ const GAP: ProducerDecision = { kind: 'refused', code: 'producer-gap' };
 const STALE: ProducerDecision = { kind: 'refused', code: 'stale-producer' };
 
 /**
- * Finds repeated publishes, per producer and topic. Whoever is unknown – new, or forgotten – and whoever takes a higher
+ * Finds repeated publishes, per producer and topic. A producer that is unknown – new, or forgotten – or takes a higher
  * epoch must begin with sequence 1; then each sequence follows the one before. Nothing is guessed. A repetition older
  * than the answers remembered is refused as stale: it was applied once, but its message ids are forgotten.
  *
@@ -186,7 +186,7 @@ export class Producers {
 
 const keyOf = (slot: number, id: string): string => `${slot} ${id}`;
 
-/** The producer `id` in the topic at a slot. */
+/** The key of the producer `id` in the topic that has this slot. */
 export function producerKey(slot: number, id: string): Buffer {
   return Buffer.concat([slotKey(KeyKind.producer, slot), Buffer.from(id)]);
 }

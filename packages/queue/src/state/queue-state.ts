@@ -168,7 +168,7 @@ class Dirty {
   /** Topics whose record, messages or leases have changed. */
   #topics = new Set<Topic>();
   /**
-   * Names of topics that were created, changed or deleted, by number, for whoever keeps sums of them. `undefined`: nobody
+   * Names of topics that were created, changed or deleted, by number, for a caller that sums them up. `undefined`: nobody
    * does, or there were too many.
    */
   changed: Map<number, string> | undefined;

@@ -11,7 +11,7 @@ import {
 } from '../store/message-run.ts';
 
 /**
- * Messages that are in memory, by sequence. They lie in the blocks in which they come to lie in the store: a block is one
+ * Messages that are in memory, by sequence. They are grouped in the same blocks as in the store: a block is one
  * entry of a map, which is most of what an entry for each message would cost.
  */
 export class RecentMessages {

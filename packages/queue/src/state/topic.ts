@@ -19,7 +19,7 @@ export interface Topic extends TopicFields {
   readonly delayed: Delayed;
   readonly dead: DeadLetters;
   readonly settlements: Settlements;
-  /** How much goes on in the topic. No part of the state: it begins anew with the process. */
+  /** How much goes on in the topic. Not part of the state: it restarts with the process. */
   readonly rates: Rates;
   /** Messages purged before the last purge began, if this process has seen that: no part of the state either. */
   purgedBefore: number | undefined;
@@ -142,7 +142,7 @@ const NOTHING: TopicRates = { publishedPerSecond: 0, deliveredPerSecond: 0, acke
 
 /**
  * Remembers what the counters of a topic were at the start of each of the last steps in which something happened. Not
- * part of the state: it begins anew with the process.
+ * part of the state: it restarts with the process.
  */
 class Rates {
   readonly #marks: Mark[] = [];

@@ -36,7 +36,7 @@ export type KindName = keyof typeof KIND_NUMBERS;
  * u64, so that keys sort by them.
  *
  * A *slot* holds a topic and all that belongs to it. It is counted from 1, never used twice, and equals the topic's number
- * unless a backup was restored. What lies at or below `discardedThrough`, or at the slot of a deleted topic, is a
+ * unless a backup was restored. What lies at or below `discardedThrough`, or in the slot of a deleted topic, is a
  * *leftover*, which the `Sweeper` removes.
  */
 const KEY_FIELDS: Readonly<Record<KindName, readonly Exclude<keyof ParsedKey, 'kind'>[]>> = {
@@ -126,7 +126,7 @@ export const RESTORE_KEY = Buffer.from([KeyKind.restore]);
 export const FIRST_KEY = Buffer.from([0]);
 export const END_KEY = Buffer.from([RowKind.dueByClock + 1]);
 
-/** The key of a topic; also where the keys of this kind at a slot begin. */
+/** The key of a topic; also where the keys of this kind in a slot begin. */
 export function slotKey(kind: number, slot: number): Buffer {
   const key = Buffer.allocUnsafe(SLOT_KEY_BYTES);
   key.writeUInt8(kind, 0);
@@ -164,7 +164,7 @@ export function deletedTopicsIn(reader: StoreReader): Set<number> {
 
 // In memory the key of a row is Latin-1 text, a character for each byte: it sorts alike, and can be the key of a map.
 
-/** The kinds that `isOrderedKey` tells of, a bit for each. */
+/** The kinds for which `isOrderedKey` is true, a bit for each. */
 const ORDERED =
   (1 << RowKind.fresh) |
   (1 << RowKind.returned) |
@@ -213,7 +213,7 @@ function isAscii(name: string): boolean {
   return true;
 }
 
-/** What the keys of a kind at a slot begin with. */
+/** What the keys of a kind in a slot begin with. */
 export const slotPrefix = (kind: RowKind, slot: number): string => u8Text(kind) + u64Text(slot);
 
 /** The first key that does not begin with the prefix. */

@@ -120,7 +120,7 @@ export class BlockPositions {
   }
 }
 
-/** Sequences of messages. They mostly come one after the other: then 64 of them cost as much as one. */
+/** Sequences of messages. They usually come one after the other: then 64 of them cost as much as one. */
 export class SequenceSet {
   /** By the first sequence of each. */
   readonly #blocks = new Map<number, BlockPositions>();

@@ -179,7 +179,7 @@ function partsOf(run: MessageRun, start: number, left: BlockPositions): MessageR
  *     key       | u8 242 | u64 slot | u64 first sequence of the block |
  *     value     as rows: | u32, u32: a bit for each position in the block | u8 messages that the page has | u32 its checksum |
  *
- * The checksum tells of which page it speaks: a new one is seen a little earlier than that the old one's remainder has gone.
+ * The checksum identifies the page that is meant: a new page is visible a little before the old one's remainder is removed.
  */
 export const PAGE_REMAINDER_KIND = 242;
 

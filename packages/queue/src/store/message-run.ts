@@ -315,7 +315,7 @@ export class MessageRun {
 }
 
 /**
- * The value of a message, as it stands in stores on disk; `message/message-encoding.ts` has head and body:
+ * The value of a message, as it is encoded in stores on disk; `message/message-encoding.ts` has head and body:
  *
  *     | u8 version = 2 | head | body | u32 crc32 |
  *     | u8 version = 3 | head | body |                on a page, which has a checksum: `message-page.ts`

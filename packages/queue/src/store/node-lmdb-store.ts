@@ -121,7 +121,7 @@ export class LmdbStore implements StoreMap {
     return failure(hasNoRoom ? ENOSPC : number, this.#file, reason);
   }
 
-  /** Nothing can be tried again then: only a start opens the file anew, as it was before. */
+  /** Nothing can be tried again then: only a start reopens the file, as it was before. */
   #hasPanicked(): boolean {
     try {
       unusedBytes(this.#lmdb);
@@ -131,7 +131,7 @@ export class LmdbStore implements StoreMap {
     }
   }
 
-  /** A file system may tell of room that a quota does not give: so a file of that size is tried, too. */
+  /** A file system may report space that a quota does not grant, so a file of that size is tried, too. */
   async #lacksRoom(changes: readonly Change[]): Promise<boolean> {
     const bytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
     const neededBytes = 2 * bytes + ROOM_BYTES_MIN;
@@ -149,7 +149,7 @@ export class LmdbStore implements StoreMap {
   }
 }
 
-/** With the number and the name of an error of the system, by which whoever reports it knows a disk that failed. */
+/** The error carries the system's error number and name, by which its reporter recognises a failed disk. */
 function failure(number: number, file: string, cause: unknown): Error {
   const errno = number > 0 ? number : EIO;
   const code = getSystemErrorName(-errno);
@@ -164,7 +164,7 @@ function putAll(lmdb: Lmdb, changes: readonly Change[]): void {
   }
 }
 
-/** LMDB mostly reports the code only in the message. */
+/** LMDB usually reports the code only in the message. */
 const isPanic = (error: unknown): boolean =>
   codeOf(error) === MDB_PANIC || String(error).includes('MDB_PANIC');
 

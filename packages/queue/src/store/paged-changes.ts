@@ -32,7 +32,7 @@ export class PagedChanges {
   readonly #origin: PagesOrigin;
   readonly #all: Change[] = [];
   readonly #blocks = new Map<string, BlockChange>();
-  /** Messages come mostly in their order. */
+  /** Messages usually come in their order. */
   #newest: BlockChange | undefined;
 
   constructor(origin: PagesOrigin) {
@@ -72,7 +72,7 @@ export class PagedChanges {
     if (!isPaged) this.#all.push(change);
   }
 
-  /** The changes of pages and entries that all of it comes to. Called once, last. */
+  /** The changes of pages and entries that result from everything added. Called once, last. */
   finish(): { readonly entries: Change[]; readonly remainders: readonly RowChange[] } {
     const remainders: RowChange[] = [];
     for (const block of this.#blocks.values()) block.finish(remainders);

@@ -206,7 +206,7 @@ function levelsOf(levels: Promise<WriteLevels>): WriteLevels {
 const KEPT_BYTES_MAX = 4_194_304;
 
 /**
- * Keeps the commands that were read last, as messages that came together are mostly asked for in turn. When only a part of a
+ * Keeps the commands that were read last, as messages that came together are usually asked for in turn. When only a part of a
  * command is wanted, and not twice in a row, only that part is read.
  */
 function cached(log: LoggedCommands, bytesMax: number): LoggedCommands {

@@ -123,7 +123,7 @@ export class RowJournal {
   /** The rows as they are in a view of the map that was opened just now. */
   overlayOn(view: StoreReader): Overlay {
     const overlay = this.overlay.copyOn(view);
-    // The transaction may be committed before this thread hears of it.
+    // The transaction may be committed before this thread is notified.
     if (this.#adding !== undefined && view.get(slotKey(KEY_KIND, this.#next)) !== undefined) {
       for (const row of this.#adding.rows) overlay.set(row);
     }

@@ -72,7 +72,7 @@ export interface WriteLevels {
   readonly flushed: Promise<void>;
 }
 
-/** Whoever awaits one of the two hears of a failure: the other one's is not left unhandled. */
+/** Awaiting either promise reports a failure; the rejection of the other is not left unhandled. */
 export function writeLevels(committed: Promise<void>, flushed: Promise<void>): WriteLevels {
   committed.catch(() => undefined);
   flushed.catch(() => undefined);

@@ -34,7 +34,7 @@ export interface MessageRange {
 
 export type AnyChange = Change | JointChange;
 
-/** A change of messages of one block, in the topic at a slot. */
+/** A change of messages of one block, in one topic. In all of them `place` is the topic's slot. */
 type JointChange = RunPut | BodyMove | BlockRemoval;
 
 /** Messages come into the store. */

@@ -30,7 +30,7 @@ interface Due {
 export function advance(state: ReferenceState): QueueResult {
   let steps = 0;
   for (const list of [leases, dueItems, requests]) {
-    // What an act changes may be due, too: the list is made anew for each one.
+    // What an act changes may be due, too: the list is rebuilt for each one.
     for (let due = first(list(state)); isNow(due, state, steps); due = first(list(state))) {
       due.act();
       steps += 1;
@@ -319,7 +319,7 @@ interface Way {
   readonly at: number;
 }
 
-/** Publishes messages anew until there is no room for one; how many it were. What is too large stays. */
+/** Republishes messages until one finds no room, and returns how many it moved. What is too large stays. */
 function moveAll(chosen: readonly Held[], way: Way): number {
   let moved = 0;
   for (const held of chosen) {

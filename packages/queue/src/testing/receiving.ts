@@ -73,7 +73,7 @@ export function pop({ at }: ReferenceState, topic: ReferenceTopic): QueueResult 
   return { ok: true, kind: 'popped', topicNumber: topic.number, message: held.message };
 }
 
-/** What is received next; whoever stands before it and is too old to be handed out expires. */
+/** The message to receive next. Messages before it that are too old to be handed out expire. */
 function firstAlive(
   topic: ReferenceTopic,
   at: number,

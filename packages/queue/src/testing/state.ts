@@ -152,7 +152,7 @@ export const bytesOf = (held: readonly Held[]): number =>
 const whoIs = ({ key, priority }: Message): string =>
   key === undefined ? `priority ${priority}` : `key ${key}`;
 
-/** One topic: all its messages in one array, by sequence. What is asked of it is computed anew each time. */
+/** One topic: all its messages in one array, by sequence. What is asked of it is computed again each time. */
 export class ReferenceTopic {
   readonly name: string;
   readonly number: number;

@@ -56,11 +56,11 @@ export const EMPTY_REPORT: StoreReport = {
 
 /**
  * Reads all of a store that nobody writes to. Every value is decoded, counters are compared with contents, and what
- * stands in the store twice, in two orders, with itself: each live message is in one state by the rows and ranges of
+ * is in the store twice, in two orders, with itself: each live message is in one state by the rows and ranges of
  * its topic; what is due is what messages and dedup ids await; keys, their messages, their turns and what blocks them
  * belong together; requests and their order, too. Memory follows the topics and producers, not the messages.
  *
- * What no other record tells of is not seen to be missing: a topic in which nothing is, a producer, the mark of a
+ * A missing record is not noticed if no other record refers to it: a topic in which nothing is, a producer, the mark of a
  * deleted topic of which nothing is left, an id whose time is over. Nor is what one record alone says compared with
  * anything: contents, what has become of a message, when a lease ends, results, how something was settled; two keys
  * that have exchanged messages of the same priority and size. While a backup is restored, only topics, messages and

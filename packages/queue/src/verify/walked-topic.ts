@@ -9,7 +9,7 @@ import { type ParsedKey, RowKind, endOf, slotPrefix, u8Text } from '../store/key
 import { type StoreReader, entriesIn } from '../store/store-map.ts';
 import { COUNTED_AS, type Counted, countsOf, problemOfRecord, problemOfTopic } from './rules.ts';
 
-/** What stands in two orders in the store, in plain words. */
+/** What the store keeps in two orders, in plain words. */
 type Relation =
   | 'times when something is due'
   | 'ready messages with keys'

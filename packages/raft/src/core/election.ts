@@ -216,7 +216,7 @@ export function onPeerGone(core: CoreState, peer: NodeId): void {
   campaignInTurn(core, peer);
 }
 
-/** A node that has heard of no leader since its start need not wait either, once it can reach a quorum. */
+/** A node that has seen no leader since its start need not wait either, once it can reach a quorum. */
 export function onPeerConnected(core: CoreState, peer: NodeId): void {
   core.connected.add(peer);
   // The peer may have restarted with an older release.

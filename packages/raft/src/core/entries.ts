@@ -20,7 +20,7 @@ export const EntryType = { noOp: 1, command: 2, configuration: 3 } as const;
 export type EntryType = (typeof EntryType)[keyof typeof EntryType];
 
 /**
- * A record header, little-endian. The same bytes stand in the log and on the wire.
+ * A record header, little-endian. The same bytes are used in the log and on the wire.
  *
  *      0    1    2        4          8        16       24       32         36          40
  *      | v1 |type| zero   | group id | index  | term   | at ms  | payload  | crc32 of  |
@@ -272,7 +272,7 @@ export interface ClockStep {
  *   | v1 | gap ms | stepped ms | ahead ms |
  *   | u8 | u64    | u64        | u64      |
  *
- * `gap`: how long the group had no leader. The last two stand in clock entries only, whose gap is 0. Releases
+ * `gap`: how long the group had no leader. The last two occur in clock entries only, whose gap is 0. Releases
  * before them read a gap of 0 and nothing else.
  */
 export function encodeNoOp(gapMs: number): Buffer {

@@ -53,7 +53,7 @@ export function becomeLeader(core: CoreState, voterWallMs: number): void {
 export function tickLeader(core: CoreState, leader: Leader, elapsedMs: number): void {
   const { settings, now } = core;
   if (elapsedMs >= settings.electionTimeoutMinMs) {
-    // Others may have elected a leader meanwhile: nothing is accepted or confirmed until a quorum has answered anew.
+    // Others may have elected a leader meanwhile: nothing is accepted or confirmed until a quorum has answered again.
     leader.rounds.distrust(now.monotonicMs);
     beginRound(core, leader);
   } else if (now.monotonicMs - leader.rounds.newestSentAtMs >= core.tickWithinMs) {

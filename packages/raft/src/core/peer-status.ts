@@ -74,7 +74,7 @@ export interface PeerView {
   readonly state: 'probe' | 'replicate' | 'snapshot';
   /** Entries up to this one are known to be durable on the peer, and equal to ours. */
   readonly match: LogIndex;
-  /** The newest heartbeat round that it answered; rounds are counted anew in each term. 0: none. */
+  /** The newest heartbeat round that it answered; round numbers restart in each term. 0: none. */
   readonly answeredRound: number;
   /** Entries of the leader's log that it is not known to hold. */
   readonly lagEntries: number;

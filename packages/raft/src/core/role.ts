@@ -33,7 +33,7 @@ interface Candidate {
   readonly votes: Map<NodeId, boolean>;
   /** Wall clocks of the voters that granted, ours included. */
   readonly wallClocks: number[];
-  /** When to start anew; never while our own vote is not durable. */
+  /** When to start again; never while our own vote is not durable. */
   giveUpAt: number;
   /** Until then a refused vote is soon followed by another campaign, as with the `hurryUntil` of a follower. */
   readonly hurryUntil: number;

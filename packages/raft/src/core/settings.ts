@@ -9,7 +9,7 @@ export interface Settings {
   /** A follower that has heard no leader for a random time between these two campaigns. */
   readonly electionTimeoutMinMs: number;
   readonly electionTimeoutMaxMs: number;
-  /** Followers are told of a commit by the next append, or after so long, by a message of its own; 0: at once. */
+  /** Followers learn of a commit from the next append, or after this delay from a separate rpc; 0: at once. */
   readonly commitNoticeMs: number;
   /** An append carries about this many bytes at most (one entry may be larger). */
   readonly appendBytesMax: number;

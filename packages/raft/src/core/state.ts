@@ -45,7 +45,7 @@ export interface CoreStart {
   readonly log: LogShape;
   /** Entries through here are in the state machine's store, and so were committed. */
   readonly applied: LogIndex;
-  /** Configurations that stand in the log, oldest first, never empty; index 0: told before the first entry. */
+  /** The configurations in the log, oldest first, never empty; index 0: told before the first entry. */
   readonly configurations: readonly IndexedConfiguration[];
   /** Data directories of members that this node has met, and its own. Default: none. */
   readonly instances?: ReadonlyMap<NodeId, string>;
@@ -83,7 +83,7 @@ export class CoreState {
   readonly knowClockSteps = new Set<NodeId>();
   /** Peers with an open stream. */
   readonly connected = new Set<NodeId>();
-  /** A leader was heard of since this node started. */
+  /** Whether this node has seen a leader since it started. */
   knewLeader = false;
   #role: Role;
   #hardState: HardState;

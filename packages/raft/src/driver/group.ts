@@ -209,7 +209,7 @@ export type NodeEvent =
       /** 0 when none is known. */
       readonly leader: NodeId;
     }
-  /** This node gave its vote in `term`; it is durable before anybody hears of it. */
+  /** This node gave its vote in `term`; it is durable before it is reported. */
   | { readonly kind: 'voted'; readonly term: Term; readonly candidate: NodeId }
   /** A configuration is in force from now on, committed or not (§6). */
   | {

@@ -155,7 +155,7 @@ export function newInstanceId(random: Random): string {
   return digits.join('');
 }
 
-/** What an empty data directory becomes; the instance id of a founding node is drawn anew each time. */
+/** What an empty data directory becomes; the instance id of a founding node is drawn again each time. */
 function newDirectory(start: NewNode | JoiningNode, random: Random): NewDirectory {
   if ('configuration' in start) {
     const { nodeId: id, clusterId, clusterEpoch, instanceId, configuration } = start;

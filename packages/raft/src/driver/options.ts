@@ -112,7 +112,7 @@ export interface FlushLimits {
   readonly flushEntries: number;
   /** So many bytes of the log came since the last flush. */
   readonly flushLogBytes: number;
-  /** What was applied waits no longer than this, so that a group at rest comes to have all in its store. */
+  /** What was applied waits no longer than this, so that an idle group ends up with everything in its store. */
   readonly flushAfterMs: number;
   /** Nothing more is applied while so many bytes are not in the store. */
   readonly dirtyBytesMax: number;
@@ -120,7 +120,7 @@ export interface FlushLimits {
 
 /**
  * A flush of 4 MiB costs some ms of the event loop and one sync. A node that starts answers nobody until it has applied what
- * its store lacks, and its code is cold: 4,096 small entries take it a second or two, and those of 5 s mostly less. The last
+ * its store lacks, and its code is cold: 4,096 small entries take it a second or two, and those of 5 s usually less. The last
  * bound leaves room for what comes while a slow disk takes a flush.
  */
 export const DEFAULT_FLUSH_LIMITS: FlushLimits = {

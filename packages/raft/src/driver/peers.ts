@@ -173,7 +173,7 @@ export class Silence {
     if (this.#heardAtMs.has(peer)) this.#heardAtMs.set(peer, nowMs);
   }
 
-  /** Our stream to it is closed: there is nothing to open anew. */
+  /** Our stream to it is closed: there is nothing to reopen. */
   closed(peer: NodeId): void {
     this.#heardAtMs.delete(peer);
   }

@@ -255,7 +255,7 @@ export class RaftNode<Result> implements Group<Result> {
 
   #handle(ready: Ready): void {
     if (ready.differingClocks) this.#emit({ kind: 'clocks-differ', clocks: ready.differingClocks });
-    // Send before the own write: the slowest of a quorum is mostly a follower.
+    // Send before the local write: the slowest of a quorum is usually a follower.
     this.#peers.send(ready);
     if (ready.write !== undefined) this.#write(ready.write);
     else if (this.#tickedAtMs - this.#wroteAtMs >= IDLE_MS) this.#log.markIdle();

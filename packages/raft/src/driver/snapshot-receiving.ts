@@ -26,7 +26,7 @@ interface SnapshotReceivingOptions extends Pick<NodeContext, 'timers' | 'schedul
 /** A snapshot that is coming in. */
 interface Incoming {
   readonly from: NodeId;
-  /** The boot of the sender: a later one counts its transfers anew. */
+  /** The boot of the sender: a later one restarts its transfer numbers. */
   readonly boot: Incarnation;
   readonly name: SnapshotName;
   readonly sink: SnapshotSink;
@@ -192,7 +192,7 @@ export class SnapshotReceiving {
     this.#cancelTimeout?.();
     if (this.#stopped) return;
     this.#cancelTimeout = timers.after(timeoutMs, () => {
-      // A chunk that is being written is a sign of life; whoever sent it may be gone by its end.
+      // A chunk that is being written is a sign of life; its sender may be gone by its end.
       if (this.#working !== undefined) return this.#watch();
       if (this.#incoming !== undefined && isTransferring(this.#incoming.from)) return this.#watch();
       this.#working = this.#discard().then(() => this.#work());

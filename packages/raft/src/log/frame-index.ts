@@ -9,7 +9,7 @@ export interface FrameLocation {
   readonly bytes: number;
 }
 
-/** The entries `from … through`, which stand in one frame from record number `record` on (`record` is `first`). */
+/** The entries `from … through`, which are in one frame from record number `record` on (`record` is `first`). */
 export interface Run extends FrameLocation {
   readonly record: number;
   readonly first: LogIndex;

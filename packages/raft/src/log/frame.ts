@@ -57,7 +57,7 @@ const aligned = (bytes: number, unit: number): number => Math.ceil(bytes / unit)
 export const frameBytes = (records: number, payloadBytes: number): number =>
   sectorAligned(recordOffset(records) + payloadBytes);
 
-/** Writes the frame header before `records` record headers and their payloads, which stand in `bytes` already. */
+/** Writes the frame header before `records` record headers and their payloads, which are already in `bytes`. */
 export function sealFrame(bytes: Buffer, records: number, link: FrameLink): Frame {
   bytes.writeUInt32LE(FRAME_MAGIC, 0);
   bytes.writeUInt32LE(link.salt, 4);

@@ -37,7 +37,7 @@ const FORMAT_VERSION = 2;
 /** 1: crc32 as of zlib. */
 const CHECKSUM_ALGORITHM = 1;
 
-/** A configuration entry that stands in the log, or came with a snapshot, undecoded; at index 0 the one told on joining. */
+/** A configuration entry that is in the log, or came with a snapshot, undecoded; at index 0 the one told on joining. */
 export interface ConfigurationRecord {
   readonly index: LogIndex;
   readonly payload: Buffer;

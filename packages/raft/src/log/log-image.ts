@@ -291,7 +291,7 @@ class SegmentBases {
     return this.isVoidBefore(sequence) ? this.#reset?.base : { index: last, ...tail };
   }
 
-  /** The log holds nothing that stands in the frames up to this one. */
+  /** The log holds nothing from the frames up to this one. */
   isVoidBefore(sequence: number): boolean {
     return this.#reset !== undefined && this.#reset.sequence > sequence;
   }

@@ -46,7 +46,7 @@ export interface LogOptions {
   readonly keepBytes?: number | undefined;
   /** The most that is kept before the newest mark while `keepFrom` asks for it. Default 1 GiB; at least `keepBytes`. */
   readonly keepBytesMax?: number | undefined;
-  /** Entries after this one are needed by a peer or a reader who can begin anew; `undefined`: none is. Asked at each compaction. */
+  /** Entries after this one are needed by a peer or reader that can restart; `undefined`: none. Asked at each compaction. */
   readonly keepFrom?: () => LogIndex | undefined;
   /** The first entry that the machine's store needs: it stays, whatever that takes. Asked at each compaction. */
   readonly neededFrom?: () => LogIndex | undefined;

@@ -20,7 +20,7 @@ import type { LogImage } from './log-image.ts';
 /** A frame of at most this size is read at once; of a larger one the headers, and then the payload that is wanted. */
 const READ_BYTES = 16_384;
 
-/** Files of segments that stay open. More than the log mostly has: a whole segment takes 64 MiB. */
+/** Files of segments that stay open. More than the log usually has: a whole segment takes 64 MiB. */
 const FILES_MAX = 16;
 
 /** Bytes of headers that are kept in memory: a caller that does not read in the order of the log comes back to each frame. */

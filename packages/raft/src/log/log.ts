@@ -72,7 +72,7 @@ export class DurableLog {
     return this.#parts.image.compacted.index;
   }
 
-  /** Entries through this one leave the log soon: whoever needs something of them should copy it. Cheap. */
+  /** Entries through this one leave the log soon: the caller should copy what it needs of them. Cheap. */
   get leavingThrough(): LogIndex | undefined {
     return this.#parts.compaction.leavingThrough;
   }

@@ -4,7 +4,7 @@ import type { DirectoryLock } from '../ports.ts';
 import { codeOf } from './errors.ts';
 
 /**
- * Locks are files `lock-1`, `lock-2`, …; the highest one tells who holds the directory. Whoever finds its holder gone
+ * Locks are files `lock-1`, `lock-2`, …; the highest one tells who holds the directory. A process that finds its holder gone
  * links the next number, which only one can do, and then removes the lower ones. Numbers never go back, for the highest
  * file is emptied and not removed on release: so a slow taker that saw an older lock either finds its number taken or
  * sees, after linking, that a higher one exists, and has lost.

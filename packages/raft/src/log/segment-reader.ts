@@ -34,7 +34,7 @@ export interface SegmentSurvey {
   entries: number;
 }
 
-/** Where recovery stands in a segment: `name` is the last frame of the log that it passed. */
+/** The position of recovery in a segment: `name` is the last frame of the log that it passed. */
 export class SegmentCursor {
   readonly segment: LiveSegment;
   readonly reader: SegmentReader;
@@ -100,7 +100,7 @@ export class SegmentCursor {
 
 const WINDOW_BYTES = 1_048_576;
 
-/** Reads the frames of one segment, mostly from front to back, through a window that grows to the largest frame. */
+/** Reads the frames of one segment, usually from front to back, through a window that grows to the largest frame. */
 export class SegmentReader {
   readonly #file: DiskFile;
   readonly bytes: number;

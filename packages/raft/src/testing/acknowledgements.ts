@@ -90,7 +90,7 @@ export class Acknowledgements {
     }
   }
 
-  /** Called for every rpc that reaches the core of this node: numbers of rounds, reads and transfers begin anew with a boot. */
+  /** Called for every rpc that reaches the core of this node: numbers of rounds, reads and transfers restart with a boot. */
   received(rpc: Rpc, node: NodeId): void {
     if (!isReply(rpc) || rpc.incarnation === 0) return;
     const boot = this.#boots.get(node);

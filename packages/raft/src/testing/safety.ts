@@ -138,7 +138,7 @@ export class Safety {
     this.#acknowledgements.forget(node);
   }
 
-  /** A process ended: its next boot starts anew. */
+  /** A process ended: its next boot starts afresh. */
   forget(core: Raft): void {
     this.#seen.delete(core);
   }
@@ -210,7 +210,7 @@ export class Safety {
     }
   }
 
-  /** A snapshot that is being installed stands in memory before it is durable; nothing is said of it until then. */
+  /** A snapshot that is being installed is in memory before it is durable; nothing is said of it until then. */
   #observeCompaction(core: Raft, seen: Seen): void {
     if (core.compacted === seen.compacted || core.installing !== undefined) return;
     seen.compacted = core.compacted;

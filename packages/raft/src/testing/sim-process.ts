@@ -92,7 +92,7 @@ export class SimProcess {
     return {
       listen: (accept) =>
         network.listen((stream) => {
-          // The operating system accepts; the process hears of it when it runs.
+          // The operating system accepts; the process is notified when it runs.
           const early = new EarlyStream(stream, gated);
           this.run(() => accept(early));
         }),

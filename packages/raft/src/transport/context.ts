@@ -80,7 +80,7 @@ export interface TransportHandlers {
    * named, is reported likewise, and not again when it is named.
    */
   connected(peer: NodeId, incarnation: Incarnation): void;
-  /** Our own control stream to the peer, reported as connected, is over. Not told of peers that `setPeers` leaves out. */
+  /** Our own control stream to the peer, reported as connected, is over. Not called for peers that `setPeers` leaves out. */
   disconnected(peer: NodeId): void;
   /**
    * The process that ran the peer is gone: nobody listens at its address (told once per loss, also when nobody ever

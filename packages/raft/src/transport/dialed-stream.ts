@@ -105,7 +105,7 @@ export class DialedStream {
     return !this.#isOver();
   }
 
-  /** The peer has to prove first: whoever does not know the secret gets no proof of ours. */
+  /** The peer has to prove first: a peer that does not know the secret gets no proof of ours. */
   #challenged({ said, proof }: Challenge): void {
     const { auth } = this.#context;
     const refusal =

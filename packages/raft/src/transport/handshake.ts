@@ -198,7 +198,7 @@ function proofAt(frame: Buffer, offset: number): Buffer | undefined {
  *   | u8 | u8 | u16   | u16  | u16    | u32  | u32  | u32  | u32        | u8 + ASCII | u8 + ASCII  | u16 + … |
  *
  * `least … most` are the protocol versions that the sender speaks. This layout stays as it is in every version; what a
- * version adds stands in `more`. As of protocol 2:
+ * version adds goes into `more`. As of protocol 2:
  *
  *   | nonce | port | ip         |
  *   | 32    | u16  | u8 + ASCII |
@@ -213,7 +213,7 @@ const LAYOUT_VERSION = 1;
 
 const NONCE_BYTES = 32;
 
-/** The protocol versions that this program speaks. As of 3, heartbeat replies tell what states have come to. */
+/** The protocol versions that this program speaks. As of 3, heartbeat replies report the applied index and the state hash. */
 export const PROTOCOL = { least: 3, most: 3 } as const;
 
 /** Control carries votes, heartbeats and replies; bulk carries entries, so that the former never queue behind them. */

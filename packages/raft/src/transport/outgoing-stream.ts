@@ -102,7 +102,7 @@ export class OutgoingStream {
     this.#over('reset', undefined);
   }
 
-  /** Gives a stalled stream up, tells of it and dials again; does nothing while a frame is arriving. */
+  /** Closes a stalled stream, reports it and dials again; does nothing while a frame is arriving. */
   reopenStalled(): void {
     if (!this.isOpen || this.isArriving) return;
     const { queuedBytes } = this;

@@ -129,7 +129,7 @@ export class PeerBook {
     return before > 0 && boot > before;
   }
 
-  /** Calls back when the peer's instance id is durable, or stands in the configuration: at once when it is so already. */
+  /** Calls back when the peer's instance id is durable, or is in the configuration; at once if that already holds. */
   meet(peer: NodeId, instanceId: string, then: () => void): void {
     const known = this.instanceOf(peer);
     assert(known === undefined || known === instanceId, 'an instance id never changes');

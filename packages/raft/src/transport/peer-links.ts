@@ -142,7 +142,7 @@ class PeerLink implements OutgoingStreamOwner {
   constructor(context: TransportContext, peer: Peer) {
     this.#context = context;
     this.peer = peer;
-    // Bulk first: when control reports the connection, entries can mostly go out at once.
+    // Bulk first: when control reports the connection, entries can usually go out at once.
     this.#bulk = new OutgoingStream(context, peer, 'bulk', this);
     this.#control = new OutgoingStream(context, peer, 'control', this);
   }

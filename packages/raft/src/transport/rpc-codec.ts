@@ -96,7 +96,7 @@ export interface Route {
   readonly groupId: number;
   /** The peer that the handshake named. */
   readonly from: NodeId;
-  /** The peer's boot: stands in requests as `incarnation`, so that a reply can name it. */
+  /** The peer's boot: sent in requests as `incarnation`, so that a reply can name it. */
   readonly boot: Incarnation;
   readonly to: NodeId;
 }

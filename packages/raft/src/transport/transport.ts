@@ -81,12 +81,12 @@ export class Transport {
     this.#links.flush();
   }
 
-  /** Opens the streams to a peer anew, because it has not answered for long though they seem open. */
+  /** Reopens the streams to a peer, because it has not answered for long though they seem open. */
   reopen(peer: NodeId): void {
     this.#links.get(peer)?.reopen();
   }
 
-  /** Opens the stream for entries to a peer anew, because it acknowledges none though it lives. */
+  /** Reopens the stream for entries to a peer, because it acknowledges none though it lives. */
   reopenBulk(peer: NodeId): void {
     this.#links.get(peer)?.reopenBulk();
   }

@@ -30,7 +30,7 @@ export interface SourceOptions {
   readonly contentType?: string | undefined;
 }
 
-/** Messages that stand in the command line. */
+/** Messages given on the command line. */
 export function fromArguments(io: Io, texts: readonly string[]): Source {
   const messages = (async function* messagesOf() {
     const toMessage = textParser(io);

@@ -207,7 +207,7 @@ class Worker {
     try {
       await write(this.#session.io[stream], lines);
     } catch (error) {
-      // Whoever read along has gone: the handlers at work are finished, and no more are begun.
+      // The reader of our output has gone: running handlers finish, and no more are begun.
       if (!(error instanceof OutputClosed)) this.#failure ??= error;
       this.#end.abort();
     }
