@@ -22,6 +22,7 @@ export type { PauseTopic } from './commands/pause-topic.ts';
 export type { DecodedPlainCommand, PlainCommand } from './commands/plain-commands.ts';
 export type { Pop } from './commands/pop.ts';
 export type { DecodedPublish, Publish } from './commands/publish.ts';
+export type { Remove } from './commands/remove.ts';
 export type { Purge } from './commands/purge.ts';
 export type { DecodedReceive, Receive } from './commands/receive.ts';
 export type { Redrive } from './commands/redrive.ts';

@@ -276,6 +276,10 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
     return purgedBefore === undefined ? undefined : (counters?.discardedPurged ?? 0) - purgedBefore;
   }
 
+  lastSequence(topic: string): number {
+    return this.#state().topics.get(topic)?.lastSequence ?? 0;
+  }
+
   peek(topic: string, range: PeekRange): PeekPage | undefined {
     const found = this.#state().topics.get(topic);
     return found && this.#read(() => peekTopic(found, range, this.#state()));

@@ -56,6 +56,8 @@ export interface QueueView {
    * start, and for an unknown topic.
    */
   purged(topic: string): number | undefined;
+  /** The sequence of the last message that was published; 0 for an unknown topic. */
+  lastSequence(topic: string): number;
   /** Messages in a state, by ascending sequence; without effect on them. `undefined` for an unknown topic. */
   peek(topic: string, range: PeekRange): PeekPage | undefined;
   /** One message, in whatever state; `undefined` when the topic does not hold it. */
@@ -192,7 +194,7 @@ export interface TopicRates {
 }
 
 export interface PeekRange {
-  readonly state: MessageState;
+  readonly state: MessageState | 'all';
   /** Only sequences above this one; 0 for all. */
   readonly after: number;
   /** 1 … `MESSAGES_PER_COMMAND_MAX`. */

@@ -137,6 +137,10 @@ const somePlainCommand: fc.Arbitrary<PlainCommand> = fc.oneof(
   withOptions({ kind: is('redrive'), topic }, { max: from(1), to: name, ratePerSecond: from(1) }),
   fc.record({ kind: is('cancel-redrive'), topic }),
   withOptions({ kind: is('purge'), topic, state }, { olderThanMs: from(0) }),
+  withOptions(
+    { kind: is('remove'), topic, topicNumber: from(1), sequences, state },
+    { rejectedFor: fc.string({ maxLength: 9 }) },
+  ),
   fc.record({ kind: is('advance') }),
 );
 

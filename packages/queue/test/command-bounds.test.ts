@@ -247,6 +247,7 @@ const KNOWN_FLAGS: Partial<Record<Command['kind'], number>> = {
   receive: 3,
   redrive: 15,
   purge: 1,
+  remove: 1,
   'create-token': 1,
 };
 

@@ -360,6 +360,16 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
     { kind: 'redrive', topic: 't', max: 5, to: 'u', ratePerSecond: 6 },
   ],
   ['cancel-redrive', '01 11 0000 01000000 74', { kind: 'cancel-redrive', topic: 't' }],
+  [
+    'remove',
+    '01 15 0000 01000000 74 0200000000000000 01000000 0300000000000000 04',
+    { kind: 'remove', topic: 't', topicNumber: 2, sequences: [3], state: 'dead' },
+  ],
+  [
+    'remove into the dead letters',
+    '01 15 0100 01000000 74 0200000000000000 01000000 0300000000000000 00 01000000 78',
+    { kind: 'remove', topic: 't', topicNumber: 2, sequences: [3], state: 'all', rejectedFor: 'x' },
+  ],
   ['purge of all', '01 0d 0000 01000000 74 00', { kind: 'purge', topic: 't', state: 'all' }],
   ['purge of ready', '01 0d 0000 01000000 74 01', { kind: 'purge', topic: 't', state: 'ready' }],
   ['purge of leased', '01 0d 0000 01000000 74 02', { kind: 'purge', topic: 't', state: 'leased' }],

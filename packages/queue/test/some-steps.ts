@@ -147,6 +147,18 @@ const someRarer: fc.Arbitrary<PlainCommand> = fc.oneof(
 /** Now and then one that is never there. */
 const someTarget = fc.constantFrom('t', 't', 't', '__proto__', 'nowhere');
 
+const someRemoval = fc.record(
+  {
+    kind: fc.constant('remove' as const),
+    topic: someTopic,
+    topicNumber: fc.constantFrom(1, 1, 1, 2, 2, 3),
+    sequences: fc.array(fc.integer({ min: 1, max: 24 }), { minLength: 1, maxLength: 8 }),
+    state: fc.constantFrom('all', 'all', 'all', 'ready', 'leased', 'delayed', 'dead' as const),
+    rejectedFor: fc.constantFrom('', 'by hand'),
+  },
+  { requiredKeys: ['kind', 'topic', 'topicNumber', 'sequences', 'state'] },
+);
+
 const someCleaning: fc.Arbitrary<PlainCommand> = fc.oneof(
   fc.record(
     {
@@ -267,6 +279,7 @@ const someAct: fc.Arbitrary<Act> = fc.oneof(
     arbitrary: someRun(fc.record({ kind: fc.constant('pop' as const), topic: someTopic })),
   },
   { weight: 3, arbitrary: someRun(someCleaning) },
+  { weight: 2, arbitrary: someRun(someRemoval) },
   {
     weight: 1,
     arbitrary: someRun(

@@ -9,6 +9,7 @@ import { PUBLISH } from './publish.ts';
 import { PURGE } from './purge.ts';
 import { RECEIVE } from './receive.ts';
 import { REDRIVE } from './redrive.ts';
+import { REMOVE } from './remove.ts';
 import { SETTLE } from './settle.ts';
 import { UPDATE_TOPIC } from './update-topic.ts';
 
@@ -25,6 +26,7 @@ export const PLAIN_DEFINITIONS = [
   REDRIVE,
   CANCEL_REDRIVE,
   PURGE,
+  REMOVE,
   ADVANCE,
 ] as const;
 

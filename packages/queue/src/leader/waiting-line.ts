@@ -1,6 +1,6 @@
-import { type RefusalReason, assert } from '@rrmq/raft';
+import { type Outcome, type RefusalReason, assert } from '@rrmq/raft';
 import type { Settlement } from '../commands/settle.ts';
-import type { Delivery, LeasedNow, QueueRefusal, Settled } from '../results/result.ts';
+import type { Delivery, LeasedNow, QueueRefusal, QueueResult, Settled } from '../results/result.ts';
 
 /** What a consumer asks for. */
 export interface ReceiveRequest {
@@ -135,3 +135,12 @@ export class WaitingLine {
     return [...this.#waiters];
   }
 }
+
+export type Later = NonNullable<Extract<Outcome<QueueResult>, { kind: 'unknown' }>['later']>;
+
+export const MOVED: ReceiveOutcome = { kind: 'moved' };
+
+export const waitsForever = ({ waitMs }: ReceiveRequest): boolean => waitMs === Infinity;
+
+export const isTemporary = (reason: RefusalReason): boolean =>
+  reason === 'unconfirmed' || reason === 'transferring';

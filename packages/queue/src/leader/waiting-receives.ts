@@ -14,10 +14,14 @@ import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { Delivery, QueueRefusal, QueueResult } from '../results/result.ts';
 import {
+  type Later,
+  MOVED,
   type ReceiveOutcome,
   type ReceiveRequest,
   type Waiter,
   WaitingLine,
+  isTemporary,
+  waitsForever,
 } from './waiting-line.ts';
 
 /** Receives that may wait at once: as many as a port has connections; each takes about a kilobyte. */
@@ -72,6 +76,11 @@ export class WaitingReceives {
   /** Receives that have not ended. */
   get count(): number {
     return this.#count;
+  }
+
+  /** Receives and streams that wait for messages of this topic. */
+  waitingFor(topic: string): number {
+    return this.#lines.get(topic)?.waiting ?? 0;
   }
 
   /** `done` is called once, perhaps at once. Returns a function that says that the client has gone: then it is not called. */
@@ -389,12 +398,3 @@ export class WaitingReceives {
     if (line.isEmpty && this.#lines.get(line.topic) === line) this.#lines.delete(line.topic);
   }
 }
-
-type Later = NonNullable<Extract<Outcome<QueueResult>, { kind: 'unknown' }>['later']>;
-
-const MOVED: ReceiveOutcome = { kind: 'moved' };
-
-const waitsForever = ({ waitMs }: ReceiveRequest): boolean => waitMs === Infinity;
-
-const isTemporary = (reason: RefusalReason): boolean =>
-  reason === 'unconfirmed' || reason === 'transferring';

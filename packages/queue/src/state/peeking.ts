@@ -24,7 +24,7 @@ export function peekTopic(topic: Topic, range: PeekRange, clocks: Clocks): PeekP
     if (peeked === undefined) return { messages, next: undefined };
     after = peeked.message.sequence;
     bytes += peeked.message.body.length;
-    if (peeked.state === range.state) messages.push(peeked);
+    if (range.state === 'all' || peeked.state === range.state) messages.push(peeked);
   }
   return { messages, next: after };
 }
@@ -37,22 +37,24 @@ export function peekMessage(
   return peekLive(topic, topic.live.find(sequence), clocks) ?? peekDead(topic.dead.find(sequence));
 }
 
-/** Makes a function that finds the next message which may be in the state, when asked in ascending order. */
-function finderOf(
-  topic: Topic,
-  range: PeekRange,
-  clocks: Clocks,
-): (after: number) => PeekedMessage | undefined {
+/** Finds the next message which may be in a state, when asked in ascending order. */
+type Finder = (after: number) => PeekedMessage | undefined;
+
+function finderOf(topic: Topic, range: PeekRange, clocks: Clocks): Finder {
   const { dead, delayed, leases, live, lastSequence } = topic;
   const at = (sequence?: number) =>
     sequence === undefined ? undefined : peekMessage(topic, sequence, clocks);
+  const findLive: Finder = (after) => peekLive(topic, live.first(after + 1, lastSequence), clocks);
+  const findDead: Finder = (after) => peekDead(dead.after(after));
   switch (range.state) {
+    case 'all':
+      return mergedFinder(findLive, findDead, range.after);
     case 'ready':
-      return (after) => peekLive(topic, live.first(after + 1, lastSequence), clocks);
+      return findLive;
     case 'delayed':
       return (after) => at(delayed.after(after));
     case 'dead':
-      return (after) => peekDead(dead.after(after));
+      return findDead;
     case 'leased': {
       // Leases are not ordered: they are sorted once for a page.
       const sequences = leases.above(range.after, MESSAGES_PER_COMMAND_MAX).values();
@@ -61,6 +63,17 @@ function finderOf(
     default:
       return range.state satisfies never;
   }
+}
+
+/** Finds whichever comes first of a live message and a dead letter; the other one is kept until its turn. */
+function mergedFinder(findLive: Finder, findDead: Finder, start: number): Finder {
+  let [live, dead] = [findLive(start), findDead(start)];
+  const sequenceOf = (peeked?: PeekedMessage): number => peeked?.message.sequence ?? Infinity;
+  return (after) => {
+    if (sequenceOf(live) <= after) live = findLive(after);
+    if (sequenceOf(dead) <= after) dead = findDead(after);
+    return sequenceOf(live) < sequenceOf(dead) ? live : dead;
+  };
 }
 
 function peekLive(

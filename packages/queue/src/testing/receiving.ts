@@ -1,4 +1,5 @@
 import type { Receive } from '../commands/receive.ts';
+import type { Remove } from '../commands/remove.ts';
 import type { Settlement } from '../commands/settle.ts';
 import { TOKEN_BYTES, TokenSigner, tokenWords } from '../lifecycle/lease-token.ts';
 import {
@@ -207,6 +208,34 @@ function fail(its: HeldInTopic, event: FailureEvent, status: MessageStatus): voi
   note(held, event);
   if (held.failures >= topic.settings.maxFailures) topic.kill(held, event.at, 'failures');
   else comeBack(its, status, event.at);
+}
+
+/** Takes the messages that are named and in the state, until the bodies that it has met reach the limit. */
+export function remove(
+  { at }: ReferenceState,
+  topic: ReferenceTopic,
+  command: Remove,
+): QueueResult {
+  const { topicNumber, sequences, state, rejectedFor: reason } = command;
+  if (topic.number !== topicNumber) return refused('unknown-topic');
+  const met: Held[] = [];
+  let purged = 0;
+  for (const sequence of sequences) {
+    const held = topic.find(sequence);
+    if (held === undefined || bytesOf(met) >= RECEIVE_BYTES_MAX) continue;
+    met.push(held);
+    if (state !== 'all' && state !== held.status.state) continue;
+    if (reason === undefined) {
+      topic.counts.purged += 1;
+      topic.remove(held);
+    } else if (held.status.state === 'dead') continue;
+    else {
+      note(held, { at, kind: 'rejected', reason });
+      topic.kill(held, at, 'rejected');
+    }
+    purged += 1;
+  }
+  return { ok: true, kind: 'purged', topicNumber, purged, goesOn: false };
 }
 
 function note(held: Held, event: FailureEvent): void {

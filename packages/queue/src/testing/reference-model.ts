@@ -30,7 +30,7 @@ import {
   wallMs,
 } from './advance.ts';
 import { publish } from './publishing.ts';
-import { pop, receive, settle } from './receiving.ts';
+import { pop, receive, remove, settle } from './receiving.ts';
 import { type ReferenceState, ReferenceTopic } from './state.ts';
 
 /** What the queue should do, by `docs/SEMANTICS.md`, written as plainly as can be. It restores no backups. */
@@ -186,6 +186,8 @@ export class ReferenceModel {
         return cancelRedrive(topic);
       case 'purge':
         return purge(state, topic, command);
+      case 'remove':
+        return remove(state, topic, command);
       default:
         return command satisfies never;
     }

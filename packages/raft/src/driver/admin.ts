@@ -90,6 +90,7 @@ export class Admin implements GroupAdmin {
         ...peer,
         connected: streams.get(peer.id)?.connected ?? false,
         queuedBytes: streams.get(peer.id)?.queuedBytes ?? 0,
+        protocol: streams.get(peer.id)?.protocol,
       })),
       differingClocks: this.#differingClocks,
     };

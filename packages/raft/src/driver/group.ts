@@ -185,6 +185,8 @@ export interface PeerGauges extends Omit<PeerView, 'answeredRound'> {
   readonly connected: boolean;
   /** Bytes that wait for the operating system, on both streams. */
   readonly queuedBytes: number;
+  /** The latest protocol that it spoke when it last answered; unknown when it has not since this node started. */
+  readonly protocol?: number | undefined;
 }
 
 /** What a node tells its host, for logs and gauges. Plain data. */

@@ -101,6 +101,8 @@ export interface PeerStats {
   readonly connected: boolean;
   /** Waiting for the operating system, on both streams. */
   readonly queuedBytes: number;
+  /** See `PeerBook.protocols`. */
+  readonly protocol: number | undefined;
   /** Rpcs since the peer was first set. */
   readonly sent: number;
   readonly received: number;

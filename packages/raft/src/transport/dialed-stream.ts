@@ -144,12 +144,13 @@ export class DialedStream {
     this.#fail({ kind: 'welcome-refused', peer: this.#peer.id, refusal });
   }
 
-  #establish({ instanceId, incarnation }: Greeting): void {
+  #establish({ instanceId, incarnation, mostVersion }: Greeting): void {
     if (this.#state !== 'remembering') return;
     if (!this.#context.book.isCurrent(this.#peer.id, instanceId, incarnation)) {
       return this.#fail(undefined);
     }
     this.#state = 'open';
+    this.#context.book.protocols.set(this.#peer.id, mostVersion);
     return this.#owner.established(incarnation);
   }
 

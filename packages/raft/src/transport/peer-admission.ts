@@ -83,6 +83,8 @@ type Remember = (peer: NodeId, instanceId: string, done: () => void) => void;
  * comes before it; the boot of a data directory never goes back.
  */
 export class PeerBook {
+  /** The latest protocol that each peer spoke when this node last dialled it. */
+  readonly protocols = new Map<NodeId, number>();
   readonly #remembered: Map<NodeId, string>;
   /** The instance ids that the configuration in force names, by peer. */
   #configured: ReadonlyMap<NodeId, string> = new Map<NodeId, string>();

@@ -151,6 +151,7 @@ class PeerLink implements OutgoingStreamOwner {
     return {
       connected: this.#control.isOpen,
       queuedBytes: this.#control.queuedBytes + this.#bulk.queuedBytes,
+      protocol: this.#context.book.protocols.get(this.peer.id),
       sent: this.#sent,
       received: this.#received,
       dropped: this.#dropped,

@@ -1,0 +1,84 @@
+import { listOf, oneOf, optional, textWithin, u32Within, u64From } from '../bytes/layout.ts';
+import { addDeadLetter, removeDeadLetter } from '../lifecycle/dead-letter.ts';
+import { leaveState, removeMessage } from '../lifecycle/transitions.ts';
+import { MESSAGES_PER_COMMAND_MAX, REASON_BYTES_MAX, hasBudget, newBudget } from '../limits.ts';
+import { type MessageMeta, type MessageState, metaOf } from '../message/message.ts';
+import { type QueueResult, refused } from '../results/result.ts';
+import { noted } from '../state/delivery-history.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import { type Topic, stateOf } from '../state/topic.ts';
+import { defineCommand, onTopic } from './definition.ts';
+
+/** Discards messages, or makes dead letters of them, without a lease. Nodes know it from protocol 4 on. */
+export interface Remove {
+  readonly kind: 'remove';
+  readonly topic: string;
+  /** In a later topic of this name the sequences would mean other messages. */
+  readonly topicNumber: number;
+  /** 1 … `MESSAGES_PER_COMMAND_MAX`, in the order in which they are looked at; unknown ones are ignored. */
+  readonly sequences: readonly number[];
+  /** Messages in another state stay. */
+  readonly state: MessageState | 'all';
+  /** They become dead letters with this reason, which may be empty; those that are dead stay as they are. */
+  readonly rejectedFor?: string;
+}
+
+export const REMOVE = defineCommand<Remove>({
+  kind: 'remove',
+  number: 21,
+  effect: 'shrinks',
+  fields: {
+    topic: TOPIC_NAME,
+    topicNumber: u64From(1),
+    sequences: listOf(u32Within(1, MESSAGES_PER_COMMAND_MAX), u64From(1)),
+    state: oneOf(['all', 'ready', 'leased', 'delayed', 'dead']),
+    rejectedFor: optional(1, textWithin(0, REASON_BYTES_MAX)),
+  },
+  apply: onTopic(remove),
+});
+
+/** Ends when the bodies that it has looked at reach the budget. Its result counts what it has changed. */
+function remove(state: QueueState, topic: Topic, command: Remove): QueueResult {
+  if (topic.number !== command.topicNumber) return refused('unknown-topic');
+  const budget = newBudget();
+  let purged = 0;
+  for (const sequence of command.sequences) {
+    if (!hasBudget(budget)) break;
+    const found = find(topic, sequence);
+    if (found === undefined) continue;
+    budget.bytes += found.meta.bytes;
+    if (command.state !== 'all' && command.state !== found.state) continue;
+    if (command.rejectedFor === undefined) discard(state, topic, found);
+    else if (found.state === 'dead') continue;
+    else reject(state, topic, found.meta, command.rejectedFor);
+    purged += 1;
+  }
+  return { ok: true, kind: 'purged', topicNumber: topic.number, purged, goesOn: false };
+}
+
+interface Found {
+  readonly meta: MessageMeta;
+  readonly state: MessageState;
+}
+
+function find(topic: Topic, sequence: number): Found | undefined {
+  const meta = topic.live.find(sequence)?.readHead();
+  if (meta !== undefined) return { meta, state: stateOf(topic, sequence) };
+  const letter = topic.dead.find(sequence);
+  return letter && { meta: metaOf(letter.message), state: 'dead' };
+}
+
+function discard(state: QueueState, topic: Topic, { meta, state: was }: Found): void {
+  topic.counters.discardedPurged += 1;
+  state.dirty.touched(topic);
+  if (was === 'dead') return removeDeadLetter(state, topic, meta);
+  leaveState(state, topic, meta);
+  return removeMessage(state, topic, meta);
+}
+
+function reject(state: QueueState, topic: Topic, meta: MessageMeta, reason: string): void {
+  const before = leaveState(state, topic, meta);
+  const history = noted(before, { at: state.at, kind: 'rejected', reason }, 0);
+  addDeadLetter(state, topic, { meta, history }, 'rejected');
+}
