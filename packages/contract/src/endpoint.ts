@@ -32,8 +32,8 @@ export interface V1Endpoint extends CallDocs {
   readonly linesReply?: z.ZodType;
   /** The success's body for those who ask with `Prefer: return=minimal`. */
   readonly minimalReply?: z.ZodType;
-  /** The success's body by HTTP status, likewise; `events`: a stream of them (`text/event-stream`). */
-  readonly replies: Readonly<Record<number, z.ZodType | 'backup' | 'events' | 'nothing'>>;
+  /** The success's body by HTTP status, likewise; `events`: a stream of them (`text/event-stream`); `lines`: JSON Lines. */
+  readonly replies: Readonly<Record<number, z.ZodType | 'backup' | 'events' | 'lines' | 'nothing'>>;
   /** How it can refuse, beside what follows from the fields above: `problemCodesOf` tells all. */
   readonly errors: readonly ProblemCode[];
 }

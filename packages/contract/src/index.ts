@@ -42,6 +42,7 @@ export {
   redriveBodySchema,
   redrivenSchema,
 } from './calls/messages.ts';
+export type { BulkBody, BulkStep } from './calls/selections.ts';
 export {
   attributesSchema,
   contentTypeSchema,
@@ -105,6 +106,7 @@ export {
 export {
   type AccessBody,
   accessSchema,
+  type Caller,
   type ClientTokenBody,
   type ClientTokenPage,
   clientTokenPageSchema,
@@ -119,6 +121,13 @@ export {
   type TokenCreated,
   tokenCreatedSchema,
 } from './calls/tokens.ts';
+export {
+  type ClusterSample,
+  type NodeEventBody,
+  type NodeReport,
+  nodeReportSchema,
+  type WatchedMember,
+} from './calls/watching.ts';
 export {
   emptyTopicStats,
   patchTopicBodySchema,

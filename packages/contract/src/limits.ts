@@ -106,3 +106,9 @@ export const PAGE_LIMIT_DEFAULT = 50;
 
 /** A lease token: 28 bytes in base64url. */
 export const TOKEN_LENGTH = 38;
+
+/** A search may name the longest key, or a whole reason of failure. */
+export const SEARCH_BYTES_MAX = 512;
+
+/** Of a body in a list of messages: a thousand previews are a megabyte. */
+export const PREVIEW_BYTES_MAX = 1024;

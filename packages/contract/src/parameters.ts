@@ -16,8 +16,10 @@ import {
   LEASE_MS_MIN,
   MESSAGES_PER_CALL_MAX,
   PAGE_LIMIT_DEFAULT,
+  PREVIEW_BYTES_MAX,
   PRIORITY_MAX,
   PRODUCER_ID_LENGTH_MAX,
+  SEARCH_BYTES_MAX,
   STREAM_CREDIT_DEFAULT,
   TTL_MS_MAX,
   V1_TIMEOUT_MS,
@@ -50,6 +52,8 @@ export interface V1Parameter {
 /** How fresh a read is. */
 const consistencies = ['linearizable', 'leader', 'local'] as const;
 
+const trueOrFalse = z.enum(['true', 'false'], 'must be true or false');
+
 const etagText = 'must be *, or ETags of the topic like "7-3", with commas between them';
 /** A list may have empty items (RFC 9110, 5.6.1.2). Each text matches in one way only: no long one takes long. */
 const etags = z
@@ -75,8 +79,47 @@ export const v1Parameters = {
   state: {
     in: 'query',
     name: 'state',
-    schema: oneOf(messageStates),
+    schema: oneOf([...messageStates, 'all']),
     summary: 'Which messages: `ready` unless it is given.',
+  },
+  search: {
+    in: 'query',
+    name: 'search',
+    schema: shortText(SEARCH_BYTES_MAX),
+    summary: 'Only those that have this text, in upper or lower case.',
+  },
+  searchIn: {
+    in: 'query',
+    name: 'in',
+    schema: oneOf(['anywhere', 'body', 'reason', 'key', 'attribute']),
+    summary:
+      'Where `search` looks: `anywhere` unless it is given, which includes ids. `reason` means failures and the cause of death. A `key` must be the very text, and an `attribute` the very `name` or `name=value`.',
+  },
+  preview: {
+    in: 'query',
+    name: 'preview',
+    schema: wholeNumber(0, PREVIEW_BYTES_MAX),
+    summary:
+      'In place of its body each message has `sizeBytes`, and up to so many bytes of it as `preview`.',
+  },
+  sort: {
+    in: 'query',
+    name: 'sort',
+    schema: oneOf(['name', ...messageStates, 'oldest', 'published', 'acked']),
+    summary:
+      'The order: by name, or the topics with the most messages in a state, the oldest message or the highest rate first. It may be some seconds old; the counts are not.',
+  },
+  reverse: {
+    in: 'query',
+    name: 'reverse',
+    schema: trueOrFalse,
+    summary: '`true`: the last ones first.',
+  },
+  afterEvent: {
+    in: 'query',
+    name: 'after',
+    schema: wholeNumber(0, 999_999_999_999_999),
+    summary: 'Only events with a higher `number`.',
   },
   consistency: {
     in: 'query',
@@ -101,7 +144,7 @@ export const v1Parameters = {
   dryRun: {
     in: 'query',
     name: 'dryRun',
-    schema: z.enum(['true', 'false'], 'must be true or false'),
+    schema: trueOrFalse,
     summary: '`true`: the answer tells what the call would come to, and nothing is changed.',
   },
   credit: {

@@ -70,6 +70,8 @@ export const problemCodes = {
   'not-voter': none(409, false, 'The member is no voter'),
   /** The leader cannot reach the member. */
   'member-unreachable': none(409, true, 'The member cannot be reached'),
+  /** The call writes what older releases cannot read, and a member runs one, or was not heard since the leader started. */
+  'member-outdated': none(409, false, 'A member may run a release that lacks this'),
   /** The cluster holds topics: a backup is restored into an empty one only. */
   'not-empty': none(409, false, 'The cluster is not empty'),
   /** Publishing to the topic, or receiving from it, is paused. */

@@ -3,9 +3,11 @@ import { clusterEndpoints } from './calls/cluster.ts';
 import { messageEndpoints } from './calls/messages.ts';
 import { publishingEndpoints } from './calls/publishing.ts';
 import { receivingEndpoints } from './calls/receiving.ts';
+import { selectionEndpoints } from './calls/selections.ts';
 import { settlingEndpoints } from './calls/settling.ts';
 import { tokenEndpoints } from './calls/tokens.ts';
 import { topicEndpoints } from './calls/topics.ts';
+import { watchingEndpoints } from './calls/watching.ts';
 import type { V1Endpoint } from './endpoint.ts';
 import { integer, object } from './fields.ts';
 import { type ProblemCode, problemCodes } from './problems.ts';
@@ -33,8 +35,10 @@ export const v1Endpoints = {
   ...receivingEndpoints,
   ...settlingEndpoints,
   ...messageEndpoints,
+  ...selectionEndpoints,
   ...tokenEndpoints,
   ...clusterEndpoints,
+  ...watchingEndpoints,
   saveBackup: {
     method: 'GET',
     path: '/v1/backup',

@@ -1,9 +1,9 @@
 import type { ServerResponse } from 'node:http';
-import { headers } from '@rrmq/contract';
 import { type AccessRequest, UNKNOWN_TOKEN, UNSEEN, type Verdict } from './access/guard.ts';
 import { NOBODY } from './access/tokens.ts';
 import { Call, type PathParams, type Route } from './call.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';
+import { mayAskOthers } from './forwarding/hop-headers.ts';
 import type { Content } from './json/content.ts';
 import { NODE_FAILED, notLeader } from './refusals.ts';
 import { Refusal } from './reply.ts';
@@ -12,8 +12,6 @@ import type { ServingNode } from './serving-node.ts';
 
 /** Bodies up to this size are kept beside what was parsed of them, in case the lead is lost just then. */
 const PASSED_ON_BYTES_MAX = 64 * 1024;
-
-const FORWARD = headers.forward.toLowerCase();
 
 /** The way of every call from its route to its handler: who may call, which node answers, what the body says. */
 export class CallPath {
@@ -123,6 +121,5 @@ function askedBy({ request, route, params }: Call): AccessRequest {
   return { request, access: route.access, topic: params.topic, fullAccess: route.row.access };
 }
 
-/** Clients that find the leader themselves want to hear who it is. */
 const mayForward = (call: Call): boolean =>
-  call.route.dialect.forwards && call.headers[FORWARD] !== 'never';
+  call.route.dialect.forwards && mayAskOthers(call.request);

@@ -1,9 +1,10 @@
 import express, { type ErrorRequestHandler, type Express } from 'express';
 import helmet from 'helmet';
 import type { Logger } from 'pino';
-import { type AccessGuard, UNKNOWN_TOKEN, type Verdict } from './access/guard.ts';
+import type { AccessGuard } from './access/guard.ts';
 import type { CallPath } from './call-path.ts';
 import type { Dialect, Route } from './call.ts';
+import { DASHBOARD_PATHS, Dashboard, TO_DASHBOARD } from './dashboard.ts';
 import type { Metrics } from './metrics/metrics.ts';
 import { PROBE_PATHS, serveProbe } from './probes.ts';
 import { MALFORMED_PATH, NODE_FAILED } from './refusals.ts';
@@ -18,6 +19,7 @@ export interface RouterParts {
   readonly routes: readonly Route[];
   readonly callPath: CallPath;
   readonly metrics: Metrics;
+  readonly dashboardFolder: string | undefined;
 }
 
 const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
@@ -32,6 +34,8 @@ export function externalApp(parts: RouterParts): Express {
   const app = newApp(parts, node.guard);
   const dialects = new Map(routes.map(({ row, dialect }) => [row.path, dialect]));
   for (const [path, dialect] of dialects) mountPath(app, path, dialect, parts);
+  if (parts.dashboardFolder !== undefined)
+    mountDashboard(app, new Dashboard(node, parts.dashboardFolder));
   mountEnd(app, '/v1', v1Dialect, node.log);
   mountEnd(app, '/', seedDialect, node.log);
   return app;
@@ -55,11 +59,7 @@ function newApp({ node, metrics }: RouterParts, guard?: AccessGuard): Express {
   // TLS is decided elsewhere: a node that speaks plain HTTP must not ask browsers for more.
   app.use(helmet({ strictTransportSecurity: false }));
   app.get('/metrics', async (request, response) => {
-    const asked = { request, access: 'any-token' } as const;
-    let verdict = guard?.judge(asked);
-    if (verdict === UNKNOWN_TOKEN) {
-      verdict = await new Promise<Verdict>((resolve) => guard?.judgeConfirmed(asked, resolve));
-    }
+    const verdict = await guard?.judgeAnyToken(request);
     if (verdict instanceof Refusal) return seedDialect.send(request, response, verdict);
     const body = await metrics.text();
     send(response, { status: 200, head: headOf(METRICS_TYPE, body), body });
@@ -82,6 +82,13 @@ function mountPath(app: Express, path: string, dialect: Dialect, parts: RouterPa
     if (route === undefined) dialect.send(request, response, wrongMethod);
     else parts.callPath.serve(route, response, request.params);
   });
+}
+
+function mountDashboard(app: Express, dashboard: Dashboard): void {
+  app.get('/ui', (_, response) => send(response, TO_DASHBOARD));
+  for (const path of DASHBOARD_PATHS) {
+    app.get(path, (request, response) => dashboard.serve(path, request, response));
+  }
 }
 
 /** Answers what no route under `prefix` has answered. */

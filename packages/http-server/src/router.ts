@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { setImmediate } from 'node:timers/promises';
 import { type EndpointName, type V1EndpointName, V1_BODY_BYTES_MAX } from '@rrmq/contract';
 import type { PathParams, Route } from './call.ts';
+import { TO_DASHBOARD } from './dashboard.ts';
 import type { RouterParts } from './express-apps.ts';
 import { serveProbe } from './probes.ts';
 import { MALFORMED_PATH } from './refusals.ts';
@@ -59,9 +60,17 @@ export class Router {
 
   serve(port: keyof Apps, request: IncomingMessage, response: ServerResponse): void {
     if (port === 'external' && this.serveDirect(request, response)) return;
+    if (port === 'external' && this.#wantsDashboard(request)) return send(response, TO_DASHBOARD);
     if (serveProbe(this.#parts.node, request, response)) return;
     if (this.#apps !== undefined) this.#apps[port](request, response);
     else void this.loadExpress().then((apps) => apps[port](request, response));
+  }
+
+  /** A person has opened the node's address in a browser: programs, also those that take HTML, get the greeting. */
+  #wantsDashboard({ method, url, headers }: IncomingMessage): boolean {
+    const isPerson =
+      headers.accept?.startsWith('text/html') === true && 'accept-language' in headers;
+    return isPerson && method === 'GET' && url === '/' && this.#parts.dashboardFolder !== undefined;
   }
 
   /** Serves a request that needs no Express; `false`, and nothing is done, for all others. */

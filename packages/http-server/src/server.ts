@@ -8,15 +8,18 @@ import { WebPages } from './access/web-pages.ts';
 import { CallPath } from './call-path.ts';
 import { releaseCall } from './call.ts';
 import { ClusterEvents } from './calls/cluster-events.ts';
+import { ClusterWatch } from './calls/cluster-watch.ts';
 import { v1Calls } from './calls/handlers.ts';
+import { NodeHistory } from './calls/node-history.ts';
 import { seedCalls } from './calls/seed.ts';
 import { Forwarder } from './forwarding/forwarder.ts';
 import { type HttpLimits, defaultHttpLimits } from './limits.ts';
 import { Metrics } from './metrics/metrics.ts';
+import { TopicSums } from './metrics/topic-sums.ts';
 import { HttpPort, type PortTls } from './port.ts';
 import { Router } from './router.ts';
 import { seedRoutes } from './seed-dialect.ts';
-import { type NodeInfo, type ServingNode, newServingNode } from './serving-node.ts';
+import { type NodeInfo, type ServingNode, memberUrls, newServingNode } from './serving-node.ts';
 import { v1Routes } from './v1-dialect.ts';
 
 /** Certificates of the ports, and by whom those of other nodes are signed. */
@@ -41,6 +44,8 @@ export interface HttpServerOptions {
    * names and numbers.
    */
   readonly allowOrigins?: readonly string[] | undefined;
+  /** The folder with the built files of `apps/dashboard`; without it nothing is served at `/ui/`. */
+  readonly dashboardFolder?: string | undefined;
   /** Finds the addresses of nodes that have names; by default as Node.js does. */
   readonly lookup?: LookupFunction | undefined;
   /** What differs from `defaultHttpLimits`. */
@@ -73,15 +78,31 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   const { group, admin, queue, node: info, adminToken, tls, lookup, log } = options;
   const limits = { ...defaultHttpLimits, ...options.limits };
   const scheme = tls === undefined ? 'http' : 'https';
-  const pages = new WebPages(options.allowOrigins);
+  const pages = new WebPages(options.allowOrigins ?? [], () => memberUrls({ group, scheme }));
   const guard = new AccessGuard({ group, queue, adminToken, pages });
   const node = newServingNode({ group, admin, queue, info, scheme, limits, guard, log });
   let ca = tls?.ca;
-  const forwarder = new Forwarder(node, { scheme, lookup, ca: () => ca });
-  const events = new ClusterEvents();
-  const metrics = new Metrics(node);
-  const routes = [...seedRoutes(seedCalls, limits), ...v1Routes(v1Calls(events), limits)];
-  const router = new Router({ node, routes, metrics, callPath: new CallPath(node, forwarder) });
+  const links = { scheme, lookup, ca: () => ca } as const;
+  const forwarder = new Forwarder(node, links);
+  const [events, history, topics] = [
+    new ClusterEvents(),
+    new NodeHistory(node),
+    new TopicSums(queue),
+  ];
+  const watch = new ClusterWatch({ node, history, topics, links });
+  const metrics = new Metrics(node, topics);
+  const routes = [
+    ...seedRoutes(seedCalls, limits),
+    ...v1Routes(v1Calls({ events, history, watch }), limits),
+  ];
+  const callPath = new CallPath(node, forwarder);
+  const router = new Router({
+    node,
+    routes,
+    metrics,
+    callPath,
+    dashboardFolder: options.dashboardFolder,
+  });
   const external = externalPort(node, router, pages, tls);
   const internal = new HttpPort(
     (request, response) => router.serve('internal', request, response),
@@ -109,7 +130,8 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     },
     stop: async () => {
       const { streams, receives, openCalls } = node;
-      for (const part of [streams, events, receives, openCalls, metrics, forwarder]) part.stop();
+      for (const part of [streams, events, watch, receives, openCalls, metrics, forwarder])
+        part.stop();
       await Promise.all([external.stop(), internal.stop()]);
     },
   };

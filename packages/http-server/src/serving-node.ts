@@ -39,6 +39,10 @@ export function baseUrl(scheme: Scheme, { ip, port }: NodeAddress): string {
   return `${scheme}://${ip.includes(':') ? `[${ip}]` : ip}:${port}`;
 }
 
+/** Where clients reach the members of the cluster. */
+export const memberUrls = ({ group, scheme }: Pick<NodeParts, 'group' | 'scheme'>): string[] =>
+  group.status().members.map(({ address }) => baseUrl(scheme, address));
+
 interface NodeParts {
   readonly group: Group<QueueResult>;
   readonly admin: GroupAdmin;

@@ -14,7 +14,14 @@ import {
 } from '@rrmq/contract';
 import type { Answer, Call, Dialect, Route } from './call.ts';
 import { EVENTS_TYPE, forEventSource } from './event-stream.ts';
-import { type Content, JSON_TYPE, checkContent, decodeContent, hasLines } from './json/content.ts';
+import {
+  type Content,
+  JSON_TYPE,
+  LINES_TYPE,
+  checkContent,
+  decodeContent,
+  hasLines,
+} from './json/content.ts';
 import type { HttpLimits } from './limits.ts';
 import { accepts, parseGiven, parseTopic, queryOf } from './parameters.ts';
 import { NOT_COMMITTED_IN_TIME } from './refusals.ts';
@@ -109,10 +116,16 @@ function v1Route<Name extends V1EndpointName>(
   };
 }
 
+const REPLY_TYPES = {
+  events: EVENTS_TYPE,
+  lines: LINES_TYPE,
+  backup: BACKUP_MEDIA_TYPE,
+  nothing: JSON_TYPE,
+};
+
 /** Only a success must be of a type that is accepted: refusals are always problems. */
 function checkAccept({ replies }: V1Endpoint, request: IncomingMessage): Refusal | undefined {
-  const streamType = replies[200] === 'events' ? EVENTS_TYPE : BACKUP_MEDIA_TYPE;
-  const type = typeof replies[200] === 'string' ? streamType : JSON_TYPE;
+  const type = typeof replies[200] === 'string' ? REPLY_TYPES[replies[200]] : JSON_TYPE;
   if (accepts(request.headers.accept, type)) return undefined;
   return new Refusal('not-acceptable', `the answer is ${type}: Accept must not exclude it`);
 }

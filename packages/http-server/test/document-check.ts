@@ -29,7 +29,7 @@ export class DocumentCheck {
     const type = headers['content-type']?.split(';')[0] ?? '';
     const schema = content[type]?.schema;
     if (content[type] === undefined) return `${operationId} answers ${status} as ${type}`;
-    if (schema === undefined || !type.includes('json')) return undefined;
+    if (schema === undefined || !/[/+]json/.test(type)) return undefined;
     const validate = this.#validator(JSON.stringify(schema).replaceAll('"#/', '"document#/'));
     if (validate(JSON.parse(text))) return undefined;
     return `${operationId} ${status}: ${this.#ajv.errorsText(validate.errors)} in ${text}`;

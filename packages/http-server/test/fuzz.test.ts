@@ -17,7 +17,7 @@ const check = new DocumentCheck();
 const { schemas } = check.document.components;
 /** Without the events of the cluster, which go on for ever. */
 const places = placesOf(check.document).filter(
-  ({ operation }) => operation.operationId !== 'clusterEvents',
+  ({ operation }) => !['clusterEvents', 'watchCluster'].includes(operation.operationId),
 );
 
 /** In words what is wrong with an answer; `undefined`: nothing. */

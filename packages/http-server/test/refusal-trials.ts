@@ -9,7 +9,7 @@ import {
   nodeId,
 } from '@rrmq/raft';
 import { type NodeUnderTest, until } from './node-under-test.ts';
-import { type Behaviour, BackupRefused } from './test-group.ts';
+import { type Behaviour, BackupRefused, peerSpeaking } from './test-group.ts';
 import type { Trial } from './trial.ts';
 import { strangerHeaders, waitingRedrive, withToken } from './usual-calls.ts';
 
@@ -305,6 +305,28 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
       prepare: async ({ port }) => {
         const watch = () => fetch(`http://127.0.0.1:${port}/v1/cluster/events`);
         await Promise.all(Array.from({ length: 100 }, watch));
+      },
+    },
+  },
+  getCaller: unjudged,
+  getNode: unjudged,
+  watchCluster: {
+    ...unjudged,
+    overloaded: {
+      prepare: async ({ port }) => {
+        const headers = { 'RRMQ-Forward': 'never' };
+        const watch = () => fetch(`http://127.0.0.1:${port}/v1/cluster/watch`, { headers });
+        await Promise.all(Array.from({ length: 100 }, watch));
+      },
+    },
+  },
+  exportMessages: unjudged,
+  changeMessages: {
+    'unknown-target': { body: { action: 'redrive', state: 'dead', to: 'unknown' } },
+    'member-outdated': {
+      body: { action: 'delete', state: 'dead' },
+      prepare: ({ group }) => {
+        group.gaugeOverrides = { peers: [peerSpeaking(3)] };
       },
     },
   },

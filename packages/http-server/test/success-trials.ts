@@ -32,6 +32,15 @@ export const successTrials: Readonly<
       },
     },
   },
+  watchCluster: {
+    200: {
+      meanwhile: async (node) => {
+        await until(() => node.arrived === 1);
+        await node.server.warmUp();
+        await node.server.stop();
+      },
+    },
+  },
   addMember: {
     200: {
       body: { address: { ip: '10.0.0.2', port: 7002, internalPort: 8002 } },

@@ -54,6 +54,10 @@ const me: Member = {
   address: { ip: '127.0.0.1', port: 7001, internalPort: 8001 },
 };
 
+/** What a leader knows of a peer that speaks this protocol; `undefined`: it was not heard. */
+export const peerSpeaking = (protocol: number | undefined) =>
+  ({ id: leaderElsewhere.id, protocol }) as GroupGauges['peers'][number];
+
 /** What `openBackup` rejects with. */
 export class BackupRefused extends Error {
   override readonly name = 'BackupRefused';

@@ -19,8 +19,12 @@ const check = new DocumentCheck();
 const unreached = [
   // It depends on nothing that could fail.
   ['getOpenApi', 'internal-error'],
+  ['getCaller', 'internal-error'],
   // Only who was connected before the node stopped hears of it.
   ['clusterEvents', 'shutting-down'],
+  ['watchCluster', 'shutting-down'],
+  // Its stream has begun before anything can fail.
+  ['watchCluster', 'internal-error'],
 ];
 
 const refusals = names.flatMap((name) =>

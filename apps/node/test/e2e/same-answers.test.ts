@@ -54,6 +54,7 @@ const calls: Partial<Record<V1EndpointName, readonly Call[]>> = {
   extend: [{ body: ({ token }) => ({ tokens: [token], leaseMs: 60_000 }) }],
   peekMessages: [{ query: '?state=dead' }, { query: '?state=none' }],
   redrive: [{ body: ({ deadId }) => ({ ids: [deadId] }) }, { body: () => ({ to: 'nowhere' }) }],
+  changeMessages: [{ body: () => ({ action: 'reject', state: 'all' }) }],
   transferLeadership: [{ body: () => ({ target: 99 }) }],
   restoreBackup: [
     { body: ({ backup }) => backup, headers: { 'content-type': BACKUP_MEDIA_TYPE } },

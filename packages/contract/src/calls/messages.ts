@@ -52,6 +52,8 @@ export const peekedSchema = object({
     }).exactOptional(),
     'When and why it became a dead letter.',
   ],
+  sizeBytes: [integer.exactOptional(), 'When `preview` is asked for: the size of its body.'],
+  preview: [anyString.exactOptional(), 'How its body begins, if that is text in UTF-8.'],
 });
 
 export type PeekedBody = z.infer<typeof peekedSchema>;
@@ -63,16 +65,14 @@ export const messagePageSchema = object({
   nextCursor: [anyString.nullable(), 'The `cursor` of the next page; `null` at the end.'],
 });
 
+export const messageIdsSchema = z
+  .array(z.string('must be the id of a message'), 'must be a list of ids')
+  .min(1, 'must not be empty')
+  .max(MESSAGES_PER_CALL_MAX, `must have at most ${MESSAGES_PER_CALL_MAX} ids`);
+
 /** `POST /v1/topics/{topic}/dead/redrive`: some dead letters by their ids, or up to `max`, the oldest first. */
 export const redriveBodySchema = strictObject({
-  ids: [
-    z
-      .array(z.string('must be the id of a message'), 'must be a list of ids')
-      .min(1, 'must not be empty')
-      .max(MESSAGES_PER_CALL_MAX, `must have at most ${MESSAGES_PER_CALL_MAX} ids`)
-      .exactOptional(),
-    'Those; unless it is given, all, the oldest first.',
-  ],
+  ids: [messageIdsSchema.exactOptional(), 'Those; unless it is given, all, the oldest first.'],
   max: [wholeNumber(1).exactOptional(), 'At most so many.'],
   to: [
     z.string('must be the name of a topic').min(1, 'must not be empty').exactOptional(),
@@ -115,12 +115,22 @@ export const messageEndpoints = {
     method: 'GET',
     path: '/v1/topics/:topic/messages',
     title: 'Look at messages',
-    summary: 'Shows messages in one state, without effect on them.',
+    summary: 'Shows or searches messages, without effect on them.',
     notes:
-      'Dead letters are messages in the state `dead`. A page may have fewer than `limit`, or none: only a `nextCursor` that is `null` ends the list.',
+      'Dead letters are messages in the state `dead`. A page may have fewer than `limit`, or none: only a `nextCursor` that is `null` ends the list. A search has no index: each call reads on for half a second at most.',
     access: 'receive',
     answeredBy: 'any-node',
-    parameters: ['state', 'limit', 'cursor', 'consistency', 'minIndex', 'timeoutMs'],
+    parameters: [
+      'state',
+      'search',
+      'searchIn',
+      'preview',
+      'limit',
+      'cursor',
+      'consistency',
+      'minIndex',
+      'timeoutMs',
+    ],
     body: undefined,
     replies: { 200: messagePageSchema },
     errors: ['unknown-topic', 'overloaded', 'not-committed-in-time'],

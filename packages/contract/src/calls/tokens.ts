@@ -128,6 +128,15 @@ export const accessSchema = object({ tokensRequired: anyBoolean });
 
 export type AccessBody = z.infer<typeof accessSchema>;
 
+/** `GET /v1/caller` */
+const callerSchema = object({
+  scopes: [z.array(anyString), 'What the caller may do, with a token or without one.'],
+  hasToken: [anyBoolean, 'The caller has sent a token.'],
+  adminTokenSet: [anyBoolean, 'The node that answers has an admin token.'],
+});
+
+export type Caller = z.infer<typeof callerSchema>;
+
 const exampleToken = {
   id: '3f9a1c0b77de',
   name: 'billing',
@@ -207,6 +216,19 @@ export const tokenEndpoints = {
     replies: { 200: accessSchema },
     errors: ['overloaded', 'not-committed-in-time'],
     examples: [{ answer: { tokensRequired: false } }],
+  },
+  getCaller: {
+    method: 'GET',
+    path: '/v1/caller',
+    title: 'Show what you may do',
+    summary: 'Shows what the caller may do at this node.',
+    notes: 'Where tokens are required, a caller without one has no scopes.',
+    access: 'open',
+    answeredBy: 'any-node',
+    body: undefined,
+    replies: { 200: callerSchema },
+    errors: ['unauthorized', 'no-leader'],
+    examples: [{ answer: { scopes: ['admin'], hasToken: true, adminTokenSet: true } }],
   },
   putAccess: {
     method: 'PUT',

@@ -113,6 +113,10 @@ export const topicStatsSchema = object({
     object({ published: z.number(), delivered: z.number(), acked: z.number() }),
     'A second, in the last minute, as the answering node has seen it.',
   ],
+  waiting: [
+    integer.exactOptional(),
+    'Receives and streams that wait for messages. Only the leader knows: ask with `consistency=leader`.',
+  ],
 });
 
 export type TopicStatsBody = z.infer<typeof topicStatsSchema>;

@@ -23,8 +23,9 @@ export const topicPageSchema = object({
     z.array(
       topicSchema.pick({ name: true, number: true, version: true, paused: true, stats: true }),
     ),
-    'In the order of their creation.',
+    'In the order of their creation, unless `sort` says another.',
   ],
+  total: [integer.exactOptional(), 'With `search`, `sort` or `reverse`: topics on all pages.'],
   nextCursor: [anyString.nullable(), 'The `cursor` of the next page; `null` at the end.'],
 });
 
@@ -76,12 +77,21 @@ export const topicEndpoints = {
   listTopics: {
     method: 'GET',
     path: '/v1/topics',
-    summary: 'Lists topics in the order of their creation.',
+    summary: 'Lists topics in the order of their creation, or searches and sorts them.',
     notes:
-      'A page has up to `limit` topics. Only a `nextCursor` that is `null` ends the list: go on with any other as `cursor`, also after a page with few topics or none, as a client that may see few of very many gets.',
+      'A page has up to `limit` topics. Only a `nextCursor` that is `null` ends the list: go on with any other as `cursor`, also after a page with few topics or none, as a client that may see few of very many gets. With `search`, `sort` or `reverse` the cursor counts topics, so one that moves meanwhile may be missed or come twice.',
     access: 'any-token',
     answeredBy: 'any-node',
-    parameters: ['limit', 'cursor', 'consistency', 'minIndex', 'timeoutMs'],
+    parameters: [
+      'limit',
+      'cursor',
+      'search',
+      'sort',
+      'reverse',
+      'consistency',
+      'minIndex',
+      'timeoutMs',
+    ],
     body: undefined,
     replies: { 200: topicPageSchema },
     errors: ['overloaded', 'not-committed-in-time'],

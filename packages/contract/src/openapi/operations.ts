@@ -37,7 +37,7 @@ export function operationOf(id: string, row: V1Endpoint | Endpoint): Operation {
     ...requestOf(row, example),
     responses: { ...successes(row, example), ...refusals },
     // A token or nothing: callers without one are served where none is required.
-    ...(row.access === 'open' ? {} : { security: [{ token: [] }, {}] }),
+    ...(row.access === 'open' && !('401' in refusals) ? {} : { security: [{ token: [] }, {}] }),
   };
 }
 
@@ -70,6 +70,8 @@ function parameterOf(name: keyof typeof v1Parameters): Parameter[] {
 const tags: Readonly<Record<string, string>> = {
   backup: 'Backups',
   access: 'Tokens',
+  caller: 'Tokens',
+  node: 'Cluster',
   'openapi.json': 'Documents',
 };
 
@@ -87,6 +89,7 @@ const jsonContent = (schema: JsonSchema, example?: unknown): ContentByType => ({
 const otherContent = {
   nothing: {},
   backup: { content: { [BACKUP_MEDIA_TYPE]: {} } },
+  lines: { content: { 'application/x-ndjson': { schema: { type: 'string' } } } },
   events: { content: { 'text/event-stream': { schema: { type: 'string' } } } },
 };
 

@@ -39,7 +39,7 @@ const DISTANT = refused(
 );
 const INDIRECT = refused(
   'admin-token-required',
-  'this node has no admin token, so without a token it serves this call to programs on its own machine only: not to web pages, and not through proxies',
+  'this node has no admin token, so without a token it serves this call to programs on its own machine only: not to web pages but its dashboard, and not through proxies',
 );
 const HIDDEN = refused(
   'admin-token-required',
@@ -79,7 +79,7 @@ interface AccessGuardOptions {
    * token.
    */
   readonly adminToken: string | undefined;
-  readonly pages: Pick<WebPages, 'isForeign'>;
+  readonly pages: Pick<WebPages, 'isForeign' | 'isLocalDashboard'>;
 }
 
 export type Verdict = Grant | Refusal;
@@ -135,8 +135,34 @@ export class AccessGuard {
     });
   }
 
+  /** Judges a call that any token may make; a token that is unknown here is asked of a quorum. */
+  async judgeAnyToken(request: IncomingMessage): Promise<Verdict> {
+    const asked = { request, access: 'any-token' } as const;
+    const verdict = this.judge(asked);
+    if (verdict !== UNKNOWN_TOKEN) return verdict;
+    return new Promise((resolve) => this.judgeConfirmed(asked, resolve));
+  }
+
   async see(request: IncomingMessage): Promise<void> {
     await this.#localClients.look(request);
+  }
+
+  get hasAdminToken(): boolean {
+    return this.#adminDigest !== undefined;
+  }
+
+  /** Whether the calls for operators are served to this caller. */
+  async isOperator(request: IncomingMessage): Promise<boolean> {
+    const asked = { request, access: 'admin' } as const;
+    if (this.judge(asked) === UNSEEN) await this.see(request);
+    return !(this.judge(asked) instanceof Refusal);
+  }
+
+  /** Where operators need a token everybody may see the log-in. Any link may lead to the page: opening it changes nothing. */
+  async mayOpenDashboard(request: IncomingMessage): Promise<boolean> {
+    if (this.hasAdminToken || this.#options.queue.tokens.required) return true;
+    if (this.#localClients.originOf(request, true) === undefined) await this.see(request);
+    return this.#localClients.originOf(request, true) === 'local';
   }
 
   #judgeWithout(request: IncomingMessage, access: Access, fullAccess: Access): Verdict {
@@ -147,7 +173,10 @@ export class AccessGuard {
     if (this.#adminDigest !== undefined || this.#options.queue.tokens.required) {
       return MISSING_ADMIN;
     }
-    const origin = this.#localClients.originOf(request);
+    const origin = this.#localClients.originOf(
+      request,
+      this.#options.pages.isLocalDashboard(request.headers),
+    );
     if (origin === undefined) return UNSEEN;
     if (origin === 'local') return LOCAL_OPERATOR;
     if (origin === 'hidden') return HIDDEN;

@@ -4,16 +4,11 @@ import { type Socket, isIP, isIPv4 } from 'node:net';
 import { hostname } from 'node:os';
 import { type ClientProcess, clientProcessOf } from './client-process.ts';
 
-/** What a proxy or a browser adds: then whoever asks may be anywhere. */
-const indirectHeaders = [
-  'origin',
-  'sec-fetch-site',
-  'forwarded',
-  'x-forwarded-for',
-  'x-forwarded-host',
-  'x-real-ip',
-  'via',
-];
+/** What a browser adds for a page, which may be anybody's. */
+const pageHeaders = ['origin', 'sec-fetch-site'];
+
+/** What a proxy adds: then whoever asks may be anywhere. */
+const proxyHeaders = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'via'];
 
 /**
  * Where a call comes from: a program on this machine that asks for itself, somebody elsewhere, or somebody through a web page or
@@ -26,12 +21,16 @@ export class LocalClients {
   /** By request: a proxy uses a connection for one caller after the other. */
   readonly #processes = new WeakMap<object, ClientProcess>();
 
-  /** `undefined`: `look` must have looked first. */
-  originOf(request: Pick<IncomingMessage, 'headers' | 'socket'>): Origin | undefined {
+  /** `undefined`: `look` must have looked first. `isPageTrusted`: a browser counts as any other program. */
+  originOf(
+    request: Pick<IncomingMessage, 'headers' | 'socket'>,
+    isPageTrusted = false,
+  ): Origin | undefined {
     const { headers, socket } = request;
     if (!isFromHere(socket)) return 'distant';
     const { host } = headers;
-    const isIndirect = indirectHeaders.some((name) => headers[name] !== undefined);
+    const has = (name: string): boolean => headers[name] !== undefined;
+    const isIndirect = proxyHeaders.some(has) || (!isPageTrusted && pageHeaders.some(has));
     if (isIndirect || (host !== undefined && !isOwnHostName(host))) return 'indirect';
     const client = this.#processes.get(request);
     if (client === undefined || client === 'hidden') return client;

@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { type Access, type Scope, parseScope } from '@rrmq/contract';
+import { type Access, type Scope, parseScope, scopeKinds } from '@rrmq/contract';
 import type { ClientToken } from '@rrmq/queue';
 
 const ID_BYTES = 6;
@@ -36,6 +36,8 @@ export interface Grant {
   readonly hasToken: boolean;
   /** From this time of the log on it is worth nothing; `Infinity`: never. */
   readonly expiresAt: number;
+  /** What `may` allows, as a token would say it. */
+  readonly scopes: readonly string[];
   /** `topic`: what a call is about, when it is about one. */
   may(access: Access, topic?: string): boolean;
 }
@@ -44,14 +46,15 @@ export interface Grant {
 export const ANYBODY: Grant = {
   hasToken: false,
   expiresAt: Infinity,
+  scopes: scopeKinds.map((kind) => `${kind}:*`),
   may: (access) => access !== 'admin',
 };
 
 /** The grant of a client that was not judged yet: nothing. */
-export const NOBODY: Grant = { ...ANYBODY, may: () => false };
+export const NOBODY: Grant = { ...ANYBODY, scopes: [], may: () => false };
 
 /** The grant of an operator on the node's own machine, where no admin token is set. */
-export const LOCAL_OPERATOR: Grant = { ...ANYBODY, may: () => true };
+export const LOCAL_OPERATOR: Grant = { ...ANYBODY, scopes: ['admin'], may: () => true };
 
 export const OPERATOR: Grant = { ...LOCAL_OPERATOR, hasToken: true };
 
@@ -62,6 +65,7 @@ export function grantOf({ scopes, expiresAt = Infinity }: ClientToken): Grant {
   return {
     hasToken: true,
     expiresAt,
+    scopes,
     may: (access, topic) => parsed.some((scope) => allows(scope, access, topic)),
   };
 }

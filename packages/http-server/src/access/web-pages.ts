@@ -19,6 +19,8 @@ const exposed = [
   preferenceApplied,
 ];
 
+const LOOPBACK = /^https?:\/\/(?:localhost|127(?:\.\d+){3}|\[::1\])(?::\d+)?$/;
+
 /** Browsers ask so often at most whether a page may call. */
 const ASKED_AGAIN_S = 600;
 
@@ -28,16 +30,20 @@ const ASKED_AGAIN_S = 600;
  */
 export class WebPages {
   readonly #allowed: readonly string[];
-  /** Lets pages of these origins call by scripts, and read answers. */
-  readonly #share: ReturnType<typeof cors> | undefined;
+  readonly #memberUrls: () => readonly string[];
+  /** Lets pages call by scripts, and read answers. */
+  readonly #share: ReturnType<typeof cors>;
 
-  /** `allowed`: origins such as `https://app.example.com`, or `*` for all. */
-  constructor(allowed: readonly string[] = []) {
+  /**
+   * `allowed`: origins such as `https://app.example.com`, or `*` for all. Members are allowed, too: the only page that they
+   * serve is the dashboard, which goes on through another member when its own dies.
+   */
+  constructor(allowed: readonly string[], memberUrls: () => readonly string[]) {
     this.#allowed = allowed;
-    if (allowed.length === 0) return;
-    const origin = allowed.includes('*') ? '*' : [...allowed];
+    this.#memberUrls = memberUrls;
     this.#share = cors({
-      origin,
+      // `true` repeats the origin of the request, which `isShared` has judged.
+      origin: allowed.includes('*') ? '*' : true,
       exposedHeaders: exposed,
       maxAge: ASKED_AGAIN_S,
       optionsSuccessStatus: 204,
@@ -46,13 +52,21 @@ export class WebPages {
 
   /** Whether the answer must say that its page may read it, see `share`. */
   isShared({ origin }: IncomingHttpHeaders): boolean {
-    return origin !== undefined && this.#share !== undefined && this.#isAllowed(origin);
+    return origin !== undefined && this.#isAllowed(origin);
+  }
+
+  /** Whether a page asks that came from this node, or from a member at a loopback address. */
+  isLocalDashboard({ origin, host = '', 'sec-fetch-site': site }: IncomingHttpHeaders): boolean {
+    if (origin === undefined) return site === 'same-origin';
+    return (
+      hostOf(origin) === host.toLowerCase() || (LOOPBACK.test(origin) && this.#isMember(origin))
+    );
   }
 
   /** Answers a browser that asks whether a page may call; before all other calls `next` is called. */
   share(request: IncomingMessage, response: ServerResponse, next: () => void): void {
-    if (this.#share === undefined || !this.isShared(request.headers)) next();
-    else this.#share(request, response, next);
+    if (this.isShared(request.headers)) this.#share(request, response, next);
+    else next();
   }
 
   /** Whether a page asks, without a token, for what it must not have. */
@@ -70,7 +84,14 @@ export class WebPages {
   }
 
   #isAllowed(origin: string): boolean {
-    return this.#allowed.includes(origin) || this.#allowed.includes('*');
+    return this.#allowed.includes(origin) || this.#allowed.includes('*') || this.#isMember(origin);
+  }
+
+  #isMember(origin: string): boolean {
+    const plain = (url: string) => url.replace('//localhost', '//127.0.0.1');
+    return this.#memberUrls().some(
+      (url) => URL.canParse(url) && plain(new URL(url).origin) === plain(origin),
+    );
   }
 }
 

@@ -7,10 +7,10 @@ import type { ServingNode } from '../serving-node.ts';
 import { clusterView, memberViews } from './cluster.ts';
 
 /** Clients that watch one node: dashboards and alarms are few, and each event is written to all of them. */
-const WATCHERS_MAX = 100;
+export const WATCHERS_MAX = 100;
 
 /** A client that lets so much pile up is cut off: it comes back, and begins with how things are then. */
-const BACKLOG_BYTES_MAX = 256 * 1024;
+export const BACKLOG_BYTES_MAX = 256 * 1024;
 
 /** What clients hear of; the rest is for the log, and some of it comes many times a second. */
 const told: ReadonlySet<NodeEvent['kind']> = new Set([
@@ -30,7 +30,12 @@ const told: ReadonlySet<NodeEvent['kind']> = new Set([
   'store-full',
 ] as const satisfies NodeEvent['kind'][]);
 
-const TOO_MANY = new Refusal('overloaded', `${WATCHERS_MAX} clients watch this node already`);
+export const isTold = ({ kind }: NodeEvent): boolean => told.has(kind);
+
+export const TOO_MANY = new Refusal(
+  'overloaded',
+  `${WATCHERS_MAX} clients watch this node already`,
+);
 
 /** `GET /v1/cluster/events`, for one node: what it sees, as it happens. */
 export class ClusterEvents {
@@ -63,7 +68,7 @@ export class ClusterEvents {
   }
 
   #tell(node: ServingNode, event: NodeEvent): void {
-    if (!told.has(event.kind)) return;
+    if (!isTold(event)) return;
     const data = JSON.stringify({ at: new Date().toISOString(), ...dataOf(node, event) });
     for (const stream of this.#streams) {
       if (stream.backlogBytes > BACKLOG_BYTES_MAX) stream.cutOff();
@@ -80,7 +85,7 @@ export class ClusterEvents {
 }
 
 /** What clients are told of an event: its fields as in the log, but leader and members as `GET /v1/cluster` has them. */
-function dataOf(node: ServingNode, event: NodeEvent): object {
+export function dataOf(node: ServingNode, event: NodeEvent): object {
   const { kind, ...fields } = event;
   switch (kind) {
     case 'role-changed':

@@ -1,10 +1,15 @@
 import { createHash } from 'node:crypto';
 import { namesTag } from '../parameters.ts';
-import { jsonTextReply } from '../reply.ts';
+import { jsonReply, jsonTextReply } from '../reply.ts';
 import type { Handlers } from '../v1-dialect.ts';
 import { backupSaver } from './backup.ts';
+import { changeMessages } from './bulk.ts';
 import type { ClusterEvents } from './cluster-events.ts';
+import type { ClusterWatch } from './cluster-watch.ts';
 import { clusterCalls } from './cluster.ts';
+import { messageExporter } from './export.ts';
+import { topicLister } from './list-topics.ts';
+import type { NodeHistory } from './node-history.ts';
 import { getMessage, peekMessages } from './peek.ts';
 import { publishMessages } from './publish.ts';
 import { purgeTopic } from './purge.ts';
@@ -16,8 +21,15 @@ import { streamMessages } from './stream.ts';
 import { tokenCalls } from './tokens.ts';
 import { topicCalls } from './topics.ts';
 
+interface Watching {
+  readonly events: ClusterEvents;
+  readonly history: NodeHistory;
+  readonly watch: ClusterWatch;
+}
+
 /** A handler for each row of the table of calls under `/v1`, for one node. */
-export const v1Calls = (events: ClusterEvents): Handlers => ({
+export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
+  listTopics: topicLister(),
   ...topicCalls,
   purgeTopic,
   publishMessages,
@@ -28,9 +40,13 @@ export const v1Calls = (events: ClusterEvents): Handlers => ({
   getMessage,
   redrive: redriveDead,
   cancelRedrive,
+  exportMessages: messageExporter(),
+  changeMessages,
   ...tokenCalls,
   ...clusterCalls,
   clusterEvents: (call) => events.open(call),
+  getNode: (_, { query }) => jsonReply(200, history.report(query.afterEvent)),
+  watchCluster: (call) => watch.open(call),
   saveBackup: backupSaver(),
   restoreBackup: backupRestorer(),
   getOpenApi: openApiSender(),

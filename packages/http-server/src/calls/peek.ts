@@ -4,37 +4,38 @@ import { JsonText } from '../json/message-text.ts';
 import { queueRefusals } from '../refusals.ts';
 import { Refusal, jsonTextReply } from '../reply.ts';
 import type { Input } from '../v1-dialect.ts';
-import { PAGE_TURNS_MAX, answerRead, pageOf } from './reads.ts';
+import { answerRead, pageOf } from './reads.ts';
+import { Selection, checkSearch, matcherOf } from './selection.ts';
 
 const UNKNOWN_MESSAGE = new Refusal(
   'unknown-message',
   'the topic does not hold a message of this id',
 );
 
-/** An empty page comes only at the end, or after very many messages of other states. */
+/** An empty page comes only at the end, or after very many other messages. */
 export function peekMessages(call: Call, input: Input<'peekMessages'>): Answer {
   const { queue } = call.node;
   const { topic, query } = input;
   const range = { state: query.state ?? 'ready', ...pageOf(query) };
-  let turns = 0;
-  return answerRead(call, input, () => {
-    const found = queue.topic(topic);
-    const page = queue.peek(topic, range);
-    if (found === undefined || page === undefined) return queueRefusals['unknown-topic'];
-    const { messages, next } = page;
-    turns += 1;
-    if (messages.length === 0 && next !== undefined && turns < PAGE_TURNS_MAX) {
-      range.after = next;
-      return undefined;
+  let page: { readonly topicNumber: number; readonly selection: Selection } | undefined;
+  const show = (): Answer => {
+    const topicNumber = queue.topic(topic)?.number;
+    if (topicNumber === undefined) return queueRefusals['unknown-topic'];
+    if (page?.topicNumber !== topicNumber) {
+      const selection = new Selection(queue, topic, range, matcherOf(query, topicNumber));
+      page = { topicNumber, selection };
     }
+    if (!page.selection.step()) return undefined;
+    const { messages, next } = page.selection;
     const text = new JsonText(queue).add('{"messages":[');
     for (const [index, peeked] of messages.entries()) {
       if (index > 0) text.add(',');
-      text.addPeeked(found.number, peeked);
+      text.addPeeked(topicNumber, peeked, query.preview);
     }
     const cursor = next === undefined ? 'null' : `"${next}"`;
     return jsonTextReply(200, text.add(`],"nextCursor":${cursor}}`).finish());
-  });
+  };
+  return checkSearch(query) ?? answerRead(call, input, show);
 }
 
 export function getMessage(call: Call, input: Input<'getMessage'>): Answer {

@@ -19,7 +19,7 @@ import { NOT_COMMITTED_IN_TIME, groupRefusal, queueRefusals } from '../refusals.
 import { Refusal, type Reply, headOf, invalidBody, invalidParameter, jsonReply } from '../reply.ts';
 import { NO_ROOM } from '../request-body.ts';
 import type { Input } from '../v1-dialect.ts';
-import { readyAtOnce } from './attempts.ts';
+import { readyAtOnce } from './steps.ts';
 import { checkDeliverAt, parseMessage, traced } from './new-messages.ts';
 
 /** Bytes that are read from the client while a batch is on its way; the next one is no larger. */

@@ -6,7 +6,7 @@ import { type Clocks, timeText } from '../json/message-text.ts';
 import { MINIMAL_APPLIED, parseProducer, wantsMinimal } from '../parameters.ts';
 import { Refusal, type Reply, invalidParameter, jsonTextReply } from '../reply.ts';
 import type { Handlers } from '../v1-dialect.ts';
-import { commit, withTopic } from './attempts.ts';
+import { commit, withTopic } from './steps.ts';
 import { checkDeliverAt, isList, parseMessages, traced } from './new-messages.ts';
 import { publishLines } from './publish-lines.ts';
 

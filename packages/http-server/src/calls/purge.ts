@@ -5,7 +5,7 @@ import { queueRefusals } from '../refusals.ts';
 import { type Reply, jsonReply } from '../reply.ts';
 import type { ServingNode } from '../serving-node.ts';
 import type { Handlers } from '../v1-dialect.ts';
-import { answerDryRun, commit, propose, withTopic } from './attempts.ts';
+import { answerDryRun, commit, propose, withTopic } from './steps.ts';
 import { countMessages } from './peek.ts';
 import { logTimeOf, messagesIn } from './topic-body.ts';
 

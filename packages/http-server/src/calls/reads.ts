@@ -4,7 +4,7 @@ import type { Answer, Call } from '../call.ts';
 import { notLeader } from '../refusals.ts';
 import { Refusal } from '../reply.ts';
 import type { Input } from '../v1-dialect.ts';
-import { confirm, retrySoon } from './attempts.ts';
+import { confirm, retrySoon } from './steps.ts';
 
 const BEHIND = new Refusal(
   'index-not-reached',
@@ -69,7 +69,7 @@ function whenApplied(call: Call, index: number, then: () => undefined): undefine
   call.onOver(endWatch);
 }
 
-export interface PageRange {
+interface PageRange {
   /** What was last on the page before; 0 at the beginning. */
   readonly after: number;
   readonly limit: number;
@@ -78,6 +78,3 @@ export interface PageRange {
 export function pageOf({ cursor = '0', limit = PAGE_LIMIT_DEFAULT }): PageRange {
   return { after: Number(cursor), limit };
 }
-
-/** After so many turns of passing over what does not belong on it, a page is sent though it is not full. */
-export const PAGE_TURNS_MAX = 100;

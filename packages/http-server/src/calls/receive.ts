@@ -26,7 +26,7 @@ import {
 import { Refusal, type Reply, jsonTextReply, lengthOf } from '../reply.ts';
 import { newSecret } from '../serving-node.ts';
 import type { Input } from '../v1-dialect.ts';
-import { afterPurge, commit, propose } from './attempts.ts';
+import { afterPurge, commit, propose } from './steps.ts';
 import { settledText, settlementsOf } from './settle.ts';
 
 /** Least time for an outcome to come after a wait: it comes at once, or is not known for long. */

@@ -4,7 +4,7 @@ import type { Answer } from '../call.ts';
 import { queueRefusals } from '../refusals.ts';
 import { type Reply, invalidBody, jsonReply } from '../reply.ts';
 import type { Handlers } from '../v1-dialect.ts';
-import { afterPurge, answerDryRun, commit, withTopic } from './attempts.ts';
+import { afterPurge, answerDryRun, commit, withTopic } from './steps.ts';
 import { countMessages, parseMessageId } from './peek.ts';
 
 export const redriveDead: Handlers['redrive'] = (call, { topic, query, body }) => {

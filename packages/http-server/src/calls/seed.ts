@@ -8,7 +8,7 @@ import { COPIED_BYTES_MIN } from '../json/message-text.ts';
 import { NOT_COMMITTED_IN_TIME, groupRefusals, queueRefusals } from '../refusals.ts';
 import { type Reply, jsonReply, jsonTextReply } from '../reply.ts';
 import { type SeedHandlers, seedRefusal } from '../seed-dialect.ts';
-import { confirm, propose, retrySoon, withTopic } from './attempts.ts';
+import { confirm, propose, retrySoon, withTopic } from './steps.ts';
 
 const SUCCESS = jsonReply(200, { success: true });
 const DUPLICATE = jsonReply(200, { success: true }, [headers.duplicate, 'true']);

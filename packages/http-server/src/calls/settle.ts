@@ -12,7 +12,7 @@ import { type Clocks, timeText } from '../json/message-text.ts';
 import { fetchesAhead } from '../parameters.ts';
 import { invalidBody, jsonTextReply } from '../reply.ts';
 import type { Handlers } from '../v1-dialect.ts';
-import { commit, withTopic } from './attempts.ts';
+import { commit, withTopic } from './steps.ts';
 
 const NOTHING = invalidBody('the body must have at least one settlement');
 

@@ -6,7 +6,7 @@ import { type Clocks, JsonText } from '../json/message-text.ts';
 import { leadershipMoved } from '../refusals.ts';
 import { Refusal, wholeOf } from '../reply.ts';
 import type { Input } from '../v1-dialect.ts';
-import { withTopic } from './attempts.ts';
+import { withTopic } from './steps.ts';
 import { receiveRefusal } from './receive.ts';
 
 const UNATTENDED = new Refusal(

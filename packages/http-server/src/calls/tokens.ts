@@ -1,10 +1,16 @@
-import type { AccessBody, ClientTokenBody, CreateTokenBody, TokenCreated } from '@rrmq/contract';
+import type {
+  AccessBody,
+  Caller,
+  ClientTokenBody,
+  CreateTokenBody,
+  TokenCreated,
+} from '@rrmq/contract';
 import type { ClientToken } from '@rrmq/queue';
-import { newToken } from '../access/tokens.ts';
+import { NOBODY, newToken } from '../access/tokens.ts';
 import { queueRefusals } from '../refusals.ts';
 import { Refusal, type Reply, invalidBody, jsonReply } from '../reply.ts';
 import type { Handlers } from '../v1-dialect.ts';
-import { confirm, propose } from './attempts.ts';
+import { confirm, propose } from './steps.ts';
 import { pageOf } from './reads.ts';
 
 const PAST = invalidBody('expiresAt must be in the future');
@@ -63,6 +69,18 @@ export const tokenCalls = {
   },
 
   getAccess: (call) => confirm(call, () => accessReply(call.node.queue.tokens.required)),
+
+  /** Open to all, so that a page learns without a refusal that it needs a token. */
+  async getCaller({ node: { guard }, request }) {
+    const verdict = await guard.judgeAnyToken(request);
+    if (verdict instanceof Refusal && request.headers.authorization !== undefined) return verdict;
+    const { hasToken, scopes } = verdict instanceof Refusal ? NOBODY : verdict;
+    return jsonReply(200, {
+      scopes: !hasToken && (await guard.isOperator(request)) ? ['admin'] : [...scopes],
+      hasToken,
+      adminTokenSet: guard.hasAdminToken,
+    } satisfies Caller);
+  },
 
   putAccess(call, { body: { tokensRequired: required } }) {
     if (required && !call.grant.hasToken) return LOCKS_OUT;

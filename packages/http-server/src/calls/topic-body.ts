@@ -4,6 +4,7 @@ import {
   type TopicBody,
   type TopicSettingsBody,
   type TopicStatsBody,
+  type V1ParameterValue,
   emptyTopicStats,
   messageStates,
   parseBody,
@@ -24,17 +25,24 @@ import { queueRefusals } from '../refusals.ts';
 import { type Refusal, type Reply, invalidBody, jsonReply } from '../reply.ts';
 import type { ServingNode } from '../serving-node.ts';
 
+type Consistency = V1ParameterValue<'consistency'>;
+
 /** The answer that shows a topic. */
-export function topicReply(status: number, node: ServingNode, name: string): Reply {
+export function topicReply(
+  status: number,
+  node: ServingNode,
+  name: string,
+  consistency?: Consistency,
+): Reply {
   const topic = node.queue.topic(name);
   if (topic === undefined) return queueRefusals['unknown-topic'];
-  return jsonReply(status, topicBody(node, topic), ['ETag', etagOf(topic)]);
+  return jsonReply(status, topicBody(node, topic, consistency), ['ETag', etagOf(topic)]);
 }
 
 /** Names a topic and the version of its settings. */
 export const etagOf = ({ number, version }: TopicView): string => `"${number}-${version}"`;
 
-function topicBody(node: ServingNode, topic: TopicView): TopicBody {
+function topicBody(node: ServingNode, topic: TopicView, consistency?: Consistency): TopicBody {
   const { name, number, version, createdAt, paused, settings } = topic;
   return {
     name,
@@ -44,7 +52,7 @@ function topicBody(node: ServingNode, topic: TopicView): TopicBody {
     settings: settingsBody(settings),
     paused,
     ...ongoingBody(node.queue.ongoing(name)),
-    stats: statsBody(node, name),
+    stats: statsBody(node, name, consistency),
   };
 }
 
@@ -71,7 +79,11 @@ export function messagesIn(
 export const logTimeOf = ({ queue, group }: ServingNode): number =>
   group.logTime() ?? Date.now() + queue.aheadMs;
 
-export function statsBody(node: ServingNode, topic: string): TopicStatsBody {
+export function statsBody(
+  node: ServingNode,
+  topic: string,
+  consistency?: Consistency,
+): TopicStatsBody {
   const { queue } = node;
   const stats = queue.stats(topic);
   const activity = queue.activity(topic, logTimeOf(node));
@@ -100,6 +112,7 @@ export function statsBody(node: ServingNode, topic: string): TopicStatsBody {
       delivered: rounded(rates.deliveredPerSecond),
       acked: rounded(rates.ackedPerSecond),
     },
+    ...(consistency === 'leader' ? { waiting: node.receives.waitingFor(topic) } : {}),
   };
 }
 

@@ -1,56 +1,31 @@
-import type { TopicPage, V1BodyOf } from '@rrmq/contract';
+import type { V1BodyOf } from '@rrmq/contract';
 import type { Command, QueueRefusal, TopicVersion, TopicView } from '@rrmq/queue';
 import type { Answer, Call } from '../call.ts';
 import { namesTag, parseGiven } from '../parameters.ts';
 import { queueRefusals } from '../refusals.ts';
-import { Refusal, type Reply, invalidParameter, jsonReply } from '../reply.ts';
+import { Refusal, invalidParameter, jsonReply } from '../reply.ts';
 import type { Handlers, Input } from '../v1-dialect.ts';
-import { commit, confirm, propose, withTopic } from './attempts.ts';
-import { PAGE_TURNS_MAX, type PageRange, answerRead, pageOf } from './reads.ts';
+import { commit, confirm, propose, withTopic } from './steps.ts';
+import { answerRead } from './reads.ts';
 import {
   etagOf,
   messagesIn,
   patchedSettings,
   previewTopic,
   settingsOf,
-  statsBody,
   topicReply,
 } from './topic-body.ts';
 
 /** The calls that show, create, change, delete and pause topics. */
 export const topicCalls = {
-  listTopics: (call, input) => answerRead(call, input, showPage(call, pageOf(input.query))),
-  getTopic: (call, input) => answerRead(call, input, () => topicReply(200, call.node, input.topic)),
+  getTopic: (call, input) =>
+    answerRead(call, input, () => topicReply(200, call.node, input.topic, input.query.consistency)),
   putTopic,
   patchTopic,
   deleteTopic,
   pauseTopic: (call, { topic, body }) => setPaused(call, topic, body, true),
   resumeTopic: (call, { topic, body }) => setPaused(call, topic, body, false),
 } satisfies Partial<Handlers>;
-
-/** Topics looked at in one turn of the event loop: some 3 ms. */
-const LOOKED_AT_MAX = 10_000;
-
-/** A cursor is the number of a topic: numbers rise with every topic that is created. */
-function showPage({ node, grant }: Call, { after, limit }: PageRange): () => Answer {
-  const topics: TopicPage['topics'] = [];
-  let [last, turns] = [after, 0];
-  const reply = (isCut: boolean): Reply =>
-    jsonReply(200, { topics, nextCursor: isCut ? String(last) : null } satisfies TopicPage);
-  return () => {
-    turns += 1;
-    let lookedAt = 0;
-    for (const { name, number, version, paused } of node.queue.topicsAfter(last)) {
-      if (topics.length === limit) return reply(true);
-      if (lookedAt === LOOKED_AT_MAX) return turns === PAGE_TURNS_MAX ? reply(true) : undefined;
-      lookedAt += 1;
-      last = number;
-      if (!grant.may('any-token', name)) continue;
-      topics.push({ name, number, version, paused, stats: statsBody(node, name) });
-    }
-    return reply(false);
-  };
-}
 
 /** Refusals which say that another change of the topic came first. */
 const RACES: readonly QueueRefusal[] = ['topic-exists', 'unknown-topic', 'version-mismatch'];

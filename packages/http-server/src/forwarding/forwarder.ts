@@ -1,3 +1,4 @@
+// Forwards the calls that only the leader can answer, and hands its answers back.
 import type { IncomingMessage } from 'node:http';
 import { RECEIVE_WAIT_MS_MAX, V1_TIMEOUT_MS, headers, v1Endpoints } from '@rrmq/contract';
 import type { Call } from '../call.ts';

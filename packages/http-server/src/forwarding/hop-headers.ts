@@ -33,6 +33,12 @@ const ofPage = [
   'user-agent',
 ];
 
+const FORWARD = headers.forward.toLowerCase();
+
+/** Clients that find the leader themselves want no other node to be asked for them. */
+export const mayAskOthers = (request: IncomingMessage): boolean =>
+  request.headers[FORWARD] !== 'never';
+
 /** How often a call was sent on already; 0 when a client sent it. */
 export function hopsOf(request: IncomingMessage): number {
   const hops = request.headers[HOPS];

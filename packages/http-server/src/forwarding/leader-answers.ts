@@ -83,9 +83,11 @@ export async function streamBack(
   return { kind: 'over' };
 }
 
-/** Removes the headers that Express has set. */
+/** Removes the headers that Express has set. Those for a web page stay: the leader does not know that one asks. */
 function dropOwnHead({ response }: Call): void {
-  for (const name of response.getHeaderNames()) response.removeHeader(name);
+  for (const name of response.getHeaderNames()) {
+    if (name !== 'vary' && !name.startsWith('access-control-')) response.removeHeader(name);
+  }
 }
 
 /** Whether it is worth another try, since nothing was done. */

@@ -37,6 +37,8 @@ const ANY_JSON = /^application\/(?:[\w.-]+\+)?json *(?:;|$)/i;
 /** In a publish only this type describes messages: other JSON is the content of one. */
 const PLAIN_JSON = /^application\/json *(?:;|$)/i;
 /** Any number of messages, one in a line. */
+export const LINES_TYPE = 'application/x-ndjson';
+
 const NDJSON = /^application\/(?:x-)?(?:nd-?json|jsonl)(?:ines)? *(?:;|$)/i;
 /** What curl calls data whose type it was not told: hardly ever what anybody means. */
 const FORM = /^application\/x-www-form-urlencoded *(?:;|$)/i;

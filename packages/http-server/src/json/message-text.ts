@@ -1,3 +1,5 @@
+import { isUtf8 } from 'node:buffer';
+import { StringDecoder } from 'node:string_decoder';
 import { type PeekedBody, beginApart } from '@rrmq/contract';
 import {
   type Delivery,
@@ -80,11 +82,13 @@ export class JsonText {
     return this;
   }
 
-  /** A message that was looked at: the JSON of `peekedSchema`. */
-  addPeeked(topicNumber: number, peeked: PeekedMessage): this {
+  /** A message that was looked at: the JSON of `peekedSchema`. With `previewBytes` its body is left out. */
+  addPeeked(topicNumber: number, peeked: PeekedMessage, previewBytes?: number): this {
     const { message } = peeked;
     const rest = JSON.stringify(peekedFields(peeked, this.#clocks)).slice(1, -1);
-    return this.#addContent(message, `${messageText(topicNumber, message, this.#clocks)},${rest}`);
+    const fields = `${messageText(topicNumber, message, this.#clocks)},${rest}`;
+    if (previewBytes === undefined) return this.#addContent(message, fields);
+    return this.add(`${fields},${JSON.stringify(previewOf(message.body, previewBytes)).slice(1)}`);
   }
 
   /** The content comes last, behind the other fields. */
@@ -146,6 +150,12 @@ function listOf(values: DeliveryRun['bodies']): Buffer {
   }
   list[at] = Byte.closeBracket;
   return list;
+}
+
+function previewOf(body: Buffer, bytesMax: number): Pick<PeekedBody, 'sizeBytes' | 'preview'> {
+  if (!isUtf8(body)) return { sizeBytes: body.length };
+  // The decoder keeps back a character that is cut.
+  return { sizeBytes: body.length, preview: new StringDecoder().write(body.subarray(0, bytesMax)) };
 }
 
 function peekedFields(

@@ -3,7 +3,7 @@ import type { Registry } from 'prom-client';
 import type { ServingNode } from '../serving-node.ts';
 import { EventLoopWatch } from './event-loop-watch.ts';
 import { type Sample, counter, gauge } from './exposition.ts';
-import { TopicSums, topicMetrics } from './topic-sums.ts';
+import { type TopicSums, topicMetrics } from './topic-sums.ts';
 
 /**
  * Prom-client's monitor of the event loop would wake an idle node 100 times a second, for a third more of processor time.
@@ -22,9 +22,9 @@ export class Metrics {
   /** The text that is being made: all who ask at the same time get the same one. */
   #reading: Promise<string> | undefined;
 
-  constructor(node: ServingNode) {
+  constructor(node: ServingNode, topics: TopicSums) {
     this.#node = node;
-    this.#topics = new TopicSums(node.queue);
+    this.#topics = topics;
     node.admin.watch((event) => {
       if (event.kind !== 'role-changed' || event.leader === 0 || event.leader === this.#leader)
         return;

@@ -41,6 +41,8 @@ const GROWING = [
   'purged',
 ] as const;
 
+const TOTALS = ['ready', 'leased', 'delayed', 'dead', 'published', 'acked'] as const;
+
 const ALL = [...LIVE, ...GROWING] satisfies Count[];
 
 /**
@@ -58,15 +60,14 @@ export class TopicSums {
   readonly #others = new Map<number, Counts>();
   /** The sums of all others together; counts that only grow include deleted topics. */
   readonly #rest = emptyCounts();
+  #updating: Promise<void> | undefined;
 
   constructor(queue: QueueView) {
     this.#queue = queue;
   }
 
   async read(): Promise<TopicSum[]> {
-    const changed = this.#queue.takeChangedTopics();
-    if (changed === undefined) await this.#lookAtAll();
-    else await this.#lookAt([...changed].toSorted(([a], [b]) => a - b));
+    await this.#update();
     const sums: TopicSum[] = [];
     for (const [number, topic] of this.#own) {
       const stats = this.#statsOf(number, topic);
@@ -78,6 +79,30 @@ export class TopicSums {
       sums.push({ topic: OTHERS, counts: { ...this.#rest }, oldestPublishedAt: undefined });
     }
     return sums;
+  }
+
+  /** All topics together. */
+  async totals(): Promise<Pick<Counts, (typeof TOTALS)[number]>> {
+    await this.#update();
+    const { ready, leased, delayed, dead, published, acked } = this.#rest;
+    const totals = { ready, leased, delayed, dead, published, acked };
+    for (const topic of this.#own.values()) {
+      const stats = this.#queue.stats(topic);
+      for (const count of TOTALS) totals[count] += stats?.[count] ?? 0;
+    }
+    return totals;
+  }
+
+  /** One at a time: amid an update the sums are not whole. */
+  #update(): Promise<void> {
+    this.#updating ??= this.#lookAtChanged().finally(() => (this.#updating = undefined));
+    return this.#updating;
+  }
+
+  async #lookAtChanged(): Promise<void> {
+    const changed = this.#queue.takeChangedTopics();
+    if (changed === undefined) await this.#lookAtAll();
+    else await this.#lookAt([...changed].toSorted(([a], [b]) => a - b));
   }
 
   async #lookAtAll(): Promise<void> {

@@ -1,3 +1,4 @@
+// Renews leases while their messages travel to a slow client.
 import type { IncomingMessage } from 'node:http';
 import { headers } from '@rrmq/contract';
 import {

@@ -1,0 +1,109 @@
+import type { BulkBody, BulkStep } from '@rrmq/contract';
+import { MESSAGES_PER_COMMAND_MAX } from '@rrmq/queue';
+import { NotInLog } from '@rrmq/raft';
+import { forbidden } from '../access/guard.ts';
+import type { Answer, Call } from '../call.ts';
+import { leadershipMoved, queueRefusals } from '../refusals.ts';
+import { Refusal, invalidBody, jsonReply } from '../reply.ts';
+import type { ServingNode } from '../serving-node.ts';
+import type { Handlers, Input } from '../v1-dialect.ts';
+import { afterPurge, commit, confirm } from './steps.ts';
+import { parseMessageId } from './peek.ts';
+import { Selection, matcherOf } from './selection.ts';
+
+/** Nodes that speak an earlier protocol do not know the command `remove`, and would come to another state. */
+const PROTOCOL_OF_REMOVE = 4;
+
+const OTHER_TOPIC = new Refusal('unknown-topic', 'the topic was deleted since the first step');
+
+export const changeMessages: Handlers['changeMessages'] = (call, input) => {
+  const { topic, body } = input;
+  if (body.to !== undefined && !call.grant.may('publish', body.to))
+    return forbidden('publish', body.to);
+  // How many match would tell what is in them.
+  if (body.search !== undefined && !call.grant.may('receive', topic))
+    return forbidden('receive', topic);
+  const wrong = body.ids?.findIndex((id) => parseMessageId(id) === undefined) ?? -1;
+  if (wrong !== -1) return invalidBody(`ids.${wrong} must be the id of a message, like 7-1041`);
+  const isPurging = (): boolean => call.node.queue.ongoing(topic)?.purge !== undefined;
+  return confirm(call, () => afterPurge(call, isPurging, () => select(call, input)));
+};
+
+/** The cursor names the topic, the last sequence that was looked at, and the last one that there was at the first step. */
+function select(call: Call, { topic, query, body }: Input<'changeMessages'>): Answer {
+  const { queue } = call.node;
+  const number = queue.topic(topic)?.number;
+  if (number === undefined) return queueRefusals['unknown-topic'];
+  if (body.to !== undefined && !queue.has(body.to)) return queueRefusals['unknown-target'];
+  const [ofTopic = number, after = 0, through = queue.lastSequence(topic)] =
+    body.cursor?.split('-').map(Number) ?? [];
+  const only = body.ids && sequencesOf(body.ids, number);
+  const range = { state: body.state, after, through, only, limit: MESSAGES_PER_COMMAND_MAX };
+  const matches = matcherOf({ search: body.search, searchIn: body.in }, number);
+  const selection = new Selection(queue, topic, range, matches);
+  const reply = (matched: number, changed: number) => {
+    const { next } = selection;
+    return jsonReply(200, {
+      matched,
+      changed,
+      progress: next === undefined ? 1 : next / through,
+      nextCursor: next === undefined ? null : `${number}-${next}-${through}`,
+    } satisfies BulkStep);
+  };
+  const look = (): Answer => {
+    if (queue.topic(topic)?.number !== ofTopic) return OTHER_TOPIC;
+    try {
+      if (!selection.step()) return void setImmediate(() => call.isOver || call.answer(look()));
+    } catch (error) {
+      if (!(error instanceof NotInLog)) throw error;
+      return leadershipMoved(call.node);
+    }
+    const sequences = selection.messages
+      .filter(({ state }) => state !== 'dead' || body.action !== 'reject')
+      .map(({ message }) => message.sequence);
+    const matched = sequences.length;
+    if (matched === 0 || query.dryRun === 'true') return reply(matched, 0);
+    return change(call, body, { topic, topicNumber: number, sequences }, (changed) =>
+      reply(matched, changed),
+    );
+  };
+  return look();
+}
+
+function sequencesOf(ids: readonly string[], topicNumber: number): number[] {
+  const own = ids.map(parseMessageId).filter((id) => id?.topicNumber === topicNumber);
+  return [...new Set(own.map((id) => id?.sequence ?? 0))].toSorted((a, b) => a - b);
+}
+
+interface Chosen {
+  readonly topic: string;
+  readonly topicNumber: number;
+  readonly sequences: readonly number[];
+}
+
+function change(
+  call: Call,
+  { action, state, to, reason = '' }: BulkBody,
+  chosen: Chosen,
+  then: (changed: number) => Answer,
+): Answer {
+  if (action === 'redrive') {
+    const { topic, sequences } = chosen;
+    const target = to === undefined ? {} : { to };
+    const redrive = { kind: 'redrive', topic, sequences, ...target } as const;
+    return commit(call, redrive, 'redriven', ({ moved }) => then(moved));
+  }
+  const rejection = action === 'reject' ? { rejectedFor: reason } : {};
+  const remove = { kind: 'remove', ...chosen, state, ...rejection } as const;
+  return checkMembers(call.node) ?? commit(call, remove, 'purged', ({ purged }) => then(purged));
+}
+
+function checkMembers({ admin }: ServingNode): Refusal | undefined {
+  const peer = admin.gauges().peers.find(({ protocol = 0 }) => protocol < PROTOCOL_OF_REMOVE);
+  if (peer === undefined) return undefined;
+  const detail =
+    peer.protocol === undefined
+      ? `node ${peer.id} has not answered since the leader started, and may run an older release: start it, or remove it`
+      : `node ${peer.id} runs an older release: upgrade it first`;
+  return new Refusal('member-outdated', detail);
+}

@@ -1,0 +1,204 @@
+// `GET /v1/cluster/watch`: one node asks all members how they are, once for all who watch it.
+import type { IncomingMessage } from 'node:http';
+import { setTimeout as delay } from 'node:timers/promises';
+import {
+  type ClusterSample,
+  type MemberView,
+  type NodeReport,
+  type WatchedMember,
+  nodeReportSchema,
+} from '@rrmq/contract';
+import type { Answer, Call } from '../call.ts';
+import { EventStream } from '../event-stream.ts';
+import { mayAskOthers } from '../forwarding/hop-headers.ts';
+import { LeaderLink, type LinkOptions } from '../forwarding/leader-link.ts';
+import type { TopicSums } from '../metrics/topic-sums.ts';
+import { groupRefusals } from '../refusals.ts';
+import type { ServingNode } from '../serving-node.ts';
+import { BACKLOG_BYTES_MAX, TOO_MANY, WATCHERS_MAX } from './cluster-events.ts';
+import { memberViews } from './cluster.ts';
+import { EVENTS_MAX, type NodeHistory } from './node-history.ts';
+
+const SAMPLE_MS = 1000;
+
+/** An event here brings the next sample forward: after so long an election is mostly over. */
+const AFTER_EVENT_MS = 150;
+
+/** A sample waits so long for members; a later answer goes into the next one. */
+const GATHER_MS_MAX = 200;
+
+/** A member that is silent for so long counts as one that does not answer. */
+const SILENCE_MS_MAX = 1500;
+
+/** Several times a report with all its events. */
+const REPORT_BYTES_MAX = 4 * 1024 * 1024;
+
+/** What is known of one member. */
+interface Observed {
+  link?: LeaderLink;
+  asking?: Promise<void> | undefined;
+  /** The number of its last event. */
+  after: number;
+  seen: Pick<WatchedMember, 'report' | 'problem'>;
+}
+
+interface Watcher {
+  readonly request: IncomingMessage;
+  /** It has not had the earlier events yet. */
+  isNew: boolean;
+}
+
+interface WatchParts {
+  readonly node: ServingNode;
+  readonly history: NodeHistory;
+  readonly topics: TopicSums;
+  readonly links: LinkOptions;
+}
+
+export class ClusterWatch {
+  readonly #parts: WatchParts;
+  readonly #watchers = new Map<EventStream, Watcher>();
+  readonly #members = new Map<number, Observed>();
+  /** Events of all members, also of those that have died since; the last `#unsent` ones were in no sample yet. */
+  #events: ClusterSample['events'] = [];
+  #unsent = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #dueMs = Infinity;
+  #stopped = false;
+
+  constructor(parts: WatchParts) {
+    this.#parts = parts;
+    parts.history.onEvent = () => this.#sampleIn(AFTER_EVENT_MS);
+  }
+
+  open(call: Call): Answer {
+    const { node, request } = call;
+    if (this.#stopped) return groupRefusals.stopping;
+    if (this.#watchers.size >= WATCHERS_MAX) return TOO_MANY;
+    const stream = new EventStream(call.response, node.keepAlives, node.limits.streamIdleMs);
+    this.#watchers.set(stream, { request, isNew: true });
+    const unwatch = node.openCalls.add(request, (why) => this.#end(stream, why));
+    call.onOver(() => {
+      unwatch();
+      this.#watchers.delete(stream);
+    });
+    this.#sampleIn(0);
+    return undefined;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    clearTimeout(this.#timer);
+    for (const stream of this.#watchers.keys()) this.#end(stream);
+    for (const { link } of this.#members.values()) link?.stop(0);
+  }
+
+  #end(stream: EventStream, ...why: Parameters<EventStream['end']>): void {
+    this.#watchers.delete(stream);
+    stream.end(...why);
+  }
+
+  #sampleIn(delayMs: number): void {
+    const dueMs = performance.now() + delayMs;
+    if (this.#watchers.size === 0 || dueMs >= this.#dueMs) return;
+    this.#dueMs = dueMs;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      this.#dueMs = Infinity;
+      this.#sampleIn(SAMPLE_MS);
+      this.#sample().catch((error: unknown) => {
+        this.#parts.node.log.warn({ err: error }, 'the cluster could not be sampled');
+      });
+    }, delayMs).unref();
+  }
+
+  async #sample(): Promise<void> {
+    const { node, topics } = this.#parts;
+    const { id } = node.group.status();
+    const views = memberViews(node);
+    for (const [known, { link }] of this.#members) {
+      if (views.some((view) => view.id === known)) continue;
+      link?.stop(0);
+      this.#members.delete(known);
+    }
+    const asked = Promise.all(views.map((view) => this.#ask(view, view.id === id)));
+    await Promise.race([asked, delay(GATHER_MS_MAX, undefined, { ref: false })]);
+    const totals = { topics: node.queue.topicCount, ...(await topics.totals()) };
+    const members = views.map((view) => ({ ...view, ...this.#members.get(view.id)?.seen }));
+    const textWith = (events: ClusterSample['events']) =>
+      JSON.stringify({ at: new Date().toISOString(), node: id, members, totals, events });
+    const usual = textWith(this.#events.slice(Math.max(0, this.#events.length - this.#unsent)));
+    this.#unsent = 0;
+    for (const [stream, watcher] of this.#watchers) {
+      if (stream.backlogBytes > BACKLOG_BYTES_MAX) stream.cutOff();
+      else stream.send('sample', watcher.isNew ? textWith(this.#events) : usual);
+      watcher.isNew = false;
+    }
+  }
+
+  async #ask({ id, address }: MemberView, isSelf: boolean): Promise<void> {
+    const member = this.#members.get(id) ?? { after: 0, seen: {} };
+    this.#members.set(id, member);
+    if (isSelf) return this.#note(member, this.#parts.history.report(member.after));
+    const asker = [...this.#watchers.values()].find(({ request }) => mayAskOthers(request));
+    if (asker === undefined) return this.#note(member, 'it was not asked');
+    member.link ??= new LeaderLink(address, this.#parts.links);
+    member.asking ??= fetchReport(member.link, member.after, asker.request).then((report) => {
+      member.asking = undefined;
+      const isOther = typeof report !== 'string' && report.node !== id;
+      return this.#note(member, isOther ? `node ${report.node} answers at its address` : report);
+    });
+    return member.asking;
+  }
+
+  #note(member: Observed, answer: NodeReport | string): void {
+    if (typeof answer === 'string') {
+      member.seen = { problem: answer };
+      return;
+    }
+    const { events, ...report } = answer;
+    member.seen = { report };
+    if (events.length === 0) return;
+    member.after = events.at(-1)?.number ?? member.after;
+    const added = events.map((event) => ({ ...event, node: report.node }));
+    this.#events = [...this.#events, ...added].slice(-2 * EVENTS_MAX);
+    this.#unsent += added.length;
+  }
+}
+
+/** A member's report, or why there is none. */
+async function fetchReport(
+  link: LeaderLink,
+  after: number,
+  { headers: { authorization } }: IncomingMessage,
+): Promise<NodeReport | string> {
+  try {
+    const sent = await link.send({
+      method: 'GET',
+      path: `/v1/node?after=${after}`,
+      head: authorization === undefined ? [] : ['Authorization', authorization],
+      body: undefined,
+      silenceMsMax: SILENCE_MS_MAX,
+    });
+    if (sent.kind !== 'answered') return sent.why;
+    const text = await textOf(sent.answer);
+    const { statusCode } = sent.answer;
+    if (statusCode === 404) return 'it runs an older release, which does not report';
+    if (statusCode === 401) return 'it does not know the token';
+    const report = statusCode === 200 && nodeReportSchema.safeParse(JSON.parse(text)).data;
+    return report || `it answers with ${statusCode}, and no report`;
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
+}
+
+async function textOf(answer: AsyncIterable<Buffer>): Promise<string> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of answer) {
+    bytes += chunk.length;
+    if (bytes > REPORT_BYTES_MAX) throw new RangeError('its answer is too long');
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}

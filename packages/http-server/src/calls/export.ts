@@ -1,0 +1,75 @@
+import { pipeline } from 'node:stream/promises';
+import { setImmediate } from 'node:timers/promises';
+import { MESSAGES_PER_COMMAND_MAX, type QueueView } from '@rrmq/queue';
+import type { Call } from '../call.ts';
+import { LINES_TYPE } from '../json/content.ts';
+import { JsonText } from '../json/message-text.ts';
+import { queueRefusals } from '../refusals.ts';
+import { Refusal } from '../reply.ts';
+import { endWhenIdle } from '../slow-clients/send-queues.ts';
+import type { Handlers, Input } from '../v1-dialect.ts';
+import { confirm } from './steps.ts';
+import { Selection, checkSearch, matcherOf } from './selection.ts';
+
+/** Downloads that a node streams at once: each holds some 4 MiB of messages, a few times over. */
+const EXPORTS_MAX = 8;
+
+const TOO_MANY = new Refusal('overloaded', `this node streams ${EXPORTS_MAX} downloads already`);
+
+/** Makes the handler of one node. */
+export function messageExporter(): Handlers['exportMessages'] {
+  let underWay = 0;
+  return (call, input) =>
+    checkSearch(input.query) ??
+    confirm(call, () => {
+      if (!call.node.queue.has(input.topic)) return queueRefusals['unknown-topic'];
+      if (underWay >= EXPORTS_MAX) return TOO_MANY;
+      underWay += 1;
+      void stream(call, input).finally(() => (underWay -= 1));
+      return undefined;
+    });
+}
+
+async function stream(call: Call, input: Input<'exportMessages'>): Promise<void> {
+  const { node, request, response } = call;
+  call.clearDeadline();
+  const unwatch = node.openCalls.add(request, () => response.destroy());
+  try {
+    endWhenIdle(response, node.limits.streamIdleMs);
+    response.writeHead(200, { 'Content-Type': LINES_TYPE, 'Cache-Control': 'no-store' });
+    response.flushHeaders();
+    await pipeline(linesOf(call, input), response);
+  } catch (error) {
+    // The connection is cut, which tells the client.
+    node.log.debug({ err: error }, 'a download was not sent to its end');
+  } finally {
+    unwatch();
+  }
+}
+
+async function* linesOf({ node, response }: Call, { topic, query }: Input<'exportMessages'>) {
+  const { queue, limits } = node;
+  const number = queue.topic(topic)?.number ?? 0;
+  const matches = matcherOf(query, number);
+  const through = queue.lastSequence(topic);
+  const range = { state: query.state ?? 'ready', through, limit: MESSAGES_PER_COMMAND_MAX };
+  for (let after: number | undefined = 0; after !== undefined && !response.destroyed;) {
+    const page: Selection = new Selection(queue, topic, { ...range, after }, matches);
+    do {
+      await setImmediate();
+      if (queue.topic(topic)?.number !== number) throw new Error('the topic was deleted');
+    } while (!page.step());
+    after = page.next;
+    if (page.messages.length > 0) yield textOf(queue, number, page);
+    // A search that finds nothing for long is no idle client.
+    else response.setTimeout(limits.streamIdleMs / 2);
+  }
+}
+
+/** A line break in a JSON body is white space: within a string it would be escaped. */
+function textOf(queue: QueueView, topicNumber: number, { messages }: Selection): string {
+  const lines = messages.map((peeked) =>
+    String(new JsonText(queue).addPeeked(topicNumber, peeked).finish()).replaceAll(/[\r\n]/g, ' '),
+  );
+  return `${lines.join('\n')}\n`;
+}

@@ -1,0 +1,95 @@
+import type { TopicPage } from '@rrmq/contract';
+import { NotInLog } from '@rrmq/raft';
+import type { Answer, Call } from '../call.ts';
+import { type Reply, jsonReply } from '../reply.ts';
+import type { Handlers, Input } from '../v1-dialect.ts';
+import { answerRead, pageOf } from './reads.ts';
+import { statsBody } from './topic-body.ts';
+import { type RankedTopic, TopicRankings } from './topic-ranking.ts';
+
+type Query = Input<'listTopics'>['query'];
+
+/** Makes the handler of one node. */
+export function topicLister(): Handlers['listTopics'] {
+  const rankings = new TopicRankings();
+  return (call, input) => {
+    const { query } = input;
+    const isPlain = [query.search, query.sort, query.reverse].every((each) => each === undefined);
+    return answerRead(
+      call,
+      input,
+      isPlain ? showPage(call, query) : showRanked(call, query, rankings),
+    );
+  };
+}
+
+/** Topics looked at in one turn of the event loop: some 3 ms. */
+const LOOKED_AT_MAX = 10_000;
+
+/** After so many turns of passing over topics that its client may not see, a page is sent though it is not full. */
+const PAGE_TURNS_MAX = 100;
+
+/** A cursor is the number of a topic: numbers rise with every topic that is created. */
+function showPage(call: Call, query: Query): () => Answer {
+  const { after, limit } = pageOf(query);
+  const topics: TopicPage['topics'] = [];
+  let [last, turns] = [after, 0];
+  const reply = (isCut: boolean): Reply =>
+    jsonReply(200, { topics, nextCursor: isCut ? String(last) : null } satisfies TopicPage);
+  return () => {
+    turns += 1;
+    let lookedAt = 0;
+    for (const { name, number } of call.node.queue.topicsAfter(last)) {
+      if (topics.length === limit) return reply(true);
+      if (lookedAt === LOOKED_AT_MAX) return turns === PAGE_TURNS_MAX ? reply(true) : undefined;
+      lookedAt += 1;
+      last = number;
+      if (call.grant.may('any-token', name)) topics.push(...rowOf(call, name, query));
+    }
+    return reply(false);
+  };
+}
+
+/** A cursor counts the topics of the pages before. */
+function showRanked(call: Call, query: Query, rankings: TopicRankings): () => Answer {
+  const { after, limit } = pageOf(query);
+  const search = query.search?.toLowerCase() ?? '';
+  const seesAll = search === '' && (!call.grant.hasToken || call.grant.may('admin'));
+  let asked: Promise<unknown> | undefined;
+  let outcome: readonly RankedTopic[] | Error | undefined;
+  return () => {
+    asked ??= rankings.by(call.node, query.sort ?? 'created').then(
+      (ranked) => (outcome = ranked),
+      (error: Error) => (outcome = error),
+    );
+    if (outcome === undefined) return undefined;
+    if (outcome instanceof Error) {
+      const error = outcome;
+      // The state that replaces this one is ranked anew.
+      if (error instanceof NotInLog) [asked, outcome] = [undefined, undefined];
+      throw error;
+    }
+    const found = seesAll
+      ? outcome
+      : outcome.filter(
+          ({ name, lowerName }) => lowerName.includes(search) && call.grant.may('any-token', name),
+        );
+    const page = (query.reverse === 'true' ? found.toReversed() : found).slice(
+      after,
+      after + limit,
+    );
+    return jsonReply(200, {
+      topics: page.flatMap(({ name }) => rowOf(call, name, query)),
+      total: found.length,
+      nextCursor: after + limit < found.length ? String(after + limit) : null,
+    } satisfies TopicPage);
+  };
+}
+
+/** None for a topic that was deleted meanwhile. */
+function rowOf({ node }: Call, name: string, { consistency }: Query): TopicPage['topics'] {
+  const topic = node.queue.topic(name);
+  if (topic === undefined) return [];
+  const { number, version, paused } = topic;
+  return [{ name, number, version, paused, stats: statsBody(node, name, consistency) }];
+}

@@ -1,0 +1,57 @@
+import type { NodeEventBody, NodeReport } from '@rrmq/contract';
+import type { NodeEvent } from '@rrmq/raft';
+import type { ServingNode } from '../serving-node.ts';
+import { dataOf, isTold } from './cluster-events.ts';
+import { clusterView } from './cluster.ts';
+
+/** An election leaves about ten at each node. */
+export const EVENTS_MAX = 500;
+
+/** What has happened to this node since its start, for those who look later. */
+export class NodeHistory {
+  /** Called after each event. */
+  onEvent: (() => void) | undefined;
+  readonly #node: ServingNode;
+  readonly #startedAt = new Date().toISOString();
+  readonly #events: NodeEventBody[] = [];
+
+  constructor(node: ServingNode) {
+    this.#node = node;
+    const { role, term, leader } = node.group.status();
+    this.#add('started', { role, term, leader: leader?.id ?? null });
+    node.admin.watch((event) => {
+      if (isKept(event)) this.#add(event.kind, dataOf(node, event));
+    });
+  }
+
+  /** With the events whose number is above `after`. */
+  report(after = 0): NodeReport {
+    const { node, role, term, leader, ready, indexes, disk, syncMs } = clusterView(this.#node);
+    return {
+      node,
+      role,
+      term,
+      leader,
+      ready,
+      indexes,
+      disk,
+      syncMs,
+      version: this.#node.info.version,
+      startedAt: this.#startedAt,
+      memoryBytes: process.memoryUsage.rss(),
+      events: this.#events.slice(this.#events.findLastIndex(({ number }) => number <= after) + 1),
+    };
+  }
+
+  #add(kind: string, fields: object): void {
+    const now = new Date();
+    // From the clock, so that whoever asks for later ones gets those of the next start, too.
+    const number = Math.max(now.getTime(), (this.#events.at(-1)?.number ?? 0) + 1);
+    this.#events.push({ number, at: now.toISOString(), kind, ...fields });
+    if (this.#events.length > EVENTS_MAX) this.#events.shift();
+    this.onEvent?.();
+  }
+}
+
+const isKept = (event: NodeEvent): boolean =>
+  isTold(event) || event.kind === 'voted' || event.kind === 'clocks-differ';

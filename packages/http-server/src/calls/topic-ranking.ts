@@ -1,0 +1,97 @@
+import { setImmediate } from 'node:timers/promises';
+import type { V1ParameterValue } from '@rrmq/contract';
+import type { ServingNode } from '../serving-node.ts';
+import { logTimeOf } from './topic-body.ts';
+
+type Sort = V1ParameterValue<'sort'> | 'created';
+
+export interface RankedTopic {
+  readonly name: string;
+  readonly lowerName: string;
+  /** The lowest comes first. */
+  readonly rank: number;
+}
+
+/** Topics that are looked at, or sorted, in one turn of the event loop: some 2 ms. */
+const TURN_TOPICS = 2000;
+
+/** An order is kept so many times as long as it took to make: however many ask, it costs half a percent of a core. */
+const KEPT_TIMES = 200;
+
+/** On a busy node most of that time was others'. */
+const KEPT_MS_MAX = 15_000;
+
+interface Ranking {
+  readonly topics: Promise<readonly RankedTopic[]>;
+  /** Changes when a topic is created or deleted. */
+  readonly ofTopics: string;
+  readonly appliedIndex: number;
+  keptUntilMs: number;
+}
+
+/** All topics of a node in the orders that were asked for. All callers share them. */
+export class TopicRankings {
+  readonly #rankings = new Map<Sort, Ranking>();
+
+  by(node: ServingNode, sort: Sort): Promise<readonly RankedTopic[]> {
+    const { topicsCreated, topicCount, appliedIndex } = node.queue;
+    const ofTopics = `${topicsCreated} ${topicCount}`;
+    const known = this.#rankings.get(sort);
+    if (known?.ofTopics === ofTopics) {
+      const isRate = sort === 'published' || sort === 'acked';
+      const isFixed = sort === 'name' || sort === 'created';
+      const isTrue = isFixed || (!isRate && known.appliedIndex === appliedIndex);
+      if (isTrue || performance.now() < known.keptUntilMs) return known.topics;
+    }
+    const beganMs = performance.now();
+    const ranking = { topics: rank(node, sort), ofTopics, appliedIndex, keptUntilMs: Infinity };
+    this.#rankings.set(sort, ranking);
+    ranking.topics.then(
+      () =>
+        (ranking.keptUntilMs =
+          beganMs + Math.min((performance.now() - beganMs) * KEPT_TIMES, KEPT_MS_MAX)),
+      () => this.#rankings.delete(sort),
+    );
+    return ranking.topics;
+  }
+}
+
+async function rank(node: ServingNode, sort: Sort): Promise<readonly RankedTopic[]> {
+  const nowMs = logTimeOf(node);
+  const ranked: RankedTopic[] = [];
+  for (const [index, name] of node.queue.topics().entries()) {
+    if (index % TURN_TOPICS === TURN_TOPICS - 1) await setImmediate();
+    ranked.push({ name, lowerName: name.toLowerCase(), rank: rankOf(node, name, sort, nowMs) });
+  }
+  return sort === 'created' ? ranked : sortInTurns(ranked);
+}
+
+function rankOf({ queue }: ServingNode, topic: string, sort: Sort, nowMs: number): number {
+  switch (sort) {
+    case 'name':
+    case 'created':
+      return 0;
+    case 'oldest':
+      return queue.activity(topic, nowMs)?.oldestPublishedAt ?? Number.MAX_SAFE_INTEGER;
+    case 'published':
+      return -(queue.activity(topic, nowMs)?.rates.publishedPerSecond ?? 0);
+    case 'acked':
+      return -(queue.activity(topic, nowMs)?.rates.ackedPerSecond ?? 0);
+    default:
+      return -(queue.stats(topic)?.[sort] ?? 0);
+  }
+}
+
+/** V8 merges two sorted halves in linear time. */
+async function sortInTurns(topics: readonly RankedTopic[]): Promise<RankedTopic[]> {
+  if (topics.length <= TURN_TOPICS) return topics.toSorted(compare);
+  const first = await sortInTurns(topics.slice(0, topics.length >> 1));
+  await setImmediate();
+  const second = await sortInTurns(topics.slice(topics.length >> 1));
+  return first.concat(second).toSorted(compare);
+}
+
+function compare(a: RankedTopic, b: RankedTopic): number {
+  if (a.rank !== b.rank) return a.rank - b.rank;
+  return a.lowerName < b.lowerName ? -1 : Number(a.lowerName > b.lowerName);
+}

@@ -1,0 +1,110 @@
+// Serves the files of the dashboard at `/ui/`.
+import { createHash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
+import { namesTag } from './parameters.ts';
+import { type Reply, headOf } from './reply.ts';
+import { send } from './send.ts';
+import { type ServingNode, memberUrls } from './serving-node.ts';
+
+/** All that is served: no part of a request names a file. */
+const FILES = {
+  '/ui/': ['index.html', 'text/html; charset=utf-8'],
+  '/ui/main.js': ['main.js', 'text/javascript; charset=utf-8'],
+  '/ui/main.css': ['main.css', 'text/css; charset=utf-8'],
+} as const;
+
+export type DashboardPath = keyof typeof FILES;
+export const DASHBOARD_PATHS = Object.keys(FILES) as DashboardPath[];
+
+/** Relative, so that it holds behind a proxy that puts a prefix before the paths. */
+export const TO_DASHBOARD = textReply(302, 'The dashboard is at ui/', ['Location', 'ui/']);
+
+const NOT_HERE = textReply(
+  403,
+  `This node has no admin token, so it shows its dashboard only to browsers on its own machine, and not through proxies.
+
+Start the nodes with --admin-token-file <file>, and log in with that token.
+Or come through SSH: ssh -L 7001:127.0.0.1:<port of the node> <its machine>, then open http://127.0.0.1:7001/ui/`,
+);
+
+/** A policy cannot name an IPv6 address. */
+const POLICY_SOURCE = /^https?:\/\/[a-z\d.-]+:\d+$/i;
+
+interface LoadedFile {
+  readonly plain: Buffer;
+  readonly zipped: Buffer;
+  readonly hash: string;
+}
+
+export class Dashboard {
+  readonly #node: ServingNode;
+  readonly #folder: string;
+  /** Read when they are first asked for. */
+  readonly #files = new Map<string, LoadedFile>();
+
+  constructor(node: ServingNode, folder: string) {
+    this.#node = node;
+    this.#folder = folder;
+  }
+
+  async serve(path: DashboardPath, request: IncomingMessage, response: ServerResponse) {
+    if (!(await this.#node.guard.mayOpenDashboard(request))) return send(response, NOT_HERE);
+    const [name, type] = FILES[path];
+    const file = this.#files.get(name) ?? (await load(join(this.#folder, name)));
+    this.#files.set(name, file);
+    const isZipped = /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/.test(
+      String(request.headers['accept-encoding']),
+    );
+    const etag = `"${file.hash}${isZipped ? '-gzip' : ''}"`;
+    const head = Object.entries({
+      ETag: etag,
+      // The next release has other files under the same names.
+      'Cache-Control': 'private, no-cache',
+      Vary: 'Accept-Encoding',
+      'Content-Security-Policy': this.#policy(),
+      'X-Frame-Options': 'DENY',
+      // Without TLS a browser says in no other way that a call is the page's own.
+      'Referrer-Policy': 'same-origin',
+    }).flat();
+    // Browsers complain of these where there is no TLS.
+    response.removeHeader('Cross-Origin-Opener-Policy');
+    response.removeHeader('Origin-Agent-Cluster');
+    if (namesTag(request.headers['if-none-match'] ?? '', etag, 'If-None-Match')) {
+      return send(response, { status: 304, head, body: '' });
+    }
+    const body = isZipped ? file.zipped : file.plain;
+    const coding = isZipped ? ['Content-Encoding', 'gzip'] : [];
+    return send(response, { status: 200, head: headOf(type, body, [...head, ...coding]), body });
+  }
+
+  /** The page may call the other members, so that it goes on when this one dies. */
+  #policy(): string {
+    const members = memberUrls(this.#node).filter((url) => POLICY_SOURCE.test(url));
+    return [
+      "default-src 'none'",
+      "script-src 'self'",
+      "style-src 'self'",
+      'img-src data:',
+      `connect-src ${["'self'", ...members].join(' ')}`,
+      "base-uri 'none'",
+      "form-action 'none'",
+      "frame-ancestors 'none'",
+      "require-trusted-types-for 'script'",
+    ].join('; ');
+  }
+}
+
+async function load(path: string): Promise<LoadedFile> {
+  const plain = await readFile(path);
+  const hash = createHash('sha256').update(plain).digest('base64url').slice(0, 22);
+  return { plain, zipped: await promisify(gzip)(plain), hash };
+}
+
+function textReply(status: number, text: string, extra: readonly string[] = []): Reply {
+  const body = `${text}\n`;
+  return { status, head: headOf('text/plain; charset=utf-8', body, extra), body };
+}

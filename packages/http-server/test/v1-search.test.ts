@@ -1,0 +1,312 @@
+import { createHash } from 'node:crypto';
+import { describe, expect, it } from '@jest/globals';
+import type { BulkStep, PeekedBody, TopicPage } from '@rrmq/contract';
+import { type NodeUnderTest, startNode, until } from './node-under-test.ts';
+import { peerSpeaking } from './test-group.ts';
+
+const ORDERS = '/v1/topics/orders';
+const json = { 'Content-Type': 'application/json' };
+
+async function get<Body>(node: NodeUnderTest, path: string, headers = {}): Promise<Body> {
+  return JSON.parse((await node.call('GET', path, undefined, headers)).text) as Body;
+}
+
+const peek = (node: NodeUnderTest, query: string) =>
+  get<{ messages: PeekedBody[]; nextCursor: string | null }>(node, `${ORDERS}/messages?${query}`);
+
+const statesIn = async (node: NodeUnderTest) =>
+  (await peek(node, 'state=all')).messages.map(({ id, state }) => `${id} ${state}`);
+
+/** A dead letter, a leased message, two that are ready and one that is delayed. */
+async function startWithOrders(): Promise<NodeUnderTest> {
+  const node = await startNode();
+  await node.call('PUT', ORDERS, {});
+  const messages = String.raw`{"messages":[
+    {"body":{"order":"A-1"},"key":"customer-1"},
+    {"body":{"order":"A-2","city":"Köln"},"key":"customer-10","attributes":{"region":"eu"}},
+    {"body":{
+      "order":"A-3","city":"K\u00d6LN","url":"a\/b","big":9007199254740993}},
+    {"bodyBase64":"/wBBLTQ=","attributes":{"region":"europe"}},
+    {"bodyBase64":"b3JkZXIgQS01","contentType":"text/plain","delayMs":60000}]}`;
+  await node.call('POST', `${ORDERS}/messages`, messages, json);
+  const { text } = await node.call('POST', `${ORDERS}/receive`, { max: 2, waitMs: 0 });
+  const [first] = (JSON.parse(text) as { messages: { token: string }[] }).messages;
+  await node.call('POST', `${ORDERS}/reject`, { tokens: [first?.token], reason: 'Card declined' });
+  return node;
+}
+
+async function publishNumbers(node: NodeUnderTest, count: number, padding = ''): Promise<void> {
+  const messages = Array.from({ length: count }, (_, n) => ({
+    contentType: 'text/plain',
+    body: `${n % 2 === 0 ? 'even' : 'odd'} ${n}${padding}`,
+  }));
+  for (let at = 0; at < count; at += 1000)
+    await node.group.publish('orders', messages.slice(at, at + 1000));
+}
+
+async function tokenFor({ group }: NodeUnderTest, scopes: string[]) {
+  const digest = createHash('sha256').update('secret').digest();
+  await group.run({ kind: 'create-token', id: 'id', name: 'n', digest, scopes });
+  return { Authorization: 'Bearer rrmq_id_secret' };
+}
+
+describe('a search of messages', () => {
+  it.each([
+    ['state=all', [1, 2, 3, 4, 5]],
+    ['state=all&search=a-', [1, 2, 3, 5]],
+    ['search=a-', [3]],
+    ['state=all&search=köln', [2, 3]],
+    ['state=all&search=a/b&in=body', [3]],
+    ['state=all&search=1-4', [4]],
+    ['state=all&search=customer-1', [1, 2]],
+    ['state=all&search=customer-1&in=key', [1]],
+    ['state=all&search=customer&in=body', []],
+    ['state=all&search=region&in=attribute', [2, 4]],
+    ['state=all&search=region=eu&in=attribute', [2]],
+    ['state=all&search=DECLINED&in=reason', [1]],
+    ['state=all&search=.*', []],
+  ])('%s finds %j', async (query, sequences) => {
+    await using node = await startWithOrders();
+    const { messages } = await peek(node, encodeURI(query));
+    expect(messages.map(({ sequence }) => sequence)).toEqual(sequences);
+  });
+
+  it('goes through pages without missing or repeating one', async () => {
+    await using node = await startNode();
+    await node.call('PUT', ORDERS, {});
+    await publishNumbers(node, 2500);
+    const found: number[] = [];
+    for (let cursor: string | null = '0'; cursor !== null;) {
+      const page = await peek(node, `search=odd&limit=333&cursor=${cursor}`);
+      found.push(...page.messages.map(({ sequence }) => sequence));
+      cursor = page.nextCursor;
+    }
+    expect(found).toEqual(Array.from({ length: 1250 }, (_, n) => 2 * n + 2));
+  });
+
+  it('shows previews in place of bodies, and cuts no character in two', async () => {
+    await using node = await startWithOrders();
+    const { messages } = await peek(node, 'state=all&preview=25');
+    expect(messages[1]).toMatchObject({ preview: '{"order":"A-2","city":"K', sizeBytes: 30 });
+    expect(messages[3]).not.toHaveProperty('preview');
+    expect(messages.filter((each) => 'body' in each || 'bodyBase64' in each)).toEqual([]);
+  });
+
+  it('is refused when it says where, and not what', async () => {
+    await using node = await startWithOrders();
+    expect(await peek(node, 'in=key')).toMatchObject({ code: 'invalid-parameter' });
+  });
+});
+
+describe('a download of messages', () => {
+  it('has one line for each, with its numbers to the digit', async () => {
+    await using node = await startWithOrders();
+    const { text, headers } = await node.call('GET', `${ORDERS}/export?state=all`);
+    expect(headers['content-type']).toBe('application/x-ndjson');
+    const lines = text.trimEnd().split('\n');
+    expect(lines.map((line): unknown => JSON.parse(line))).toEqual(
+      (await peek(node, 'state=all')).messages,
+    );
+    expect(lines[2]).toContain('9007199254740993');
+  });
+
+  it('has all that match, however many', async () => {
+    await using node = await startNode();
+    await node.call('PUT', ORDERS, {});
+    await publishNumbers(node, 5000);
+    expect((await node.call('GET', `${ORDERS}/export?search=even`)).text.split('\n')).toHaveLength(
+      2501,
+    );
+  });
+
+  it('is cut off, and does not look whole, when the topic is deleted', async () => {
+    await using node = await startNode();
+    await node.call('PUT', ORDERS, {});
+    await publishNumbers(node, 10_000, ' '.repeat(2000));
+    const response = await fetch(`http://127.0.0.1:${node.port}${ORDERS}/export`);
+    await node.group.run({ kind: 'delete-topic', topic: 'orders' });
+    await expect(response.text()).rejects.toThrow('terminated');
+  });
+});
+
+describe('a change of many messages', () => {
+  async function step(node: NodeUnderTest, body: object, query = '', headers = {}) {
+    return JSON.parse(
+      (await node.call('POST', `${ORDERS}/bulk${query}`, body, headers)).text,
+    ) as BulkStep;
+  }
+
+  it.each([
+    [
+      { action: 'delete', state: 'all', search: 'köln' },
+      2,
+      ['1-1 dead', '1-4 ready', '1-5 delayed'],
+    ],
+    [
+      { action: 'delete', state: 'ready', ids: ['1-1', '1-3', '2-4'] },
+      1,
+      ['1-1 dead', '1-2 leased', '1-4 ready', '1-5 delayed'],
+    ],
+    [
+      { action: 'reject', state: 'all' },
+      4,
+      ['1-1 dead', '1-2 dead', '1-3 dead', '1-4 dead', '1-5 dead'],
+    ],
+    [
+      { action: 'redrive', state: 'dead', search: 'declined' },
+      1,
+      ['1-2 leased', '1-3 ready', '1-4 ready', '1-5 delayed', '1-6 ready'],
+    ],
+  ])('%j changes %i, and a dry run none', async (body, count, left) => {
+    await using node = await startWithOrders();
+    expect(await step(node, body, '?dryRun=true')).toMatchObject({ matched: count, changed: 0 });
+    expect(await step(node, body)).toEqual({
+      matched: count,
+      changed: count,
+      progress: 1,
+      nextCursor: null,
+    });
+    expect(await statesIn(node)).toEqual(left);
+  });
+
+  it.each([
+    [2500, 0],
+    [12, 1_000_000],
+  ])(
+    'goes through %i messages of %i bytes in steps, and leaves later ones alone',
+    async (count, bytes) => {
+      await using node = await startNode();
+      await node.call('PUT', ORDERS, {});
+      await publishNumbers(node, count, ' '.repeat(bytes));
+      const body = { action: 'delete', state: 'all' };
+      const steps = [await step(node, body)];
+      await publishNumbers(node, 7);
+      for (let cursor = steps[0]?.nextCursor; cursor; cursor = steps.at(-1)?.nextCursor) {
+        steps.push(await step(node, { ...body, cursor }));
+      }
+      expect(steps).toHaveLength(3);
+      expect(steps.reduce((sum, { changed }) => sum + changed, 0)).toBe(count);
+      expect(node.group.machine.stats('orders')).toMatchObject({
+        ready: 7,
+        discarded: { purged: count },
+      });
+    },
+  );
+
+  it('does not go on in a new topic of the same name', async () => {
+    await using node = await startWithOrders();
+    await node.call('DELETE', ORDERS);
+    await node.call('PUT', ORDERS, {});
+    await publishNumbers(node, 3);
+    expect(await step(node, { action: 'delete', state: 'all', cursor: '1-0-5' })).toMatchObject({
+      code: 'unknown-topic',
+    });
+  });
+
+  it('tells what a paused target has not taken', async () => {
+    await using node = await startWithOrders();
+    await node.call('POST', `${ORDERS}/pause`, {});
+    expect(await step(node, { action: 'redrive', state: 'dead' })).toMatchObject({
+      matched: 1,
+      changed: 0,
+    });
+  });
+
+  it.each([3, undefined])(
+    'writes no command that a peer of protocol %s may not know',
+    async (protocol) => {
+      await using node = await startWithOrders();
+      node.group.gaugeOverrides = { peers: [peerSpeaking(protocol)] };
+      expect(await step(node, { action: 'delete', state: 'all' })).toMatchObject({
+        code: 'member-outdated',
+      });
+      expect(await step(node, { action: 'redrive', state: 'dead' })).toMatchObject({ changed: 1 });
+    },
+  );
+
+  it.each([
+    { action: 'delete', state: 'all', search: 'A-1' },
+    { action: 'redrive', state: 'dead', to: 'orders' },
+  ])('%j needs more than the scope manage', async (body) => {
+    await using node = await startWithOrders();
+    expect(await step(node, body, '', await tokenFor(node, ['manage:orders']))).toMatchObject({
+      code: 'forbidden',
+    });
+  });
+
+  it.each([
+    { action: 'delete' },
+    { action: 'delete', state: 'all', search: '' },
+    { action: 'delete', state: 'all', in: 'key' },
+    { action: 'delete', state: 'all', ids: [] },
+    { action: 'delete', state: 'all', ids: ['one'] },
+    { action: 'delete', state: 'all', serach: 'A-1' },
+    { action: 'redrive', state: 'ready' },
+  ])('%j is refused, and not taken for all messages', async (body) => {
+    await using node = await startWithOrders();
+    expect(await step(node, body)).toMatchObject({ code: 'invalid-body' });
+  });
+});
+
+describe('a list of topics', () => {
+  async function startWithTopics(): Promise<NodeUnderTest> {
+    const node = await startNode();
+    for (const [topic, count] of Object.entries({ mails: 1, Orders: 3, 'old-orders': 2 })) {
+      await node.group.run({ kind: 'create-topic', topic });
+      await node.group.publish(
+        topic,
+        Array.from({ length: count }, () => ({ contentType: '', body: '' })),
+      );
+      node.group.nowMs += 1000;
+    }
+    return node;
+  }
+
+  const namesIn = ({ topics }: TopicPage) => topics.map(({ name }) => name);
+
+  it.each([
+    ['sort=name', ['mails', 'old-orders', 'Orders'], 3],
+    ['sort=ready', ['Orders', 'old-orders', 'mails'], 3],
+    ['sort=published&reverse=true', ['mails', 'old-orders', 'Orders'], 3],
+    ['sort=oldest&limit=1&cursor=1', ['Orders'], 3],
+    ['search=ORDER', ['Orders', 'old-orders'], 2],
+  ])('%s is %j', async (query, names, total) => {
+    await using node = await startWithTopics();
+    const page = await get<TopicPage>(node, `/v1/topics?${query}`);
+    expect([namesIn(page), page.total]).toEqual([names, total]);
+  });
+
+  it('shows and counts only what the token may see', async () => {
+    await using node = await startWithTopics();
+    const page = await get<TopicPage>(
+      node,
+      '/v1/topics?sort=name',
+      await tokenFor(node, ['receive:m*']),
+    );
+    expect([namesIn(page), page.total]).toEqual([['mails'], 1]);
+  });
+
+  it('sorts thousands, and has a new one at once', async () => {
+    await using node = await startNode();
+    const names = Array.from({ length: 5000 }, (_, n) => `t${(n * 7919) % 5000}`);
+    await Promise.all(names.map((topic) => node.group.run({ kind: 'create-topic', topic })));
+    expect(namesIn(await get(node, '/v1/topics?sort=dead&cursor=2000&limit=1000'))).toEqual(
+      names.toSorted().slice(2000, 3000),
+    );
+    await node.group.run({ kind: 'create-topic', topic: 'a' });
+    expect(namesIn(await get(node, '/v1/topics?sort=dead&limit=1'))).toEqual(['a']);
+  });
+
+  it('tells of waiting consumers when the leader is asked', async () => {
+    await using node = await startNode();
+    await node.call('PUT', ORDERS, {});
+    const waiting = node.call('POST', `${ORDERS}/receive`, { waitMs: 20_000 });
+    await until(() => node.server.waitingReceives === 1);
+    expect(await get(node, '/v1/topics?consistency=leader')).toMatchObject({
+      topics: [{ stats: { waiting: 1 } }],
+    });
+    expect(await get(node, ORDERS)).not.toHaveProperty('stats.waiting');
+    await publishNumbers(node, 1);
+    await waiting;
+  });
+});
