@@ -54,6 +54,9 @@ catalogs:
     autocannon:
       specifier: 9.0.0
       version: 9.0.0
+    axe-core:
+      specifier: 4.14.1
+      version: 4.14.1
     commander:
       specifier: 14.0.3
       version: 14.0.3
@@ -63,6 +66,9 @@ catalogs:
     esbuild:
       specifier: 0.27.7
       version: 0.27.7
+    eventsource-parser:
+      specifier: 3.0.6
+      version: 3.0.6
     express:
       specifier: ^5.3.0
       version: 5.3.0
@@ -108,6 +114,9 @@ catalogs:
     playwright-core:
       specifier: 1.66.1
       version: 1.66.1
+    preact:
+      specifier: 11.3.0
+      version: 11.3.0
     prom-client:
       specifier: ^15.1.3
       version: 15.1.3
@@ -126,6 +135,9 @@ catalogs:
     typescript:
       specifier: 7.0.2
       version: 7.0.2
+    uplot:
+      specifier: 1.6.32
+      version: 1.6.32
     zod:
       specifier: ^4.6.7
       version: 4.6.7
@@ -248,6 +260,21 @@ importers:
         specifier: 'catalog:'
         version: 1.1.1
 
+  apps/dashboard:
+    devDependencies:
+      '@rrmq/contract':
+        specifier: workspace:*
+        version: link:../../packages/contract
+      eventsource-parser:
+        specifier: 'catalog:'
+        version: 3.0.6
+      preact:
+        specifier: 'catalog:'
+        version: 11.3.0
+      uplot:
+        specifier: 'catalog:'
+        version: 1.6.32
+
   apps/node:
     dependencies:
       lmdb:
@@ -260,6 +287,9 @@ importers:
       '@rrmq/contract':
         specifier: workspace:*
         version: link:../../packages/contract
+      '@rrmq/dashboard':
+        specifier: workspace:*
+        version: link:../dashboard
       '@rrmq/http-server':
         specifier: workspace:*
         version: link:../../packages/http-server
@@ -272,6 +302,9 @@ importers:
       '@swc/core':
         specifier: 'catalog:'
         version: 1.16.22
+      axe-core:
+        specifier: 'catalog:'
+        version: 4.14.1
       commander:
         specifier: 'catalog:'
         version: 14.0.3
@@ -2335,6 +2368,10 @@ packages:
     resolution: {integrity: sha512-hUIWSNtxPEdvFFz/ZGzvoCkfN4Pw9RZBXr4zT95Ff8lEUUvUMB9BnOdjW3lwlCZfpY/US2fWUjZ5+GTtcJKjIQ==}
     hasBin: true
 
+  axe-core@4.14.1:
+    resolution: {integrity: sha512-FHfa+lmNjQZfJz1q8wKqIDwC6DExcHt/pkjNQb09a3NPjCKg2rhu5qb2S4r76ASyFNNtuFooJpZe37OgudVGtQ==}
+    engines: {node: '>=4'}
+
   babel-jest@30.5.2:
     resolution: {integrity: sha512-ES8WeJ2fNWPEDunyAtUfJ12nHyaWUloCHdkfK2oW5uSoQSUmjNKdWiGaXJITJwvFEWoD/evHEg/QoCXAvLaQqQ==}
     engines: {node: ^18.14.0 || ^20.0.0 || ^22.0.0 || >=24.0.0}
@@ -2690,6 +2727,10 @@ packages:
   etag@1.8.1:
     resolution: {integrity: sha512-aIL5Fx7mawVa300al2BnEE4iNvo1qETxLrPI/o05L7z6go7fCw1J6EQmbK4FmJ2AS7kgVF/KEZWufBfdClMcPg==}
     engines: {node: '>= 0.6'}
+
+  eventsource-parser@3.0.6:
+    resolution: {integrity: sha512-Vo1ab+QXPzZ4tCa8SwIHJFaSzy4R6SHf7BY79rFBDf0idraZWAkYrDjDj8uWaSm3S2TK+hJ7/t1CEmZ7jXw+pg==}
+    engines: {node: '>=18.0.0'}
 
   execa@5.1.1:
     resolution: {integrity: sha512-8uSpZZocAZRBAPIEINJj3Lo9HyGitllczc27Eh5YYojjMFMn8yHMDMaUHE2Jqfq05D/wucwI4JGURyXt1vchyg==}
@@ -3519,6 +3560,14 @@ packages:
       yaml:
         optional: true
 
+  preact@11.3.0:
+    resolution: {integrity: sha512-wVrk8JgYg6prRFvdGssPI+ZDFNKc5sAlihtovQ/9ZiLYgqctQMGCzlXuPUeYuAO7WwjTPLhvsrD+xMrHZqdKfg==}
+    peerDependencies:
+      preact-render-to-string: '>=6.7.0'
+    peerDependenciesMeta:
+      preact-render-to-string:
+        optional: true
+
   pretty-bytes@5.6.0:
     resolution: {integrity: sha512-FFw039TmrBqFK8ma/7OL3sDz/VytdtJr044/QUJtH0wK9lb9jLq9tJyIxUwtQJHwar2BqtiA4iCWSwo9JLkzFg==}
     engines: {node: '>=6'}
@@ -3932,6 +3981,9 @@ packages:
     hasBin: true
     peerDependencies:
       browserslist: '>= 4.21.0'
+
+  uplot@1.6.32:
+    resolution: {integrity: sha512-KIMVnG68zvu5XXUbC4LQEPnhwOxBuLyW1AHtpm6IKTXImkbLgkMy+jabjLgSLMasNuGGzQm/ep3tOkyTxpiQIw==}
 
   v8-to-istanbul@9.3.0:
     resolution: {integrity: sha512-kiGUalWN+rgBJ/1OHZsBtU4rXZOfj/7rKQxULKlIzwzQSvMJUUNgPwJEEh7gU6xEVxC0ahoOBvN2YI8GH6FNgA==}
@@ -5550,6 +5602,8 @@ snapshots:
       semver: 7.8.6
       timestring: 6.0.0
 
+  axe-core@4.14.1: {}
+
   babel-jest@30.5.2(@babel/core@7.29.13):
     dependencies:
       '@babel/core': 7.29.13
@@ -5894,6 +5948,8 @@ snapshots:
   esprima@4.0.1: {}
 
   etag@1.8.1: {}
+
+  eventsource-parser@3.0.6: {}
 
   execa@5.1.1:
     dependencies:
@@ -6984,6 +7040,8 @@ snapshots:
       jiti: 2.7.0
       yaml: 2.9.1
 
+  preact@11.3.0: {}
+
   pretty-bytes@5.6.0: {}
 
   pretty-format@30.5.1:
@@ -7450,6 +7508,8 @@ snapshots:
       browserslist: 4.29.6
       escalade: 3.2.0
       picocolors: 1.1.1
+
+  uplot@1.6.32: {}
 
   v8-to-istanbul@9.3.0:
     dependencies:

@@ -22,9 +22,11 @@ catalog:
   ajv-formats: 3.0.1
   amqplib: 2.4.4
   autocannon: 9.0.0
+  axe-core: 4.14.1
   commander: 14.0.3
   cors: ^2.8.6
   esbuild: 0.27.7
+  eventsource-parser: 3.0.6
   express: ^5.3.0
   fast-check: 4.10.2
   fast-string-truncated-width: 3.0.2
@@ -40,12 +42,14 @@ catalog:
   picocolors: 1.1.1
   pino: ^10.4.0
   playwright-core: 1.66.1
+  preact: 11.3.0
   prom-client: ^15.1.3
   publint: 0.3.25
   selfsigned: 5.5.0
   tsup: 8.5.1
   turbo: 2.11.11
   typescript: 7.0.2
+  uplot: 1.6.32
   zod: ^4.6.7
 
 # No install script of a dependency is needed: esbuild, lmdb, swc and turbo ship their

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { cp, readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { defineConfig, type Options } from 'tsup';
 
@@ -77,6 +77,19 @@ const compiledProgram: Options = {
     { name: 'lean dependencies', setup: makeLean },
     { name: 'late modules of Node.js', setup: loadLate },
   ],
+  onSuccess: () => cp('node_modules/@rrmq/dashboard/dist', 'dist/ui', { recursive: true }),
+};
+
+/** The dashboard: one script and one style sheet, so that the page needs nothing more of a node that dies. */
+const page: Options = {
+  ...common,
+  entry: ['src/main.tsx'],
+  platform: 'browser',
+  target: 'es2022',
+  noExternal: [/./],
+  splitting: false,
+  minify: true,
+  onSuccess: () => cp('src/index.html', 'dist/index.html'),
 };
 
 /** What the node needs of its dependencies, and as its own files, which are compiled only once. */
@@ -120,6 +133,7 @@ function loadLate(build: PluginBuild): void {
 }
 
 function optionsOf(): Options {
+  if (existsSync('src/index.html')) return page;
   if (existsSync('src/compiled-program.ts')) return compiledProgram;
   return existsSync('src/main.ts') ? program : library;
 }

@@ -13,7 +13,14 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   '@rrmq/queue': ['@rrmq/raft'],
   '@rrmq/client': ['@rrmq/contract'],
   '@rrmq/http-server': ['@rrmq/contract', '@rrmq/contract/openapi', '@rrmq/raft', '@rrmq/queue'],
-  'rrmq-node': ['@rrmq/contract', '@rrmq/raft', '@rrmq/queue', '@rrmq/http-server'],
+  '@rrmq/dashboard': ['@rrmq/contract'],
+  'rrmq-node': [
+    '@rrmq/contract',
+    '@rrmq/raft',
+    '@rrmq/queue',
+    '@rrmq/http-server',
+    '@rrmq/dashboard',
+  ],
   rrmq: ['@rrmq/client', '@rrmq/contract'],
   '@rrmq/bench': ['@rrmq/client', '@rrmq/contract', '@rrmq/raft', '@rrmq/queue'],
   '@rrmq/simulator': ['@rrmq/raft', '@rrmq/raft/testing', '@rrmq/queue', '@rrmq/queue/testing'],
@@ -329,7 +336,7 @@ describe('files that the pages name', () => {
   function looksLikeOurs(name: string): boolean {
     if (!/^\.?\w[\w./-]*$/.test(name) || madeElsewhere.has(name)) return false;
     const [first = '', ...rest] = name.split('/');
-    return /\w\.(?:ts|mjs|json|yaml|md)$/.test(name) || (rest.length > 0 && folders.has(first));
+    return /\w\.(?:tsx?|mjs|json|yaml|md)$/.test(name) || (rest.length > 0 && folders.has(first));
   }
 
   /** Names are often relative to a package, so the end of a path will do. */

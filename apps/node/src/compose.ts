@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import {
   type HttpLimits,
   type HttpPort,
@@ -119,6 +120,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
     },
     adminToken: secrets.adminToken,
     allowOrigins: plan.settings.allowOrigin,
+    dashboardFolder: fileURLToPath(new URL('../dist/ui', import.meta.url)),
     tls,
     lookup: names.lookup,
     limits: connectionLimits(),

@@ -100,12 +100,12 @@ function readBytes(file: string): Buffer {
   try {
     return readFileSync(file);
   } catch (error) {
-    const advice = `Write one, for example: ${EXAMPLE}`;
+    const hint = `Write one, for example: ${EXAMPLE}`;
     const message =
       systemErrorCode(error) === 'ENOENT'
         ? `There is no config file ${file}.`
         : `The config file ${file} cannot be read: ${String(error)}.`;
-    throw new NodeFailure(message, ExitCode.usage, advice, error);
+    throw new NodeFailure(message, ExitCode.usage, hint, error);
   }
 }
 
@@ -149,6 +149,6 @@ function requireDistinct(addresses: readonly NodeAddress[], file: string): void 
 }
 
 function wrongFile(file: string, what: string): NodeFailure {
-  const advice = `Correct the file; a whole one looks like this: ${EXAMPLE}`;
-  return new NodeFailure(`The config file ${file} is wrong: ${what}.`, ExitCode.usage, advice);
+  const hint = `Correct the file; a whole one looks like this: ${EXAMPLE}`;
+  return new NodeFailure(`The config file ${file} is wrong: ${what}.`, ExitCode.usage, hint);
 }

@@ -150,7 +150,7 @@ function describeRole({ role, term, leader }: Extract<NodeEvent, { kind: 'role-c
 }
 
 /** What to do about a refusal, by its code. */
-const ADVICE: Readonly<Record<string, string>> = {
+const HINTS: Readonly<Record<string, string>> = {
   instance:
     'This node started with another data directory than before and cannot take part: stop it, put its own directory back, start again',
   removed:
@@ -166,8 +166,8 @@ type RefusalEvent = Extract<
 function describeRefusal({ kind, peer, refusal }: RefusalEvent): Line {
   const why = `${refusal.code}: ${refusal.text}`;
   if (kind === 'refused-by-peer') {
-    const advice = ADVICE[refusal.code];
-    const more = advice === undefined ? '' : `. ${advice}`;
+    const hint = HINTS[refusal.code];
+    const more = hint === undefined ? '' : `. ${hint}`;
     return ['error', `node ${peer} refuses this one (${why})${more}`];
   }
   return ['error', `refused a node that says to be node ${peer} (${why})`];

@@ -44,12 +44,12 @@ export class NodeFailure extends Error {
   override readonly name = 'NodeFailure';
   readonly exitCode: ExitCode;
   /** What to do now; one sentence. */
-  readonly advice: string;
+  readonly hint: string;
 
-  constructor(message: string, exitCode: ExitCode, advice: string, cause?: unknown) {
+  constructor(message: string, exitCode: ExitCode, hint: string, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause });
     this.exitCode = exitCode;
-    this.advice = advice;
+    this.hint = hint;
   }
 
   /** Its words are enough: a stack would say nothing more. */
@@ -77,8 +77,8 @@ export function explainFailure(error: unknown, place: FailurePlace): NodeFailure
   }
   if (error instanceof StateDiverged) return divergedFailure(error, place);
   if (error instanceof NoLog || error instanceof NotMember) {
-    const advice = error instanceof NoLog ? 'Check the path.' : 'Take the data of a member.';
-    return new NodeFailure(error.message, ExitCode.dataDirectory, advice, error);
+    const hint = error instanceof NoLog ? 'Check the path.' : 'Take the data of a member.';
+    return new NodeFailure(error.message, ExitCode.dataDirectory, hint, error);
   }
   const code = systemErrorCode(error);
   if (code === 'EEXIST' || code === 'ENOTDIR') {
@@ -90,46 +90,46 @@ export function explainFailure(error: unknown, place: FailurePlace): NodeFailure
 }
 
 function lockedFailure(error: DirectoryLocked, { whenLocked }: FailurePlace): NodeFailure {
-  const advice =
+  const hint =
     whenLocked ??
     'Is this node running already? Stop that process, or start with another --data-dir.';
   const message = `The data directory is in use: ${error.message}.`;
-  return new NodeFailure(message, ExitCode.dataDirectory, advice, error);
+  return new NodeFailure(message, ExitCode.dataDirectory, hint, error);
 }
 
 function wrongDirectoryFailure(error: WrongDirectory): NodeFailure {
   const message = `The data directory is not this node's: ${error.message}.`;
-  const advice =
+  const hint =
     'Start with the config file and index that it was made with, or with another --data-dir.';
-  return new NodeFailure(message, ExitCode.dataDirectory, advice, error);
+  return new NodeFailure(message, ExitCode.dataDirectory, hint, error);
 }
 
 function corruptFailure(error: LogCorrupt, { directory }: FailurePlace): NodeFailure {
   const where = `${directory}/${error.file}, byte ${error.offset}`;
   const entry = error.index === undefined ? '' : ` (entry ${error.index})`;
   const message = `The log is corrupt at ${where}${entry}: ${error.why}. Nothing was changed.`;
-  const advice = `Look closer with "rrmq-node verify ${directory}"; put a copy of the directory aside before anything else.`;
-  return new NodeFailure(message, ExitCode.corruptLog, advice, error);
+  const hint = `Look closer with "rrmq-node verify ${directory}"; put a copy of the directory aside before anything else.`;
+  return new NodeFailure(message, ExitCode.corruptLog, hint, error);
 }
 
 function wentBackFailure(error: WentBack, { directory }: FailurePlace): NodeFailure {
   const message = `${directory} holds older data than this node had before: ${error.message}.`;
-  const advice =
+  const hint =
     'A node with old data must not vote: move the directory away and join an empty node in its place (rrmq-node --join … --replaces <id>).';
-  return new NodeFailure(message, ExitCode.corruptLog, advice, error);
+  return new NodeFailure(message, ExitCode.corruptLog, hint, error);
 }
 
 function storeFailure(error: Error, { directory }: FailurePlace): NodeFailure {
   const message = `The store in ${directory} cannot be used: ${error.message}. Nothing was changed.`;
-  const advice = `Look closer with "rrmq-node verify ${directory}"; if the other nodes are well, remove this member and join an empty node in its place.`;
-  return new NodeFailure(message, ExitCode.corruptLog, advice, error);
+  const hint = `Look closer with "rrmq-node verify ${directory}"; if the other nodes are well, remove this member and join an empty node in its place.`;
+  return new NodeFailure(message, ExitCode.corruptLog, hint, error);
 }
 
 function divergedFailure(error: StateDiverged, { directory }: FailurePlace): NodeFailure {
   const message = `The state in ${directory} is not that of most nodes: ${error.message}. This node must not serve or vote.`;
-  const advice =
+  const hint =
     'The others go on. Move the directory away and join an empty node in its place (rrmq-node --join … --replaces <id>). Keep the directory: this is a bug, or the machine is failing.';
-  return new NodeFailure(message, ExitCode.corruptLog, advice, error);
+  return new NodeFailure(message, ExitCode.corruptLog, hint, error);
 }
 
 const PERMISSIONS = 'Check the permissions of the directory, or choose another by --data-dir.';
@@ -151,10 +151,10 @@ const DISK_ADVICE: Readonly<Record<string, string>> = {
 
 function diskFailure(error: unknown, code: string, { directory }: FailurePlace): NodeFailure {
   const message = `The data in ${directory} could not be read or written: ${wordsOf(error)}.`;
-  const advice =
+  const hint =
     DISK_ADVICE[code] ??
     'Check the disk, its free space and quotas, then start the node again: what it acknowledged is recovered.';
-  return new NodeFailure(message, ExitCode.diskFailure, advice, error);
+  return new NodeFailure(message, ExitCode.diskFailure, hint, error);
 }
 
 function unforeseenFailure(error: unknown): NodeFailure {
@@ -163,8 +163,8 @@ function unforeseenFailure(error: unknown): NodeFailure {
     error instanceof FalseClaim
       ? `A claim of the program about itself turned out false: ${what}.`
       : `Unexpected failure: ${what}.`;
-  const advice = 'This is a bug; its stack is in the log. Starting again is safe.';
-  return new NodeFailure(message, ExitCode.failure, advice, error);
+  const hint = 'This is a bug; its stack is in the log. Starting again is safe.';
+  return new NodeFailure(message, ExitCode.failure, hint, error);
 }
 
 function wordsOf(error: unknown): string {

@@ -17,7 +17,7 @@ interface ListenAddress {
 }
 
 /** What to do about an address that cannot be listened on. */
-const ADVICE: Readonly<
+const HINTS: Readonly<
   Record<
     AddressOrigin,
     { readonly taken: string; readonly denied: string; readonly foreign: string }
@@ -88,17 +88,17 @@ export function listenFailure(error: unknown, { ip, port, origin }: ListenAddres
   switch (code) {
     case 'EADDRINUSE': {
       const message = `Port ${port} is taken: another process listens on ${ip}:${port}.`;
-      return new NodeFailure(message, ExitCode.portTaken, ADVICE[origin].taken, error);
+      return new NodeFailure(message, ExitCode.portTaken, HINTS[origin].taken, error);
     }
     case 'EACCES': {
       const message = `This user may not listen on port ${port}.`;
-      return new NodeFailure(message, ExitCode.portTaken, ADVICE[origin].denied, error);
+      return new NodeFailure(message, ExitCode.portTaken, HINTS[origin].denied, error);
     }
     case 'EADDRNOTAVAIL':
     case 'ENOTFOUND':
     case 'EAI_AGAIN': {
       const message = `${ip} is no address of this machine (${code}).`;
-      return new NodeFailure(message, ExitCode.usage, ADVICE[origin].foreign, error);
+      return new NodeFailure(message, ExitCode.usage, HINTS[origin].foreign, error);
     }
     default: {
       const message = `This node cannot listen on ${ip}:${port}: ${String(error)}.`;

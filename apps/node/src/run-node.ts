@@ -196,8 +196,8 @@ function tellStoredMembership(
 }
 
 /** Says on standard error why the program ends and what to do, and ends it. */
-export function exitWith({ message, advice, exitCode }: NodeFailure): never {
-  standardError.write(`rrmq-node: ${message}\n${advice}\n`);
+export function exitWith({ message, hint, exitCode }: NodeFailure): never {
+  standardError.write(`rrmq-node: ${message}\n${hint}\n`);
   endProcess(exitCode);
 }
 

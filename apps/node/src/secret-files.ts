@@ -43,8 +43,8 @@ export function readRemembered(directory: string): RememberedFiles {
     return { file, files: { ...files, ...(isThere ? { adminTokenFile } : {}) } };
   } catch (error) {
     if (['ENOENT', 'ENOTDIR'].includes(systemErrorCode(error) ?? '')) return { file, files: {} };
-    const advice = 'Remove it, and start the node with all flags that it needs.';
-    throw new NodeFailure(`${file} cannot be read.`, ExitCode.dataDirectory, advice, error);
+    const hint = 'Remove it, and start the node with all flags that it needs.';
+    throw new NodeFailure(`${file} cannot be read.`, ExitCode.dataDirectory, hint, error);
   }
 }
 
@@ -95,8 +95,8 @@ export function tellRemembered(
   if (files.clusterSecretVariable !== undefined && clusterSecret === undefined) {
     const variable = environmentName('clusterSecret');
     const message = `${variable} is missing: this node had its cluster secret there, and the others refuse it without.`;
-    const advice = `Set it, or name a file by ${flagName('clusterSecretFile')}. If the cluster has no secret any more, remove ${file}.`;
-    throw new NodeFailure(message, ExitCode.usage, advice);
+    const hint = `Set it, or name a file by ${flagName('clusterSecretFile')}. If the cluster has no secret any more, remove ${file}.`;
+    throw new NodeFailure(message, ExitCode.usage, hint);
   }
   const used = [clusterSecret, adminToken, tls?.key, tls?.cert, tls?.ca].flatMap((source) =>
     source !== undefined && 'path' in source && source.from.endsWith(` in ${file}`)

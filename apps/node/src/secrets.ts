@@ -127,8 +127,8 @@ function readTls({ key, cert, ca }: TlsPaths, warn: (text: string) => void): Tls
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     const message = `The files ${key.path}, ${cert.path} and ${ca.path} cannot be used for TLS: ${why}.`;
-    const advice = 'The key must belong to the certificate, and have no passphrase.';
-    throw new NodeFailure(message, ExitCode.usage, advice, error);
+    const hint = 'The key must belong to the certificate, and have no passphrase.';
+    throw new NodeFailure(message, ExitCode.usage, hint, error);
   }
   return files;
 }
@@ -156,8 +156,8 @@ function isCertificate(pem: string): boolean {
 function readNamed(path: string, from: string): Buffer {
   const fail = (what: string, cause?: unknown): never => {
     const message = `The file ${path} (${from}) ${what}.`;
-    const advice = 'Correct the path, or the file and its permissions.';
-    throw new NodeFailure(message, ExitCode.usage, advice, cause);
+    const hint = 'Correct the path, or the file and its permissions.';
+    throw new NodeFailure(message, ExitCode.usage, hint, cause);
   };
   try {
     const { size } = statSync(path);

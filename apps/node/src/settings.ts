@@ -196,8 +196,8 @@ function find<Name extends SettingName>(
 function requireRoomForHeartbeats({ heartbeatMs, electionTimeoutMs }: Settings): void {
   if (electionTimeoutMs >= 2 * heartbeatMs) return;
   const message = `The election timeout (${electionTimeoutMs} ms) must be at least twice the heartbeat (${heartbeatMs} ms).`;
-  const advice = `Raise ${flagName('electionTimeoutMs')} or lower ${flagName('heartbeatMs')}, on all nodes alike.`;
-  throw new NodeFailure(message, ExitCode.usage, advice);
+  const hint = `Raise ${flagName('electionTimeoutMs')} or lower ${flagName('heartbeatMs')}, on all nodes alike.`;
+  throw new NodeFailure(message, ExitCode.usage, hint);
 }
 
 function findFile(name: SettingName, sources: SettingSources): NamedFile | undefined {
@@ -213,8 +213,8 @@ function findSecret(name: SecretName, sources: SettingSources): SecretSource | u
   const variable = environmentName(name);
   if (text !== undefined && text.source !== variable) {
     const message = `${text.source} is no place for a secret: others may read it.`;
-    const advice = `Put it into a file of its own and name that by ${flagName(`${name}File`)}, or set ${variable}.`;
-    throw new NodeFailure(message, ExitCode.usage, advice);
+    const hint = `Put it into a file of its own and name that by ${flagName(`${name}File`)}, or set ${variable}.`;
+    throw new NodeFailure(message, ExitCode.usage, hint);
   }
   if (text !== undefined && file !== undefined) {
     const message = `${text.source} and ${file.from} are both given.`;
@@ -233,7 +233,7 @@ function findTls(sources: SettingSources): TlsPaths | undefined {
   if (given.length === 0) return undefined;
   const missing = names.filter((name) => findFile(name, sources) === undefined).map(flagName);
   const message = `TLS is half set: ${given.join(' and ')} without ${missing.join(' and ')}.`;
-  const advice =
+  const hint =
     'Name the key and the certificate of this node, and the certificate of the authority that signs those of all nodes.';
-  throw new NodeFailure(message, ExitCode.usage, advice);
+  throw new NodeFailure(message, ExitCode.usage, hint);
 }

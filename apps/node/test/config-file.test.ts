@@ -66,10 +66,10 @@ describe('config file', () => {
     ['the same port twice', two({ port: 1 }, { port: 1 }), 'are both a:1'],
     ['a port for clients and peers', two({ port: 1, internal_port: 2 }, { port: 2 }), 'both a:2'],
   ])('is refused with %s', (_, text, words) => {
-    const { message, exitCode, advice } = refusalOf(text);
+    const { message, exitCode, hint } = refusalOf(text);
     expect(message).toContain('c.json');
     expect(message).toContain(words);
-    expect({ exitCode, advises: advice !== '' }).toEqual({
+    expect({ exitCode, advises: hint !== '' }).toEqual({
       exitCode: ExitCode.usage,
       advises: true,
     });

@@ -108,10 +108,10 @@ describe('secrets', () => {
     ['far too long', 'x'.repeat(1024 * 1024 + 1), 'is too large'],
   ])('in a file that is %s are refused, and not told', (name, content, words) => {
     const path = content === undefined ? folder.file(name) : write(name, content);
-    const { message, advice } = failureOf({ clusterSecret: inFile(path) });
+    const { message, hint } = failureOf({ clusterSecret: inFile(path) });
     expect(message).toContain(words);
     expect(message).toContain(path);
-    expect(`${message} ${advice}`).not.toContain('hunter2');
+    expect(`${message} ${hint}`).not.toContain('hunter2');
   });
 
   it('in a file with a relative path are looked for in the working directory, and the place is told', () => {

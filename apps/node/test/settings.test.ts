@@ -95,7 +95,7 @@ describe('settings', () => {
   ])('a secret %s is refused in words that do not hold it', (_, sources, words) => {
     const failure = failureOf(sources);
     expect(failure.message).toContain(words);
-    expect(`${failure.message} ${failure.advice}`).not.toContain(secret);
+    expect(`${failure.message} ${failure.hint}`).not.toContain(secret);
   });
 
   it('TLS is set by three files', () => {

@@ -31,7 +31,7 @@ export async function devCommand(flags: DevFlags): Promise<ExitCode> {
     return await new DevRun(plan, screen).run();
   } catch (error) {
     if (!(error instanceof NodeFailure)) throw error;
-    screen.complain(`rrmq-node dev: ${error.message}`, error.advice);
+    screen.complain(`rrmq-node dev: ${error.message}`, error.hint);
     return error.exitCode;
   }
 }
@@ -116,6 +116,8 @@ class DevRun {
       '',
       checkLine(),
       ...(this.#hadData ? [earlierDataLine(this.#plan, topics)] : []),
+      '',
+      `See it in a browser: ${first.url}/ui/`,
       '',
       'Try it, in another terminal:',
       '',

@@ -74,8 +74,8 @@ export async function requireFreePorts({ addresses }: DevPlan): Promise<void> {
     for (const address of addresses) await requireFree(address);
   } catch (error) {
     if (!isTaken(error)) throw error;
-    const advice = `Does a cluster run here already? Stop it, or take other ports${await example(addresses.length)}.`;
-    throw new NodeFailure(error.message, error.exitCode, advice, error);
+    const hint = `Does a cluster run here already? Stop it, or take other ports${await example(addresses.length)}.`;
+    throw new NodeFailure(error.message, error.exitCode, hint, error);
   }
 }
 

@@ -164,12 +164,12 @@ function tellOfNoEffect({ typed, directory, logger }: JoinPlan, { id }: Membersh
  */
 function anotherNode(directory: string): NodeFailure {
   const message = `${directory} holds the data of a node that did not join.`;
-  const advice = 'Start that node with its config file and index, or join with another --data-dir.';
-  return new NodeFailure(message, ExitCode.dataDirectory, advice);
+  const hint = 'Start that node with its config file and index, or join with another --data-dir.';
+  return new NodeFailure(message, ExitCode.dataDirectory, hint);
 }
 
 function nothingJoined(directory: string): NodeFailure {
   const message = `No node has joined a cluster in ${directory}.`;
-  const advice = 'Give a config file and an index, or --join <url of a node>.';
-  return new NodeFailure(message, ExitCode.usage, advice);
+  const hint = 'Give a config file and an index, or --join <url of a node>.';
+  return new NodeFailure(message, ExitCode.usage, hint);
 }

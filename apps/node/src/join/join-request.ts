@@ -33,7 +33,7 @@ type Answer =
       readonly why: string;
       readonly code?: ProblemCode;
       /** What to do now, where the caller asked the wrong way. */
-      readonly advice?: string;
+      readonly hint?: string;
       readonly exitCode?: ExitCode;
     };
 
@@ -57,16 +57,16 @@ export async function requestMembership(request: JoinRequest): Promise<Membershi
   }
 }
 
-const ADVICE = 'See "rrmq cluster status", then start this node again.';
+const HINTS = 'See "rrmq cluster status", then start this node again.';
 const OTHER_PORT =
   'The URL must be that of a node, with its port for clients; a port for peers answers like this.';
 
 function refused({ url }: JoinRequest, answer: Exclude<Answer, { kind: 'member' }>): NodeFailure {
   const message = `The cluster at ${url.origin} did not take this node in: ${answer.why}.`;
-  if (answer.kind === 'later') return new NodeFailure(message, ExitCode.notJoined, ADVICE);
-  const { code, advice = ADVICE, exitCode = ExitCode.notJoined } = answer;
+  if (answer.kind === 'later') return new NodeFailure(message, ExitCode.notJoined, HINTS);
+  const { code, hint = HINTS, exitCode = ExitCode.notJoined } = answer;
   const Failure = code === 'address-taken' ? AddressTaken : NodeFailure;
-  return new Failure(message, exitCode, advice);
+  return new Failure(message, exitCode, hint);
 }
 
 /** Follows redirects to the leader itself: the token goes to nodes of the same protocol only. */
@@ -97,14 +97,14 @@ const CERTIFICATE_CODE =
 /** The refusal when a certificate is not trusted: no later answer will be another one. `undefined` when that is not why. */
 function untrusted(error: unknown, { origin }: URL, why: string): Answer | undefined {
   if (!(error instanceof RequestError) || !CERTIFICATE_CODE.test(error.code)) return undefined;
-  const advice =
+  const hint =
     error.code === 'ERR_TLS_CERT_ALTNAME_INVALID'
       ? 'Give a URL with an address that the certificate holds.'
       : 'Name the certificate of the authority that signed it by --tls-ca, together with --tls-key and --tls-cert of this node.';
   return {
     kind: 'refused',
     why: `the certificate of ${origin} is not trusted (${why})`,
-    advice,
+    hint,
     exitCode: ExitCode.usage,
   };
 }
@@ -136,7 +136,7 @@ function answerOf({ statusCode, body }: Response<string>): Answer {
   const problem = problemSchema.safeParse(parseJson(body));
   if (!problem.success) {
     const why = `status ${statusCode}, and no answer of an RRMQ cluster`;
-    return { kind: 'refused', why, advice: OTHER_PORT };
+    return { kind: 'refused', why, hint: OTHER_PORT };
   }
   const { code, title, detail } = problem.data;
   const why = detail ?? title;

@@ -61,9 +61,9 @@ function parseJoined(text: string, file: string): Joined {
   const parsed = fileSchema.safeParse(parseJson(text));
   if (parsed.success) return parsed.data;
   const message = `${file} cannot be understood: it was changed, or is of another version.`;
-  const advice =
+  const hint =
     'Restore it from a copy; without it, start the node with an empty data directory and --join.';
-  throw new NodeFailure(message, ExitCode.dataDirectory, advice);
+  throw new NodeFailure(message, ExitCode.dataDirectory, hint);
 }
 
 function parseJson(text: string): unknown {

@@ -1,0 +1,185 @@
+// Calls to `/v1`: at the node that served the page and, when that one is gone, at another member.
+import type { Problem, V1EndpointName, V1ReplyOf } from '@rrmq/contract';
+import { Store } from './store.ts';
+
+/** Longer than a node takes to answer by itself that it cannot. */
+const ANSWER_MS_MAX = 35_000;
+/** Reads are quick: a node that is silent for so long hangs. */
+const READ_MS_MAX = 5000;
+const PROBE_MS_MAX = 1500;
+
+const HOME = new URL('..', location.href).href;
+
+/** `base` and `members` end with a slash. */
+export const connection = new Store({ base: HOME, members: [] as string[], isLost: false });
+
+/** The token lives in this variable only: browsers restore even the session storage of a closed tab. */
+export const credentials = {
+  token: undefined as string | undefined,
+  onRefused: undefined as ((error: ApiError) => void) | undefined,
+};
+
+/** A refusal of a node, or `unreachable`. */
+export class ApiError extends Error {
+  readonly code: string;
+  readonly retryable: boolean;
+
+  constructor({ code, title, detail, retryable, outcome }: Omit<Problem, 'type' | 'status'>) {
+    const doubt = outcome === 'unknown' ? ' It may have been done.' : '';
+    super(`${title}: ${detail}.${doubt}`);
+    this.code = code;
+    this.retryable = retryable;
+  }
+}
+
+export const hasCode = (error: unknown, code: string): boolean =>
+  error instanceof ApiError && error.code === code;
+
+export function noteMembers(members: readonly { readonly url: string }[]): void {
+  const urls = members.map(({ url }) => `${url}/`);
+  if (urls.join() === connection.value.members.join()) return;
+  connection.set({ ...connection.value, members: urls });
+}
+
+export function topicPath(topic: string): string {
+  // A browser would take it for a step in the path, however it is encoded, and call another topic.
+  if (topic === '.' || topic === '..') {
+    throw new RangeError(`A browser cannot name the topic "${topic}": use the rrmq command.`);
+  }
+  return `topics/${encodeURIComponent(topic)}`;
+}
+
+export interface CallOptions {
+  readonly method?: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
+  /** A text is sent as it is, as JSON. */
+  readonly body?: object | string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly signal?: AbortSignal;
+  /** It is sent to the next node when the first one does not answer, as reads are. */
+  readonly isRepeatable?: boolean;
+  /** How long its answer may take to begin. */
+  readonly answerMs?: number;
+}
+
+export async function call<Name extends V1EndpointName>(
+  path: string,
+  options: CallOptions = {},
+): Promise<V1ReplyOf<Name>> {
+  return (await (await request(path, options)).json()) as V1ReplyOf<Name>;
+}
+
+/** Asks the leader, who alone knows of waiting consumers; without a leader, the node itself. */
+export async function read<Name extends V1EndpointName>(path: string, options: CallOptions) {
+  const ask = (consistency: string) =>
+    call<Name>(path, { ...options, query: { ...options.query, consistency, timeoutMs: 2000 } });
+  try {
+    return { ...(await ask('leader')), isStale: false };
+  } catch (error) {
+    if (!(error instanceof ApiError) || !error.retryable || error.code === 'unreachable')
+      throw error;
+    return { ...(await ask('local')), isStale: true };
+  }
+}
+
+/** Makes a POST safe to repeat. `randomUUID` is not there without TLS. */
+export const once = (): CallOptions => ({
+  method: 'POST',
+  isRepeatable: true,
+  headers: { 'Idempotency-Key': crypto.getRandomValues(new Uint32Array(4)).join('-') },
+});
+
+/** Resolves to a success, whose body may still be arriving. */
+export async function request(path: string, options: CallOptions = {}): Promise<Response> {
+  const isRead = options.method === undefined;
+  let response = await send(path, options);
+  if (response === undefined) {
+    await findNode();
+    if (isRead || options.isRepeatable === true) response = await send(path, options);
+  }
+  if (response?.ok === true) return response;
+  if (response === undefined) {
+    const outcome = isRead ? 'none' : 'unknown';
+    const words = { title: 'No answer', detail: 'the node could not be reached' };
+    throw new ApiError({ ...words, code: 'unreachable', retryable: true, outcome });
+  }
+  const error = await refusalOf(response);
+  if (error.code === 'unauthorized') credentials.onRefused?.(error);
+  throw error;
+}
+
+/** `undefined`: no answer came. */
+async function send(path: string, options: CallOptions): Promise<Response | undefined> {
+  const { method = 'GET', query = {}, body, signal } = options;
+  const url = new URL(`v1/${path}`, connection.value.base);
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined) url.searchParams.set(name, String(value));
+  }
+  const headers = new Headers(options.headers);
+  if (credentials.token !== undefined) headers.set('Authorization', `Bearer ${credentials.token}`);
+  if (body !== undefined) headers.set('Content-Type', 'application/json');
+  const late = new AbortController();
+  const answerMs = options.answerMs ?? (method === 'GET' ? READ_MS_MAX : ANSWER_MS_MAX);
+  const timer = setTimeout(() => late.abort(), answerMs);
+  try {
+    const response = await fetch(url, {
+      method,
+      headers,
+      body: typeof body === 'object' ? JSON.stringify(body) : (body ?? null),
+      signal: signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]),
+    });
+    if (connection.value.isLost) connection.set({ ...connection.value, isLost: false });
+    return response;
+  } catch {
+    signal?.throwIfAborted();
+    return undefined;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function refusalOf(response: Response): Promise<ApiError> {
+  if (response.headers.get('Content-Type') === 'application/problem+json') {
+    return new ApiError((await response.json()) as Problem);
+  }
+  const words = {
+    title: `Status ${response.status}`,
+    detail: 'something else than a node has answered',
+  };
+  return new ApiError({ ...words, code: 'foreign', retryable: true, outcome: 'unknown' });
+}
+
+let finding: Promise<void> | undefined;
+
+/** Goes on with a node that lives: one that can serve, if there is any. */
+export function findNode(): Promise<void> {
+  finding ??= firstThatAnswers('readyz')
+    .catch(() => firstThatAnswers('livez'))
+    .then(
+      (base) => connection.set({ ...connection.value, base, isLost: false }),
+      () => connection.set({ ...connection.value, isLost: true }),
+    )
+    .finally(() => (finding = undefined));
+  return finding;
+}
+
+function firstThatAnswers(probe: string): Promise<string> {
+  const bases = [...new Set([HOME, ...connection.value.members])];
+  return Promise.any(
+    bases.map(async (base) => {
+      const { ok } = await fetch(base + probe, { signal: AbortSignal.timeout(PROBE_MS_MAX) });
+      if (!ok) throw new Error(`${base} cannot serve`);
+      return base;
+    }),
+  );
+}
+
+/** A line for a shell that calls what the page would. */
+export function curlLine(method: string, path: string, body?: string): string {
+  const quoted = (text: string) => `'${text.replaceAll("'", String.raw`'\''`)}'`;
+  return [
+    `curl -X ${method} ${quoted(`${connection.value.base}v1/${path}`)}`,
+    ...(credentials.token === undefined ? [] : ['-H "Authorization: Bearer $RRMQ_TOKEN"']),
+    ...(body === undefined ? [] : [`-H 'content-type: application/json' -d ${quoted(body)}`]),
+  ].join(' ');
+}

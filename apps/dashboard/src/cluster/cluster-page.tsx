@@ -1,0 +1,150 @@
+import type { ClusterSample, WatchedMember } from '@rrmq/contract';
+import { curlLine } from '../api.ts';
+import { formatAge, formatBytes, formatCount, formatDuration, plural } from '../format.ts';
+import { CommandLine, Empty, Problem } from '../parts/notices.tsx';
+import { RateChart } from '../parts/rate-chart.tsx';
+import { topicsHref } from '../route.ts';
+import { isAdmin } from '../session.ts';
+import { ClusterActions, MemberActions } from './operations.tsx';
+import { Timeline } from './timeline.tsx';
+import { useWatch } from './use-watch.ts';
+
+export function ClusterPage() {
+  const { sample, events, counted, error } = useWatch();
+  const leader = sample && leaderOf(sample);
+  return (
+    <>
+      <div class="heading">
+        <h1>Cluster</h1>
+        {sample && <Health sample={sample} leader={leader} />}
+        {isAdmin() && <ClusterActions />}
+      </div>
+      <Problem error={error} />
+      {sample && (
+        <>
+          <ul class="nodes" aria-label="Nodes">
+            {sample.members.map((member) => (
+              <NodeCard key={member.id} member={member} leader={leader} />
+            ))}
+          </ul>
+          <Timeline sample={sample} events={events} />
+          <section class="card" aria-labelledby="flow">
+            <div class="heading">
+              <h2 id="flow">Messages</h2>
+              <Totals {...sample.totals} />
+            </div>
+            {sample.totals.topics > 0 ? (
+              <RateChart counted={counted} />
+            ) : (
+              <Empty title="There is no topic yet.">
+                <CommandLine line={curlLine('PUT', 'topics/orders')} />
+              </Empty>
+            )}
+          </section>
+        </>
+      )}
+    </>
+  );
+}
+
+/** A leader that was cut off may still say that it leads: the highest term counts. */
+function leaderOf({ members }: ClusterSample): WatchedMember | undefined {
+  const leaders = members.filter(({ report, isLeader }) =>
+    report ? report.role === 'leader' && report.ready : isLeader,
+  );
+  return leaders.toSorted((a, b) => (b.report?.term ?? 0) - (a.report?.term ?? 0))[0];
+}
+
+function Health({
+  sample: { members },
+  leader,
+}: {
+  sample: ClusterSample;
+  leader: WatchedMember | undefined;
+}) {
+  const answering = members.filter(({ report }) => report !== undefined).length;
+  const count = `${answering} of ${plural(members.length, 'node')} answer`;
+  const tone = answering < members.length ? 'warn' : 'good';
+  return (
+    <p class={`pill ${leader === undefined ? 'bad' : tone}`} role="status">
+      {leader === undefined
+        ? `No leader: nothing can be published or received. ${count}.`
+        : `Node ${leader.id} leads. ${count}.`}
+    </p>
+  );
+}
+
+function NodeCard({
+  member,
+  leader,
+}: {
+  member: WatchedMember;
+  leader: WatchedMember | undefined;
+}) {
+  const { id, url, report, problem, role, room } = member;
+  const state = report?.role ?? (problem === undefined ? 'asked' : 'no answer');
+  const tone = { leader: 'good', follower: '', 'no answer': 'bad' }[state as string] ?? 'warn';
+  return (
+    <li class={`card node ${tone}`}>
+      <div class="heading">
+        <h2>Node {id}</h2>
+        <span class={`pill ${tone}`}>{state}</span>
+        {role !== 'voter' && <span class="pill warn">{role}</span>}
+        {room === false && <span class="pill bad">disk full</span>}
+      </div>
+      <p class="muted">
+        {new URL(url).host}
+        {report && ` · ${report.version} · up ${formatAge(report.startedAt)}`}
+      </p>
+      {report ? (
+        <NodeFigures report={report} leader={leader} />
+      ) : (
+        problem && <p>It gives no report: {problem}.</p>
+      )}
+      {isAdmin() && leader !== undefined && (
+        <MemberActions member={member} isLeader={id === leader.id} />
+      )}
+    </li>
+  );
+}
+
+function NodeFigures(props: {
+  report: NonNullable<WatchedMember['report']>;
+  leader: WatchedMember | undefined;
+}) {
+  const { term, indexes, disk, memoryBytes, syncMs } = props.report;
+  const committed = props.leader?.report?.indexes.committed;
+  const figures = {
+    Term: formatCount(term),
+    Committed: formatCount(indexes.committed),
+    Applied: formatCount(indexes.applied),
+    Lag: committed === undefined ? '–' : formatCount(Math.max(0, committed - indexes.applied)),
+    Memory: formatBytes(memoryBytes),
+    Log: formatBytes(disk.logBytes),
+    'Disk free': disk.freeBytes === null ? '–' : formatBytes(disk.freeBytes),
+    'Last sync': formatDuration(syncMs),
+  };
+  return (
+    <dl class="figures">
+      {Object.entries(figures).map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+function Totals(totals: ClusterSample['totals']) {
+  return (
+    <p class="totals">
+      <a href={topicsHref()}>{plural(totals.topics, 'topic')}</a>
+      {(['ready', 'leased', 'delayed', 'dead'] as const).map((state) => (
+        <a key={state} href={topicsHref({ sort: state })}>
+          {formatCount(totals[state])} {state}
+        </a>
+      ))}
+    </p>
+  );
+}

@@ -1,0 +1,84 @@
+import type { ClusterSample } from '@rrmq/contract';
+import { createParser } from 'eventsource-parser';
+import { useState } from 'preact/hooks';
+import { ApiError, findNode, noteMembers, request } from '../api.ts';
+import { chunksOf } from '../parts/download.tsx';
+import { type Counted, withCounted } from '../parts/rate-chart.tsx';
+import { isVisible, pause } from '../polling.ts';
+import { Store, useStore, useWork } from '../store.ts';
+import { type RaftEvent, withEvents } from './raft-history.ts';
+
+/** A node sends a sample each second: one that is silent for so long hangs. */
+const SILENCE_MS_MAX = 3000;
+const RETRY_MS = 1000;
+
+interface Watched {
+  readonly sample?: ClusterSample;
+  readonly events: readonly RaftEvent[];
+  readonly counted: readonly Counted[];
+}
+
+/** Outlives the page of the cluster: what a dead node had told is known to nobody else. */
+const watched = new Store<Watched>({ events: [], counted: [] });
+
+/** The one stream of the page. A hidden tab holds none: a browser has six connections to a node for all its tabs. */
+export function useWatch(): Watched & { readonly error: unknown } {
+  const [error, setError] = useState<unknown>(undefined);
+  const visible = useStore(isVisible);
+  useWork(
+    async (signal) => {
+      if (!visible) return;
+      while (!signal.aborted) {
+        const rested = pause(RETRY_MS, signal);
+        try {
+          await follow(signal, () => setError(undefined));
+        } catch (failure) {
+          if (failure instanceof ApiError && failure.code !== 'unreachable') setError(failure);
+        }
+        if (!signal.aborted) await findNode();
+        await rested;
+      }
+    },
+    [visible],
+  );
+  return { ...useStore(watched), error };
+}
+
+/** `EventSource` cannot send a token. */
+async function follow(signal: AbortSignal, onSample: () => void): Promise<void> {
+  const silent = new AbortController();
+  const response = await request('cluster/watch', {
+    signal: AbortSignal.any([signal, silent.signal]),
+  });
+  const watchSilence = () => setTimeout(() => silent.abort(), SILENCE_MS_MAX);
+  let timer = watchSilence();
+  const parser = createParser({
+    onEvent({ event, data }) {
+      if (event !== 'sample') return;
+      take(JSON.parse(data) as ClusterSample);
+      onSample();
+    },
+  });
+  const decoder = new TextDecoder();
+  try {
+    for await (const chunk of chunksOf(response)) {
+      clearTimeout(timer);
+      timer = watchSilence();
+      parser.feed(decoder.decode(chunk, { stream: true }));
+    }
+  } finally {
+    clearTimeout(timer);
+    silent.abort();
+  }
+}
+
+function take(sample: ClusterSample): void {
+  const { events, counted } = watched.value;
+  const { published, acked } = sample.totals;
+  noteMembers(sample.members);
+  watched.set({
+    sample,
+    events: withEvents(events, sample.events),
+    counted: withCounted(counted, { atMs: Date.parse(sample.at), published, acked }),
+  });
+}

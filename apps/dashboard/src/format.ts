@@ -1,0 +1,39 @@
+const WHOLE = new Intl.NumberFormat('en');
+const SHORT = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
+
+export const formatCount = (count: number): string => WHOLE.format(count);
+
+export const formatRate = (rate: number): string => SHORT.format(rate);
+
+export const plural = (count: number, noun: string): string =>
+  `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
+
+export function formatBytes(bytes: number): string {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1);
+  return `${SHORT.format(bytes / 1024 ** power)} ${units[power]}`;
+}
+
+const DURATIONS = [
+  [86_400_000, 'd'],
+  [3_600_000, 'h'],
+  [60_000, 'min'],
+  [1000, 's'],
+] as const;
+
+export function formatDuration(ms: number): string {
+  const [size, unit] = DURATIONS.find(([least]) => ms >= least) ?? [1, 'ms'];
+  return `${Number((Math.max(ms, 0) / size).toFixed(1))} ${unit}`;
+}
+
+/** How long ago, in whole seconds at least: the reader's clock may differ from the cluster's. */
+export function formatAge(at: string): string {
+  const ms = Math.abs(Date.now() - Date.parse(at));
+  return formatDuration(Math.max(1, Math.round(ms / 1000)) * 1000);
+}
+
+/** Hours, minutes and seconds in the time zone of the reader. */
+export function formatClock(ms: number, withMs = false): string {
+  const shifted = ms - new Date(ms).getTimezoneOffset() * 60_000;
+  return new Date(shifted).toISOString().slice(11, withMs ? 23 : 19);
+}

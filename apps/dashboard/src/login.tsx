@@ -1,0 +1,33 @@
+import { useState } from 'preact/hooks';
+import { Field, onSubmit, textOf } from './parts/forms.tsx';
+import { Problem } from './parts/notices.tsx';
+import { logIn, logOut, session } from './session.ts';
+import { useStore } from './store.ts';
+
+export function Login() {
+  const { error } = useStore(session);
+  const [isBusy, setBusy] = useState(false);
+  const submit = (form: FormData): void => {
+    setBusy(true);
+    const token = textOf(form, 'token').trim();
+    const done = /^[!-~]+$/.test(token)
+      ? logIn(token)
+      : Promise.reject(new Error('That is no token: it has spaces or letters beyond ASCII.'));
+    void done.catch(logOut).finally(() => setBusy(false));
+  };
+  return (
+    <form class="card login" onSubmit={onSubmit(submit)}>
+      <h1>Log in</h1>
+      {/* Password managers file a token under a name. */}
+      <input name="user" autocomplete="username" value="rrmq" hidden />
+      <Field label="Token" hint="The admin token of the nodes, or a client token.">
+        <input name="token" type="password" autocomplete="current-password" required autofocus />
+      </Field>
+      <Problem error={error} />
+      <button class="primary" disabled={isBusy}>
+        Log in
+      </button>
+      <p class="muted">The page stores the token nowhere: after a reload it asks again.</p>
+    </form>
+  );
+}

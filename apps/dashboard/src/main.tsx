@@ -1,0 +1,129 @@
+import 'uplot/dist/uPlot.min.css';
+import './styles/base.css';
+import './styles/pages.css';
+import { render } from 'preact';
+import { useEffect, useErrorBoundary, useRef } from 'preact/hooks';
+import { connection } from './api.ts';
+import { ClusterPage } from './cluster/cluster-page.tsx';
+import { Login } from './login.tsx';
+import { MessagePage } from './messages/message-page.tsx';
+import { Notices, Problem } from './parts/notices.tsx';
+import { type Route, route, topicsHref } from './route.ts';
+import { logIn, logOut, session } from './session.ts';
+import { Store, useStore } from './store.ts';
+import { TopicPage } from './topics/topic-page.tsx';
+import { TopicsPage } from './topics/topics-page.tsx';
+
+function App() {
+  const current = useStore(route);
+  const { caller, isKnown } = useStore(session);
+  const main = useRef<HTMLElement>(null);
+  const view = [current.page, current.topic, current.id].join('\n');
+  const first = useRef(view);
+  useEffect(() => {
+    const page = current.page === 'cluster' ? 'Cluster' : 'Topics';
+    document.title = [current.id, current.topic ?? page, 'RRMQ'].filter(Boolean).join(' · ');
+    // Screen readers and the Tab key begin at the new page.
+    if (first.current !== view) main.current?.focus();
+    first.current = '';
+  }, [view]);
+  return (
+    <>
+      <Header page={caller && current.page} hasToken={caller?.hasToken === true} />
+      <main ref={main} tabIndex={-1}>
+        <Unreachable />
+        {caller === undefined ? isKnown && <Login /> : <Page key={view} {...current} />}
+      </main>
+      <Notices />
+    </>
+  );
+}
+
+function Page({ page, topic, id, query }: Route) {
+  const [error] = useErrorBoundary() as [unknown, unknown];
+  if (error !== undefined) return <Problem error={error} />;
+  if (page === 'cluster') return <ClusterPage />;
+  if (topic === undefined) return <TopicsPage query={query} />;
+  if (id === undefined) return <TopicPage name={topic} query={query} />;
+  return <MessagePage topic={topic} id={id} />;
+}
+
+function Header({ page, hasToken }: { page: Route['page'] | undefined; hasToken: boolean }) {
+  const { base } = useStore(connection);
+  const isDark = useStore(dark);
+  const { host, origin } = new URL(base);
+  return (
+    <header class="top">
+      <span class="brand">RRMQ</span>
+      {page !== undefined && (
+        <nav aria-label="Pages">
+          <a href="#/" aria-current={page === 'cluster' && 'page'}>
+            Cluster
+          </a>
+          <a href={topicsHref()} aria-current={page === 'topics' && 'page'}>
+            Topics
+          </a>
+        </nav>
+      )}
+      <span class="through muted" role="status">
+        {origin !== location.origin && (
+          <>
+            Going on through <a href={`${base}ui/${location.hash}`}>{host}</a>
+          </>
+        )}
+      </span>
+      <button class="quiet" onClick={() => chooseTheme(!isDark)}>
+        {isDark ? 'Light' : 'Dark'} theme
+      </button>
+      {hasToken && (
+        <button class="quiet" onClick={() => logOut()}>
+          Log out
+        </button>
+      )}
+    </header>
+  );
+}
+
+function Unreachable() {
+  const { isLost, members } = useStore(connection);
+  if (!isLost) return null;
+  return (
+    <p class="banner bad" role="alert">
+      No node answers this page. It keeps trying, and what it shows may be old.
+      {members.map((url) => (
+        <>
+          {' '}
+          <a href={`${url}ui/${location.hash}`}>{new URL(url).host}</a>
+        </>
+      ))}
+    </p>
+  );
+}
+
+const THEME = 'rrmq-theme';
+const prefersDark = matchMedia('(prefers-color-scheme: dark)');
+const dark = new Store(prefersDark.matches);
+
+/** A choice is kept only while it differs from that of the system. */
+function chooseTheme(isDark: boolean): void {
+  const theme = isDark ? 'dark' : 'light';
+  const isOwn = isDark !== prefersDark.matches;
+  document.documentElement.style.colorScheme = isOwn ? theme : '';
+  dark.set(isDark);
+  withStorage((storage) => (isOwn ? storage.setItem(THEME, theme) : storage.removeItem(THEME)));
+}
+
+/** Browsers that block cookies throw at any look at the storage. */
+function withStorage<Value>(use: (storage: Storage) => Value): Value | undefined {
+  try {
+    return use(localStorage);
+  } catch {
+    return undefined;
+  }
+}
+
+const kept = withStorage((storage) => storage.getItem(THEME));
+if (kept) chooseTheme(kept === 'dark');
+prefersDark.addEventListener('change', ({ matches }) => chooseTheme(matches));
+logIn().catch((error: unknown) => logOut(error));
+render(<App />, document.querySelector('#app') ?? document.body);

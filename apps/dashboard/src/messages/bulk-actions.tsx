@@ -1,0 +1,174 @@
+// Redrive, reject, delete and download: of some messages by their ids, or of all that match.
+import type { BulkStep } from '@rrmq/contract';
+import { useState } from 'preact/hooks';
+import { call, hasCode, request, topicPath } from '../api.ts';
+import { formatCount, plural } from '../format.ts';
+import { DownloadDialog, chunksOf } from '../parts/download.tsx';
+import { Dialog, type DialogProps, Field, Opener, textOf } from '../parts/forms.tsx';
+import { notify } from '../parts/notices.tsx';
+import { noteChange } from '../polling.ts';
+import { may } from '../session.ts';
+import { useLifetime } from '../store.ts';
+import { fetchMessage } from './content.ts';
+
+interface Chosen {
+  readonly state: string;
+  readonly ids?: readonly string[];
+  readonly search?: string;
+  readonly in?: string;
+}
+
+interface Props {
+  readonly topic: string;
+  readonly chosen: Chosen;
+  /** Called when all of them were deleted or redriven. */
+  readonly onGone?: (() => void) | undefined;
+}
+
+const WORDS = {
+  redrive: [
+    'Redrive',
+    'Redrove',
+    'They are published anew, with new ids, and leave the dead letters.',
+  ],
+  reject: [
+    'Reject',
+    'Rejected',
+    'They become dead letters. A consumer that holds one loses its lease.',
+  ],
+  delete: [
+    'Delete',
+    'Deleted',
+    'They are discarded for good. A consumer that holds one loses its lease.',
+  ],
+} as const;
+
+type Action = keyof typeof WORDS;
+
+/** `states`: those that the chosen messages may be in. */
+export function BulkActions({ states, ...props }: Props & { readonly states: readonly string[] }) {
+  const { topic, chosen } = props;
+  const possible = states.filter((state) => chosen.state === 'all' || chosen.state === state);
+  const applies = {
+    redrive: possible.includes('dead'),
+    reject: possible.some((state) => state !== 'dead'),
+    delete: true,
+  };
+  const actions = may('manage', topic) ? (Object.keys(WORDS) as Action[]) : [];
+  // A dialog stays while its work empties the list.
+  const [open, setOpen] = useState<{ action: Action; chosen: Chosen } | undefined>(undefined);
+  return (
+    <div class="actions">
+      {actions.map(
+        (action) =>
+          applies[action] && (
+            <button key={action} onClick={() => setOpen({ action, chosen })}>
+              {WORDS[action][0]}
+            </button>
+          ),
+      )}
+      <Opener
+        label="Download"
+        dialog={(onClose) => (
+          <DownloadDialog
+            name={`${topic}.jsonl`}
+            load={(signal) => loadLines(props, signal)}
+            onClose={onClose}
+          />
+        )}
+      />
+      {open && <BulkDialog {...props} {...open} onClose={() => setOpen(undefined)} />}
+    </div>
+  );
+}
+
+async function* loadLines({ topic, chosen: { ids, ...filter } }: Props, signal: AbortSignal) {
+  if (ids === undefined)
+    yield* chunksOf(await request(`${topicPath(topic)}/export`, { query: filter, signal }));
+  for (const id of ids ?? []) {
+    try {
+      yield new TextEncoder().encode(`${JSON.stringify(await fetchMessage(topic, id, signal))}\n`);
+    } catch (error) {
+      // A consumer has finished it since.
+      if (!hasCode(error, 'unknown-message')) throw error;
+    }
+  }
+}
+
+function whichOf({ ids, state, search }: Chosen): string {
+  if (ids !== undefined)
+    return ids.length === 1 ? `message ${ids[0]}` : plural(ids.length, 'message');
+  return `all ${state === 'all' ? '' : `${state} `}messages${search === undefined ? '' : ` that match “${search}”`}`;
+}
+
+function resultOf(action: Action, { matched, changed }: BulkStep): string {
+  const why =
+    action === 'redrive' ? 'the target is paused or has no room' : 'their state had changed';
+  const rest = matched > changed ? ` ${formatCount(matched - changed)} stayed: ${why}.` : '';
+  return `${WORDS[action][1]} ${plural(changed, 'message')}.${rest}`;
+}
+
+function BulkDialog(props: Props & DialogProps & { action: Action }) {
+  const { topic, action, onGone, onClose } = props;
+  const [verb, past, meaning] = WORDS[action];
+  const chosen = action === 'redrive' ? { ...props.chosen, state: 'dead' } : props.chosen;
+  const [done, setDone] = useState<BulkStep | undefined>(undefined);
+  const lifetime = useLifetime();
+  const submit = async (form: FormData) => {
+    const [to, reason] = [textOf(form, 'to'), textOf(form, 'reason')];
+    const body = {
+      action,
+      ...chosen,
+      ...(to && to !== topic && { to }),
+      ...(reason && { reason }),
+    };
+    // After an error it goes on where it was.
+    let sum = done ?? { matched: 0, changed: 0, progress: 0, nextCursor: null };
+    do {
+      setDone(sum);
+      const step = await call<'changeMessages'>(`${topicPath(topic)}/bulk`, {
+        method: 'POST',
+        body: { ...body, ...(sum.nextCursor !== null && { cursor: sum.nextCursor }) },
+        isRepeatable: true,
+      });
+      sum = { ...step, matched: sum.matched + step.matched, changed: sum.changed + step.changed };
+    } while (sum.nextCursor !== null && !lifetime.aborted);
+    if (lifetime.aborted) {
+      noteChange();
+      notify(`Stopped. ${resultOf(action, sum)}`);
+      return undefined;
+    }
+    if (action !== 'reject' && sum.matched === sum.changed) onGone?.();
+    return resultOf(action, sum);
+  };
+  return (
+    <Dialog
+      title={`${verb} ${whichOf(chosen)}?`}
+      action={verb}
+      leave={done ? 'Stop' : 'Cancel'}
+      isDangerous={action === 'delete'}
+      submit={submit}
+      onClose={onClose}
+    >
+      <p>{meaning}</p>
+      {action === 'redrive' && (
+        <Field label="To the topic">
+          <input name="to" defaultValue={topic} autocomplete="off" />
+        </Field>
+      )}
+      {action === 'reject' && (
+        <Field label="Reason" hint="It stands in their history.">
+          <input name="reason" autocomplete="off" />
+        </Field>
+      )}
+      {done && (
+        <>
+          <progress aria-label="Done so far" value={done.progress} />
+          <p>
+            {past} {plural(done.changed, 'message')} so far. It goes on while this dialog is open.
+          </p>
+        </>
+      )}
+    </Dialog>
+  );
+}

@@ -1,0 +1,257 @@
+import type { PeekedBody, TopicBody } from '@rrmq/contract';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { curlLine, topicPath } from '../api.ts';
+import { formatBytes, formatCount } from '../format.ts';
+import { onSubmit, textOf } from '../parts/forms.tsx';
+import { CommandLine, Empty, Problem } from '../parts/notices.tsx';
+import { Time } from '../parts/time.tsx';
+import { changes, noteChange } from '../polling.ts';
+import { type Query, go, messageHref, topicHref } from '../route.ts';
+import { useStore } from '../store.ts';
+import { BulkActions } from './bulk-actions.tsx';
+import { filterOf, useSearch } from './use-search.ts';
+
+const STATES = ['ready', 'leased', 'delayed', 'dead'] as const;
+
+const PLACES = {
+  anywhere: 'anywhere',
+  id: 'as the id',
+  key: 'as the key',
+  attribute: 'as attribute=value',
+  body: 'in the body',
+  reason: 'in a reason of failure',
+};
+
+interface Props {
+  readonly topic: TopicBody;
+  readonly query: Query;
+}
+
+export function MessageList({ topic, query }: Props) {
+  const { name, stats } = topic;
+  const [ids, setIds] = useState<readonly string[]>([]);
+  // A list that is all there is follows the topic, unless somebody works with it.
+  const shown = useRef({ counts: '', isWhole: true });
+  if (shown.current.isWhole && query.search === undefined && ids.length === 0) {
+    shown.current.counts = [...STATES.map((state) => stats[state]), stats.published].join();
+  }
+  const found = useSearch(name, query, shown.current.counts);
+  shown.current.isWhole = found.cursor === null;
+  useEffect(() => setIds([]), [query, useStore(changes)]);
+  const { messages, cursor, isSearching, error } = found;
+  const filter = filterOf(query);
+  return (
+    <section class="card flush" aria-label="Messages">
+      <div class="toolbar">
+        <States topic={topic} query={query} />
+        <SearchForm key={`${query.in} ${query.search}`} topic={topic} query={query} />
+      </div>
+      <Problem error={error} />
+      {isSearching && cursor !== null && (
+        <div class="toolbar">
+          <progress aria-label="Searched so far" max={stats.published} value={Number(cursor)} />
+          <button onClick={found.stop}>Stop searching</button>
+        </div>
+      )}
+      <div class="toolbar choice" hidden={messages.length === 0}>
+        <span class="muted">
+          {ids.length > 0 ? `${ids.length} chosen:` : 'All that match, on all pages:'}
+        </span>
+        <BulkActions
+          topic={name}
+          chosen={ids.length > 0 ? { ids, state: filter.state } : filter}
+          states={statesOf(messages, ids, topic)}
+        />
+      </div>
+      {messages.length > 0 && (
+        <MessageTable topic={name} messages={messages} ids={ids} onChoose={setIds} />
+      )}
+      {messages.length === 0 && !isSearching && cursor === null && error === undefined && (
+        <NoMessages topic={topic} query={query} />
+      )}
+      <nav class="pager" aria-label="Pages of messages">
+        <span class="muted" role="status">
+          {isSearching
+            ? 'Looking…'
+            : `${messages.length} shown, the oldest first. Looking takes nothing.`}
+        </span>
+        <button class="quiet" onClick={noteChange}>
+          Refresh
+        </button>
+        {query.after !== undefined && (
+          <a href={topicHref(name, { ...query, after: undefined })}>First page</a>
+        )}
+        {cursor !== null && !isSearching && (
+          <a href={topicHref(name, { ...query, after: cursor })}>Next</a>
+        )}
+      </nav>
+    </section>
+  );
+}
+
+/** The states that the chosen messages may be in. */
+function statesOf(
+  messages: readonly PeekedBody[],
+  ids: readonly string[],
+  { stats }: TopicBody,
+): string[] {
+  if (ids.length === 0) return STATES.filter((state) => stats[state] > 0);
+  return messages.filter(({ id }) => ids.includes(id)).map(({ state }) => state);
+}
+
+function States({ topic: { name, stats }, query }: Props) {
+  const hrefOf = (state?: string) => topicHref(name, { ...query, state, after: undefined });
+  const current = query.state ?? 'all';
+  return (
+    <nav class="segments" aria-label="States">
+      <a href={hrefOf()} aria-current={current === 'all'}>
+        All
+      </a>
+      {STATES.map((state) => (
+        <a key={state} href={hrefOf(state)} aria-current={current === state}>
+          {state} <span class="muted">{formatCount(stats[state])}</span>
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+function SearchForm({ topic: { name }, query }: Props) {
+  const submit = (form: FormData): void => {
+    const [search, where] = [textOf(form, 'search'), textOf(form, 'in')];
+    if (where === 'id' && search !== '') return go(messageHref(name, search.trim()));
+    return go(
+      topicHref(name, {
+        state: query.state,
+        search,
+        in: search === '' || where === 'anywhere' ? undefined : where,
+      }),
+    );
+  };
+  return (
+    <form class="actions" role="search" onSubmit={onSubmit(submit)}>
+      <input
+        name="search"
+        type="search"
+        aria-label="Search messages"
+        placeholder="Order number, key, error…"
+        defaultValue={query.search ?? ''}
+      />
+      <select name="in" aria-label="Where to search">
+        {Object.entries(PLACES).map(([value, words]) => (
+          <option key={value} value={value} selected={value === query.in}>
+            {words}
+          </option>
+        ))}
+      </select>
+      <button>Search</button>
+    </form>
+  );
+}
+
+interface TableProps {
+  readonly topic: string;
+  readonly messages: readonly PeekedBody[];
+  readonly ids: readonly string[];
+  readonly onChoose: (ids: readonly string[]) => void;
+}
+
+function MessageTable({ topic, messages, ids, onChoose }: TableProps) {
+  const isAll = ids.length === messages.length;
+  const toggle = (id: string) =>
+    onChoose(ids.includes(id) ? ids.filter((each) => each !== id) : [...ids, id]);
+  return (
+    <div class="scrolls" role="region" aria-label="Table of messages" tabIndex={0}>
+      <table class="messages">
+        <thead>
+          <tr>
+            <td>
+              <input
+                type="checkbox"
+                aria-label="Choose all on this page"
+                checked={isAll}
+                onChange={() => onChoose(isAll ? [] : messages.map(({ id }) => id))}
+              />
+            </td>
+            {['Id', 'State', 'Body', 'Key', 'Last failure', 'Published'].map((title) => (
+              <th key={title}>{title}</th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {messages.map(
+            ({
+              id,
+              state,
+              key,
+              preview,
+              sizeBytes = 0,
+              contentType,
+              history,
+              death,
+              publishedAt,
+            }) => (
+              <tr key={id}>
+                <td>
+                  <input
+                    type="checkbox"
+                    aria-label={`Choose ${id}`}
+                    checked={ids.includes(id)}
+                    onChange={() => toggle(id)}
+                  />
+                </td>
+                <th scope="row">
+                  <a href={messageHref(topic, id)}>{id}</a>
+                </th>
+                <td>
+                  <span class={`pill ${state}`}>{state}</span>
+                </td>
+                <td class="clipped wide">
+                  <code>{preview || `${contentType}, ${formatBytes(sizeBytes)}`}</code>
+                </td>
+                <td class="clipped">{key}</td>
+                <td class="clipped">
+                  {history.at(-1)?.reason || history.at(-1)?.kind || death?.reason}
+                </td>
+                <td>
+                  <Time at={publishedAt} />
+                </td>
+              </tr>
+            ),
+          )}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function NoMessages({ topic: { name, stats }, query }: Props) {
+  const { expired, overflow, purged } = stats.discarded;
+  if (query.after !== undefined) return <Empty title="There are no more." />;
+  if (query.search !== undefined) {
+    return (
+      <Empty title={`No ${query.state ?? ''} message matches.`}>
+        {query.state !== undefined && (
+          <p>
+            <a href={topicHref(name, { ...query, state: undefined })}>Search in all states</a>
+          </p>
+        )}
+        <p>
+          A message that is gone leaves no trace. Of this topic {formatCount(stats.acked)} were
+          acked, {formatCount(expired)} discarded as expired, {formatCount(overflow)} dropped for
+          room, {formatCount(purged)} purged or deleted, and {formatCount(stats.redriven)} redriven.
+        </p>
+      </Empty>
+    );
+  }
+  if (query.state !== undefined && query.state !== 'ready')
+    return <Empty title={`No message is ${query.state}.`} />;
+  return (
+    <Empty title="No message waits here.">
+      <p>Publish one, from this page or from a terminal:</p>
+      <CommandLine
+        line={curlLine('POST', `${topicPath(name)}/messages`, '{"body":{"hello":"world"}}')}
+      />
+    </Empty>
+  );
+}

@@ -1,0 +1,243 @@
+import type { PeekedBody, TopicBody } from '@rrmq/contract';
+import { useState } from 'preact/hooks';
+import { hasCode, read, topicPath } from '../api.ts';
+import { formatAge, formatDuration, plural } from '../format.ts';
+import { Opener } from '../parts/forms.tsx';
+import { Empty, Problem } from '../parts/notices.tsx';
+import { Time } from '../parts/time.tsx';
+import { changes, noteChange } from '../polling.ts';
+import { go, topicHref, topicsHref } from '../route.ts';
+import { may } from '../session.ts';
+import { useStore, useWork } from '../store.ts';
+import { warningsOf } from '../topics/warnings.ts';
+import { BodyView } from './body-view.tsx';
+import { BulkActions } from './bulk-actions.tsx';
+import { fetchMessage } from './content.ts';
+import { PublishDialog } from './publish-dialog.tsx';
+
+interface Seen {
+  readonly message: PeekedBody;
+  readonly topic: TopicBody;
+}
+
+/** It is not polled: a body may be large, and who reads a message wants it to stay when a consumer acks it. */
+export function MessagePage({ topic: name, id }: { topic: string; id: string }) {
+  const [{ seen, error }, setState] = useState<{ seen?: Seen; error?: unknown }>({});
+  useWork(
+    async (signal) => {
+      try {
+        const [message, topic] = await Promise.all([
+          fetchMessage(name, id, signal),
+          read<'getTopic'>(topicPath(name), { signal }),
+        ]);
+        setState({ seen: { message, topic } });
+      } catch (failure) {
+        if (!signal.aborted) setState({ error: failure });
+      }
+    },
+    [useStore(changes)],
+  );
+  return (
+    <>
+      <div class="heading">
+        <h1>
+          <a href={topicsHref()}>Topics</a> <span class="muted">/</span>{' '}
+          <a href={topicHref(name)}>
+            <bdi>{name}</bdi>
+          </a>{' '}
+          <span class="muted">/</span> {id}
+        </h1>
+        {seen && <MessageActions {...seen} />}
+      </div>
+      {hasCode(error, 'unknown-message') ? (
+        <Empty title="The topic does not hold this message.">
+          <p>
+            It was acked, redriven under a new id or discarded, or it never was. Ids look like 1-42.
+          </p>
+        </Empty>
+      ) : (
+        <Problem error={error} />
+      )}
+      {seen && (
+        <>
+          <Explanation {...seen} />
+          <div class="columns">
+            <BodyView message={seen.message} />
+            <div>
+              <History {...seen.message} />
+              <Fields {...seen} />
+            </div>
+          </div>
+        </>
+      )}
+    </>
+  );
+}
+
+function MessageActions({ message, topic: { name } }: Seen) {
+  const { id, state } = message;
+  return (
+    <div class="actions">
+      {may('publish', name) && (
+        <Opener
+          label="Edit and publish again"
+          dialog={(onClose) => <PublishDialog topic={name} original={message} onClose={onClose} />}
+        />
+      )}
+      <BulkActions
+        topic={name}
+        chosen={{ ids: [id], state }}
+        states={[state]}
+        onGone={() => go(topicHref(name))}
+      />
+      <button onClick={noteChange}>Refresh</button>
+    </div>
+  );
+}
+
+const DEATHS = {
+  failures: 'it has failed as often as the topic allows',
+  rejected: 'it was rejected',
+  expired: 'its time to live was over before anybody had handled it',
+  overflow: 'the topic was full, and made room for newer messages',
+};
+
+/** Why the message is not done. */
+function Explanation({ message, topic }: Seen) {
+  const { state, death, until = '', history, failures, key } = message;
+  const reason = history.findLast((event) => event.reason !== '')?.reason;
+  const words = {
+    dead: `It is a dead letter, which no consumer gets: ${death && DEATHS[death.reason]}.`,
+    leased: `A consumer holds it. Unless that settles it or asks for more time, the lease ends in ${state === 'leased' && formatAge(until)}.`,
+    delayed: `It rests for ${state === 'delayed' && formatAge(until)} more, ${failures > 0 ? `after ${plural(failures, 'failure')}` : 'as its producer asked'}.`,
+    ready: ['It waits for a consumer.', ...warningsOf(topic).map(({ text }) => text)].join(' '),
+  };
+  return (
+    <p class={`banner ${state === 'dead' ? 'bad' : ''}`}>
+      {words[state]}
+      {reason !== undefined && (
+        <>
+          {' '}
+          The last reason given:{' '}
+          <b>
+            <bdi>{reason}</bdi>
+          </b>
+        </>
+      )}
+      {state === 'ready' && key !== undefined && (
+        <>
+          {' '}
+          <a href={topicHref(topic.name, { search: key, in: 'key' })}>
+            Earlier messages of its key
+          </a>{' '}
+          come first, one at a time.
+        </>
+      )}
+    </p>
+  );
+}
+
+const FAILURES = {
+  nack: 'Failed',
+  'lease-expired': 'Failed: its lease ran out',
+  rejected: 'Rejected',
+};
+
+function History({ publishedAt, history, failures, death, until, state, expiresAt }: PeekedBody) {
+  const earlier = failures - history.filter(({ kind }) => kind !== 'rejected').length;
+  const steps = [
+    {
+      at: publishedAt,
+      title: 'Published',
+      tone: 'good',
+      reason: earlier > 0 ? `${plural(earlier, 'early failure')} not kept.` : '',
+    },
+    ...history.map(({ at, kind, reason }) => ({ at, title: FAILURES[kind], tone: 'warn', reason })),
+    ...(death ? [{ at: death.at, title: 'Became a dead letter', tone: 'bad', reason: '' }] : []),
+    ...(until
+      ? [
+          {
+            at: until,
+            title: state === 'leased' ? 'Its lease will end' : 'Will be ready',
+            tone: 'coming',
+            reason: '',
+          },
+        ]
+      : []),
+    ...(expiresAt && !death
+      ? [{ at: expiresAt, title: 'Will expire', tone: 'coming', reason: '' }]
+      : []),
+  ].toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at));
+  return (
+    <section class="card" aria-labelledby="history">
+      <h2 id="history">History</h2>
+      <ol class="history">
+        {steps.map(({ at, title, tone, reason }, index) => (
+          <li class={tone}>
+            <b>{title}</b>{' '}
+            {index > 0 && (
+              <span class="muted">
+                after {formatDuration(Date.parse(at) - Date.parse(publishedAt))}
+              </span>
+            )}
+            <br />
+            <Time at={at} />
+            {reason !== '' && (
+              <p>
+                <bdi>{reason}</bdi>
+              </p>
+            )}
+          </li>
+        ))}
+      </ol>
+    </section>
+  );
+}
+
+function Fields({ message, topic }: Seen) {
+  const { state, key, priority, deliveries, failures, dedupId, attributes } = message;
+  const linkTo = (where: string, search: string, text: string) => (
+    <a href={topicHref(topic.name, { search, in: where })}>
+      <bdi>{text || '(empty)'}</bdi>
+    </a>
+  );
+  return (
+    <section class="card" aria-labelledby="fields">
+      <h2 id="fields">Fields and attributes</h2>
+      <dl class="pairs">
+        <dt>State</dt>
+        <dd>
+          <span class={`pill ${state}`}>{state}</span>
+        </dd>
+        <dt>Deliveries</dt>
+        <dd>{deliveries}</dd>
+        <dt>Failures</dt>
+        <dd>
+          {failures} of {topic.settings.maxFailures}
+        </dd>
+        <dt>Priority</dt>
+        <dd>{priority}</dd>
+        {key !== undefined && (
+          <>
+            <dt>Key</dt>
+            <dd>{linkTo('key', key, key)}</dd>
+          </>
+        )}
+        {dedupId !== undefined && (
+          <>
+            <dt>Dedup id</dt>
+            <dd>{dedupId}</dd>
+          </>
+        )}
+        {Object.entries(attributes).map(([name, value]) => (
+          <>
+            <dt>
+              <code>{name}</code>
+            </dt>
+            <dd>{linkTo('attribute', `${name}=${value}`, value)}</dd>
+          </>
+        ))}
+      </dl>
+    </section>
+  );
+}

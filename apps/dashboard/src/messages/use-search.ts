@@ -1,0 +1,67 @@
+import type { PeekedBody } from '@rrmq/contract';
+import { useState } from 'preact/hooks';
+import { call, topicPath } from '../api.ts';
+import { changes } from '../polling.ts';
+import type { Query } from '../route.ts';
+import { useStore, useWork } from '../store.ts';
+
+const PAGE_MESSAGES = 50;
+const PREVIEW_BYTES = 160;
+
+/** What the list shows of a topic, in the words of the API. */
+export const filterOf = ({ state = 'all', search, in: where }: Query) => ({
+  state,
+  ...(search === undefined ? {} : { search, in: where ?? 'anywhere' }),
+});
+
+interface Found {
+  readonly messages: readonly PeekedBody[];
+  /** The last sequence that was looked at; `null` at the end of the topic. */
+  readonly cursor: string | null;
+  readonly isSearching: boolean;
+  readonly error?: unknown;
+}
+
+/** One page of messages. A node searches for half a second at a time: it is asked on until the page is full. */
+export function useSearch(
+  topic: string,
+  query: Query,
+  version: string,
+): Found & { stop: () => void } {
+  const view = JSON.stringify(query);
+  const [found, setFound] = useState<Found & { view?: string }>({
+    messages: [],
+    cursor: null,
+    isSearching: true,
+  });
+  const [stopper] = useState({ isStopped: false });
+  useWork(
+    async (signal) => {
+      stopper.isStopped = false;
+      const messages: PeekedBody[] = [];
+      let cursor: string | null = query.after ?? '0';
+      try {
+        for (let isSearching = true; isSearching;) {
+          const range = { cursor: cursor ?? undefined, limit: PAGE_MESSAGES - messages.length };
+          const page: { messages: PeekedBody[]; nextCursor: string | null } =
+            await call<'peekMessages'>(`${topicPath(topic)}/messages`, {
+              query: { ...filterOf(query), ...range, preview: PREVIEW_BYTES, timeoutMs: 3000 },
+              signal,
+            });
+          messages.push(...page.messages);
+          cursor = page.nextCursor;
+          isSearching = cursor !== null && messages.length < PAGE_MESSAGES && !stopper.isStopped;
+          setFound({ messages, cursor, isSearching, view });
+        }
+      } catch (error) {
+        if (!signal.aborted) setFound({ messages, cursor: null, isSearching: false, error, view });
+      }
+    },
+    [view, version, useStore(changes)],
+  );
+  const stop = () => void (stopper.isStopped = true);
+  // What was found for another search must not be chosen, or deleted, under this one.
+  return found.view === view
+    ? { ...found, stop }
+    : { messages: [], cursor: null, isSearching: true, stop };
+}

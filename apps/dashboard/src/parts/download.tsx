@@ -1,0 +1,65 @@
+import { useState } from 'preact/hooks';
+import { formatBytes } from '../format.ts';
+import { useWork } from '../store.ts';
+import { Dialog, type DialogProps } from './forms.tsx';
+import { Problem, notify } from './notices.tsx';
+
+/** So much is held by the script before it goes to the browser, which keeps large blobs on disk. */
+const HELD_BYTES_MAX = 8 * 1024 * 1024;
+
+/** The browser has taken the file over long before. */
+const URL_KEPT_MS = 60_000;
+
+/** Its type lets no browser show it as a page. */
+export function saveFile(name: string, parts: BlobPart[]): void {
+  const href = URL.createObjectURL(new Blob(parts, { type: 'application/octet-stream' }));
+  Object.assign(document.createElement('a'), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), URL_KEPT_MS);
+}
+
+export async function* chunksOf({ body }: Response): AsyncGenerator<Uint8Array<ArrayBuffer>> {
+  const reader = body?.getReader();
+  for (let next = await reader?.read(); next?.done === false; next = await reader?.read()) {
+    yield next.value;
+  }
+}
+
+interface DownloadProps extends DialogProps {
+  readonly name: string;
+  readonly load: (signal: AbortSignal) => AsyncIterable<Uint8Array<ArrayBuffer>>;
+}
+
+/** Saves a file when all of it has come: a link could not carry the token, nor tell a part from the whole. */
+export function DownloadDialog({ name, load, onClose }: DownloadProps) {
+  const [bytes, setBytes] = useState(0);
+  const [error, setError] = useState<unknown>(undefined);
+  useWork(async (signal) => {
+    const blobs: Blob[] = [];
+    let held: BlobPart[] = [];
+    let total = 0;
+    try {
+      for await (const chunk of load(signal)) {
+        held.push(chunk);
+        total += chunk.length;
+        setBytes(total);
+        if (total < (blobs.length + 1) * HELD_BYTES_MAX) continue;
+        blobs.push(new Blob(held));
+        held = [];
+      }
+      saveFile(name, [...blobs, ...held]);
+      notify(`Saved ${name} (${formatBytes(total)}).`);
+      onClose();
+    } catch (failure) {
+      setError(
+        failure instanceof TypeError ? 'The download broke off. Nothing was saved.' : failure,
+      );
+    }
+  }, []);
+  return (
+    <Dialog title={`Downloading ${name}`} leave="Stop" onClose={onClose}>
+      {error === undefined && <progress aria-label="Download" />}
+      <p>{formatBytes(bytes)} so far.</p>
+      <Problem error={error} />
+    </Dialog>
+  );
+}

@@ -1,0 +1,76 @@
+// What the page tells beside its content: results, errors, and the next step where there is nothing yet.
+import type { ComponentChildren } from 'preact';
+import { useRef } from 'preact/hooks';
+import { Store, useStore } from '../store.ts';
+
+const SHOWN_MS = 6000;
+
+const notice = new Store<{ readonly text: string; readonly isBad: boolean } | undefined>(undefined);
+
+export function notify(text: string, isBad = false): void {
+  const shown = { text, isBad };
+  notice.set(shown);
+  // An error stays until it is closed.
+  if (!isBad) setTimeout(() => notice.value === shown && notice.set(undefined), SHOWN_MS);
+}
+
+export const messageOf = (error: unknown): string =>
+  error instanceof Error ? error.message : String(error);
+
+export function Notices() {
+  const shown = useStore(notice);
+  return (
+    <aside class="notices" aria-label="Notices" aria-live="polite">
+      {shown && (
+        <p class={shown.isBad ? 'notice bad' : 'notice'}>
+          <span>{shown.text}</span>
+          <button class="quiet" onClick={() => notice.set(undefined)}>
+            Close
+          </button>
+        </p>
+      )}
+    </aside>
+  );
+}
+
+export function Problem({ error }: { error: unknown }) {
+  return error === undefined ? null : (
+    <p class="banner bad" role="alert">
+      {messageOf(error)}
+    </p>
+  );
+}
+
+export function Stale() {
+  return <p class="banner warn">No leader answers. This is what one node knows, and may be old.</p>;
+}
+
+export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
+  return (
+    <div class="empty">
+      <p class="title">{title}</p>
+      {children}
+    </div>
+  );
+}
+
+/** A line for a terminal. */
+export function CommandLine({ line }: { line: string }) {
+  const code = useRef<HTMLElement>(null);
+  const copy = async (): Promise<void> => {
+    if (code.current !== null) getSelection()?.selectAllChildren(code.current);
+    await navigator.clipboard.writeText(line);
+    notify('Copied.');
+  };
+  // Without TLS there is no clipboard for pages.
+  const select = () =>
+    copy().catch(() => notify('The line is selected: copy it with the keyboard.'));
+  return (
+    <div class="command">
+      <code ref={code}>{line}</code>
+      <button type="button" onClick={() => void select()}>
+        Copy
+      </button>
+    </div>
+  );
+}

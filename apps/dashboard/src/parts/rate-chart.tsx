@@ -1,0 +1,115 @@
+import { useEffect, useRef } from 'preact/hooks';
+import UPlot from 'uplot';
+import { formatClock, formatRate } from '../format.ts';
+
+/** Counters at one moment. */
+export interface Counted {
+  readonly atMs: number;
+  readonly published: number;
+  readonly acked: number;
+}
+
+const SHOWN_MS = 600_000;
+const SHOWN_MS_MIN = 30_000;
+const HEIGHT = 170;
+
+/** Counts that lie closer together give a rate that jumps about. */
+const APART_MS_MIN = 900;
+
+/** Adds the newest counters, and forgets those that the chart does not show. */
+export function withCounted(all: readonly Counted[], next: Counted): readonly Counted[] {
+  if (Math.abs(next.atMs - (all.at(-1)?.atMs ?? 0)) < APART_MS_MIN) return all;
+  return [...all.filter(({ atMs }) => atMs < next.atMs && next.atMs - atMs <= SHOWN_MS), next];
+}
+
+/** Seconds, and messages a second in and out. Counters fall when a topic is deleted. */
+function ratesOf(all: readonly Counted[]): [number[], number[], number[]] {
+  const later = all.slice(1);
+  const rates = (count: 'published' | 'acked') =>
+    later.map((now, index) => {
+      const before = all[index] ?? now;
+      return (Math.max(0, now[count] - before[count]) * 1000) / (now.atMs - before.atMs);
+    });
+  return [later.map(({ atMs }) => atMs / 1000), rates('published'), rates('acked')];
+}
+
+export function RateChart({ counted }: { counted: readonly Counted[] }) {
+  const box = useRef<HTMLDivElement>(null);
+  const plot = useRef<UPlot | undefined>(undefined);
+  const data = ratesOf(counted);
+  useEffect(() => {
+    if (box.current === null) return undefined;
+    const element = box.current;
+    const made = new UPlot(optionsFor(element), data, element);
+    plot.current = made;
+    const resize = () => made.setSize({ width: element.clientWidth, height: HEIGHT });
+    const observer = new ResizeObserver(resize);
+    observer.observe(element);
+    return () => {
+      observer.disconnect();
+      made.destroy();
+    };
+  }, []);
+  useEffect(() => plot.current?.setData(data), [counted]);
+  const [published, acked] = [data[1].at(-1), data[2].at(-1)].map((rate) =>
+    rate === undefined ? '…' : formatRate(rate),
+  );
+  return (
+    <figure class="chart">
+      <figcaption>
+        <span>
+          <i class="swatch in" /> Published <b>{published}</b>/s
+        </span>
+        <span>
+          <i class="swatch out" /> Acked <b>{acked}</b>/s
+        </span>
+      </figcaption>
+      <div
+        ref={box}
+        class="plot"
+        role="img"
+        aria-label="Messages a second, since this page was opened"
+      />
+    </figure>
+  );
+}
+
+function optionsFor(element: HTMLElement): UPlot.Options {
+  const axis = {
+    stroke: () => getComputedStyle(element).color,
+    font: '11px system-ui, sans-serif',
+    grid: { stroke: '#8882', width: 1 },
+    ticks: { show: false },
+  };
+  const lineOf = (stroke: string) => ({
+    stroke,
+    fill: `${stroke}1f`,
+    width: 2,
+    points: { show: false },
+  });
+  return {
+    width: element.clientWidth,
+    height: HEIGHT,
+    legend: { show: false },
+    cursor: { show: false },
+    scales: {
+      x: {
+        range: (_, min: number | null, max: number | null) => {
+          const end = max ?? Date.now() / 1000;
+          return [Math.min(min ?? end, end - SHOWN_MS_MIN / 1000), end];
+        },
+      },
+      y: { range: (_, __, max: number | null) => [0, Math.max(max ?? 0, 1) * 1.1] },
+    },
+    series: [{}, lineOf('#3b82f6'), { ...lineOf('#0d9488'), dash: [6, 3] }],
+    axes: [
+      {
+        ...axis,
+        space: 90,
+        size: 28,
+        values: (_, ticks) => ticks.map((tick) => formatClock(tick * 1000)),
+      },
+      { ...axis, size: 56, values: (_, ticks) => ticks.map(formatRate) },
+    ],
+  };
+}

@@ -1,0 +1,21 @@
+import { formatClock } from '../format.ts';
+
+const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium' });
+
+/** A time in the reader's zone, with UTC beside it. The day is left out when it is today. */
+export function Time({ at, withMs = false }: { at: string; withMs?: boolean }) {
+  const date = new Date(at);
+  const day = DAY.format(date);
+  const utc = date.toISOString();
+  const utcDay = date.getUTCDate() === date.getDate() ? '' : `${utc.slice(0, 10)} `;
+  return (
+    <time dateTime={utc}>
+      {day !== DAY.format(new Date()) && `${day} `}
+      {formatClock(date.getTime(), withMs)}{' '}
+      <small class="muted">
+        {utcDay}
+        {utc.slice(11, 19)} UTC
+      </small>
+    </time>
+  );
+}

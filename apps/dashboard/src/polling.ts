@@ -1,0 +1,72 @@
+// When pages ask. A tab that nobody sees asks nothing, and one that nobody touches asks rarely.
+import { useState } from 'preact/hooks';
+import { Store, useStore, useWork } from './store.ts';
+
+const ATTENDED_POLL_MS = 2000;
+const IDLE_POLL_MS = 8000;
+const ATTENDED_FOR_MS = 60_000;
+
+export const isVisible = new Store(!document.hidden);
+document.addEventListener('visibilitychange', () => isVisible.set(!document.hidden));
+
+let touchedMs = -Infinity;
+for (const kind of ['pointermove', 'pointerdown', 'keydown']) {
+  addEventListener(kind, () => (touchedMs = performance.now()), { passive: true });
+}
+
+/** Rises when this page has changed something: all that it shows is asked for again. */
+export const changes = new Store(0);
+export const noteChange = (): void => changes.set(changes.value + 1);
+
+export function pause(ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = setTimeout(end, ms);
+    signal?.addEventListener('abort', end);
+  });
+}
+
+interface Polled<Value> {
+  /** The last one that came; it stays while later tries fail. */
+  readonly value?: Value | undefined;
+  readonly error?: unknown;
+}
+
+/** The one poll of a page. */
+export function usePoll<Value>(
+  load: (signal: AbortSignal) => Promise<Value>,
+  inputs: unknown[],
+): Polled<Value> {
+  const [polled, setPolled] = useState<Polled<Value>>({});
+  const [visible, changed] = [useStore(isVisible), useStore(changes)];
+  useWork(
+    async (signal) => {
+      if (!visible) return;
+      while (!signal.aborted) {
+        const next = await load(signal).then(
+          (value): Polled<Value> => ({ value, error: undefined }),
+          (error: unknown) => ({ error }),
+        );
+        if (signal.aborted) return;
+        setPolled((before) => ({ ...before, ...next }));
+        await pause(ATTENDED_POLL_MS, signal);
+        for (
+          let ms = ATTENDED_POLL_MS;
+          ms < IDLE_POLL_MS && isIdle(signal);
+          ms += ATTENDED_POLL_MS
+        ) {
+          await pause(ATTENDED_POLL_MS, signal);
+        }
+      }
+    },
+    [visible, changed, ...inputs],
+  );
+  return polled;
+}
+
+const isIdle = ({ aborted }: AbortSignal): boolean =>
+  !aborted && performance.now() - touchedMs > ATTENDED_FOR_MS;

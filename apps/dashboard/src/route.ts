@@ -1,0 +1,53 @@
+// A view's address stands behind the `#`, so that it can be sent to others and no node has to know it.
+import { Store } from './store.ts';
+
+export type Query = Readonly<
+  Partial<Record<'search' | 'in' | 'state' | 'sort' | 'reverse' | 'after', string | undefined>>
+>;
+
+export interface Route {
+  readonly page: 'cluster' | 'topics';
+  readonly topic: string | undefined;
+  /** Of a message. */
+  readonly id: string | undefined;
+  readonly query: Query;
+}
+
+function parseRoute(): Route {
+  const [path = '', ...query] = location.hash.slice(2).split('?');
+  const [page, topic, , id] = path.split('/').map(decode);
+  return {
+    page: page === 'topics' ? page : 'cluster',
+    topic: page === 'topics' && topic !== '' ? topic : undefined,
+    id: id || undefined,
+    query: Object.fromEntries(new URLSearchParams(query.join('?'))),
+  };
+}
+
+function decode(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
+}
+
+export const route = new Store(parseRoute());
+addEventListener('hashchange', () => route.set(parseRoute()));
+
+function withQuery(path: string, query: Query): string {
+  const given = Object.entries(query).filter((pair): pair is [string, string] => Boolean(pair[1]));
+  return given.length === 0 ? path : `${path}?${new URLSearchParams(given).toString()}`;
+}
+
+export const topicsHref = (query: Query = {}): string => withQuery('#/topics', query);
+
+export const topicHref = (topic: string, query: Query = {}): string =>
+  withQuery(`#/topics/${encodeURIComponent(topic)}`, query);
+
+export const messageHref = (topic: string, id: string): string =>
+  `${topicHref(topic)}/messages/${encodeURIComponent(id)}`;
+
+export function go(href: string): void {
+  location.hash = href;
+}

@@ -1,0 +1,142 @@
+import type { TopicBody } from '@rrmq/contract';
+import { useState } from 'preact/hooks';
+import { call, once, topicPath } from '../api.ts';
+import { plural } from '../format.ts';
+import { PublishDialog } from '../messages/publish-dialog.tsx';
+import { Dialog, type DialogProps, Field, Opener } from '../parts/forms.tsx';
+import { go, topicsHref } from '../route.ts';
+import { may } from '../session.ts';
+import { SettingsDialog, etagOf } from './settings-dialog.tsx';
+
+type Props = DialogProps & { readonly topic: TopicBody };
+
+export function TopicActions({ topic }: { topic: TopicBody }) {
+  const { name, paused } = topic;
+  return (
+    <div class="actions">
+      {may('publish', name) && (
+        <Opener
+          label="Publish"
+          kind="primary"
+          dialog={(onClose) => <PublishDialog topic={name} onClose={onClose} />}
+        />
+      )}
+      {may('manage', name) && (
+        <>
+          <Opener
+            label="Settings"
+            dialog={(onClose) => <SettingsDialog topic={topic} onClose={onClose} />}
+          />
+          <Opener
+            label={paused.publishing || paused.receiving ? 'Resume' : 'Pause'}
+            dialog={(onClose) => <PauseDialog topic={topic} onClose={onClose} />}
+          />
+          <Opener
+            label="Purge"
+            dialog={(onClose) => <PurgeDialog topic={topic} onClose={onClose} />}
+          />
+          <Opener
+            label="Delete topic"
+            dialog={(onClose) => <DeleteDialog topic={topic} onClose={onClose} />}
+          />
+        </>
+      )}
+    </div>
+  );
+}
+
+function PauseDialog({ topic: { name, paused }, onClose }: Props) {
+  const isPaused = paused.publishing || paused.receiving;
+  const submit = async (form: FormData) => {
+    for (const side of ['publishing', 'receiving'] as const) {
+      if (form.has(side) === paused[side]) continue;
+      const path = `${topicPath(name)}/${form.has(side) ? 'pause' : 'resume'}`;
+      await call(path, { method: 'POST', body: { [side]: true }, isRepeatable: true });
+    }
+    return form.has('publishing') || form.has('receiving')
+      ? 'The topic is paused.'
+      : 'Nothing is paused.';
+  };
+  return (
+    <Dialog title="What shall be paused?" action="Apply" submit={submit} onClose={onClose}>
+      <label class="check">
+        <input type="checkbox" name="publishing" /> Publishing: new messages are refused
+      </label>
+      <label class="check">
+        <input type="checkbox" name="receiving" defaultChecked={!isPaused} /> Receiving: consumers
+        get nothing, and can settle what they have
+      </label>
+    </Dialog>
+  );
+}
+
+const STATES = ['all', 'ready', 'leased', 'delayed', 'dead'] as const;
+
+function countIn({ stats }: TopicBody, state: (typeof STATES)[number]): number {
+  return state === 'all' ? stats.ready + stats.leased + stats.delayed + stats.dead : stats[state];
+}
+
+function PurgeDialog({ topic, onClose }: Props) {
+  const [state, setState] = useState<(typeof STATES)[number]>('all');
+  const submit = async () => {
+    const { purged, goesOn } = await call<'purgeTopic'>(`${topicPath(topic.name)}/purge`, {
+      ...once(),
+      body: { state },
+    });
+    return `Purged ${plural(purged, 'message')}${goesOn ? ' so far' : ''}.`;
+  };
+  return (
+    <Dialog
+      title={`Purge ${topic.name}?`}
+      action={`Purge ${plural(countIn(topic, state), 'message')}`}
+      isDangerous
+      submit={submit}
+      onClose={onClose}
+    >
+      <Field label="Which messages">
+        <select
+          value={state}
+          onChange={(event) => setState(STATES[event.currentTarget.selectedIndex] ?? 'all')}
+        >
+          {STATES.map((each) => (
+            <option key={each}>{each}</option>
+          ))}
+        </select>
+      </Field>
+      <p>They are discarded for good. The topic and its settings stay.</p>
+    </Dialog>
+  );
+}
+
+function DeleteDialog({ topic, onClose }: Props) {
+  const [typed, setTyped] = useState('');
+  // Names may be long, or have characters that no keyboard has.
+  const word = /^[!-~]{1,40}$/.test(topic.name) ? topic.name : 'delete';
+  const submit = async () => {
+    const { messages } = await call<'deleteTopic'>(topicPath(topic.name), {
+      method: 'DELETE',
+      headers: { 'If-Match': etagOf(topic) },
+    });
+    go(topicsHref());
+    return `Deleted ${topic.name} with ${plural(messages, 'message')}.`;
+  };
+  return (
+    <Dialog
+      title={`Delete ${topic.name}?`}
+      action="Delete"
+      isDangerous
+      isBlocked={typed !== word}
+      submit={submit}
+      onClose={onClose}
+    >
+      <p>The topic goes for good, with {plural(countIn(topic, 'all'), 'message')}.</p>
+      <Field label={`Type ${word} to confirm`}>
+        <input
+          autocomplete="off"
+          autocapitalize="off"
+          onInput={(event) => setTyped(event.currentTarget.value)}
+        />
+      </Field>
+    </Dialog>
+  );
+}

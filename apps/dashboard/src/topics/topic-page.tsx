@@ -1,0 +1,105 @@
+import type { TopicBody } from '@rrmq/contract';
+import { useRef } from 'preact/hooks';
+import { call, hasCode, read, topicPath } from '../api.ts';
+import { formatAge, formatBytes, formatCount, plural } from '../format.ts';
+import { MessageList } from '../messages/message-list.tsx';
+import { act } from '../parts/forms.tsx';
+import { Empty, Problem, Stale } from '../parts/notices.tsx';
+import { type Counted, RateChart, withCounted } from '../parts/rate-chart.tsx';
+import { usePoll } from '../polling.ts';
+import { type Query, topicsHref } from '../route.ts';
+import { may } from '../session.ts';
+import { TopicActions } from './topic-actions.tsx';
+import { warningsOf } from './warnings.ts';
+
+export function TopicPage({ name, query }: { name: string; query: Query }) {
+  const counted = useRef<readonly Counted[]>([]);
+  const { value: topic, error } = usePoll(async (signal) => {
+    const found = await read<'getTopic'>(topicPath(name), { signal });
+    const { published, acked } = found.stats;
+    counted.current = withCounted(counted.current, { atMs: Date.now(), published, acked });
+    return found;
+  }, []);
+  const isGone = hasCode(error, 'unknown-topic');
+  return (
+    <>
+      <div class="heading">
+        <h1>
+          <a href={topicsHref()}>Topics</a> <span class="muted">/</span> <bdi>{name}</bdi>
+        </h1>
+        {topic && !isGone && <TopicActions topic={topic} />}
+      </div>
+      {isGone ? <Empty title="No topic has this name." /> : <Problem error={error} />}
+      {topic && !isGone && (
+        <>
+          {topic.isStale && <Stale />}
+          {warningsOf(topic).map(({ text }) => (
+            <p key={text} class="banner warn">
+              {text}
+            </p>
+          ))}
+          <Ongoing {...topic} />
+          <section class="card overview" aria-label="Figures">
+            <Figures {...topic.stats} />
+            <RateChart counted={counted.current} />
+          </section>
+          {may('receive', name) ? (
+            <MessageList topic={topic} query={query} />
+          ) : (
+            <p class="muted">Your token may not look at the messages of this topic.</p>
+          )}
+        </>
+      )}
+    </>
+  );
+}
+
+function Figures(stats: TopicBody['stats']) {
+  const { expired, overflow, purged } = stats.discarded;
+  const figures = {
+    Ready: formatCount(stats.ready),
+    Leased: formatCount(stats.leased),
+    Delayed: formatCount(stats.delayed),
+    Dead: formatCount(stats.dead),
+    Oldest: stats.oldestPublishedAt === null ? '–' : formatAge(stats.oldestPublishedAt),
+    'Waiting consumers': stats.waiting ?? '–',
+    Size: formatBytes(stats.bytes + stats.deadBytes),
+    Published: formatCount(stats.published),
+    Acked: formatCount(stats.acked),
+    Failures: formatCount(stats.failed),
+    Discarded: formatCount(expired + overflow + purged),
+  };
+  return (
+    <dl class="figures large">
+      {Object.entries(figures).map(([title, value]) => (
+        <div key={title}>
+          <dt>{title}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+/** What the cluster does step by step, whoever began it. */
+function Ongoing({ name, purge, redrive }: TopicBody) {
+  const cancel = async () => {
+    const { moved } = await call<'cancelRedrive'>(`${topicPath(name)}/dead/redrive`, {
+      method: 'DELETE',
+    });
+    return `The redrive was stopped after ${plural(moved, 'message')}.`;
+  };
+  return (
+    <>
+      {purge && <p class="banner">A purge goes on.</p>}
+      {redrive && (
+        <p class="banner">
+          A redrive to <bdi>{redrive.to}</bdi> goes on: {formatCount(redrive.moved)} moved,{' '}
+          {formatCount(redrive.remaining)} to go.
+          {redrive.waiting && ' It waits: that topic is paused, or has no room.'}{' '}
+          {may('manage', name) && <button onClick={() => act(cancel)}>Stop it</button>}
+        </p>
+      )}
+    </>
+  );
+}

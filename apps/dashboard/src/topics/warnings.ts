@@ -1,0 +1,31 @@
+import type { TopicBody } from '@rrmq/contract';
+
+export interface Warning {
+  readonly label: string;
+  readonly text: string;
+}
+
+/** Rates are those of the last minute: more than five in for four out is no chance. */
+const GROWTH_MIN = 1.25;
+
+/** What somebody should look at in a topic. */
+export function warningsOf({ stats, paused }: Pick<TopicBody, 'stats' | 'paused'>): Warning[] {
+  const { ready, leased, waiting = 0, rates } = stats;
+  const isUnattended = ready > 0 && leased === 0 && waiting === 0 && rates.delivered === 0;
+  const grows = ready > 0 && rates.delivered > 0 && rates.published > rates.acked * GROWTH_MIN;
+  const all: [boolean, string, string][] = [
+    [paused.publishing, 'publishing paused', 'Publishing is paused: new messages are refused.'],
+    [paused.receiving, 'receiving paused', 'Receiving is paused: consumers get nothing.'],
+    [
+      isUnattended && !paused.receiving,
+      'nobody consumes',
+      'Messages wait, and nobody has received any in the last minute.',
+    ],
+    [
+      grows,
+      'backlog grows',
+      'The backlog grows: in the last minute more messages were published than acked.',
+    ],
+  ];
+  return all.filter(([applies]) => applies).map(([, label, text]) => ({ label, text }));
+}

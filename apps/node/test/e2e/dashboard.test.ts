@@ -1,0 +1,297 @@
+import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { Browser } from 'playwright-core';
+import { findBrowser, startBrowser } from '../processes/browser.ts';
+import { DashboardTab } from '../processes/dashboard-tab.ts';
+import { Program } from '../processes/program.ts';
+import { freePorts } from '../processes/free-ports.ts';
+import { TempFolder } from '../processes/temp-folder.ts';
+import { TestCluster } from '../processes/test-cluster.ts';
+import { until } from '../processes/until.ts';
+import { receive, v1 } from '../processes/v1-calls.ts';
+
+const ADMIN = 'an-admin-token-of-some-length';
+const HARM = '<img src=x onerror=alert(1)>';
+
+it('the dashboard has at most 200 KB when it is compressed', () => {
+  const folder = new URL('../../dist/ui/', import.meta.url);
+  const sizes = readdirSync(folder).map(
+    (name) => gzipSync(readFileSync(new URL(name, folder))).length,
+  );
+  expect(sizes).toHaveLength(3);
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(200_000);
+});
+
+const executable = findBrowser();
+if (executable === undefined)
+  process.stderr.write('dashboard.test: no Chromium is on the path: the dashboard is not tried\n');
+const withBrowser = executable === undefined ? describe.skip : describe;
+
+withBrowser('The dashboard in a browser', () => {
+  let browser: Browser;
+  let cluster: TestCluster;
+  let keys: TempFolder;
+  let url = '';
+
+  beforeAll(async () => {
+    keys = new TempFolder();
+    writeFileSync(keys.file('admin'), ADMIN, { mode: 0o600 });
+    [browser, cluster] = await Promise.all([
+      startBrowser(executable ?? ''),
+      TestCluster.start(3, ['--admin-token-file', keys.file('admin')]),
+    ]);
+    url = cluster.url(((await cluster.leader()).index + 1) % 3);
+  });
+
+  afterAll(async () => {
+    await Promise.all([browser.close(), cluster[Symbol.asyncDispose]()]);
+    keys[Symbol.dispose]();
+  });
+
+  async function fail(topic: string, reason: string): Promise<void> {
+    const [delivery] = await receive(url, topic, { waitMs: 5000 });
+    await v1(url, 'POST', `topics/${topic}/nack`, { tokens: [delivery?.token], reason });
+  }
+
+  async function downloaded(tab: DashboardTab, button: string): Promise<string> {
+    const [download] = await Promise.all([tab.page.waitForEvent('download'), tab.press(button)]);
+    return readFileSync(await download.path(), 'latin1');
+  }
+
+  it('asks for a token, refuses a wrong one, and stores none', async () => {
+    await using tab = await DashboardTab.open(browser, url, 'wrong');
+    await tab.sees('this token is not known');
+    expect(await tab.barriers()).toEqual([]);
+    await tab.logIn(ADMIN);
+    await tab.sees('3 of 3 nodes answer');
+    const stored = await tab.page.evaluate(
+      'JSON.stringify([localStorage, sessionStorage, document.cookie, location.href])',
+    );
+    expect(stored).toBe(JSON.stringify([{}, {}, '', `${url}/ui/`]));
+    expect(await tab.barriers()).toEqual([]);
+    await tab.press('Log out');
+    await tab.page.getByLabel('Token').waitFor();
+  });
+
+  it('follows an order from a new topic through the dead letters to a purge', async () => {
+    await using tab = await DashboardTab.open(browser, url, ADMIN);
+    const { page } = tab;
+    await tab.follow('Topics');
+    await tab.sees(`curl -X PUT '${url}/v1/topics/orders'`);
+    await tab.press('Create a topic');
+    await page.getByRole('dialog').getByLabel('Name').fill('orders');
+    await tab.confirm('Create');
+
+    await tab.press('Settings');
+    await page.getByLabel('Failures until dead').fill('1');
+    await tab.confirm('Preview');
+    await tab.sees('Failures until dead: 10 → 1');
+    expect(await tab.barriers()).toEqual([]);
+    expect((await v1(url, 'GET', 'topics/orders')).body).toMatchObject({ version: 1 });
+    await tab.confirm('Apply');
+
+    await tab.press('Publish');
+    await page.getByRole('dialog').getByLabel('Body').fill('{"order": ');
+    await tab.confirm('Publish');
+    await tab.sees('The body is not JSON');
+    expect(await tab.barriers()).toEqual([]);
+    await page
+      .getByRole('dialog')
+      .getByLabel('Body')
+      .fill('{"order": "A-1042", "account": 9007199254740993}');
+    await tab.confirm('Publish');
+    await tab.sees('nobody has received any');
+    await tab.sees('"order": "A-1042"');
+
+    await v1(url, 'POST', 'topics/orders/messages', { body: { order: 'A-1043' } });
+    await fail('orders', 'card declined');
+    await tab.follow('dead 1');
+    await page.getByLabel('Search messages').fill('a-1042');
+    await page.keyboard.press('Enter');
+    await tab.sees('card declined');
+    expect(await tab.barriers()).toEqual([]);
+    expect(await downloaded(tab, 'Download')).toMatch(/^\{"id":"1-1",.*9007199254740993\}\}\n$/);
+    await tab.follow('1-1');
+    await tab.sees(
+      'it has failed as often as the topic allows. The last reason given: card declined',
+    );
+    await tab.sees('account: 9007199254740993');
+    expect(await tab.barriers()).toEqual([]);
+    const { body: dead } = await v1(url, 'GET', 'topics/orders/messages/1-1');
+    const publishedMs = Date.parse(String(dead['publishedAt']));
+    const clock = (ms: number) => new Date(ms).toISOString().slice(11, 19);
+    await tab.sees(new RegExp(`${clock(publishedMs + 345 * 60_000)} .*${clock(publishedMs)} UTC`));
+
+    await tab.press('Redrive');
+    await tab.confirm('Redrive');
+    await tab.sees('Redrove 1 message.');
+    await tab.follow('1-3');
+    await tab.press('Edit and publish again');
+    const body = page.getByRole('dialog').getByLabel('Body');
+    await body.fill((await body.inputValue()).replace('A-1042', 'A-1042b'));
+    await page.getByLabel('Delete the original').check();
+    await tab.confirm('Publish');
+    await tab.sees('Published as 1-4. The original was deleted.');
+    expect(await (await fetch(`${url}/v1/topics/orders/messages/1-4`)).text()).toMatch(
+      /A-1042b",\s*"account": 9007199254740993/,
+    );
+
+    await tab.press('Purge');
+    await page.keyboard.press('Escape');
+    await tab.follow('ready 2');
+    await tab.press('Purge');
+    await tab.confirm('Purge 2 messages');
+    await tab.sees('No message waits here.');
+    await tab.follow('Topics');
+    await page.getByRole('link', { name: 'orders' }).waitFor();
+    expect(await tab.barriers()).toEqual([]);
+    expect({ errors: tab.errors, origins: [...tab.origins] }).toEqual({
+      errors: [],
+      origins: [url],
+    });
+  });
+
+  it('shows what users wrote as text, wherever it stands', async () => {
+    const topic = encodeURIComponent(HARM);
+    const bytes = (text: string, contentType: string) => ({ bodyBase64: btoa(text), contentType });
+    await v1(url, 'PUT', `topics/${topic}`, { maxFailures: 1 });
+    const { body: published } = await v1(url, 'POST', `topics/${topic}/messages`, {
+      messages: [
+        { body: { [HARM]: [HARM] }, key: HARM, dedupId: HARM, attributes: { [HARM]: HARM } },
+        bytes(HARM, 'text/html'),
+        bytes('\0\u0001', HARM),
+        bytes(
+          '<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9" onload="alert(1)"/>',
+          'image/svg+xml',
+        ),
+      ],
+    });
+    await fail(topic, HARM);
+    const ids = (published['messages'] as { id: string }[]).map(({ id }) => id);
+    await using tab = await DashboardTab.open(browser, `${url}/ui/#/topics?search=${topic}`, ADMIN);
+    const { page } = tab;
+    const images = () => page.locator('img').count();
+    await tab.follow(HARM);
+    await page.getByRole('cell', { name: HARM, exact: true }).nth(2).waitFor();
+    for (const [button, text] of [
+      ['Delete topic', `Delete ${HARM}?`],
+      ['Publish', `Publish to ${HARM}`],
+    ] as const) {
+      await tab.press(button);
+      await tab.sees(text);
+      expect(await images()).toBe(0);
+      await page.keyboard.press('Escape');
+    }
+    for (const [index, text] of [`0: "${HARM}"`, HARM, '0000  00 01', 'image/svg+xml'].entries()) {
+      await tab.follow(ids[index] ?? '');
+      await page.getByRole('region', { name: 'Body' }).getByText(text).first().waitFor();
+      expect(await images()).toBe(index === 3 ? 1 : 0);
+      await page.goBack();
+    }
+    await page.getByLabel('Search messages').fill(HARM);
+    await page.keyboard.press('Enter');
+    await tab.sees('2 shown');
+    await tab.press('Delete');
+    await tab.sees(`Delete all messages that match “${HARM}”?`);
+    await tab.confirm('Delete');
+    await tab.sees('Deleted 2 messages.');
+    expect({ images: await images(), errors: tab.errors, origins: [...tab.origins] }).toEqual({
+      images: 0,
+      errors: [],
+      origins: [url],
+    });
+  });
+
+  it('rejects chosen messages, and redrives thousands to another topic', async () => {
+    await Promise.all(['many', 'other'].map((topic) => v1(url, 'PUT', `topics/${topic}`, {})));
+    const messages = Array.from({ length: 1000 }, (_, body) => ({ body }));
+    for (let count = 0; count < 3; count += 1)
+      await v1(url, 'POST', 'topics/many/messages', { messages });
+    await using tab = await DashboardTab.open(browser, `${url}/ui/#/topics/many`, ADMIN);
+    for (const row of [1, 2]) await tab.page.getByRole('checkbox').nth(row).check();
+    for (const told of ['Rejected 2 messages.', 'Rejected 2,998 messages.']) {
+      await tab.press('Reject');
+      await tab.confirm('Reject');
+      await tab.sees(told);
+      await tab.sees('All that match');
+    }
+    await tab.press('Redrive');
+    await tab.page.getByLabel('To the topic').fill('other');
+    await tab.confirm('Redrive');
+    await tab.sees('Redrove 3,000 messages.');
+    expect((await v1(url, 'GET', 'topics/other')).body).toMatchObject({ stats: { ready: 3000 } });
+  });
+
+  it('offers only what a token allows', async () => {
+    await v1(url, 'PUT', 'topics/mails', {});
+    await v1(url, 'POST', 'topics/mails/messages', { body: 'hello' });
+    const created = await fetch(`${url}/v1/tokens`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${ADMIN}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ name: 'reader', scopes: ['receive:mail*'] }),
+    });
+    await using tab = await DashboardTab.open(
+      browser,
+      url,
+      ((await created.json()) as { token: string }).token,
+    );
+    const buttons = () => tab.page.getByRole('main').getByRole('button').allTextContents();
+    await tab.sees('3 of 3 nodes answer');
+    expect((await buttons()).join()).not.toMatch(/Remove|leader|Join|backup/);
+    await tab.follow('Topics');
+    await tab.sees('1 topic.');
+    expect(await buttons()).toEqual([]);
+    await tab.follow('mails');
+    await tab.sees('"hello"');
+    expect(await buttons()).toEqual(['Search', 'Download', 'Refresh']);
+    expect(tab.errors).toEqual([]);
+  });
+
+  it('goes on through another node when its own, the leader, is killed, and shows the failover', async () => {
+    const { index } = await cluster.leader();
+    await using tab = await DashboardTab.open(browser, cluster.url(index), ADMIN);
+    await tab.sees('3 of 3 nodes answer');
+    await cluster.node(index).kill();
+    await tab.sees(new RegExp(`node ${index + 1} was gone, and node \\d took over in [\\d,]+ ms`));
+    await tab.sees('Going on through');
+    await tab.sees('2 of 3 nodes answer');
+    await tab.page.getByRole('button', { name: 'Zoom in' }).first().click();
+    await tab.page.getByText('Events of this period').click();
+    await tab.sees(/Node \d voted for node \d in term/);
+    expect(await tab.barriers()).toEqual([]);
+
+    await tab.press('Make leader');
+    await tab.sees(/handed over, and node \d took over/);
+    expect(await downloaded(tab, 'Save a backup')).toMatch(/^RRMQ/);
+    // The browser itself tells of each request that fails.
+    expect(tab.errors.filter((text) => !text.startsWith('Failed to load resource'))).toEqual([]);
+    expect([...tab.origins].filter((origin) => !cluster.urls.includes(origin))).toEqual([]);
+  });
+
+  it('needs no log-in on the machine of a node without an admin token, and changes the members', async () => {
+    await using open = await TestCluster.start(1);
+    await using tab = await DashboardTab.open(browser, open.url(0));
+    await tab.press('Join a node');
+    await tab.page.getByLabel('It joins as').selectOption('learner');
+    const [, ...args] = (await tab.page.locator('dialog .command code').innerText()).split(' ');
+    await tab.confirm('Close');
+    const [port, internalPort] = (await freePorts(2)).map(String);
+    await using joined = new Program(
+      [...args, '--port', port ?? '', '--internal-port', internalPort ?? ''],
+      { cwd: open.folder.path },
+    );
+    await tab.sees('2 of 2 nodes answer');
+    await until('the learner has caught up', async () => {
+      const { body } = await v1(open.url(0), 'GET', 'cluster');
+      return (body['members'] as { state?: string }[])[1]?.state === 'replicate' || undefined;
+    });
+    await tab.press('Promote');
+    await tab.sees('Node 2 votes.');
+    await tab.page.getByRole('button', { name: 'Remove' }).nth(1).click();
+    await tab.confirm('Remove');
+    await tab.sees('1 of 1 node');
+    await joined.kill();
+    expect(tab.errors).toEqual([]);
+  });
+});

@@ -1,0 +1,72 @@
+import axe from 'axe-core';
+import type { Browser, Page } from 'playwright-core';
+import { PATIENCE_MS } from './until.ts';
+
+/** A tab of a browser without a history, and all that it has complained of or asked for. */
+export class DashboardTab {
+  readonly page: Page;
+  readonly errors: string[] = [];
+  readonly origins = new Set<string>();
+
+  private constructor(page: Page) {
+    this.page = page;
+    page.setDefaultTimeout(PATIENCE_MS);
+    page.on('console', (message) => this.errors.push(message.text()));
+    page.on('pageerror', ({ message }) => this.errors.push(message));
+    page.on('dialog', (dialog) => this.errors.push(`a script ran: ${dialog.message()}`));
+    page.on('request', (request) => this.origins.add(new URL(request.url()).origin));
+  }
+
+  static async open(browser: Browser, url: string, token?: string): Promise<DashboardTab> {
+    const tab = new DashboardTab(await browser.newPage({ timezoneId: 'Asia/Kathmandu' }));
+    await tab.page.goto(url);
+    if (token !== undefined) await tab.logIn(token);
+    return tab;
+  }
+
+  async logIn(token: string): Promise<void> {
+    await this.page.getByLabel('Token').fill(token);
+    await this.page.keyboard.press('Enter');
+  }
+
+  press(name: string): Promise<void> {
+    return this.page.getByRole('button', { name, exact: true }).first().click();
+  }
+
+  /** Presses the button that submits the dialog. */
+  confirm(name: string): Promise<void> {
+    return this.page.getByRole('dialog').getByRole('button', { name, exact: true }).click();
+  }
+
+  follow(name: string | RegExp): Promise<void> {
+    return this.page.getByRole('link', { name, exact: true }).first().click();
+  }
+
+  sees(text: string | RegExp): Promise<void> {
+    return this.page.getByText(text).first().waitFor();
+  }
+
+  /** What axe-core finds in light and in dark, and whether the page is wider than a phone. */
+  async barriers(): Promise<string[]> {
+    const found: string[] = [];
+    for (const [colorScheme, width] of [
+      ['dark', 360],
+      ['light', 1280],
+    ] as const) {
+      await this.page.emulateMedia({ colorScheme });
+      await this.page.setViewportSize({ width, height: 720 });
+      await this.page.evaluate(axe.source);
+      const { violations } = await this.page.evaluate<axe.AxeResults>('axe.run()');
+      found.push(
+        ...violations.map(({ id, nodes }) => `${colorScheme}: ${id} at ${nodes[0]?.html}`),
+      );
+      if ((await this.page.evaluate<number>('document.documentElement.scrollWidth')) > width)
+        found.push(`wider than ${width}`);
+    }
+    return found;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.page.context().close();
+  }
+}
