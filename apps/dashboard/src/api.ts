@@ -82,6 +82,12 @@ export async function read<Name extends V1EndpointName>(path: string, options: C
   }
 }
 
+/** How messages are read: by the node itself, once a majority has confirmed it. Where none answers, without that. */
+export const freshnessOf = ({ isStale }: { readonly isStale: boolean }) => ({
+  consistency: isStale ? 'local' : 'linearizable',
+  timeoutMs: 3000,
+});
+
 /** Makes a POST safe to repeat. `randomUUID` is not there without TLS. */
 export const once = (): CallOptions => ({
   method: 'POST',
@@ -91,6 +97,16 @@ export const once = (): CallOptions => ({
 
 /** Resolves to a success, whose body may still be arriving. */
 export async function request(path: string, options: CallOptions = {}): Promise<Response> {
+  try {
+    return await requestOnce(path, options);
+  } catch (error) {
+    // The leader has died with the call, mostly: the next one answers.
+    if (options.isRepeatable !== true || !hasCode(error, 'not-committed-in-time')) throw error;
+    return requestOnce(path, options);
+  }
+}
+
+async function requestOnce(path: string, options: CallOptions): Promise<Response> {
   const isRead = options.method === undefined;
   let response = await send(path, options);
   if (response === undefined) {
@@ -103,7 +119,7 @@ export async function request(path: string, options: CallOptions = {}): Promise<
     const words = { title: 'No answer', detail: 'the node could not be reached' };
     throw new ApiError({ ...words, code: 'unreachable', retryable: true, outcome });
   }
-  const error = await refusalOf(response);
+  const error = await refusalOf(response, isRead);
   if (error.code === 'unauthorized') credentials.onRefused?.(error);
   throw error;
 }
@@ -138,15 +154,21 @@ async function send(path: string, options: CallOptions): Promise<Response | unde
   }
 }
 
-async function refusalOf(response: Response): Promise<ApiError> {
+async function refusalOf(response: Response, isRead: boolean): Promise<ApiError> {
   if (response.headers.get('Content-Type') === 'application/problem+json') {
-    return new ApiError((await response.json()) as Problem);
+    const problem = (await response.json()) as Problem;
+    return new ApiError(isRead ? { ...problem, outcome: 'none' } : problem);
   }
   const words = {
     title: `Status ${response.status}`,
     detail: 'something else than a node has answered',
   };
-  return new ApiError({ ...words, code: 'foreign', retryable: true, outcome: 'unknown' });
+  return new ApiError({
+    ...words,
+    code: 'foreign',
+    retryable: true,
+    outcome: isRead ? 'none' : 'unknown',
+  });
 }
 
 let finding: Promise<void> | undefined;

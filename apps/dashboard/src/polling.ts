@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { Store, useStore, useWork } from './store.ts';
 
 const ATTENDED_POLL_MS = 2000;
-const IDLE_POLL_MS = 8000;
+const IDLE_POLL_MS = 14_000;
 const ATTENDED_FOR_MS = 60_000;
 
 export const isVisible = new Store(!document.hidden);

@@ -13,7 +13,7 @@ export const headers = {
   producerId: 'Producer-Id',
   producerEpoch: 'Producer-Epoch',
   producerSequence: 'Producer-Sequence',
-  /** Optional on the POSTs under `/v1/topics`: the command is executed once under it. See `idempotencyKeySchema`. */
+  /** Optional on the POSTs under `/v1/topics`: the command is applied once under it. See `idempotencyKeySchema`. */
   idempotencyKey: 'Idempotency-Key',
   /** Optional on a publish of raw bytes: see the fields of `newMessageSchema`. */
   key: 'RRMQ-Key',

@@ -101,7 +101,7 @@ export const problemCodes = {
   'unsupported-media-type': none(415, false, 'The body has an unsupported type'),
   /** Only the first lines of a stream were published: see `partlyPublishedSchema`. */
   'partly-published': none(422, false, 'Some of the lines were published'),
-  /** Another command was executed under this `Idempotency-Key`. */
+  /** Another command was applied under this `Idempotency-Key`. */
   'key-reused': none(422, false, 'The idempotency key was used for another command'),
   /** The producer published this step before, with another number of messages. */
   'producer-step-reused': none(422, false, 'The step of the producer was another publish'),

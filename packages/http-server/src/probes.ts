@@ -116,7 +116,7 @@ function clockTrouble({ differingClocks }: GroupGauges): string {
   return `clocks differ from those of the other nodes: ${each.join(', ')}`;
 }
 
-/** A leader sees who lags; others only that they have much to execute. */
+/** A leader sees who lags; others only that they have much to apply. */
 function lagTrouble({ committed, applied, peers }: GroupGauges): string | undefined {
   const own = committed - applied;
   if (own > LAG_ENTRIES_MAX) return `${own} committed entries are not executed here yet`;

@@ -10,13 +10,13 @@ describe('A parameter', () => {
       'GET',
       'messages?state=',
       {},
-      'state in the query must be one of ready, leased, delayed, dead',
+      'state in the query must be one of ready, leased, delayed, dead, all',
     ],
     [
       'GET',
       'messages?stat=dead',
       {},
-      'the query must not have "stat"; of parameters this call takes state, limit, cursor, consistency, minIndex, timeoutMs',
+      'the query must not have "stat"; of parameters this call takes state, search, in, preview, limit, cursor, consistency, minIndex, timeoutMs',
     ],
     ['GET', 'messages?limit=1&limit=2', {}, 'limit must stand in the query only once'],
     [

@@ -82,8 +82,8 @@ function NodeCard({
   leader: WatchedMember | undefined;
 }) {
   const { id, url, report, problem, role, room } = member;
-  const state = report?.role ?? (problem === undefined ? 'asked' : 'no answer');
-  const tone = { leader: 'good', follower: '', 'no answer': 'bad' }[state as string] ?? 'warn';
+  const state = report?.role ?? (problem === undefined ? 'asked' : 'no report');
+  const tone = { leader: 'good', follower: '', 'no report': 'bad' }[state as string] ?? 'warn';
   return (
     <li class={`card node ${tone}`}>
       <div class="heading">

@@ -129,6 +129,16 @@ export function spansOf(node: number, events: readonly RaftEvent[]): Span[] {
   }));
 }
 
+/** Without the second word that a peer is gone: a node says it again when the next process of that peer greets it. */
+export function withoutRepeats(events: readonly RaftEvent[]): RaftEvent[] {
+  const last = new Map<string, string>();
+  return events.filter(({ node, peer, kind }) => {
+    const before = last.get(`${node} ${peer}`);
+    last.set(`${node} ${peer}`, kind);
+    return kind !== 'peer-gone' || before !== kind;
+  });
+}
+
 export interface Told {
   readonly mark: 'election' | 'vote' | 'loss' | 'snapshot' | 'members' | 'none';
   readonly text: string;

@@ -2,7 +2,15 @@ import type { ClusterSample } from '@rrmq/contract';
 import { useMemo, useState } from 'preact/hooks';
 import { formatClock, formatDuration } from '../format.ts';
 import { Time } from '../parts/time.tsx';
-import { type RaftEvent, type Term, describe, spansOf, termsOf, timeOf } from './raft-history.ts';
+import {
+  type RaftEvent,
+  type Term,
+  describe,
+  spansOf,
+  termsOf,
+  timeOf,
+  withoutRepeats,
+} from './raft-history.ts';
 
 const RANGES = { '1 min': 60_000, '10 min': 600_000, '1 h': 3_600_000, All: Infinity };
 
@@ -198,7 +206,7 @@ function Axis(period: Period) {
 }
 
 function eventsIn(events: readonly RaftEvent[], { fromMs, toMs }: Period) {
-  return events.flatMap((event) => {
+  return withoutRepeats(events).flatMap((event) => {
     const told = timeOf(event) >= fromMs && timeOf(event) <= toMs ? describe(event) : undefined;
     return told === undefined ? [] : [{ event, ...told }];
   });

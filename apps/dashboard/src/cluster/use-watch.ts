@@ -8,8 +8,8 @@ import { isVisible, pause } from '../polling.ts';
 import { Store, useStore, useWork } from '../store.ts';
 import { type RaftEvent, withEvents } from './raft-history.ts';
 
-/** A node sends a sample each second: one that is silent for so long hangs. */
-const SILENCE_MS_MAX = 3000;
+/** A node sends a sample every second or two: one that is silent for so long hangs. */
+const SILENCE_MS_MAX = 4000;
 const RETRY_MS = 1000;
 
 interface Watched {

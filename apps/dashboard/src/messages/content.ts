@@ -1,6 +1,6 @@
 // The body of a message as JSON, text or bytes.
 import type { PeekedBody } from '@rrmq/contract';
-import { request, topicPath } from '../api.ts';
+import { freshnessOf, request, topicPath } from '../api.ts';
 
 /** Newer than TypeScript's types, and than some browsers. */
 const exactJson = JSON as {
@@ -15,9 +15,10 @@ export async function fetchMessage(
   topic: string,
   id: string,
   signal: AbortSignal,
+  isStale = false,
 ): Promise<PeekedBody> {
   const response = await request(`${topicPath(topic)}/messages/${encodeURIComponent(id)}`, {
-    query: { timeoutMs: 3000 },
+    query: freshnessOf({ isStale }),
     signal,
   });
   const keepNumber = (_: string, value: unknown, context?: { source?: string }): unknown => {

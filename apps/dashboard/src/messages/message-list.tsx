@@ -23,7 +23,7 @@ const PLACES = {
 };
 
 interface Props {
-  readonly topic: TopicBody;
+  readonly topic: TopicBody & { readonly isStale: boolean };
   readonly query: Query;
 }
 
@@ -35,7 +35,7 @@ export function MessageList({ topic, query }: Props) {
   if (shown.current.isWhole && query.search === undefined && ids.length === 0) {
     shown.current.counts = [...STATES.map((state) => stats[state]), stats.published].join();
   }
-  const found = useSearch(name, query, shown.current.counts);
+  const found = useSearch(topic, query, shown.current.counts);
   shown.current.isWhole = found.cursor === null;
   useEffect(() => setIds([]), [query, useStore(changes)]);
   const { messages, cursor, isSearching, error } = found;

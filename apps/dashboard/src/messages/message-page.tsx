@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { hasCode, read, topicPath } from '../api.ts';
 import { formatAge, formatDuration, plural } from '../format.ts';
 import { Opener } from '../parts/forms.tsx';
-import { Empty, Problem } from '../parts/notices.tsx';
+import { Empty, Problem, Stale } from '../parts/notices.tsx';
 import { Time } from '../parts/time.tsx';
 import { changes, noteChange } from '../polling.ts';
 import { go, topicHref, topicsHref } from '../route.ts';
@@ -17,7 +17,7 @@ import { PublishDialog } from './publish-dialog.tsx';
 
 interface Seen {
   readonly message: PeekedBody;
-  readonly topic: TopicBody;
+  readonly topic: TopicBody & { readonly isStale: boolean };
 }
 
 /** It is not polled: a body may be large, and who reads a message wants it to stay when a consumer acks it. */
@@ -26,10 +26,8 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
   useWork(
     async (signal) => {
       try {
-        const [message, topic] = await Promise.all([
-          fetchMessage(name, id, signal),
-          read<'getTopic'>(topicPath(name), { signal }),
-        ]);
+        const topic = await read<'getTopic'>(topicPath(name), { signal });
+        const message = await fetchMessage(name, id, signal, topic.isStale);
         setState({ seen: { message, topic } });
       } catch (failure) {
         if (!signal.aborted) setState({ error: failure });
@@ -60,6 +58,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
       )}
       {seen && (
         <>
+          {seen.topic.isStale && <Stale />}
           <Explanation {...seen} />
           <div class="columns">
             <BodyView message={seen.message} />

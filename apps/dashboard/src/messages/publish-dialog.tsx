@@ -15,8 +15,8 @@ const TYPES = {
   file: '',
 };
 
-/** That of a node; a larger file is not even read. */
-const BODY_BYTES_MAX = 8 * 1024 * 1024;
+/** As base64 that fills the 8 MiB of a request; a larger file is not even read. */
+const FILE_BYTES_MAX = 6 * 1024 * 1024;
 
 type Format = keyof typeof FORMATS;
 
@@ -181,8 +181,8 @@ async function encodeMessage(form: FormData, format: Format): Promise<string> {
       format === 'text' ? base64Of(new TextEncoder().encode(text)) : text.replaceAll(/\s/g, '');
     return JSON.stringify({ ...fields, bodyBase64, contentType: given('contentType') });
   }
-  if (file.size > BODY_BYTES_MAX)
-    throw new RangeError('The file is larger than the 8 MiB that a message may have.');
+  if (file.size > FILE_BYTES_MAX)
+    throw new RangeError('The file is larger than the 6 MiB that this page can publish.');
   const contentType = given('contentType') ?? (file.type || undefined);
   if (contentType === 'application/json') {
     form.set('body', await file.text());

@@ -1,6 +1,6 @@
 import type { PeekedBody } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
-import { call, topicPath } from '../api.ts';
+import { call, freshnessOf, topicPath } from '../api.ts';
 import { changes } from '../polling.ts';
 import type { Query } from '../route.ts';
 import { useStore, useWork } from '../store.ts';
@@ -24,7 +24,7 @@ interface Found {
 
 /** One page of messages. A node searches for half a second at a time: it is asked on until the page is full. */
 export function useSearch(
-  topic: string,
+  topic: { readonly name: string; readonly isStale: boolean },
   query: Query,
   version: string,
 ): Found & { stop: () => void } {
@@ -44,8 +44,13 @@ export function useSearch(
         for (let isSearching = true; isSearching;) {
           const range = { cursor: cursor ?? undefined, limit: PAGE_MESSAGES - messages.length };
           const page: { messages: PeekedBody[]; nextCursor: string | null } =
-            await call<'peekMessages'>(`${topicPath(topic)}/messages`, {
-              query: { ...filterOf(query), ...range, preview: PREVIEW_BYTES, timeoutMs: 3000 },
+            await call<'peekMessages'>(`${topicPath(topic.name)}/messages`, {
+              query: {
+                ...filterOf(query),
+                ...range,
+                preview: PREVIEW_BYTES,
+                ...freshnessOf(topic),
+              },
               signal,
             });
           messages.push(...page.messages);
@@ -57,7 +62,7 @@ export function useSearch(
         if (!signal.aborted) setFound({ messages, cursor: null, isSearching: false, error, view });
       }
     },
-    [view, version, useStore(changes)],
+    [view, version, topic.isStale, useStore(changes)],
   );
   const stop = () => void (stopper.isStopped = true);
   // What was found for another search must not be chosen, or deleted, under this one.

@@ -24,6 +24,20 @@ export async function* chunksOf({ body }: Response): AsyncGenerator<Uint8Array<A
   }
 }
 
+/** A browser without room makes a blob all the same, and fails only who reads it. */
+async function keep(parts: BlobPart[]): Promise<Blob> {
+  const blob = new Blob(parts);
+  await blob
+    .slice(-1)
+    .arrayBuffer()
+    .catch((cause: unknown) => {
+      throw new RangeError('The browser has no room for so much. Nothing was saved: take curl.', {
+        cause,
+      });
+    });
+  return blob;
+}
+
 interface DownloadProps extends DialogProps {
   readonly name: string;
   readonly load: (signal: AbortSignal) => AsyncIterable<Uint8Array<ArrayBuffer>>;
@@ -43,10 +57,10 @@ export function DownloadDialog({ name, load, onClose }: DownloadProps) {
         total += chunk.length;
         setBytes(total);
         if (total < (blobs.length + 1) * HELD_BYTES_MAX) continue;
-        blobs.push(new Blob(held));
+        blobs.push(await keep(held));
         held = [];
       }
-      saveFile(name, [...blobs, ...held]);
+      saveFile(name, [...blobs, await keep(held)]);
       notify(`Saved ${name} (${formatBytes(total)}).`);
       onClose();
     } catch (failure) {

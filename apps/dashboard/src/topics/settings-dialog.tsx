@@ -23,7 +23,7 @@ const SETTINGS: readonly Setting[] = [
   { group: 'limits', name: 'maxInFlight', label: 'Most leased at once', kind: formatCount },
   { group: 'limits', name: 'maxMessages', label: 'Most messages', kind: formatCount },
   { group: 'limits', name: 'maxBytes', label: 'Most bytes', kind: formatBytes },
-  { group: 'limits', name: 'maxMessageBytes', label: 'Largest message (bytes)', kind: formatBytes },
+  { group: 'limits', name: 'maxMessageBytes', label: 'Most bytes each', kind: formatBytes },
   {
     group: 'limits',
     name: 'overflow',

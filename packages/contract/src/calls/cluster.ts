@@ -132,7 +132,7 @@ export const clusterViewSchema = object({
     /** `null` before it was first asked. */
     freeBytes: z.number().nullable(),
     logBytes: z.number(),
-    /** Executed and not yet in the store. */
+    /** Applied and not yet in the store. */
     dirtyBytes: z.number(),
   }),
   syncMs: [z.number(), 'How long the newest durable write took.'],

@@ -228,7 +228,7 @@ export const tokenEndpoints = {
     body: undefined,
     replies: { 200: callerSchema },
     errors: ['unauthorized', 'no-leader'],
-    examples: [{ answer: { scopes: ['admin'], hasToken: true, adminTokenSet: true } }],
+    examples: [{ answer: { scopes: ['admin'], hasToken: false, adminTokenSet: false } }],
   },
   putAccess: {
     method: 'PUT',

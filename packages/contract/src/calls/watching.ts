@@ -68,7 +68,7 @@ export const watchingEndpoints = {
     method: 'GET',
     path: '/v1/cluster/watch',
     title: 'Watch all nodes',
-    summary: 'Tells each second how all members are, and what has happened to them.',
+    summary: 'Tells every second or two how all members are, and what has happened to them.',
     notes:
       'Server-sent events called `sample`. Each has `members` with the `report` of `GET /v1/node` or a `problem`, the `totals` of all topics, and the `events` of all members that are new. The node asks the others once for all who watch it, with the token of one of them; it asks nobody for a client that sends `RRMQ-Forward: never`.',
     access: 'any-token',

@@ -21,6 +21,9 @@ import { EVENTS_MAX, type NodeHistory } from './node-history.ts';
 
 const SAMPLE_MS = 1000;
 
+/** More watchers get samples half as often: to wake each of them is most of the cost. */
+const FEW_WATCHERS = 10;
+
 /** An event here brings the next sample forward: after so long an election is mostly over. */
 const AFTER_EVENT_MS = 150;
 
@@ -105,7 +108,7 @@ export class ClusterWatch {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
       this.#dueMs = Infinity;
-      this.#sampleIn(SAMPLE_MS);
+      this.#sampleIn(this.#watchers.size > FEW_WATCHERS ? 2 * SAMPLE_MS : SAMPLE_MS);
       this.#sample().catch((error: unknown) => {
         this.#parts.node.log.warn({ err: error }, 'the cluster could not be sampled');
       });

@@ -43,7 +43,7 @@ interface PublishedWhat {
   readonly queue: QueueView;
   /** Messages of the command, repeated ones included. */
   readonly count: number;
-  /** When it was executed, if that is known. */
+  /** When it was applied, if that is known. */
   readonly at: LogTime | undefined;
 }
 

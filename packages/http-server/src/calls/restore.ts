@@ -163,7 +163,7 @@ class Restore {
     return jsonReply(200, this.#restored());
   }
 
-  /** Resolves when the command was executed; to the answer when it was not. Waits out what is over in a moment. */
+  /** Resolves when the command was applied; to the answer when it was not. Waits out what is over in a moment. */
   async #propose(
     command: RestoreCommand,
     effect: CommandEffect = 'grows',

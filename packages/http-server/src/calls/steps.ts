@@ -116,7 +116,7 @@ function retryOrRefuse(call: Call, reason: RefusalReason, again: () => Answer): 
   else call.answer(refusal);
 }
 
-/** How many messages of a publish may be received as soon as it is executed. */
+/** How many messages of a publish may be received as soon as it is applied. */
 export function readyAtOnce({ messages }: Publish): number {
   return messages.reduce(
     (sum, { delayMs = 0, deliverAt }) => sum + (delayMs > 0 || deliverAt !== undefined ? 0 : 1),

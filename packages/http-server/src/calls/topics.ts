@@ -148,7 +148,7 @@ function isMet(precondition: Precondition, topic: TopicView | undefined): boolea
   return isNamed === (header === 'If-Match');
 }
 
-/** What a command asks for, so that a precondition that `topic` has met holds when it is executed. */
+/** What a command asks for, so that a precondition that `topic` has met holds when it is applied. */
 function expectedBy(
   precondition: Precondition,
   { number, version }: TopicView,

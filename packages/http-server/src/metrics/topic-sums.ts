@@ -171,7 +171,7 @@ const emptyCounts = (): Counts =>
 const STATES = ['ready', 'leased', 'delayed', 'dead'] as const;
 const CAUSES = ['expired', 'overflow', 'purged'] as const;
 
-/** `now`: the log's time. All nodes tell the same, once they have executed the same. */
+/** `now`: the log's time. All nodes tell the same, once they have applied the same. */
 export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
   const of = (count: keyof TopicSum['counts']): Sample[] =>
     sums.map(({ topic, counts }) => ({ labels: { topic }, value: counts[count] }));
