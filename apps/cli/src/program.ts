@@ -3,6 +3,7 @@ import { CommanderError, Option } from 'commander';
 import { RrmqCommand } from './command.ts';
 import { addBackupCommands } from './commands/backup.ts';
 import { addBenchCommands } from './commands/bench/bench.ts';
+import { addCancelCommand } from './commands/cancel.ts';
 import { addClusterCommands } from './commands/cluster.ts';
 import { addCompletionCommands } from './commands/completion.ts';
 import { addConsumeCommand, addPopCommand } from './commands/consume.ts';
@@ -99,6 +100,7 @@ function buildProgram(io: Io, version: string, help: HelpText): Command {
   addPopCommand(program);
   addPeekCommand(program);
   addTailCommand(program);
+  addCancelCommand(program);
   addDeadCommands(program);
   addStatusCommand(program);
   addTopCommand(program);

@@ -64,7 +64,7 @@ const EXTENSIONS = 3;
 
 /** Keeps messages leased until they are let go. */
 export class HeldLeases {
-  readonly #held = new Set<Delivery>();
+  readonly #held = new Map<Delivery, (() => void) | undefined>();
   readonly #timer: NodeJS.Timeout;
 
   /** `leaseMs`: the topic's lease time. */
@@ -72,8 +72,9 @@ export class HeldLeases {
     this.#timer = setInterval(() => this.#extend(), leaseMs / EXTENSIONS).unref();
   }
 
-  hold(delivery: Delivery): void {
-    this.#held.add(delivery);
+  /** `onCancel` is called when an extension finds the message cancelled. */
+  hold(delivery: Delivery, onCancel?: () => void): void {
+    this.#held.set(delivery, onCancel);
   }
 
   letGo(delivery: Delivery): void {
@@ -85,9 +86,14 @@ export class HeldLeases {
   }
 
   #extend(): void {
-    for (const delivery of this.#held) {
-      // A lost lease shows when the message is settled.
-      delivery.extend().catch(() => undefined);
+    for (const [delivery, onCancel] of this.#held) {
+      delivery.extend().catch((error: unknown) => {
+        // A lost lease shows when the message is settled.
+        if (isCancel(error) && this.#held.delete(delivery)) onCancel?.();
+      });
     }
   }
 }
+
+export const isCancel = (error: unknown): boolean =>
+  error instanceof RrmqError && error.code === 'cancelled';

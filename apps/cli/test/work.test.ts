@@ -187,3 +187,64 @@ describe('rrmq consume', () => {
     expect(await real.run(['consume', 'nowhere'])).toMatchObject({ code: 3, out: '' });
   });
 });
+
+describe('a message that is cancelled', () => {
+  const leased = () => until('a lease', async () => (await stats()).leased === 1 || undefined);
+
+  it('ends its handler by SIGTERM, and is no failure', async () => {
+    await real.client.topics.update(topic.name, { leaseMs: 2000 });
+    const { id } = await topic.publish('long');
+    const script =
+      'trap "echo stopped; exit 1" TERM; for i in $(seq 400); do sleep 0.05; done 2>/dev/null';
+    const working = real.run(
+      ['work', topic.name, '--until-empty', '--', 'sh', '-c', script],
+      onTerminal,
+    );
+    await leased();
+    expect(await real.run(['cancel', topic.name, id], onTerminal)).toMatchObject({
+      code: 0,
+      out: `cancelled 1 message of ${topic.name}\n`,
+    });
+    expect(await working).toMatchObject({
+      code: 0,
+      out: 'stopped\n0 done, 0 failed, 1 cancelled\n',
+    });
+    expect(await stats()).toMatchObject({ failed: 0, dead: 0, discarded: { purged: 1 } });
+  });
+
+  it('aborts the signal of a handler of the SDK', async () => {
+    const { id } = await topic.publish('long');
+    const errors: unknown[] = [];
+    const consumer = topic.consume(
+      ({ signal }) =>
+        new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
+      { leaseMs: 2000, onError: (error) => errors.push(error) },
+    );
+    await leased();
+    await topic.cancel(id);
+    await until('an error', () => errors[0]);
+    await consumer.stop();
+    expect(errors).toMatchObject([{ code: 'cancelled' }]);
+  });
+
+  it('does not keep others from it when it is gone already', async () => {
+    const [first, second] = (await publish('a', 'b')).map(({ id }) => id);
+    await topic.cancel(first ?? '');
+    const ran = await real.run(['cancel', topic.name, first ?? '', second ?? '']);
+    expect(ran).toMatchObject({ code: 1, out: '1\n' });
+    expect(ran.err).toContain(`does not hold ${first}`);
+  });
+
+  it('goes with all of its key, and no other key that begins alike', async () => {
+    for (const key of ['k', 'k2', 'k']) await topic.publish(key, { key });
+    const cancel = (...more: string[]) => real.run(['cancel', topic.name, '--key', 'k', ...more]);
+    expect(await cancel()).toMatchObject({ code: 2 });
+    expect([await cancel('--dry-run'), await cancel('--yes')]).toMatchObject([
+      { out: '2\n' },
+      { out: '2\n' },
+    ]);
+    const left = [];
+    for await (const { body } of topic.peek({ state: 'all', search: 'K' })) left.push(body);
+    expect(left).toEqual(['k2']);
+  });
+});

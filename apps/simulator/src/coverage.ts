@@ -47,6 +47,7 @@ const RARE_PATHS = [
   'settled-again',
   'settled-too-late',
   'settled-otherwise',
+  'told-cancelled',
   'extended',
   'put-off',
   'clocks-stepped',
@@ -119,6 +120,7 @@ export class Coverage {
           if (settled.ok && settled.leaseExpiresAt !== undefined) this.add('extended');
           if (!settled.ok && settled.code === 'lease-lost') this.add('settled-too-late');
           if (!settled.ok && settled.code === 'settled-otherwise') this.add('settled-otherwise');
+          if (!settled.ok && settled.code === 'cancelled') this.add('told-cancelled');
         }
         if (result.kind === 'settled') return;
         this.add(

@@ -2,6 +2,7 @@ import { DueKeeper, StateComparer } from '@rrmq/queue';
 import { SimCluster, SimRandom } from '@rrmq/raft/testing';
 import { Audit } from './audit/audit.ts';
 import { Replay } from './audit/replay.ts';
+import { Canceller, hasCanceller } from './clients/canceller.ts';
 import { Client } from './clients/client.ts';
 import { Consumer } from './clients/consumer.ts';
 import { FIFO_TOPICS, FifoClient } from './clients/fifo-client.ts';
@@ -179,6 +180,9 @@ class Scenario {
       ...PRODUCERS.map((name) => new Producer(this.#addClient(name, this.#calls), topics)),
       ...CONSUMERS.map((name) => new Consumer(this.#addClient(name, this.#calls), topics)),
       new QueueAdmin(this.#addClient('admin', this.#calls), topics),
+      ...(hasCanceller(this.#seed)
+        ? [new Canceller(this.#addClient('canceller', this.#calls), topics)]
+        : []),
     ];
     const reader = this.#addClient('reader');
     cluster.startAll();

@@ -16,6 +16,7 @@ export type RrmqErrorCode =
   | ErrorCode
   | ProblemCode
   | 'lease-lost'
+  | 'cancelled'
   | 'settled-otherwise'
   | 'invalid-token'
   | 'unreachable'
@@ -107,6 +108,7 @@ const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
   'disk-full': 'give the nodes more disk, or consume what they hold',
   'lease-lost':
     'the message is delivered again; ask for a longer leaseMs, or extend leases in time',
+  cancelled: 'it is not delivered again: stop working on it',
   'too-many-pending':
     'await calls before you make more, or raise maxPendingCalls and maxPendingBytes',
   closed: 'make calls before client.close()',

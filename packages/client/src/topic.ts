@@ -63,7 +63,11 @@ export interface SettleRequest {
 
 export interface PeekOptions extends CallOptions {
   /** Default `ready`. */
-  readonly state?: PeekedBody['state'] | undefined;
+  readonly state?: PeekedBody['state'] | 'all' | undefined;
+  /** Only messages that have this text; a node reads through the topic for it. */
+  readonly search?: string | undefined;
+  /** Where `search` looks. Default `anywhere`. */
+  readonly in?: V1BodyOf<'changeMessages'>['in'] | undefined;
   /** Begins behind the message of this sequence. Default 0: with the first one. */
   readonly after?: number | undefined;
 }
@@ -168,11 +172,11 @@ export class Topic<Body = unknown> {
 
   /** Shows messages without taking them, by their order of publishing; asks for more as you go on. */
   async *peek(options: PeekOptions = {}): AsyncGenerator<StoredMessage<Body>, void, undefined> {
-    const { state, after = 0 } = options;
+    const { state, search, after = 0 } = options;
     const params = { topic: this.name };
     let limit = PAGE_LIMIT_DEFAULT;
     for (let cursor: string | null = String(after); cursor !== null;) {
-      const query = { state, cursor, limit };
+      const query = { state, search, in: options.in, cursor, limit };
       const page: V1ReplyOf<'peekMessages'> = await this.#parts.api.request(
         { name: 'peekMessages', params, query },
         options,
@@ -189,6 +193,43 @@ export class Topic<Body = unknown> {
     const request = { name: 'getMessage', params: { topic: this.name, id } } as const;
     const body = await this.#parts.api.request(request, options);
     return storedMessage<Body>(body);
+  }
+
+  /**
+   * Discards a message in whatever state; rejects with `unknown-message` when it is gone already. A consumer that holds it
+   * hears `cancelled` when it next extends or settles it.
+   */
+  async cancel(id: string, options: CallOptions = {}): Promise<void> {
+    const request = {
+      name: 'cancelMessage',
+      params: { topic: this.name, id },
+      headers: { [headers.idempotencyKey]: randomUUID() },
+    } as const;
+    await this.#parts.api.request(request, options);
+  }
+
+  /**
+   * Cancels all messages that the key has now, dead letters too. The leader reads through the topic for them, in steps that
+   * each have `timeoutMs`. A step whose answer was lost is not counted.
+   */
+  async cancelKey(key: string, options: TryOptions = {}): Promise<{ cancelled: number }> {
+    const which = { action: 'delete', state: 'all', search: key, in: 'key' } as const;
+    const request = {
+      name: 'changeMessages',
+      params: { topic: this.name },
+      query: trying(options),
+    } as const;
+    let cancelled = 0;
+    for (let cursor: string | null | undefined; cursor !== null;) {
+      const body = cursor === undefined ? which : { ...which, cursor };
+      const step: V1ReplyOf<'changeMessages'> = await this.#parts.api.request(
+        { ...request, body },
+        options,
+      );
+      cancelled += options.dryRun === true ? step.matched : step.changed;
+      cursor = step.nextCursor;
+    }
+    return { cancelled };
   }
 }
 

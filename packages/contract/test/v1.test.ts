@@ -42,6 +42,7 @@ describe('the table of calls under /v1', () => {
       'extend: POST /v1/topics/:topic/extend (receive, leader)',
       'peekMessages: GET /v1/topics/:topic/messages (receive, any-node)',
       'getMessage: GET /v1/topics/:topic/messages/:id (receive, any-node)',
+      'cancelMessage: DELETE /v1/topics/:topic/messages/:id (manage, leader)',
       'redrive: POST /v1/topics/:topic/dead/redrive (manage, leader)',
       'cancelRedrive: DELETE /v1/topics/:topic/dead/redrive (manage, leader)',
       'exportMessages: GET /v1/topics/:topic/export (receive, any-node)',

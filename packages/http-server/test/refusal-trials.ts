@@ -321,6 +321,14 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     },
   },
   exportMessages: unjudged,
+  cancelMessage: {
+    'unknown-message': { params: { id: '1-99' } },
+    'member-outdated': {
+      prepare: ({ group }) => {
+        group.gaugeOverrides = { peers: [peerSpeaking(3)] };
+      },
+    },
+  },
   changeMessages: {
     'unknown-target': { body: { action: 'redrive', state: 'dead', to: 'unknown' } },
     'member-outdated': {

@@ -67,6 +67,7 @@ export const usualCalls: Readonly<Partial<Record<V1EndpointName, Trial>>> = {
   extend: { body: { tokens } },
   peekMessages: { query: 'state=dead', prepare: (node) => deadLetters(node, 2) },
   getMessage: { params: { id: '1-1' }, prepare: (node) => deadLetters(node, 1) },
+  cancelMessage: { params: { id: '1-1' }, prepare: (node) => deadLetters(node, 1) },
   redrive: { body: {}, prepare: (node) => deadLetters(node, 1) },
   cancelRedrive: { prepare: waitingRedrive },
   exportMessages: { query: 'state=dead', prepare: (node) => deadLetters(node, 2) },

@@ -248,6 +248,31 @@ describe('a change of many messages', () => {
   });
 });
 
+describe('a cancel', () => {
+  it('is told to the holder, and answered again under its key', async () => {
+    await using node = await startWithOrders();
+    const { text } = await node.call('POST', `${ORDERS}/receive`, { waitMs: 0 });
+    const [{ id, token }] = (JSON.parse(text) as { messages: [{ id: string; token: string }] })
+      .messages;
+    const cancel = (headers = {}) =>
+      node.call('DELETE', `${ORDERS}/messages/${id}`, undefined, headers);
+    const key = { 'Idempotency-Key': 'k' };
+    expect(
+      [await cancel(key), await cancel(key), await cancel()].map(({ status }) => status),
+    ).toEqual([200, 200, 404]);
+    expect((await node.call('POST', `${ORDERS}/ack`, { tokens: [token] })).text).toContain(
+      '"code":"cancelled"',
+    );
+  });
+
+  it.each(['2-1', '0-1', '1-0', 'first'])('of %s finds no message', async (id) => {
+    await using node = await startWithOrders();
+    expect((await node.call('DELETE', `${ORDERS}/messages/${id}`)).text).toContain(
+      'unknown-message',
+    );
+  });
+});
+
 describe('a list of topics', () => {
   async function startWithTopics(): Promise<NodeUnderTest> {
     const node = await startNode();

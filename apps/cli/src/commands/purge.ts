@@ -9,7 +9,7 @@ import { Progress, countingTo } from '../terminal/progress.ts';
 import { onOneLine } from '../terminal/text.ts';
 import { formatWhole, parseLongDuration } from '../units.ts';
 
-interface DestroyOptions {
+export interface DestroyOptions {
   readonly yes?: true;
   readonly dryRun?: true;
 }
@@ -114,7 +114,7 @@ async function discard(session: Session, topic: string, which: object, total: nu
  * Asks before something is destroyed.
  * @throws {Failure} when the answer is no, and without a person to ask.
  */
-async function confirm(io: Io, question: string): Promise<void> {
+export async function confirm(io: Io, question: string): Promise<void> {
   if (!io.isTerminal.stdin || !io.isTerminal.stderr) {
     throw usageFailure('this destroys messages, and nobody can be asked', 'pass --yes to do it');
   }

@@ -34,12 +34,12 @@ const WORDS = {
   reject: [
     'Reject',
     'Rejected',
-    'They become dead letters. A consumer that holds one loses its lease.',
+    'They become dead letters. A consumer that holds one hears that it is cancelled.',
   ],
   delete: [
     'Delete',
     'Deleted',
-    'They are discarded for good. A consumer that holds one loses its lease.',
+    'They are discarded for good. A consumer that holds one hears that it is cancelled.',
   ],
 } as const;
 

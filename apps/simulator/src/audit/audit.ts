@@ -192,7 +192,9 @@ export class Audit {
       return;
     }
     if (!result.ok) {
-      if (result.code === 'unknown-topic') this.#fail(`${command.topic} is there, and not found`);
+      const isEarlier = command.kind === 'remove' && command.topicNumber !== topic.number;
+      if (result.code === 'unknown-topic' && !isEarlier)
+        this.#fail(`${command.topic} is there, and not found`);
       return this.#count(machine, topic);
     }
     if (command.kind === 'delete-topic') {
@@ -240,6 +242,7 @@ export class Audit {
         if (command.kind !== 'settle') return this.#mismatch(command, result);
         return topic.settled(command.settle, result.settled, now);
       case 'purged':
+        if (command.kind === 'remove') return topic.removed(command, now);
         topic.isPurged = true;
         return;
       case 'topic-updated':

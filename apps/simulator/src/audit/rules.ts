@@ -33,7 +33,7 @@ export interface Tracked {
   /** The last delivery that was leased. */
   lease: Lease | undefined;
   /** How it ended, if that is known. `moved`: published again by a redrive. */
-  end: 'acked' | 'rejected' | 'failed' | 'moved' | undefined;
+  end: 'acked' | 'rejected' | 'failed' | 'moved' | 'cancelled' | undefined;
 }
 
 /** One delivery that was leased. */
@@ -46,7 +46,8 @@ export interface Lease {
   lengthMs: number;
   /** Time without a leader before it was granted, or extended. */
   gapMsBefore: number;
-  settledAs: Action | undefined;
+  /** `cancelled`: the message was removed while the lease lasted. */
+  settledAs: Action | 'cancelled' | undefined;
 }
 
 /** When the lease is over: later by the time without a leader, by its own length at most (`docs/SEMANTICS.md`, "Time"). */
@@ -81,6 +82,7 @@ export function wrongDelivery(
     return 'with another key or priority than it was published with';
   }
   if (end === 'acked') return 'again, though it was acked';
+  if (end === 'cancelled') return 'though it was cancelled';
   if (end !== undefined) return `again, though it is a dead letter (${end})`;
   if (lease !== undefined && isValid(lease, now)) {
     return `again, though somebody holds it for ${endOf(lease, gapMs) - at} ms more: two valid tokens`;
@@ -205,7 +207,12 @@ function wrongRefusal(
 ): string | undefined {
   const { settledAs } = lease;
   if (code === 'invalid-token') return 'is refused, as if nobody had got this token';
+  if (code === 'cancelled')
+    return settledAs === code ? undefined : 'is refused as cancelled, which it was not';
+  if (settledAs === 'cancelled' && code === 'lease-lost' && mayBeGone) return undefined;
   if (code === 'settled-otherwise') {
+    if (settledAs === 'cancelled')
+      return 'is refused as settled otherwise, though it was cancelled';
     if (settledAs !== undefined && settledAs !== item.action) return undefined;
     return `is refused, as settled otherwise: it was settled by ${settledAs ?? 'nobody'}`;
   }

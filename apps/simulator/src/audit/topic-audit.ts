@@ -6,6 +6,7 @@ import {
   type Message,
   type Published,
   type QueueView,
+  type Remove,
   type Settled,
   type TopicSettings,
   tokenWords,
@@ -15,6 +16,7 @@ import {
   type LogPosition,
   type Lease,
   type Tracked,
+  isValid,
   wrongDelivery,
   wrongOrder,
   wrongSettlement,
@@ -167,6 +169,21 @@ export class TopicAudit {
     tracked.end = 'acked';
     this.counts.acked += 1;
     this.#requireOrder([message], now);
+  }
+
+  /** Clients remove messages in any state: afterwards they are gone or dead, and their holders are to hear of it. */
+  removed({ sequences, rejectedFor }: Remove, now: Step): void {
+    for (const sequence of sequences) {
+      const state = now.view.message(this.name, sequence)?.state;
+      if (state !== undefined && (rejectedFor === undefined || state !== 'dead')) {
+        this.#fail(now, `message ${sequence} was removed, and is ${state}`);
+      }
+      const tracked = this.messages.get(sequence);
+      if (tracked === undefined) continue;
+      tracked.end ??= 'cancelled';
+      if (tracked.lease !== undefined && isValid(tracked.lease, now))
+        tracked.lease.settledAs = 'cancelled';
+    }
   }
 
   #requireOrder(messages: readonly Message[], now: Step): void {

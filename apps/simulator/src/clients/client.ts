@@ -101,6 +101,14 @@ export class Client {
     target.process.run(() => target.node.propose(bytes, answer, commandEffect(command)));
   }
 
+  /** What some node knows of a topic, as a page of the dashboard would show it. */
+  look(topic: string): { topicNumber: number; lastSequence: number } | undefined {
+    const machine = this.target()?.machine;
+    const topicNumber = machine?.topic(topic)?.number;
+    if (machine === undefined || topicNumber === undefined) return undefined;
+    return { topicNumber, lastSequence: machine.lastSequence(topic) };
+  }
+
   target(): Boot | undefined {
     const { running } = this.#world.cluster;
     const anyNode = maybePick(this.random, running);

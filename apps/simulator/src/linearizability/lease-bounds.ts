@@ -28,7 +28,9 @@ export class TopicFacts {
       calls.filter(({ command }) => kinds.includes(command.kind));
     const unanswered = (kind: 'pop' | 'receive'): number[] =>
       ofKind(kind).flatMap(({ result, beganAt }) => (result === undefined ? beganAt : []));
-    this.#purges = ofKind('purge', 'delete-topic').filter(({ result }) => result?.ok !== false);
+    this.#purges = ofKind('purge', 'remove', 'delete-topic').filter(
+      ({ result }) => result?.ok !== false,
+    );
     this.#poppedFrom = unanswered('pop');
     this.#unseen = unanswered('receive');
     this.#asked = [{ settings, beganAt: 0 }];

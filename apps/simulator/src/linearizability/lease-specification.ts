@@ -215,6 +215,8 @@ function settledStates(state: GroupState, settling: Settling, step: Step): State
       return before !== undefined && before !== action ? [state] : [];
     case 'lease-lost':
       return before === undefined ? lost(state, settling, message, step) : [];
+    case 'cancelled':
+      return before === undefined ? purged(state, sequence, step) : [];
     case 'invalid-token':
       return [];
     default:

@@ -16,6 +16,29 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'holder-not-told-of-cancel',
+    what: 'the holder of a cancelled message hears that its lease is lost, as if somebody else would get the message',
+    patches: [
+      {
+        file: 'queue/src/commands/remove.ts',
+        find: 'topic.settlements.add(holder, SettledAs.cancelled);',
+        replace: ';',
+      },
+    ],
+  },
+  {
+    name: 'cancel-spares-what-is-leased',
+    what: 'a message that somebody holds is not cancelled, though the answer says so',
+    patches: [
+      {
+        file: 'queue/src/commands/remove.ts',
+        find: 'if (command.rejectedFor === undefined) discard(state, topic, found);',
+        replace:
+          "if (command.rejectedFor === undefined) found.state === 'leased' || discard(state, topic, found);",
+      },
+    ],
+  },
+  {
     name: 'leases-not-put-off',
     what: 'a lease ends at its deadline, however long the group was without a leader',
     patches: [

@@ -28,7 +28,8 @@ export interface ConsumeOptions<Body = unknown> {
   readonly signal?: AbortSignal | undefined;
   /**
    * Called when work does not count, awaited or not: a settlement failed, or the lease was lost before there was one (code
-   * `lease-lost`). The message is delivered again. It must not throw. Default: the first time is a warning of the process.
+   * `lease-lost`): the message is delivered again. Or it was `cancelled`, and is not. It must not throw.
+   * Default: the first time is a warning of the process.
    * The delivery is as it came: perhaps not the same object as before.
    */
   readonly onError?: ((error: unknown, delivery: Delivery<Body>) => void) | undefined;

@@ -51,7 +51,7 @@ export interface NackOptions {
 /**
  * A message that is leased to you: until the lease ends nobody else gets it. Settle it by `ack`, `nack`, `release` or
  * `reject`; each resolves when the cluster has it on disk, and need not be awaited. They reject with the code
- * `lease-lost` when the lease was over before.
+ * `lease-lost` when the lease was over before, and with `cancelled` when the message was.
  */
 export class Delivery<Body = unknown> {
   /** Unique in the cluster. */
@@ -182,7 +182,7 @@ export class Delivery<Body = unknown> {
 
   /**
    * Aborted when a consumer finds that the lease is over before you have settled it: somebody else gets the message, and
-   * your work does not count. Its reason is an `RrmqError`.
+   * your work does not count. Also when it finds that the message was cancelled. Its reason is an `RrmqError`.
    */
   get signal(): AbortSignal {
     this.#lost ??= new AbortController();

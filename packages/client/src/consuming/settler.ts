@@ -59,7 +59,7 @@ export class Settler {
     return this.#waiting.reduce((sum, { size }, index) => (index === 0 ? 0 : sum + size), 0);
   }
 
-  /** Rejects with `lease-lost`, `settled-otherwise` or `invalid-token` when it is refused. */
+  /** Rejects with `lease-lost`, `cancelled`, `settled-otherwise` or `invalid-token` when it is refused. */
   settle(item: SettleItem): Promise<void> {
     return this.settleFor(NOBODY, item);
   }
@@ -261,6 +261,7 @@ export class SettleBatch {
 
 const SETTLE_CODES: ReadonlySet<string> = new Set<RrmqErrorCode>([
   'lease-lost',
+  'cancelled',
   'settled-otherwise',
   'invalid-token',
 ]);
@@ -277,6 +278,7 @@ export function settleError(code: string): RrmqError {
 
 const SETTLE_TEXTS: Readonly<Record<string, string>> = {
   'lease-lost': 'the lease of this delivery is over',
+  cancelled: 'somebody has cancelled this message',
   'settled-otherwise': 'this delivery was settled before, and in another way',
   'invalid-token': 'this is no token of a delivery of this topic',
 };

@@ -185,6 +185,21 @@ export const messageEndpoints = {
       },
     ],
   },
+  cancelMessage: {
+    method: 'DELETE',
+    path: '/v1/topics/:topic/messages/:id',
+    title: 'Cancel a message',
+    summary: 'Discards one message, in whatever state.',
+    notes:
+      'A consumer that holds it hears `cancelled` when it next extends or settles it. It counts as `purged`. For all messages of a key see [the bulk call](#delete-reject-or-redrive-many-messages), with `"in":"key"`.',
+    access: 'manage',
+    answeredBy: 'leader',
+    parameters: ['idempotencyKey', 'timeoutMs'],
+    body: undefined,
+    replies: { 200: object({ id: [anyString, 'Of the message, which is gone.'] }) },
+    errors: ['unknown-topic', 'unknown-message', 'member-outdated', 'key-reused', 'restoring'],
+    examples: [{ params: { id: '1-4' }, answer: { id: '1-4' } }],
+  },
   redrive: {
     method: 'POST',
     path: '/v1/topics/:topic/dead/redrive',

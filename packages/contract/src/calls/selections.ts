@@ -75,7 +75,7 @@ export const selectionEndpoints = {
     title: 'Delete, reject or redrive many messages',
     summary: 'Does one step of deleting, rejecting or redriving all messages that match.',
     notes:
-      'A step looks for half a second at most and changes up to 1,000 messages. Send the same body with each `nextCursor` until that is `null`; to stop, send no more. What is published after the first step is left alone, and a step may be repeated. A consumer that holds a message hears `lease-lost`. Deleted messages count as `purged`. A `search` needs the scope `receive`, too.',
+      'A step looks for half a second at most and changes up to 1,000 messages. Send the same body with each `nextCursor` until that is `null`; to stop, send no more. What is published after the first step is left alone, and a step may be repeated. A consumer that holds a message hears `cancelled`. Deleted messages count as `purged`. A `search` for anything but a key needs the scope `receive`, too.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'timeoutMs'],

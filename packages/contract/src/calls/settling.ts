@@ -102,7 +102,7 @@ const settlement = z.union([
     token: anyString,
     count,
     ok: z.literal(false),
-    /** `invalid-token`, `lease-lost` or `settled-otherwise`. */
+    /** `invalid-token`, `lease-lost`, `cancelled` or `settled-otherwise`. */
     code: anyString,
   }),
 ]);
@@ -139,7 +139,7 @@ export const settlingEndpoints = {
     path: '/v1/topics/:topic/settle',
     summary: 'Settles deliveries, each in its own way; each succeeds or is refused by itself.',
     notes:
-      'All that can be done with deliveries, in one call. The answer is 200 also when some are refused: `ok` says it for each, and `code` why: `lease-lost` (too late: it may be with somebody else), `settled-otherwise`, or `invalid-token`. Doing the same again succeeds, with `already`.',
+      'All that can be done with deliveries, in one call. The answer is 200 also when some are refused: `ok` says it for each, and `code` why: `lease-lost` (too late: it may be with somebody else), `cancelled` (somebody has deleted or rejected the message), `settled-otherwise`, or `invalid-token`. Doing the same again succeeds, with `already`.',
     parameters: ['idempotencyKey', 'prefer', 'timeoutMs'],
     body: settleBodySchema,
     examples: [

@@ -65,6 +65,7 @@ const story: readonly (string | Step)[] = [
   'changeMessages',
   'purgeTopic',
   'publishMessages',
+  'cancelMessage',
   'seedCreateTopic',
   'seedListTopics',
   'seedPublish',

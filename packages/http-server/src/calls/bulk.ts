@@ -5,14 +5,11 @@ import { forbidden } from '../access/guard.ts';
 import type { Answer, Call } from '../call.ts';
 import { leadershipMoved, queueRefusals } from '../refusals.ts';
 import { Refusal, invalidBody, jsonReply } from '../reply.ts';
-import type { ServingNode } from '../serving-node.ts';
 import type { Handlers, Input } from '../v1-dialect.ts';
 import { afterPurge, commit, confirm } from './steps.ts';
+import { commitRemoval } from './cancel.ts';
 import { parseMessageId } from './peek.ts';
 import { Selection, matcherOf } from './selection.ts';
-
-/** Nodes that speak an earlier protocol do not know the command `remove`, and would come to another state. */
-const PROTOCOL_OF_REMOVE = 4;
 
 const OTHER_TOPIC = new Refusal('unknown-topic', 'the topic was deleted since the first step');
 
@@ -21,7 +18,7 @@ export const changeMessages: Handlers['changeMessages'] = (call, input) => {
   if (body.to !== undefined && !call.grant.may('publish', body.to))
     return forbidden('publish', body.to);
   // How many match would tell what is in them.
-  if (body.search !== undefined && !call.grant.may('receive', topic))
+  if (body.search !== undefined && body.in !== 'key' && !call.grant.may('receive', topic))
     return forbidden('receive', topic);
   const wrong = body.ids?.findIndex((id) => parseMessageId(id) === undefined) ?? -1;
   if (wrong !== -1) return invalidBody(`ids.${wrong} must be the id of a message, like 7-1041`);
@@ -95,15 +92,5 @@ function change(
   }
   const rejection = action === 'reject' ? { rejectedFor: reason } : {};
   const remove = { kind: 'remove', ...chosen, state, ...rejection } as const;
-  return checkMembers(call.node) ?? commit(call, remove, 'purged', ({ purged }) => then(purged));
-}
-
-function checkMembers({ admin }: ServingNode): Refusal | undefined {
-  const peer = admin.gauges().peers.find(({ protocol = 0 }) => protocol < PROTOCOL_OF_REMOVE);
-  if (peer === undefined) return undefined;
-  const detail =
-    peer.protocol === undefined
-      ? `node ${peer.id} has not answered since the leader started, and may run an older release: start it, or remove it`
-      : `node ${peer.id} runs an older release: upgrade it first`;
-  return new Refusal('member-outdated', detail);
+  return commitRemoval(call, remove, then);
 }

@@ -4,6 +4,7 @@ import { jsonReply, jsonTextReply } from '../reply.ts';
 import type { Handlers } from '../v1-dialect.ts';
 import { backupSaver } from './backup.ts';
 import { changeMessages } from './bulk.ts';
+import { cancelMessage } from './cancel.ts';
 import type { ClusterEvents } from './cluster-events.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import { clusterCalls } from './cluster.ts';
@@ -38,6 +39,7 @@ export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
   ...settleCalls,
   peekMessages,
   getMessage,
+  cancelMessage,
   redrive: redriveDead,
   cancelRedrive,
   exportMessages: messageExporter(),

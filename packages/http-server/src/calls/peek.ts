@@ -7,7 +7,7 @@ import type { Input } from '../v1-dialect.ts';
 import { answerRead, pageOf } from './reads.ts';
 import { Selection, checkSearch, matcherOf } from './selection.ts';
 
-const UNKNOWN_MESSAGE = new Refusal(
+export const UNKNOWN_MESSAGE = new Refusal(
   'unknown-message',
   'the topic does not hold a message of this id',
 );

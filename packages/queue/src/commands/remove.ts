@@ -1,11 +1,13 @@
 import { listOf, oneOf, optional, textWithin, u32Within, u64From } from '../bytes/layout.ts';
 import { addDeadLetter, removeDeadLetter } from '../lifecycle/dead-letter.ts';
+import { heldLease } from '../lifecycle/lease.ts';
 import { leaveState, removeMessage } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, REASON_BYTES_MAX, hasBudget, newBudget } from '../limits.ts';
 import { type MessageMeta, type MessageState, metaOf } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { noted } from '../state/delivery-history.ts';
+import { type DeliveryHistory, noted } from '../state/delivery-history.ts';
 import type { QueueState } from '../state/queue-state.ts';
+import { SettledAs } from '../state/settlements.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
 import { type Topic, stateOf } from '../state/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
@@ -73,12 +75,21 @@ function discard(state: QueueState, topic: Topic, { meta, state: was }: Found): 
   topic.counters.discardedPurged += 1;
   state.dirty.touched(topic);
   if (was === 'dead') return removeDeadLetter(state, topic, meta);
-  leaveState(state, topic, meta);
+  takeAway(state, topic, meta);
   return removeMessage(state, topic, meta);
 }
 
+/** Takes a live message out of its state. Whoever holds it hears `cancelled` from then on. */
+function takeAway(state: QueueState, topic: Topic, meta: MessageMeta): DeliveryHistory {
+  const { sequence } = meta;
+  const holder = { sequence, delivery: topic.leases.get(sequence)?.history.deliveries ?? 0 };
+  if (heldLease(state, topic, holder) !== undefined)
+    topic.settlements.add(holder, SettledAs.cancelled);
+  return leaveState(state, topic, meta);
+}
+
 function reject(state: QueueState, topic: Topic, meta: MessageMeta, reason: string): void {
-  const before = leaveState(state, topic, meta);
+  const before = takeAway(state, topic, meta);
   const history = noted(before, { at: state.at, kind: 'rejected', reason }, 0);
   addDeadLetter(state, topic, { meta, history }, 'rejected');
 }

@@ -241,6 +241,7 @@ const DONE: Settled = { ok: true, already: false };
 /** Answers a settlement whose lease is over. */
 function judgeLate(how: SettledAs | undefined, action: DecodedSettlement['action']): Settled {
   if (how === undefined) return { ok: false, code: 'lease-lost' };
+  if (how === SettledAs.cancelled) return { ok: false, code: 'cancelled' };
   const isSame = action !== 'extend' && SettledAs[action] === how;
   return isSame ? { ok: true, already: true } : { ok: false, code: 'settled-otherwise' };
 }

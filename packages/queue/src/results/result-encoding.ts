@@ -103,9 +103,10 @@ const SettledCode = {
   'invalid-token': 4,
   'lease-lost': 5,
   'settled-otherwise': 6,
+  cancelled: 7,
 } as const;
 
-const REFUSALS = ['invalid-token', 'lease-lost', 'settled-otherwise'] as const;
+const REFUSALS = ['invalid-token', 'lease-lost', 'settled-otherwise', 'cancelled'] as const;
 
 function writeSettled(to: ByteSink, settled: Settled): ByteSink {
   if (!settled.ok) return to.u8(SettledCode[settled.code]);

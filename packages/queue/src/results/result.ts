@@ -133,6 +133,8 @@ export type SettleRefusal =
   | 'invalid-token'
   /** The lease has expired, or was taken away by a purge, and the message may have been delivered again. */
   | 'lease-lost'
+  /** The message was deleted or rejected by somebody else while this lease lasted. */
+  | 'cancelled'
   /** The delivery was settled in another way before. */
   | 'settled-otherwise';
 

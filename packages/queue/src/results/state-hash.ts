@@ -119,6 +119,7 @@ const SettleRefusalCode: Readonly<Record<SettleRefusal, number>> = {
   'invalid-token': 3,
   'lease-lost': 4,
   'settled-otherwise': 5,
+  cancelled: 8,
 };
 
 /** Adds what came of the entry at `index`. Bodies count by their length: the log's checksums watch over the bytes. */

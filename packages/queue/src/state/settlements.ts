@@ -4,8 +4,8 @@ import { RowKind, slotPrefix, u64Text } from '../store/keys.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
 import type { Rows } from './rows.ts';
 
-/** How a delivery was settled. Numbers in the store. */
-export const SettledAs = { ack: 1, nack: 2, release: 3, reject: 4 } as const;
+/** How a delivery was settled; `cancelled`: by somebody else than its holder. Numbers in the store. */
+export const SettledAs = { ack: 1, nack: 2, release: 3, reject: 4, cancelled: 5 } as const;
 export type SettledAs = (typeof SettledAs)[keyof typeof SettledAs];
 
 /** Number of pages that are kept of so many settlements. */
@@ -28,7 +28,7 @@ export function isPageSound(
   for (let at = 0; at < entries * ENTRY_BYTES; at += ENTRY_BYTES) {
     const sequence = sequenceAt(bytes, at);
     const how = bytes.readUInt8(at + 12);
-    const isKnown = how >= SettledAs.ack && how <= SettledAs.reject;
+    const isKnown = how >= SettledAs.ack && how <= SettledAs.cancelled;
     if (sequence < 1 || sequence > lastSequence || !isKnown) return false;
   }
   return bytes.subarray(entries * ENTRY_BYTES).every((byte) => byte === 0);
@@ -204,6 +204,5 @@ function spanOf(page: Buffer): Span {
 }
 
 function settledAs(number: number): SettledAs {
-  if (number === SettledAs.nack || number === SettledAs.release) return number;
-  return number === SettledAs.reject ? SettledAs.reject : SettledAs.ack;
+  return Object.values(SettledAs).find((each) => each === number) ?? SettledAs.ack;
 }

@@ -130,6 +130,7 @@ function settleOne(state: ReferenceState, topic: ReferenceTopic, settlement: Set
   }
   const before = topic.settlements.get(`${sequence}/${delivery}`);
   if (before === undefined) return { ok: false, code: 'lease-lost' };
+  if (before === 'cancelled') return { ok: false, code: before };
   return before === action ? { ok: true, already: true } : { ok: false, code: 'settled-otherwise' };
 }
 
@@ -160,7 +161,7 @@ function extend(
 function rememberSettlement(
   { settlements }: ReferenceTopic,
   delivery: string,
-  action: Settlement['action'],
+  action: Settlement['action'] | 'cancelled',
 ): void {
   settlements.set(delivery, action);
   const [oldest] = settlements.keys();
@@ -211,13 +212,10 @@ function fail(its: HeldInTopic, event: FailureEvent, status: MessageStatus): voi
 }
 
 /** Takes the messages that are named and in the state, until the bodies that it has met reach the limit. */
-export function remove(
-  { at }: ReferenceState,
-  topic: ReferenceTopic,
-  command: Remove,
-): QueueResult {
+export function remove(model: ReferenceState, topic: ReferenceTopic, command: Remove): QueueResult {
   const { topicNumber, sequences, state, rejectedFor: reason } = command;
   if (topic.number !== topicNumber) return refused('unknown-topic');
+  const { at } = model;
   const met: Held[] = [];
   let purged = 0;
   for (const sequence of sequences) {
@@ -225,6 +223,8 @@ export function remove(
     if (held === undefined || bytesOf(met) >= RECEIVE_BYTES_MAX) continue;
     met.push(held);
     if (state !== 'all' && state !== held.status.state) continue;
+    if (isLeased(model, held))
+      rememberSettlement(topic, `${sequence}/${held.deliveries}`, 'cancelled');
     if (reason === undefined) {
       topic.counts.purged += 1;
       topic.remove(held);

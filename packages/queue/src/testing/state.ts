@@ -165,7 +165,7 @@ export class ReferenceTopic {
   purging: Purging | undefined;
   redriving: Redriving | undefined;
   /** How the last deliveries were settled, by `<sequence>/<delivery>`, oldest first. */
-  readonly settlements = new Map<string, Settlement['action']>();
+  readonly settlements = new Map<string, Settlement['action'] | 'cancelled'>();
   readonly counts = {
     published: 0,
     acked: 0,

@@ -54,6 +54,25 @@ describeRules('removing single messages', (start) => {
     expect(t.receive(9)).toEqual(['k3']);
   });
 
+  it.each([{}, { rejectedFor: '' }])('%j tells the holder so, whatever it tries', async (how) => {
+    const t = oneOfEach(await start());
+    remove(t, how);
+    const cancelled = { ok: false, code: 'cancelled' };
+    expect([t.extend('l'), t.ack('l'), t.nack('l'), t.release('l')]).toEqual([
+      cancelled,
+      cancelled,
+      cancelled,
+      cancelled,
+    ]);
+    expect(t.stats()).toMatchObject({ acked: 0, failed: 0 });
+  });
+
+  it('tells a holder whose lease was over before that it is lost', async () => {
+    const t = oneOfEach(await start());
+    remove(t.pass(30_000));
+    expect(t.ack('l')).toEqual({ ok: false, code: 'lease-lost' });
+  });
+
   it('changes nothing when it is repeated', async () => {
     const t = oneOfEach(await start());
     expect(remove(t, { sequences: [3, 3] })).toMatchObject({ purged: 1 });

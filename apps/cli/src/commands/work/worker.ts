@@ -1,7 +1,7 @@
 import type { Delivery } from '@rrmq/client';
 import { Failure, toFailure } from '../../failure.ts';
 import { OutputClosed, write } from '../../io.ts';
-import { HeldLeases, log, receiveBatches } from '../../receive-loop.ts';
+import { HeldLeases, isCancel, log, receiveBatches } from '../../receive-loop.ts';
 import type { Session } from '../../session.ts';
 import { Progress } from '../../terminal/progress.ts';
 import { formatCount, formatWhole } from '../../units.ts';
@@ -61,7 +61,7 @@ class Worker {
   readonly #options: Work;
   readonly #leases: HeldLeases;
   readonly #running = new Map<HandlerProcess, Running>();
-  readonly #counts = { done: 0, failed: 0, later: 0 };
+  readonly #counts = { done: 0, failed: 0, later: 0, cancelled: 0 };
   readonly #progress: Progress;
   /** Aborted when no more messages are to be received. */
   readonly #end = new AbortController();
@@ -83,9 +83,13 @@ class Worker {
   }
 
   get summary(): string {
-    const { done, failed, later } = this.#counts;
-    const counts = [`${formatWhole(done)} done`, `${formatWhole(failed)} failed`];
-    return [...counts, ...(later === 0 ? [] : [`${formatWhole(later)} for later`])].join(', ');
+    const { done, failed, later, cancelled } = this.#counts;
+    return [
+      `${formatWhole(done)} done`,
+      `${formatWhole(failed)} failed`,
+      ...(later === 0 ? [] : [`${formatWhole(later)} for later`]),
+      ...(cancelled === 0 ? [] : [`${formatWhole(cancelled)} cancelled`]),
+    ].join(', ');
   }
 
   /** Takes no more messages than there are handlers free: others can have them. */
@@ -145,7 +149,8 @@ class Worker {
       input: typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body),
       onOutput: (stream, lines) => this.#pass(stream, lines),
     });
-    this.#leases.hold(delivery);
+    // Its settlement is then refused as cancelled, however the handler ends.
+    this.#leases.hold(delivery, () => void handler.stop());
     let giveUp = (): void => undefined;
     const settled = new Promise<void>((resolve) => {
       giveUp = resolve;
@@ -169,6 +174,10 @@ class Worker {
       await this.#settle(delivery, await handler.ended);
     } catch (error) {
       if (error instanceof HandlerNotStarted) await this.#giveUp(delivery, error);
+      else if (isCancel(error)) {
+        this.#counts.cancelled += 1;
+        this.#log(`${delivery.id} was cancelled`);
+      }
       // The message comes again when its lease is over; the others can go on.
       else this.#log(`${delivery.id} was handled, but not settled: ${toFailure(error).message}`);
     }

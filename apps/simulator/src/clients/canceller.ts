@@ -1,0 +1,52 @@
+import { pick } from '../random.ts';
+import { type Client, requireResult } from './client.ts';
+import type { WorkTopic } from './work-topics.ts';
+
+/** The longest time between two calls. */
+const THINK_MS = 700;
+
+/** It picks among so many of the newest messages: those are mostly leased, or soon will be. */
+const NEWEST = 12;
+
+/** Few seeds have one: with messages that may go at any time, the search for an order can prove less. */
+export const hasCanceller = (seed: number): boolean => seed % 14 === 10;
+
+/** Deletes and rejects single messages, whoever holds them. */
+export class Canceller {
+  readonly #client: Client;
+  readonly #topics: readonly WorkTopic[];
+
+  constructor(client: Client, topics: readonly WorkTopic[]) {
+    this.#client = client;
+    this.#topics = topics;
+  }
+
+  start(): void {
+    this.#client.later(() => this.#next(), THINK_MS);
+  }
+
+  #next(): void {
+    const client = this.#client;
+    const { random } = client;
+    if (!client.startCall()) return;
+    const { name: topic } = pick(random, this.#topics);
+    const seen = client.look(topic);
+    if (seen === undefined) return this.start();
+    const { topicNumber, lastSequence } = seen;
+    const sequences = [0, 1].map(() => Math.max(1, lastSequence - random.between(0, NEWEST)));
+    const rejection = random.chance(0.3) ? { rejectedFor: 'by hand' } : {};
+    const command = {
+      kind: 'remove',
+      topic,
+      topicNumber,
+      sequences,
+      state: 'all',
+      ...rejection,
+    } as const;
+    return client.retry(random.chance(0.5) ? client.once(command) : command, (result) => {
+      requireResult('a remove', result, ['unknown-topic']);
+      client.log(topic, `remove ${sequences.join(', ')}: ${result.ok ? 'done' : result.code}`);
+      this.start();
+    });
+  }
+}
