@@ -203,6 +203,15 @@ describe('a change of many messages', () => {
     });
   });
 
+  it('deletes on a full disk, and does not reject there', async () => {
+    await using node = await startWithOrders();
+    node.group.behaviour = 'disk-full';
+    expect(await step(node, { action: 'reject', state: 'all' })).toMatchObject({
+      code: 'disk-full',
+    });
+    expect(await step(node, { action: 'delete', state: 'all' })).toMatchObject({ changed: 5 });
+  });
+
   it('tells what a paused target has not taken', async () => {
     await using node = await startWithOrders();
     await node.call('POST', `${ORDERS}/pause`, {});

@@ -43,8 +43,10 @@ export function decodeCommand(bytes: Buffer): DecodedCommand | undefined {
 
 /** Whether a command may take disk space or frees some: a node that is short of it accepts only the latter. */
 export function commandEffect(command: Command): 'grows' | 'shrinks' {
-  const { kind } = command.kind === 'once' ? command.command : command;
-  return COMMANDS.get(kind).effect;
+  const plain = command.kind === 'once' ? command.command : command;
+  // Dead letters are copies: rejecting a backlog writes all of it again, and frees nothing.
+  if (plain.kind === 'remove' && plain.rejectedFor !== undefined) return 'grows';
+  return COMMANDS.get(plain.kind).effect;
 }
 
 /** Applies any bytes to `state`, whose index and time are the entry's. Throws `StoreCorrupt`, `LogCorrupt`, `StateDiverged`. */
