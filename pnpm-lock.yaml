@@ -63,6 +63,9 @@ catalogs:
     cors:
       specifier: ^2.8.6
       version: 2.8.6
+    croner:
+      specifier: ^11.2.0
+      version: 11.2.0
     esbuild:
       specifier: 0.27.7
       version: 0.27.7
@@ -413,6 +416,9 @@ importers:
       '@rrmq/raft':
         specifier: workspace:*
         version: link:../raft
+      croner:
+        specifier: 'catalog:'
+        version: 11.2.0
       lmdb:
         specifier: 'catalog:'
         version: 3.5.6
@@ -2601,6 +2607,10 @@ packages:
   cors@2.8.6:
     resolution: {integrity: sha512-tJtZBBHA6vjIAaF6EnIaq6laBBP9aq/Y3ouVJjEfoHbRBcHBAHYcMh/w8LDrk2PvIMMq8gmopa5D4V8RmbrxGw==}
     engines: {node: '>= 0.10'}
+
+  croner@11.2.0:
+    resolution: {integrity: sha512-+Aq6/3KuXdJLKVS7sjykUMyqgfIOogCJwcaqhB/6QU/toTrOnEWNhr5EPblhms5Wx+rlOr63N9m7al6lQR0NrQ==}
+    engines: {node: '>=18.0'}
 
   cross-argv@2.0.0:
     resolution: {integrity: sha512-YIaY9TR5Nxeb8SMdtrU8asWVM4jqJDNDYlKV21LxtYcfNJhp1kEsgSa6qXwXgzN0WQWGODps0+TlGp2xQSHwOg==}
@@ -5839,6 +5849,8 @@ snapshots:
     dependencies:
       object-assign: 4.1.1
       vary: 1.1.2
+
+  croner@11.2.0: {}
 
   cross-argv@2.0.0: {}
 

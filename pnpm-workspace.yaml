@@ -25,6 +25,7 @@ catalog:
   axe-core: 4.14.1
   commander: 14.0.3
   cors: ^2.8.6
+  croner: ^11.2.0
   esbuild: 0.27.7
   eventsource-parser: 3.0.6
   express: ^5.3.0

@@ -14,6 +14,7 @@ import {
   NodeStoreHost,
   QueueMachine,
   type QueueResult,
+  ScheduleKeeper,
   StateComparer,
   UnbegunKeeper,
 } from '@rrmq/queue';
@@ -106,7 +107,8 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   const node = await openNode(plan, { machine, auth, network, timers, leader, health });
   const dueKeeper = new DueKeeper({ group: node, queue: machine, timers });
   const unbegunKeeper = new UnbegunKeeper({ group: node, queue: machine, timers });
-  const keepers = [dueKeeper, unbegunKeeper, newComparer(plan, node, machine)];
+  const scheduleKeeper = new ScheduleKeeper({ group: node, queue: machine, timers });
+  const keepers = [dueKeeper, unbegunKeeper, scheduleKeeper, newComparer(plan, node, machine)];
   for (const keeper of keepers) keeper.start();
 
   const http = createHttpServer({

@@ -18,6 +18,7 @@ import {
   parseUrls,
 } from './options.ts';
 import { Publishing } from './publishing/publishing.ts';
+import { SchedulesClient } from './schedules.ts';
 import { TokensClient } from './tokens.ts';
 import { Topic, type TopicParts } from './topic.ts';
 import { TopicsClient } from './topics.ts';
@@ -38,6 +39,8 @@ export type NodeReport =
 export class RrmqClient {
   /** Creates, shows and changes topics. */
   readonly topics: TopicsClient;
+  /** Messages that are published at times to come. */
+  readonly schedules: SchedulesClient;
   /** Client tokens, which say who may call. */
   readonly tokens: TokensClient;
   /** The cluster's members and its leader. */
@@ -66,6 +69,7 @@ export class RrmqClient {
     const consumers = new Set<AsyncDisposable>();
     this.#parts = { api, publishing, consumers, thread };
     this.topics = new TopicsClient(api);
+    this.schedules = new SchedulesClient(api);
     this.tokens = new TokensClient(api);
     this.cluster = new ClusterClient(api, leaders);
     this.backup = new BackupClient({ api, caller, streams: new StreamTransport(settings) });

@@ -15,6 +15,7 @@ export {
   type Settlement,
 } from './messages/message-codec.ts';
 export {
+  type MessageChange,
   type PeekOptions,
   type PublishOptions,
   type ReceiveOptions,
@@ -27,6 +28,8 @@ export {
   type CreateTopicOptions,
   type PauseOptions,
   type PurgeOptions,
+  type SubscribeOptions,
+  type Subscription,
   type TopicCreation,
   type TopicInfo,
   type TopicPatch,
@@ -36,6 +39,14 @@ export {
   type TopicVersion,
   type TryOptions,
 } from './topics.ts';
+export {
+  type ListSchedulesOptions,
+  type NewSchedule,
+  type ScheduleInfo,
+  type SchedulesClient,
+  type ScheduleSummary,
+  type ScheduleTimes,
+} from './schedules.ts';
 export { type CreatedToken, type NewToken, type TokenInfo, type TokensClient } from './tokens.ts';
 export { type BackupClient, type BackupOptions } from './backup.ts';
 export { type BackupSummary, BackupVerifier } from './backup.ts';

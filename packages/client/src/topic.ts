@@ -27,7 +27,10 @@ import {
   type PublishReceipt,
   type Settlement,
   bodyOf,
+  contentOf,
   decodeReceived,
+  timeOf,
+  withoutUndefined,
 } from './messages/message-codec.ts';
 import type { CallOptions } from './options.ts';
 import type { Publisher } from './publishing/publisher.ts';
@@ -70,6 +73,16 @@ export interface PeekOptions extends CallOptions {
   readonly in?: V1BodyOf<'changeMessages'>['in'] | undefined;
   /** Begins behind the message of this sequence. Default 0: with the first one. */
   readonly after?: number | undefined;
+}
+
+/** What to change of a message; what is left out stays. `delayMs` and `ttlMs` count from now. */
+export interface MessageChange<Body = unknown> extends Omit<
+  MessageFields,
+  'key' | 'dedupId' | 'ttlMs'
+> {
+  readonly body?: Body | undefined;
+  /** `null`: it never expires. */
+  readonly ttlMs?: number | null | undefined;
 }
 
 /** A message that is in a topic, and what has become of it. */
@@ -193,6 +206,24 @@ export class Topic<Body = unknown> {
     const request = { name: 'getMessage', params: { topic: this.name, id } } as const;
     const body = await this.#parts.api.request(request, options);
     return storedMessage<Body>(body);
+  }
+
+  /**
+   * Changes a message that is ready or delayed; it keeps its id. Rejects with `not-waiting` when it is leased or dead, and
+   * with `unknown-message` when it is gone.
+   */
+  async change(id: string, change: MessageChange<Body>, options: CallOptions = {}): Promise<void> {
+    const { body, deliverAt, ...fields } = change;
+    const request = {
+      name: 'patchMessage',
+      params: { topic: this.name, id },
+      headers: { [headers.idempotencyKey]: randomUUID() },
+      body: {
+        ...withoutUndefined({ ...fields, deliverAt: deliverAt && timeOf(deliverAt) }),
+        ...(body !== undefined && contentOf(body, fields.contentType)),
+      },
+    } as const;
+    await this.#parts.api.request(request, options);
   }
 
   /**

@@ -1,14 +1,18 @@
 import { randomUUID } from 'node:crypto';
 import {
   type PutTopicBody,
+  type SubscribeBody,
+  type SubscriptionBody,
+  type SubscriptionsBody,
   type TopicBody,
   type TopicPage,
   type V1BodyOf,
   type V1ReplyOf,
   headers,
+  topicNameSchema,
 } from '@rrmq/contract';
 import type { ApiCaller, V1Request } from './calls/api-caller.ts';
-import { RrmqError, isRepeated } from './error.ts';
+import { RrmqError, isRepeated, refused } from './error.ts';
 import type { CallOptions } from './options.ts';
 
 /** Topics asked for at a time. */
@@ -23,14 +27,18 @@ export type TopicSummary = TopicPage['topics'][number];
 /** Settings of a topic; what is left out has its default. */
 export type TopicSettings = PutTopicBody;
 
-/** Some settings; `null` brings a default back. */
-export type TopicPatch = {
-  readonly [Name in keyof TopicSettings]?:
-    | (Name extends 'backoff' | 'limits' ? Nullable<TopicSettings[Name]> : TopicSettings[Name])
-    | null;
-};
+/** Some settings; `null` brings a default back, but means no limit for a `concurrency` or `rate` within `keys`. */
+export type TopicPatch = Patch<TopicSettings>;
 
-type Nullable<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | null };
+type Patch<Value> = Value extends object
+  ? { readonly [Name in keyof Value]?: Patch<Value[Name]> | null }
+  : Value;
+
+/** `topic` gets copies of what is published to `source`. */
+export type Subscription = SubscriptionBody;
+
+/** Which messages are copied, and what happens when there is no room for a copy. */
+export interface SubscribeOptions extends CallOptions, SubscribeBody {}
 
 /** Names a topic and the version of its settings; what `get` gave is one. */
 export type TopicVersion = Pick<TopicInfo, 'number' | 'version'>;
@@ -215,6 +223,31 @@ export class TopicsClient {
     });
   }
 
+  /** Gives a topic a copy of each message that is published to `source` from now on. Replaces the subscription between the two. */
+  async subscribe(
+    name: string,
+    source: string,
+    { signal, timeoutMs, ...body }: SubscribeOptions = {},
+  ): Promise<Subscription> {
+    const request = { name: 'subscribe', params: between(name, source), body } as const;
+    return this.#api.request(request, { signal, timeoutMs });
+  }
+
+  /** The copies that the topic has stay. Rejects with `unknown-subscription` if there is none. */
+  async unsubscribe(name: string, source: string, options: CallOptions = {}): Promise<void> {
+    try {
+      await this.#api.request({ name: 'unsubscribe', params: between(name, source) }, options);
+    } catch (error) {
+      // An earlier try of this call may have been the one that ended it.
+      if (!isRepeated(error, 'unknown-subscription')) throw error;
+    }
+  }
+
+  /** From where a topic gets copies, and to where it gives them. */
+  async subscriptions(name: string, options: CallOptions = {}): Promise<SubscriptionsBody> {
+    return this.#api.request({ name: 'listSubscriptions', params: { topic: name } }, options);
+  }
+
   /**
    * A try whose answer was lost may have made the very version that the next one was refused for: then the same change of
    * it, only tried, would make no other.
@@ -243,6 +276,12 @@ export class TopicsClient {
     const body = await this.#api.request(request, options);
     return body.paused;
   }
+}
+
+function between(topic: string, source: string): Record<string, string> {
+  const [issue] = topicNameSchema.safeParse(source).error?.issues ?? [];
+  if (issue !== undefined) throw refused('invalid-topic-name', issue.message);
+  return { topic, source };
 }
 
 /** What the query says of a call that is only tried. */

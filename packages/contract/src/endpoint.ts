@@ -28,6 +28,8 @@ export interface V1Endpoint extends CallDocs {
   readonly body: z.ZodType | 'backup' | undefined;
   /** Whether a body of another type than JSON is taken, too, as the bytes of one message. */
   readonly rawBody?: true;
+  /** Whether a `body` in the JSON, or in its `message`, is the content of a message, which is kept as it was sent. */
+  readonly keepsBody?: true;
   /** Whether messages are taken one in a line, too (`application/x-ndjson`), and the success's body then. */
   readonly linesReply?: z.ZodType;
   /** The success's body for those who ask with `Prefer: return=minimal`. */

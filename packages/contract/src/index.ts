@@ -36,7 +36,26 @@ export {
   transferBodySchema,
 } from './calls/cluster.ts';
 export {
+  type PutScheduleBody,
+  putScheduleBodySchema,
+  type ScheduleBody,
+  scheduleNameSchema,
+  type SchedulePage,
+  schedulePageSchema,
+  scheduleSchema,
+} from './calls/schedules.ts';
+export {
+  type SubscribeBody,
+  subscribeBodySchema,
+  type SubscriptionBody,
+  type SubscriptionsBody,
+  subscriptionSchema,
+  subscriptionsSchema,
+} from './calls/subscriptions.ts';
+export { defaultBurst, type RateBody } from './calls/topic-limits.ts';
+export {
   messagePageSchema,
+  patchMessageBodySchema,
   type PeekedBody,
   peekedSchema,
   redriveBodySchema,
@@ -216,6 +235,17 @@ export {
   TTL_MS_MAX,
   V1_BODY_BYTES_MAX,
   V1_TIMEOUT_MS,
+  BURST_MAX,
+  CRON_LENGTH_MAX,
+  EVERY_MS_MIN,
+  FILTER_BYTES_MAX,
+  FILTER_VALUES_MAX,
+  KEY_EXCEPTIONS_MAX,
+  RATE_LIMIT_MAX,
+  RATE_PERIOD_MS_MAX,
+  SCHEDULED_BYTES_MAX,
+  SCHEDULES_MAX,
+  SUBSCRIPTIONS_MAX,
 } from './limits.ts';
 export {
   idempotencyKeySchema,

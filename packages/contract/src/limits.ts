@@ -112,3 +112,29 @@ export const SEARCH_BYTES_MAX = 512;
 
 /** Of a body in a list of messages: a thousand previews are a megabyte. */
 export const PREVIEW_BYTES_MAX = 1024;
+
+/** Keys of a topic that have limits of their own. */
+export const KEY_EXCEPTIONS_MAX = 1000;
+
+/** Highest `limit` of a rate. */
+export const RATE_LIMIT_MAX = 1_000_000;
+/** 31 days. */
+export const RATE_PERIOD_MS_MAX = 2_678_400_000;
+/** Highest `burst` of a rate. */
+export const BURST_MAX = 100_000;
+
+/** Topics that one topic gives copies to, and that it gets copies from, also through others. */
+export const SUBSCRIPTIONS_MAX = 100;
+/** Values in the filter of a subscription. */
+export const FILTER_VALUES_MAX = 64;
+/** Names and values of a filter together, in UTF-8 bytes. */
+export const FILTER_BYTES_MAX = 4096;
+
+/** Schedules of a cluster. */
+export const SCHEDULES_MAX = 20_000;
+/** Largest body of a schedule's message, in bytes. */
+export const SCHEDULED_BYTES_MAX = 65_536;
+/** Shortest interval of a schedule. */
+export const EVERY_MS_MIN = 1000;
+/** Longest cron expression, and name of a time zone, in bytes. */
+export const CRON_LENGTH_MAX = 256;

@@ -21,6 +21,7 @@ import {
   PRODUCER_ID_LENGTH_MAX,
   SEARCH_BYTES_MAX,
   STREAM_CREDIT_DEFAULT,
+  TOPIC_NAME_BYTES_MAX,
   TTL_MS_MAX,
   V1_TIMEOUT_MS,
 } from './limits.ts';
@@ -75,6 +76,18 @@ export const v1Parameters = {
     schema: anyString.regex(/^\d{1,15}$/, 'must be the nextCursor of a page'),
     summary:
       'Where the page begins: the `nextCursor` of the page before. Of messages also the sequence of one: the page begins behind it.',
+  },
+  nameCursor: {
+    in: 'query',
+    name: 'cursor',
+    schema: shortText(KEY_BYTES_MAX),
+    summary: 'Where the page begins: the `nextCursor` of the page before.',
+  },
+  ofTopic: {
+    in: 'query',
+    name: 'topic',
+    schema: shortText(TOPIC_NAME_BYTES_MAX),
+    summary: 'Only those of this topic.',
   },
   state: {
     in: 'query',

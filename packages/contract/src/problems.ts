@@ -47,6 +47,9 @@ export const problemCodes = {
   'unknown-message': none(404, false, 'The topic does not hold this message'),
   /** The topic that the dead letters should go to does not exist. */
   'unknown-target': none(404, false, 'The target topic does not exist'),
+  'unknown-source': none(404, false, 'The topic to subscribe to does not exist'),
+  'unknown-subscription': none(404, false, 'The topic has no such subscription'),
+  'unknown-schedule': none(404, false, 'No schedule has this name'),
   'unknown-token': none(404, false, 'No token has this id'),
   /** No redrive of the topic goes on. */
   'no-redrive': none(404, false, 'No redrive goes on'),
@@ -58,6 +61,12 @@ export const problemCodes = {
   'address-taken': none(409, false, 'Another member has this address'),
   /** There are as many tokens as there may be, and none has expired. */
   'too-many-tokens': none(409, false, 'There are too many tokens'),
+  'too-many-schedules': none(409, false, 'There are too many schedules'),
+  /** A topic would give copies to, or get copies from, more topics than it may. */
+  'too-many-subscriptions': none(409, false, 'A topic would have too many subscriptions'),
+  'subscription-loop': none(409, false, 'Copies would come back to their source'),
+  /** The message is leased or dead, or its time to live is over. */
+  'not-waiting': none(409, false, 'The message is neither ready nor delayed'),
   /** The caller asks that tokens be required, and has come without one: that might lock everybody out. */
   'would-lock-out': none(409, false, 'This could lock everybody out'),
   /** An earlier change of the membership is not over. */

@@ -3,8 +3,10 @@ import { clusterEndpoints } from './calls/cluster.ts';
 import { messageEndpoints } from './calls/messages.ts';
 import { publishingEndpoints } from './calls/publishing.ts';
 import { receivingEndpoints } from './calls/receiving.ts';
+import { scheduleEndpoints } from './calls/schedules.ts';
 import { selectionEndpoints } from './calls/selections.ts';
 import { settlingEndpoints } from './calls/settling.ts';
+import { subscriptionEndpoints } from './calls/subscriptions.ts';
 import { tokenEndpoints } from './calls/tokens.ts';
 import { topicEndpoints } from './calls/topics.ts';
 import { watchingEndpoints } from './calls/watching.ts';
@@ -36,6 +38,8 @@ export const v1Endpoints = {
   ...settlingEndpoints,
   ...messageEndpoints,
   ...selectionEndpoints,
+  ...subscriptionEndpoints,
+  ...scheduleEndpoints,
   ...tokenEndpoints,
   ...clusterEndpoints,
   ...watchingEndpoints,
@@ -59,7 +63,7 @@ export const v1Endpoints = {
     title: 'Restore a backup',
     summary: 'Fills an empty cluster with a backup.',
     notes:
-      'Only a cluster without topics takes it. Until it is over nothing else is taken; if it fails, nothing of it stays.',
+      'Only a cluster without topics and schedules takes it. Until it is over nothing else is taken; if it fails, nothing of it stays.',
     access: 'admin',
     answeredBy: 'leader',
     body: 'backup',
@@ -67,6 +71,7 @@ export const v1Endpoints = {
     errors: [
       'backup-malformed',
       'not-empty',
+      'member-outdated',
       'restore-conflict',
       'unconfirmed',
       'transferring',
@@ -136,7 +141,7 @@ function implied(endpoint: V1Endpoint): ProblemCode[] {
     // Whether a token is known is asked of a quorum before it is refused.
     ...when(access !== 'open', 'unauthorized', 'no-leader'),
     // Without a topic any token will do.
-    ...when(access === 'admin' || /:topic\b/.test(path), 'forbidden'),
+    ...when(access === 'admin' || /:(?:topic|name)\b/.test(path), 'forbidden'),
     ...when(access === 'admin', 'admin-token-required'),
     ...when(['publish', 'receive', 'manage'].includes(access), 'page-not-allowed'),
     ...when(

@@ -10,7 +10,9 @@ import type { ServingNode } from './serving-node.ts';
 export type Answer = Reply | undefined;
 
 /** The parameters of a path, decoded. */
-export type PathParams = Readonly<Partial<Record<'ids' | 'topic' | 'id', string>>>;
+export type PathParams = Readonly<
+  Partial<Record<'ids' | 'topic' | 'id' | 'source' | 'name', string>>
+>;
 
 /** How one of the two APIs behaves as a whole. */
 export interface Dialect {

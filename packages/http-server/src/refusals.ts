@@ -1,5 +1,5 @@
 import { headers } from '@rrmq/contract';
-import type { QueueRefusal } from '@rrmq/queue';
+import { type QueueRefusal, type Refused, SCHEDULES_MAX, SUBSCRIPTIONS_MAX } from '@rrmq/queue';
 import type { RefusalReason } from '@rrmq/raft';
 import type { Call } from './call.ts';
 import { Refusal } from './reply.ts';
@@ -70,6 +70,29 @@ export const queueRefusals: Readonly<Record<QueueRefusal, Refusal>> = {
     'no token has this id: it was deleted, or never was',
   ),
   'too-many-tokens': new Refusal('too-many-tokens', 'delete some of them first'),
+  'unknown-message': new Refusal('unknown-message', 'the topic does not hold a message of this id'),
+  'not-waiting': new Refusal(
+    'not-waiting',
+    'the message is leased or dead, or has expired: it can be cancelled, and not changed',
+  ),
+  'unknown-source': new Refusal('unknown-source', 'create the topic to subscribe to first'),
+  'unknown-subscription': new Refusal(
+    'unknown-subscription',
+    'the topic does not subscribe to this source',
+  ),
+  'subscription-loop': new Refusal(
+    'subscription-loop',
+    'the source is this topic, or gets copies from it',
+  ),
+  'too-many-subscriptions': new Refusal(
+    'too-many-subscriptions',
+    `a topic gives to at most ${SUBSCRIPTIONS_MAX} others, and gets from as many, also through others`,
+  ),
+  'unknown-schedule': new Refusal('unknown-schedule', 'no schedule has this name'),
+  'too-many-schedules': new Refusal(
+    'too-many-schedules',
+    `there are ${SCHEDULES_MAX}: delete some first`,
+  ),
   'token-exists': WRONG_RESULT,
   'malformed-command': new Refusal('internal-error', 'the queue did not understand the command'),
   'no-message': WRONG_RESULT,
@@ -78,6 +101,19 @@ export const queueRefusals: Readonly<Record<QueueRefusal, Refusal>> = {
   'restore-incomplete': WRONG_RESULT,
   'backup-rejected': WRONG_RESULT,
 };
+
+const SUBSCRIBER_WORDS: Partial<Record<QueueRefusal, string>> = {
+  paused: 'is paused',
+  'topic-full': 'is full',
+  'message-too-large': 'takes no body so large',
+};
+
+/** The answer to a refused command that may have been a publish: the refusal may be that of a subscriber. */
+export function queueRefusal({ code, subscriber }: Refused): Refusal {
+  if (subscriber === undefined) return queueRefusals[code];
+  const detail = `nothing was added, as a subscriber of the topic ${SUBSCRIBER_WORDS[code]}: ${JSON.stringify(subscriber)}`;
+  return new Refusal(queueRefusals[code].code, detail);
+}
 
 /** The answer to a command or read that the group refused, unless another node leads. */
 export const groupRefusals: Readonly<Record<Exclude<RefusalReason, 'not-leader'>, Refusal>> = {

@@ -89,9 +89,10 @@ function v1Route<Name extends V1EndpointName>(
     name,
     row,
     dialect: v1Dialect,
-    access,
+    // The topic of a schedule is known only to its handler.
+    access: path.startsWith('/v1/schedules') ? 'any-token' : access,
     answersHead: method === 'GET' && typeof replies[200] !== 'string',
-    showsIndex: path.startsWith('/v1/topics'),
+    showsIndex: /^\/v1\/(?:topics|schedules)/.test(path),
     bodyBytesMax: access === 'admin' ? V1_BODY_BYTES_MAX : limits.bodyBytesMax,
     isStreamed: (request) => body === 'backup' || hasLines(row, request),
     checkHead: (request) =>

@@ -1,6 +1,7 @@
 export { BytePiece, type Bytes, bufferOf } from './bytes/byte-writer.ts';
 export type { Advance } from './commands/advance.ts';
 export type { CancelRedrive } from './commands/cancel-redrive.ts';
+export type { ChangeMessage } from './commands/change.ts';
 export type {
   AccessCommand,
   CreateToken,
@@ -27,6 +28,15 @@ export type { Purge } from './commands/purge.ts';
 export type { DecodedReceive, Receive } from './commands/receive.ts';
 export type { Redrive } from './commands/redrive.ts';
 export type { DecodedChunk, RestoreBegin, RestoreChunk, RestoreEnd } from './commands/restore.ts';
+export {
+  type AdvanceSchedules,
+  type DeleteSchedule,
+  type DueSchedule,
+  type PauseSchedule,
+  type PutSchedule,
+  RunAttribute,
+  type RunSchedule,
+} from './commands/schedules.ts';
 export type {
   DecodedSettle,
   DecodedSettlement,
@@ -34,11 +44,14 @@ export type {
   Settle,
   Settlement,
 } from './commands/settle.ts';
+export type { Subscribe, Unsubscribe } from './commands/subscribe.ts';
 export type { TopicVersion, UpdateTopic } from './commands/update-topic.ts';
 export { GatheredPublishes } from './leader/gathered-publishes.ts';
 export {
   DueKeeper,
   type DueKeeperOptions,
+  ScheduleKeeper,
+  type ScheduleKeeperOptions,
   UnbegunKeeper,
   type UnbegunKeeperOptions,
 } from './leader/keepers.ts';
@@ -50,6 +63,7 @@ export {
   type StreamRequest,
   type StreamSink,
 } from './leader/message-streams.ts';
+export { OUTAGE_MS, firstTime, nextTime, planRun, problemOfCron } from './leader/schedule-times.ts';
 export { StateComparer, type StateComparerOptions } from './leader/state-comparer.ts';
 export type { ReceiveOutcome, ReceiveRequest } from './leader/waiting-line.ts';
 export { WaitingReceives, type WaitingReceivesOptions } from './leader/waiting-receives.ts';
@@ -68,7 +82,20 @@ export {
   ANSWERS_PER_PRODUCER_MAX,
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
+  BURST_MAX,
   CLIENT_TOKENS_MAX,
+  CRON_LENGTH_MAX,
+  EVERY_MS_MIN,
+  FILTER_BYTES_MAX,
+  FILTER_VALUES_MAX,
+  KEY_EXCEPTIONS_MAX,
+  PROTOCOL_OF_WORKFLOWS,
+  RATE_LIMIT_MAX,
+  RATE_PERIOD_MS_MAX,
+  RUNS_KEPT_MAX,
+  SCHEDULED_BYTES_MAX,
+  SCHEDULES_MAX,
+  SUBSCRIPTIONS_MAX,
   DEDUP_MS_MAX,
   DELAY_MS_MAX,
   FAILURES_MAX,
@@ -114,6 +141,8 @@ export type {
   QueueView,
   RedriveView,
   RestoreStatus,
+  Subscription,
+  SubscriptionsView,
   TopicActivity,
   TopicRates,
   TopicStats,
@@ -122,6 +151,7 @@ export type {
 export { type Success, decodeResult, encodeResult } from './results/result-encoding.ts';
 export {
   type Advanced,
+  type Changed,
   type Delivery,
   type DeliveryRun,
   type LeaseHandle,
@@ -147,14 +177,30 @@ export {
   type TopicUpdated,
   messageId,
 } from './results/result.ts';
+export type {
+  Schedule,
+  ScheduleCounts,
+  ScheduleRun,
+  ScheduleTiming,
+  SchedulesView,
+} from './schedule.ts';
 export { CHUNK_BYTES_MAX, RECORDS_PER_CHUNK_MAX, decodeChunk } from './snapshot/snapshot-format.ts';
-export { SnapshotRejected, aheadMsOf } from './snapshot/snapshot-transfer.ts';
+export { SnapshotRejected, aheadMsOf, protocolOfBackup } from './snapshot/snapshot-transfer.ts';
+export {
+  type KeyException,
+  type KeyLimits,
+  type KeySettings,
+  defaultKeySettings,
+} from './state/key-settings.ts';
 export type { ProducerStep } from './state/producers.ts';
+export type { Rate } from './state/rate.ts';
+export type { AttributeFilter, WhenFull } from './state/subscribers.ts';
 export {
   type Overflow,
   type TopicLimits,
   type TopicSettings,
   defaultTopicSettings,
+  hasWorkflowSettings,
 } from './state/topic-settings.ts';
 export {
   MemoryStoreHost,

@@ -67,6 +67,39 @@ export const REQUESTS_MAX = 100_000;
 /** How long an answer is remembered by its idempotency key. */
 export const REQUEST_MS = 300_000;
 
+/** Keys of a topic that have limits of their own: they are part of its record, which each flush writes. */
+export const KEY_EXCEPTIONS_MAX = 1000;
+
+/** The bounds of a rate keep its sums below 2^49, so they are exact. */
+export const RATE_LIMIT_MAX = 1_000_000;
+/** 31 days. */
+export const RATE_PERIOD_MS_MAX = 2_678_400_000;
+export const BURST_MAX = 100_000;
+
+/** Topics that one topic gives copies to, and that it gets copies from, also through others: a publish adds to all at once. */
+export const SUBSCRIPTIONS_MAX = 100;
+/** Values in a filter, and bytes of its names and values: each message is held against it. */
+export const FILTER_VALUES_MAX = 64;
+export const FILTER_BYTES_MAX = 4096;
+/** Copies share one body in the log, but dead letters do not: those of one publish take so much memory at most. */
+export const DEAD_COPIES_BYTES_MAX = 134_217_728;
+
+/** Schedules are in memory, with their last runs: some 30 MB for all. */
+export const SCHEDULES_MAX = 20_000;
+/** The body of a schedule's message is written again with each run. */
+export const SCHEDULED_BYTES_MAX = 65_536;
+/** Each run is an entry of the log. */
+export const EVERY_MS_MIN = 1000;
+/** A cron expression, or the name of a time zone; every minute of an hour can be listed. */
+export const CRON_LENGTH_MAX = 256;
+/** Runs remembered per schedule: the last ones. */
+export const RUNS_KEPT_MAX = 10;
+/** The end of the year 9999, the last one that RFC 3339 can write. */
+export const TIME_MS_MAX = 253_402_300_799_999;
+
+/** The peer protocol from which nodes know changed messages, limits by key and rate, schedules and subscriptions. */
+export const PROTOCOL_OF_WORKFLOWS = 5;
+
 /** What a command may still do. */
 export interface Budget {
   /** Steps that are left. */

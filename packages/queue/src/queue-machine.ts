@@ -14,6 +14,7 @@ import {
 import { nextDue } from './commands/advance.ts';
 import { applyCommand } from './commands/command.ts';
 import { ongoingOf } from './commands/redrive.ts';
+import { subscriptionsOf } from './commands/subscribe.ts';
 import { leaseEndsAt } from './lifecycle/lease.ts';
 import { findUnbegunMessages, nextRelease } from './lifecycle/prefetch.ts';
 import { PRODUCERS_MAX } from './limits.ts';
@@ -27,6 +28,7 @@ import type {
   PeekedMessage,
   QueueView,
   RestoreStatus,
+  SubscriptionsView,
   TopicActivity,
   TopicStats,
   TopicView,
@@ -34,8 +36,9 @@ import type {
 } from './queue-view.ts';
 import type { QueueResult } from './results/result.ts';
 import { hashClocksSet, hashResult, hashTermStart } from './results/state-hash.ts';
+import type { SchedulesView } from './schedule.ts';
 import { StoreSink, openView } from './snapshot/snapshot-transfer.ts';
-import { dirtyBytesOf, planFlush } from './state/flush-plan.ts';
+import { dirtyBytesOf, flushState } from './state/flush-plan.ts';
 import { loadState } from './state/loading.ts';
 import { peekMessage, peekTopic } from './state/peeking.ts';
 import { type QueueState, setClocks } from './state/queue-state.ts';
@@ -195,6 +198,19 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
     return this.#state().tokens;
   }
 
+  get schedules(): SchedulesView {
+    return this.#state().schedules;
+  }
+
+  get protocolUsed(): number {
+    return this.#state().protocolUsed;
+  }
+
+  subscriptions(topic: string): SubscriptionsView | undefined {
+    const found = this.#state().topics.get(topic);
+    return found && subscriptionsOf(this.#state(), found);
+  }
+
   /** Equal on every node at an equal `appliedIndex`; a whole number below 2^53. */
   get stateHash(): number {
     return this.#state().hash.value;
@@ -248,7 +264,7 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
 
   activity(topic: string, now: number): TopicActivity | undefined {
     const found = this.#state().topics.get(topic);
-    return found && this.#read(() => activityOf(found, Math.max(now, this.#state().at)));
+    return found && this.#read(() => activityOf(found, Math.max(now, this.time), this.time));
   }
 
   ongoing(topic: string): OngoingView | undefined {
@@ -258,12 +274,12 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
 
   available(topic: string): number {
     const found = this.#state().topics.get(topic);
-    return found === undefined ? 0 : availableIn(found);
+    return found === undefined ? 0 : availableIn(found, this.time);
   }
 
   poppable(topic: string): boolean {
     const found = this.#state().topics.get(topic);
-    return found !== undefined && isPoppable(found);
+    return found !== undefined && isPoppable(found, this.time);
   }
 
   isPurging(topic: string): boolean {
@@ -362,17 +378,9 @@ export class QueueMachine implements StateMachine<QueueResult>, QueueView {
   async #flush(logged: Promise<void> | undefined): Promise<LogIndex> {
     const { store, state, sweeper } = this.#get();
     sweeper.ensureSound();
-    const plan = planFlush(state);
-    try {
-      if (logged !== undefined) await logged;
-      await store.write(plan.changes, plan.rows).flushed;
-    } catch (error) {
-      plan.failed();
-      throw error;
-    }
-    plan.done();
+    const index = await flushState(state, store, logged);
     sweeper.flushed();
-    this.#flushedIndex = logIndex(plan.index);
+    this.#flushedIndex = logIndex(index);
     return this.#flushedIndex;
   }
 

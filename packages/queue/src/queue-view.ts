@@ -1,4 +1,6 @@
 import type { Message, MessageState } from './message/message.ts';
+import type { SchedulesView } from './schedule.ts';
+import type { Subscriber } from './state/subscribers.ts';
 import type { TopicSettings } from './state/topic-settings.ts';
 
 /** Reads of a queue, as this node has applied it so far. */
@@ -12,6 +14,12 @@ export interface QueueView {
   /** The last entry applied by this process that may have set the log's time forward; 0: none. */
   readonly timeSetAt: number;
   readonly tokens: ClientTokensView;
+  /** While a backup is restored: those that have come so far. */
+  readonly schedules: SchedulesView;
+  /** `PROTOCOL_OF_WORKFLOWS` once the log has had a command that needs it, so that all members must know it; 0 before. */
+  readonly protocolUsed: number;
+  /** `undefined` for an unknown topic. */
+  subscriptions(topic: string): SubscriptionsView | undefined;
   /** All topics, in creation order. */
   topics(): string[];
   readonly topicCount: number;
@@ -37,8 +45,8 @@ export interface QueueView {
   /** What goes on in a topic step by step; `undefined` for an unknown topic. */
   ongoing(topic: string): OngoingView | undefined;
   /**
-   * Messages that a receive could lease at once: 0 while receiving is paused, nothing in flight is allowed, or all that
-   * is ready waits behind blocked keys; 0 for an unknown topic.
+   * Messages that a receive could lease at once: 0 while receiving is paused, the topic is at a limit, or all that is ready
+   * waits behind blocked keys; 0 for an unknown topic. Other numbers are estimates where a key may have several at once.
    */
   available(topic: string): number;
   /**
@@ -135,6 +143,18 @@ export interface TopicView {
   readonly createdAt: number;
 }
 
+/** `topic` gets copies of what is published to `source`. */
+export interface Subscription extends Readonly<Subscriber> {
+  readonly source: string;
+}
+
+export interface SubscriptionsView {
+  /** Those by which the topic gets copies, in the order in which their sources were created. */
+  readonly sources: readonly Subscription[];
+  /** Those by which it gives copies, the oldest first. */
+  readonly subscribers: readonly Subscription[];
+}
+
 /** What goes on in a topic, step by step. */
 export interface OngoingView {
   readonly purge: { readonly state: MessageState | 'all' } | undefined;
@@ -184,6 +204,8 @@ export interface TopicActivity {
   /** When the oldest live message was published, in ms since the Unix epoch; `undefined` when there is none. */
   readonly oldestPublishedAt: number | undefined;
   readonly rates: TopicRates;
+  /** Ready messages that a limit holds back: that of their key, or of the whole topic. */
+  readonly heldBack: number;
 }
 
 /** What happened in the last minute, by 60: also when the node has not run for so long. */

@@ -26,6 +26,12 @@ export type Act =
   | { readonly kind: 'settle'; readonly topic: string; readonly settle: readonly SettleStep[] }
   /** Sends an earlier command again: counted from the last one, which is 0. */
   | { readonly kind: 'again'; readonly command: number }
+  /** Runs the schedules that have a time, as a leader would plan them; each gets its next time so much later. */
+  | {
+      readonly kind: 'run-schedules';
+      readonly laterMs: number | undefined;
+      readonly isMissed: boolean;
+    }
   | { readonly kind: 'term-start'; readonly gapMs: number }
   | ({ readonly kind: 'clocks-set' } & ClockStep);
 
@@ -83,7 +89,7 @@ export function runStep(target: Target, step: Step, memory: Memory): QueueResult
     target.clocksSet(memory.at, act);
     return undefined;
   }
-  const command = commandOf(act, memory);
+  const command = act.kind === 'run-schedules' ? planOf(target, act) : commandOf(act, memory);
   if (command === undefined) return undefined;
   const result = target.run(command, memory.at);
   memory.commands.unshift(command);
@@ -97,6 +103,17 @@ export function runStep(target: Target, step: Step, memory: Memory): QueueResult
   return result;
 }
 
+function planOf(
+  target: Target,
+  { laterMs, isMissed }: Extract<Act, { kind: 'run-schedules' }>,
+): Command | undefined {
+  const due = target.schedules().flatMap(({ name, version, nextAt: dueAt }) => {
+    if (dueAt === undefined) return [];
+    return { name, version, dueAt, isMissed, nextAt: laterMs && dueAt + laterMs };
+  });
+  return due.length === 0 ? undefined : { kind: 'advance-schedules', due };
+}
+
 /** That of the messages at the beginning that were delivered for the first time, one behind the other. */
 function runTokenOf({ topicNumber, deliveries }: Received): Uint8Array {
   const sequence = deliveries[0]?.message.sequence ?? 0;
@@ -108,7 +125,7 @@ function runTokenOf({ topicNumber, deliveries }: Received): Uint8Array {
 }
 
 function commandOf(
-  act: Exclude<Act, { kind: 'term-start' | 'clocks-set' }>,
+  act: Exclude<Act, { kind: 'term-start' | 'clocks-set' | 'run-schedules' }>,
   memory: Memory,
 ): Command | undefined {
   switch (act.kind) {

@@ -9,6 +9,8 @@ import {
   type QueueMachineOptions,
   type QueueResult,
   type QueueView,
+  type Schedule,
+  type SubscriptionsView,
   type TopicStats,
   type TopicView,
 } from '@rrmq/queue';
@@ -88,6 +90,14 @@ export class MachineTarget implements Target {
 
   nextDue(): number | undefined {
     return this.machine.nextDue();
+  }
+
+  subscriptions(topic: string): SubscriptionsView | undefined {
+    return this.machine.subscriptions(topic);
+  }
+
+  schedules(): Schedule[] {
+    return [...this.machine.schedules.after('')];
   }
 
   get tokens(): ClientTokensView {

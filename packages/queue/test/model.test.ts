@@ -7,6 +7,7 @@ import { chunksOf, install } from './commands.ts';
 import { type Step, newMemory, runStep } from './history.ts';
 import { MachineTarget } from './machine-target.ts';
 import { someSteps } from './some-steps.ts';
+import { someWorkflowSteps } from './some-workflows.ts';
 import type { Target } from './target.ts';
 import { logOf, openLogged } from './test-log.ts';
 
@@ -27,18 +28,20 @@ const someEvent = fc.oneof(
   { weight: 1, arbitrary: fc.constant('move' as const) },
 );
 
-const someLife = someSteps.chain((steps) =>
-  fc.tuple(
-    fc.constant(steps),
-    fc.array(someEvent, { minLength: steps.length, maxLength: steps.length }),
-  ),
-);
+const someLife = (histories: fc.Arbitrary<Step[]>) =>
+  histories.chain((steps) =>
+    fc.tuple(
+      fc.constant(steps),
+      fc.array(someEvent, { minLength: steps.length, maxLength: steps.length }),
+    ),
+  );
 
 /** All that can be seen of a queue. */
 const portrait = (target: Target) => ({
   nextDue: target.nextDue(),
   hasSecret: target.hasSecret,
   access: { required: target.tokens.required, tokens: target.tokens.list() },
+  schedules: target.schedules(),
   topics: target.topics().map((topic) => ({
     topic: target.topic(topic),
     oldestPublishedAt: target.oldestPublishedAt(topic),
@@ -47,6 +50,7 @@ const portrait = (target: Target) => ({
     available: target.available(topic),
     poppable: target.poppable(topic),
     messages: target.messages(topic),
+    subscriptions: target.subscriptions(topic),
   })),
 });
 
@@ -109,10 +113,16 @@ async function compare(steps: readonly Step[], events: readonly Event[]): Promis
 }
 
 describe('the machine', () => {
-  it('does what the model does, for any history, flushed, crashed, opened again and sent as a snapshot at any time', async () => {
-    await fc.assert(
-      fc.asyncProperty(someLife, async ([steps, events]) => compare(steps, events)),
-      { numRuns: RUNS },
-    );
-  });
+  it.each([
+    ['any history', someSteps],
+    ['any history with changes, limits, schedules and subscriptions', someWorkflowSteps],
+  ])(
+    'does what the model does, for %s, flushed, crashed, opened again and sent as a snapshot at any time',
+    async (_, histories) => {
+      await fc.assert(
+        fc.asyncProperty(someLife(histories), async ([steps, events]) => compare(steps, events)),
+        { numRuns: RUNS },
+      );
+    },
+  );
 });

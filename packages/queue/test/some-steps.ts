@@ -7,19 +7,21 @@ const someTopic = fc.constantFrom('t', 't', 't', 't', 't', '__proto__');
 const someKey = fc.constantFrom('k', 'l', '__proto__');
 const someRequestKey = fc.constantFrom('i', 'j', 'constructor');
 /** Times that meet each other and the settings below. */
-const someMs = fc.constantFrom(0, 1, 500, 1000, 2000, 30_000);
+export const someMs = fc.constantFrom(0, 1, 500, 1000, 2000, 30_000);
 /** Fields that are there once in so many times. */
-const onceIn = <T extends object>(times: number, fields: fc.Arbitrary<T>) =>
+export const onceIn = <T extends object>(times: number, fields: fc.Arbitrary<T>) =>
   fc.oneof(
     { weight: times - 1, arbitrary: fc.constant<Partial<T>>({}) },
     { weight: 1, arbitrary: fields },
   );
 
 /** Several parts make one object. */
-const joined = <A extends object, B extends object>(a: fc.Arbitrary<A>, b: fc.Arbitrary<B>) =>
-  fc.tuple(a, b).map(([some, more]): A & B => ({ ...some, ...more }));
+export const joined = <A extends object, B extends object>(
+  a: fc.Arbitrary<A>,
+  b: fc.Arbitrary<B>,
+) => fc.tuple(a, b).map(([some, more]): A & B => ({ ...some, ...more }));
 
-const someSettings: fc.Arbitrary<TopicSettings> = fc.record({
+export const someSettings: fc.Arbitrary<TopicSettings> = fc.record({
   leaseMs: fc.constantFrom(1000, 30_000),
   maxFailures: fc.integer({ min: 1, max: 3 }),
   backoff: fc.constantFrom(
@@ -39,12 +41,12 @@ const someSettings: fc.Arbitrary<TopicSettings> = fc.record({
   }),
 });
 
-const someWhen = fc.oneof(
+export const someWhen = fc.oneof(
   fc.record({ delayMs: someMs }),
   fc.record({ deliverAt: fc.constantFrom(0, 1_001_000, 1_031_000) }),
 );
 
-const someMessage: fc.Arbitrary<NewMessage> = fc
+export const someMessage: fc.Arbitrary<NewMessage> = fc
   .tuple(
     fc.record({
       contentType: fc.constantFrom('application/json', ''),
@@ -223,7 +225,7 @@ const someTake: fc.Arbitrary<Take> = fc.record(
 
 const someOnce = onceIn(10, fc.record({ once: someRequestKey }));
 
-const someRun = (command: fc.Arbitrary<PlainCommand>): fc.Arbitrary<Act> =>
+export const someRun = (command: fc.Arbitrary<PlainCommand>): fc.Arbitrary<Act> =>
   joined(fc.record({ kind: fc.constant('run' as const), command }), someOnce);
 
 const someTokenId = fc.constantFrom('a', 'b', 'c');
@@ -256,7 +258,7 @@ const someAccess: fc.Arbitrary<AccessCommand> = fc.oneof(
   },
 );
 
-const someAct: fc.Arbitrary<Act> = fc.oneof(
+export const someAct: fc.Arbitrary<Act> = fc.oneof(
   { weight: 9, arbitrary: someRun(somePublish) },
   {
     weight: 9,
@@ -309,7 +311,7 @@ const someAct: fc.Arbitrary<Act> = fc.oneof(
 );
 
 /** Mostly no time passes, so that a good deal happens between two deadlines. */
-const someWait: fc.Arbitrary<Step['wait']> = fc.oneof(
+export const someWait: fc.Arbitrary<Step['wait']> = fc.oneof(
   { weight: 12, arbitrary: fc.constant(0) },
   { weight: 2, arbitrary: someMs },
   { weight: 2, arbitrary: fc.constant('until-due' as const) },
@@ -327,7 +329,7 @@ export const someSteps: fc.Arbitrary<Step[]> = fc
     ...steps,
   ]);
 
-const createStep = (topic: string, settings: TopicSettings): Step => ({
+export const createStep = (topic: string, settings: TopicSettings): Step => ({
   wait: 0,
   act: { kind: 'run', command: { kind: 'create-topic', topic, settings } },
 });

@@ -36,6 +36,14 @@ const refusals: Readonly<Record<QueueRefusal, number>> = {
   'token-exists': 2166681205163316,
   'unknown-token': 1270850405092936,
   'too-many-tokens': 3207702905200609,
+  'unknown-message': 3986285399120686,
+  'not-waiting': 5576267775677572,
+  'unknown-source': 3381836189974407,
+  'unknown-subscription': 6296128766729911,
+  'subscription-loop': 4986688362608917,
+  'too-many-subscriptions': 7430200983432270,
+  'unknown-schedule': 6440065413301341,
+  'too-many-schedules': 6973167998625577,
 };
 
 const others: [QueueResult & { ok: true }, number][] = [

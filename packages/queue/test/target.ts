@@ -4,6 +4,8 @@ import type {
   OngoingView,
   PeekedMessage,
   QueueResult,
+  Schedule,
+  SubscriptionsView,
   TopicStats,
   TopicView,
 } from '@rrmq/queue';
@@ -25,6 +27,9 @@ export interface Target {
   available(topic: string): number;
   poppable(topic: string): boolean;
   nextDue(): number | undefined;
+  subscriptions(topic: string): SubscriptionsView | undefined;
+  /** By name. */
+  schedules(): Schedule[];
   readonly hasSecret: boolean;
   readonly tokens: Pick<ClientTokensView, 'required' | 'list'>;
   /** All that a topic holds, by sequence. */

@@ -184,7 +184,7 @@ export class Audit {
   }
 
   #done(machine: QueueMachine, command: DecodedPlainCommand, result: QueueResult): void {
-    if (command.kind === 'advance') return this.#countAll(machine);
+    if (!('topic' in command)) return this.#countAll(machine);
     if (command.kind === 'create-topic') return this.#created(command, result);
     const topic = this.#topics.get(command.topic);
     if (topic === undefined) {

@@ -74,6 +74,7 @@ const isValidDate = (value: object): boolean =>
 /** Settings that have no limit when they are `null`: so `Infinity`, which JSON writes as `null`, is right for them. */
 const ENDLESS: ReadonlySet<string> = new Set([
   'ttlMs',
+  'concurrency',
   'maxMessages',
   'maxBytes',
   'maxMessageBytes',

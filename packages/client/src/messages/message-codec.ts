@@ -34,7 +34,7 @@ const JSON_TYPE = 'application/json';
 
 /** What a message may have beside its body. */
 export interface MessageFields {
-  /** Messages of one key are delivered one at a time, in order. 1 to 256 bytes. */
+  /** Messages of one key are delivered one at a time, in order, unless the topic allows more. 1 to 256 bytes. */
   readonly key?: string | undefined;
   /** 0 to 9, the highest one is received first. Default 4. */
   readonly priority?: number | undefined;
@@ -88,6 +88,27 @@ export function encodeMessage(body: unknown, fields: MessageFields, name = 'body
   const apart = [{ bytes: encodeUtf8(json), isJson: true }];
   return { text: `{${BODY_PLACEHOLDER}${rest}}`, apart };
 }
+
+/**
+ * The fields that say a body in a call that is encoded as a whole.
+ * @throws {RrmqError} `invalid-body` when JSON would lose something.
+ */
+export function contentOf(body: unknown, contentType: string | undefined) {
+  const bytes = bytesOf(body);
+  if (bytes === undefined) return { body: JSON.parse(encodeJson('body', body)) as unknown };
+  return withoutUndefined({ bodyBase64: bytes.toString('base64'), contentType });
+}
+
+/** A time in RFC 3339. An invalid date goes as its words: the node refuses them, and says why. */
+export const timeOf = (time: string | Date): string =>
+  typeof time === 'string' || Number.isNaN(time.getTime()) ? String(time) : time.toISOString();
+
+type Defined<Fields> = { [Name in keyof Fields]?: Exclude<Fields[Name], undefined> };
+
+export const withoutUndefined = <Fields extends object>(fields: Fields): Defined<Fields> =>
+  Object.fromEntries(
+    Object.entries(fields).filter(([, value]) => value !== undefined),
+  ) as Defined<Fields>;
 
 /** A body that is bytes or numbers of any kind, as a `Buffer` over the same memory; `undefined` for any other body. */
 function bytesOf(body: unknown): Buffer | undefined {

@@ -9,8 +9,8 @@ import {
   timeSchema,
   wholeNumber,
 } from '../fields.ts';
-import { MESSAGES_PER_CALL_MAX } from '../limits.ts';
-import { attributesSchema } from './publishing.ts';
+import { MESSAGES_PER_CALL_MAX, TTL_MS_MAX } from '../limits.ts';
+import { attributesSchema, checkMessage, newMessageFields } from './publishing.ts';
 
 /** What everybody sees of a message. */
 export const messageFields = {
@@ -109,6 +109,29 @@ export const exampleMessage = {
   expiresAt: '2026-12-19T04:57:11.900Z',
 };
 
+const { body, bodyBase64, contentType, priority, delayMs, deliverAt, attributes } =
+  newMessageFields;
+
+/** `PATCH /v1/topics/{topic}/messages/{id}` */
+export const patchMessageBodySchema = strictObject({
+  body: [body[0], 'The new content.'],
+  bodyBase64,
+  contentType,
+  priority: [priority[0], 'The highest comes first.'],
+  delayMs: [delayMs[0], 'Rests so long from now on; 0: it is ready.'],
+  deliverAt,
+  ttlMs: [
+    wholeNumber(1, TTL_MS_MAX).nullable().exactOptional(),
+    'Expires so long from now; `null`: never.',
+  ],
+  attributes: [attributes[0], 'Replace all that it has.'],
+}).superRefine((patch, context) => {
+  const hasContent = ['body', 'bodyBase64', 'contentType'].some((name) => name in patch);
+  checkMessage(hasContent ? patch : { ...patch, bodyBase64: '' }, context);
+  if (Object.keys(patch).length > 0) return;
+  context.addIssue({ code: 'custom', message: 'must name something to change' });
+});
+
 /** The calls that look at messages, and redrive dead letters. */
 export const messageEndpoints = {
   peekMessages: {
@@ -183,6 +206,34 @@ export const messageEndpoints = {
           bodyBase64: 'Y2FsbCB0aGUgc2hvcA==',
         },
       },
+    ],
+  },
+  patchMessage: {
+    method: 'PATCH',
+    path: '/v1/topics/:topic/messages/:id',
+    title: 'Change a message',
+    summary: 'Changes a message that is ready or delayed.',
+    notes:
+      'What the body leaves out stays, and so do the id, the key, the history and the position among the other messages. Copies in other topics do not change. A message that is leased or dead is refused with `not-waiting`.',
+    access: 'manage',
+    answeredBy: 'leader',
+    parameters: ['idempotencyKey', 'timeoutMs'],
+    body: patchMessageBodySchema,
+    keepsBody: true,
+    replies: { 200: object({ id: [anyString, 'Of the message.'] }) },
+    errors: [
+      'unknown-topic',
+      'unknown-message',
+      'not-waiting',
+      'message-too-large',
+      'topic-full',
+      'member-outdated',
+      'key-reused',
+      'restoring',
+      'disk-full',
+    ],
+    examples: [
+      { params: { id: '1-4' }, body: { delayMs: 7200000, priority: 9 }, answer: { id: '1-4' } },
     ],
   },
   cancelMessage: {

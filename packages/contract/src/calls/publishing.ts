@@ -25,7 +25,7 @@ import {
 } from '../limits.ts';
 import { problemSchema } from '../problems.ts';
 
-/** Names and values of a message's own, for consumers and people; the queue does not read them. */
+/** Names and values of a message's own, for consumers, people and the filters of subscriptions. */
 export const attributesSchema = z.custom<Readonly<Record<string, string>>>(
   isAttributes,
   `must be an object of strings: at most ${ATTRIBUTES_MAX}, and ${ATTRIBUTES_BYTES_MAX} bytes of names and values in UTF-8`,
@@ -41,8 +41,7 @@ export const contentTypeSchema = z
 
 const JSON_TYPE = 'application/json';
 
-/** One message to be published. Exactly one of `body` and `bodyBase64` is there. */
-export const newMessageSchema = strictObject({
+export const newMessageFields = {
   body: [z.unknown().exactOptional(), 'The content; it comes back as it was sent, to the byte.'],
   bodyBase64: [
     z.string('must be base64').refine(isBase64, 'must be base64, padded').exactOptional(),
@@ -54,7 +53,7 @@ export const newMessageSchema = strictObject({
   ],
   key: [
     shortText(KEY_BYTES_MAX).exactOptional(),
-    `Messages of one key are delivered one at a time, in order. At most ${KEY_BYTES_MAX} bytes.`,
+    `Messages of one key are delivered one at a time, in order, unless the topic allows more. At most ${KEY_BYTES_MAX} bytes.`,
   ],
   priority: [
     wholeNumber(0, PRIORITY_MAX).exactOptional(),
@@ -80,12 +79,21 @@ export const newMessageSchema = strictObject({
     attributesSchema.exactOptional(),
     `Any texts, for consumers and people; ${ATTRIBUTES_BYTES_MAX} bytes in all.`,
   ],
-}).superRefine((message, context) => {
+} as const;
+
+/** One message to be published. Exactly one of `body` and `bodyBase64` is there. */
+export const newMessageSchema = strictObject(newMessageFields).superRefine(checkMessage);
+
+/** The rules across the fields of a message. */
+export function checkMessage(
+  message: Parameters<typeof wrongTogether>[0],
+  context: Pick<z.RefinementCtx, 'addIssue'>,
+): void {
   const wrong = wrongTogether(message);
   if (wrong === undefined) return;
   const [field, text] = wrong;
   context.addIssue({ code: 'custom', path: [field], message: text });
-});
+}
 
 export type NewMessageBody = z.infer<typeof newMessageSchema>;
 

@@ -18,6 +18,7 @@ import {
   LEASE_MS_MIN,
   TTL_MS_MAX,
 } from '../limits.ts';
+import { givenLimitFields, shownLimitFields } from './topic-limits.ts';
 
 /** A topic as JSON: its settings and its counts. */
 
@@ -62,11 +63,17 @@ const limitFields = {
   ],
 } as const;
 
+const onCopied = oneOf(['keep', 'remove']);
+const ON_COPIED =
+  'What becomes of a message of which a subscriber has got a copy. With `remove` the topic only passes messages on.';
+
 /** All settings of a topic, as answers have them: later releases may have more. */
 export const topicSettingsSchema = object({
   ...settingFields,
   backoff: [object(backoffFields), 'How long a message rests after a nack.'],
   limits: [object(limitFields), '`null`: no bound. Dead letters do not count.'],
+  ...shownLimitFields,
+  onCopied: [onCopied.exactOptional(), ON_COPIED],
 });
 
 export type TopicSettingsBody = z.infer<typeof topicSettingsSchema>;
@@ -76,6 +83,8 @@ export const putTopicBodySchema = partialObject({
   ...settingFields,
   backoff: [partialObject(backoffFields), 'How long a message rests after a nack.'],
   limits: [partialObject(limitFields), '`null`: no bound. Dead letters do not count.'],
+  ...givenLimitFields,
+  onCopied: [onCopied, ON_COPIED],
 });
 
 export type PutTopicBody = z.infer<typeof putTopicBodySchema>;
@@ -112,6 +121,10 @@ export const topicStatsSchema = object({
   rates: [
     object({ published: z.number(), delivered: z.number(), acked: z.number() }),
     'A second, in the last minute, as the answering node has seen it.',
+  ],
+  heldBack: [
+    integer.exactOptional(),
+    'Ready messages that a limit holds back: that of their key, or of the whole topic. Missing when there are none.',
   ],
   waiting: [
     integer.exactOptional(),

@@ -147,6 +147,10 @@ export const topicEndpoints = {
               maxInFlight: 20000,
               overflow: 'reject',
             },
+            concurrency: null,
+            rate: null,
+            keys: { concurrency: 1, rate: null, exceptions: {} },
+            onCopied: 'keep',
           },
           paused: { publishing: false, receiving: false },
           stats: emptyTopicStats,
@@ -166,7 +170,14 @@ export const topicEndpoints = {
     parameters: ['dryRun', 'ifMatch', 'ifNoneMatch', 'timeoutMs'],
     body: putTopicBodySchema,
     replies: { 200: topicSchema, 201: topicSchema },
-    errors: ['topic-exists', 'version-mismatch', 'restoring', 'not-committed-in-time', 'disk-full'],
+    errors: [
+      'topic-exists',
+      'version-mismatch',
+      'member-outdated',
+      'restoring',
+      'not-committed-in-time',
+      'disk-full',
+    ],
     examples: [
       {
         body: { leaseMs: 60000, maxFailures: 3, limits: { maxMessages: 100000 } },
@@ -181,13 +192,19 @@ export const topicEndpoints = {
     title: 'Change settings of a topic',
     summary: 'Changes some settings of a topic.',
     notes:
-      'The body is a merge patch (RFC 7396): what it leaves out stays, and `null` brings a default back.',
+      'The body is a merge patch (RFC 7396): what it leaves out stays, and `null` brings a default back. For a `concurrency` or `rate` within `keys`, `null` means no limit, as it does everywhere else.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'ifMatch', 'timeoutMs'],
     body: patchTopicBodySchema,
     replies: { 200: topicSchema },
-    errors: ['unknown-topic', 'version-mismatch', 'not-committed-in-time', 'disk-full'],
+    errors: [
+      'unknown-topic',
+      'version-mismatch',
+      'member-outdated',
+      'not-committed-in-time',
+      'disk-full',
+    ],
     examples: [
       {
         headers: { 'If-Match': '"1-1"' },

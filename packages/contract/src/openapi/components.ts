@@ -15,11 +15,14 @@ import {
   receivedRunsSchema,
   receivedSchema,
 } from '../calls/receiving.ts';
+import { schedulePageSchema, scheduleSchema } from '../calls/schedules.ts';
 import { refusalSchema, successSchema } from '../calls/seed.ts';
 import { settleBodySchema, settledSchema } from '../calls/settling.ts';
+import { subscriptionSchema } from '../calls/subscriptions.ts';
 import { topicSchema, topicSettingsSchema, topicStatsSchema } from '../calls/topic-body.ts';
+import { rateSchema } from '../calls/topic-limits.ts';
 import { pauseBodySchema, pauseReplySchema, topicPageSchema } from '../calls/topics.ts';
-import { fieldMeanings } from '../fields.ts';
+import { fieldMeanings, valuesByName } from '../fields.ts';
 import { ATTRIBUTES_MAX } from '../limits.ts';
 import { problemSchema } from '../problems.ts';
 import { capitalized, rowsById } from './examples.ts';
@@ -48,6 +51,10 @@ const named: Readonly<Record<string, z.ZodType>> = {
   Message: peekedSchema,
   MessagePage: messagePageSchema,
   Redriven: redrivenSchema,
+  Rate: rateSchema,
+  Subscription: subscriptionSchema,
+  Schedule: scheduleSchema,
+  SchedulePage: schedulePageSchema,
   Cluster: clusterViewSchema,
   Member: memberViewSchema,
   Configuration: configurationSchema,
@@ -78,7 +85,7 @@ export function componentSchemas(): Readonly<Record<string, JsonSchema>> {
   const { schemas } = z.toJSONSchema(names, {
     io: 'input',
     uri: (id) => PREFIX + id,
-    unrepresentable: ({ zodSchema }) => (zodSchema === attributesSchema ? ATTRIBUTES : undefined),
+    unrepresentable: ({ zodSchema }) => customSchemaOf(zodSchema),
     override: ({ zodSchema, jsonSchema }) => amend(zodSchema, jsonSchema),
   });
   return Object.fromEntries(Object.entries(schemas).map(([id, schema]) => [id, plain(schema)]));
@@ -108,6 +115,14 @@ const ATTRIBUTES = {
   additionalProperties: { type: 'string' },
   maxProperties: ATTRIBUTES_MAX,
 } as const;
+
+/** The JSON Schema of what zod only knows as a check. */
+function customSchemaOf(schema: z.core.$ZodType): z.core.JSONSchema.BaseSchema | undefined {
+  if (schema === attributesSchema) return ATTRIBUTES;
+  const values = valuesByName.get(schema);
+  if (values === undefined) return undefined;
+  return { type: 'object', additionalProperties: schemaOf(values) as z.core.JSONSchema.BaseSchema };
+}
 
 /** Leaves out what zod says of every number and time, and adds what it does not know. */
 function amend(schema: z.core.$ZodType, json: z.core.JSONSchema.BaseSchema): void {

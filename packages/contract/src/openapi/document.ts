@@ -10,6 +10,8 @@ Every refusal under \`/v1\` is an \`application/problem+json\` with a \`code\` t
 const tags: Readonly<Record<string, string>> = {
   Topics: 'Named queues and their settings.',
   Messages: 'Publishing, receiving and settling; dead letters.',
+  Subscriptions: 'Copies of messages for other topics.',
+  Schedules: 'Messages that are published at times to come.',
   Tokens: 'Who may call.',
   Cluster: 'The nodes, and who of them leads.',
   Backups: 'All that a cluster holds, as one stream.',

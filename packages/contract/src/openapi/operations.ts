@@ -44,6 +44,8 @@ export function operationOf(id: string, row: V1Endpoint | Endpoint): Operation {
 /** Meanings of the parameters that stand in paths. */
 const pathWords: Readonly<Record<string, string>> = {
   topic: 'The name of the topic, percent-encoded.',
+  source: 'The name of the topic that is published to, percent-encoded.',
+  name: 'The name of the schedule, percent-encoded.',
   id: 'The id of a message, like `1-3`.',
   ids: 'The ids of members, with commas between them.',
 };
@@ -77,6 +79,7 @@ const tags: Readonly<Record<string, string>> = {
 
 /** Calls belong to the messages of a topic, or to what their path begins with. */
 function tagOf(path: string): string {
+  if (path.includes('/subscriptions')) return 'Subscriptions';
   if (/:topic\/(?!pause|resume|purge)/.test(path)) return 'Messages';
   const [, , first = ''] = path.split('/');
   return tags[first] ?? capitalized(first);

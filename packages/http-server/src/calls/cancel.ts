@@ -1,7 +1,8 @@
 import type { Remove } from '@rrmq/queue';
 import type { Answer, Call } from '../call.ts';
+import { checkProtocol } from '../protocols.ts';
 import { queueRefusals } from '../refusals.ts';
-import { Refusal, jsonReply } from '../reply.ts';
+import { jsonReply } from '../reply.ts';
 import type { Handlers } from '../v1-dialect.ts';
 import { UNKNOWN_MESSAGE, parseMessageId } from './peek.ts';
 import { commit, confirm } from './steps.ts';
@@ -39,12 +40,8 @@ export function commitRemoval(
   command: Remove,
   then: (count: number) => Answer,
 ): Answer {
-  const { peers } = call.node.admin.gauges();
-  const peer = peers.find(({ protocol = 0 }) => protocol < PROTOCOL_OF_REMOVE);
-  if (peer === undefined) return commit(call, command, 'purged', ({ purged }) => then(purged));
-  const detail =
-    peer.protocol === undefined
-      ? `node ${peer.id} has not answered since the leader started, and may run an older release: start it, or remove it`
-      : `node ${peer.id} runs an older release: upgrade it first`;
-  return new Refusal('member-outdated', detail);
+  return (
+    checkProtocol(call.node, PROTOCOL_OF_REMOVE) ??
+    commit(call, command, 'purged', ({ purged }) => then(purged))
+  );
 }

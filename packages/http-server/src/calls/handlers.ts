@@ -5,6 +5,7 @@ import type { Handlers } from '../v1-dialect.ts';
 import { backupSaver } from './backup.ts';
 import { changeMessages } from './bulk.ts';
 import { cancelMessage } from './cancel.ts';
+import { patchMessage } from './change-message.ts';
 import type { ClusterEvents } from './cluster-events.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import { clusterCalls } from './cluster.ts';
@@ -17,8 +18,10 @@ import { purgeTopic } from './purge.ts';
 import { receiveMessages } from './receive.ts';
 import { cancelRedrive, redriveDead } from './redrive.ts';
 import { backupRestorer } from './restore.ts';
+import { scheduleCalls } from './schedules.ts';
 import { settleCalls } from './settle.ts';
 import { streamMessages } from './stream.ts';
+import { subscriptionCalls } from './subscriptions.ts';
 import { tokenCalls } from './tokens.ts';
 import { topicCalls } from './topics.ts';
 
@@ -39,11 +42,14 @@ export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
   ...settleCalls,
   peekMessages,
   getMessage,
+  patchMessage,
   cancelMessage,
   redrive: redriveDead,
   cancelRedrive,
   exportMessages: messageExporter(),
   changeMessages,
+  ...subscriptionCalls,
+  ...scheduleCalls,
   ...tokenCalls,
   ...clusterCalls,
   clusterEvents: (call) => events.open(call),

@@ -65,7 +65,11 @@ export function parseBySchema(body: unknown, sent?: Buffer): NewMessage | Refusa
 }
 
 /** Makes a message of its JSON. `path`: where that stands in the body. */
-function newMessage(message: NewMessageBody, path: string, sent?: Buffer): NewMessage | Refusal {
+export function newMessage(
+  message: NewMessageBody,
+  path: string,
+  sent?: Buffer,
+): NewMessage | Refusal {
   const { body, bodyBase64, contentType, deliverAt, attributes, ...rest } = message;
   const isSentAsJson = body instanceof JsonBytes;
   const type = contentType ?? (isSentAsJson ? JSON_TYPE : OCTETS_TYPE);

@@ -2,15 +2,12 @@ import type { MessageState, PeekedMessage, QueueView } from '@rrmq/queue';
 import type { Answer, Call } from '../call.ts';
 import { JsonText } from '../json/message-text.ts';
 import { queueRefusals } from '../refusals.ts';
-import { Refusal, jsonTextReply } from '../reply.ts';
+import { jsonTextReply } from '../reply.ts';
 import type { Input } from '../v1-dialect.ts';
 import { answerRead, pageOf } from './reads.ts';
 import { Selection, checkSearch, matcherOf } from './selection.ts';
 
-export const UNKNOWN_MESSAGE = new Refusal(
-  'unknown-message',
-  'the topic does not hold a message of this id',
-);
+export const UNKNOWN_MESSAGE = queueRefusals['unknown-message'];
 
 /** An empty page comes only at the end, or after very many other messages. */
 export function peekMessages(call: Call, input: Input<'peekMessages'>): Answer {

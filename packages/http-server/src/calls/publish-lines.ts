@@ -15,7 +15,7 @@ import { explainLine } from '../json/json-reader.ts';
 import { parsePublish, withoutMark } from '../json/parse-json.ts';
 import { SPACES } from '../json/value-end.ts';
 import { PRODUCER_HEADERS } from '../parameters.ts';
-import { NOT_COMMITTED_IN_TIME, groupRefusal, queueRefusals } from '../refusals.ts';
+import { NOT_COMMITTED_IN_TIME, groupRefusal, queueRefusal, queueRefusals } from '../refusals.ts';
 import { Refusal, type Reply, headOf, invalidBody, invalidParameter, jsonReply } from '../reply.ts';
 import { NO_ROOM } from '../request-body.ts';
 import type { Input } from '../v1-dialect.ts';
@@ -193,7 +193,7 @@ class LineUpload {
   }
 
   #count(result: QueueResult): Refusal | undefined {
-    if (!result.ok) return queueRefusals[result.code];
+    if (!result.ok) return queueRefusal(result);
     if (result.kind !== 'published') throw new TypeError(`a publish ended as ${result.kind}`);
     this.#done.published += result.count;
     this.#done.duplicates += result.repeated.length;

@@ -15,8 +15,10 @@ import {
   type RestoreEnd,
   aheadMsOf,
   encodeCommand,
+  protocolOfBackup,
 } from '@rrmq/queue';
 import type { CommandEffect, Outcome, Term } from '@rrmq/raft';
+import { checkProtocol } from '../protocols.ts';
 import { groupRefusals } from '../refusals.ts';
 import { Refusal, type Reply, jsonReply } from '../reply.ts';
 import type { ServingNode } from '../serving-node.ts';
@@ -124,6 +126,8 @@ class Restore {
     this.#hash.update(part.raw);
     if (part.kind === 'header') return this.#begin(part.header);
     const number = this.#chunks;
+    const outdated = number === 0 && checkProtocol(this.#node, protocolOfBackup(part.bytes));
+    if (outdated) return outdated;
     if (number === 0) await this.#keepTimes(aheadMsOf(part.bytes));
     const refused = await this.#propose({ kind: 'restore-chunk', number, chunk: part.bytes });
     if (refused === undefined) this.#chunks++;
@@ -200,7 +204,10 @@ class Restore {
 
 /** What the queue's refusals of a restore mean; all others say that the chunks do not make a state. */
 const refusals: Readonly<Record<string, readonly [ProblemCode, string]>> = {
-  'not-empty': ['not-empty', 'the cluster has topics: a backup is restored into an empty one'],
+  'not-empty': [
+    'not-empty',
+    'the cluster has topics or schedules: a backup is restored into an empty one',
+  ],
   'no-restore': ['restore-conflict', 'another restore has taken the place of this one'],
 };
 

@@ -12,6 +12,7 @@ import {
   NOT_COMMITTED_IN_TIME,
   groupRefusal,
   leadershipMoved,
+  queueRefusal,
   queueRefusals,
 } from '../refusals.ts';
 import type { Reply } from '../reply.ts';
@@ -32,7 +33,7 @@ export function commit<Kind extends Success<string>['kind']>(
 ): undefined {
   const { key } = call;
   propose(call, key === undefined ? command : { kind: 'once', key, command }, (result, at) => {
-    if (!result.ok) return queueRefusals[result.code];
+    if (!result.ok) return queueRefusal(result);
     if (result.kind !== kind) throw new TypeError(`${command.kind} ended as ${result.kind}`);
     return then(result as Success<Kind>, at);
   });

@@ -24,6 +24,7 @@ import { isObject } from '../json/parse-json.ts';
 import { queueRefusals } from '../refusals.ts';
 import { type Refusal, type Reply, invalidBody, jsonReply } from '../reply.ts';
 import type { ServingNode } from '../serving-node.ts';
+import { limitsBody, limitsOf, withoutDefaultBurst } from './topic-limits.ts';
 
 type Consistency = V1ParameterValue<'consistency'>;
 
@@ -88,7 +89,7 @@ export function statsBody(
   const stats = queue.stats(topic);
   const activity = queue.activity(topic, logTimeOf(node));
   assert(stats !== undefined && activity !== undefined, 'every topic has counts');
-  const { oldestPublishedAt: oldest, rates } = activity;
+  const { oldestPublishedAt: oldest, rates, heldBack } = activity;
   const { ready, leased, delayed, dead, bytes, deadBytes, discarded } = stats;
   const { published, acked, delivered, failed, deadLettered, redriven } = stats;
   const { expired, overflow, purged } = discarded;
@@ -112,6 +113,7 @@ export function statsBody(
       delivered: rounded(rates.deliveredPerSecond),
       acked: rounded(rates.ackedPerSecond),
     },
+    ...(heldBack > 0 && { heldBack }),
     ...(consistency === 'leader' ? { waiting: node.receives.waitingFor(topic) } : {}),
   };
 }
@@ -154,6 +156,7 @@ function settingsBody(settings: TopicSettings): TopicSettingsBody {
     onExpiry,
     dedupMs,
     limits: { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow },
+    ...limitsBody(settings, (rate) => rate),
   };
 }
 
@@ -183,24 +186,33 @@ export function settingsOf(body: PutTopicBody): TopicSettings | Refusal {
       maxInFlight: limits.maxInFlight,
       overflow: limits.overflow,
     },
+    ...limitsOf(body),
   };
 }
 
 export function patchedSettings(settings: TopicSettings, patch: unknown): TopicSettings | Refusal {
-  const body = parseBody(putTopicBodySchema, mergePatch(settingsBody(settings), patch));
+  const before = { ...settingsBody(settings), ...limitsBody(settings, withoutDefaultBurst) };
+  const body = parseBody(putTopicBodySchema, mergePatch(before, patch, []));
   return body.ok ? settingsOf(body.value) : invalidBody(body.text);
 }
 
 /** Settings are nested so deep; anything deeper is left to the schema to refuse. */
-const DEPTH_MAX = 2;
+const DEPTH_MAX = 5;
 
 /** A merge patch (RFC 7396): what `patch` leaves out stays, what is `null` in it goes. */
-function mergePatch(target: unknown, patch: unknown, depthMax = DEPTH_MAX): unknown {
-  if (depthMax === 0 || !isObject(patch)) return patch;
+function mergePatch(target: unknown, patch: unknown, path: readonly string[]): unknown {
+  if (path.length === DEPTH_MAX || !isObject(patch)) return patch;
   const merged = new Map(isObject(target) ? Object.entries(target) : []);
   for (const [name, value] of Object.entries(patch)) {
-    if (value === null) merged.delete(name);
-    else merged.set(name, mergePatch(merged.get(name), value, depthMax - 1));
+    if (value === null && !isKeyLimit(path, name)) merged.delete(name);
+    else merged.set(name, mergePatch(merged.get(name), value, [...path, name]));
   }
   return Object.fromEntries(merged);
+}
+
+/** For the limits of keys `null` is a value, no limit, and not their default. */
+function isKeyLimit([first, second, ...rest]: readonly string[], name: string): boolean {
+  const isOfOne = second === 'exceptions' && rest.length === 1;
+  const isLimit = name === 'concurrency' || name === 'rate';
+  return first === 'keys' && (second === undefined || isOfOne) && isLimit;
 }

@@ -1,7 +1,16 @@
 import type { V1BodyOf } from '@rrmq/contract';
-import type { Command, QueueRefusal, TopicVersion, TopicView } from '@rrmq/queue';
+import {
+  type Command,
+  PROTOCOL_OF_WORKFLOWS,
+  type QueueRefusal,
+  type TopicSettings,
+  type TopicVersion,
+  type TopicView,
+  hasWorkflowSettings,
+} from '@rrmq/queue';
 import type { Answer, Call } from '../call.ts';
 import { namesTag, parseGiven } from '../parameters.ts';
+import { checkProtocol } from '../protocols.ts';
 import { queueRefusals } from '../refusals.ts';
 import { Refusal, invalidParameter, jsonReply } from '../reply.ts';
 import type { Handlers, Input } from '../v1-dialect.ts';
@@ -46,6 +55,8 @@ function putTopic(call: Call, input: Input<'putTopic'>): Answer {
       ];
     }
     if (query.dryRun === 'true') return previewTopic(node, topic, settings);
+    const outdated = checkSettings(call, settings);
+    if (outdated !== undefined) return outdated;
     const command: Command =
       found === undefined
         ? { kind: 'create-topic', topic, settings }
@@ -56,8 +67,12 @@ function putTopic(call: Call, input: Input<'putTopic'>): Answer {
       return isRetried ? putTopic(call, input) : queueRefusals[result.code];
     });
   };
-  return precondition === undefined && query.dryRun !== 'true' ? put() : confirm(call, put);
+  const isPlain = precondition === undefined && !hasWorkflowSettings(settings);
+  return isPlain && query.dryRun !== 'true' ? put() : confirm(call, put);
 }
+
+const checkSettings = ({ node }: Call, settings: TopicSettings): Refusal | undefined =>
+  hasWorkflowSettings(settings) ? checkProtocol(node, PROTOCOL_OF_WORKFLOWS) : undefined;
 
 /** The command holds for the version that was patched; when another change came first the topic is patched again. */
 function patchTopic(call: Call, input: Input<'patchTopic'>): Answer {
@@ -68,6 +83,8 @@ function patchTopic(call: Call, input: Input<'patchTopic'>): Answer {
     const settings = patchedSettings(before, patch);
     if (settings instanceof Refusal) return settings;
     if (query.dryRun === 'true') return previewTopic(call.node, topic, settings);
+    const outdated = checkSettings(call, settings);
+    if (outdated !== undefined) return outdated;
     const expected = { number, version };
     return propose(call, { kind: 'update-topic', topic, expected, settings }, (result) => {
       if (result.ok) return topicReply(200, call.node, topic);

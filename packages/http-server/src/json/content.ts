@@ -99,7 +99,7 @@ interface BodyParts {
 function decodeJson(row: V1Endpoint, parts: BodyParts, ends?: KnownEnds): Content | Refusal {
   const json = withoutMark(parts.json);
   if (json.length === 0) return { kind: 'json', value: {} };
-  const parsed = row.rawBody ? parsePublish(json, ends) : parseJson(json);
+  const parsed = (row.rawBody ?? row.keepsBody) ? parsePublish(json, ends) : parseJson(json);
   if (parsed.kind !== 'json' || parts.bodies === undefined) return contentOf(parsed);
   return { ...parsed, bodies: { bytes: parts.bodies } };
 }

@@ -90,7 +90,7 @@ export async function findEnds(bytes: Buffer): Promise<KnownEnds | JsonRefusal> 
 }
 
 /**
- * Parses the body of a publish – an object, or one whose `messages` are objects – but for each `body`, whose value is a
+ * Parses the body of a publish – an object, or one whose `message` or `messages` are objects – but for each `body`, whose value is a
  * `JsonBytes`: a view. `ends`: from `findEnds`.
  */
 export function parsePublish(bytes: Buffer, ends?: KnownEnds): ParsedJson {
@@ -185,7 +185,8 @@ class Outline {
   #fill(value: unknown): void {
     if (!isObject(value)) return;
     this.#fillOne(value);
-    const { messages } = value;
+    const { message: one, messages } = value;
+    if (isObject(one)) this.#fillOne(one);
     if (!Array.isArray(messages)) return;
     for (const message of messages) if (isObject(message)) this.#fillOne(message);
   }
@@ -241,6 +242,7 @@ class Outline {
 
   #anyMember(name: string): void {
     if (name === 'messages') this.#messages();
+    else if (name === 'message') this.#message();
     else this.#member(name);
   }
 

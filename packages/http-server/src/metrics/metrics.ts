@@ -1,3 +1,4 @@
+import type { SchedulesView } from '@rrmq/queue';
 import type { GroupGauges, GroupStatus, PeerGauges } from '@rrmq/raft';
 import type { Registry } from 'prom-client';
 import type { ServingNode } from '../serving-node.ts';
@@ -72,6 +73,7 @@ export class Metrics {
       ...this.#eventLoop.metrics(),
       ...counts.metrics(),
       gauge('rrmq_topics', 'Topics.', queue.topicCount),
+      ...scheduleMetrics(queue.schedules, Math.max(queue.time - queue.aheadMs, Date.now())),
       ...topicMetrics(topics, Math.max(queue.time, Date.now() + queue.aheadMs)),
       counts.histogram(),
       this.#eventLoop.histogram(),
@@ -134,6 +136,28 @@ function raftMetrics(status: GroupStatus, gauges: GroupGauges, leaderChanges: nu
         labels: { peer: id },
         value: aheadMs / 1000,
       })),
+    ),
+  ];
+}
+
+/** `now`: the time of the wall clocks. */
+function scheduleMetrics(
+  { size, counts, nextAt = Infinity }: SchedulesView,
+  now: number,
+): string[] {
+  const outcomes = ['published', 'missed', 'refused'] as const;
+  return [
+    gauge('rrmq_schedules', 'Schedules.', size),
+    gauge('rrmq_schedules_paused', 'Schedules that are paused.', counts.paused),
+    gauge(
+      'rrmq_schedules_overdue_seconds',
+      'How long the most overdue run has been due.',
+      Math.max(0, now - nextAt) / 1000,
+    ),
+    gauge(
+      'rrmq_schedule_runs',
+      'Runs of the schedules that exist, by outcome; it falls when one is deleted.',
+      outcomes.map((outcome) => ({ labels: { outcome }, value: counts[outcome] })),
     ),
   ];
 }

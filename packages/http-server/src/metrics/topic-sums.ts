@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import type { QueueView, TopicStats } from '@rrmq/queue';
 import { type Sample, counter, gauge } from './exposition.ts';
 
-/** Topics with labels of their own: 14 values each at most. */
+/** Topics with labels of their own: 16 values each at most. */
 const LABELS_MAX = 100;
 
 /** The label of all topics that have none of their own. */
@@ -23,6 +23,9 @@ interface TopicSum {
   readonly counts: Readonly<Counts>;
   /** When the oldest live message was published, in ms since the Unix epoch; not known of the others together. */
   readonly oldestPublishedAt: number | undefined;
+  /** Ready messages that a limit holds back, and copies that its subscriptions have given; likewise. */
+  readonly heldBack?: number | undefined;
+  readonly copied?: number | undefined;
 }
 
 /** Counts of what is in a topic, which may fall. */
@@ -72,8 +75,11 @@ export class TopicSums {
     for (const [number, topic] of this.#own) {
       const stats = this.#statsOf(number, topic);
       if (stats === undefined) continue; // deleted meanwhile
-      const oldest = this.#queue.activity(topic, this.#queue.time)?.oldestPublishedAt;
-      sums.push({ topic, counts: countsOf(stats), oldestPublishedAt: oldest });
+      const { oldestPublishedAt, heldBack } = this.#queue.activity(topic, this.#queue.time) ?? {};
+      const { subscribers = [] } = this.#queue.subscriptions(topic) ?? {};
+      const copied = subscribers.reduce((sum, each) => sum + each.copied, 0);
+      const given = subscribers.length === 0 ? undefined : copied;
+      sums.push({ topic, counts: countsOf(stats), oldestPublishedAt, heldBack, copied: given });
     }
     if (this.#lastOther > 0) {
       sums.push({ topic: OTHERS, counts: { ...this.#rest }, oldestPublishedAt: undefined });
@@ -186,6 +192,10 @@ export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
     if (oldestPublishedAt === undefined) return [];
     return [{ labels: { topic }, value: Math.max(0, now - oldestPublishedAt) / 1000 }];
   });
+  const known = (count: 'heldBack' | 'copied'): Sample[] =>
+    sums.flatMap(({ topic, [count]: value }) =>
+      value === undefined ? [] : { labels: { topic }, value },
+    );
   return [
     gauge('rrmq_topic_messages', 'Messages of a topic by state.', by('state', STATES)),
     gauge(
@@ -197,6 +207,16 @@ export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
       'rrmq_topic_oldest_message_age_seconds',
       'Age of the oldest message that is no dead letter.',
       ages,
+    ),
+    gauge(
+      'rrmq_topic_held_back_messages',
+      'Ready messages that a limit holds back.',
+      known('heldBack'),
+    ),
+    gauge(
+      'rrmq_topic_copies',
+      'Copies that its subscribers have got; it falls when a subscription ends.',
+      known('copied'),
     ),
     counter('rrmq_topic_published_total', 'Messages published.', of('published')),
     counter('rrmq_topic_delivered_total', 'Deliveries of messages.', of('delivered')),

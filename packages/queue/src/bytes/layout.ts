@@ -30,6 +30,11 @@ export const u64From = (min: number): Layout<number> => ({
   read: (from) => from.u64From(min),
 });
 
+export const u64Within = (min: number, max: number): Layout<number> => ({
+  write: (to, value) => to.u64(value),
+  read: (from) => from.u64Within(min, max),
+});
+
 /** `| u32 length | UTF-8 |`, of `min … max` bytes. */
 export const textWithin = (min: number, max = Infinity): Layout<string> => ({
   write: (to, value) => to.field(value),
@@ -70,6 +75,12 @@ export const U64_OR_NONE: Layout<number | undefined> = {
   write: (to, value) => to.u64(value ?? 0),
   read: (from) => from.u64() || undefined,
 };
+
+/** `| u8 0 |` for `undefined`, else `| u8 1 | value |`. */
+export const maybe = <Value>(layout: Layout<Value>): Layout<Value | undefined> => ({
+  write: (to, value) => (value === undefined ? to.u8(0) : layout.write(to.u8(1), value)),
+  read: (from) => (BOOLEAN.read(from) ? layout.read(from) : undefined),
+});
 
 /** `| count | items |` */
 export const listOf = <Item>(

@@ -1,5 +1,6 @@
 import { expire } from '../lifecycle/dead-letter.ts';
 import { endLeases } from '../lifecycle/lease.ts';
+import { reviewKeyRate, reviewStep } from '../lifecycle/limiting.ts';
 import { endDelay, leaveState } from '../lifecycle/transitions.ts';
 import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget, newBudget } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';
@@ -45,11 +46,11 @@ export function nextDue(state: QueueState): number | undefined {
   const { aheadMs, steppedMs, allLeases, requests, tokens } = state;
   const leaseOver = allLeases.first && allLeases.first.deadline + steppedMs;
   const times = [leaseOver, firstDue(state)?.at, requests.nextDue];
-  // A token's expiry needs no work, only an entry that brings the log's time to all nodes.
+  // The expiry of a token and the refill of a rate need no work, only an entry that brings the log's time to all nodes.
   const expiry = tokens.nextExpiry(wallTime(state));
-  times.push(expiry && expiry + aheadMs);
+  times.push(expiry && expiry + aheadMs, state.refills.after(state.at));
   for (const topic of state.busy) {
-    times.push(topic.purge?.nextAt, redriveDueAt(state, topic));
+    times.push(topic.purge?.nextAt, redriveDueAt(state, topic), topic.limiting?.review?.nextAt);
   }
   const known = times.filter((time) => time !== undefined);
   return known.length === 0 ? undefined : Math.min(...known);
@@ -104,6 +105,9 @@ function applyDueItem(state: QueueState, topic: Topic, { item, note }: DueRow): 
     case DueKind.dedup:
       state.dedup.forget(topic.slot, note, sequence);
       return 0;
+    case DueKind.keyRate:
+      reviewKeyRate(state, topic, note);
+      return 0;
     default:
       return kind satisfies never;
   }
@@ -126,6 +130,7 @@ function stepJobs(state: QueueState, topic: Topic, budget: Budget): void {
   if (topic.purge !== undefined) purgeStep(state, topic, budget);
   const isDue = (redriveDueAt(state, topic) ?? Infinity) <= state.at;
   if (isDue && hasBudget(budget)) redriveStep(state, topic, budget);
+  if (hasBudget(budget)) reviewStep(state, topic, budget);
 }
 
 const inCreationOrder = (topics: Iterable<Topic>): Topic[] =>

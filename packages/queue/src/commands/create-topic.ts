@@ -5,6 +5,7 @@ import { newTopicRecord } from '../state/topic-record.ts';
 import { SETTINGS, TOPIC_NAME, type TopicSettings } from '../state/topic-settings.ts';
 import { topicOf } from '../state/topic.ts';
 import { defineCommand } from './definition.ts';
+import { takeSettings } from './update-topic.ts';
 
 export interface CreateTopic {
   readonly kind: 'create-topic';
@@ -30,6 +31,6 @@ function createTopic(state: QueueState, { topic: name, settings }: CreateTopic):
   const origin = { number, slot: state.slotsUsed, name, createdAt: state.at };
   const topic = topicOf(newTopicRecord(origin, settings), state);
   showTopic(state, topic);
-  state.dirty.touched(topic);
+  takeSettings(state, topic, topic.settings);
   return { ok: true, kind: 'topic-created', topicNumber: number };
 }

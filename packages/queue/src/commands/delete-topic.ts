@@ -6,6 +6,7 @@ import { type Topic, liveCount } from '../state/topic.ts';
 import { RowKind, slotPrefix } from '../store/keys.ts';
 import { defineCommand, onTopic } from './definition.ts';
 import { endRedrivesTo } from './redrive.ts';
+import { endSubscriptions } from './subscribe.ts';
 import { TOPIC_VERSION, type TopicVersion, isExpected } from './update-topic.ts';
 
 /** Removes a topic and all that is in it. */
@@ -34,7 +35,9 @@ function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic)
   state.slots.delete(slot);
   state.numbers.delete(topic);
   state.busy.delete(topic);
+  state.refills.note(slot, undefined);
   endRedrivesTo(state, topic);
+  endSubscriptions(state, topic);
   state.dirty.forget(topic);
   state.producers.forgetSlot(slot);
   state.deletedTopics.set(slot, state.index);

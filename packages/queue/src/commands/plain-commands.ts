@@ -1,5 +1,6 @@
 import { ADVANCE } from './advance.ts';
 import { CANCEL_REDRIVE } from './cancel-redrive.ts';
+import { CHANGE_MESSAGE } from './change.ts';
 import { CREATE_TOPIC } from './create-topic.ts';
 import { CommandTable } from './definition.ts';
 import { DELETE_TOPIC } from './delete-topic.ts';
@@ -10,7 +11,15 @@ import { PURGE } from './purge.ts';
 import { RECEIVE } from './receive.ts';
 import { REDRIVE } from './redrive.ts';
 import { REMOVE } from './remove.ts';
+import {
+  ADVANCE_SCHEDULES,
+  DELETE_SCHEDULE,
+  PAUSE_SCHEDULE,
+  PUT_SCHEDULE,
+  RUN_SCHEDULE,
+} from './schedules.ts';
 import { SETTLE } from './settle.ts';
+import { SUBSCRIBE, UNSUBSCRIBE } from './subscribe.ts';
 import { UPDATE_TOPIC } from './update-topic.ts';
 
 /** The commands that may be applied once under an idempotency key. A new command on topics is added here. */
@@ -27,6 +36,14 @@ export const PLAIN_DEFINITIONS = [
   CANCEL_REDRIVE,
   PURGE,
   REMOVE,
+  CHANGE_MESSAGE,
+  SUBSCRIBE,
+  UNSUBSCRIBE,
+  PUT_SCHEDULE,
+  DELETE_SCHEDULE,
+  PAUSE_SCHEDULE,
+  RUN_SCHEDULE,
+  ADVANCE_SCHEDULES,
   ADVANCE,
 ] as const;
 

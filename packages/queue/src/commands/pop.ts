@@ -1,11 +1,12 @@
 import { nextUnexpired } from '../lifecycle/lease.ts';
+import { spendKeyRate, spendTopicRate } from '../lifecycle/limiting.ts';
 import { removeMessage, unwatchExpiry } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
 import { type Popped, type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
-import type { Topic } from '../state/topic.ts';
+import { type Topic, deliverableIn } from '../state/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 
@@ -30,6 +31,7 @@ export const POP: CommandDefinition<Pop> = {
 
 function pop(state: QueueState, topic: Topic): QueueResult {
   if (topic.paused.receiving) return refused('paused');
+  if (deliverableIn(topic, state.at) <= 0) return refused('no-message');
   const { bytes: before } = topic;
   for (let touched = 0; touched < MESSAGES_PER_COMMAND_MAX; touched += 1) {
     if (before - topic.bytes >= RECEIVE_BYTES_MAX) break;
@@ -37,6 +39,8 @@ function pop(state: QueueState, topic: Topic): QueueResult {
     if (found === undefined) continue;
     if (found === 'nothing') break;
     const { message, meta } = found;
+    spendTopicRate(state, topic, 1);
+    spendKeyRate(state, topic, meta);
     topic.ready.serve(meta, false);
     unwatchExpiry(state, topic, meta);
     topic.counters.delivered += 1;

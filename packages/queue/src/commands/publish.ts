@@ -1,7 +1,8 @@
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { viewOf } from '../bytes/byte-writer.ts';
-import { addDeadLetter, mayDeadLetter } from '../lifecycle/dead-letter.ts';
-import { addMessage, addRun, removeMessage, unwatchExpiry } from '../lifecycle/transitions.ts';
+import { addWithCopies } from '../lifecycle/copies.ts';
+import { loadOf, makeRoom } from '../lifecycle/room.ts';
+import { addMessage, addRun } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
 import {
   type NewRun,
@@ -13,11 +14,11 @@ import {
   writeRun,
 } from '../message/message-encoding.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
-import { type QueueRefusal, type QueueResult, type Repeated, refused } from '../results/result.ts';
+import { type QueueResult, type Refused, type Repeated, refused } from '../results/result.ts';
 import type { ProducerStep } from '../state/producers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
-import { type Topic, liveCount } from '../state/topic.ts';
+import type { Topic } from '../state/topic.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 
 export interface Publish {
@@ -65,16 +66,19 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
     }
   }
   // A run is added all at once: that is ten times as fast.
-  const run = topic.settings.ttlMs === undefined ? command.run : undefined;
+  const isPlain = topic.settings.ttlMs === undefined && topic.subscribers.length === 0;
+  const run = isPlain ? command.run : undefined;
   const { added, repeated } =
     run === undefined ? deduplicate(state, topic, command.messages) : { added: [], repeated: [] };
-  const load = run?.bodies ?? loadOf(added);
-  const { count } = load;
+  const count = run?.bodies.count ?? added.length;
   const firstSequence = topic.lastSequence + 1;
-  const refusal = count === 0 ? undefined : makeRoom(state, topic, load);
-  if (refusal !== undefined) return refused(refusal);
-  if (run !== undefined) addRun(state, topic, run);
-  for (const message of added) addMessage(state, topic, message);
+  if (count > 0) {
+    const refusal =
+      topic.subscribers.length === 0
+        ? addHere(state, topic, added, run)
+        : addWithCopies(state, topic, added, command.run);
+    if (refusal !== undefined) return refusal;
+  }
   if (producer !== undefined) {
     state.producers.remember(topic.slot, producer, { first: firstSequence, count });
   }
@@ -82,76 +86,18 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
   return { ok: true, kind: 'published', ...now };
 }
 
-/** The size of a publish. */
-interface Load {
-  readonly count: number;
-  /** Total size of all message bodies, in bytes. */
-  readonly bytes: number;
-  /** Size of the largest message body, in bytes. */
-  readonly largest: number;
-}
-
-function loadOf(messages: readonly DecodedMessage[]): Load {
-  let [bytes, largest] = [0, 0];
-  for (const { body } of messages) {
-    bytes += body.length;
-    largest = Math.max(largest, body.length);
-  }
-  return { count: messages.length, bytes, largest };
-}
-
-/** Makes room for new messages as the topic's settings say. Returns the refusal if it cannot. */
-function makeRoom(state: QueueState, topic: Topic, load: Load): QueueRefusal | undefined {
-  const { maxMessageBytes = Infinity, overflow } = topic.settings.limits;
-  if (topic.paused.publishing) return 'paused';
-  if (load.largest > maxMessageBytes) return 'message-too-large';
-  const room = roomBeside(topic, load);
-  if (hasRoom(topic, room)) return undefined;
-  if (overflow === 'reject') return 'topic-full';
-  return canMakeRoom(topic, room) && drop(state, topic, room) ? undefined : 'topic-full';
-}
-
-/** How much the topic may hold besides the new messages. */
-interface Room {
-  readonly messages: number;
-  readonly bytes: number;
-}
-
-function roomBeside({ settings }: Topic, { count, bytes }: Load): Room {
-  const { maxMessages = Infinity, maxBytes = Infinity } = settings.limits;
-  return { messages: maxMessages - count, bytes: maxBytes - bytes };
-}
-
-export const hasRoom = (topic: Topic, { messages, bytes }: Room): boolean =>
-  liveCount(topic) <= messages && topic.bytes <= bytes;
-
-/** Whether there is room once all is gone that may be dropped: what is ready, but not behind a blocked key. */
-function canMakeRoom(topic: Topic, room: Room): boolean {
-  const { ready } = topic;
-  const { blockedCount, blockedBytes } = ready.keys.counts;
-  const messages = liveCount(topic) - (ready.count - blockedCount);
-  const bytes = topic.bytes - (ready.bytes - blockedBytes);
-  return messages <= room.messages && bytes <= room.bytes;
-}
-
-/** Drops messages until there is room; false when there is not after as many as a command may touch. */
-function drop(state: QueueState, topic: Topic, room: Room): boolean {
-  const { overflow } = topic.settings.limits;
-  for (let dropped = 0; dropped < MESSAGES_PER_COMMAND_MAX; dropped += 1) {
-    const found = mayDeadLetter(state) ? topic.ready.nextOfLowest() : undefined;
-    if (found === undefined) return false;
-    const meta = found.message.readHead();
-    topic.ready.serve(meta, false);
-    unwatchExpiry(state, topic, meta);
-    if (overflow === 'dead-letter') {
-      addDeadLetter(state, topic, { meta, history: found.history }, 'overflow');
-    } else {
-      topic.counters.discardedOverflow += 1;
-      removeMessage(state, topic, meta);
-    }
-    if (hasRoom(topic, room)) return true;
-  }
-  return false;
+/** Adds the messages, or the run, to a topic without subscribers. */
+function addHere(
+  state: QueueState,
+  topic: Topic,
+  messages: readonly DecodedMessage[],
+  run: NewRun | undefined,
+): Refused | undefined {
+  const refusal = makeRoom(state, topic, run?.bodies ?? loadOf(messages));
+  if (refusal !== undefined) return refused(refusal);
+  if (run !== undefined) addRun(state, topic, run);
+  for (const message of messages) addMessage(state, topic, message);
+  return undefined;
 }
 
 interface Deduplicated {

@@ -1,5 +1,6 @@
 import { listOf, optional, u32Within, u64From } from '../bytes/layout.ts';
 import { removeDeadLetter } from '../lifecycle/dead-letter.ts';
+import { hasRoom } from '../lifecycle/room.ts';
 import { addMessage } from '../lifecycle/transitions.ts';
 import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget, newBudget } from '../limits.ts';
 import { metaOf } from '../message/message.ts';
@@ -11,7 +12,6 @@ import { type RedriveJob, remainingOf } from '../state/topic-record.ts';
 import { TOPIC_NAME } from '../state/topic-settings.ts';
 import type { Topic } from '../state/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
-import { hasRoom } from './publish.ts';
 
 /** Publishes dead letters again, those with the lowest sequences first. */
 export interface Redrive {

@@ -19,7 +19,7 @@ import { type CommandDefinition, defineCommand } from './definition.ts';
  */
 
 /**
- * Begins to put the content of a backup into this queue, which must have no topic; one that was begun before is thrown
+ * Begins to put the content of a backup into this queue, which must have no topic or schedule; one that was begun before is thrown
  * away. Until the end all commands but these three are refused.
  */
 export interface RestoreBegin {
@@ -40,7 +40,8 @@ export const RESTORE_BEGIN = defineCommand<RestoreBegin>({
 });
 
 function beginRestore(state: QueueState, { backupId, text }: RestoreBegin): QueueResult {
-  if (state.topics.size > 0) return refused('not-empty');
+  const hasSchedules = state.restore === undefined && state.schedules.size > 0;
+  if (state.topics.size > 0 || hasSchedules) return refused('not-empty');
   discardRestore(state);
   const counters = { topicsCreated: 0, slotsUsed: 0, publishes: 0, gapMs: 0 };
   const source = { ...counters, tokensRequired: false };
@@ -157,6 +158,7 @@ function discardRestore(state: QueueState): void {
   if (state.restore === undefined) return;
   for (const { topic } of state.restore.topics.values()) topic.leases.end();
   state.tokens.dropRestored();
+  state.schedules.clear();
   state.restore = undefined;
   state.discardedThrough = state.slotsUsed;
   state.producers.clear();

@@ -1,6 +1,15 @@
 import { optional, struct, toBytes, u64From } from '../bytes/layout.ts';
+import { reviewStep, spendTopicRate } from '../lifecycle/limiting.ts';
+import { PROTOCOL_OF_WORKFLOWS, newBudget } from '../limits.ts';
 import { refused } from '../results/result.ts';
-import { SETTINGS, TOPIC_NAME, type TopicSettings } from '../state/topic-settings.ts';
+import { KEY_SETTINGS, defaultKeySettings } from '../state/key-settings.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import {
+  SETTINGS,
+  TOPIC_NAME,
+  type TopicSettings,
+  hasWorkflowSettings,
+} from '../state/topic-settings.ts';
 import type { Topic } from '../state/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
@@ -31,13 +40,31 @@ export const UPDATE_TOPIC = defineCommand<UpdateTopic>({
   apply: onTopic((state, topic, { settings, expected }) => {
     if (!isExpected(topic, expected)) return refused('version-mismatch');
     if (!toBytes(SETTINGS, settings).equals(toBytes(SETTINGS, topic.settings))) {
-      topic.settings = settings;
       topic.version += 1;
-      state.dirty.touched(topic);
+      takeSettings(state, topic, settings);
     }
     return { ok: true, kind: 'topic-updated', topicNumber: topic.number, version: topic.version };
   }),
 });
+
+/** Puts settings in force. Keys whose limits have changed are judged anew, the first thousand at once. */
+export function takeSettings(state: QueueState, topic: Topic, settings: TopicSettings): void {
+  const keysOf = ({ keys = defaultKeySettings }: TopicSettings) => toBytes(KEY_SETTINGS, keys);
+  const haveKeysChanged = !keysOf(settings).equals(keysOf(topic.settings));
+  // What the old rate has refilled until now counts by the old rate.
+  spendTopicRate(state, topic, 0);
+  topic.settings = settings;
+  state.dirty.touched(topic);
+  if (hasWorkflowSettings(settings)) {
+    state.protocolUsed = PROTOCOL_OF_WORKFLOWS;
+    topic.limiting ??= { bucket: undefined, review: undefined };
+  }
+  spendTopicRate(state, topic, 0);
+  if (!haveKeysChanged) return;
+  const review = { afterSequence: 0, afterKey: '', nextAt: state.at };
+  topic.limiting = { bucket: topic.limiting?.bucket, review };
+  reviewStep(state, topic, newBudget());
+}
 
 export const isExpected = (topic: Topic, expected: TopicVersion = topic): boolean =>
   expected.number === topic.number && expected.version === topic.version;

@@ -1,9 +1,11 @@
 import type { Group, LogTime, Outcome, Ports } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
+import type { DueSchedule } from '../commands/schedules.ts';
 import type { Settlement } from '../commands/settle.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
+import { planRun } from './schedule-times.ts';
 
 /** The longest that a timer can run in Node.js: about 24 days. */
 const TIMER_MS_MAX = 2_147_483_647;
@@ -184,5 +186,52 @@ export class UnbegunKeeper {
     const settle = unbegun.tokens.map((token): Settlement => ({ action: 'release', token }));
     const command = encodeCommand({ kind: 'settle', topic: unbegun.topic, settle });
     group.propose(command, ({ kind }) => this.#alarm.done(kind === 'committed'), 'shrinks');
+  }
+}
+
+/** Runs that are planned at once: to work out the next time of each takes up to 0.1 ms. */
+const PLANS_MAX = 200;
+
+export type ScheduleKeeperOptions = KeeperOptions<'schedules' | 'aheadMs' | 'restoring'>;
+
+/**
+ * Proposes the runs of schedules whose time has come, on whichever node leads. A new leader may plan a run that its
+ * predecessor has proposed: the machine does only the first.
+ */
+export class ScheduleKeeper {
+  readonly #alarm: LogTimeAlarm;
+
+  constructor(options: ScheduleKeeperOptions) {
+    const { queue } = options;
+    this.#alarm = new LogTimeAlarm(options, {
+      delayMsMin: 50,
+      nextAt() {
+        const { nextAt } = queue.schedules;
+        const isOff = nextAt === undefined || queue.restoring() !== undefined;
+        return isOff ? undefined : nextAt + queue.aheadMs;
+      },
+      act: (now) => this.#run(options, now - queue.aheadMs),
+    });
+  }
+
+  start(): void {
+    this.#alarm.start();
+  }
+
+  stop(): void {
+    this.#alarm.stop();
+  }
+
+  #run({ group, queue }: ScheduleKeeperOptions, now: number): void {
+    const due: DueSchedule[] = [];
+    for (const schedule of queue.schedules.coming()) {
+      const { nextAt = Infinity } = schedule;
+      if (nextAt > now || due.length === PLANS_MAX) break;
+      due.push(planRun(schedule, nextAt, now));
+    }
+    group.propose(encodeCommand({ kind: 'advance-schedules', due }), (outcome) => {
+      const result = outcome.kind === 'committed' ? outcome.result : undefined;
+      this.#alarm.done(result?.ok === true && result.kind === 'advanced' && result.steps > 0);
+    });
   }
 }

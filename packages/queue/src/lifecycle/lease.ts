@@ -13,10 +13,11 @@ import { SETTLED, leaseEnd } from '../state/leases.ts';
 import type { Found } from '../state/priority-queue.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { DeliveryName } from '../state/settlements.ts';
-import type { Topic } from '../state/topic.ts';
+import { type Topic, leasableIn } from '../state/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { deadLetter, expire } from './dead-letter.ts';
 import { maybeExtendByGap } from './extend-lease.ts';
+import { spendKeyRate, spendTopicRate } from './limiting.ts';
 import { retry } from './retry.ts';
 import { leaveState, unwatchExpiry } from './transitions.ts';
 
@@ -39,7 +40,7 @@ export function leaseMessages(
   leaseMs?: number,
 ): Leased[] {
   const leased: Leased[] = [];
-  const most = Math.min(max, topic.settings.limits.maxInFlight - topic.leases.size);
+  const most = Math.min(max, leasableIn(topic, state.at));
   const grant = grantOf(state, topic, leaseMs);
   let [touched, count, bytes] = [0, 0, 0];
   while (touched < MESSAGES_PER_COMMAND_MAX && count < most && bytes < RECEIVE_BYTES_MAX) {
@@ -63,7 +64,9 @@ export function leaseMessages(
     bytes += found.meta.bytes;
   }
   topic.counters.delivered += count;
-  if (count > 0) state.dirty.touched(topic);
+  if (count === 0) return leased;
+  spendTopicRate(state, topic, count);
+  state.dirty.touched(topic);
   return leased;
 }
 
@@ -110,6 +113,7 @@ function leaseRun(state: QueueState, topic: Topic, grant: Grant, run: MessageRun
 function leaseOne(state: QueueState, topic: Topic, grant: Grant, found: FoundMessage): Leased {
   const { message, meta } = found;
   const history = delivered(found.history);
+  spendKeyRate(state, topic, meta);
   topic.ready.serve(meta, true);
   unwatchExpiry(state, topic, meta);
   const { slot, deadline, lengthMs, gapMsBefore } = grant;

@@ -1,3 +1,4 @@
+import { limitsOfKey } from '../state/key-settings.ts';
 import type { Lease } from '../state/lease-run.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topic.ts';
@@ -22,8 +23,12 @@ export function retry(
   const hasExpired = expiresAt !== undefined && expiresAt <= state.at;
   if (delayMs === 0 || hasExpired) return makeReadyAgain(state, topic, lease);
   watchExpiry(state, topic, meta);
-  const resting = { until: state.at + delayMs, byClock: false, blocks: true, history };
-  return delayMessage(state, topic, meta.sequence, resting);
+  // Only a key that keeps its order must wait for this message.
+  const { key } = meta;
+  const blocks = key === undefined || limitsOfKey(topic.settings.keys, key).concurrency === 1;
+  const resting = { until: state.at + delayMs, byClock: false, blocks, history };
+  delayMessage(state, topic, meta.sequence, resting);
+  return blocks ? undefined : topic.ready.unblock(meta);
 }
 
 /** The delay after so many failures. */

@@ -9,7 +9,7 @@ import type { Topic } from '../state/topic.ts';
 
 /** Publishes a message: it is ready, or delayed. */
 export function addMessage(state: QueueState, topic: Topic, message: DecodedMessage): void {
-  const { body, key, priority, dedupId, delayMs = 0, ttlMs = topic.settings.ttlMs } = message;
+  const { body, key, priority, dedupId, ttlMs = topic.settings.ttlMs } = message;
   const expiresAt = ttlMs === undefined ? undefined : state.at + ttlMs;
   const lifetime = { publishedAt: state.at, expiresAt };
   topic.lastSequence += 1;
@@ -23,11 +23,25 @@ export function addMessage(state: QueueState, topic: Topic, message: DecodedMess
     state.dedup.remember(topic.slot, meta, state.at + topic.settings.dedupMs);
   }
   watchExpiry(state, topic, meta);
-  const byClock = message.deliverAt !== undefined;
+  const rest = restOf(state, message);
+  if (rest === undefined) topic.ready.append(meta);
+  else delayMessage(state, topic, sequence, { ...rest, blocks: false, history: UNTOUCHED });
+}
+
+interface WantedRest {
+  readonly delayMs?: number | undefined;
+  readonly deliverAt?: number | undefined;
+}
+
+/** Until when a message rests that is given this delay or time now; `undefined`: it is ready. */
+export function restOf(
+  state: QueueState,
+  { delayMs = 0, deliverAt }: WantedRest,
+): Pick<DelayedRow, 'until' | 'byClock'> | undefined {
+  const byClock = deliverAt !== undefined;
   const now = byClock ? wallTime(state) : state.at;
-  const until = Math.min(message.deliverAt ?? now + delayMs, now + DELAY_MS_MAX);
-  if (until <= now) topic.ready.append(meta);
-  else delayMessage(state, topic, sequence, { until, byClock, blocks: false, history: UNTOUCHED });
+  const until = Math.min(deliverAt ?? now + delayMs, now + DELAY_MS_MAX);
+  return until <= now ? undefined : { until, byClock };
 }
 
 /** Publishes messages that are ready at once, and have nothing but a body each. */
@@ -86,18 +100,29 @@ export function leaveState(state: QueueState, topic: Topic, meta: MessageMeta): 
     return lease.history;
   }
   unwatchExpiry(state, topic, meta);
-  const row = topic.delayed.find(sequence);
+  const row = leaveDelay(state, topic, sequence);
   if (row === undefined) {
     const history = topic.ready.historyOf(meta);
     topic.ready.remove(meta);
     return history;
   }
+  if (row.blocks) topic.ready.unblock(meta);
+  return row.history;
+}
+
+/** Takes a message out of the delayed ones, and returns its row; `undefined`: it is not among them. */
+export function leaveDelay(
+  state: QueueState,
+  topic: Topic,
+  sequence: number,
+): DelayedRow | undefined {
+  const row = topic.delayed.find(sequence);
+  if (row === undefined) return undefined;
   topic.delayed.remove(sequence);
   const item = { at: row.until, slot: topic.slot, sequence, kind: DueKind.delay };
   const awaitsClock = row.byClock && row.until <= state.at && state.dueByClock.has(item);
   (awaitsClock ? state.dueByClock : state.due).delete(item);
-  if (row.blocks) topic.ready.unblock(meta);
-  return row.history;
+  return row;
 }
 
 /** Removes a message that has left its state. */

@@ -1,5 +1,6 @@
 import { ByteReader, u32At } from '../bytes/byte-reader.ts';
 import { type ByteSink, type ByteSlice, LENGTH_BYTES, byteLength } from '../bytes/byte-writer.ts';
+import { BOOLEAN, type Layout } from '../bytes/layout.ts';
 import {
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
@@ -277,6 +278,12 @@ function readAttributes(reader: ByteReader, countBytes: 2 | 4): Attributes {
   if (start - reader.left - 2 * LENGTH_BYTES * count > ATTRIBUTES_BYTES_MAX) reader.fail();
   return attributes;
 }
+
+/** `| u8 0 |` for no attributes, else `| u8 1 |` and the attributes as in a command. */
+export const ATTRIBUTES: Layout<Attributes> = {
+  write: (to, attributes) => writeAttributes(to.u8(Math.sign(attributes.length)), attributes, 4),
+  read: (from) => (BOOLEAN.read(from) ? readAttributes(from, 4) : PLAIN.attributes),
+};
 
 /**
  * A run in a publish command: messages with one content type and no optional field. It stays in the command's bytes, so

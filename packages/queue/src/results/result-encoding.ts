@@ -50,6 +50,7 @@ const KEPT = [
   kept('redriven', 9, { topicNumber: U64, moved: U64, remaining: U64 }),
   kept('purged', 10, { topicNumber: U64, purged: U64, goesOn: U64_BOOLEAN }),
   kept('advanced', 11, { steps: U64 }),
+  kept('changed', 12, { created: U64_BOOLEAN }),
 ];
 
 function kept<Kind extends Success['kind']>(

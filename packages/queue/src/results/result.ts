@@ -13,6 +13,7 @@ export type QueueResult =
   | SettlementsDone
   | Redriven
   | Purged
+  | Changed
   | Advanced
   | StatesCompared
   | AccessChanged
@@ -165,6 +166,12 @@ export interface Purged extends DoneInTopic<'purged'> {
   readonly goesOn: boolean;
 }
 
+/** A message, a subscription or a schedule was changed, made or removed. */
+export interface Changed extends Done<'changed'> {
+  /** It was not there before. */
+  readonly created: boolean;
+}
+
 export interface Advanced extends Done<'advanced'> {
   /** Things done: messages that became ready, were discarded, …; ids forgotten. */
   readonly steps: number;
@@ -195,7 +202,12 @@ export interface Restored extends Done<'restored'> {
 export interface Refused {
   readonly ok: false;
   readonly code: QueueRefusal;
+  /** The topic that has no room for its copies, when it is not the one that was published to. */
+  readonly subscriber?: string;
 }
+
+/** Why a topic does not take new messages. */
+export type RoomRefusal = Extract<QueueRefusal, 'paused' | 'topic-full' | 'message-too-large'>;
 
 /** Why a command did not do what it says: see `docs/SEMANTICS.md`. `backup-rejected` ends the restore besides. */
 export type QueueRefusal =
@@ -215,6 +227,20 @@ export type QueueRefusal =
   | 'in-progress'
   /** No redrive of the topic goes on. */
   | 'no-redrive'
+  /** The topic does not hold the message. */
+  | 'unknown-message'
+  /** The message is leased or dead, or its time to live is over. */
+  | 'not-waiting'
+  /** The topic to subscribe to does not exist. */
+  | 'unknown-source'
+  | 'unknown-subscription'
+  /** Copies would come back to a topic that they came from. */
+  | 'subscription-loop'
+  /** A topic would give to, or get from, more than `SUBSCRIPTIONS_MAX` others. */
+  | 'too-many-subscriptions'
+  | 'unknown-schedule'
+  /** There are `SCHEDULES_MAX`. */
+  | 'too-many-schedules'
   /** Another token has this id. */
   | 'token-exists'
   /** No token has this id. */
@@ -238,7 +264,7 @@ export type QueueRefusal =
   | 'malformed-command'
   /** A backup is being restored; until its end nothing else is done. */
   | 'restoring'
-  /** A backup is restored only into a queue without topics. */
+  /** A backup is restored only into a queue without topics and schedules. */
   | 'not-empty'
   /** No restore was begun, or it was thrown away, or it has ended. */
   | 'no-restore'

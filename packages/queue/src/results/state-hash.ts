@@ -86,6 +86,7 @@ const ResultCode = {
   'token-deleted': 39,
   'tokens-required': 40,
   clocksSet: 44,
+  changed: 45,
 } as const;
 
 const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
@@ -112,6 +113,14 @@ const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
   'token-exists': 41,
   'unknown-token': 42,
   'too-many-tokens': 43,
+  'unknown-message': 46,
+  'not-waiting': 47,
+  'unknown-source': 48,
+  'unknown-subscription': 49,
+  'subscription-loop': 50,
+  'too-many-subscriptions': 51,
+  'unknown-schedule': 52,
+  'too-many-schedules': 53,
 };
 
 const SettledCode = { done: 1, already: 2, extended: 6, alreadyExtended: 7 } as const;
@@ -150,6 +159,8 @@ export function hashResult(hash: RunningHash, index: number, result: QueueResult
     case 'purged':
       hash.add(result.topicNumber);
       return addAll(hash, [ResultCode.purged, result.purged, result.goesOn ? 1 : 0]);
+    case 'changed':
+      return addAll(hash, [ResultCode.changed, Number(result.created)]);
     case 'advanced':
       return addAll(hash, [ResultCode.advanced, result.steps]);
     case 'published':

@@ -52,7 +52,8 @@ const SECTION_BYTES: Readonly<Record<number, number>> = {
 
 function sectionOf(key: Buffer): Buffer {
   const kind = key[0] ?? 0;
-  const isContent = kind === KeyKind.message || (kind >= RowKind.fresh && kind < RowKind.due);
+  const isRow = (kind >= RowKind.fresh && kind < RowKind.due) || kind === RowKind.keyRate;
+  const isContent = kind === KeyKind.message || isRow;
   return key.subarray(0, isContent ? (SECTION_BYTES[kind] ?? SLOT_KEY_BYTES) : 1);
 }
 
@@ -79,10 +80,11 @@ export class RestoreLedger {
 
   /** Whether nothing is owed. */
   get isSettled(): boolean {
-    const { progress, topics } = this.#restore;
-    const hasLeases = ({ topic, record }: RestoredTopic) => topic.leases.size === record.leases;
+    const { progress, topics, names } = this.#restore;
+    const isWhole = ({ topic, record }: RestoredTopic) =>
+      topic.leases.size === record.leases && topic.subscribers.every((to) => names.has(to.topic));
     return (
-      progress.awaited === 0 && this.#isSectionComplete() && [...topics.values()].every(hasLeases)
+      progress.awaited === 0 && this.#isSectionComplete() && [...topics.values()].every(isWhole)
     );
   }
 
@@ -194,6 +196,8 @@ export class RestoreLedger {
         return count === keys.waiting;
       case 'dead':
         return count === record.dead.count && bytes === record.dead.bytes;
+      case 'keyRate':
+        return count === record.keyRates;
       default:
         return true;
     }

@@ -1,9 +1,10 @@
-import { LEASE_MS_MAX, PRODUCERS_MAX } from '../limits.ts';
+import { LEASE_MS_MAX, PRODUCERS_MAX, PROTOCOL_OF_WORKFLOWS } from '../limits.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
 import { TokenPart } from '../state/client-tokens.ts';
 import type { DedupRecord } from '../state/dedup.ts';
 import type { DeliveryHistory } from '../state/delivery-history.ts';
 import { type DueItem, type DueItems, DueKind } from '../state/due-items.ts';
+import type { KeyRate } from '../state/key-rates.ts';
 import { type KeyRecord, type KeyedRow, newKeyRecord } from '../state/key-records.ts';
 import { type StoredLeases, leaseEnd } from '../state/leases.ts';
 import { type StoreMeta, sentMeta } from '../state/meta-record.ts';
@@ -75,6 +76,9 @@ class RecordRestorer {
         ensure(record.key.part === TokenPart.inForce, 'the tokens of a backup are in force');
         ensure(this.#state.tokens.restore(record.value), 'there is room for the tokens');
         return this.#ledger.owe(-1);
+      case 'schedule':
+        this.#state.schedules.put(record.value.schedule, record.value.message);
+        return this.#ledger.owe(-1);
       case 'request':
       case 'requestOrder':
         return; // whoever asked the old cluster does not ask this one
@@ -83,8 +87,8 @@ class RecordRestorer {
         throw new StoreCorrupt('a backup holds neither leftovers nor half of another restore');
       case 'due':
       case 'dueByClock':
-        // Its topic may have been deleted. A dedup id becomes due with its own row.
-        if (restored === undefined || record.value.item.kind === DueKind.dedup) return;
+        // Its topic may have been deleted. A dedup id and the rate of a key become due with their own rows.
+        if (restored === undefined || record.value.item.kind >= DueKind.dedup) return;
         break;
       default:
     }
@@ -128,6 +132,8 @@ class RecordRestorer {
         return this.#countMessage(value.message);
       case 'dedup':
         return this.#dedup(topic, key.name, value);
+      case 'keyRate':
+        return this.#keyRate(topic, key.name, value);
       case 'settlements':
         return;
       case 'due':
@@ -139,7 +145,7 @@ class RecordRestorer {
   }
 
   #meta(meta: StoreMeta): void {
-    const { topicsCreated, slotsUsed, publishes, gapMs, secret, access, clocks } = meta;
+    const { topicsCreated, slotsUsed, publishes, gapMs, secret, access, clocks, workflows } = meta;
     const { progress } = this.#restore;
     ensureBounded(topicsCreated, progress.base + slotsUsed, publishes);
     this.#state.slotsUsed = progress.base + slotsUsed;
@@ -148,7 +154,8 @@ class RecordRestorer {
     this.#state.steppedMs = clocks.steppedMs;
     const tokensRequired = access?.required ?? false;
     progress.source = { topicsCreated, slotsUsed, publishes, gapMs, tokensRequired };
-    this.#ledger.owe(access?.tokens ?? 0);
+    if (workflows !== undefined) this.#state.protocolUsed = PROTOCOL_OF_WORKFLOWS;
+    this.#ledger.owe((access?.tokens ?? 0) + (workflows?.schedules ?? 0));
   }
 
   #topic(given: TopicRecord): void {
@@ -231,18 +238,19 @@ class RecordRestorer {
   }
 
   /**
-   * A message that blocks a key comes before the key's own row, and leaves a record for it: so a second blocker is found at
+   * A message that blocks a key comes before the key's own row, and leaves a record for it: so a second one is found at
    * once. The record gets a new key number, as a key without ready messages has no rows that would prove its own.
    */
   #block({ topic, record }: RestoredTopic, { key }: MessageMeta, numbersTaken: number): void {
     if (key === undefined) return;
-    ensure(topic.ready.keys.find(key) === undefined, 'one message blocks a key');
-    const blocked = newKeyRecord(
-      givenKeyNumbers(record) + numbersTaken + this.#ledger.section.count,
-    );
-    blocked.blocked = true;
-    this.#state.keyRecords.put(topic.slot, key, blocked, true);
-    this.#ledger.owe(1);
+    const known = topic.ready.keys.find(key);
+    ensure(known === undefined || topic.limiting !== undefined, 'one message blocks a key');
+    const number = givenKeyNumbers(record) + numbersTaken + this.#ledger.section.count;
+    const held = known ?? newKeyRecord(number);
+    held.holders += 1;
+    held.blocked = true;
+    this.#state.keyRecords.put(topic.slot, key, held, known === undefined);
+    if (known === undefined) this.#ledger.owe(1);
   }
 
   /** A lease ends when it would have ended, unless this group is without a leader from here on. */
@@ -267,16 +275,27 @@ class RecordRestorer {
     const { slot, ready } = topic;
     const blocker = ready.keys.find(name);
     ensure(key.keyNumber <= givenKeyNumbers(record), 'a key number was given out');
-    ensure(key.blocked === (blocker !== undefined), 'a key is blocked when a message blocks it');
+    ensure(key.holders === (blocker?.holders ?? 0), 'a key counts the messages that hold it');
     this.#ledger.section.count += key.count - 1;
     if (key.turn > 0) this.#ledger.book(slot, Balance.waitingKeys, 1);
     if (key.blocked) {
       this.#ledger.book(slot, Balance.blockedBytes, key.bytes);
       this.#ledger.section.bytes += key.count;
-      this.#ledger.owe(-1);
     }
+    // Only its rate can block a key without holders: that row must come, or the key would wait for ever.
+    if (key.holders > 0) this.#ledger.owe(-1);
+    else if (key.blocked) this.#ledger.owe(1);
     const { keyNumber } = key.count === 0 ? (blocker ?? key) : key;
-    this.#state.keyRecords.put(slot, name, { ...key, keyNumber }, !key.blocked);
+    this.#state.keyRecords.put(slot, name, { ...key, keyNumber }, blocker === undefined);
+  }
+
+  #keyRate({ slot, ready }: Topic, name: string, { waits, dueAt, sequence }: KeyRate): void {
+    const key = ready.keys.find(name);
+    ensure(!waits || key?.blocked !== false, 'a key that has used up its rate is blocked');
+    if (waits && key?.holders === 0) this.#ledger.owe(-1);
+    const item = { at: dueAt, slot, sequence, kind: DueKind.keyRate };
+    ensure(!this.#state.due.has(item), 'a message is of one key');
+    this.#state.due.add(item, name);
   }
 
   #keyed(topic: Topic, { number, sequence }: ParsedKey, { priority, bytes }: KeyedRow): void {
@@ -325,6 +344,7 @@ const COPIED = new Set<KindName>([
   'dead',
   'dedup',
   'settlements',
+  'keyRate',
 ]);
 
 /** The key numbers that the backup itself has used. */

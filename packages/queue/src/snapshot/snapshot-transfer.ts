@@ -8,8 +8,9 @@ import {
   logTime,
 } from '@rrmq/raft';
 import { COUNT_BYTES } from '../bytes/byte-writer.ts';
+import { PROTOCOL_OF_WORKFLOWS } from '../limits.ts';
 import { leaseKey } from '../state/leases.ts';
-import { decodeMeta, sentMeta, storedMeta } from '../state/meta-record.ts';
+import { type StoreMeta, decodeMeta, sentMeta, storedMeta } from '../state/meta-record.ts';
 import { readRecord } from '../state/records.ts';
 import {
   END_KEY,
@@ -152,8 +153,11 @@ function* entriesOf(view: StoreReader): Generator<StoreEntry> {
     yield* entriesIn(view, slotKey(KeyKind.message, slot), slotKey(KeyKind.message, slot + 1));
   }
   const start = slotKey(KeyKind.producer, discardedThrough + 1);
-  yield* leasesOneByOne(withoutLeftovers(view, start, slots));
-  yield* entriesIn(view, Buffer.of(RowKind.clientToken), END_KEY);
+  yield* leasesOneByOne(withoutLeftovers(view, [start, Buffer.of(RowKind.deletedTopic)], slots));
+  const [keyRates, schedules] = [Buffer.of(RowKind.keyRate), Buffer.of(RowKind.schedule)];
+  yield* entriesIn(view, Buffer.of(RowKind.clientToken), keyRates);
+  yield* withoutLeftovers(view, [keyRates, schedules], slots);
+  yield* entriesIn(view, schedules, END_KEY);
 }
 
 /**
@@ -163,7 +167,7 @@ function* entriesOf(view: StoreReader): Generator<StoreEntry> {
  */
 function* withoutLeftovers(
   view: StoreReader,
-  start: Buffer,
+  [start, end]: readonly [Buffer, Buffer],
   slots: ReadonlySet<number>,
 ): Generator<StoreEntry> {
   const leftSlotOf = (key: Buffer): number | undefined => {
@@ -171,7 +175,7 @@ function* withoutLeftovers(
     return slots.has(slot) || !TOPIC_KINDS.includes(key.readUInt8(0)) ? undefined : slot;
   };
   for (let next = start; ;) {
-    const [entries = []] = portionsOf(view, next, Buffer.of(RowKind.deletedTopic));
+    const [entries = []] = portionsOf(view, next, end);
     const last = entries.at(-1);
     if (last === undefined) return;
     for (const entry of entries) if (leftSlotOf(entry.key) === undefined) yield entry;
@@ -204,14 +208,21 @@ function* leasesOneByOne(entries: Iterable<StoreEntry>): Generator<StoreEntry> {
  * By how much the time of a group was ahead of the wall clocks, in ms, when a backup of it was made: times in the backup are
  * too. 0 for what is not the first chunk of one.
  */
-export function aheadMsOf(firstChunk: Uint8Array): number {
+export const aheadMsOf = (firstChunk: Uint8Array): number =>
+  metaOf(firstChunk)?.clocks.aheadMs ?? 0;
+
+/** The peer protocol that nodes must know to restore a backup; 0: any. */
+export const protocolOfBackup = (firstChunk: Uint8Array): number =>
+  metaOf(firstChunk)?.workflows === undefined ? 0 : PROTOCOL_OF_WORKFLOWS;
+
+function metaOf(firstChunk: Uint8Array): StoreMeta | undefined {
   const chunk = decodeChunk(Buffer.from(firstChunk));
   const [meta] = (chunk && readRecords(STREAM_START, chunk.payload)?.entries) ?? [];
-  if (meta === undefined || !META_KEY.equals(meta.key)) return 0;
+  if (meta === undefined || !META_KEY.equals(meta.key)) return undefined;
   try {
-    return decodeMeta(meta.value).clocks.aheadMs;
+    return decodeMeta(meta.value);
   } catch (error) {
-    if (error instanceof StoreCorrupt) return 0;
+    if (error instanceof StoreCorrupt) return undefined;
     throw error;
   }
 }

@@ -5,7 +5,7 @@ import { type DeliveryHistory, readHistory, writeHistory } from './delivery-hist
 import { OrderedRows, type Rows } from './rows.ts';
 
 /** Numbers in the store, in the order in which things of one message are done. */
-export const DueKind = { delay: 1, expiry: 2, dedup: 3 } as const;
+export const DueKind = { delay: 1, expiry: 2, dedup: 3, keyRate: 4 } as const;
 export type DueKind = (typeof DueKind)[keyof typeof DueKind];
 
 /** Something that is to be done with a message when its time has come. */
@@ -68,7 +68,7 @@ function parseDueKey(key: string): DueItem {
 
 export function dueKindOf(number: number): DueKind {
   if (number === DueKind.delay || number === DueKind.expiry) return number;
-  return DueKind.dedup;
+  return number === DueKind.keyRate ? number : DueKind.dedup;
 }
 
 /** A delayed message. */
@@ -77,7 +77,7 @@ export interface DelayedRow {
   readonly until: number;
   /** `until` is a time of the wall clocks, not of the log. */
   readonly byClock: boolean;
-  /** Its key is blocked meanwhile: it was nacked. */
+  /** It counts among the holders of its key meanwhile: it was nacked, and the key keeps its order. */
   readonly blocks: boolean;
   readonly history: DeliveryHistory;
 }
@@ -114,18 +114,18 @@ export class Delayed {
   }
 }
 
-/** Numbers in the store. Releases that do not know the last one take it for the first. */
-const Kind = { plain: 0, blocks: 1, byClock: 2 } as const;
+/** Numbers in the store. Releases that do not know one take it for the first. */
+const Kind = { plain: 0, blocks: 1, byClock: 2, both: 3 } as const;
 
 /** | u64 until | u8 kind | history | */
 function encodeDelayedRow({ until, byClock, blocks, history }: DelayedRow): Buffer {
-  const other = byClock ? Kind.byClock : Kind.plain;
-  const kind = blocks ? Kind.blocks : other;
+  const kind = (byClock ? Kind.byClock : Kind.plain) | (blocks ? Kind.blocks : Kind.plain);
   return encode((to) => writeHistory(to.u64(until).u8(kind), history));
 }
 
 export function readDelayedRow(reader: ByteReader): DelayedRow {
   const [until, kind] = [reader.u64(), reader.u8()];
-  const [byClock, blocks] = [kind === Kind.byClock, kind === Kind.blocks];
+  const byClock = kind === Kind.byClock || kind === Kind.both;
+  const blocks = kind === Kind.blocks || kind === Kind.both;
   return { until, byClock, blocks, history: readHistory(reader) };
 }

@@ -1,6 +1,6 @@
 import { KeyKind, RESTORE_KEY, slotKey } from '../store/keys.ts';
 import type { Change, RowChange } from '../store/store-map.ts';
-import type { AnyChange } from '../store/store.ts';
+import type { AnyChange, Store } from '../store/store.ts';
 import { type LeaseRow, leaseKey } from './leases.ts';
 import { encodeMeta, encodeRestore } from './meta-record.ts';
 import { encodeProducer, producerKey } from './producers.ts';
@@ -28,11 +28,29 @@ export function dirtyBytesOf(state: QueueState): number {
   return known + allLeases.changes * ROW_BYTES;
 }
 
+/** Writes all that is dirty, once the log is durable that far. Resolves with the last entry that the store includes. */
+export async function flushState(
+  state: QueueState,
+  store: Store,
+  logged: Promise<void> | undefined,
+): Promise<number> {
+  const plan = planFlush(state);
+  try {
+    if (logged !== undefined) await logged;
+    await store.write(plan.changes, plan.rows).flushed;
+  } catch (error) {
+    plan.failed();
+    throw error;
+  }
+  plan.done();
+  return plan.index;
+}
+
 /**
  * Takes all that is dirty. Messages that it carries stay in memory until it is done, and are read from there; so a
  * failure has nothing to move back. One plan at a time.
  */
-export function planFlush(state: QueueState): FlushPlan {
+function planFlush(state: QueueState): FlushPlan {
   const { index } = state;
   const restoreTouched = state.dirty.restore;
   const topics = state.dirty.takeTopics();
@@ -125,6 +143,7 @@ function metaChange(state: QueueState): Change {
     requests,
     access: isUnused ? undefined : { required, tokens, lastOrder },
     clocks: { steppedMs, aheadMs, hasRows: dueByClock.first !== undefined },
+    workflows: state.protocolUsed === 0 ? undefined : { schedules: state.schedules.size },
     ...counters,
   });
 }

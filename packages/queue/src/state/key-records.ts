@@ -4,14 +4,16 @@ import { RowKind, nameText, slotPrefix } from '../store/keys.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from './delivery-history.ts';
 import { ROW_BYTES, type Rows } from './rows.ts';
 
-/** The state of a key that has ready messages, or is blocked. */
+/** The state of a key that has ready messages, or holders. */
 export interface KeyRecord {
   /** Stands for the key in the keys of rows. */
   readonly keyNumber: number;
   /** Ready messages, and bytes of their bodies. */
   count: number;
   bytes: number;
-  /** One of its messages is leased, or delayed by a nack. */
+  /** Its messages that are leased, or delayed by a nack while its concurrency was 1. */
+  holders: number;
+  /** It is at its concurrency, or has used up its rate. */
   blocked: boolean;
   /** When it is served, among those of its priority; 0 while it cannot be served. */
   turn: number;
@@ -28,6 +30,7 @@ export const newKeyRecord = (keyNumber: number): KeyRecord => ({
   keyNumber,
   count: 0,
   bytes: 0,
+  holders: 0,
   blocked: false,
   turn: 0,
   first: 0,
@@ -45,18 +48,26 @@ export interface MessageOfKey {
 
 const RECORD_BYTES = 8 + 4 + 8 + 1 + 8 + 8 + 1;
 
-/** | u64 key number | u32 count | u64 bytes | u8 blocked | u64 turn | u64 first | u8 priority | */
+/**
+ * | u64 key number | u32 count | u64 bytes | u8 blocked | u64 turn | u64 first | u8 priority | [u32 holders] |
+ *
+ * Without `holders` a blocked key has one, and another key none.
+ */
 export function encodeKeyRecord(record: KeyRecord): Buffer {
-  const { keyNumber, count, bytes, blocked, turn, first, priority } = record;
-  const writer = new ByteWriter(RECORD_BYTES).u64(keyNumber).u32(count).u64(bytes);
-  return writer.u8(Number(blocked)).u64(turn).u64(first).u8(priority).finish();
+  const { keyNumber, count, bytes, holders, blocked, turn, first, priority } = record;
+  const isPlain = holders === Number(blocked);
+  const writer = new ByteWriter(RECORD_BYTES + (isPlain ? 0 : 4));
+  writer.u64(keyNumber).u32(count).u64(bytes).u8(Number(blocked));
+  writer.u64(turn).u64(first).u8(priority);
+  return (isPlain ? writer : writer.u32(holders)).finish();
 }
 
 export function readKeyRecord(reader: ByteReader): KeyRecord {
-  return {
+  const record = {
     keyNumber: reader.u64(),
     count: reader.u32(),
     bytes: reader.u64(),
+    holders: 0,
     blocked: reader.u8() === 1,
     turn: reader.u64(),
     first: reader.u64(),
@@ -64,6 +75,8 @@ export function readKeyRecord(reader: ByteReader): KeyRecord {
     firstHistory: undefined,
     next: [],
   };
+  record.holders = reader.left === 0 ? Number(record.blocked) : reader.u32();
+  return record;
 }
 
 /** A ready message with a key. */

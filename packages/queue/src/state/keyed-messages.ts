@@ -46,12 +46,15 @@ export class KeyedMessages {
   readonly #slot: number;
   readonly #keyedPrefix: string;
   readonly #nextTurn: () => number;
+  readonly #blocks: KeysOrigin['blocks'];
   /** The rings of the keys that can be served, by priority. */
   readonly #rings: OrderedRows[] = [];
   readonly #counts: KeyCounts;
 
   /** `nextTurn` counts what is served in the topic. */
-  constructor({ rows, slot, keyRecords }: KeysOrigin, record: KeysRecord, nextTurn: () => number) {
+  constructor(origin: KeysOrigin, record: KeysRecord, nextTurn: () => number) {
+    const { rows, slot, keyRecords, blocks } = origin;
+    this.#blocks = blocks;
     this.#rows = rows;
     this.#records = keyRecords;
     this.#slot = slot;
@@ -89,7 +92,7 @@ export class KeyedMessages {
   /** A message becomes ready. */
   add(key: string, { sequence, priority, bytes }: MessageMeta, history: DeliveryHistory): void {
     const known = this.#records.find(this.#slot, key);
-    const record = known ?? this.#newRecord();
+    const record = known ?? this.#newRecord(key);
     const value = encodeKeyedRow({ priority, bytes, history });
     this.#rows.put(this.#keyedKey(record.keyNumber, sequence), value, true);
     const message = { sequence, priority, history };
@@ -114,19 +117,33 @@ export class KeyedMessages {
     const record = this.#record(key);
     this.#leaveRing(record);
     this.#removeFrom(key, record, message);
-    if (blocks) this.#block(record, 1);
+    if (blocks) record.holders += 1;
+    this.#judge(key, record);
     this.#settle(key, record, false);
   }
 
   unblock(key: string): void {
     const record = this.#record(key);
-    assert(record.blocked, 'a key that is blocked no more was blocked');
-    this.#block(record, -1);
+    assert(record.holders > 0, 'a key that loses a holder had one');
+    record.holders -= 1;
+    this.#judge(key, record);
     this.#settle(key, record, false);
   }
 
-  #block(record: KeyRecord, sign: 1 | -1): void {
-    record.blocked = sign === 1;
+  /** The limits of a key have changed, or what it has used of its rate. */
+  review(key: string): void {
+    const record = this.find(key);
+    if (record === undefined) return;
+    this.#judge(key, record);
+    this.#settle(key, record, false);
+  }
+
+  #judge(key: string, record: KeyRecord): void {
+    const blocked = this.#blocks(key, record.holders);
+    if (blocked === record.blocked) return;
+    if (blocked) this.#leaveRing(record);
+    const sign = blocked ? 1 : -1;
+    record.blocked = blocked;
     this.#counts.blockedCount += sign * record.count;
     this.#counts.blockedBytes += sign * record.bytes;
   }
@@ -174,9 +191,9 @@ export class KeyedMessages {
 
   /** Takes the key into the ring if it can be served and is not there, and keeps what is known of it. */
   #settle(key: string, record: KeyRecord, isNew: boolean): void {
-    const { turn, blocked, count } = record;
+    const { turn, blocked, count, holders } = record;
     if (turn === 0 && !blocked && count > 0) this.#enterRing(key, record, this.#nextTurn());
-    if (count === 0 && !blocked) this.#records.delete(this.#slot, key);
+    if (count === 0 && holders === 0) this.#records.delete(this.#slot, key);
     else this.#records.put(this.#slot, key, record, isNew);
   }
 
@@ -202,9 +219,11 @@ export class KeyedMessages {
     this.#counts.blockedBytes += bytes;
   }
 
-  #newRecord(): KeyRecord {
+  #newRecord(key: string): KeyRecord {
     this.#counts.keyNumbers += 1;
-    return newKeyRecord(this.#counts.keyNumbers);
+    const record = newKeyRecord(this.#counts.keyNumbers);
+    this.#judge(key, record);
+    return record;
   }
 
   find(key: string): KeyRecord | undefined {
@@ -255,8 +274,10 @@ function nextOf(record: KeyRecord): readonly MessageOfKey[] {
   return [{ sequence: first, priority, history: firstHistory }, ...next.slice(0, NEXT_MAX - 1)];
 }
 
-interface KeysOrigin {
+export interface KeysOrigin {
   readonly rows: Rows;
   readonly slot: number;
   readonly keyRecords: KeyRecords;
+  /** Whether a key with so many holders must wait. */
+  readonly blocks: (key: string, holders: number) => boolean;
 }

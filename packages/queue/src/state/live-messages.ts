@@ -1,7 +1,9 @@
 import { assert } from '@rrmq/raft';
+import { encode } from '../bytes/byte-writer.ts';
 import { Cache } from '../collections/cache.ts';
+import type { Message } from '../message/message.ts';
 import { SequenceSet } from '../store/message-block.ts';
-import type { MessageRun } from '../store/message-run.ts';
+import { MessageRun, writePrefix } from '../store/message-run.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
 import type { AnyChange, MessageRange, Store } from '../store/store.ts';
 import { type Added, type Origin, RecentMessages } from './recent-messages.ts';
@@ -26,6 +28,9 @@ export class LiveMessages {
   #removed = new SequenceSet();
   /** What the flush in progress takes out of the store. */
   #removing: SequenceSet | undefined;
+  /** Changed messages that the store may still hold as they were, by sequence; and those in the flush in progress. */
+  readonly #changed = new Map<number, MessageRun>();
+  #changing: readonly MessageRun[] = [];
   #storedThrough: number;
   #flushingThrough: number;
   /** Some messages through this one were in a flush that failed: the store may hold them. */
@@ -63,6 +68,15 @@ export class LiveMessages {
     this.#newest = this.#recent.add(sequence, added, origin).last;
   }
 
+  /** Replaces a message that is there. */
+  replace(message: Message): void {
+    const value = encode((to) => {
+      writePrefix(to, message, message);
+      to.bytes(message.body);
+    });
+    this.#changed.set(message.sequence, MessageRun.of(message.sequence, value));
+  }
+
   /** The message, which must be there; throws `StoreCorrupt` otherwise. */
   get(sequence: number): MessageRun {
     const message = this.find(sequence);
@@ -72,7 +86,7 @@ export class LiveMessages {
 
   /** One message, by itself. */
   find(sequence: number): MessageRun | undefined {
-    const recent = this.#recent.find(sequence);
+    const recent = this.#changedOne(sequence) ?? this.#recent.find(sequence);
     if (recent !== undefined) return recent;
     if (sequence > this.#storedThrough || this.#isRemoved(sequence)) return undefined;
     return this.#stored.find(this.#slot, sequence);
@@ -85,7 +99,7 @@ export class LiveMessages {
     const from = Math.max(start, this.#oldest);
     const run = this.#firstRun(from, through);
     if (from === this.#oldest && run !== undefined) this.#oldest = run.sequence;
-    return run;
+    return run === undefined || this.#changed.size === 0 ? run : this.#asChanged(run);
   }
 
   /**
@@ -104,6 +118,9 @@ export class LiveMessages {
   remove(first: number, count: number): number {
     const before = this.removalBytes;
     const last = first + count - 1;
+    for (let each = first; each <= last && this.#changed.size > 0; each += 1) {
+      this.#changed.delete(each);
+    }
     const owedThrough = Math.max(this.#flushingThrough, this.#triedThrough);
     if (last > this.#storedThrough) {
       this.#recent.delete(Math.max(first, this.#storedThrough + 1), last);
@@ -122,6 +139,8 @@ export class LiveMessages {
     for (const [start, positions] of this.#removed.blocks) {
       changes.push({ kind: 'remove', place: slot, start, positions });
     }
+    this.#changing = [...this.#changed.values()];
+    for (const run of this.#changing) changes.push({ kind: 'replace', place: slot, run });
     this.#removing = this.#removed;
     this.#removed = new SequenceSet();
     this.#flushingThrough = this.#newest;
@@ -130,7 +149,11 @@ export class LiveMessages {
 
   /** The flush is durable. */
   taken(): void {
-    if (this.#removing !== undefined && this.#removing.size > 0) this.#stored.forget(this.#slot);
+    if ((this.#removing?.size ?? 0) + this.#changing.length > 0) this.#stored.forget(this.#slot);
+    for (const run of this.#changing) {
+      if (this.#changed.get(run.sequence) === run) this.#changed.delete(run.sequence);
+    }
+    this.#changing = [];
     this.#removing = undefined;
     this.#storedThrough = this.#flushingThrough;
     this.#recent.deleteThrough(this.#storedThrough);
@@ -140,6 +163,7 @@ export class LiveMessages {
   putBack(): void {
     this.#removing?.each((sequence) => this.#removed.add(sequence));
     this.#removing = undefined;
+    this.#changing = [];
     this.#triedThrough = Math.max(this.#triedThrough, this.#flushingThrough);
     this.#flushingThrough = this.#storedThrough;
     this.#stored.forget(this.#slot);
@@ -148,11 +172,22 @@ export class LiveMessages {
   /** Bytes of the bodies that are only in memory, and how many. */
   unsaved(): { readonly messages: number; readonly bytes: number } {
     let [messages, bytes] = [0, 0];
-    for (const run of this.#recent.after(this.#flushingThrough)) {
+    for (const run of [...this.#recent.after(this.#flushingThrough), ...this.#changed.values()]) {
       messages += run.count;
       bytes += run.bodyBytes;
     }
     return { messages, bytes };
+  }
+
+  #changedOne(sequence: number): MessageRun | undefined {
+    return this.#changed.size === 0 ? undefined : this.#changed.get(sequence);
+  }
+
+  /** The first message of a run if it was changed; else the run up to the first one that was. */
+  #asChanged(run: MessageRun): MessageRun {
+    let next = run.sequence;
+    while (next <= run.last && !this.#changed.has(next)) next += 1;
+    return this.#changed.get(run.sequence) ?? run.within(run.sequence, next - 1);
   }
 
   #firstRun(start: number, through: number): MessageRun | undefined {

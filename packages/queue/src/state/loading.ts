@@ -1,3 +1,4 @@
+import { PROTOCOL_OF_WORKFLOWS } from '../limits.ts';
 import type { MessageMeta } from '../message/message.ts';
 import { RunningHash } from '../results/state-hash.ts';
 import {
@@ -58,6 +59,7 @@ export async function loadState(source: LoadSource): Promise<QueueState> {
   await loadTopics(state, source);
   await eachLive(state, source, 'lease', (record) => loadLease(state, record));
   await loadTokens(state, source, meta.access);
+  if (meta.workflows !== undefined) await loadSchedules(state, source, meta.workflows.schedules);
   await eachLive(state, source, 'producer', (record) => state.producers.restore(record.value));
   // The producers of a backup are judged at the end of its restore.
   if (state.restore === undefined && !state.producers.settle()) {
@@ -103,6 +105,14 @@ async function loadTokens(
   });
   if (tokens.size !== (access?.tokens ?? 0)) throw new StoreCorrupt('client tokens are missing');
   if (access !== undefined) tokens.resume(access);
+}
+
+async function loadSchedules(state: QueueState, source: LoadSource, count: number): Promise<void> {
+  state.protocolUsed = PROTOCOL_OF_WORKFLOWS;
+  await eachOf(source, [Buffer.of(RowKind.schedule), END_KEY], (entry) => {
+    state.schedules.load(readRecord(entry, 'schedule').value.schedule);
+  });
+  if (state.schedules.size !== count) throw new StoreCorrupt('schedules are missing');
 }
 
 /** Leases hold what is needed of their messages, which are read for it. */

@@ -1,6 +1,6 @@
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { SECRET_BYTES } from '../lifecycle/lease-token.ts';
-import { CLIENT_TOKENS_MAX } from '../limits.ts';
+import { CLIENT_TOKENS_MAX, SCHEDULES_MAX } from '../limits.ts';
 import type { RecordStreamState } from '../snapshot/snapshot-format.ts';
 import { META_KEY, RESTORE_KEY } from '../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../store/sealing.ts';
@@ -18,14 +18,17 @@ import { StoreCorrupt, type StoreEntry } from '../store/store-map.ts';
  *      format 3:    … | u8 every call needs a token: 0 or 1 | u64 client tokens in force | u64 order of the last one |
  *      format 4:    as 3, and | u64 time that the log was stepped forward by while leases are held
  *                   | u64 time that the log's is ahead of the wall clocks |
+ *      format 5:    as 4, and | u64 schedules |
  *                   The format says what keys and values there are; one that is not known is refused. 3 is written only
  *                   while there are tokens, or they are required: without them releases that know none read it, too.
  *                   4 likewise only while there is such a time, or something is due by the wall clocks.
+ *                   5 from the first changed message, limit by key or rate, schedule or subscription on.
  */
+const WORKFLOWS_FORMAT = 5;
 const CLOCKS_FORMAT = 4;
 const ACCESS_FORMAT = 3;
 const STORE_FORMAT = 2;
-const FORMATS = [STORE_FORMAT, ACCESS_FORMAT, CLOCKS_FORMAT];
+const FORMATS = [STORE_FORMAT, ACCESS_FORMAT, CLOCKS_FORMAT, WORKFLOWS_FORMAT];
 
 const VERSION = 1;
 /**
@@ -51,6 +54,8 @@ export interface StoreMeta {
   /** `undefined`: there are no client tokens, nor are they required. */
   readonly access: StoredAccess | undefined;
   readonly clocks: StoredClocks;
+  /** `undefined`: the state has never held what needs `PROTOCOL_OF_WORKFLOWS`. */
+  readonly workflows?: { readonly schedules: number } | undefined;
 }
 
 interface StoredClocks {
@@ -72,13 +77,14 @@ const NO_SECRET = Buffer.alloc(0);
 const NO_ACCESS: StoredAccess = { required: false, tokens: 0, lastOrder: 0 };
 
 export function encodeMeta(meta: StoreMeta): StoreEntry {
-  const { requests, secret = NO_SECRET, clocks } = meta;
+  const { requests, secret = NO_SECRET, clocks, workflows } = meta;
   const { steppedMs, aheadMs, hasRows } = clocks;
-  const hasClocks = hasRows || steppedMs > 0 || aheadMs > 0;
+  const hasClocks = hasRows || steppedMs > 0 || aheadMs > 0 || workflows !== undefined;
   const access = meta.access ?? (hasClocks ? NO_ACCESS : undefined);
   const plain = access === undefined ? STORE_FORMAT : ACCESS_FORMAT;
   return sealed(META_KEY, STORED_META_VERSION, (to) => {
-    to.u16(hasClocks ? CLOCKS_FORMAT : plain);
+    const earlier = hasClocks ? CLOCKS_FORMAT : plain;
+    to.u16(workflows === undefined ? earlier : WORKFLOWS_FORMAT);
     to.u64(meta.index).u64(meta.at).u64(meta.hash).u64(meta.topicsCreated);
     to.u64(meta.slotsUsed).u64(meta.discardedThrough).u64(meta.publishes).u64(meta.gapMs);
     to.u64(requests.total).u64(requests.count).field(secret);
@@ -87,6 +93,7 @@ export function encodeMeta(meta: StoreMeta): StoreEntry {
       to.u64(access.lastOrder);
     }
     if (hasClocks) to.u64(steppedMs).u64(aheadMs);
+    if (workflows !== undefined) to.u64(workflows.schedules);
   });
 }
 
@@ -119,11 +126,13 @@ export function decodeMeta(value: Buffer): StoreMeta {
   const access = format >= ACCESS_FORMAT ? readAccess(reader) : undefined;
   const hasRows = format >= CLOCKS_FORMAT;
   const [steppedMs, aheadMs] = hasRows ? [reader.u64(), reader.u64()] : [0, 0];
+  const workflows =
+    format >= WORKFLOWS_FORMAT ? { schedules: reader.u64Within(0, SCHEDULES_MAX) } : undefined;
   ensureComplete(reader, META_KEY);
   const secret = bytes.length === 0 ? undefined : Buffer.from(bytes);
   const counters = { topicsCreated, slotsUsed, discardedThrough, publishes };
   const clocks = { steppedMs, aheadMs, hasRows };
-  return { index, at, hash, ...counters, gapMs, requests, secret, access, clocks };
+  return { index, at, hash, ...counters, gapMs, requests, secret, access, clocks, workflows };
 }
 
 const readAccess = (reader: ByteReader): StoredAccess => ({

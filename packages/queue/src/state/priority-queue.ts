@@ -1,3 +1,4 @@
+import { assert } from '@rrmq/raft';
 import { U64, fromBytes, toBytes } from '../bytes/layout.ts';
 import { RowKind, lastU64Of, slotPrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
 import type { MessageRun } from '../store/message-run.ts';
@@ -52,7 +53,7 @@ export interface Found {
 /**
  * The ready messages of one priority that have no key, in the order of their sequences. *Fresh* ones came straight from
  * their publish: they are ranges of sequences, the first and the last one in memory, those between them in rows. What
- * was delivered before, or delayed, has a row of its own (*returned*). So a topic that is first-in first-out has one
+ * was delivered before, delayed or changed has a row of its own (*returned*). So a topic that is first-in first-out has one
  * range, however long its backlog, and no row.
  */
 export class PriorityQueue {
@@ -136,9 +137,11 @@ export class PriorityQueue {
    * `most` at most, and none beyond the one whose body completes `bytesMost`. More may follow.
    */
   takeRun(most: number, bytesMost: number): MessageRun | undefined {
-    if (this.#freshCount === 0 || this.#returned.count > 0) return undefined;
+    if (this.#freshCount === 0) return undefined;
     const run = this.#firstFresh();
-    if (!run.canShareLease) return undefined;
+    const returned = this.#returned.first;
+    if (!run.canShareLease || (returned && lastU64Of(returned.key) < run.sequence))
+      return undefined;
     let taken = run.within(run.sequence, run.sequence + most - 1);
     while (taken.count > 1 && taken.bodyBytes - taken.within(taken.last).bodyBytes >= bytesMost) {
       taken = taken.within(taken.sequence, taken.last - 1);
@@ -160,6 +163,39 @@ export class PriorityQueue {
     if (this.#returned.get(suffix) !== undefined) return this.#returned.delete(suffix);
     this.#freshCount -= 1;
     return sequence === this.#head.from ? this.#startBehind(sequence) : this.#shorten(sequence);
+  }
+
+  /** Gives a message that is in this queue a row of its own. A range holds all live messages between its ends, so it is split. */
+  setApart(sequence: number): void {
+    if (this.#returned.get(u64Text(sequence)) !== undefined) return;
+    this.putBack(sequence, UNTOUCHED);
+    this.#freshCount -= 1;
+    if (sequence === this.#head.from) return this.#startBehind(sequence);
+    const isHead = sequence <= this.#head.to;
+    const isTail = sequence >= this.#tail.from;
+    const end = isHead ? this.#head : this.#tail;
+    const { from, to } = isHead || isTail ? end : this.#takeMiddle(sequence);
+    const before = { from, to: sequence - 1 };
+    const behind = { from: sequence + 1, to };
+    if (isHead) set(this.#head, before);
+    else this.#addMiddle(before);
+    if (!isTail) return this.#addMiddle(behind);
+    if (sequence < to) return set(this.#tail, behind);
+    return set(this.#tail, this.#middle.count === 0 ? this.#head : this.#takeMiddle(sequence));
+  }
+
+  /** Takes out the last range with a row that begins at this sequence or before. Rows are only read forward, so it halves. */
+  #takeMiddle(sequence: number): Range {
+    let found = this.#middle.first;
+    assert(found !== undefined, 'a message between the first and the last range is in a row');
+    for (let [low, high] = [lastU64Of(found.key), sequence]; low < high;) {
+      const half = Math.floor((low + high) / 2);
+      const row = this.#middle.after(u64Text(half));
+      if (row === undefined || lastU64Of(row.key) > high) high = half;
+      else [found, low] = [row, lastU64Of(row.key)];
+    }
+    this.#middle.delete(found.key.slice(-8));
+    return { from: lastU64Of(found.key), to: fromBytes(U64, found.value) };
   }
 
   /** Adds a range between the first and the last one, from its first message on; unless none is left of it. */

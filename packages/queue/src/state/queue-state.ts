@@ -11,8 +11,11 @@ import { AllLeases } from './leases.ts';
 import { MESSAGE_BYTES, StoredMessages } from './live-messages.ts';
 import type { RestoreProgress } from './meta-record.ts';
 import { Producers } from './producers.ts';
+import { Refills, allowsAt } from './rate.ts';
 import { Requests } from './requests.ts';
 import { CHANGE_BYTES, Rows } from './rows.ts';
+import { Schedules } from './schedules.ts';
+import { Sources } from './subscribers.ts';
 import type { TopicRecord } from './topic-record.ts';
 import type { Topic } from './topic.ts';
 
@@ -43,7 +46,7 @@ export interface QueueState {
   readonly slots: Map<number, Topic>;
   /** Topics by number, which is the order of creation, too. */
   readonly numbers: SortedList<Topic, Pick<Topic, 'number'>>;
-  /** Topics with a purge or a redrive in progress. */
+  /** Topics with a purge, a redrive or a review of keys in progress. */
   readonly busy: Set<Topic>;
   /** Topics ever created. */
   topicsCreated: number;
@@ -61,6 +64,11 @@ export interface QueueState {
   readonly dueByClock: DueItems;
   readonly allLeases: AllLeases;
   readonly tokens: ClientTokens;
+  readonly schedules: Schedules;
+  readonly sources: Sources;
+  readonly refills: Refills;
+  /** `PROTOCOL_OF_WORKFLOWS` once the state has held something that only such nodes know; 0 before. */
+  protocolUsed: number;
   /** The restore in progress. */
   restore: Restore | undefined;
   /** What the store does not know yet; `rows` knows of rows, `producers` of producers. */
@@ -71,17 +79,29 @@ export interface QueueState {
 }
 
 /** Makes a topic visible. */
-export function showTopic({ topics, slots, numbers, busy }: QueueState, topic: Topic): void {
+export function showTopic(state: QueueState, topic: Topic): void {
+  const { topics, slots, numbers, busy, sources } = state;
   topics.set(topic.name, topic);
   slots.set(topic.slot, topic);
   numbers.add(topic);
-  if (topic.purge !== undefined || topic.redrive !== undefined) busy.add(topic);
+  if (hasJobs(topic)) busy.add(topic);
+  for (const subscriber of topic.subscribers) sources.add(subscriber.topic, topic.name);
+  noteRefill(state, topic);
 }
 
-/** A purge or a redrive of the topic began, went on, or ended. */
+/** The topic's rate has changed, or what is used of it. */
+export function noteRefill({ refills }: QueueState, { slot, settings, limiting }: Topic): void {
+  const { rate } = settings;
+  refills.note(slot, rate && limiting?.bucket && allowsAt(limiting.bucket, rate, 1));
+}
+
+const hasJobs = ({ purge, redrive, limiting }: Topic): boolean =>
+  purge !== undefined || redrive !== undefined || limiting?.review !== undefined;
+
+/** A job of the topic began, went on, or ended. */
 export function noteJobs({ busy, dirty }: QueueState, topic: Topic): void {
-  if (topic.purge === undefined && topic.redrive === undefined) busy.delete(topic);
-  else busy.add(topic);
+  if (hasJobs(topic)) busy.add(topic);
+  else busy.delete(topic);
   dirty.touched(topic);
 }
 
@@ -132,6 +152,10 @@ export function emptyState(
     dueByClock: new DueItems(rows, RowKind.dueByClock),
     allLeases: new AllLeases(),
     tokens: new ClientTokens(rows),
+    schedules: new Schedules(rows),
+    sources: new Sources(),
+    refills: new Refills(),
+    protocolUsed: 0,
     restore: undefined,
     dirty: new Dirty(),
     rows,

@@ -3,8 +3,7 @@ import { PRIORITY_MAX } from '../limits.ts';
 import type { MessageMeta } from '../message/message.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { type DeliveryHistory, UNTOUCHED } from './delivery-history.ts';
-import type { KeyRecords } from './key-records.ts';
-import { KeyedMessages, type KeysRecord, NO_KEYS } from './keyed-messages.ts';
+import { KeyedMessages, type KeysOrigin, type KeysRecord, NO_KEYS } from './keyed-messages.ts';
 import {
   EMPTY_QUEUE,
   type Found,
@@ -26,9 +25,7 @@ export interface ReadyRecord {
 
 export const NOTHING_READY: ReadyRecord = { turns: 0, bytes: 0, queues: [], keys: NO_KEYS };
 
-interface ReadyOrigin extends PriorityQueueOrigin {
-  readonly keyRecords: KeyRecords;
-}
+type ReadyOrigin = PriorityQueueOrigin & KeysOrigin;
 
 /**
  * The ready messages of a topic, and who is served next: of the highest priority, who waits longest – a key, or all
@@ -61,9 +58,10 @@ export class Ready {
     return this.#bytes;
   }
 
-  /** Number of messages that could be served now, one after another without waiting: of each key one. */
-  get available(): number {
-    return this.#keyless + this.keys.counts.waiting;
+  /** Number of messages that could be served now, one after another without waiting, if each key gives so many. */
+  available(ofEachKey: number): number {
+    const { waiting, count, blockedCount } = this.keys.counts;
+    return this.#keyless + Math.min(waiting * ofEachKey, count - blockedCount);
   }
 
   record(): ReadyRecord {
@@ -121,7 +119,7 @@ export class Ready {
     return undefined;
   }
 
-  /** Takes out what `next` or `nextOfLowest` has found. `blocks`: its key waits until `unblock`. */
+  /** Takes out what `next` or `nextOfLowest` has found. `blocks`: it counts towards its key's concurrency until `unblock`. */
   serve(meta: MessageMeta, blocks: boolean): void {
     const { key, sequence, priority, bytes } = meta;
     this.#bytes -= bytes;
@@ -139,6 +137,12 @@ export class Ready {
     if (key !== undefined) return this.keys.remove(key, meta);
     this.#queues[priority]?.remove(sequence);
     this.#keyless -= 1;
+  }
+
+  /** As `remove`, for a message that stays among the live ones. */
+  withdraw(meta: MessageMeta): void {
+    if (meta.key === undefined) this.#queues[meta.priority]?.setApart(meta.sequence);
+    this.remove(meta);
   }
 
   /** The key of a message is not blocked by it any more, if it has one. */

@@ -10,11 +10,13 @@ import { readDeadLetter } from './dead-letter-table.ts';
 import { readDedupRecord } from './dedup.ts';
 import { readHistory } from './delivery-history.ts';
 import { DueKind, type DueRow, dueKindOf, readDelayedRow } from './due-items.ts';
+import { KEY_RATE } from './key-rates.ts';
 import { readKeyRecord, readKeyedRow } from './key-records.ts';
 import { readLeases } from './leases.ts';
 import { decodeMeta, decodeRestore } from './meta-record.ts';
 import { decodeProducer } from './producers.ts';
 import { ORDER_ROW, REQUEST_ROW } from './requests.ts';
+import { SCHEDULE_ROW } from './schedules.ts';
 import { SETTLEMENTS_PAGE_BYTES } from './settlements.ts';
 import { decodeTopic } from './topic-record.ts';
 
@@ -41,6 +43,8 @@ const VALUES = {
   deletedTopic: row(() => undefined),
   clientToken: row(readClientToken),
   dueByClock: row(readDue),
+  keyRate: row((reader) => KEY_RATE.read(reader)),
+  schedule: row(readSchedule),
 } satisfies Record<KindName, (entry: StoreEntry, key: ParsedKey) => unknown>;
 
 /** An entry of a store, a snapshot or a backup, decoded. */
@@ -64,6 +68,7 @@ export type ContentRecord = StoreRecord<
     | 'requestOrder'
     | 'deletedTopic'
     | 'clientToken'
+    | 'schedule'
   >
 >;
 
@@ -91,10 +96,17 @@ function readClientToken(reader: ByteReader, { part, name: id }: ParsedKey): Cli
   return { id, ...TOKEN_ROW.read(reader) };
 }
 
+function readSchedule(reader: ByteReader, { name }: ParsedKey) {
+  const value = SCHEDULE_ROW.read(reader);
+  const { schedule } = value;
+  if (schedule.name !== name || (schedule.paused && schedule.nextAt !== undefined)) reader.fail();
+  return value;
+}
+
 function readDue(reader: ByteReader, { number: at, slot, sequence, part }: ParsedKey): DueRow {
   const kind = dueKindOf(part);
   const note = readRestAsText(reader);
-  if (kind !== part || (note !== '') !== (kind === DueKind.dedup)) reader.fail();
+  if (kind !== part || (note !== '') !== kind >= DueKind.dedup) reader.fail();
   return { item: { at, slot, sequence, kind }, note };
 }
 

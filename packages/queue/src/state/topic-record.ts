@@ -1,4 +1,14 @@
-import { TEXT, U64, U64_OR_NONE, U8, listOf, oneOf, struct, where } from '../bytes/layout.ts';
+import {
+  TEXT,
+  U64,
+  U64_OR_NONE,
+  U8,
+  listOf,
+  maybe,
+  oneOf,
+  struct,
+  where,
+} from '../bytes/layout.ts';
 import { PRIORITY_MAX } from '../limits.ts';
 import type { MessageState } from '../message/message.ts';
 import type { TopicView } from '../queue-view.ts';
@@ -7,7 +17,9 @@ import { ensureComplete, openValue, sealed } from '../store/sealing.ts';
 import type { StoreEntry } from '../store/store-map.ts';
 import type { DeadCounts } from './dead-letter-table.ts';
 import type { PriorityQueueRecord } from './priority-queue.ts';
+import { BUCKET, type Bucket } from './rate.ts';
 import { NOTHING_READY, type ReadyRecord } from './ready.ts';
+import { SUBSCRIBERS, type Subscriber } from './subscribers.ts';
 import {
   SETTINGS,
   TOPIC_NAME,
@@ -33,6 +45,26 @@ export interface TopicFields {
   readonly counters: TopicCounters;
   purge: PurgeJob | undefined;
   redrive: RedriveJob | undefined;
+  /** `undefined`: the topic has never had a rate, nor limits for its keys. */
+  limiting: Limiting | undefined;
+  /** In the order in which they subscribed. */
+  subscribers: readonly Subscriber[];
+}
+
+/** The state of a topic's limits, beside that of each key. Replaced as a whole. */
+interface Limiting {
+  /** What is used of the topic's rate. */
+  readonly bucket: Bucket | undefined;
+  readonly review: ReviewJob | undefined;
+}
+
+/** Keys are being judged by limits that have changed, step by step. Nothing is delivered meanwhile. */
+interface ReviewJob {
+  /** It has judged the keys of leases up to this sequence, and those with a rate in use up to this key. */
+  readonly afterSequence: number;
+  readonly afterKey: string;
+  /** When it was begun or went on last: its next step is due at once. In ms since the Unix epoch. */
+  readonly nextAt: number;
 }
 
 /** What the store says of a topic, beside its messages and rows. */
@@ -44,6 +76,8 @@ export interface TopicRecord extends Readonly<TopicFields> {
   readonly delayed: number;
   readonly dead: DeadCounts;
   readonly settlements: number;
+  /** Keys that have used some of their rates. */
+  readonly keyRates: number;
 }
 
 /** What happened in a topic since it was created; see `TopicStats`. */
@@ -131,6 +165,9 @@ export function newTopicRecord(
     settlements: 0,
     purge: undefined,
     redrive: undefined,
+    limiting: undefined,
+    keyRates: 0,
+    subscribers: [],
   };
 }
 
@@ -153,8 +190,15 @@ const QUEUE = struct<PriorityQueueRecord>({
   tail: RANGE,
 });
 
-/** The value of a topic on disk: `| u8 version = 2 | these fields | u8 flags | [1: purge] | [6: redrive] | u32 crc32 |`. */
-const TOPIC = struct<Omit<TopicRecord, 'slot' | 'purge' | 'redrive'>>({
+/**
+ * The value of a topic on disk:
+ *
+ *     | u8 version = 2 | these fields | u8 flags | [1: purge] | [6: redrive] | [8: limiting | u64 key rates]
+ *     | [16: subscribers] | u32 crc32 |
+ */
+const TOPIC = struct<
+  Omit<TopicRecord, 'slot' | 'purge' | 'redrive' | 'limiting' | 'keyRates' | 'subscribers'>
+>({
   number: U64,
   name: TOPIC_NAME,
   createdAt: U64,
@@ -227,15 +271,26 @@ const REDRIVE_JOB = struct<RedriveJob>({
   },
 });
 
+const LIMITING = struct<Limiting>({
+  bucket: maybe(BUCKET),
+  review: maybe(struct<ReviewJob>({ afterSequence: U64, afterKey: TEXT, nextAt: U64 })),
+});
+
 const VERSION = 2;
 
 export const encodeTopic = (topic: TopicRecord): StoreEntry =>
   sealed(slotKey(KeyKind.topic, topic.slot), VERSION, (to) => {
-    const { purge, redrive } = topic;
+    const { purge, redrive, limiting, subscribers } = topic;
     TOPIC.write(to, topic);
-    to.u8((purge === undefined ? 0 : 1) + (redrive === undefined ? 0 : 6));
+    const jobs = (purge === undefined ? 0 : 1) + (redrive === undefined ? 0 : 6);
+    to.u8(jobs + (limiting === undefined ? 0 : 8) + (subscribers.length === 0 ? 0 : 16));
     if (purge !== undefined) PURGE_JOB.write(to, purge);
     if (redrive !== undefined) REDRIVE_JOB.write(to, redrive);
+    if (limiting !== undefined) {
+      LIMITING.write(to, limiting);
+      to.u64(topic.keyRates);
+    }
+    if (subscribers.length > 0) SUBSCRIBERS.write(to, subscribers);
   });
 
 export function decodeTopic(slot: number, entry: StoreEntry): TopicRecord {
@@ -244,6 +299,9 @@ export function decodeTopic(slot: number, entry: StoreEntry): TopicRecord {
   const flags = reader.u8();
   const purge = (flags & 1) === 0 ? undefined : PURGE_JOB.read(reader);
   const redrive = (flags & 2) === 0 ? undefined : REDRIVE_JOB.read(reader);
+  const limiting = (flags & 8) === 0 ? undefined : LIMITING.read(reader);
+  const keyRates = limiting === undefined ? 0 : reader.u64();
+  const subscribers = (flags & 16) === 0 ? [] : SUBSCRIBERS.read(reader);
   ensureComplete(reader, entry.key);
-  return Object.assign(fields, { slot, purge, redrive });
+  return Object.assign(fields, { slot, purge, redrive, limiting, keyRates, subscribers });
 }

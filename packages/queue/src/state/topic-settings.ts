@@ -10,6 +10,8 @@ import {
   LEASE_MS_MIN,
   TTL_MS_MAX,
 } from '../limits.ts';
+import { KEY_SETTINGS, type KeySettings } from './key-settings.ts';
+import { RATE, type Rate } from './rate.ts';
 
 /** What a topic does with its messages. Complete: what a caller left out has its default (`defaultTopicSettings`). */
 export interface TopicSettings {
@@ -29,7 +31,19 @@ export interface TopicSettings {
   /** How long a `dedupId` is remembered, beside the time that its message is in the topic; 0 … `DEDUP_MS_MAX`. */
   readonly dedupMs: number;
   readonly limits: TopicLimits;
+  /** Messages leased at once; 1 … `IN_FLIGHT_MAX`. Default: as many as `limits.maxInFlight` allows. */
+  readonly concurrency?: number;
+  /** Deliveries of the whole topic, pops included. Default: no limit. */
+  readonly rate?: Rate;
+  /** Default `defaultKeySettings`. */
+  readonly keys?: KeySettings;
+  /** A message leaves this topic as soon as a subscriber has a copy. Default: it stays. */
+  readonly onCopied?: 'remove';
 }
+
+/** Whether nodes need `PROTOCOL_OF_WORKFLOWS` to read these settings. */
+export const hasWorkflowSettings = (settings: TopicSettings): boolean =>
+  flagsOf(settings) >= SettingsFlag.concurrency;
 
 /** Bounds of a topic; `undefined`: none. Dead letters do not count. */
 export interface TopicLimits {
@@ -74,9 +88,18 @@ export const defaultTopicSettings: TopicSettings = {
 
 export const TOPIC_NAME = textWithin(1);
 
-/** Flags of the numbers that may be absent. On disk: never reuse one. */
-const SettingsFlag = { ttlMs: 1, maxMessages: 2, maxBytes: 4, maxMessageBytes: 8 } as const;
-const ALL_FLAGS = 15;
+/** Flags of the settings that may be absent. On disk: never reuse one. */
+const SettingsFlag = {
+  ttlMs: 1,
+  maxMessages: 2,
+  maxBytes: 4,
+  maxMessageBytes: 8,
+  concurrency: 16,
+  rate: 32,
+  keys: 64,
+  onCopied: 128,
+} as const;
+const ALL_FLAGS = 255;
 
 /** A choice's number is its index. */
 const EXPIRIES = ['dead-letter', 'discard'] as const;
@@ -89,6 +112,7 @@ export const SETTINGS: Layout<TopicSettings> = { write: writeSettings, read: rea
  *     | u8 on expiry: 0 dead-letter, 1 discard | u64 dedup ms | u32 max in flight |
  *     | u8 overflow: 0 reject, 1 drop-oldest, 2 dead-letter |
  *     | [flag 1: u64 ttl ms] | [2: u64 max messages] | [4: u64 max bytes] | [8: u64 max message bytes] |
+ *     | [16: u32 concurrency] | [32: `RATE`] | [64: `KEY_SETTINGS`] |                  flag 128: on copied, remove
  */
 function writeSettings(to: ByteSink, settings: TopicSettings): void {
   const { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits } = settings;
@@ -100,14 +124,22 @@ function writeSettings(to: ByteSink, settings: TopicSettings): void {
   for (const value of [ttlMs, maxMessages, maxBytes, maxMessageBytes]) {
     if (value !== undefined) to.u64(value);
   }
+  const { concurrency, rate, keys } = settings;
+  if (concurrency !== undefined) to.u32(concurrency);
+  if (rate !== undefined) RATE.write(to, rate);
+  if (keys !== undefined) KEY_SETTINGS.write(to, keys);
 }
 
-function flagsOf({ ttlMs, limits }: TopicSettings): number {
+function flagsOf({ ttlMs, limits, concurrency, rate, keys, onCopied }: TopicSettings): number {
   return (
     (ttlMs === undefined ? 0 : SettingsFlag.ttlMs) |
     (limits.maxMessages === undefined ? 0 : SettingsFlag.maxMessages) |
     (limits.maxBytes === undefined ? 0 : SettingsFlag.maxBytes) |
-    (limits.maxMessageBytes === undefined ? 0 : SettingsFlag.maxMessageBytes)
+    (limits.maxMessageBytes === undefined ? 0 : SettingsFlag.maxMessageBytes) |
+    (concurrency === undefined ? 0 : SettingsFlag.concurrency) |
+    (rate === undefined ? 0 : SettingsFlag.rate) |
+    (keys === undefined ? 0 : SettingsFlag.keys) |
+    (onCopied === undefined ? 0 : SettingsFlag.onCopied)
   );
 }
 
@@ -129,5 +161,18 @@ function readSettings(reader: ByteReader): TopicSettings {
   const maxMessageBytes = bound(SettingsFlag.maxMessageBytes);
   const limits = { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow };
   const backoff = { initialMs, maxMs };
-  return { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits };
+  const has = (flag: number) => (flags & flag) !== 0;
+  return {
+    leaseMs,
+    maxFailures,
+    backoff,
+    ttlMs,
+    onExpiry,
+    dedupMs,
+    limits,
+    ...(has(SettingsFlag.concurrency) && { concurrency: reader.u32Within(1, IN_FLIGHT_MAX) }),
+    ...(has(SettingsFlag.rate) && { rate: RATE.read(reader) }),
+    ...(has(SettingsFlag.keys) && { keys: KEY_SETTINGS.read(reader) }),
+    ...(has(SettingsFlag.onCopied) && { onCopied: 'remove' }),
+  };
 }

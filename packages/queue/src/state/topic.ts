@@ -1,10 +1,14 @@
+import { IN_FLIGHT_MAX } from '../limits.ts';
 import type { MessageState } from '../message/message.ts';
 import type { TopicActivity, TopicRates, TopicStats, TopicView } from '../queue-view.ts';
 import { DeadLetters } from './dead-letter-table.ts';
 import { Delayed } from './due-items.ts';
+import { KeyRates } from './key-rates.ts';
 import type { KeyRecords } from './key-records.ts';
+import { limitsOfKey } from './key-settings.ts';
 import { type AllLeases, Leases } from './leases.ts';
 import { LiveMessages, type StoredMessages } from './live-messages.ts';
+import { allowanceOf, drained } from './rate.ts';
 import { Ready } from './ready.ts';
 import type { Rows } from './rows.ts';
 import { Settlements } from './settlements.ts';
@@ -19,6 +23,7 @@ export interface Topic extends TopicFields {
   readonly delayed: Delayed;
   readonly dead: DeadLetters;
   readonly settlements: Settlements;
+  readonly keyRates: KeyRates;
   /** How much goes on in the topic. Not part of the state: it restarts with the process. */
   readonly rates: Rates;
   /** Messages purged before the last purge began, if this process has seen that: no part of the state either. */
@@ -42,18 +47,27 @@ export function topicOf(
   const { rows, keyRecords, stored, allLeases } = shared;
   const { slot } = record;
   const live = new LiveMessages(slot, storedThrough, stored);
-  return {
+  const blocks = (key: string, holders: number) => isAtLimit(topic, key, holders);
+  const topic: Topic = {
     ...record,
     counters: { ...record.counters },
     live,
-    ready: new Ready({ rows, keyRecords, live, slot }, record.ready),
+    ready: new Ready({ rows, keyRecords, live, slot, blocks }, record.ready),
     leases: new Leases(allLeases),
     delayed: new Delayed(rows, slot, record.delayed),
     dead: new DeadLetters(rows, slot, record.dead),
     settlements: new Settlements(rows, slot, record.settlements),
+    keyRates: new KeyRates(rows, slot, record.keyRates),
     rates: new Rates(),
     purgedBefore: undefined,
   };
+  return topic;
+}
+
+/** Whether a key must wait, when so many of its messages are leased or keep it waiting after a nack. */
+function isAtLimit({ settings, keyRates }: Topic, key: string, holders: number): boolean {
+  const { concurrency } = limitsOfKey(settings.keys, key);
+  return holders >= (concurrency ?? Infinity) || keyRates.find(key)?.waits === true;
 }
 
 export function recordOf(topic: Topic): TopicRecord {
@@ -65,6 +79,7 @@ export function recordOf(topic: Topic): TopicRecord {
     delayed: delayed.count,
     dead: { count: dead.count, bytes: dead.bytes },
     settlements: settlements.count,
+    keyRates: topic.keyRates.count,
   };
 }
 
@@ -72,15 +87,32 @@ export function recordOf(topic: Topic): TopicRecord {
 export const liveCount = ({ ready, leases, delayed }: Topic): number =>
   ready.count + leases.size + delayed.count;
 
-/** Messages that a receive may lease now. */
-export function availableIn({ ready, leases, paused, settings }: Topic): number {
+/** Deliveries that the topic's rate allows at the log's time `now`. */
+export function deliverableIn({ settings, limiting }: Topic, now: number): number {
+  if (limiting?.review !== undefined) return 0;
+  const { rate } = settings;
+  return rate === undefined ? Infinity : allowanceOf(drained(limiting?.bucket, rate, now), rate);
+}
+
+/** Leases that the limits of the whole topic allow now; perhaps below 0. */
+export function leasableIn(topic: Topic, now: number): number {
+  const { limits, concurrency = Infinity } = topic.settings;
+  const room = Math.min(limits.maxInFlight, concurrency) - topic.leases.size;
+  return Math.min(room, deliverableIn(topic, now));
+}
+
+/** Messages that a receive may lease now. An estimate where keys may have several at once, but 0 only if there is none. */
+export function availableIn(topic: Topic, now: number): number {
+  const { ready, paused, settings } = topic;
   if (paused.receiving) return 0;
-  return Math.max(Math.min(ready.available, settings.limits.maxInFlight - leases.size), 0);
+  const { concurrency, rate } = settings.keys ?? { concurrency: 1, rate: null };
+  const ofEachKey = Math.min(concurrency ?? IN_FLIGHT_MAX, rate?.burst ?? Infinity);
+  return Math.max(Math.min(ready.available(ofEachKey), leasableIn(topic, now)), 0);
 }
 
 /** Whether a pop would find something: what it takes is never in flight, so that this limit does not bind it. */
-export const isPoppable = ({ ready, paused }: Topic): boolean =>
-  !paused.receiving && ready.available > 0;
+export const isPoppable = (topic: Topic, now: number): boolean =>
+  !topic.paused.receiving && topic.ready.available(1) > 0 && deliverableIn(topic, now) > 0;
 
 export function statsOf(topic: Topic): TopicStats {
   const { counters, ready, leases, delayed, dead, bytes } = topic;
@@ -106,8 +138,11 @@ export function statsOf(topic: Topic): TopicStats {
   };
 }
 
-export function activityOf({ live, rates, counters }: Topic, now: number): TopicActivity {
+/** `at`: the time of the last entry, by which limits are judged. */
+export function activityOf(topic: Topic, now: number, at: number): TopicActivity {
+  const { live, rates, counters, ready } = topic;
   return {
+    heldBack: leasableIn(topic, at) > 0 ? ready.keys.counts.blockedCount : ready.count,
     oldestPublishedAt: live.oldest()?.publishedAt,
     rates: rates.at(now, counters),
   };

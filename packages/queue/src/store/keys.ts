@@ -24,6 +24,8 @@ export const RowKind = {
   deletedTopic: 19,
   clientToken: 20,
   dueByClock: 21,
+  keyRate: 22,
+  schedule: 23,
 } as const;
 
 export type RowKind = (typeof RowKind)[keyof typeof RowKind];
@@ -61,6 +63,8 @@ const KEY_FIELDS: Readonly<Record<KindName, readonly Exclude<keyof ParsedKey, 'k
   deletedTopic: ['slot'],
   clientToken: ['part', 'name'], // the part is a `TokenPart`
   dueByClock: ['number', 'slot', 'sequence', 'part'], // by the time of the wall clocks
+  keyRate: ['slot', 'name'],
+  schedule: ['name'],
 };
 
 /** What a key says. Fields that its kind lacks are 0, or empty. */
@@ -84,6 +88,7 @@ export const TOPIC_KINDS: readonly number[] = [
   KeyKind.producer,
   KeyKind.topic,
   ...Object.values(RowKind).filter((kind) => kind <= RowKind.settlements),
+  RowKind.keyRate,
 ];
 
 const NAME_BYTES_MAX = Math.max(KEY_BYTES_MAX, PRODUCER_ID_BYTES_MAX);
@@ -124,7 +129,7 @@ export const META_KEY = Buffer.from([KeyKind.meta]);
 export const RESTORE_KEY = Buffer.from([KeyKind.restore]);
 /** Before all keys, and behind them. */
 export const FIRST_KEY = Buffer.from([0]);
-export const END_KEY = Buffer.from([RowKind.dueByClock + 1]);
+export const END_KEY = Buffer.from([RowKind.schedule + 1]);
 
 /** The key of a topic; also where the keys of this kind in a slot begin. */
 export function slotKey(kind: number, slot: number): Buffer {
@@ -174,6 +179,7 @@ const ORDERED =
   (1 << RowKind.dead) |
   (1 << RowKind.due) |
   (1 << RowKind.dueByClock) |
+  (1 << RowKind.keyRate) |
   (1 << RowKind.requestOrder);
 
 /** Whether rows of this kind are looked for by the order of their keys. */

@@ -49,6 +49,8 @@ export class PagedChanges {
         if (isLogged && !this.logged.has(slot)) this.logged.set(slot, run);
         return;
       }
+      case 'replace':
+        return this.#blockOf(slot, blockOf(change.run.sequence)).replace(change.run);
       case 'move':
         return this.#blockOf(slot, blockOf(change.from)).move(change.from, change.through);
       case 'remove':
@@ -119,6 +121,13 @@ class BlockChange {
     if (stays || !run.isLogged) this.#put(run);
     else this.#putWithBodies(run);
     return stays;
+  }
+
+  /** The old message may lie on the page and the new one alone, or the other way round. */
+  replace(run: MessageRun): void {
+    const key = messageKey(this.slot, run.sequence);
+    if (!this.take(run.sequence, undefined)) this.#entries.push({ key, value: undefined });
+    this.#putWithBodies(run);
   }
 
   /** Copies the bodies of these messages from the log. */

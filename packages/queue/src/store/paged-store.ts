@@ -27,7 +27,7 @@ import type { AnyChange, MessageRange, Store } from './store.ts';
 /**
  * A store that keeps small messages in pages (`message-page.ts`) on an ordered map, and shows each as an entry of its
  * own. A tree with 64 times fewer entries is written in a third of the time, and neighbours are read together. A message
- * may be written again but not changed: it would be kept twice. Bodies stay in the log as long as it holds them
+ * may be written again, but changed only by `replace`: it would be kept twice. Bodies stay in the log as long as it holds them
  * (`message-run.ts`).
  */
 export class PagedStore implements Store {

@@ -43,6 +43,7 @@ const JOURNALED = new Set<number | undefined>([
   RowKind.due,
   RowKind.requestOrder,
   RowKind.dueByClock,
+  RowKind.keyRate,
   PAGE_REMAINDER_KIND,
 ]);
 

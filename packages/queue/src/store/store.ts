@@ -37,9 +37,9 @@ export type AnyChange = Change | JointChange;
 /** A change of messages of one block, in one topic. In all of them `place` is the topic's slot. */
 type JointChange = RunPut | BodyMove | BlockRemoval;
 
-/** Messages come into the store. */
+/** Messages come into the store; `replace`: one message, with its body, takes the place of the one that has its sequence. */
 interface RunPut {
-  readonly kind: 'put';
+  readonly kind: 'put' | 'replace';
   readonly place: number;
   readonly run: MessageRun;
 }

@@ -5,15 +5,10 @@ import type { OngoingView } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { hasRoom } from './publishing.ts';
 import { expireLease } from './receiving.ts';
-import {
-  type Held,
-  type Leftover,
-  type Redriving,
-  type ReferenceState,
-  type ReferenceTopic,
-  isLive,
-  leaseEnd,
-} from './state.ts';
+import { type Held, isLive, leaseEnd } from './held.ts';
+import { byBytes, freeAt } from './limiting.ts';
+import type { Leftover, ReferenceState } from './state.ts';
+import type { Redriving, ReferenceTopic } from './topic.ts';
 
 /** Something that will be done at a time. */
 interface Due {
@@ -42,17 +37,23 @@ export function advance(state: ReferenceState): QueueResult {
     if (isDue(topic.purging, state) && left() > 0) steps += stepOfPurge(topic, state.at, left());
     if (isDue(going(topic.redriving), state) && left() > 0)
       steps += stepOfRedrive(topic, state.at, left());
+    if (left() > 0) steps += stepOfReview(topic, state.at, left());
   }
   return { ok: true, kind: 'advanced', steps };
 }
 
 export function nextDue(state: ReferenceState): number | undefined {
-  const ongoing = state.topics.flatMap(({ purging, redriving }) => [purging, going(redriving)]);
+  const ongoing = state.topics.flatMap(({ purging, redriving, reviewing }) => [
+    purging,
+    going(redriving),
+    reviewing,
+  ]);
   const times = [
     ...[...leases(state), ...dueItems(state), ...requests(state)].map(({ at }) => at),
     ...ongoing.flatMap((each) => each?.nextAt ?? []),
     ...state.leftovers.map((each) => timeOf(each, state)),
     ...expiries(state),
+    ...refills(state),
   ];
   return times.length === 0 ? undefined : times.reduce((a, b) => Math.min(a, b));
 }
@@ -102,6 +103,7 @@ const dueItems = (state: ReferenceState): Due[] =>
 const dueItemsOf = (state: ReferenceState, topic: ReferenceTopic): Due[] => [
   ...topic.live().flatMap((held) => delaysAndExpiries(state, topic, held)),
   ...dedupIds(topic),
+  ...keyUses(state, topic),
 ];
 
 /** When delays, times to live and dedup ids of a topic are over. */
@@ -148,6 +150,42 @@ function dedupIds(topic: ReferenceTopic): Due[] {
       },
     }));
 }
+
+const keyUses = (state: ReferenceState, topic: ReferenceTopic): Due[] =>
+  [...topic.keyUses].map(([key, { dueAt: at, sequence }]) => {
+    const act = (): void => reviewKey(topic, key, state.at);
+    return { at, topicNumber: topic.number, sequence, kind: 4, act };
+  });
+
+function reviewKey(topic: ReferenceTopic, key: string, at: number): void {
+  topic.useKey(key, at);
+  topic.judge(key);
+}
+
+/** Judges so many keys by new limits at most; how many it were. */
+export function stepOfReview(topic: ReferenceTopic, at: number, most: number): number {
+  const { reviewing } = topic;
+  if (reviewing === undefined) return 0;
+  reviewing.nextAt = at;
+  const leased = topic.leased().filter(({ message }) => message.sequence > reviewing.sequence);
+  const keys = [...topic.keyUses.keys()].filter((key) => byBytes(key, reviewing.key) > 0);
+  for (const { message } of leased.slice(0, most)) {
+    topic.judge(message.key);
+    reviewing.sequence = message.sequence;
+  }
+  for (const key of keys.toSorted(byBytes).slice(0, Math.max(most - leased.length, 0))) {
+    reviewKey(topic, key, at);
+    reviewing.key = key;
+  }
+  if (leased.length + keys.length < most) topic.reviewing = undefined;
+  return Math.min(leased.length + keys.length, most);
+}
+
+/** When topics that have used up their rates may deliver again. */
+const refills = ({ topics, at }: ReferenceState): number[] =>
+  topics
+    .flatMap(({ used, settings: { rate } }) => (used && rate ? [freeAt(used, rate, 1)] : []))
+    .filter((time) => time > at);
 
 /** Idempotency keys to be forgotten: of the same age, in the order in which they came. */
 function requests(state: ReferenceState): Due[] {

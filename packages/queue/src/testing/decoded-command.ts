@@ -14,6 +14,8 @@ export function commandOf(bytes: Buffer): Command | undefined {
       const { kind, topic, producer, messages } = decoded;
       return { kind, topic, producer, messages: messages.map(asMessage) };
     }
+    case 'put-schedule':
+      return { ...decoded, message: asMessage(decoded.message) };
     case 'receive':
     case 'settle':
       return { ...decoded, settle: decoded.settle.map(asSettlement) };

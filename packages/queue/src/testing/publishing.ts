@@ -2,21 +2,23 @@ import { bufferOf } from '../bytes/byte-writer.ts';
 import type { Publish } from '../commands/publish.ts';
 import { ANSWERS_PER_PRODUCER_MAX, DELAY_MS_MAX, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import { type Message, type NewMessage, PLAIN } from '../message/message.ts';
-import { type QueueRefusal, type QueueResult, type Repeated, refused } from '../results/result.ts';
-import type { ProducerStep } from '../state/producers.ts';
 import {
-  type Answer,
-  type KnownProducer,
-  type MessageStatus,
-  type ReferenceState,
-  type ReferenceTopic,
-  bytesOf,
-} from './state.ts';
+  type QueueRefusal,
+  type QueueResult,
+  type Refused,
+  type Repeated,
+  refused,
+} from '../results/result.ts';
+import type { ProducerStep } from '../state/producers.ts';
+import { type Held, type MessageStatus, bytesOf } from './held.ts';
+import type { Answer, KnownProducer, ReferenceState } from './state.ts';
+import { type Arrival, arrivalsOf, passes } from './subscriptions.ts';
+import type { ReferenceTopic } from './topic.ts';
 
 export function publish(
   state: ReferenceState,
   topic: ReferenceTopic,
-  { producer, messages }: Publish,
+  { producer, messages }: Pick<Publish, 'producer' | 'messages'>,
 ): QueueResult {
   const published = { ok: true, kind: 'published', topicNumber: topic.number } as const;
   if (producer !== undefined) {
@@ -27,9 +29,8 @@ export function publish(
   }
   const { fresh, repeated } = tellRepeated(state, topic, messages);
   const answer = { firstSequence: topic.lastSequence + 1, count: fresh.length };
-  const refusal = fresh.length === 0 ? undefined : refusalOf(state, topic, fresh);
-  if (refusal !== undefined) return refused(refusal);
-  for (const message of fresh) addNew(state, topic, message);
+  const refusal = addEverywhere(state, topic, fresh);
+  if (refusal !== undefined) return refusal;
   if (producer !== undefined) rememberProducer(state, topic, { step: producer, answer });
   return { ...published, ...answer, duplicate: false, repeated };
 }
@@ -91,17 +92,80 @@ function tellRepeated(
   return { fresh, repeated };
 }
 
+/** Adds messages to a topic and their copies to its subscribers, unless one that may refuse has no room. */
+function addEverywhere(
+  state: ReferenceState,
+  source: ReferenceTopic,
+  fresh: readonly NewMessage[],
+): Refused | undefined {
+  const arrivals = arrivalsOf(state, source.name, fresh);
+  const shares = [...new Set(arrivals.map(({ topic }) => topic))]
+    .flatMap((name) => state.topics.filter((topic) => topic.name === name))
+    .map((topic) => {
+      const here = arrivals.filter((each) => each.topic === topic.name);
+      const isHere = (_: unknown, at: number) => here.some(({ position }) => position === at);
+      return { topic, messages: fresh.filter(isHere), mayRefuse: here.some(mayRefuse) };
+    });
+  for (const at of [undefined, state.at]) {
+    for (const { topic, messages } of shares.filter((share) => share.mayRefuse)) {
+      const code = refusalOf(topic, messages, at);
+      if (code === undefined) continue;
+      return topic === source ? refused(code) : { ...refused(code), subscriber: topic.name };
+    }
+  }
+  for (const { topic, messages } of shares) {
+    const fitsAll = refusalOf(topic, messages, state.at) === undefined;
+    for (const { dedupId, ...copy } of messages) {
+      const message = topic === source && dedupId !== undefined ? { ...copy, dedupId } : copy;
+      addArrived(state, topic, message, fitsAll);
+    }
+  }
+  state.subscriptions = state.subscriptions.map((each) => ({
+    ...each,
+    copied: each.copied + arrivals.filter(({ by }) => by === each).length,
+  }));
+  return undefined;
+}
+
+const mayRefuse = ({ by }: Arrival): boolean => by?.whenFull !== 'dead-letter';
+
+/** Adds a message. It leaves at once if it was only to be copied, and is dead if there is no room for it. */
+function addArrived(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  message: NewMessage,
+  fitsAll: boolean,
+): void {
+  const { at, subscriptions } = state;
+  const full = hasRoom(topic, wantedFor([message])) ? undefined : 'topic-full';
+  const reason = fitsAll ? undefined : (refusalOf(topic, [message], undefined) ?? full);
+  const held = addNew(state, topic, message);
+  const isCopied = subscriptions.some((by) => by.source === topic.name && passes(by, message));
+  if (isCopied && topic.settings.onCopied === 'remove') {
+    topic.counts.delivered += 1;
+    topic.counts.acked += 1;
+    topic.remove(held);
+  } else if (reason !== undefined) {
+    held.history = [{ at, kind: 'rejected', reason }];
+    topic.kill(held, at, 'overflow');
+  }
+}
+
+const wantedFor = (messages: readonly NewMessage[]): Wanted => ({
+  count: messages.length,
+  bytes: messages.reduce((sum, { body }) => sum + bufferOf(body).length, 0),
+});
+
+/** Makes room, if it is given the time. */
 function refusalOf(
-  { at }: ReferenceState,
   topic: ReferenceTopic,
   fresh: readonly NewMessage[],
+  at: number | undefined,
 ): QueueRefusal | undefined {
-  const sizes = fresh.map(({ body }) => bufferOf(body).length);
   const { maxMessageBytes = Infinity } = topic.settings.limits;
   if (topic.paused.publishing) return 'paused';
-  if (sizes.some((size) => size > maxMessageBytes)) return 'message-too-large';
-  const bytes = sizes.reduce((sum, size) => sum + size, 0);
-  return makeRoom(topic, { count: fresh.length, bytes }, at) ? undefined : 'topic-full';
+  if (fresh.some(({ body }) => bufferOf(body).length > maxMessageBytes)) return 'message-too-large';
+  return makeRoom(topic, wantedFor(fresh), at) ? undefined : 'topic-full';
 }
 
 interface Wanted {
@@ -120,12 +184,13 @@ export function hasRoom(topic: ReferenceTopic, wanted: Wanted): boolean {
   return fits(topic, wanted, { count: live.length, bytes: bytesOf(live) });
 }
 
-function makeRoom(topic: ReferenceTopic, wanted: Wanted, at: number): boolean {
+function makeRoom(topic: ReferenceTopic, wanted: Wanted, at: number | undefined): boolean {
   if (hasRoom(topic, wanted)) return true;
   const waiting = topic.waiting();
   const stays = topic.live().filter((held) => !waiting.includes(held));
   const enough = fits(topic, wanted, { count: stays.length, bytes: bytesOf(stays) });
   if (topic.settings.limits.overflow === 'reject' || !enough) return false;
+  if (at === undefined) return true;
   for (let dropped = 0; dropped < MESSAGES_PER_COMMAND_MAX; dropped += 1) {
     dropOne(topic, at);
     if (hasRoom(topic, wanted)) return true;
@@ -143,29 +208,38 @@ function dropOne(topic: ReferenceTopic, at: number): void {
     topic.counts.overflow += 1;
     topic.remove(held);
   }
+  topic.judge(held.message.key);
 }
 
-function addNew({ at, aheadMs }: ReferenceState, topic: ReferenceTopic, message: NewMessage): void {
-  const { dedupId, delayMs, deliverAt } = message;
-  const wallMs = at - aheadMs;
-  const status =
-    deliverAt === undefined || delayMs !== undefined
-      ? delayedUntil(at + Math.min(delayMs ?? 0, DELAY_MS_MAX), at)
-      : delayedByClock(Math.min(deliverAt, wallMs + DELAY_MS_MAX), { wallMs, at });
+function addNew(state: ReferenceState, topic: ReferenceTopic, message: NewMessage): Held {
+  const [{ at }, { dedupId }] = [state, message];
   const ttlMs = message.ttlMs ?? topic.settings.ttlMs;
   const content = contentOf(message, { publishedAt: at, ttlMs });
-  topic.add(content, status);
-  if (dedupId === undefined) return;
+  const held = topic.add(content, statusOf(state, message));
+  if (dedupId === undefined) return held;
   const { lastSequence: sequence, settings } = topic;
   topic.remembered.push({ id: dedupId, sequence, until: at + settings.dedupMs, isDue: true });
+  return held;
 }
 
-export const delayedUntil = (until: number, at: number): MessageStatus =>
-  until > at ? { state: 'delayed', until, byClock: false, waits: false } : { state: 'ready' };
+export function statusOf(
+  { at, aheadMs }: ReferenceState,
+  { delayMs, deliverAt }: Pick<NewMessage, 'delayMs' | 'deliverAt'>,
+): MessageStatus {
+  const wallMs = at - aheadMs;
+  return deliverAt === undefined || delayMs !== undefined
+    ? delayedUntil(at + Math.min(delayMs ?? 0, DELAY_MS_MAX), at)
+    : delayedByClock(Math.min(deliverAt, wallMs + DELAY_MS_MAX), { wallMs, at });
+}
+
+export const delayedUntil = (until: number, at: number, blocks = false): MessageStatus =>
+  until > at
+    ? { state: 'delayed', until, byClock: false, waits: false, blocks }
+    : { state: 'ready' };
 
 const delayedByClock = (until: number, now: { wallMs: number; at: number }): MessageStatus =>
   until > now.wallMs
-    ? { state: 'delayed', until, byClock: true, waits: until <= now.at }
+    ? { state: 'delayed', until, byClock: true, waits: until <= now.at, blocks: false }
     : { state: 'ready' };
 
 /** What a consumer is told of it. */

@@ -11,15 +11,10 @@ import {
 import type { FailureEvent } from '../queue-view.ts';
 import { type Delivery, type QueueResult, type Settled, refused } from '../results/result.ts';
 import { delayedUntil } from './publishing.ts';
-import {
-  type Held,
-  type Lease,
-  type MessageStatus,
-  type ReferenceState,
-  type ReferenceTopic,
-  bytesOf,
-  leaseEnd,
-} from './state.ts';
+import { type Held, type Lease, type MessageStatus, bytesOf, leaseEnd } from './held.ts';
+import { limitsOf } from './limiting.ts';
+import type { ReferenceState } from './state.ts';
+import type { ReferenceTopic } from './topic.ts';
 
 export function receive(
   state: ReferenceState,
@@ -42,10 +37,12 @@ function lease(
   const leased: Held[] = [];
   let touches = MESSAGES_PER_COMMAND_MAX;
   while (leased.length < max && bytesOf(leased) < RECEIVE_BYTES_MAX) {
-    if (topic.leased().length >= topic.settings.limits.maxInFlight) break;
+    if (topic.leasable(at) <= 0) break;
     const next = firstAlive(topic, at, touches);
     if (next.held === undefined) break;
     touches = next.touchesLeft;
+    topic.use(at, 1);
+    topic.useKey(next.held.message.key, at, next.held.message.sequence);
     topic.serve(next.held);
     next.held.deliveries += 1;
     topic.counts.delivered += 1;
@@ -65,10 +62,15 @@ function lease(
 
 export function pop({ at }: ReferenceState, topic: ReferenceTopic): QueueResult {
   if (topic.paused.receiving) return refused('paused');
+  if (topic.deliverable(at) <= 0) return refused('no-message');
   const { held } = firstAlive(topic, at, MESSAGES_PER_COMMAND_MAX);
   if (held === undefined) return refused('no-message');
+  const { key, sequence } = held.message;
+  topic.use(at, 1);
+  topic.useKey(key, at, sequence);
   topic.serve(held);
   topic.remove(held);
+  topic.judge(key);
   topic.counts.delivered += 1;
   topic.counts.acked += 1;
   return { ok: true, kind: 'popped', topicNumber: topic.number, message: held.message };
@@ -189,7 +191,9 @@ function end(
     case 'nack': {
       const { initialMs, maxMs } = topic.settings.backoff;
       const backoffMs = Math.min(initialMs * 2 ** held.failures, maxMs);
-      const status = delayedUntil(at + (settlement.delayMs ?? backoffMs), at);
+      const { key } = held.message;
+      const blocks = key !== undefined && limitsOf(topic.settings, key).concurrency === 1;
+      const status = delayedUntil(at + (settlement.delayMs ?? backoffMs), at, blocks);
       fail(its, { at, kind: 'nack', reason: settlement.reason ?? '' }, status);
       break;
     }

@@ -1,5 +1,5 @@
-import { isDeepStrictEqual } from 'node:util';
 import type { ClockStep } from '@rrmq/raft';
+import { toBytes } from '../bytes/layout.ts';
 import type { AccessCommand } from '../commands/client-tokens.ts';
 import { type Command, encodeCommand } from '../commands/command.ts';
 import type { CreateTopic } from '../commands/create-topic.ts';
@@ -8,17 +8,26 @@ import type { Once } from '../commands/once.ts';
 import type { PauseTopic } from '../commands/pause-topic.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
 import type { TopicVersion, UpdateTopic } from '../commands/update-topic.ts';
-import { CLIENT_TOKENS_MAX, PRODUCERS_MAX, REQUESTS_MAX, REQUEST_MS } from '../limits.ts';
+import {
+  CLIENT_TOKENS_MAX,
+  MESSAGES_PER_COMMAND_MAX,
+  PRODUCERS_MAX,
+  REQUESTS_MAX,
+  REQUEST_MS,
+} from '../limits.ts';
 import type {
   ClientToken,
   ClientTokensView,
   OngoingView,
   PeekedMessage,
+  SubscriptionsView,
   TopicStats,
   TopicView,
 } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { defaultTopicSettings } from '../state/topic-settings.ts';
+import type { Schedule } from '../schedule.ts';
+import { KEY_SETTINGS, defaultKeySettings } from '../state/key-settings.ts';
+import { SETTINGS, defaultTopicSettings } from '../state/topic-settings.ts';
 import {
   advance,
   cancelRedrive,
@@ -27,11 +36,16 @@ import {
   ongoingOf,
   purge,
   redrive,
+  stepOfReview,
   wallMs,
 } from './advance.ts';
+import { changeMessage } from './changing.ts';
 import { publish } from './publishing.ts';
 import { pop, receive, remove, settle } from './receiving.ts';
-import { type ReferenceState, ReferenceTopic } from './state.ts';
+import { advanceSchedules, onSchedule, putSchedule } from './schedules.ts';
+import type { ReferenceState } from './state.ts';
+import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
+import { ReferenceTopic } from './topic.ts';
 
 /** What the queue should do, by `docs/SEMANTICS.md`, written as plainly as can be. It restores no backups. */
 export class ReferenceModel {
@@ -52,6 +66,8 @@ export class ReferenceModel {
       tokens: [],
       lastOrder: 0,
       tokensRequired: false,
+      subscriptions: [],
+      schedules: new Map(),
     };
   }
 
@@ -113,12 +129,13 @@ export class ReferenceModel {
   }
 
   available(topic: string): number {
-    return this.#find(topic)?.available() ?? 0;
+    return this.#find(topic)?.available(this.#state.at) ?? 0;
   }
 
   poppable(topic: string): boolean {
     const found = this.#find(topic);
-    return found !== undefined && !found.paused.receiving && found.first() !== undefined;
+    if (found === undefined || found.paused.receiving) return false;
+    return found.first() !== undefined && found.deliverable(this.#state.at) > 0;
   }
 
   nextDue(): number | undefined {
@@ -128,6 +145,16 @@ export class ReferenceModel {
   get tokens(): Pick<ClientTokensView, 'required' | 'list'> {
     const { tokens, tokensRequired: required } = this.#state;
     return { required, list: () => tokens };
+  }
+
+  subscriptions(topic: string): SubscriptionsView | undefined {
+    return this.#find(topic) && subscriptionsOf(this.#state, topic);
+  }
+
+  /** All schedules, by name. */
+  schedules(): Schedule[] {
+    const all = Array.from(this.#state.schedules.values(), ({ schedule }) => schedule);
+    return all.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   get hasSecret(): boolean {
@@ -160,12 +187,15 @@ export class ReferenceModel {
   #apply(command: PlainCommand): QueueResult {
     if (command.kind === 'advance') return advance(this.#state);
     if (command.kind === 'create-topic') return this.#create(command);
+    if (command.kind === 'put-schedule') return putSchedule(this.#state, command);
+    if (command.kind === 'advance-schedules') return advanceSchedules(this.#state, command);
+    if ('name' in command) return onSchedule(this.#state, command);
     const topic = this.#find(command.topic);
     if (topic === undefined) return refused('unknown-topic');
     const state = this.#state;
     switch (command.kind) {
       case 'update-topic':
-        return update(topic, command);
+        return update(topic, command, state.at);
       case 'delete-topic':
         return this.#delete(topic, command);
       case 'pause-topic':
@@ -188,6 +218,12 @@ export class ReferenceModel {
         return purge(state, topic, command);
       case 'remove':
         return remove(state, topic, command);
+      case 'change-message':
+        return changeMessage(state, topic, command);
+      case 'subscribe':
+        return subscribe(state, command);
+      case 'unsubscribe':
+        return unsubscribe(state, command);
       default:
         return command satisfies never;
     }
@@ -208,6 +244,9 @@ export class ReferenceModel {
     state.leftovers.push(...dueTimes(state, topic));
     state.topics = state.topics.filter((each) => each !== topic);
     state.producers = state.producers.filter((each) => each.topicNumber !== topicNumber);
+    state.subscriptions = state.subscriptions.filter(
+      (each) => each.topic !== topic.name && each.source !== topic.name,
+    );
     for (const other of state.topics) {
       if (other.redriving?.target === topic) other.redriving = undefined;
     }
@@ -225,10 +264,27 @@ function putOffLeases(topic: ReferenceTopic, ms: number): void {
   }
 }
 
-function update(topic: ReferenceTopic, { settings, expected }: UpdateTopic): QueueResult {
+function update(
+  topic: ReferenceTopic,
+  { settings, expected }: UpdateTopic,
+  at: number,
+): QueueResult {
   if (isOther(topic, expected)) return refused('version-mismatch');
-  if (!isDeepStrictEqual(settings, topic.settings)) topic.version += 1;
-  topic.settings = settings;
+  const { settings: before } = topic;
+  if (!toBytes(SETTINGS, settings).equals(toBytes(SETTINGS, before))) {
+    topic.version += 1;
+    topic.use(at, 0);
+    topic.settings = settings;
+    topic.use(at, 0);
+  }
+  const [keys, keysBefore] = [
+    settings.keys ?? defaultKeySettings,
+    before.keys ?? defaultKeySettings,
+  ];
+  if (!toBytes(KEY_SETTINGS, keys).equals(toBytes(KEY_SETTINGS, keysBefore))) {
+    topic.reviewing = { sequence: 0, key: '', nextAt: at };
+    stepOfReview(topic, at, MESSAGES_PER_COMMAND_MAX);
+  }
   return { ok: true, kind: 'topic-updated', topicNumber: topic.number, version: topic.version };
 }
 

@@ -4,10 +4,10 @@ import type { DeliveryHistory } from '../state/delivery-history.ts';
 import type { KeyRecord } from '../state/key-records.ts';
 import type { PriorityQueueRecord } from '../state/priority-queue.ts';
 import type { ProducerMemory } from '../state/producers.ts';
-import type { ReadyRecord } from '../state/ready.ts';
 import type { ContentRecord } from '../state/records.ts';
 import { isPageSound, pagesOf } from '../state/settlements.ts';
 import { type TopicRecord, goneOf, liveCountOf } from '../state/topic-record.ts';
+import { hasWorkflowSettings } from '../state/topic-settings.ts';
 import type { Topic } from '../state/topic.ts';
 import type { KindName } from '../store/keys.ts';
 
@@ -26,6 +26,7 @@ export function problemOfTopic(topic: TopicRecord): string | undefined {
   if (deadLettered < dead.count) return 'does not count its dead letters';
   // After an update the limit may be lower than it was.
   if (topic.version <= 1 && leases > settings.limits.maxInFlight) return 'leases more than it may';
+  if (topic.limiting === undefined && hasWorkflowSettings(settings)) return 'ignores its limits';
   if (ready.bytes > topic.bytes) return 'has more bytes ready than it holds';
   if ((topic.purge?.through ?? 0) > lastSequence) return 'purges what it has not published';
   if (Math.max(keys.blockedCount, keys.waiting) > keys.count) return 'miscounts its keys';
@@ -48,12 +49,13 @@ export function problemOfRecord(
     case 'dead':
       return problemOfMessage(topic, value.message);
     case 'dedup':
+    case 'keyRate':
       return problemOfSequence(topic, value.sequence);
     case 'due':
     case 'dueByClock':
       return problemOfSequence(topic, key.sequence);
     case 'key':
-      if (keyFits(value, topic.ready)) return undefined;
+      if (keyFits(value, topic)) return undefined;
       return `has the key ${key.name}, which fits nowhere`;
     case 'settlements':
       if (isPageSound(value, key.number, topic.settlements, topic.lastSequence)) return undefined;
@@ -93,6 +95,7 @@ export function countsOf(topic: TopicRecord) {
     'bytes behind blocked keys': keys.blockedBytes,
     'bytes that are ready': ready.bytes,
     'pages of settlements': pagesOf(topic.settlements),
+    'keys with a rate in use': topic.keyRates,
   };
 }
 
@@ -109,6 +112,7 @@ export const COUNTED_AS: Readonly<Partial<Record<KindName, Counted>>> = {
   keyed: 'ready messages with keys',
   turn: 'keys that wait',
   settlements: 'pages of settlements',
+  keyRate: 'keys with a rate in use',
 };
 
 /** Whether a message that is not ready may have failed so often. The settings may have been others when it did. */
@@ -134,10 +138,12 @@ export function answersFit({ answers, sequence }: ProducerMemory, lastSequence: 
 }
 
 /** Whether the record of a key agrees with itself and with its topic. */
-function keyFits(record: KeyRecord, { turns, keys }: ReadyRecord): boolean {
-  const { keyNumber, count, blocked, turn, first, priority } = record;
+function keyFits(record: KeyRecord, { ready, limiting }: TopicRecord): boolean {
+  const { keyNumber, count, holders, blocked, turn, first, priority } = record;
+  const { turns, keys } = ready;
   return (
-    (count > 0 || blocked) &&
+    (count > 0 || holders > 0) &&
+    (limiting !== undefined || holders === Number(blocked)) &&
     turn > 0 === (count > 0 && !blocked) &&
     turn <= turns &&
     count > 0 === first > 0 &&

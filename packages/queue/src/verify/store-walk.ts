@@ -99,6 +99,7 @@ class StoreWalk {
   #lastNumber = 0;
   #tokens = 0;
   #requests = 0;
+  #schedules = 0;
 
   constructor(reader: StoreReader, meta: StoreMeta, report: Mutable<StoreReport>) {
     this.#reader = reader;
@@ -126,6 +127,9 @@ class StoreWalk {
         return this.#takeRequestOrder(number, record.value);
       case 'clientToken':
         return this.#takeToken(record);
+      case 'schedule':
+        this.#schedules += 1;
+        return;
       case 'deletedTopic': {
         const isUsed = slot >= 1 && slot <= this.#meta.slotsUsed;
         ensure(isUsed, `place ${slot}, of a deleted topic, was used`);
@@ -142,8 +146,13 @@ class StoreWalk {
     const found = this.#requests;
     ensure(found === count, `all of ${count} requests are there, and not ${found}`);
     ensure(this.#tokens === tokens, `all of ${tokens} client tokens are there`);
+    const { schedules = 0 } = this.#meta.workflows ?? {};
+    ensure(this.#schedules === schedules, `all of ${schedules} schedules are there`);
     if (this.#isRestoring) return;
     for (const topic of this.#topics.values()) {
+      const { number, subscribers } = topic.record;
+      const areThere = subscribers.every((each) => this.#names.has(each.topic));
+      ensure(areThere, `the subscribers of topic ${number} are there`);
       const problem = topic.finish();
       if (problem !== undefined) throw new StoreCorrupt(`topic ${topic.record.number} ${problem}`);
     }

@@ -72,6 +72,8 @@ export class WalkedTopic {
       case 'due':
       case 'dueByClock':
         return this.#takeDue(value);
+      case 'keyRate':
+        return this.#oweDue(value.dueAt, value.sequence, DueKind.keyRate, key.name);
       case 'lease':
       case 'settlements':
         return;
@@ -154,12 +156,12 @@ export class WalkedTopic {
   }
 
   #takeKey(name: string, record: KeyRecord): void {
-    const { count, bytes, blocked, turn, priority } = record;
+    const { count, bytes, holders, blocked, turn, priority } = record;
     this.#of('ready messages by key').hold(name, count);
     if (count > 0) this.#of('messages of keys').owe(keyText(record));
     if (turn > 0) this.#of('keys that wait in turn').owe(`${priority} ${turn} ${name}`);
+    if (holders > 0) this.#of('keys that are blocked').hold(name, holders);
     if (!blocked) return;
-    this.#of('keys that are blocked').hold(name);
     this.#count('messages behind blocked keys', count);
     this.#count('bytes behind blocked keys', bytes);
   }

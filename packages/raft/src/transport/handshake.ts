@@ -215,9 +215,9 @@ const NONCE_BYTES = 32;
 
 /**
  * The protocol versions that this program speaks. As of 3, heartbeat replies report the applied index and the state hash.
- * 4 has the same rpcs, and tells a leader that the peer's state machine knows more commands.
+ * 4 and 5 have the same rpcs, and tell a leader that the peer's state machine knows more commands.
  */
-export const PROTOCOL = { least: 3, most: 4 } as const;
+export const PROTOCOL = { least: 3, most: 5 } as const;
 
 /** Control carries votes, heartbeats and replies; bulk carries entries, so that the former never queue behind them. */
 export type Channel = 'control' | 'bulk';

@@ -1,0 +1,39 @@
+import { type ChangeMessage, PROTOCOL_OF_WORKFLOWS, bufferOf } from '@rrmq/queue';
+import { checkProtocol } from '../protocols.ts';
+import { queueRefusals } from '../refusals.ts';
+import { Refusal, jsonReply } from '../reply.ts';
+import type { Handlers } from '../v1-dialect.ts';
+import { checkDeliverAt, newMessage } from './new-messages.ts';
+import { UNKNOWN_MESSAGE, parseMessageId } from './peek.ts';
+import { commit, confirm } from './steps.ts';
+
+export const patchMessage: Handlers['patchMessage'] = (call, { topic, body }) => {
+  const { node } = call;
+  const { id = '' } = call.params;
+  const named = parseMessageId(id);
+  if (named === undefined || named.topicNumber === 0 || named.sequence === 0)
+    return UNKNOWN_MESSAGE;
+  const { ttlMs, ...fields } = body;
+  const message = newMessage(fields, '');
+  if (message instanceof Refusal) return message;
+  const { contentType, body: bytes, ...rest } = message;
+  const hasContent = Object.hasOwn(body, 'body') || body.bodyBase64 !== undefined;
+  const command: ChangeMessage = {
+    kind: 'change-message',
+    topic,
+    ...named,
+    ...rest,
+    ...(hasContent && { content: { contentType, body: bufferOf(bytes) } }),
+    ...(ttlMs !== undefined && { ttlMs: ttlMs ?? 0 }),
+    ...(body.attributes !== undefined && { attributes: rest.attributes ?? [] }),
+  };
+  return confirm(call, () => {
+    // Under a key the log may remember that it was changed.
+    if (call.key === undefined && !node.queue.has(topic)) return queueRefusals['unknown-topic'];
+    return (
+      checkDeliverAt(node, [message], false) ??
+      checkProtocol(node, PROTOCOL_OF_WORKFLOWS) ??
+      commit(call, command, 'changed', () => jsonReply(200, { id }))
+    );
+  });
+};

@@ -1,0 +1,79 @@
+import type { PutScheduleBody, SchedulePage } from '@rrmq/contract';
+import {
+  type NewMessage,
+  PRIORITY_DEFAULT,
+  type Schedule,
+  type ScheduleTiming,
+  bufferOf,
+  messageId,
+  nextTime,
+  problemOfCron,
+} from '@rrmq/queue';
+import { JSON_TYPE } from '../json/content.ts';
+import { type Refusal, type Reply, invalidBody, jsonTextReply } from '../reply.ts';
+
+/** Times of schedules are those of the wall clocks already. */
+const textOf = (time: number): string => new Date(time).toISOString();
+
+/** A schedule as JSON, with so many of its last runs. */
+export function summaryOf(schedule: Schedule, runsMost: number): SchedulePage['schedules'][number] {
+  const { name, topic, timing, catchUp, paused, createdAt, nextAt, counts } = schedule;
+  const runs = schedule.runs.toReversed().slice(0, runsMost);
+  return {
+    name,
+    topic,
+    ...('at' in timing ? { at: textOf(timing.at) } : timing),
+    catchUp,
+    paused,
+    createdAt: textOf(createdAt),
+    nextAt: nextAt === undefined ? null : textOf(nextAt),
+    counts,
+    runs: runs.map(({ scheduledAt, at, outcome, topicNumber, sequence }) => ({
+      scheduledAt: scheduledAt === undefined ? null : textOf(scheduledAt),
+      at: textOf(at),
+      outcome,
+      messageId: sequence === 0 ? null : messageId(topicNumber, sequence),
+    })),
+  };
+}
+
+const NEXT_SHOWN = 10;
+
+type ShownMessage = { readonly [Name in keyof NewMessage]: NewMessage[Name] | undefined } & Pick<
+  NewMessage,
+  'body' | 'contentType'
+>;
+
+/** The JSON of `scheduleSchema`. A body that is JSON stands in it as it was sent. */
+export function scheduleReply(status: number, schedule: Schedule, message: ShownMessage): Reply {
+  const next: string[] = [];
+  for (let time = schedule.nextAt; time !== undefined && next.length < NEXT_SHOWN;) {
+    next.push(textOf(time));
+    time = nextTime(schedule.timing, time);
+  }
+  const { contentType, key, priority = PRIORITY_DEFAULT, delayMs, ttlMs } = message;
+  const attributes = Object.fromEntries(message.attributes ?? []);
+  const fields = { contentType, key, priority, delayMs, ttlMs, attributes };
+  const text = JSON.stringify({ ...summaryOf(schedule, Infinity), next, message: fields });
+  const body = bufferOf(message.body);
+  const content =
+    contentType === JSON_TYPE
+      ? `"body":${body.toString()}`
+      : `"bodyBase64":"${body.toString('base64')}"`;
+  return jsonTextReply(status, `${text.slice(0, -2)},${content}}}`);
+}
+
+/** The last time that four digits of a year can say in UTC. */
+const LATEST = Date.UTC(10_000, 0) - 1;
+
+export function timingOf({
+  cron,
+  timeZone = 'UTC',
+  everyMs,
+  at,
+}: PutScheduleBody): ScheduleTiming | Refusal {
+  if (everyMs !== undefined) return { everyMs };
+  if (cron === undefined) return { at: Math.min(Math.max(Date.parse(at ?? ''), 1), LATEST) };
+  const problem = problemOfCron(cron, timeZone);
+  return problem === undefined ? { cron, timeZone } : invalidBody(problem);
+}

@@ -1,0 +1,164 @@
+import { isDeepStrictEqual } from 'node:util';
+import { type Access, PAGE_LIMIT_DEFAULT, scheduleNameSchema } from '@rrmq/contract';
+import {
+  PROTOCOL_OF_WORKFLOWS,
+  type PutSchedule,
+  SCHEDULED_BYTES_MAX,
+  type Schedule,
+  bufferOf,
+  firstTime,
+  messageId,
+} from '@rrmq/queue';
+import { forbidden } from '../access/guard.ts';
+import type { Answer, Call } from '../call.ts';
+import { checkProtocol } from '../protocols.ts';
+import { queueRefusals } from '../refusals.ts';
+import { Refusal, type Reply, invalidBody, invalidParameter, jsonReply } from '../reply.ts';
+import type { Handlers, Input } from '../v1-dialect.ts';
+import { newMessage } from './new-messages.ts';
+import { answerRead } from './reads.ts';
+import { scheduleReply, summaryOf, timingOf } from './schedule-body.ts';
+import { commit, confirm, propose } from './steps.ts';
+import { logTimeOf } from './topic-body.ts';
+
+/** No path names a topic here: each call checks the scopes on that of its schedule. */
+export const scheduleCalls = {
+  putSchedule,
+  getSchedule: (call, input) =>
+    answerRead(call, input, () =>
+      withSchedule(call, ['manage'], ({ name }) => show(call, 200, name)),
+    ),
+  listSchedules: (call, input) => answerRead(call, input, () => listSchedules(call, input)),
+  pauseSchedule: (call) => setPaused(call, true),
+  resumeSchedule: (call) => setPaused(call, false),
+  runSchedule: (call) =>
+    confirm(call, () =>
+      withSchedule(call, ['manage', 'publish'], ({ name }) =>
+        commit(call, { kind: 'run-schedule', name }, 'published', (result) =>
+          jsonReply(200, { id: messageId(result.topicNumber, result.firstSequence) }),
+        ),
+      ),
+    ),
+  deleteSchedule: (call) =>
+    confirm(call, () =>
+      withSchedule(call, ['manage'], ({ name }) =>
+        commit(call, { kind: 'delete-schedule', name }, 'changed', () => jsonReply(200, { name })),
+      ),
+    ),
+} satisfies Partial<Handlers>;
+
+/** What a restore has brought so far is nobody's yet. */
+const find = ({ node: { queue } }: Call, name: string): Schedule | undefined =>
+  queue.restoring() === undefined ? queue.schedules.find(name) : undefined;
+
+function checkScopes(
+  { grant }: Call,
+  needs: readonly Access[],
+  topic: string,
+): Refusal | undefined {
+  const lacking = needs.find((access) => !grant.may(access, topic));
+  return lacking && forbidden(lacking, topic);
+}
+
+/** Does not name the topic, of which the caller may know nothing. */
+const NOT_YOURS = new Refusal(
+  'forbidden',
+  'this token has no scope on the topic of this schedule',
+  [],
+  'access',
+);
+
+function withSchedule(
+  call: Call,
+  needs: readonly Access[],
+  then: (found: Schedule) => Answer,
+): Answer {
+  const found = find(call, call.params.name ?? '');
+  if (found === undefined) return queueRefusals['unknown-schedule'];
+  if (!call.grant.may('any-token', found.topic)) return NOT_YOURS;
+  return checkScopes(call, needs, found.topic) ?? then(found);
+}
+
+function show(call: Call, status: number, name: string): Reply {
+  const found = find(call, name);
+  if (found === undefined) return queueRefusals['unknown-schedule'];
+  return scheduleReply(status, found, call.node.queue.schedules.messageOf(name));
+}
+
+const wallTimeOf = ({ node }: Call): number => logTimeOf(node) - node.queue.aheadMs;
+
+function putSchedule(call: Call, { query, body }: Input<'putSchedule'>): Answer {
+  const { data: name, error } = scheduleNameSchema.safeParse(call.params.name);
+  if (name === undefined)
+    return invalidParameter(`the name of a schedule ${error?.issues[0]?.message}`);
+  const timing = timingOf(body);
+  if (timing instanceof Refusal) return timing;
+  const message = newMessage(body.message, 'message.');
+  if (message instanceof Refusal) return message;
+  if (bufferOf(message.body).length > SCHEDULED_BYTES_MAX) {
+    return invalidBody(`message.body must have at most ${SCHEDULED_BYTES_MAX} bytes`);
+  }
+  const { topic, catchUp = true } = body;
+  const put = (known?: Schedule): Answer => {
+    if (!call.node.queue.has(topic)) return queueRefusals['unknown-topic'];
+    const nextAt = firstTime(timing, wallTimeOf(call), known?.doneThrough);
+    const command = {
+      kind: 'put-schedule',
+      name,
+      topic,
+      timing,
+      catchUp,
+      message,
+      nextAt,
+    } as const;
+    if (query.dryRun === 'true') return preview(call, command, known);
+    return (
+      checkProtocol(call.node, PROTOCOL_OF_WORKFLOWS) ??
+      commit(call, command, 'changed', ({ created }) => show(call, created ? 201 : 200, name))
+    );
+  };
+  return (
+    checkScopes(call, ['manage', 'publish'], topic) ??
+    confirm(call, () => (find(call, name) ? withSchedule(call, ['manage'], put) : put()))
+  );
+}
+
+/** The schedule as the command would make it. */
+function preview(call: Call, command: PutSchedule, known: Schedule | undefined): Reply {
+  const { name, topic, timing, catchUp, message } = command;
+  const counts = { published: 0, missed: 0, refused: 0 };
+  const unused = { version: 1, paused: false, doneThrough: 0, counts, runs: [] };
+  const before = known ?? { ...unused, createdAt: wallTimeOf(call) };
+  const kept = isDeepStrictEqual(known?.timing, timing) ? known?.nextAt : undefined;
+  const nextAt = before.paused ? undefined : (kept ?? command.nextAt);
+  const schedule = { ...before, name, topic, timing, catchUp, nextAt };
+  return scheduleReply(known === undefined ? 201 : 200, schedule, message);
+}
+
+/** The next time holds for the version that it was worked out for; when a change came first it is worked out again. */
+function setPaused(call: Call, paused: boolean): Answer {
+  return confirm(call, () =>
+    withSchedule(call, ['manage'], ({ name, timing, version, doneThrough }) => {
+      const nextAt = paused ? undefined : firstTime(timing, wallTimeOf(call), doneThrough);
+      return propose(call, { kind: 'pause-schedule', name, paused, nextAt, version }, (result) => {
+        if (result.ok) return show(call, 200, name);
+        if (result.code !== 'version-mismatch') return queueRefusals[result.code];
+        return call.isOver ? undefined : setPaused(call, paused);
+      });
+    }),
+  );
+}
+
+function listSchedules(call: Call, { query }: Input<'listSchedules'>): Reply {
+  const { queue } = call.node;
+  const { nameCursor = '', ofTopic, limit = PAGE_LIMIT_DEFAULT } = query;
+  const found: Schedule[] = [];
+  for (const schedule of queue.restoring() === undefined ? queue.schedules.after(nameCursor) : []) {
+    const { topic } = schedule;
+    if (topic === (ofTopic ?? topic) && call.grant.may('any-token', topic)) found.push(schedule);
+    if (found.length > limit) break;
+  }
+  const schedules = found.slice(0, limit).map((each) => summaryOf(each, 1));
+  const nextCursor = found.length > limit ? schedules.at(-1)?.name : null;
+  return jsonReply(200, { schedules, nextCursor });
+}

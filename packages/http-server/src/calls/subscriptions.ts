@@ -1,0 +1,66 @@
+import type { SubscriptionBody } from '@rrmq/contract';
+import { PROTOCOL_OF_WORKFLOWS, type Subscription } from '@rrmq/queue';
+import { forbidden } from '../access/guard.ts';
+import type { Call } from '../call.ts';
+import { parseTopic } from '../parameters.ts';
+import { checkProtocol } from '../protocols.ts';
+import { queueRefusals } from '../refusals.ts';
+import { Refusal, jsonReply } from '../reply.ts';
+import type { Handlers } from '../v1-dialect.ts';
+import { answerRead } from './reads.ts';
+import { commit, confirm } from './steps.ts';
+
+export const subscriptionCalls = {
+  subscribe(call, { topic, body }) {
+    const source = parseTopic(call, call.params.source);
+    if (source instanceof Refusal) return source;
+    // Copies show all that is published there.
+    if (!call.grant.may('receive', source)) return forbidden('receive', source);
+    const filter = Object.entries(body.filter ?? {}).map(([name, given]) => ({
+      name,
+      values: [given].flat(),
+    }));
+    const wanted = { topic, source, filter, whenFull: body.whenFull ?? 'refuse' };
+    return confirm(call, () => {
+      if (!call.node.queue.has(topic)) return queueRefusals['unknown-topic'];
+      return (
+        checkProtocol(call.node, PROTOCOL_OF_WORKFLOWS) ??
+        commit(call, { kind: 'subscribe', ...wanted }, 'changed', ({ created }) => {
+          const copied = find(call, topic, source)?.copied ?? 0;
+          return jsonReply(created ? 201 : 200, bodyOf({ ...wanted, copied }));
+        })
+      );
+    });
+  },
+
+  listSubscriptions: (call, input) =>
+    answerRead(call, input, () => {
+      const all = call.node.queue.subscriptions(input.topic);
+      if (all === undefined) return queueRefusals['unknown-topic'];
+      const maySee = (topic: string) => call.grant.may('any-token', topic);
+      return jsonReply(200, {
+        sources: all.sources.filter(({ source }) => maySee(source)).map(bodyOf),
+        subscribers: all.subscribers.filter(({ topic }) => maySee(topic)).map(bodyOf),
+      });
+    }),
+
+  unsubscribe(call, { topic }) {
+    const source = parseTopic(call, call.params.source);
+    if (source instanceof Refusal) return source;
+    return confirm(call, () => {
+      if (!call.node.queue.has(topic)) return queueRefusals['unknown-topic'];
+      const found = find(call, topic, source);
+      if (found === undefined) return queueRefusals['unknown-subscription'];
+      const command = { kind: 'unsubscribe', topic, source } as const;
+      return commit(call, command, 'changed', () => jsonReply(200, bodyOf(found)));
+    });
+  },
+} satisfies Partial<Handlers>;
+
+const find = ({ node }: Call, topic: string, source: string): Subscription | undefined =>
+  node.queue.subscriptions(source)?.subscribers.find((each) => each.topic === topic);
+
+function bodyOf({ topic, source, filter, whenFull, copied }: Subscription): SubscriptionBody {
+  const values = Object.fromEntries(filter.map((each) => [each.name, [...each.values]]));
+  return { topic, source, filter: values, whenFull, copied };
+}

@@ -1,0 +1,65 @@
+import { isDeepStrictEqual } from 'node:util';
+import { type PutTopicBody, type RateBody, defaultBurst } from '@rrmq/contract';
+import { type KeySettings, type Rate, type TopicSettings, defaultKeySettings } from '@rrmq/queue';
+
+type Names = 'concurrency' | 'rate' | 'keys' | 'onCopied';
+
+/** The limits of a topic and of its keys as JSON. `showRate` says how a rate is shown. */
+export function limitsBody<Shown>(settings: TopicSettings, showRate: (rate: Rate) => Shown) {
+  const { concurrency = null, rate = null, keys = defaultKeySettings } = settings;
+  const show = (given: Rate | null) => given && showRate(given);
+  const exceptions = keys.exceptions.map((each) => {
+    const own = {
+      ...(each.concurrency !== undefined && { concurrency: each.concurrency }),
+      ...(each.rate !== undefined && { rate: show(each.rate) }),
+    };
+    return [each.key, own] as const;
+  });
+  return {
+    concurrency,
+    rate: show(rate),
+    keys: {
+      concurrency: keys.concurrency,
+      rate: show(keys.rate),
+      exceptions: Object.fromEntries(exceptions),
+    },
+    onCopied: settings.onCopied ?? ('keep' as const),
+  };
+}
+
+/** A rate to be patched: a burst that is the default follows a new limit, and does not hold it down. */
+export const withoutDefaultBurst = ({ burst, ...rate }: Rate): RateBody =>
+  burst === defaultBurst(rate) ? rate : { ...rate, burst };
+
+/** The limits from JSON. Defaults are left out, so that nodes of earlier releases can read the settings. */
+export function limitsOf(body: PutTopicBody): Pick<TopicSettings, Names> {
+  const { concurrency = null, rate = null, onCopied } = body;
+  const keys = keysOf(body.keys ?? {});
+  return {
+    ...(concurrency !== null && { concurrency }),
+    ...(rate !== null && { rate: rateOf(rate) }),
+    ...(!isDeepStrictEqual(keys, defaultKeySettings) && { keys }),
+    ...(onCopied === 'remove' && { onCopied }),
+  };
+}
+
+const rateOf = (rate: RateBody): Rate => ({
+  limit: rate.limit,
+  periodMs: rate.periodMs,
+  burst: rate.burst ?? defaultBurst(rate),
+});
+
+function keysOf(body: NonNullable<PutTopicBody['keys']>): KeySettings {
+  const { concurrency = 1, rate = null, exceptions = {} } = body;
+  return {
+    concurrency,
+    rate: rate && rateOf(rate),
+    exceptions: Object.entries(exceptions)
+      .map(([key, own]) => ({
+        key,
+        concurrency: own.concurrency,
+        rate: own.rate && rateOf(own.rate),
+      }))
+      .toSorted((a, b) => (a.key < b.key ? -1 : 1)),
+  };
+}

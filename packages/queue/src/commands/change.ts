@@ -1,0 +1,125 @@
+import {
+  FIELD,
+  TEXT,
+  U64,
+  optional,
+  struct,
+  u32Within,
+  u64From,
+  u64Within,
+} from '../bytes/layout.ts';
+import {
+  delayMessage,
+  leaveDelay,
+  restOf,
+  unwatchExpiry,
+  watchExpiry,
+} from '../lifecycle/transitions.ts';
+import { DELAY_MS_MAX, PRIORITY_MAX, PROTOCOL_OF_WORKFLOWS, TTL_MS_MAX } from '../limits.ts';
+import { ATTRIBUTES } from '../message/message-encoding.ts';
+import { type Attributes, type Message, metaOf } from '../message/message.ts';
+import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
+import type { DelayedRow } from '../state/due-items.ts';
+import { CHANGE_BYTES } from '../state/rows.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import type { Topic } from '../state/topic.ts';
+import { defineCommand, onTopic } from './definition.ts';
+
+/** Changes a message that is ready or delayed. It keeps its sequence, key and history, and all that is not given. */
+export interface ChangeMessage {
+  readonly kind: 'change-message';
+  readonly topic: string;
+  /** In a later topic of this name the sequence would mean another message. */
+  readonly topicNumber: number;
+  readonly sequence: number;
+  readonly content?: { readonly contentType: string; readonly body: Buffer };
+  readonly priority?: number;
+  /** From now on; 0: it is ready. */
+  readonly delayMs?: number;
+  /** By the wall clocks; not with `delayMs`. */
+  readonly deliverAt?: number;
+  /** From now on; 0: for ever. */
+  readonly ttlMs?: number;
+  /** Replace those that it has. */
+  readonly attributes?: Attributes;
+}
+
+export const CHANGE_MESSAGE = defineCommand<ChangeMessage>({
+  kind: 'change-message',
+  number: 22,
+  effect: 'grows',
+  fields: {
+    topic: TOPIC_NAME,
+    topicNumber: u64From(1),
+    sequence: u64From(1),
+    content: optional(1, struct({ contentType: TEXT, body: FIELD })),
+    priority: optional(2, u32Within(0, PRIORITY_MAX)),
+    delayMs: optional(4, u64Within(0, DELAY_MS_MAX)),
+    deliverAt: optional(8, U64),
+    ttlMs: optional(16, u64Within(0, TTL_MS_MAX)),
+    attributes: optional(32, ATTRIBUTES),
+  },
+  isValid: ({ delayMs, deliverAt }) => delayMs === undefined || deliverAt === undefined,
+  apply: onTopic(change),
+});
+
+function change(state: QueueState, topic: Topic, command: ChangeMessage): QueueResult {
+  const { topicNumber, sequence } = command;
+  if (topic.number !== topicNumber) return refused('unknown-message');
+  const before = topic.live.find(sequence)?.read();
+  if (before === undefined) {
+    return refused(topic.dead.find(sequence) === undefined ? 'unknown-message' : 'not-waiting');
+  }
+  const hasExpired = (before.expiresAt ?? Infinity) <= state.at;
+  if (hasExpired || topic.leases.get(sequence) !== undefined) return refused('not-waiting');
+  const after = changed(before, command, state.at);
+  const refusal = refusalOfGrowth(topic, before.body.length, after.body.length);
+  if (refusal !== undefined) return refused(refusal);
+
+  const row = takeOut(state, topic, before);
+  topic.live.replace(after);
+  topic.bytes += after.body.length - before.body.length;
+  state.dirty.touched(topic, CHANGE_BYTES + after.body.length);
+  state.protocolUsed = PROTOCOL_OF_WORKFLOWS;
+  const isRetimed = command.delayMs !== undefined || command.deliverAt !== undefined;
+  const rest = isRetimed ? restOf(state, command) : row.rest;
+  const meta = metaOf(after);
+  watchExpiry(state, topic, meta);
+  if (rest === undefined) {
+    topic.ready.putBack(meta, row.history);
+    if (row.blocks) topic.ready.unblock(meta);
+  } else delayMessage(state, topic, sequence, { ...row, ...rest });
+  return { ok: true, kind: 'changed', created: false };
+}
+
+function changed(before: Message, command: ChangeMessage, now: number): Message {
+  const { content, priority = before.priority, attributes = before.attributes, ttlMs } = command;
+  const given = ttlMs === 0 ? undefined : now + (ttlMs ?? 0);
+  const expiresAt = ttlMs === undefined ? before.expiresAt : given;
+  return { ...before, ...content, priority, attributes, expiresAt };
+}
+
+/** Nothing is dropped for a larger body. */
+function refusalOfGrowth(topic: Topic, before: number, after: number): QueueRefusal | undefined {
+  if (after <= before) return undefined;
+  const { maxMessageBytes = Infinity, maxBytes = Infinity } = topic.settings.limits;
+  if (after > maxMessageBytes) return 'message-too-large';
+  return topic.bytes - before + after > maxBytes ? 'topic-full' : undefined;
+}
+
+interface TakenOut extends Pick<DelayedRow, 'history' | 'blocks'> {
+  /** How long it was to rest; `undefined`: it was ready. */
+  readonly rest: Pick<DelayedRow, 'until' | 'byClock'> | undefined;
+}
+
+/** Takes a message out of its state. One that blocks its key goes on doing so. */
+function takeOut(state: QueueState, topic: Topic, message: Message): TakenOut {
+  const meta = metaOf(message);
+  unwatchExpiry(state, topic, meta);
+  const row = leaveDelay(state, topic, meta.sequence);
+  if (row !== undefined) return { history: row.history, blocks: row.blocks, rest: row };
+  const history = topic.ready.historyOf(meta);
+  topic.ready.withdraw(meta);
+  return { history, blocks: false, rest: undefined };
+}

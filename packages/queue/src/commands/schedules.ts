@@ -1,0 +1,265 @@
+import { BOOLEAN, U64, listOf, struct, toBytes, u32Within } from '../bytes/layout.ts';
+import { addWithCopies } from '../lifecycle/copies.ts';
+import {
+  MESSAGES_PER_COMMAND_MAX,
+  PROTOCOL_OF_WORKFLOWS,
+  RUNS_KEPT_MAX,
+  SCHEDULES_MAX,
+  hasBudget,
+  newBudget,
+} from '../limits.ts';
+import type { DecodedMessage, NewMessage } from '../message/message.ts';
+import { type QueueResult, type Refused, refused } from '../results/result.ts';
+import { type Schedule, type ScheduleRun, type ScheduleTiming, dateOf } from '../schedule.ts';
+import { type QueueState, wallTime } from '../state/queue-state.ts';
+import {
+  SCHEDULED_MESSAGE,
+  SCHEDULE_NAME,
+  TIME,
+  TIME_OR_NONE,
+  TIMING,
+} from '../state/schedules.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import { type CommandDefinition, defineCommand } from './definition.ts';
+import { receiversOf } from './subscribe.ts';
+
+/*
+ * The machine knows no calendar. The leader works out each next time and writes it into the log, so nodes with different
+ * time zone data agree. `docs/SEMANTICS.md`, "Schedules".
+ */
+
+/** Creates a schedule, or replaces what it does and when. It stays paused if it is, and keeps its runs. */
+export interface PutSchedule {
+  readonly kind: 'put-schedule';
+  readonly name: string;
+  readonly topic: string;
+  readonly timing: ScheduleTiming;
+  readonly catchUp: boolean;
+  /** Without `dedupId` and `deliverAt`; its body has `SCHEDULED_BYTES_MAX` at most. */
+  readonly message: NewMessage;
+  /** Its first time. One that keeps its timing keeps its next time instead, if it has one. */
+  readonly nextAt: number | undefined;
+}
+
+export interface DecodedPutSchedule extends Omit<PutSchedule, 'message'> {
+  readonly message: DecodedMessage;
+}
+
+const DEFINITION = {
+  topic: TOPIC_NAME,
+  timing: TIMING,
+  catchUp: BOOLEAN,
+  message: SCHEDULED_MESSAGE,
+};
+
+const PUT = defineCommand<DecodedPutSchedule>({
+  kind: 'put-schedule',
+  number: 25,
+  effect: 'grows',
+  fields: { name: SCHEDULE_NAME, ...DEFINITION, nextAt: TIME_OR_NONE },
+  apply: putSchedule,
+});
+
+export const PUT_SCHEDULE: CommandDefinition<PutSchedule, DecodedPutSchedule> = {
+  ...PUT,
+  encode: (command) => PUT.encode(command as DecodedPutSchedule),
+};
+
+function putSchedule(state: QueueState, command: DecodedPutSchedule): QueueResult {
+  const { schedules } = state;
+  const { name, topic, timing, catchUp, message } = command;
+  if (!state.topics.has(topic)) return refused('unknown-topic');
+  const known = schedules.find(name);
+  if (known === undefined && schedules.size >= SCHEDULES_MAX) return refused('too-many-schedules');
+  const before = known ?? { ...UNUSED, createdAt: wallTime(state) };
+  // Programs say their schedules at each start: that must neither skip a run nor put it off.
+  const keepsTime = known && toBytes(TIMING, known.timing).equals(toBytes(TIMING, timing));
+  const kept = keepsTime === true ? known?.nextAt : undefined;
+  const nextAt = before.paused ? undefined : (kept ?? command.nextAt);
+  const version = before.version + (keepsTime === true && known?.catchUp === catchUp ? 0 : 1);
+  schedules.put({ ...before, name, topic, timing, catchUp, nextAt, version }, message);
+  state.protocolUsed = PROTOCOL_OF_WORKFLOWS;
+  return { ok: true, kind: 'changed', created: known === undefined };
+}
+
+const UNUSED = {
+  version: 0,
+  paused: false,
+  doneThrough: 0,
+  counts: { published: 0, missed: 0, refused: 0 },
+  runs: [],
+};
+
+const CHANGED: QueueResult = { ok: true, kind: 'changed', created: false };
+
+function onSchedule<Decoded extends { readonly name: string }>(
+  apply: (state: QueueState, schedule: Schedule, command: Decoded) => QueueResult,
+) {
+  return (state: QueueState, command: Decoded): QueueResult => {
+    const schedule = state.schedules.find(command.name);
+    return schedule === undefined ? refused('unknown-schedule') : apply(state, schedule, command);
+  };
+}
+
+export interface DeleteSchedule {
+  readonly kind: 'delete-schedule';
+  readonly name: string;
+}
+
+export const DELETE_SCHEDULE = defineCommand<DeleteSchedule>({
+  kind: 'delete-schedule',
+  number: 26,
+  effect: 'shrinks',
+  fields: { name: SCHEDULE_NAME },
+  apply: onSchedule(({ schedules }, { name }) => {
+    schedules.delete(name);
+    return CHANGED;
+  }),
+});
+
+/** Pauses or resumes a schedule; does nothing to one that is so already. */
+export interface PauseSchedule {
+  readonly kind: 'pause-schedule';
+  readonly name: string;
+  readonly paused: boolean;
+  /** To resume: its next time, and the version that this was worked out for. */
+  readonly nextAt: number | undefined;
+  readonly version: number;
+}
+
+export const PAUSE_SCHEDULE = defineCommand<PauseSchedule>({
+  kind: 'pause-schedule',
+  number: 27,
+  effect: 'shrinks',
+  fields: { name: SCHEDULE_NAME, paused: BOOLEAN, nextAt: TIME_OR_NONE, version: U64 },
+  apply: onSchedule(({ schedules }, schedule, { paused, nextAt, version }) => {
+    if (paused === schedule.paused) return CHANGED;
+    if (!paused && version !== schedule.version) return refused('version-mismatch');
+    const changes = { paused, nextAt: paused ? undefined : nextAt };
+    schedules.put({ ...schedule, ...changes, version: schedule.version + 1 });
+    return CHANGED;
+  }),
+});
+
+/** Publishes the message of a schedule now, also when it is paused. Its next time stays. */
+export interface RunSchedule {
+  readonly kind: 'run-schedule';
+  readonly name: string;
+}
+
+export const RUN_SCHEDULE = defineCommand<RunSchedule>({
+  kind: 'run-schedule',
+  number: 28,
+  effect: 'grows',
+  fields: { name: SCHEDULE_NAME },
+  apply: onSchedule((state, schedule) => {
+    const { run, refusal } = publishRun(state, schedule, undefined);
+    if (refusal !== undefined) return refusal;
+    state.schedules.put(withRun(schedule, run));
+    const { topicNumber, sequence: firstSequence } = run;
+    const one = { topicNumber, firstSequence, count: 1, duplicate: false, repeated: [] };
+    return { ok: true, kind: 'published', ...one };
+  }),
+});
+
+/** What the leader plans for a schedule whose time has come. */
+export interface DueSchedule {
+  readonly name: string;
+  /** The plan is void unless the schedule has this version, and this is its next time. */
+  readonly version: number;
+  readonly dueAt: number;
+  /** Nothing is published: the time lies in an outage. */
+  readonly isMissed: boolean;
+  /** Later than `dueAt`. */
+  readonly nextAt: number | undefined;
+}
+
+/** Runs schedules whose time has come, until the messages and their copies reach the budget of a command. */
+export interface AdvanceSchedules {
+  readonly kind: 'advance-schedules';
+  readonly due: readonly DueSchedule[];
+}
+
+const DUE = struct<DueSchedule>({
+  name: SCHEDULE_NAME,
+  version: U64,
+  dueAt: TIME,
+  isMissed: BOOLEAN,
+  nextAt: TIME_OR_NONE,
+});
+
+export const ADVANCE_SCHEDULES = defineCommand<AdvanceSchedules>({
+  kind: 'advance-schedules',
+  number: 29,
+  effect: 'grows',
+  fields: { due: listOf(u32Within(1, MESSAGES_PER_COMMAND_MAX), DUE) },
+  isValid: ({ due }) => due.every(({ dueAt, nextAt = Infinity }) => nextAt > dueAt),
+  apply: advanceSchedules,
+});
+
+function advanceSchedules(state: QueueState, { due }: AdvanceSchedules): QueueResult {
+  const budget = newBudget();
+  let steps = 0;
+  for (const { name, version, dueAt, isMissed, nextAt } of due) {
+    if (!hasBudget(budget)) break;
+    const schedule = state.schedules.find(name);
+    if (schedule?.version !== version || schedule.nextAt !== dueAt) continue;
+    if (dueAt > wallTime(state)) continue;
+    let after = { ...schedule, nextAt, doneThrough: Math.max(schedule.doneThrough, dueAt) };
+    if (dueAt > schedule.doneThrough) {
+      const { run, bytes } = isMissed ? missed(state, dueAt) : publishRun(state, schedule, dueAt);
+      const copies = receiversOf(state, schedule.topic).size;
+      budget.left -= copies;
+      budget.bytes += copies * bytes;
+      after = withRun(after, run);
+    }
+    state.schedules.put(after);
+    steps += 1;
+  }
+  return { ok: true, kind: 'advanced', steps };
+}
+
+interface Tried {
+  readonly run: ScheduleRun;
+  readonly refusal?: Refused | undefined;
+  /** Size of the message's body, in bytes. */
+  readonly bytes: number;
+}
+
+const missed = (state: QueueState, scheduledAt: number | undefined): Tried => ({
+  run: { scheduledAt, at: wallTime(state), outcome: 'missed', topicNumber: 0, sequence: 0 },
+  bytes: 0,
+});
+
+/** The attributes that tell a consumer which run a message is. */
+export const RunAttribute = { name: 'rrmq-schedule', time: 'rrmq-scheduled-at' } as const;
+
+function publishRun(state: QueueState, schedule: Schedule, scheduledAt: number | undefined): Tried {
+  const { run } = missed(state, scheduledAt);
+  const topic = state.topics.get(schedule.topic);
+  if (topic === undefined) {
+    const outcome = 'unknown-topic';
+    return { run: { ...run, outcome }, refusal: refused(outcome), bytes: 0 };
+  }
+  const message = state.schedules.messageOf(schedule.name);
+  const attributes = [
+    ...message.attributes.filter(([name]) => !Object.values<string>(RunAttribute).includes(name)),
+    [RunAttribute.name, schedule.name],
+    [RunAttribute.time, dateOf(scheduledAt ?? run.at).toISOString()],
+  ] as const;
+  const refusal = addWithCopies(state, topic, [{ ...message, attributes }]);
+  const bytes = message.body.length;
+  if (refusal !== undefined) return { run: { ...run, outcome: refusal.code }, refusal, bytes };
+  const { number: topicNumber, lastSequence: sequence } = topic;
+  return { run: { ...run, outcome: 'published', topicNumber, sequence }, bytes };
+}
+
+function withRun(schedule: Schedule, run: ScheduleRun): Schedule {
+  const { counts, runs } = schedule;
+  const kind = run.outcome === 'published' || run.outcome === 'missed' ? run.outcome : 'refused';
+  return {
+    ...schedule,
+    counts: { ...counts, [kind]: counts[kind] + 1 },
+    runs: [...runs, run].slice(-RUNS_KEPT_MAX),
+  };
+}

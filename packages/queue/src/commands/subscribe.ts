@@ -1,0 +1,115 @@
+import { PROTOCOL_OF_WORKFLOWS, SUBSCRIPTIONS_MAX } from '../limits.ts';
+import type { Subscription, SubscriptionsView } from '../queue-view.ts';
+import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import {
+  type AttributeFilter,
+  FILTER,
+  WHEN_FULL,
+  type WhenFull,
+  reachOf,
+} from '../state/subscribers.ts';
+import { TOPIC_NAME } from '../state/topic-settings.ts';
+import type { Topic } from '../state/topic.ts';
+import { defineCommand, onTopic } from './definition.ts';
+
+/** From now on `topic` gets copies of what is published to `source`. Replaces a subscription between the two. */
+export interface Subscribe {
+  readonly kind: 'subscribe';
+  readonly topic: string;
+  readonly source: string;
+  readonly filter: AttributeFilter;
+  readonly whenFull: WhenFull;
+}
+
+export const SUBSCRIBE = defineCommand<Subscribe>({
+  kind: 'subscribe',
+  number: 23,
+  effect: 'grows',
+  fields: { topic: TOPIC_NAME, source: TOPIC_NAME, filter: FILTER, whenFull: WHEN_FULL },
+  apply: onTopic(subscribe),
+});
+
+export interface Unsubscribe {
+  readonly kind: 'unsubscribe';
+  readonly topic: string;
+  readonly source: string;
+}
+
+export const UNSUBSCRIBE = defineCommand<Unsubscribe>({
+  kind: 'unsubscribe',
+  number: 24,
+  effect: 'shrinks',
+  fields: { topic: TOPIC_NAME, source: TOPIC_NAME },
+  apply: onTopic((state, { name }, { source }) =>
+    unlink(state, name, source) ? changed(false) : refused('unknown-subscription'),
+  ),
+});
+
+const changed = (created: boolean): QueueResult => ({ ok: true, kind: 'changed', created });
+
+function subscribe(state: QueueState, { name }: Topic, command: Subscribe): QueueResult {
+  const source = state.topics.get(command.source);
+  if (source === undefined) return refused('unknown-source');
+  const { subscribers } = source;
+  const known = subscribers.find(({ topic }) => topic === name);
+  const refusal = known === undefined ? refusalOfNew(state, name, source.name) : undefined;
+  if (refusal !== undefined) return refused(refusal);
+  const { filter, whenFull } = command;
+  const subscriber = { topic: name, filter, whenFull, copied: known?.copied ?? 0 };
+  source.subscribers =
+    known === undefined
+      ? [...subscribers, subscriber]
+      : subscribers.map((each) => (each === known ? subscriber : each));
+  state.sources.add(name, source.name);
+  state.protocolUsed = PROTOCOL_OF_WORKFLOWS;
+  state.dirty.touched(source);
+  return changed(known === undefined);
+}
+
+/** Both directions are bounded, also through other topics: so are the work of a publish, and this check. */
+function refusalOfNew(state: QueueState, topic: string, source: string): QueueRefusal | undefined {
+  const receivers = (from: string) => receiversOf(state, from);
+  const givers = (to: string) => reachOf(to, (each) => state.sources.of(each));
+  const [below, above] = [receivers(topic), givers(source)];
+  if (below.has(source)) return 'subscription-loop';
+  const areTooMany = (some: Set<string>, more: Set<string>) =>
+    new Set([...some, ...more]).size - 1 > SUBSCRIPTIONS_MAX;
+  const isTooWide =
+    [...above].some((each) => areTooMany(receivers(each), below)) ||
+    [...below].some((each) => areTooMany(givers(each), above));
+  return isTooWide ? 'too-many-subscriptions' : undefined;
+}
+
+/** A topic, and all that may get copies of what is published to it. */
+export const receiversOf = ({ topics }: QueueState, source: string): Set<string> =>
+  reachOf(source, (each) => topics.get(each)?.subscribers.map(({ topic }) => topic) ?? []);
+
+/** Ends a subscription; `false`: there is none. */
+function unlink(state: QueueState, topic: string, sourceName: string): boolean {
+  const source = state.topics.get(sourceName);
+  const others = source?.subscribers.filter((each) => each.topic !== topic) ?? [];
+  if (source === undefined || others.length === source.subscribers.length) return false;
+  source.subscribers = others;
+  state.sources.delete(topic, sourceName);
+  state.dirty.touched(source);
+  return true;
+}
+
+/** Ends the subscriptions of a topic that is deleted, and those to it. */
+export function endSubscriptions(state: QueueState, { name, subscribers }: Topic): void {
+  for (const source of state.sources.of(name)) unlink(state, name, source);
+  for (const { topic } of subscribers) state.sources.delete(topic, name);
+}
+
+export function subscriptionsOf(state: QueueState, topic: Topic): SubscriptionsView {
+  const to = ({ name: source, subscribers }: Topic): Subscription[] =>
+    subscribers.map((each) => ({ ...each, source }));
+  const sources = [...state.sources.of(topic.name)]
+    .flatMap((name) => state.topics.get(name) ?? [])
+    .toSorted((a, b) => a.number - b.number);
+  return {
+    sources: sources.flatMap(to).filter((each) => each.topic === topic.name),
+    subscribers: to(topic),
+  };
+}

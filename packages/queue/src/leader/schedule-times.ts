@@ -1,0 +1,116 @@
+import { Cron } from 'croner';
+import { Cache } from '../collections/cache.ts';
+import type { DueSchedule } from '../commands/schedules.ts';
+import { TIME_MS_MAX } from '../limits.ts';
+import { type Schedule, type ScheduleTiming, dateOf } from '../schedule.ts';
+
+/** A time that is overdue by more lies in an outage. A change of leader takes less, and so costs no run. */
+export const OUTAGE_MS = 5000;
+
+/** What the leader does with a schedule that is due at `dueAt`. Times are those of the wall clocks. */
+export function planRun(schedule: Schedule, dueAt: number, now: number): DueSchedule {
+  const { name, version, timing, catchUp } = schedule;
+  const wasOutage = now - dueAt > OUTAGE_MS;
+  const nextAt = nextTime(timing, wasOutage ? now : dueAt, dueAt);
+  return { name, version, dueAt, isMissed: wasOutage && !catchUp, nextAt };
+}
+
+/** The first time of a schedule that is created or resumed now; a single time that has passed is due at once. */
+export function firstTime(
+  timing: ScheduleTiming,
+  now: number,
+  doneThrough = 0,
+): number | undefined {
+  if ('at' in timing) return timing.at > doneThrough ? timing.at : undefined;
+  return nextTime(timing, Math.max(now, doneThrough));
+}
+
+/** The first time behind `after`. Intervals count from `since`, so that they do not drift. `undefined`: there is none. */
+export function nextTime(timing: ScheduleTiming, after: number, since = after): number | undefined {
+  const time = nextOf(timing, after, since);
+  return time !== undefined && time > after && time <= TIME_MS_MAX ? time : undefined;
+}
+
+function nextOf(timing: ScheduleTiming, after: number, since: number): number | undefined {
+  if ('at' in timing) return timing.at;
+  if ('everyMs' in timing) {
+    return since + (Math.floor((after - since) / timing.everyMs) + 1) * timing.everyMs;
+  }
+  // A node with newer time zone data may have taken a zone that this one does not know.
+  const [cron, zone] = [cronOf(timing.cron), zoneOf(timing.timeZone)];
+  if (typeof cron === 'string' || zone === undefined) return undefined;
+  // The library reads the fields as times of a clock that never changes; what they mean in the zone is decided here.
+  for (let local = after + offsetAt(zone, after); ;) {
+    const next = cron.nextRun(dateOf(local));
+    if (next === null) return undefined;
+    local = next.getTime();
+    const time = firstShowing(zone, local);
+    if (time > after) return time;
+  }
+}
+
+/** What is wrong with a cron expression or its time zone, in plain words. */
+export function problemOfCron(cron: string, timeZone: string): string | undefined {
+  if (zoneOf(timeZone) === undefined) return 'timeZone must be an IANA name like Europe/Berlin';
+  const parsed = cronOf(cron);
+  if (typeof parsed === 'string') return `cron ${parsed}`;
+  return parsed.nextRun(dateOf(0)) === null ? 'cron names a day that never comes' : undefined;
+}
+
+/** Parsed expressions and zones that are kept: most schedules share a few. */
+const KEPT_MAX = 1024;
+const crons = new Cache<string, Cron>(KEPT_MAX);
+const zones = new Cache<string, Intl.DateTimeFormat>(KEPT_MAX);
+
+/** The parsed expression, or what is wrong with it. */
+function cronOf(text: string): Cron | string {
+  const known = crons.get(text);
+  if (known !== undefined) return known;
+  // The library would take a text with a colon for a single time.
+  const isFiveFields = /^\s*(?:[^\s:]+\s+){4}[^\s:]+\s*$/.test(text);
+  if (!isFiveFields && !/^@(?:year|annual|month|week|dai|hour)ly$/.test(text)) {
+    return 'must have five fields: minute, hour, day of the month, month, day of the week';
+  }
+  try {
+    return crons.set(text, new Cron(text, { utcOffset: 0, sloppyRanges: true }));
+  } catch (error) {
+    const words = error instanceof Error ? error.message : String(error);
+    return `is not understood: ${words.replace(/^CronPattern: /, '')}`;
+  }
+}
+
+function zoneOf(timeZone: string): Intl.DateTimeFormat | undefined {
+  // Newer releases of Node.js take offsets like +01:00, too: a node with an older one may lead next.
+  if (!/^[A-Za-z]/.test(timeZone)) return undefined;
+  try {
+    const options = { timeZone, timeZoneName: 'longOffset' } as const;
+    return zones.get(timeZone) ?? zones.set(timeZone, new Intl.DateTimeFormat('en-US', options));
+  } catch {
+    return undefined;
+  }
+}
+
+/** By how many ms the clocks of a zone are ahead of UTC at a time. */
+function offsetAt(zone: Intl.DateTimeFormat, time: number): number {
+  const [, sign, hours = 0, minutes = 0, seconds = 0] =
+    /GMT([+−-])(\d+):(\d+)(?::(\d+))?/.exec(zone.format(time)) ?? [];
+  const ms = ((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * 1000;
+  return sign === '+' ? ms : 0 - ms;
+}
+
+/** No zone is so far from UTC, and none changes its clocks twice in twice this time. */
+const DAY_MS = 86_400_000;
+
+/** When the clocks of a zone first show a time, or jump over it. */
+function firstShowing(zone: Intl.DateTimeFormat, local: number): number {
+  const [before, after] = [offsetAt(zone, local - DAY_MS), offsetAt(zone, local + DAY_MS)];
+  if (before === after || offsetAt(zone, local - before) === before) return local - before;
+  if (offsetAt(zone, local - after) === after) return local - after;
+  let [early, late] = [local - after, local - before];
+  while (late - early > 1) {
+    const middle = Math.floor((early + late) / 2);
+    if (offsetAt(zone, middle) === before) early = middle;
+    else late = middle;
+  }
+  return late;
+}

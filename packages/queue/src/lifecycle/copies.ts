@@ -1,0 +1,156 @@
+// Publishes messages to a topic and to all that subscribe to it. `docs/SEMANTICS.md`, "Subscriptions".
+import { DEAD_COPIES_BYTES_MAX } from '../limits.ts';
+import type { NewRun } from '../message/message-encoding.ts';
+import type { DecodedMessage } from '../message/message.ts';
+import type { Refused, RoomRefusal } from '../results/result.ts';
+import { UNTOUCHED, noted } from '../state/delivery-history.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { type Subscriber, passes } from '../state/subscribers.ts';
+import type { Topic } from '../state/topic.ts';
+import { addDeadLetter } from './dead-letter.ts';
+import { hasRoom, loadOf, makeRoom, refusalOf, roomBeside } from './room.ts';
+import { addMessage, addRun, leaveState, removeMessage } from './transitions.ts';
+
+/** What one topic gets of a publish. */
+interface Share {
+  readonly topic: Topic;
+  messages: readonly DecodedMessage[];
+  /** The publish fails when this topic cannot take its share. */
+  isNeeded: boolean;
+  /** Lists of the messages that its subscribers get from it. */
+  readonly passedOn: (readonly DecodedMessage[])[];
+}
+
+interface Routes {
+  /** The source first, then the nearest subscribers. */
+  readonly shares: readonly Share[];
+  /** How many copies each subscription makes. */
+  readonly copies: readonly { source: Topic; subscriber: Subscriber; count: number }[];
+}
+
+/** Adds all messages and their copies, or none. `run`: the same messages, if they are one. */
+export function addWithCopies(
+  state: QueueState,
+  source: Topic,
+  messages: readonly DecodedMessage[],
+  run?: NewRun,
+): (Refused & { readonly code: RoomRefusal }) | undefined {
+  const { shares, copies } = routesOf(state, source, messages);
+  const refusal = firstRefusal(shares) ?? makeNeededRoom(state, shares);
+  if (refusal !== undefined) {
+    const { code, topic } = refusal;
+    return topic === source ? { ok: false, code } : { ok: false, code, subscriber: topic.name };
+  }
+  for (const share of shares) addShare(state, share, share.topic !== source, run);
+  for (const { source: from, subscriber, count } of copies) {
+    subscriber.copied += count;
+    state.dirty.touched(from);
+  }
+  return undefined;
+}
+
+/** A topic gets a message once, by the shortest way. */
+function routesOf(state: QueueState, source: Topic, all: readonly DecodedMessage[]): Routes {
+  const first: Share = { topic: source, messages: all, isNeeded: true, passedOn: [] };
+  const shares = new Map([[source, first]]);
+  const copies: Routes['copies'][number][] = [];
+  const arrivals = [{ share: first, messages: all }];
+  for (const { share: from, messages } of arrivals) {
+    for (const subscriber of from.topic.subscribers) {
+      const { filter, whenFull } = subscriber;
+      const topic = state.topics.get(subscriber.topic);
+      const passing =
+        filter.length === 0 ? messages : messages.filter((each) => passes(filter, each.attributes));
+      if (topic === undefined || passing.length === 0) continue;
+      from.passedOn.push(passing);
+      const share = shares.get(topic) ?? { topic, messages: [], isNeeded: false, passedOn: [] };
+      shares.set(topic, share);
+      const added = addTo(share, passing, all);
+      if (added.length === 0) continue;
+      share.isNeeded ||= whenFull === 'refuse';
+      copies.push({ source: from.topic, subscriber, count: added.length });
+      arrivals.push({ share, messages: added });
+    }
+  }
+  return { shares: [...shares.values()], copies };
+}
+
+/** Adds the messages that a share lacks, in the order of `all`, and returns them. */
+function addTo(share: Share, given: readonly DecodedMessage[], all: readonly DecodedMessage[]) {
+  if (share.messages.length === all.length) return [];
+  if (share.messages.length === 0) return (share.messages = given);
+  const had = new Set(share.messages);
+  const added = given.filter((message) => !had.has(message));
+  for (const message of added) had.add(message);
+  share.messages = all.filter((message) => had.has(message));
+  return added;
+}
+
+interface TopicRefusal {
+  readonly code: RoomRefusal;
+  readonly topic: Topic;
+}
+
+function firstRefusal(shares: readonly Share[]): TopicRefusal | undefined {
+  let deadBytes = 0;
+  for (const { topic, messages, isNeeded } of shares) {
+    const load = loadOf(messages);
+    const code = refusalOf(topic, load);
+    if (code === undefined) continue;
+    deadBytes += load.bytes;
+    if (isNeeded || deadBytes > DEAD_COPIES_BYTES_MAX) return { code, topic };
+  }
+  return undefined;
+}
+
+function makeNeededRoom(state: QueueState, shares: readonly Share[]): TopicRefusal | undefined {
+  for (const { topic, messages, isNeeded } of shares) {
+    const code = isNeeded ? makeRoom(state, topic, loadOf(messages)) : undefined;
+    if (code !== undefined) return { code, topic };
+  }
+  return undefined;
+}
+
+function addShare(state: QueueState, share: Share, isCopy: boolean, run: NewRun | undefined): void {
+  const { topic, messages, isNeeded } = share;
+  const { ttlMs, onCopied } = topic.settings;
+  topic.rates.note(state.at, topic.counters);
+  const fits = isNeeded || makeRoom(state, topic, loadOf(messages)) === undefined;
+  const leaving = new Set(onCopied === 'remove' ? share.passedOn.flat() : []);
+  // Messages of a run have no attributes: a filter passes all of them or none.
+  if (run !== undefined && fits && ttlMs === undefined && leaving.size === 0) {
+    return addRun(state, topic, run);
+  }
+  for (const message of messages) {
+    const refusal = fits ? undefined : refusalAsItIs(topic, message);
+    const hasId = isCopy && message.dedupId !== undefined;
+    addMessage(state, topic, hasId ? { ...message, dedupId: undefined } : message);
+    if (leaving.has(message)) handOn(state, topic);
+    else if (refusal !== undefined) bury(state, topic, refusal);
+  }
+}
+
+/** Why the topic cannot take one message without dropping another. */
+function refusalAsItIs(topic: Topic, message: DecodedMessage): RoomRefusal | undefined {
+  const load = loadOf([message]);
+  return (
+    refusalOf(topic, load) ?? (hasRoom(topic, roomBeside(topic, load)) ? undefined : 'topic-full')
+  );
+}
+
+/** The newest message has reached the subscribers, which is all that it was published for: it counts as acked. */
+function handOn(state: QueueState, topic: Topic): void {
+  const meta = topic.live.get(topic.lastSequence).readHead();
+  leaveState(state, topic, meta);
+  removeMessage(state, topic, meta);
+  topic.counters.delivered += 1;
+  topic.counters.acked += 1;
+}
+
+/** Makes a dead letter of the newest message. */
+function bury(state: QueueState, topic: Topic, reason: RoomRefusal): void {
+  const meta = topic.live.get(topic.lastSequence).readHead();
+  leaveState(state, topic, meta);
+  const history = noted(UNTOUCHED, { at: state.at, kind: 'rejected', reason }, 0);
+  addDeadLetter(state, topic, { meta, history }, 'overflow');
+}

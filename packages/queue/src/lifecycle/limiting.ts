@@ -1,0 +1,87 @@
+// Holds deliveries to the rates of a topic and of its keys. `docs/SEMANTICS.md`, "Limits".
+import { type Budget, hasBudget } from '../limits.ts';
+import type { MessageMeta } from '../message/message.ts';
+import { DueKind } from '../state/due-items.ts';
+import type { KeyRate } from '../state/key-rates.ts';
+import { limitsOfKey } from '../state/key-settings.ts';
+import { type QueueState, noteJobs, noteRefill } from '../state/queue-state.ts';
+import { allowanceOf, allowsAt, drained, spent } from '../state/rate.ts';
+import type { Topic } from '../state/topic.ts';
+
+/** Counts so many deliveries towards the rate of the topic, if it has one. */
+export function spendTopicRate(state: QueueState, topic: Topic, deliveries: number): void {
+  const { settings, limiting } = topic;
+  if (limiting === undefined) return;
+  const { rate } = settings;
+  const bucket = rate && spent(drained(limiting.bucket, rate, state.at), deliveries);
+  topic.limiting = { ...limiting, bucket };
+  noteRefill(state, topic);
+}
+
+/** Counts a delivery towards the rate of its key, if it has one. Comes before `Ready.serve`, which judges the key. */
+export function spendKeyRate(state: QueueState, topic: Topic, meta: MessageMeta): void {
+  const { key, sequence } = meta;
+  if (key === undefined || limitsOfKey(topic.settings.keys, key).rate === null) return;
+  renewKeyRate(state, topic, key, sequence);
+}
+
+/** Brings the rate of a key up to date; it may be blocked by that, or go on. */
+export function reviewKeyRate(state: QueueState, topic: Topic, key: string): void {
+  renewKeyRate(state, topic, key, undefined);
+  topic.ready.keys.review(key);
+  state.dirty.touched(topic);
+}
+
+/** `delivered`: the sequence of a message of the key that is delivered now. */
+function renewKeyRate(
+  { at, due }: QueueState,
+  { slot, settings, keyRates }: Topic,
+  key: string,
+  delivered: number | undefined,
+): void {
+  const itemOf = ({ dueAt, sequence }: KeyRate) => ({
+    at: dueAt,
+    slot,
+    sequence,
+    kind: DueKind.keyRate,
+  });
+  const before = keyRates.find(key);
+  if (before !== undefined) {
+    keyRates.remove(key);
+    due.delete(itemOf(before));
+  }
+  const { rate } = limitsOfKey(settings.keys, key);
+  const sequence = delivered ?? before?.sequence;
+  if (rate === null || sequence === undefined) return;
+  const bucket = spent(drained(before?.bucket, rate, at), delivered === undefined ? 0 : 1);
+  if (bucket.debt === 0) return;
+  const waits = allowanceOf(bucket, rate) <= 0;
+  const now = { bucket, waits, dueAt: allowsAt(bucket, rate, waits ? 1 : rate.burst), sequence };
+  keyRates.add(key, now);
+  due.add(itemOf(now), key);
+}
+
+/** Judges some more keys by limits that have changed: those of leased messages, then those with a rate in use. */
+export function reviewStep(state: QueueState, topic: Topic, budget: Budget): void {
+  const { limiting, leases, keyRates, ready } = topic;
+  if (limiting?.review === undefined) return;
+  let { afterSequence, afterKey } = limiting.review;
+  for (const sequence of leases.above(afterSequence, budget.left)) {
+    const key = leases.get(sequence)?.meta.key;
+    if (key !== undefined) ready.keys.review(key);
+    afterSequence = sequence;
+    budget.left -= 1;
+  }
+  let isOver = false;
+  while (!isOver && hasBudget(budget)) {
+    const key = keyRates.after(afterKey);
+    isOver = key === undefined;
+    if (key === undefined) break;
+    reviewKeyRate(state, topic, key);
+    afterKey = key;
+    budget.left -= 1;
+  }
+  const review = isOver ? undefined : { afterSequence, afterKey, nextAt: state.at };
+  topic.limiting = { ...limiting, review };
+  noteJobs(state, topic);
+}

@@ -1,0 +1,87 @@
+// Decides whether a topic takes new messages, and makes room for them as its settings say.
+import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import type { DecodedMessage } from '../message/message.ts';
+import type { RoomRefusal } from '../results/result.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { type Topic, liveCount } from '../state/topic.ts';
+import { addDeadLetter, mayDeadLetter } from './dead-letter.ts';
+import { removeMessage, unwatchExpiry } from './transitions.ts';
+
+/** The size of a publish. */
+export interface Load {
+  readonly count: number;
+  /** Total size of all message bodies, in bytes. */
+  readonly bytes: number;
+  /** Size of the largest message body, in bytes. */
+  readonly largest: number;
+}
+
+export function loadOf(messages: readonly DecodedMessage[]): Load {
+  let [bytes, largest] = [0, 0];
+  for (const { body } of messages) {
+    bytes += body.length;
+    largest = Math.max(largest, body.length);
+  }
+  return { count: messages.length, bytes, largest };
+}
+
+/** Why the topic cannot take the messages, whatever it would drop. Changes nothing. */
+export function refusalOf(topic: Topic, load: Load): RoomRefusal | undefined {
+  const { maxMessageBytes = Infinity, overflow } = topic.settings.limits;
+  if (topic.paused.publishing) return 'paused';
+  if (load.largest > maxMessageBytes) return 'message-too-large';
+  const room = roomBeside(topic, load);
+  if (hasRoom(topic, room)) return undefined;
+  return overflow !== 'reject' && canMakeRoom(topic, room) ? undefined : 'topic-full';
+}
+
+/** Makes room for new messages as the topic's settings say. Returns the refusal if it cannot. */
+export function makeRoom(state: QueueState, topic: Topic, load: Load): RoomRefusal | undefined {
+  const refusal = refusalOf(topic, load);
+  if (refusal !== undefined) return refusal;
+  const room = roomBeside(topic, load);
+  return hasRoom(topic, room) || drop(state, topic, room) ? undefined : 'topic-full';
+}
+
+/** How much the topic may hold besides the new messages. */
+interface Room {
+  readonly messages: number;
+  readonly bytes: number;
+}
+
+export function roomBeside({ settings }: Topic, { count, bytes }: Load): Room {
+  const { maxMessages = Infinity, maxBytes = Infinity } = settings.limits;
+  return { messages: maxMessages - count, bytes: maxBytes - bytes };
+}
+
+export const hasRoom = (topic: Topic, { messages, bytes }: Room): boolean =>
+  liveCount(topic) <= messages && topic.bytes <= bytes;
+
+/** Whether there is room once all is gone that may be dropped: what is ready, but not behind a blocked key. */
+function canMakeRoom(topic: Topic, room: Room): boolean {
+  const { ready } = topic;
+  const { blockedCount, blockedBytes } = ready.keys.counts;
+  const messages = liveCount(topic) - (ready.count - blockedCount);
+  const bytes = topic.bytes - (ready.bytes - blockedBytes);
+  return messages <= room.messages && bytes <= room.bytes;
+}
+
+/** Drops messages until there is room; false when there is not after as many as a command may touch. */
+function drop(state: QueueState, topic: Topic, room: Room): boolean {
+  const { overflow } = topic.settings.limits;
+  for (let dropped = 0; dropped < MESSAGES_PER_COMMAND_MAX; dropped += 1) {
+    const found = mayDeadLetter(state) ? topic.ready.nextOfLowest() : undefined;
+    if (found === undefined) return false;
+    const meta = found.message.readHead();
+    topic.ready.serve(meta, false);
+    unwatchExpiry(state, topic, meta);
+    if (overflow === 'dead-letter') {
+      addDeadLetter(state, topic, { meta, history: found.history }, 'overflow');
+    } else {
+      topic.counters.discardedOverflow += 1;
+      removeMessage(state, topic, meta);
+    }
+    if (hasRoom(topic, room)) return true;
+  }
+  return false;
+}

@@ -1,0 +1,37 @@
+import type { ChangeMessage } from '../commands/change.ts';
+import { type QueueResult, refused } from '../results/result.ts';
+import { statusOf } from './publishing.ts';
+import { bytesOf } from './held.ts';
+import type { ReferenceState } from './state.ts';
+import type { ReferenceTopic } from './topic.ts';
+
+export function changeMessage(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  command: ChangeMessage,
+): QueueResult {
+  const { topicNumber, sequence, content, priority, attributes, ttlMs } = command;
+  const held = topic.number === topicNumber ? topic.find(sequence) : undefined;
+  if (held === undefined) return refused('unknown-message');
+  const { status, message: before } = held;
+  const isWaiting = status.state === 'ready' || status.state === 'delayed';
+  if (!isWaiting || (before.expiresAt ?? Infinity) <= state.at) return refused('not-waiting');
+  const message = { ...before, ...content };
+  if (priority !== undefined) message.priority = priority;
+  if (attributes !== undefined) message.attributes = attributes;
+  if (ttlMs !== undefined) message.expiresAt = ttlMs === 0 ? undefined : state.at + ttlMs;
+  const { maxMessageBytes = Infinity, maxBytes = Infinity } = topic.settings.limits;
+  const growth = message.body.length - before.body.length;
+  if (growth > 0 && message.body.length > maxMessageBytes) return refused('message-too-large');
+  if (growth > 0 && bytesOf(topic.live()) + growth > maxBytes) return refused('topic-full');
+
+  const blocks = status.state === 'delayed' && status.blocks;
+  const isRetimed = command.delayMs !== undefined || command.deliverAt !== undefined;
+  const next = isRetimed ? statusOf(state, command) : status;
+  // It leaves its line for a moment: a key or priority that has nothing else loses its turn.
+  topic.move(held, { state: 'delayed', until: Infinity, byClock: false, waits: false, blocks });
+  held.message = message;
+  if (next.state !== 'delayed') topic.move(held, next);
+  else topic.move(held, { ...next, blocks, waits: next.byClock && next.until <= state.at });
+  return { ok: true, kind: 'changed', created: false };
+}

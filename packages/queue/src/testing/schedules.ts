@@ -1,0 +1,113 @@
+import { isDeepStrictEqual } from 'node:util';
+import type {
+  AdvanceSchedules,
+  DeleteSchedule,
+  PauseSchedule,
+  PutSchedule,
+  RunSchedule,
+} from '../commands/schedules.ts';
+import { MESSAGES_PER_COMMAND_MAX, RUNS_KEPT_MAX, SCHEDULES_MAX } from '../limits.ts';
+import { type QueueResult, refused } from '../results/result.ts';
+import { type Schedule, type ScheduleRun, dateOf } from '../schedule.ts';
+import { publish } from './publishing.ts';
+import type { KnownSchedule, ReferenceState } from './state.ts';
+import { reachOf } from './subscriptions.ts';
+
+const CHANGED = { ok: true, kind: 'changed', created: false } as const;
+
+export function putSchedule(state: ReferenceState, command: PutSchedule): QueueResult {
+  const { name, topic, timing, catchUp, message, nextAt } = command;
+  if (!state.topics.some((each) => each.name === topic)) return refused('unknown-topic');
+  const known = state.schedules.get(name);
+  if (known === undefined) {
+    if (state.schedules.size >= SCHEDULES_MAX) return refused('too-many-schedules');
+    const counts = { published: 0, missed: 0, refused: 0 };
+    const unused = { version: 1, paused: false, doneThrough: 0, counts, runs: [] };
+    const createdAt = state.at - state.aheadMs;
+    const schedule = { name, topic, timing, catchUp, nextAt, createdAt, ...unused };
+    state.schedules.set(name, { schedule, message });
+    return { ...CHANGED, created: true };
+  }
+  const before = known.schedule;
+  const isRetimed = !isDeepStrictEqual({ ...timing }, { ...before.timing });
+  known.message = message;
+  change(known, { topic, timing, catchUp });
+  if ((isRetimed || before.nextAt === undefined) && !before.paused) change(known, { nextAt });
+  if (isRetimed || catchUp !== before.catchUp) change(known, { version: before.version + 1 });
+  return CHANGED;
+}
+
+function change(known: KnownSchedule, changes: Partial<Schedule>): void {
+  known.schedule = { ...known.schedule, ...changes };
+}
+
+export function onSchedule(
+  state: ReferenceState,
+  command: DeleteSchedule | PauseSchedule | RunSchedule,
+): QueueResult {
+  const known = state.schedules.get(command.name);
+  if (known === undefined) return refused('unknown-schedule');
+  if (command.kind === 'run-schedule') {
+    const { result, run } = publishOnce(state, known, undefined);
+    if (result.ok) note(known, run);
+    return result;
+  }
+  if (command.kind === 'delete-schedule') state.schedules.delete(command.name);
+  else if (command.paused !== known.schedule.paused) {
+    const { paused, nextAt } = command;
+    const { version } = known.schedule;
+    if (!paused && command.version !== version) return refused('version-mismatch');
+    change(known, { paused, nextAt: paused ? undefined : nextAt, version: version + 1 });
+  }
+  return CHANGED;
+}
+
+export function advanceSchedules(state: ReferenceState, { due }: AdvanceSchedules): QueueResult {
+  const now = state.at - state.aheadMs;
+  let [steps, topicsTouched] = [0, 0];
+  for (const { name, version, dueAt, isMissed, nextAt } of due) {
+    const known = state.schedules.get(name);
+    if (known === undefined || dueAt > now || topicsTouched >= MESSAGES_PER_COMMAND_MAX) continue;
+    if (known.schedule.version !== version || known.schedule.nextAt !== dueAt) continue;
+    steps += 1;
+    change(known, { nextAt });
+    if (dueAt <= known.schedule.doneThrough) continue;
+    change(known, { doneThrough: dueAt });
+    const missed = { scheduledAt: dueAt, at: now, outcome: 'missed', ...NO_MESSAGE } as const;
+    note(known, isMissed ? missed : publishOnce(state, known, dueAt).run);
+    topicsTouched += 1 + reachOf(state.subscriptions, known.schedule.topic).size;
+  }
+  return { ok: true, kind: 'advanced', steps };
+}
+
+const NO_MESSAGE = { topicNumber: 0, sequence: 0 };
+
+function publishOnce(
+  state: ReferenceState,
+  { schedule, message }: KnownSchedule,
+  scheduledAt: number | undefined,
+): { result: QueueResult; run: ScheduleRun } {
+  const at = state.at - state.aheadMs;
+  const told = new Map([
+    ['rrmq-schedule', schedule.name],
+    ['rrmq-scheduled-at', dateOf(scheduledAt ?? at).toISOString()],
+  ]);
+  const attributes = [...(message.attributes ?? []).filter(([name]) => !told.has(name)), ...told];
+  const topic = state.topics.find(({ name }) => name === schedule.topic);
+  const messages = [{ ...message, attributes }];
+  const result = topic
+    ? publish(state, topic, { producer: undefined, messages })
+    : refused('unknown-topic');
+  const outcome = result.ok ? 'published' : (result.code as ScheduleRun['outcome']);
+  const id =
+    result.ok && topic ? { topicNumber: topic.number, sequence: topic.lastSequence } : NO_MESSAGE;
+  return { result, run: { scheduledAt, at, outcome, ...id } };
+}
+
+function note(known: KnownSchedule, run: ScheduleRun): void {
+  const counts = { ...known.schedule.counts };
+  if (run.outcome === 'published') counts.published += 1;
+  else if (run.outcome === 'missed') counts.missed += 1;
+  else counts.refused += 1;
+  change(known, { counts, runs: [...known.schedule.runs, run].slice(-RUNS_KEPT_MAX) });
+}

@@ -1,0 +1,88 @@
+import type { Subscribe, Unsubscribe } from '../commands/subscribe.ts';
+import { SUBSCRIPTIONS_MAX } from '../limits.ts';
+import type { NewMessage } from '../message/message.ts';
+import type { Subscription, SubscriptionsView } from '../queue-view.ts';
+import { type QueueResult, refused } from '../results/result.ts';
+import type { ReferenceState } from './state.ts';
+
+export function subscribe(state: ReferenceState, command: Subscribe): QueueResult {
+  const { topic, source, filter, whenFull } = command;
+  if (!state.topics.some(({ name }) => name === source)) return refused('unknown-source');
+  const known = state.subscriptions.find((each) => each.topic === topic && each.source === source);
+  const wanted = { topic, source, filter, whenFull, copied: known?.copied ?? 0 };
+  const all = state.subscriptions.map((each) => (each === known ? wanted : each));
+  if (known === undefined) all.push(wanted);
+  const reaches = state.topics.map(({ name }) => ({ name, reach: reachOf(all, name) }));
+  if (reaches.some(({ name, reach }) => reach.has(name))) return refused('subscription-loop');
+  const widths = reaches.flatMap(({ name, reach }) => [
+    reach.size,
+    reaches.filter((other) => other.reach.has(name)).length,
+  ]);
+  if (Math.max(...widths) > SUBSCRIPTIONS_MAX) return refused('too-many-subscriptions');
+  state.subscriptions = all;
+  return { ok: true, kind: 'changed', created: known === undefined };
+}
+
+/** All topics that get copies from this one, also through others. */
+export function reachOf(all: readonly Subscription[], source: string): Set<string> {
+  const below = (from: string) => all.filter((each) => each.source === from);
+  const found = new Set(below(source).map(({ topic }) => topic));
+  for (const each of found) for (const { topic } of below(each)) found.add(topic);
+  return found;
+}
+
+export function unsubscribe(state: ReferenceState, { topic, source }: Unsubscribe): QueueResult {
+  const others = state.subscriptions.filter(
+    (each) => each.topic !== topic || each.source !== source,
+  );
+  if (others.length === state.subscriptions.length) return refused('unknown-subscription');
+  state.subscriptions = others;
+  return { ok: true, kind: 'changed', created: false };
+}
+
+export const subscriptionsOf = (
+  { topics, subscriptions }: ReferenceState,
+  name: string,
+): SubscriptionsView => ({
+  sources: topics.flatMap((from) =>
+    subscriptions.filter(({ topic, source }) => topic === name && source === from.name),
+  ),
+  subscribers: subscriptions.filter(({ source }) => source === name),
+});
+
+/** A message gets to a topic; by no subscription if it was published there. */
+export interface Arrival {
+  readonly topic: string;
+  /** Of the message in its publish. */
+  readonly position: number;
+  readonly by: Subscription | undefined;
+}
+
+export const passes = ({ filter }: Subscription, { attributes = [] }: NewMessage): boolean =>
+  filter.every(({ name, values }) =>
+    values.some((value) => attributes.some((pair) => pair[0] === name && pair[1] === value)),
+  );
+
+/** Where the messages of a publish get to, the nearest topics first; each gets to a topic once. */
+export function arrivalsOf(
+  { subscriptions }: ReferenceState,
+  source: string,
+  messages: readonly NewMessage[],
+): Arrival[] {
+  const waves: Arrival[][] = [
+    messages.map((_, position) => ({ topic: source, position, by: undefined })),
+  ];
+  const seen = new Set<string>();
+  for (const wave of waves) {
+    for (const by of subscriptions.filter((each) => each.source === wave[0]?.topic)) {
+      const { topic } = by;
+      const next = wave
+        .filter(({ position }) => !seen.has(`${position} ${topic}`))
+        .filter(({ position }) => messages.slice(position, position + 1).some((m) => passes(by, m)))
+        .map(({ position }) => ({ topic, position, by }));
+      for (const { position } of next) seen.add(`${position} ${topic}`);
+      if (next.length > 0) waves.push(next);
+    }
+  }
+  return waves.flat();
+}
