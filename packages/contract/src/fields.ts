@@ -57,24 +57,22 @@ export const valuesByName = new WeakMap<z.core.$ZodType, z.ZodType>();
 export function byName<Value extends z.ZodType>(value: Value, most: number, nameBytesMax: number) {
   const isObject = (given: unknown) =>
     typeof given === 'object' && given !== null && !Array.isArray(given);
-  const schema = z
-    .custom<Readonly<Record<string, z.infer<Value>>>>(isObject, 'must be an object')
-    .superRefine((given, context) => {
-      const add = (message: string, ...path: PropertyKey[]) =>
-        context.addIssue({ code: 'custom', message, path, continue: false });
-      const all = Object.entries(given);
-      if (all.length > most) return add(`must have at most ${most} names`);
-      for (const [name, each] of all) {
-        if (name === '' || !isWellFormed(name) || !fitsBytes(name, nameBytesMax)) {
-          return add(`must have names of 1 to ${nameBytesMax} bytes in UTF-8`);
-        }
-        const [issue] = value.safeParse(each).error?.issues ?? [];
-        if (issue !== undefined) return add(issue.message, name, ...issue.path);
-      }
-      return undefined;
-    });
+  const schema = z.custom<Readonly<Record<string, z.infer<Value>>>>(isObject, 'must be an object');
   valuesByName.set(schema, value);
-  return schema;
+  return schema.superRefine((given, context) => {
+    const add = (message: string, ...path: PropertyKey[]) =>
+      context.addIssue({ code: 'custom', message, path, continue: false });
+    const all = Object.entries(given);
+    if (all.length > most) return add(`must have at most ${most} names`);
+    for (const [name, each] of all) {
+      if (name === '' || !isWellFormed(name) || !fitsBytes(name, nameBytesMax)) {
+        return add(`must have names of 1 to ${nameBytesMax} bytes in UTF-8`);
+      }
+      const [issue] = value.safeParse(each).error?.issues ?? [];
+      if (issue !== undefined) return add(issue.message, name, ...issue.path);
+    }
+    return undefined;
+  });
 }
 
 export const messageStates = ['ready', 'leased', 'delayed', 'dead'] as const;

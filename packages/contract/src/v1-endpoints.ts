@@ -82,7 +82,7 @@ export const v1Endpoints = {
     examples: [
       {
         headers: { 'Content-Type': 'application/vnd.rrmq.backup' },
-        answer: { topics: 1, messages: 2 },
+        answer: { topics: 1, messages: 3 },
       },
     ],
   },

@@ -47,6 +47,9 @@ describe('The OpenAPI document', () => {
       'Delivery.body',
       'Message.body',
       'NewMessage.body',
+      'PatchMessageRequest.body',
+      'PutScheduleRequest.body',
+      'Schedule.body',
       'SeedPopReply.message',
     ]);
   });

@@ -1,6 +1,6 @@
 import { type AddressInfo, type Server, createServer } from 'node:net';
 import { type ProblemCode, type V1EndpointName, v1Endpoints } from '@rrmq/contract';
-import { CLIENT_TOKENS_MAX, encodeCommand } from '@rrmq/queue';
+import { CLIENT_TOKENS_MAX, SCHEDULES_MAX, SUBSCRIPTIONS_MAX, encodeCommand } from '@rrmq/queue';
 import {
   type MembershipRefusal,
   type TransferOutcome,
@@ -11,7 +11,7 @@ import {
 import { type NodeUnderTest, until } from './node-under-test.ts';
 import { type Behaviour, BackupRefused, peerSpeaking } from './test-group.ts';
 import type { Trial } from './trial.ts';
-import { strangerHeaders, waitingRedrive, withToken } from './usual-calls.ts';
+import { backupAfter, strangerHeaders, tick, waitingRedrive, withToken } from './usual-calls.ts';
 
 type Trials = Readonly<Partial<Record<ProblemCode, Trial>>>;
 
@@ -68,6 +68,10 @@ const restoring = ({ group: { machine } }: NodeUnderTest): void => {
 const LARGE = JSON.stringify(' '.repeat(70_000));
 const jsonType = { 'Content-Type': 'application/json' };
 
+function outdated({ group }: NodeUnderTest): void {
+  group.gaugeOverrides = { peers: [peerSpeaking(3)] };
+}
+
 /** What brings about a code at any call that can give it, unless it has its own way. */
 const common: Trials = {
   'not-leader': { prepare: ({ group }) => group.follow() },
@@ -79,7 +83,7 @@ const common: Trials = {
   'malformed-json': { body: '{', headers: jsonType },
   'invalid-body': { body: '[]', headers: jsonType },
   'invalid-parameter': { query: 'unheard=of' },
-  'malformed-path': { params: { topic: '%ff', ids: '%ff', id: '%ff' } },
+  'malformed-path': { params: { topic: '%ff', ids: '%ff', id: '%ff', name: '%ff' } },
   unauthorized: { headers: { Authorization: 'Bearer unheard-of' } },
   forbidden: { prepare: withToken, headers: strangerHeaders },
   'page-not-allowed': { headers: { Origin: 'https://elsewhere.example' } },
@@ -101,6 +105,8 @@ const common: Trials = {
     headers: { 'RRMQ-Timeout-Ms': '20' },
   },
   'unknown-topic': { params: { topic: 'unknown' } },
+  'unknown-schedule': { params: { name: 'unknown' } },
+  'member-outdated': { prepare: outdated },
   'version-mismatch': { headers: { 'If-Match': '"1-7"' } },
   'disk-full': { prepare: behaves('disk-full') },
   restoring: { withoutTopic: true, prepare: restoring, headers: { 'Idempotency-Key': 'k' } },
@@ -197,7 +203,49 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   listTopics: reads,
   getTopic: reads,
   peekMessages: reads,
+  patchTopic: { 'member-outdated': { prepare: outdated, body: { concurrency: 2 } } },
+  patchMessage: {
+    'unknown-message': { params: { id: '1-99' } },
+    'not-waiting': { prepare: (node) => node.call('POST', '/v1/topics/orders/receive', {}) },
+    'message-too-large': { prepare: limited({ maxMessageBytes: 1 }) },
+    'topic-full': { prepare: limited({ maxBytes: 1 }) },
+  },
+  subscribe: {
+    'unknown-source': { params: { source: 'unknown' } },
+    'subscription-loop': { params: { source: 'orders' } },
+    'too-many-subscriptions': {
+      prepare: async ({ group }) => {
+        for (let n = 0; n < SUBSCRIPTIONS_MAX; n += 1) {
+          const [topic, source] = [`t${n}`, 'source'];
+          await group.run({ kind: 'create-topic', topic });
+          await group.run({ kind: 'subscribe', topic, source, filter: [], whenFull: 'refuse' });
+        }
+      },
+    },
+  },
+  listSubscriptions: reads,
+  unsubscribe: { 'unknown-subscription': { params: { source: 'unknown' } } },
+  putSchedule: {
+    'unknown-topic': { body: { ...tick, topic: 'unknown' } },
+    'too-many-schedules': {
+      prepare: async ({ group }) => {
+        const message = { contentType: '', body: '' };
+        const rest = { topic: 'orders', timing: { at: 1 }, catchUp: true, message, nextAt: 1 };
+        const names = Array.from({ length: SCHEDULES_MAX }, (_, n) => `s${n}`);
+        await Promise.all(names.map((name) => group.run({ kind: 'put-schedule', name, ...rest })));
+      },
+    },
+  },
+  getSchedule: reads,
+  listSchedules: reads,
+  runSchedule: {
+    'unknown-topic': { prepare: (node) => node.call('DELETE', '/v1/topics/orders') },
+    paused,
+    'message-too-large': { prepare: limited({ maxMessageBytes: 1 }) },
+    'topic-full': { prepare: limited({ maxBytes: 1 }) },
+  },
   putTopic: {
+    'member-outdated': { prepare: outdated, body: { concurrency: 2 } },
     'topic-exists': { headers: { 'If-None-Match': '*' } },
     restoring: { withoutTopic: true, prepare: restoring },
   },
@@ -323,19 +371,12 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   exportMessages: unjudged,
   cancelMessage: {
     'unknown-message': { params: { id: '1-99' } },
-    'member-outdated': {
-      prepare: ({ group }) => {
-        group.gaugeOverrides = { peers: [peerSpeaking(3)] };
-      },
-    },
   },
   changeMessages: {
     'unknown-target': { body: { action: 'redrive', state: 'dead', to: 'unknown' } },
     'member-outdated': {
       body: { action: 'delete', state: 'dead' },
-      prepare: ({ group }) => {
-        group.gaugeOverrides = { peers: [peerSpeaking(3)] };
-      },
+      prepare: outdated,
     },
   },
   getOpenApi: unjudged,
@@ -376,6 +417,10 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     },
   },
   restoreBackup: {
+    'member-outdated': {
+      prepare: outdated,
+      body: await backupAfter((node) => node.call('PUT', '/v1/topics/t', { concurrency: 2 })),
+    },
     'backup-malformed': { body: Buffer.from('nothing of the kind') },
     'not-empty': {
       prepare: ({ group }) => group.restoreResults.push({ ok: false, code: 'not-empty' }),

@@ -2,12 +2,15 @@ import type { V1EndpointName } from '@rrmq/contract';
 import { nodeId } from '@rrmq/raft';
 import { until } from './node-under-test.ts';
 import type { Trial } from './trial.ts';
+import { withSchedule, withSubscription } from './usual-calls.ts';
 
 /** What brings about a status that the usual call does not have. */
 export const successTrials: Readonly<
   Partial<Record<V1EndpointName, Readonly<Record<number, Trial>>>>
 > = {
   putTopic: { 201: { params: { topic: 'new' } } },
+  subscribe: { 200: { prepare: withSubscription }, 201: {} },
+  putSchedule: { 200: { prepare: withSchedule }, 201: {} },
   publishMessages: {
     200: {
       headers: { Prefer: 'return=minimal' },

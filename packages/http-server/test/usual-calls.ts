@@ -46,6 +46,18 @@ export async function waitingRedrive(node: NodeUnderTest): Promise<void> {
   await node.call('POST', '/v1/topics/orders/dead/redrive', {});
 }
 
+export const tick = { topic: 'orders', everyMs: 1000, message: { body: 'tick' } };
+
+/** The schedule `orders`. */
+export const withSchedule = (node: NodeUnderTest) => node.call('PUT', '/v1/schedules/orders', tick);
+
+const withSource = (node: NodeUnderTest) => node.call('PUT', '/v1/topics/source', {});
+
+export async function withSubscription(node: NodeUnderTest): Promise<void> {
+  await withSource(node);
+  await node.call('PUT', '/v1/topics/orders/subscriptions/source', {});
+}
+
 /** A call of each kind that succeeds. */
 export const usualCalls: Readonly<Partial<Record<V1EndpointName, Trial>>> = {
   listTopics: {},
@@ -67,6 +79,11 @@ export const usualCalls: Readonly<Partial<Record<V1EndpointName, Trial>>> = {
   extend: { body: { tokens } },
   peekMessages: { query: 'state=dead', prepare: (node) => deadLetters(node, 2) },
   getMessage: { params: { id: '1-1' }, prepare: (node) => deadLetters(node, 1) },
+  patchMessage: {
+    params: { id: '1-1' },
+    body: { body: 'longer' },
+    prepare: (node) => node.call('POST', '/v1/topics/orders/messages', { body: 1 }),
+  },
   cancelMessage: { params: { id: '1-1' }, prepare: (node) => deadLetters(node, 1) },
   redrive: { body: {}, prepare: (node) => deadLetters(node, 1) },
   cancelRedrive: { prepare: waitingRedrive },
@@ -75,6 +92,16 @@ export const usualCalls: Readonly<Partial<Record<V1EndpointName, Trial>>> = {
     body: { action: 'redrive', state: 'dead' },
     prepare: (node) => deadLetters(node, 2),
   },
+  subscribe: { params: { source: 'source' }, body: {}, prepare: withSource },
+  listSubscriptions: { prepare: withSubscription },
+  unsubscribe: { params: { source: 'source' }, prepare: withSubscription },
+  putSchedule: { body: tick },
+  getSchedule: { prepare: withSchedule },
+  listSchedules: { prepare: withSchedule },
+  pauseSchedule: { prepare: withSchedule },
+  resumeSchedule: { prepare: withSchedule },
+  runSchedule: { prepare: withSchedule },
+  deleteSchedule: { prepare: withSchedule },
   getCaller: {},
   getNode: {},
   watchCluster: {},
@@ -93,13 +120,17 @@ export const usualCalls: Readonly<Partial<Record<V1EndpointName, Trial>>> = {
   restoreBackup: {
     headers: { 'Content-Type': BACKUP_MEDIA_TYPE },
     // An empty backup: its node is asked for one first.
-    body: await emptyBackup(),
+    body: await backupAfter(() => undefined),
   },
   getOpenApi: {},
 };
 
-async function emptyBackup(): Promise<Buffer> {
+export async function backupAfter(prepare: (node: NodeUnderTest) => unknown): Promise<Buffer> {
   await using node = await startNode();
+  await prepare(node);
+  const { machine } = node.group;
+  await machine.flush();
+  node.group.backup = machine.openSnapshot().chunks();
   const response = await fetch(`http://127.0.0.1:${node.port}/v1/backup`);
   return Buffer.from(await response.arrayBuffer());
 }

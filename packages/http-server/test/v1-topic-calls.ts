@@ -86,3 +86,9 @@ export class TopicCalls implements AsyncDisposable {
     return peekedSchema.parse(json((await this.get(`messages/${id}`)).text));
   }
 }
+
+/** The header of a new token with these scopes. */
+export async function bearerOf(node: NodeUnderTest, ...scopes: string[]): Promise<object> {
+  const { text } = await node.call('POST', '/v1/tokens', { name: 'test', scopes });
+  return { Authorization: `Bearer ${String(json(text)['token'])}` };
+}

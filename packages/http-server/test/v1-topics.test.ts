@@ -11,6 +11,10 @@ const DEFAULTS = {
   ttlMs: null,
   onExpiry: 'dead-letter',
   dedupMs: 300_000,
+  concurrency: null,
+  rate: null,
+  keys: { concurrency: 1, rate: null, exceptions: {} },
+  onCopied: 'keep',
   limits: {
     maxMessages: null,
     maxBytes: null,

@@ -19,6 +19,7 @@ describe('What goes on in a topic', () => {
     const machine = await machineWithTopic();
     expect(machine.activity('t', 2000)).toEqual({
       oldestPublishedAt: undefined,
+      heldBack: 0,
       rates: rates(0, 0, 0),
     });
     expect(machine.activity('u', 2000)).toBeUndefined();

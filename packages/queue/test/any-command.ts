@@ -22,6 +22,7 @@ import {
   type TopicSettings,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
+import { someChange, someLimitedSettings, someSubscribe } from './some-workflows.ts';
 
 const within = (min: number, max: number): fc.Arbitrary<number> =>
   fc.oneof(fc.constantFrom(min, max), fc.integer({ min, max }));
@@ -142,6 +143,9 @@ const somePlainCommand: fc.Arbitrary<PlainCommand> = fc.oneof(
     { rejectedFor: fc.string({ maxLength: 9 }) },
   ),
   fc.record({ kind: is('advance') }),
+  fc.record({ kind: is('update-topic'), topic, settings: someLimitedSettings }),
+  someChange,
+  someSubscribe,
 );
 
 const tokenId = fc.stringMatching(/^[A-Za-z0-9]{1,32}$/);

@@ -77,4 +77,5 @@ export const anyResult: fc.Arbitrary<Success> = fc.oneof(
   fc.record({ ok, kind: is('redriven'), topicNumber, moved: number, remaining: number }),
   fc.record({ ok, kind: is('purged'), topicNumber, purged: number, goesOn: fc.boolean() }),
   fc.record({ ok, kind: is('advanced'), steps: number }),
+  fc.record({ ok, kind: is('changed'), created: fc.boolean() }),
 );

@@ -234,7 +234,7 @@ const isRestore = ({ kind }: Command): boolean => kind.startsWith('restore-');
 const isAccess = ({ kind }: Command): boolean => /-tokens?$/.test(kind);
 
 const topical = goldenCommands.flatMap(([name, hex, command]): [string, string, number][] =>
-  'topic' in command ? [[name, hex, Buffer.byteLength(command.topic)]] : [],
+  'topic' in command && !('name' in command) ? [[name, hex, Buffer.byteLength(command.topic)]] : [],
 );
 
 /** All flags that there are, by kind; of the others: none. */
@@ -248,6 +248,7 @@ const KNOWN_FLAGS: Partial<Record<Command['kind'], number>> = {
   redrive: 15,
   purge: 1,
   remove: 1,
+  'change-message': 63,
   'create-token': 1,
 };
 

@@ -13,7 +13,9 @@ import { START } from './histories.ts';
 import { logOf } from './test-log.ts';
 
 async function recordsOfEveryRow(): Promise<Fields[]> {
-  const [chunk = Buffer.alloc(0)] = await chunksOf(await machineWithEveryRow());
+  const [chunk = Buffer.alloc(0)] = await chunksOf(
+    await machineWithEveryRow({}, { ofFirstRelease: true }),
+  );
   return recordsOf(chunk);
 }
 

@@ -21,7 +21,9 @@ const everything = { entries: Infinity, bytes: Infinity };
 async function entriesOf(host: MemoryStoreHost, machine: QueueMachine): Promise<StoreEntry[]> {
   await machine.close();
   const store = await host.open(1, logOf(host));
-  const entries = store.range(Buffer.from([0]), Buffer.from([255]), everything);
+  // Bodies are read now: later they may have left the log.
+  const all = store.range(Buffer.from([0]), Buffer.from([255]), everything);
+  const entries = all.map(({ key, value }) => ({ key, value }));
   const { problem } = await walkStore(store, async () => undefined);
   expect(problem).toBeUndefined();
   await machine.adopt(1);
@@ -103,10 +105,10 @@ describe('a deleted topic', () => {
     }
     const left = (await entriesOf(host, machine)).filter((entry) => isOf(entry, 2));
     expect(left.length).toBe(0);
-    expect(run(machine, pop('t'), START)).toMatchObject({ topicNumber: 4 });
+    expect(run(machine, pop('t'), START)).toMatchObject({ topicNumber: 5 });
     expect(run(machine, publish('t', 'new', ['p', 0, 1]), START)).toMatchObject({
       duplicate: true,
-      topicNumber: 4,
+      topicNumber: 5,
     });
   });
 

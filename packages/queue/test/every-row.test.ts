@@ -147,6 +147,7 @@ describe('a backup with every kind of row', () => {
       if (results.every(({ ok }) => ok)) {
         taken.push(`${key[0]}`);
         for (const topic of machine.topics()) run(machine, { kind: 'delete-topic', topic }, START);
+        run(machine, { kind: 'delete-schedule', name: 's' }, START);
       } else deepEqual(results[2]?.ok, false);
     }
     // Answers to requests are not taken; ids are due as they are known; what was due in a deleted topic is nothing.

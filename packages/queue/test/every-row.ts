@@ -44,9 +44,30 @@ const createToken = (id: string, more: Partial<CreateToken> = {}): CreateToken =
   ...more,
 });
 
-/** A machine, flushed, whose store has every kind of row, in two topics. */
+/** A topic with limits, whose keys have two holders, wait for their rate, and have used some of it; a subscriber; a schedule. */
+function addWorkflows(machine: QueueMachine): void {
+  const at = (command: Command) => run(machine, command, START);
+  const rate = { limit: 1, periodMs: 2000, burst: 3 };
+  const exceptions = [{ key: 'slow', concurrency: undefined, rate: { ...rate, burst: 1 } }];
+  const keys = { concurrency: 2, rate, exceptions };
+  const settings = { ...smallSettings, keys, rate: { ...rate, burst: 9 } };
+  at({ kind: 'create-topic', topic: 'v', settings });
+  at(
+    publishAll(
+      'v',
+      ['two', 'slow', 'two', 'slow', 'two'].map((key) => message(key, { key })),
+    ),
+  );
+  receive(machine, 'v', ['extend', 'ack', 'extend']);
+  at({ kind: 'subscribe', topic: 'v', source: 'u', filter: [], whenFull: 'refuse' });
+  const times = { timing: { everyMs: 1000 }, catchUp: true, nextAt: START + 1000 };
+  at({ kind: 'put-schedule', name: 's', topic: 'u', message: message('tick'), ...times });
+}
+
+/** A machine, flushed, whose store has every kind of row, in three topics; `ofFirstRelease`: those that it knows, in two. */
 export async function machineWithEveryRow(
   options: Partial<QueueMachineOptions> = {},
+  { ofFirstRelease = false } = {},
 ): Promise<QueueMachine> {
   const machine = await machineAfter([], options);
   const at = (command: Command) => run(machine, command, START);
@@ -90,6 +111,7 @@ export async function machineWithEveryRow(
     at(publishAll(topic, [message('by the wall clocks', { deliverAt: START })]));
     at({ kind: 'once', key: `i ${topic}`, command: { kind: 'pop', topic } });
   }
+  if (!ofFirstRelease) addWorkflows(machine);
   await machine.flush();
   at({ kind: 'delete-topic', topic: 'gone' });
   await machine.flush();

@@ -1,6 +1,7 @@
 import {
   type Command,
   type NewMessage,
+  type ScheduleTiming,
   type Settlement,
   type TopicLimits,
   type TopicSettings,
@@ -22,6 +23,24 @@ const everySetting: TopicSettings = {
     overflow: 'dead-letter',
   },
 };
+
+const putSchedule = (
+  what: string,
+  hex: string,
+  timing: ScheduleTiming,
+): [string, string, Command] => [
+  `put-schedule ${what}`,
+  `01 19 0000 01000000 73 01000000 74 ${hex} 01 00000000 01000000 61 01000000 62 0700000000000000`,
+  {
+    kind: 'put-schedule',
+    name: 's',
+    topic: 't',
+    timing,
+    catchUp: true,
+    message: { contentType: 'a', body: Buffer.from('b') },
+    nextAt: 7,
+  },
+];
 
 function createWith(settings: Partial<TopicSettings>, limits: Partial<TopicLimits>): Command {
   const allLimits = { ...defaultTopicSettings.limits, ...limits };
@@ -383,6 +402,90 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
     'purge of what is old',
     '01 0d 0100 01000000 74 00 0000000000000000',
     { kind: 'purge', topic: 't', state: 'all', olderThanMs: 0 },
+  ],
+  [
+    'create-topic with limits',
+    `01 01 0100 01000000 74 f0000000 30750000 0a000000 e803000000000000 60ea000000000000 00 e093040000000000 204e0000 00
+     02000000 03000000 0400000000000000 05000000 00 01 06000000 0700000000000000 08000000
+     02000000 01000000 61 01 01 09000000 00 01000000 62 00 01 00`,
+    createWith(
+      {
+        concurrency: 2,
+        rate: { limit: 3, periodMs: 4, burst: 5 },
+        keys: {
+          concurrency: null,
+          rate: { limit: 6, periodMs: 7, burst: 8 },
+          exceptions: [
+            { key: 'a', concurrency: 9, rate: undefined },
+            { key: 'b', concurrency: undefined, rate: null },
+          ],
+        },
+        onCopied: 'remove',
+      },
+      {},
+    ),
+  ],
+  [
+    'change-message',
+    `01 16 3700 01000000 74 0200000000000000 0300000000000000 01000000 61 01000000 62 09000000
+     0400000000000000 0000000000000000 01 01000000 01000000 6e 01000000 76`,
+    {
+      kind: 'change-message',
+      topic: 't',
+      topicNumber: 2,
+      sequence: 3,
+      content: { contentType: 'a', body: Buffer.from('b') },
+      priority: 9,
+      delayMs: 4,
+      ttlMs: 0,
+      attributes: [['n', 'v']],
+    },
+  ],
+  [
+    'change-message to a time, without attributes',
+    '01 16 2800 01000000 74 0200000000000000 0300000000000000 0500000000000000 00',
+    {
+      kind: 'change-message',
+      topic: 't',
+      topicNumber: 2,
+      sequence: 3,
+      deliverAt: 5,
+      attributes: [],
+    },
+  ],
+  [
+    'subscribe',
+    '01 17 0000 01000000 74 01000000 73 01000000 01000000 6e 01000000 01000000 76 01',
+    {
+      kind: 'subscribe',
+      topic: 't',
+      source: 's',
+      filter: [{ name: 'n', values: ['v'] }],
+      whenFull: 'dead-letter',
+    },
+  ],
+  [
+    'unsubscribe',
+    '01 18 0000 01000000 74 01000000 73',
+    { kind: 'unsubscribe', topic: 't', source: 's' },
+  ],
+  putSchedule('by cron', '00 01000000 2a 03000000 555443', { cron: '*', timeZone: 'UTC' }),
+  putSchedule('every second', '01 e803000000000000', { everyMs: 1000 }),
+  putSchedule('once', '02 0700000000000000', { at: 7 }),
+  ['delete-schedule', '01 1a 0000 01000000 73', { kind: 'delete-schedule', name: 's' }],
+  [
+    'pause-schedule',
+    '01 1b 0000 01000000 73 00 0700000000000000 0200000000000000',
+    { kind: 'pause-schedule', name: 's', paused: false, nextAt: 7, version: 2 },
+  ],
+  ['run-schedule', '01 1c 0000 01000000 73', { kind: 'run-schedule', name: 's' }],
+  [
+    'advance-schedules',
+    '01 1d 0000 01000000 01000000 73 0200000000000000 0700000000000000 01 0800000000000000',
+    {
+      kind: 'advance-schedules',
+      due: [{ name: 's', version: 2, dueAt: 7, isMissed: true, nextAt: 8 }],
+    },
   ],
   ['advance', '01 0e 0000', { kind: 'advance' }],
   [

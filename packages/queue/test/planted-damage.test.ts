@@ -60,6 +60,7 @@ const NO_SLOT: ReadonlySet<number> = new Set([
   RowKind.requestOrder,
   RowKind.deletedTopic,
   RowKind.clientToken,
+  RowKind.schedule,
 ]);
 
 const isLeftover = ({ key }: StoreEntry): boolean => {

@@ -110,7 +110,7 @@ export const someSubscribe = fc.record({
 const someName = fc.constantFrom('s', 's', '__proto__');
 const someTime = fc.constantFrom(undefined, 999_000, 1_000_000, 1_001_000, 1_031_000);
 
-export const someScheduleCommand: fc.Arbitrary<PlainCommand> = fc.oneof(
+const someScheduleCommand: fc.Arbitrary<PlainCommand> = fc.oneof(
   {
     weight: 5,
     arbitrary: fc.record({

@@ -7,6 +7,7 @@ import { HistoryRun, firstStep, someHistoryStep } from './histories.ts';
 import { newMemory, runStep } from './history.ts';
 import { MachineTarget } from './machine-target.ts';
 import { someSteps } from './some-steps.ts';
+import { someWorkflowSteps } from './some-workflows.ts';
 import { logOf } from './test-log.ts';
 
 async function problemOf(host: MemoryStoreHost): Promise<string | undefined> {
@@ -19,18 +20,22 @@ const someFlushes = fc.array(fc.constantFrom(false, false, true), { minLength: 1
 describe('the walk through a store', () => {
   it('finds nothing wrong, whatever has happened and whenever it was flushed', async () => {
     await fc.assert(
-      fc.asyncProperty(someSteps, someFlushes, async (steps, flushes) => {
-        const host = new MemoryStoreHost();
-        const machine = await openMachine({ host });
-        const target = new MachineTarget(machine);
-        const memory = newMemory();
-        for (const [i, step] of steps.entries()) {
-          runStep(target, step, memory);
-          if (flushes[i % flushes.length] === true) await machine.flush();
-        }
-        await machine.flush();
-        expect(await problemOf(host)).toBeUndefined();
-      }),
+      fc.asyncProperty(
+        fc.oneof(someSteps, someWorkflowSteps),
+        someFlushes,
+        async (steps, flushes) => {
+          const host = new MemoryStoreHost();
+          const machine = await openMachine({ host });
+          const target = new MachineTarget(machine);
+          const memory = newMemory();
+          for (const [i, step] of steps.entries()) {
+            runStep(target, step, memory);
+            if (flushes[i % flushes.length] === true) await machine.flush();
+          }
+          await machine.flush();
+          expect(await problemOf(host)).toBeUndefined();
+        },
+      ),
       { numRuns: 200 },
     );
   });

@@ -82,12 +82,13 @@ describe('the README of the client', () => {
   it('has a snippet for each call', async () => {
     const client = connect('http://127.0.0.1:1');
     const topic = client.topic('t');
-    const { topics, tokens, cluster, backup } = client;
+    const { topics, schedules, tokens, cluster, backup } = client;
     const things = [
       client,
       topics,
       topic,
       topic.deadLetters,
+      schedules,
       tokens,
       cluster,
       backup,

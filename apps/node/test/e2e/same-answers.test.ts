@@ -55,6 +55,8 @@ const calls: Partial<Record<V1EndpointName, readonly Call[]>> = {
   peekMessages: [{ query: '?state=dead' }, { query: '?state=none' }],
   redrive: [{ body: ({ deadId }) => ({ ids: [deadId] }) }, { body: () => ({ to: 'nowhere' }) }],
   changeMessages: [{ body: () => ({ action: 'reject', state: 'all' }) }],
+  patchMessage: [{ body: () => ({ priority: 9 }) }],
+  putSchedule: [{ body: ({ topic }) => ({ topic, cron: '0 0 29 2 *', message: { body: 1 } }) }],
   transferLeadership: [{ body: () => ({ target: 99 }) }],
   restoreBackup: [
     { body: ({ backup }) => backup, headers: { 'content-type': BACKUP_MEDIA_TYPE } },
@@ -81,7 +83,11 @@ async function prepare(url: string, topic: string, backup: Buffer): Promise<Prep
 async function answerOf(url: string, name: V1EndpointName, prepared: Prepared, call: Call) {
   const { method, path }: V1Endpoint = v1Endpoints[name];
   const { topic, deadId } = prepared;
-  const filled = path.replace(':topic', topic).replace(':ids', '99').replace(':id', deadId);
+  const filled = path
+    .replace(/:topic|:name/, topic)
+    .replace(':source', 'nowhere')
+    .replace(':ids', '99')
+    .replace(':id', deadId);
   const body = method === 'GET' ? undefined : (call.body ?? (() => ({})))(prepared);
   const isRaw = typeof body === 'string' || Buffer.isBuffer(body);
   const response = await fetch(url + filled + (call.query ?? ''), {

@@ -33,7 +33,7 @@ const [ATTRIBUTES_MOST, BYTES_MOST] = [ATTRIBUTES_MAX - 2, ATTRIBUTES_BYTES_MAX 
 const { deliverAt: _time, dedupId: _id, ...messageFields } = newMessageFields;
 
 /** The message of a schedule. Exactly one of `body` and `bodyBase64` is there. */
-export const scheduledMessageSchema = strictObject(messageFields)
+const scheduledMessageSchema = strictObject(messageFields)
   .superRefine(checkMessage)
   .refine(
     ({ attributes = {} }) => {

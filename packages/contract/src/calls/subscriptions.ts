@@ -9,7 +9,6 @@ import {
   oneOf,
   partialObject,
   utf8Bytes,
-  valuesByName,
 } from '../fields.ts';
 import { FILTER_BYTES_MAX, FILTER_VALUES_MAX, SUBSCRIPTIONS_MAX } from '../limits.ts';
 
@@ -23,7 +22,6 @@ const givenFilter = byName(values, FILTER_VALUES_MAX, FILTER_BYTES_MAX).refine((
   const bytes = utf8Bytes([...Object.keys(filter), ...all].join(''));
   return all.length <= FILTER_VALUES_MAX && bytes <= FILTER_BYTES_MAX;
 }, `must have at most ${FILTER_VALUES_MAX} values, and ${FILTER_BYTES_MAX} bytes of names and values`);
-valuesByName.set(givenFilter, values);
 
 const whenFull = oneOf(['refuse', 'dead-letter']);
 

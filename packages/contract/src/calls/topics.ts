@@ -226,7 +226,7 @@ export const topicEndpoints = {
     body: undefined,
     replies: { 200: topicDeletedSchema },
     errors: ['unknown-topic', 'version-mismatch', 'overloaded', 'not-committed-in-time'],
-    examples: [{ answer: { number: 1, messages: 2 } }],
+    examples: [{ answer: { number: 1, messages: 3 } }],
   },
   pauseTopic: {
     method: 'POST',

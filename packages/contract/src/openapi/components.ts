@@ -120,7 +120,9 @@ const ATTRIBUTES = {
 function customSchemaOf(schema: z.core.$ZodType): z.core.JSONSchema.BaseSchema | undefined {
   if (schema === attributesSchema) return ATTRIBUTES;
   const values = valuesByName.get(schema);
-  if (values === undefined) return undefined;
+  // A refined schema is a copy, which names its original.
+  const { parent } = schema._zod;
+  if (values === undefined) return parent && customSchemaOf(parent);
   return { type: 'object', additionalProperties: schemaOf(values) as z.core.JSONSchema.BaseSchema };
 }
 

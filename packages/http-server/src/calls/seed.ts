@@ -5,7 +5,7 @@ import { type RoleName, assert } from '@rrmq/raft';
 import type { Answer, Call } from '../call.ts';
 import { JSON_TYPE } from '../json/content.ts';
 import { COPIED_BYTES_MIN } from '../json/message-text.ts';
-import { NOT_COMMITTED_IN_TIME, groupRefusals, queueRefusal, queueRefusals } from '../refusals.ts';
+import { NOT_COMMITTED_IN_TIME, groupRefusals, queueRefusals } from '../refusals.ts';
 import { type Reply, jsonReply, jsonTextReply } from '../reply.ts';
 import { type SeedHandlers, seedRefusal } from '../seed-dialect.ts';
 import { confirm, propose, retrySoon, withTopic } from './steps.ts';
@@ -65,7 +65,7 @@ export const roleOnTheWire: Readonly<Record<RoleName, Role>> = {
 };
 
 function done(call: Call, result: QueueResult): Answer {
-  if (!result.ok) return ifStillLeading(call, queueRefusal(result));
+  if (!result.ok) return ifStillLeading(call, queueRefusals[result.code]);
   return ifStillLeading(
     call,
     result.kind === 'published' && result.duplicate ? DUPLICATE : SUCCESS,

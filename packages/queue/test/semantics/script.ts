@@ -7,6 +7,7 @@ import {
   type PeekedMessage,
   type QueueResult,
   type Receive,
+  type Schedule,
   type Settled,
   type Settlement,
   type TopicLimits,
@@ -181,6 +182,14 @@ export class Script {
 
   nextDue(): number | undefined {
     return this.#target.nextDue();
+  }
+
+  subscriptions(topic = 't') {
+    return this.#target.subscriptions(topic);
+  }
+
+  schedules(): Schedule[] {
+    return this.#target.schedules();
   }
 
   topics(): string[] {

@@ -177,7 +177,7 @@ describe('judging a greeting', () => {
   });
 
   const cases: [RefusalCode, Partial<Greeting>, Partial<KnownPeer>][] = [
-    ['version', { leastVersion: 5, mostVersion: 6 }, {}],
+    ['version', { leastVersion: 6, mostVersion: 7 }, {}],
     ['version', { leastVersion: 1, mostVersion: 2 }, {}],
     ['cluster', { clusterId: 'd'.repeat(32) }, {}],
     ['epoch', { clusterEpoch: 1 }, {}],

@@ -1,0 +1,77 @@
+import { describe, expect, it } from '@jest/globals';
+import { topicSchema } from '@rrmq/contract';
+import { peerSpeaking } from './test-group.ts';
+import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+
+const PATH = '/v1/topics/orders';
+
+async function call({ node }: TopicCalls, method: string, body?: unknown) {
+  return topicSchema.parse(json((await node.call(method, PATH, body)).text));
+}
+
+const patched = async (t: TopicCalls, patch: unknown) => (await call(t, 'PATCH', patch)).settings;
+
+describe('the limits of a topic', () => {
+  it('are shown so that they can be put again, whatever the keys are called', async () => {
+    const exceptions = json('{"z":{"rate":null},"__proto__":{"concurrency":null},"é":{}}');
+    await using t = await TopicCalls.start({ concurrency: 5, keys: { exceptions } });
+    const { settings } = await call(t, 'GET');
+    expect(Object.keys(settings.keys?.exceptions ?? {})).toEqual(['__proto__', 'z', 'é']);
+    expect(await call(t, 'PUT', settings)).toMatchObject({ version: 1, settings });
+  });
+
+  it('take null in a patch for no limit of a key, and for the end of an exception', async () => {
+    const rate = { limit: 1, periodMs: 1000 };
+    await using t = await TopicCalls.start({ keys: { rate, exceptions: { a: {}, rate: {} } } });
+    const exceptions = { rate: null, b: { rate: null, concurrency: null } };
+    expect((await patched(t, { keys: { concurrency: null, exceptions } })).keys).toEqual({
+      concurrency: null,
+      rate: { ...rate, burst: 1 },
+      exceptions: { a: {}, b: { rate: null, concurrency: null } },
+    });
+    expect((await patched(t, { keys: null })).keys).toEqual({
+      concurrency: 1,
+      rate: null,
+      exceptions: {},
+    });
+  });
+
+  it('have a burst that follows the limit, unless it was given', async () => {
+    await using t = await TopicCalls.start({ rate: { limit: 100, periodMs: 60_000 } });
+    const burstAfter = async (rate: object) => (await patched(t, { rate })).rate?.burst;
+    expect(await burstAfter({})).toBe(1);
+    expect(await burstAfter({ limit: 60_000 })).toBe(100);
+    expect([await burstAfter({ burst: 7 }), await burstAfter({ limit: 5 })]).toEqual([7, 7]);
+  });
+
+  it('tell how many messages they hold back', async () => {
+    await using t = await TopicCalls.start({ keys: { concurrency: 2 } });
+    await t.publish({ messages: [1, 2, 3, 4, 5].map((body) => ({ body, key: 'k' })) });
+    expect((await call(t, 'GET')).stats.heldBack).toBeUndefined();
+    expect((await t.receive()).messages).toHaveLength(2);
+    expect((await call(t, 'GET')).stats).toMatchObject({ ready: 3, heldBack: 3 });
+  });
+
+  it('wait for members of an earlier release, unless they are the defaults or were used before', async () => {
+    await using t = await TopicCalls.start();
+    const put = async (peer: number | undefined, body: object) => {
+      t.node.group.gaugeOverrides = { peers: [peerSpeaking(peer)] };
+      return refusal(t.node.call('PUT', PATH, body));
+    };
+    expect(await put(3, (await call(t, 'GET')).settings)).toEqual([200, undefined]);
+    expect(await put(4, { concurrency: 1 })).toEqual([409, 'member-outdated']);
+    expect(await put(5, { concurrency: 1 })).toEqual([200, undefined]);
+    expect(await put(undefined, { concurrency: 2 })).toEqual([200, undefined]);
+  });
+
+  it.each([
+    [{ rate: { limit: 1 } }, 'rate.periodMs must be'],
+    [{ keys: { concurrency: 0 } }, 'keys.concurrency must be a whole number from 1'],
+    [{ keys: { exceptions: { a: { burst: 1 } } } }, 'keys.exceptions.a must not have "burst"'],
+    [{ keys: { exceptions: { '': {} } } }, 'must have names of 1 to 256 bytes'],
+    [{ keys: { exceptions: [] } }, 'keys.exceptions must be an object'],
+  ])('refuse %j', async (body, words) => {
+    await using t = await TopicCalls.start();
+    expect(json((await t.node.call('PUT', PATH, body)).text)['detail']).toContain(words);
+  });
+});

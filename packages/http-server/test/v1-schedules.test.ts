@@ -1,0 +1,111 @@
+import { describe, expect, it } from '@jest/globals';
+import { schedulePageSchema, scheduleSchema } from '@rrmq/contract';
+import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+
+const PATH = '/v1/schedules/s';
+const hourly = { topic: 'orders', everyMs: 3_600_000, message: { body: 1 } };
+
+async function call({ node }: TopicCalls, method: string, path: string, body?: unknown) {
+  return scheduleSchema.parse(json((await node.call(method, path, body)).text));
+}
+
+const inHours = ({ node }: TopicCalls, hours: number) =>
+  new Date(node.group.nowMs + hours * 3_600_000).toISOString();
+
+describe('schedules', () => {
+  it('keep their message to the byte, and show their runs with the newest first', async () => {
+    await using t = await TopicCalls.start();
+    const body = '"body":{ "n": 9007199254740993 }';
+    const text = `{"message":{"key":"k",${body}},"topic":"orders","cron":"@daily"}`;
+    const put = await t.node.call('PUT', PATH, text, { 'Content-Type': 'application/json' });
+    expect(put.text).toContain(body);
+    for (const _ of [1, 2]) await t.node.call('POST', `${PATH}/run`);
+    expect((await t.get('messages/1-2')).text).toContain(body);
+    const { runs, next, timeZone } = await call(t, 'GET', PATH);
+    expect([runs.map(({ messageId }) => messageId), next.length, timeZone]).toEqual([
+      ['1-2', '1-1'],
+      10,
+      'UTC',
+    ]);
+  });
+
+  it('keep their next time when they are put again, and begin anew after a pause', async () => {
+    await using t = await TopicCalls.start();
+    const first = inHours(t, 1);
+    await call(t, 'PUT', PATH, hourly);
+    t.node.group.nowMs += 1000;
+    expect((await call(t, 'PUT', PATH, hourly)).nextAt).toBe(first);
+    expect(await call(t, 'POST', `${PATH}/pause`)).toMatchObject({ nextAt: null, next: [] });
+    const { next } = await call(t, 'POST', `${PATH}/resume`);
+    expect(next.slice(0, 2)).toEqual([inHours(t, 1), inHours(t, 2)]);
+  });
+
+  it('can be tried, which shows the times and writes nothing', async () => {
+    await using t = await TopicCalls.start();
+    expect((await call(t, 'PUT', `${PATH}?dryRun=true`, hourly)).nextAt).toBe(inHours(t, 1));
+    expect(t.batches()).toEqual([]);
+  });
+
+  it('are listed by name, page by page, and by topic', async () => {
+    await using t = await TopicCalls.start();
+    await t.node.call('PUT', '/v1/topics/other', {});
+    for (const name of ['c', 'a%2F%C3%A9', 'b']) {
+      await call(t, 'PUT', `/v1/schedules/${name}`, {
+        ...hourly,
+        topic: name === 'b' ? 'other' : 'orders',
+      });
+    }
+    const page = async (query: string) => {
+      const { text } = await t.node.call('GET', `/v1/schedules?${query}`);
+      const { schedules, nextCursor } = schedulePageSchema.parse(json(text));
+      return [...schedules.map(({ name }) => name), nextCursor];
+    };
+    expect(await page('limit=2')).toEqual(['a/é', 'b', 'b']);
+    expect(await page('limit=2&cursor=b')).toEqual(['c', null]);
+    expect(await page('topic=orders&limit=2')).toEqual(['a/é', 'c', null]);
+  });
+
+  it('need scopes on their topic, and cannot be taken over by those of another', async () => {
+    await using t = await TopicCalls.start();
+    const { node } = t;
+    await node.call('PUT', '/v1/topics/other', {});
+    const [manager, owner, other] = [
+      await bearerOf(node, 'manage:orders'),
+      await bearerOf(node, 'manage:orders', 'publish:orders'),
+      await bearerOf(node, 'manage:other', 'publish:other'),
+    ];
+    const statuses = [
+      await node.call('PUT', PATH, hourly, manager),
+      await node.call('PUT', PATH, hourly, owner),
+      await node.call('POST', `${PATH}/run`, undefined, manager),
+      await node.call('POST', `${PATH}/pause`, undefined, manager),
+      await node.call('PUT', PATH, { ...hourly, topic: 'other' }, other),
+      await node.call('GET', PATH, undefined, other),
+    ].map(({ status }) => status);
+    expect(statuses).toEqual([403, 201, 403, 200, 403, 403]);
+    const { text } = await node.call('GET', '/v1/schedules', undefined, other);
+    expect(json(text)['schedules']).toEqual([]);
+  });
+
+  it('have names of 256 bytes at most', async () => {
+    await using t = await TopicCalls.start();
+    const answer = t.node.call('PUT', PATH + 's'.repeat(256), hourly);
+    expect(await refusal(answer)).toEqual([400, 'invalid-parameter']);
+  });
+
+  it.each([
+    [{ cron: '* * * * *' }, 'one of the three'],
+    [{ everyMs: undefined }, 'one of the three'],
+    [{ timeZone: 'UTC' }, 'timeZone goes with cron only'],
+    [{ everyMs: 999 }, 'everyMs must be'],
+    [{ everyMs: undefined, cron: '0 25 * * *' }, 'cron is not understood'],
+    [{ message: {} }, 'message.body or bodyBase64'],
+    [{ message: { body: 1, dedupId: 'd' } }, 'message must not have "dedupId"'],
+    [{ message: { body: 'x'.repeat(65_535) } }, 'at most 65536 bytes'],
+    [{ message: { body: 1, attributes: { a: 'x'.repeat(16_000) } } }, 'message.attributes must be'],
+  ])('refuse a wrong body (%#)', async (wrong, words) => {
+    await using t = await TopicCalls.start();
+    const { text } = await t.node.call('PUT', PATH, { ...hourly, ...wrong });
+    expect(json(text)['detail']).toContain(words);
+  });
+});

@@ -1,0 +1,66 @@
+import { describe, expect, it } from '@jest/globals';
+import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+
+const PATH = '/v1/topics/a%2Fb/subscriptions/orders';
+
+async function start(body?: object): Promise<[orders: TopicCalls, copies: TopicCalls]> {
+  const orders = await TopicCalls.start();
+  await orders.node.call('PUT', '/v1/topics/a%2Fb', {});
+  if (body !== undefined) await orders.node.call('PUT', PATH, body);
+  return [orders, new TopicCalls(orders.node, 'a/b')];
+}
+
+describe('subscriptions', () => {
+  it('give a receive that waits its copy, and count it', async () => {
+    const [orders, copies] = await start({ filter: { country: 'de' } });
+    await using _ = orders;
+    const waiting = copies.receive({ waitMs: 20_000 });
+    await orders.publish({ body: 'other', attributes: { country: 'fr' } });
+    await orders.publish({ body: 'mine', attributes: { country: 'de' } });
+    expect((await waiting).messages).toMatchObject([{ id: '2-1', body: 'mine' }]);
+    expect(json((await copies.get('subscriptions')).text)).toEqual({
+      sources: [
+        {
+          topic: 'a/b',
+          source: 'orders',
+          filter: { country: ['de'] },
+          whenFull: 'refuse',
+          copied: 1,
+        },
+      ],
+      subscribers: [],
+    });
+  });
+
+  it('name the subscriber for which a publish is refused', async () => {
+    const [orders, copies] = await start({});
+    await using _ = orders;
+    await copies.post('pause');
+    const detail = 'nothing was added, as a subscriber of the topic is paused: "a/b"';
+    expect(json((await orders.post('messages', { body: 1 })).text)).toMatchObject({
+      code: 'paused',
+      detail,
+    });
+  });
+
+  it('need a token that may receive from the source, and hide topics that it knows nothing of', async () => {
+    const [{ node }] = await start();
+    await using _ = node;
+    const own = await bearerOf(node, 'manage:a/b');
+    expect(await refusal(node.call('PUT', PATH, {}, own))).toEqual([403, 'forbidden']);
+    const both = await bearerOf(node, 'manage:a/b', 'receive:orders');
+    expect((await node.call('PUT', PATH, {}, both)).status).toBe(201);
+    const { text } = await node.call('GET', '/v1/topics/a%2Fb/subscriptions', undefined, own);
+    expect(json(text)).toEqual({ sources: [], subscribers: [] });
+  });
+
+  it.each([
+    [{ filter: { a: [] } }, 'filter.a must be a text'],
+    [{ filter: { a: 'x'.repeat(4096) } }, 'at most 64 values, and 4096 bytes'],
+    [{ whenFull: 'drop' }, 'whenFull must be one of'],
+  ])('refuse a wrong body (%#)', async (body, words) => {
+    const [{ node }] = await start();
+    await using _ = node;
+    expect(json((await node.call('PUT', PATH, body)).text)['detail']).toContain(words);
+  });
+});

@@ -1,0 +1,121 @@
+import { describe, expect, it } from '@jest/globals';
+import { firstTime, nextTime, problemOfCron } from '@rrmq/queue';
+
+const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+const YEARS = Array.from({ length: 11 }, (_, n) => 2020 + n);
+
+/** The n-th Sunday of a month, from 0, at midnight UTC; -1: the last one. */
+function sunday(year: number, month: number, n: number): number {
+  const days = Array.from({ length: 31 }, (_, day) => new Date(Date.UTC(year, month - 1, day + 1)));
+  const all = days.filter((day) => day.getUTCDay() === 0 && day.getUTCMonth() === month - 1);
+  return all.at(n)?.getTime() ?? Number.NaN;
+}
+
+/** When the clocks change in a year, and their offset from then on. By the laws, not by the data that the product reads. */
+const LAWS: Record<string, (year: number) => [at: number, offsetMs: number][]> = {
+  'America/New_York': (year) => [
+    [sunday(year, 3, 1) + 7 * HOUR, -4 * HOUR],
+    [sunday(year, 11, 0) + 6 * HOUR, -5 * HOUR],
+  ],
+  'Europe/Berlin': (year) => [
+    [sunday(year, 3, -1) + HOUR, 2 * HOUR],
+    [sunday(year, 10, -1) + HOUR, HOUR],
+  ],
+  'Australia/Lord_Howe': (year) => [
+    [sunday(year, 4, 0) - 9 * HOUR, 10.5 * HOUR],
+    [sunday(year, 10, 0) - 8.5 * HOUR, 11 * HOUR],
+  ],
+  // Its clocks never change: it is looked at around a leap day and a new year.
+  'Asia/Kathmandu': (year) => [
+    [Date.UTC(year, 1, 29), 5.75 * HOUR],
+    [Date.UTC(year, 11, 31), 5.75 * HOUR],
+  ],
+};
+
+type Matches = (hour: number, minute: number, weekday: number) => boolean;
+
+const CRONS: [string, Matches][] = [
+  ['30 2 * * *', (hour, minute) => hour === 2 && minute === 30],
+  ['45 1 * * *', (hour, minute) => hour === 1 && minute === 45],
+  ['0 2,3 * * *', (hour, minute) => (hour === 2 || hour === 3) && minute === 0],
+  ['*/15 0-3 * * SUN', (hour, minute, weekday) => hour <= 3 && minute % 15 === 0 && weekday === 0],
+  ['0 0 * * *', (hour, minute) => hour === 0 && minute === 0],
+];
+
+/** Watches a clock minute by minute: it fires when it has passed a matching time that it had never reached. */
+function watched(offsetAt: (time: number) => number, matches: Matches, from: number, to: number) {
+  const fired: number[] = [];
+  let reached = from + offsetAt(from);
+  for (let time = from + MINUTE; time <= to; time += MINUTE) {
+    let fires = false;
+    while (reached < time + offsetAt(time)) {
+      reached += MINUTE;
+      const shown = new Date(reached);
+      fires ||= matches(shown.getUTCHours(), shown.getUTCMinutes(), shown.getUTCDay());
+    }
+    if (fires) fired.push(time);
+  }
+  return fired;
+}
+
+const iso = (time: number | undefined) => time && new Date(time).toISOString();
+
+describe('the times of a cron expression', () => {
+  it.each(Object.entries(LAWS))(
+    'are right at every change of the clocks of 2020 to 2030 in %s',
+    (timeZone, law) => {
+      const changes = [2019, ...YEARS].flatMap(law);
+      const offsetAt = (time: number) => changes.findLast(([at]) => at <= time)?.[1] ?? 0;
+      for (const [at] of YEARS.flatMap(law)) {
+        for (const [cron, matches] of CRONS) {
+          const expected = watched(offsetAt, matches, at - DAY, at + DAY);
+          // From each run, and from moments around the change, as after an outage.
+          const starts = [at - DAY, ...expected, at - 1, at, at + 10 * MINUTE, at + 50 * MINUTE];
+          const found = starts.map((after) => nextTime({ cron, timeZone }, after) ?? 0);
+          expect(found.map((time) => iso(time > at + DAY ? undefined : time))).toEqual(
+            starts.map((after) => iso(expected.find((time) => time > after))),
+          );
+        }
+      }
+    },
+  );
+
+  it.each([
+    ['30 2 * * *', 'Europe/Berlin', '2026-03-28T12:00Z', '2026-03-29T01:00:00.000Z'],
+    ['30 2 * * *', 'Europe/Berlin', '2026-10-25T00:30Z', '2026-10-26T01:30:00.000Z'],
+    ['0 9 * jan-mar Mon', 'UTC', '2026-03-30T09:00Z', '2027-01-04T09:00:00.000Z'],
+    ['0 0 13 * FRI', 'UTC', '2026-01-09T00:00Z', '2026-01-13T00:00:00.000Z'],
+    ['0 0 * * 7', 'UTC', '2026-01-01T00:00Z', '2026-01-04T00:00:00.000Z'],
+    ['5/20 * * * *', 'UTC', '2026-01-01T00:05Z', '2026-01-01T00:25:00.000Z'],
+    ['0 0 L 2 *', 'UTC', '2027-03-01T00:00Z', '2028-02-29T00:00:00.000Z'],
+    ['@monthly', 'Asia/Tokyo', '2026-01-05T00:00Z', '2026-01-31T15:00:00.000Z'],
+  ])('%s in %s after %s is %s', (cron, timeZone, after, expected) => {
+    expect(iso(nextTime({ cron, timeZone }, Date.parse(after)))).toBe(expected);
+  });
+
+  it.each([
+    ['* * * *', 'UTC', /five fields/],
+    ['* * * * * *', 'UTC', /five fields/],
+    ['2027-01-01T00:00:00', 'UTC', /five fields/],
+    ['60 * * * *', 'UTC', /minute: 60/],
+    ['0 0 30 2 *', 'UTC', /never comes/],
+    ['* * * * *', 'Europe/Atlantis', /IANA/],
+    ['* * * * *', '+01:00', /IANA/],
+  ])('%s in %s is refused', (cron, timeZone, words) => {
+    expect(problemOfCron(cron, timeZone)).toMatch(words);
+  });
+});
+
+describe('the times of other schedules', () => {
+  it('keep their beat, however late they are asked for', () => {
+    expect(nextTime({ everyMs: 1000 }, 7400, 2500)).toBe(7500);
+  });
+
+  it('begin behind all that was done, and a single time that has passed is due unless it was done', () => {
+    expect(firstTime({ everyMs: 1000 }, 500, 9000)).toBe(10_000);
+    expect([firstTime({ at: 100 }, 500), firstTime({ at: 100 }, 500, 100)]).toEqual([
+      100,
+      undefined,
+    ]);
+  });
+});

@@ -1,0 +1,170 @@
+import { expect, it } from '@jest/globals';
+import { SUBSCRIPTIONS_MAX, type Subscribe } from '@rrmq/queue';
+import { type Script, type Settings, describeRules, publishOf } from './script.ts';
+
+/** Subscribes a topic, which is created first unless it is there. */
+function subscribe(t: Script, topic: string, more: Partial<Subscribe> = {}, settings?: Settings) {
+  t.create(topic, settings);
+  return t.run({ kind: 'subscribe', topic, source: 't', filter: [], whenFull: 'refuse', ...more });
+}
+
+const textsIn = (t: Script, topic: string): string[] =>
+  t.messages(topic).map(({ message }) => message.body.toString());
+
+const from = (text: string, country: string, size = 'm') => ({
+  text,
+  attributes: [
+    ['country', country],
+    ['size', size],
+  ] as const,
+});
+
+describeRules('subscriptions', (start) => {
+  it('copies what is published from then on, and each copy has its own life', async () => {
+    const t = await start();
+    t.publish('before');
+    subscribe(t, 'u', {}, { ttlMs: 5000 });
+    t.publish({ text: 'a', key: 'k', priority: 9, dedupId: 'd' }, { text: 'b', delayMs: 100 });
+    t.ack(t.receive()[0] ?? '');
+    expect([t.states(), t.states('u')]).toEqual([
+      { before: 'ready', b: 'delayed' },
+      { a: 'ready', b: 'delayed' },
+    ]);
+    expect(t.message('a', 'u').message).toMatchObject({
+      sequence: 1,
+      key: 'k',
+      priority: 9,
+      dedupId: undefined,
+      expiresAt: t.at + 5000,
+    });
+    expect(t.subscriptions('u')?.sources).toMatchObject([{ source: 't', copied: 2 }]);
+  });
+
+  it('makes no copies of a repeated publish, or of a redrive', async () => {
+    const t = await start();
+    subscribe(t, 'u');
+    const step = { ...publishOf('t', ['b', 'c']), producer: { id: 'p', epoch: 0, sequence: 1 } };
+    for (const _ of [1, 2]) {
+      t.publish({ text: 'a', dedupId: 'd' });
+      t.run(step);
+    }
+    t.reject(t.receive()[0] ?? '');
+    t.run({ kind: 'redrive', topic: 't' });
+    expect(textsIn(t, 'u')).toEqual(['a', 'b', 'c']);
+  });
+
+  it('copies only what has each attribute of the filter, with one of its values', async () => {
+    const t = await start();
+    const filter = [
+      { name: 'country', values: ['de', 'at'] },
+      { name: 'size', values: ['m'] },
+    ];
+    subscribe(t, 'u', { filter });
+    t.publish(from('a', 'de'), from('b', 'fr'), from('c', 'at'), from('d', 'de', 'l'), 'e');
+    expect(textsIn(t, 'u')).toEqual(['a', 'c']);
+  });
+
+  it('passes copies on, and gives a topic each message once, in order, by whatever ways', async () => {
+    const t = await start();
+    subscribe(t, 'all');
+    subscribe(t, 'end', { filter: [{ name: 'country', values: ['de'] }] });
+    subscribe(t, 'end', { source: 'all' });
+    t.publish(from('a', 'fr'), from('b', 'de'), from('c', 'fr'));
+    expect(textsIn(t, 'end')).toEqual(['a', 'b', 'c']);
+  });
+
+  it('refuses a loop, however long, and a source that is not there', async () => {
+    const t = await start();
+    subscribe(t, 'u');
+    subscribe(t, 'v', { source: 'u' });
+    const codes = ['t', 'u', 'v', 'nowhere'].map((source) => subscribe(t, 't', { source }));
+    expect(codes.map((result) => !result.ok && result.code)).toEqual([
+      'subscription-loop',
+      'subscription-loop',
+      'subscription-loop',
+      'unknown-source',
+    ]);
+  });
+
+  it.each([
+    ['gives to', (name: string) => [name, 't'], ['more', 'u1']],
+    ['gets from', (name: string) => ['t', name], ['u1', 'more']],
+  ])('a topic %s a hundred others at most, also through others', async (_, pair, indirect) => {
+    const t = await start();
+    const link = ([topic = '', source = '']: string[]) => {
+      t.create(source);
+      return subscribe(t, topic, { source });
+    };
+    for (let n = 1; n <= SUBSCRIPTIONS_MAX; n += 1) expect(link(pair(`u${n}`)).ok).toBe(true);
+    const tooMany = { ok: false, code: 'too-many-subscriptions' };
+    expect([link(pair('more')), link(indirect)]).toEqual([tooMany, tooMany]);
+    expect(link(pair('u1'))).toEqual({ ok: true, kind: 'changed', created: false });
+  });
+
+  const hindrances: [string, Settings, string[]][] = [
+    ['topic-full', { limits: { maxMessages: 1 } }, ['ready', 'dead']],
+    ['message-too-large', { limits: { maxMessageBytes: 1 } }, ['ready', 'dead']],
+    ['paused', {}, ['dead', 'dead']],
+  ];
+
+  it.each(hindrances)(
+    'refuses the publish with %s, and adds nothing anywhere',
+    async (code, settings) => {
+      const t = await start({ limits: { maxMessages: 2, overflow: 'drop-oldest' } });
+      t.publish('old');
+      subscribe(t, 'fine');
+      subscribe(t, 'u', {}, settings);
+      t.run({ kind: 'pause-topic', topic: 'u', publishing: code === 'paused' });
+      expect(t.publish('a', 'bb')).toEqual({ ok: false, code, subscriber: 'u' });
+      expect(['t', 'fine', 'u'].map((topic) => textsIn(t, topic))).toEqual([['old'], [], []]);
+    },
+  );
+
+  it.each(hindrances)(
+    'makes dead letters of the copies that meet %s',
+    async (reason, settings, states) => {
+      const t = await start();
+      subscribe(t, 'u', { whenFull: 'dead-letter' }, settings);
+      t.run({ kind: 'pause-topic', topic: 'u', publishing: reason === 'paused' });
+      expect(t.publish('a', 'bb').ok).toBe(true);
+      expect(Object.values(t.states('u'))).toEqual(states);
+      expect(t.message('bb', 'u')).toMatchObject({
+        death: { reason: 'overflow' },
+        history: [{ reason }],
+      });
+    },
+  );
+
+  it('lets a subscriber make room as its overflow says', async () => {
+    const t = await start();
+    subscribe(t, 'u', {}, { limits: { maxMessages: 1, overflow: 'drop-oldest' } });
+    t.publish('a');
+    t.publish('b');
+    expect([textsIn(t, 'u'), t.stats('u').discarded.overflow]).toEqual([['b'], 1]);
+  });
+
+  it('removes what was copied if the topic says so, and keeps what nobody has taken', async () => {
+    const t = await start({ onCopied: 'remove' });
+    subscribe(t, 'u', { filter: [{ name: 'country', values: ['de'] }] });
+    t.publish(from('a', 'de'), from('b', 'fr'));
+    expect([textsIn(t, 't'), textsIn(t, 'u')]).toEqual([['b'], ['a']]);
+    expect(t.stats()).toMatchObject({ published: 2, delivered: 1, acked: 1 });
+  });
+
+  it('ends by itself, or with either of its topics; a new topic of the name has none', async () => {
+    const t = await start();
+    for (const topic of ['u', 'v', 'w']) subscribe(t, topic);
+    const end = { kind: 'unsubscribe', topic: 'u', source: 't' } as const;
+    expect([t.run(end).ok, t.run(end)]).toEqual([
+      true,
+      { ok: false, code: 'unknown-subscription' },
+    ]);
+    t.run({ kind: 'delete-topic', topic: 'v' });
+    t.create('v');
+    t.publish('a');
+    expect(['u', 'v', 'w'].map((topic) => textsIn(t, topic))).toEqual([[], [], ['a']]);
+    t.run({ kind: 'delete-topic', topic: 't' });
+    t.create('t');
+    expect(t.subscriptions('w')).toEqual({ sources: [], subscribers: [] });
+  });
+});
