@@ -1,4 +1,4 @@
-import { type ConnectOptions, RrmqError } from '@rrmq/client';
+import { type ConnectOptions, RrmqError, type RrmqErrorCode } from '@rrmq/client';
 import { Command, Option } from 'commander';
 import { Failure, exitCodes, nextStepAfter } from './failure.ts';
 import type { Io } from './io.ts';
@@ -42,7 +42,7 @@ export class RrmqCommand extends Command {
       try {
         await action({ io, output: new Output(io, globals().output), connect }, ...(args as Args));
       } catch (error) {
-        throw withTopicName(this, error);
+        throw withName(this, error);
       } finally {
         await session?.client.close();
       }
@@ -55,15 +55,32 @@ export class RrmqCommand extends Command {
   }
 }
 
-/** A node says only that there is no such topic; here the name is known, and may have been mistyped. */
-function withTopicName(command: Command, error: unknown): unknown {
-  if (!(error instanceof RrmqError) || error.code !== 'unknown-topic') return error;
-  const [name, ...others] = command.args;
-  const [argument] = command.registeredArguments;
-  const isNamed = argument?.name() === 'topic' && (!argument.variadic || others.length === 0);
-  if (!isNamed) return error;
-  const what = `there is no topic ${name} [${error.code}]`;
+/** For errors that say that something is not there: the argument that names it, and what it is. */
+const missing: Partial<Record<RrmqErrorCode, readonly [argument: string, noun: string]>> = {
+  'unknown-topic': ['topic', 'topic'],
+  'unknown-source': ['source', 'topic'],
+  'unknown-schedule': ['schedule', 'schedule'],
+};
+
+/** A node says only that there is no such thing; here the name is known, and may have been mistyped. */
+function withName(command: Command, error: unknown): unknown {
+  if (!(error instanceof RrmqError)) return error;
+  const [name, noun] = missing[error.code] ?? [];
+  const index = command.registeredArguments.findIndex((each) => each.name() === name);
+  const argument = command.registeredArguments[index];
+  if (argument === undefined || (argument.variadic && command.args.length > index + 1))
+    return error;
+  const what = `there is no ${noun} ${command.args[index]} [${error.code}]`;
   return new Failure(what, nextStepAfter(error), exitCodes.notFound);
+}
+
+/** For the `catch` of a call with values that only the nodes can judge: what they refuse is explained by the help of `command`. */
+export function pointToHelp(command: string): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof RrmqError)) throw error;
+    if (error.code !== 'invalid-body' && error.code !== 'invalid-parameter') throw error;
+    throw new Failure(`${error.reason} [${error.code}]`, `see \`rrmq ${command} --help\``);
+  };
 }
 
 type Defined<Fields> = { [Name in keyof Fields]?: Exclude<Fields[Name], undefined> };

@@ -8,7 +8,7 @@ export const exitCodes = {
   failure: 1,
   /** The command line is wrong; nothing was sent. */
   usage: 2,
-  /** The topic is unknown, or there was no message to take. */
+  /** The topic or schedule is unknown, or there was no message to take. */
   notFound: 3,
   /** No node can be reached, or none leads; certainly nothing happened. */
   unavailable: 4,
@@ -26,7 +26,7 @@ Exit codes:
   0    done
   1    failed, or refused
   2    wrong usage; nothing was sent
-  3    the topic is unknown, or there was no message to take
+  3    the topic or schedule is unknown, or there was no message to take
   4    no node can be reached, or none leads; nothing happened
   5    outcome unknown: it may have taken effect, or not
   130  stopped by a signal before it was done`;
@@ -109,6 +109,9 @@ const notFound: ReadonlySet<RrmqErrorCode> = new Set([
   'no-message',
   'no-redrive',
   'unknown-token',
+  'unknown-schedule',
+  'unknown-source',
+  'unknown-subscription',
 ]);
 
 function exitCodeOf({ code }: RrmqError): ExitCode {
@@ -137,6 +140,16 @@ const nextSteps: Partial<Record<RrmqErrorCode, string>> = {
   'unknown-target': 'create it with `rrmq topic create`, or choose another with --to',
   'unknown-message':
     'it may be done, or discarded; `rrmq peek` and `rrmq dead ls` show what is there',
+  'not-waiting': '`rrmq peek --id` shows its state; `rrmq cancel` discards it',
+  'unknown-schedule': '`rrmq schedule ls` lists the schedules',
+  'too-many-schedules': '`rrmq schedule ls` lists them, `rrmq schedule delete` removes one',
+  'unknown-source': 'create it with `rrmq topic create`; `rrmq topic ls` lists the topics',
+  'unknown-subscription':
+    'name first the topic that gets the copies; `rrmq topic subscriptions` lists them',
+  'subscription-loop':
+    'name first the topic that gets the copies; `rrmq topic subscriptions` shows where they go',
+  'too-many-subscriptions': 'end some: `rrmq topic subscriptions` lists them',
+  'member-outdated': 'upgrade all nodes first: `rrmq cluster status` shows the members',
   'no-redrive': 'nothing to do; `rrmq topic show` tells what goes on in a topic',
   'in-progress':
     'wait for its end, which `rrmq topic show` tells; `rrmq dead cancel` ends a redrive',

@@ -51,6 +51,23 @@ export function formatDuration(ms: number): string {
   return parts.join(' ') || '0s';
 }
 
+const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:\d\d)$/i;
+
+/** `2030-01-31T09:00Z` or `2030-01-31 09:00:30+01:00`. Refuses a time without a zone: a script means the same on every machine. */
+export function parseTime(text: string): Date {
+  const [, day, clock, zone] = TIME.exec(text) ?? [];
+  if (zone === undefined) {
+    throw new InvalidArgumentError(
+      'It must be a time with its zone, such as 2030-01-31T09:00Z or 2030-01-31T09:00+01:00.',
+    );
+  }
+  const time = new Date(`${day}T${clock}${zone.toUpperCase()}`);
+  // `Date` takes February 30 for a day in March.
+  if (!Number.isNaN(time.getTime()) && new Date(`${day}`).toISOString().startsWith(`${day}`))
+    return time;
+  throw new InvalidArgumentError('There is no such day or time.');
+}
+
 /** A parser of whole numbers from `min` to `max`. */
 export function parseWhole(min: number, max: number): (text: string) => number {
   return (text) => {

@@ -13,6 +13,11 @@ beforeAll(async () => {
   real = await RealNodes.start();
   await real.client.topics.create('orders');
   await real.client.topics.create('invoices');
+  await real.client.schedules.put('nightly', {
+    topic: 'invoices',
+    everyMs: 86_400_000,
+    message: { body: 1 },
+  });
 });
 
 afterAll(() => real[Symbol.asyncDispose]());
@@ -28,7 +33,7 @@ describe('completion', () => {
   it.each([
     [
       ['topic', 's'],
-      ['show', 'set'],
+      ['show', 'set', 'subscribe', 'subscriptions'],
     ],
     [['top'], ['topic', 'top']],
     [['peek', 'o'], ['orders']],
@@ -52,6 +57,10 @@ describe('completion', () => {
       ['bash', 'zsh', 'fish'],
     ],
     [['topic', 'ls', '--tim'], ['--timeout']],
+    [['schedule', 'show', ''], ['nightly']],
+    [['schedule', 'put', 'nightly', 'o'], ['orders']],
+    [['schedule', 'list', '--topic', 'i'], ['invoices']],
+    [['topic', 'subscribe', 'orders', 'i'], ['invoices']],
     [['nonsense', ''], []],
   ])('of %j is %j', async (words, expected) => expect(await after(...words)).toEqual(expected));
 
@@ -81,7 +90,7 @@ describe('completion', () => {
       ].join('\n');
       const env = { PATH: `${folder}${delimiter}${process.env['PATH'] ?? ''}` };
       expect(execFileSync('bash', ['--norc', '-c', script], { env, encoding: 'utf8' })).toBe(
-        'show set\n',
+        'show set subscribe subscriptions\n',
       );
     } finally {
       rmSync(folder, { recursive: true });

@@ -58,6 +58,10 @@ describe('rrmq topic create', () => {
         maxInFlight: 50,
         overflow: 'drop-oldest',
       },
+      concurrency: null,
+      rate: null,
+      keys: { concurrency: 1, rate: null, exceptions: {} },
+      onCopied: 'keep',
     });
   });
 
@@ -172,5 +176,98 @@ describe('rrmq topic purge', () => {
     const purge = await real.run(['topic', 'purge', 'u', '--yes'], onTerminal);
     expect(purge).toMatchObject({ code: 0, out: 'discarded 3,000 messages of u\n' });
     expect((await real.client.topics.get('u')).stats.ready).toBe(0);
+  });
+});
+
+/** Runs `rrmq topic` with the words of `line`. */
+const topic = (line: string, around = {}) => real.run(['topic', ...line.split(' ')], around);
+
+describe('limits', () => {
+  it('are set at creation, where none is not the default of keys', async () => {
+    const flags = '--concurrency 20 --rate 100/m --burst 5 --key-concurrency none --key-rate 3/2s';
+    await topic(`create limited ${flags} --on-copied remove`);
+    expect((await real.client.topics.get('limited')).settings).toMatchObject({
+      concurrency: 20,
+      rate: { limit: 100, periodMs: 60_000, burst: 5 },
+      keys: { concurrency: null, rate: { limit: 3, periodMs: 2000, burst: 1 } },
+      onCopied: 'remove',
+    });
+  });
+
+  it('are changed one by one', async () => {
+    await topic('create steps --rate 100/1m');
+    const steps = [
+      ['--burst 7', 'rate\t100/1m, burst 1 → 100/1m, burst 7'],
+      ['--rate 50/s', 'rate\t100/1m, burst 7 → 50/1s, burst 7'],
+      ['--burst default', 'rate\t50/1s, burst 7 → 50/1s, burst 5'],
+      ['--rate none', 'rate\t50/1s, burst 5 → none'],
+      ['--key-concurrency none', 'key concurrency\t1 → none'],
+      ['--key-concurrency default', 'key concurrency\tnone → 1'],
+      ['--for-key a --key-concurrency none', 'concurrency of a\tas all keys → none'],
+      ['--for-key b --key-rate 1/h --key-burst 2', 'rate of b\tas all keys → 1/1h, burst 2'],
+      ['--for-key b --key-burst 3', 'rate of b\t1/1h, burst 2 → 1/1h, burst 3'],
+      ['--remove-exception b', 'rate of b\t1/1h, burst 3 → as all keys'],
+    ];
+    for (const [flags, shown] of steps) {
+      expect(await topic(`set steps ${flags}`)).toEqual({ code: 0, out: `${shown}\n`, err: '' });
+    }
+    expect((await real.client.topics.get('steps')).settings.keys).toEqual({
+      concurrency: 1,
+      rate: null,
+      exceptions: { a: { concurrency: null } },
+    });
+    expect((await topic('set steps --burst 2')).code).toBe(2);
+    expect((await topic('set steps --for-key a --key-rate none --remove-exception a')).code).toBe(
+      2,
+    );
+  });
+
+  it('are shown with what they hold back, but not by a topic without any', async () => {
+    await topic('create busy');
+    await real.client.topic('busy').publishMany([1, 2, 3].map((body) => ({ body, key: 'k' })));
+    await real.client.topic('busy').receive();
+    const plain = (await topic('show busy')).out;
+    expect(plain).toMatch(/ 0 dead\nbytes\t.*\noverflow\treject\n$/s);
+    await topic('set busy --concurrency 1');
+    const { out } = await topic('show busy');
+    expect(out).toContain('\nheld back\t2 of the ready ones, by a limit\n');
+    expect(out).toMatch(/\noverflow\treject\nconcurrency\t1\n$/);
+  });
+});
+
+describe('subscriptions', () => {
+  it('copy what passes the filter, are shown at both ends, and end', async () => {
+    await topic('create from to');
+    const filter = '--filter land=de --filter paid=yes --filter land=at';
+    const made = await topic(`subscribe to from ${filter} --when-full dead-letter`, onTerminal);
+    expect(made.out).toBe('to gets a copy of each new message of from with land=de|at, paid=yes\n');
+    const lands = ['de', 'fr', 'at'];
+    await real.client
+      .topic('from')
+      .publishMany(lands.map((land) => ({ body: land, attributes: { land, paid: 'yes' } })));
+    expect(await real.bodies('to')).toEqual(['de', 'at']);
+
+    const line = 'from\tto\tland=de|at, paid=yes\tdead-letter\t2\n';
+    expect((await topic('subscriptions from')).out).toBe(line);
+    expect((await topic('subscriptions to')).out).toBe(line);
+    expect((await topic('show from')).out).toContain('\ncopies to\tto if land=de|at, paid=yes; 2');
+    expect((await topic('show to')).out).toContain('\ncopies from\tfrom if ');
+    expect(JSON.parse((await topic('show to -o json')).out)).toMatchObject({
+      subscriptions: [{ source: 'from', copied: 2 }],
+    });
+
+    expect((await topic('unsubscribe to from')).code).toBe(0);
+    expect((await topic('subscriptions to')).out).toBe('');
+    expect(JSON.parse((await topic('show to -o json')).out)).not.toHaveProperty('subscriptions');
+  });
+
+  it.each([
+    ['subscribe one typo', 3, 'there is no topic typo [unknown-source]'],
+    ['subscribe typo one', 3, 'there is no topic typo [unknown-topic]'],
+    ['subscribe one one', 1, '[subscription-loop]\nnext: name first the topic that gets'],
+    ['unsubscribe one one', 3, '[unknown-subscription]\nnext: name first the topic that gets'],
+  ])('%s is refused', async (line, code, error) => {
+    await topic('create one --if-not-exists');
+    expect(await topic(line)).toEqual({ code, out: '', err: expect.stringContaining(error) });
   });
 });

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
 import { readLines } from '../src/commands/publish/input.ts';
-import { parseDuration } from '../src/units.ts';
+import { parseDuration, parseTime } from '../src/units.ts';
 import { rrmq } from './shell.ts';
 
 describe('usage', () => {
@@ -20,6 +20,25 @@ describe('usage', () => {
     [['publish', 't', 'a', '--delay', '366d']],
     [['topic', 'create', 't', '--max-bytes', 'much']],
     [['topic', 'set', 't']],
+    [['topic', 'create', 't', '--rate', '100']],
+    [['topic', 'create', 't', '--rate', '0/1s']],
+    [['topic', 'create', 't', '--rate', '1/32d']],
+    [['topic', 'create', 't', '--burst', '5']],
+    [['topic', 'create', 't', '--key-rate', 'none', '--key-burst', '5']],
+    [['topic', 'create', 't', '--for-key', 'k']],
+    [['topic', 'create', 't', '--for-key', '', '--key-rate', 'none']],
+    [['topic', 'create', 't', '--for-key', 'k', '--key-concurrency', 'default']],
+    [['topic', 'subscribe', 't', 's', '--filter', 'x']],
+    [['topic', 'subscribe', 't', 's', '--when-full', 'drop']],
+    [['change', 't', '1-1']],
+    [['change', 't', '1-1', '--delay', '1s', '--at', '2030-01-31T09:00Z']],
+    [['change', 't', '1-1', '-a', 'a=b', '--clear-attributes']],
+    [['change', 't', '1-1', 'a', '--content-type', 'a/b']],
+    [['schedule', 'put', 's', 't', 'm']],
+    [['schedule', 'put', 's', 't', 'm', '--every', '1s', '--cron', '@daily']],
+    [['schedule', 'put', 's', 't', 'm', '--every', '999ms']],
+    [['schedule', 'put', 's', 't', 'm', '--every', '1s', '--time-zone', 'UTC']],
+    [['schedule', 'put', 's', 't', '--every', '1s']],
     [['work', 't']],
     [['work', 't', '-c', '0', '--', 'true']],
     [['tail']],
@@ -108,6 +127,17 @@ describe('usage', () => {
     [['topic', 'resume', '--help']],
     [['topic', 'delete', '--help']],
     [['topic', 'purge', '--help']],
+    [['topic', 'subscribe', '--help']],
+    [['topic', 'unsubscribe', '--help']],
+    [['topic', 'subscriptions', '--help']],
+    [['change', '--help']],
+    [['schedule', 'put', '--help']],
+    [['schedule', 'ls', '--help']],
+    [['schedule', 'show', '--help']],
+    [['schedule', 'pause', '--help']],
+    [['schedule', 'resume', '--help']],
+    [['schedule', 'run', '--help']],
+    [['schedule', 'delete', '--help']],
     [['consume', '--help']],
     [['work', '--help']],
     [['peek', '--help']],
@@ -179,6 +209,25 @@ describe('durations', () => {
   });
 
   it('600h is too long', () => expect(() => parseDuration('600h')).toThrow('at most 596h'));
+});
+
+describe('times', () => {
+  it.each([
+    ['2030-01-31T09:00Z', '2030-01-31T09:00:00.000Z'],
+    ['2030-01-01 00:00:30.5+05:45', '2029-12-31T18:15:30.500Z'],
+    ['2028-02-29t09:00z', '2028-02-29T09:00:00.000Z'],
+  ])('%s is %s', (text, time) => expect(parseTime(text).toISOString()).toBe(time));
+
+  it.each(['', 'tomorrow', '2030-01-31', '2030-01-31T09:00'])('%p lacks its zone', (text) => {
+    expect(() => parseTime(text)).toThrow('with its zone');
+  });
+
+  it.each(['2030-02-30T09:00Z', '2030-13-01T09:00Z', '2030-01-31T25:00Z'])(
+    '%p never comes',
+    (text) => {
+      expect(() => parseTime(text)).toThrow('no such day or time');
+    },
+  );
 });
 
 describe('lines of input', () => {

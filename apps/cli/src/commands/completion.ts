@@ -62,11 +62,11 @@ complete -c rrmq -f -a '(__rrmq_complete)'
 `,
 } as const;
 
-/** How long names of topics are waited for, in ms: a person has pressed a key. */
-const TOPICS_MS = 1000;
+/** How long names of topics and schedules are waited for, in ms: a person has pressed a key. */
+const NAMES_MS = 1000;
 
 /** More candidates would help nobody. */
-const TOPICS_MAX = 1000;
+const NAMES_MAX = 1000;
 
 /** `rrmq completion`, and the hidden command that its scripts call. */
 export function addCompletionCommands(program: RrmqCommand): void {
@@ -87,8 +87,9 @@ Examples:
       const urls = words.indexOf('--url') + 1;
       if (urls > 0) program.setOptionValue('url', words[urls]);
       const { candidates, also } = complete(program, words);
-      const topics = also === 'topics' ? await topicsStartingWith(context, words.at(-1) ?? '') : [];
-      const lines = [...candidates, ...topics].map(
+      const isNamed = also === 'topics' || also === 'schedules';
+      const names = isNamed ? await namesStartingWith(context, also, words.at(-1) ?? '') : [];
+      const lines = [...candidates, ...names].map(
         ({ value, description }) => `${onOneLine(value)}\t${onOneLine(description)}\n`,
       );
       await write(
@@ -98,14 +99,19 @@ Examples:
     });
 }
 
-async function topicsStartingWith({ connect }: Context, typed: string): Promise<Candidate[]> {
+async function namesStartingWith(
+  { connect }: Context,
+  kind: 'topics' | 'schedules',
+  typed: string,
+): Promise<Candidate[]> {
   const found: Candidate[] = [];
   try {
-    const { client } = connect({ timeoutMs: TOPICS_MS });
-    for await (const { name, stats } of client.topics.list()) {
-      if (!name.startsWith(typed)) continue;
-      found.push({ value: name, description: `${stats.ready} ready` });
-      if (found.length === TOPICS_MAX) break;
+    const { client } = connect({ timeoutMs: NAMES_MS });
+    for await (const each of client[kind].list()) {
+      if (!each.name.startsWith(typed)) continue;
+      const description = 'stats' in each ? `${each.stats.ready} ready` : `to ${each.topic}`;
+      found.push({ value: each.name, description });
+      if (found.length === NAMES_MAX) break;
     }
   } catch {
     // Without a cluster there are none: pressing Tab must not print an error.
@@ -121,8 +127,8 @@ interface Candidate {
 /** What may stand in place of the last word: words of the program, and names that must be looked up. */
 interface Completion {
   readonly candidates: readonly Candidate[];
-  /** Names of topics fit, or files. */
-  readonly also?: 'topics' | 'files' | undefined;
+  /** Names of topics or of schedules fit, or files. */
+  readonly also?: 'topics' | 'schedules' | 'files' | undefined;
 }
 
 const nothing: Completion = { candidates: [] };
@@ -169,7 +175,7 @@ function parseWord(state: ParseState, word: string): ParseState {
       .find(({ short, long }) => word === short || word === long);
     return option?.required === true ? { ...state, pending: option } : state;
   }
-  const next = command.commands.find((each) => each.name() === word);
+  const next = command.commands.find((each) => [each.name(), ...each.aliases()].includes(word));
   if (operands === 0 && next !== undefined) return { ...state, command: next };
   return { ...state, operands: operands + 1 };
 }
@@ -202,7 +208,8 @@ function operandAt(command: Command, index: number): Completion {
 
 /** Arguments are named after what they take: this is the one place that relies on it. */
 function byName(name: string): Completion {
-  if (/^(topic|target)$/.test(name)) return { candidates: [], also: 'topics' };
+  if (name === 'schedule') return { candidates: [], also: 'schedules' };
+  if (/^(topic|target|source)$/.test(name)) return { candidates: [], also: 'topics' };
   return /^(file|dir|handler)$/.test(name) ? { candidates: [], also: 'files' } : nothing;
 }
 

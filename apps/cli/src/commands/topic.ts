@@ -6,6 +6,15 @@ import type { Facts } from '../output.ts';
 import { type Column, field } from '../terminal/drawing.ts';
 import { formatAge, formatBytes, formatCount } from '../units.ts';
 import { addDelete, addPurge } from './purge.ts';
+import { addSubscriptionCommands, subscriptionFacts, subscriptionsOf } from './subscriptions.ts';
+import {
+  type LimitOptions,
+  addLimitOptions,
+  chosenLimitFacts,
+  collectKeys,
+  limitFacts,
+  limitPatchOf,
+} from './topic-limits.ts';
 import {
   type SettingOptions,
   addSettingOptions,
@@ -16,7 +25,9 @@ import {
 
 /** `rrmq topic …` */
 export function addTopicCommands(program: RrmqCommand): void {
-  const topic = program.command('topic').description('create, show and change topics');
+  const topic = program
+    .command('topic')
+    .description('create, show and change topics, and subscribe one to another');
   addList(topic);
   addShow(topic);
   addCreate(topic);
@@ -28,6 +39,7 @@ Examples:
   addPause(topic, 'resume', 'end a pause').details(`
 Examples:
   $ rrmq topic resume orders`);
+  addSubscriptionCommands(topic);
   addDelete(topic);
   addPurge(topic);
 }
@@ -85,16 +97,34 @@ function addShow(topic: RrmqCommand): void {
     .command('show <topic>')
     .description('show the settings and counts of a topic, and what goes on in it')
     .details(`
+Limits, subscriptions and held-back messages are shown when it has any.
+
 Examples:
   $ rrmq topic show orders
   $ rrmq topic show orders -o json | jq .settings`)
-    .runConnected(async ({ client, output, call }, name: string) => {
-      const info = await client.topics.get(name, call);
-      await output.facts(info, ['topic', name], [...countFacts(info), ...settingFacts(info)]);
+    .runConnected(async (session, name: string) => {
+      const info = await session.client.topics.get(name, session.call);
+      // Nodes that tell no `onCopied` do not have the call for subscriptions.
+      const subscriptions =
+        info.settings.onCopied === undefined ? [] : await subscriptionsOf(session, name);
+      const value = subscriptions.length === 0 ? info : { ...info, subscriptions };
+      await session.output.facts(
+        value,
+        ['topic', name],
+        [
+          ...countFacts(info),
+          ...settingFacts(info),
+          ...chosenLimitFacts(info.settings),
+          ...subscriptionFacts(name, subscriptions),
+        ],
+      );
     });
 }
 
-function countFacts({ stats, paused, createdAt, purge, redrive }: TopicInfo): Facts {
+function countFacts({ stats, settings, paused, createdAt, purge, redrive }: TopicInfo): Facts {
+  const { heldBack = 0 } = stats;
+  // Without limits of its own a topic holds back only what keeps the order of its keys.
+  const isLimited = chosenLimitFacts(settings).length > 0;
   const { ready, leased, delayed, dead, discarded, oldestPublishedAt: oldest } = stats;
   const gone = [
     `${discarded.expired} expired`,
@@ -104,6 +134,10 @@ function countFacts({ stats, paused, createdAt, purge, redrive }: TopicInfo): Fa
   return [
     ['created', createdAt ?? undefined],
     ['messages', `${ready} ready, ${leased} leased, ${delayed} delayed, ${dead} dead`],
+    [
+      'held back',
+      heldBack > 0 && isLimited ? `${heldBack} of the ready ones, by a limit` : undefined,
+    ],
     ['bytes', `${formatBytes(stats.bytes)}, dead letters ${formatBytes(stats.deadBytes)}`],
     ['oldest', oldest === null ? 'none' : formatAge(Date.now() - Date.parse(oldest))],
     ['so far', `${stats.published} published, ${stats.acked} acked, ${stats.failed} failures`],
@@ -121,7 +155,7 @@ function addCreate(topic: RrmqCommand): void {
     .argument('<name...>', 'names: any text of 1 to 4096 bytes')
     .option('--if-not-exists', 'accept topics that are there already, as they are')
     .option('--dry-run', 'say what would happen, and do nothing');
-  addSettingOptions(create)
+  addLimitOptions(addSettingOptions(create))
     .details(`
 What is not given has its default; rrmq topic show tells all settings.
 
@@ -129,14 +163,16 @@ Examples:
   $ rrmq topic create orders
   $ rrmq topic create orders invoices --if-not-exists
   $ rrmq topic create jobs --lease 2m --max-failures 3 --max-messages 100000
-  $ rrmq topic create ticks --ttl 1h --on-expiry discard --overflow drop-oldest`)
+  $ rrmq topic create ticks --ttl 1h --on-expiry discard --overflow drop-oldest
+  $ rrmq topic create mails --concurrency 20 --rate 100/1m --key-rate 5/1m`)
     .runConnected(async ({ client, output, call }, names: string[], options: CreateOptions) => {
       const { ifNotExists = false, dryRun = false } = options;
+      const limits: object = limitPatchOf(options);
       const list = output.list<{ topic: string; created: boolean }>((row) =>
         output.isForPeople ? `${createdText(row.created, dryRun)} ${row.topic}` : row.topic,
       );
       try {
-        const settings = withoutNulls(patchOf(options));
+        const settings = { ...withoutNulls(patchOf(options)), ...limits };
         for (const name of names) {
           const how = { ...call, ifNotExists, dryRun };
           const { created } = await client.topics.create(name, settings, how);
@@ -172,19 +208,23 @@ function addSet(topic: RrmqCommand): void {
     .command('set <topic>')
     .description('change settings of a topic; the others stay')
     .option('--dry-run', 'say what would change, and change nothing');
-  addSettingOptions(set)
+  addLimitOptions(addSettingOptions(set))
+    .option('--remove-exception <key>', 'this key has the limits of all keys again', collectKeys)
     .details(`
 The value default brings the default back, none takes a bound away.
 
 Examples:
   $ rrmq topic set orders --lease 1m --max-failures 5
-  $ rrmq topic set orders --max-messages none --dry-run`)
+  $ rrmq topic set orders --max-messages none --dry-run
+  $ rrmq topic set orders --key-concurrency 3 --key-rate 100/1m --key-burst 10
+  $ rrmq topic set orders --for-key acme --key-concurrency 10 --key-rate none
+  $ rrmq topic set orders --remove-exception acme`)
     .run(async ({ connect }, name: string, options: SetOptions) => {
-      const patch = patchOf(options);
-      if (isEmpty(patch)) throw usageFailure('no setting was named', 'see `rrmq topic set --help`');
+      const { dryRun = false, ...named } = options;
+      if (isEmpty(named)) throw usageFailure('no setting was named', 'see `rrmq topic set --help`');
       const { client, output, call } = connect();
       const before = await client.topics.get(name, call);
-      const dryRun = options.dryRun === true;
+      const patch = { ...patchOf(options), ...limitPatchOf(options, before.settings) };
       const after = await client.topics.update(name, patch, { ...call, ifMatch: before, dryRun });
       const changed = changes(before, after);
       if (changed.length > 0 || !output.isTable) {
@@ -195,16 +235,19 @@ Examples:
     });
 }
 
-interface SetOptions extends SettingOptions {
+interface SetOptions extends SettingOptions, LimitOptions {
   readonly dryRun?: true;
 }
 
 /** `1m → 30s` for each setting that differs. */
 function changes(before: TopicInfo, after: TopicInfo): Facts {
-  const earlier = new Map(settingFacts(before));
-  return settingFacts(after)
-    .filter(([name, value]) => earlier.get(name) !== value)
-    .map(([name, value]) => [name, `${earlier.get(name)} → ${value}`]);
+  const factsOf = (info: TopicInfo) =>
+    new Map([...settingFacts(info), ...limitFacts(info.settings)]);
+  const [earlier, later] = [factsOf(before), factsOf(after)];
+  const absent = 'as all keys';
+  return [...new Set([...later.keys(), ...earlier.keys()])]
+    .filter((name) => earlier.get(name) !== later.get(name))
+    .map((name) => [name, `${earlier.get(name) ?? absent} → ${later.get(name) ?? absent}`]);
 }
 
 function addPause(topic: RrmqCommand, verb: 'pause' | 'resume', description: string): RrmqCommand {

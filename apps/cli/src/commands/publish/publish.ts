@@ -1,31 +1,24 @@
-import { InvalidArgumentError } from 'commander';
 import { type RrmqCommand, defined } from '../../command.ts';
 import { usageFailure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
-import { parseLongDuration, parseWhole } from '../../units.ts';
+import { parseWhole } from '../../units.ts';
 import { publishAll } from './batches.ts';
+import { type BodyOptions, type FieldOptions, addFieldOptions, fieldsOf } from './one-message.ts';
 import { type Format, type Source, fromArguments, fromInput } from './source.ts';
 
 const seeHelp = 'see `rrmq publish --help`';
 
-interface PublishOptions {
-  readonly file?: string;
+interface PublishOptions extends BodyOptions, FieldOptions {
   readonly lines?: true;
   readonly jsonl?: true;
   readonly messages?: true;
-  readonly contentType?: string;
   readonly skip: number;
-  readonly key?: string;
-  readonly priority?: number;
-  readonly delay?: number;
-  readonly ttl?: number;
   readonly dedupId?: string;
-  readonly attribute?: Readonly<Record<string, string>>;
 }
 
 /** `rrmq publish TOPIC [MESSAGE…]` */
 export function addPublishCommand(program: RrmqCommand): void {
-  program
+  const publish = program
     .command('publish <topic>')
     .description('publish messages: arguments, a file, or standard input')
     .argument('[message...]', 'one message each; none, or -, reads standard input')
@@ -34,17 +27,9 @@ export function addPublishCommand(program: RrmqCommand): void {
     .option('--jsonl', 'every line is a message in JSON')
     .option('--messages', 'every line is a message with its fields, as -o jsonl prints it')
     .option('--content-type <type>', 'the input is one message of these bytes, e.g. image/png')
-    .option('--skip <n>', 'leave so many messages out, at the beginning', parseWhole(0, 1e15), 0)
-    .option('-k, --key <key>', 'messages of one key are received one at a time, in order')
-    .option(
-      '--priority <n>',
-      '0 to 9, the highest is received first (default: 4)',
-      parseWhole(0, 9),
-    )
-    .option('--delay <duration>', 'the messages rest so long first, e.g. 10m', parseLongDuration)
-    .option('--ttl <duration>', 'the messages live so long, e.g. 1d', parseLongDuration)
+    .option('--skip <n>', 'leave so many messages out, at the beginning', parseWhole(0, 1e15), 0);
+  addFieldOptions(publish)
     .option('--dedup-id <id>', 'published once under this id')
-    .option('-a, --attribute <name=value>', 'may be given several times', collectAttributes)
     .details(help)
     .run(async ({ io, connect }, topic: string, texts: string[], options: PublishOptions) => {
       const source = await sourceOf(io, texts, options);
@@ -106,21 +91,10 @@ function formatOf({ lines, jsonl, messages, contentType }: PublishOptions): Form
 
 /** Applies `--skip`, and the fields of the command line, which win over a message's own. */
 async function* withOptions(messages: Source['messages'], options: PublishOptions) {
-  const { key, priority, delay, ttl, dedupId, attribute } = options;
-  const all = { key, priority, delayMs: delay, ttlMs: ttl, dedupId, attributes: attribute };
-  const fields = defined(all);
+  const fields = defined({ ...fieldsOf(options), dedupId: options.dedupId });
   let { skip } = options;
   for await (const message of messages) {
     if (skip > 0) skip -= 1;
     else yield { ...message, ...fields };
   }
-}
-
-function collectAttributes(
-  text: string,
-  before: Readonly<Record<string, string>> = {},
-): Record<string, string> {
-  const at = text.indexOf('=');
-  if (at < 1) throw new InvalidArgumentError('It must be name=value.');
-  return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
 }

@@ -1,0 +1,110 @@
+import type { ScheduleInfo, ScheduleSummary } from '@rrmq/client';
+import { recordOf, textOf } from '../../message-content.ts';
+import type { Facts, Output } from '../../output.ts';
+import { type Column, field } from '../../terminal/drawing.ts';
+import { formatAge, formatDuration } from '../../units.ts';
+
+type Run = ScheduleInfo['runs'][number];
+
+/** The columns of a list. A table says how long it is to the next run, plain lines say its time. */
+export function scheduleColumns(isTable: boolean): readonly Column<ScheduleSummary>[] {
+  return [
+    field('name', 'schedule'),
+    field('topic'),
+    { title: 'when', text: whenText },
+    {
+      title: 'next',
+      text: ({ paused, nextAt }) => {
+        if (nextAt === null) return paused ? 'paused' : 'none';
+        return isTable ? `in ${formatAge(Date.parse(nextAt) - Date.now())}` : nextAt;
+      },
+      color: ({ paused }) => paused && 'yellow',
+    },
+    {
+      title: 'last run',
+      text: ({ runs: [last] }) => last?.outcome ?? '-',
+      color: ({ runs: [last] }) => last !== undefined && last.outcome !== 'published' && 'red',
+    },
+  ];
+}
+
+function whenText({ cron, timeZone, everyMs, at }: ScheduleSummary): string {
+  if (everyMs !== undefined) return `every ${formatDuration(everyMs)}`;
+  return cron === undefined ? `once at ${at}` : `${cron} ${timeZone}`;
+}
+
+/** Writes all that is known of a schedule. */
+export function showSchedule(output: Output, schedule: ScheduleInfo): Promise<void> {
+  const { name, topic, paused, counts, next, runs, timeZone } = schedule;
+  const times = next.length === 0 ? ['none'] : next.map((time) => timeText(time, timeZone));
+  return output.facts(
+    scheduleRecord(schedule),
+    ['schedule', name],
+    [
+      ['topic', topic],
+      ['when', whenText(schedule)],
+      ['catch up', schedule.catchUp ? 'yes' : 'no'],
+      ['paused', paused ? 'yes' : 'no'],
+      ['created', schedule.createdAt],
+      ...messageFacts(schedule.message),
+      [
+        'so far',
+        `${counts.published} published, ${counts.missed} missed, ${counts.refused} refused`,
+      ],
+      ...times.map((time) => ['next', time] as const),
+      ...runs.map((run) => ['run', runText(run)] as const),
+    ],
+  );
+}
+
+/** Writes what a command made of a schedule: for a person `done`, and when it runs next. */
+export function reportSchedule(
+  output: Output,
+  schedule: ScheduleInfo,
+  done: string,
+): Promise<void> {
+  if (output.isForPeople) return output.note(`${done} ${schedule.name}: ${nextText(schedule)}`);
+  return output.object(scheduleRecord(schedule), [schedule], scheduleColumns(output.isTable));
+}
+
+function nextText({ paused, nextAt, timeZone }: ScheduleInfo): string {
+  if (nextAt !== null && Date.parse(nextAt) <= Date.now()) return 'it runs at once';
+  if (nextAt !== null) return `next run at ${timeText(nextAt, timeZone)}`;
+  return paused ? 'no runs until rrmq schedule resume' : 'it has no time left';
+}
+
+/** Bytes stand as `bodyBase64`, as in the HTTP API. */
+function scheduleRecord(schedule: ScheduleInfo): object {
+  return { ...schedule, message: recordOf({ ...schedule.message, body: schedule.message.body }) };
+}
+
+function messageFacts(message: ScheduleInfo['message']): Facts {
+  const { delayMs, ttlMs, attributes } = message;
+  return [
+    ['message', textOf(message.body)],
+    ['content type', message.contentType],
+    ['key', message.key],
+    ['priority', String(message.priority)],
+    ['delay', delayMs === undefined ? undefined : formatDuration(delayMs)],
+    ['ttl', ttlMs === undefined ? undefined : formatDuration(ttlMs)],
+    ...Object.entries(attributes).map(([name, value]) => [`attribute ${name}`, value] as const),
+  ];
+}
+
+/** `2030-01-31T01:30:00.000Z published 1-8` */
+function runText({ scheduledAt, at, outcome, messageId }: Run): string {
+  const what = ['published', 'missed'].includes(outcome) ? outcome : `refused: ${outcome}`;
+  const parts = [scheduledAt ?? at, what, messageId, scheduledAt === null ? '(by hand)' : null];
+  return parts.filter((part) => part !== null).join(' ');
+}
+
+/** `2030-01-31T01:30:00.000Z (Thu 02:30 Europe/Berlin)`: a cron expression is checked against the clocks of its zone. */
+function timeText(time: string, timeZone: string | undefined): string {
+  if (timeZone === undefined) return time;
+  try {
+    const clock = { weekday: 'short', hour: '2-digit', minute: '2-digit', timeZone } as const;
+    return `${time} (${new Date(time).toLocaleString('en-GB', clock)} ${timeZone})`;
+  } catch {
+    return time; // the nodes may know a zone that this Node.js does not
+  }
+}

@@ -1,0 +1,100 @@
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { RealNodes, until } from './real-nodes.ts';
+
+let real: RealNodes;
+
+beforeAll(async () => {
+  real = await RealNodes.start();
+  await real.client.topics.create('t');
+});
+
+afterAll(() => real[Symbol.asyncDispose]());
+
+const onTerminal = { isTerminal: true, env: { NO_COLOR: '1' } };
+
+/** The words of `line` behind `rrmq schedule`. */
+const words = (line: string): string[] => ['schedule', ...line.split(' ')];
+
+describe('rrmq schedule put', () => {
+  it('takes a message with the options of publish', async () => {
+    const fields = '-k ada --priority 9 --delay 1m --ttl 1d -a a=b --no-catch-up';
+    const ran = await real.run(words(`put fields t {"n":1} --every 1.5h ${fields}`), onTerminal);
+    const schedule = await real.client.schedules.get('fields');
+    expect(ran.out).toBe(`saved fields: next run at ${schedule.nextAt}\n`);
+    expect(schedule).toMatchObject({ topic: 't', everyMs: 5_400_000, catchUp: false });
+    expect(schedule.message).toEqual({
+      body: { n: 1 },
+      contentType: 'application/json',
+      key: 'ada',
+      priority: 9,
+      delayMs: 60_000,
+      ttlMs: 86_400_000,
+      attributes: { a: 'b' },
+    });
+  });
+
+  it('reads bytes from standard input, and gives them to programs in base64', async () => {
+    const args = words('put bytes t --every 1d --content-type image/png -o json');
+    const ran = await real.run(args, { stdin: [Buffer.from([0xff, 0xd8])] });
+    expect(JSON.parse(ran.out)).toMatchObject({
+      catchUp: true,
+      message: { contentType: 'image/png', bodyBase64: '/9g=' },
+    });
+  });
+
+  it('with --dry-run shows ten times by the clocks of the zone, and saves nothing', async () => {
+    const args = words('put dry t x --dry-run --time-zone Asia/Kathmandu --cron');
+    const { out } = await real.run([...args, '30 9 * * MON']);
+    const times = out.match(/^next\t.*T03:45:00.000Z \(Mon,? 09:30 Asia\/Kathmandu\)$/gm);
+    expect(times).toHaveLength(10);
+    expect((await real.run(words('show dry'))).code).toBe(3);
+  });
+
+  it('runs a time that has passed at once, and show names the message', async () => {
+    await real.client.topics.create('once');
+    const ran = await real.run(words('put once once x --at 2020-01-01T01:00+01:00'));
+    expect(ran.code).toBe(0);
+    const run = await until('a run', async () => (await real.client.schedules.get('once')).runs[0]);
+    expect((await real.run(words('show once'))).out).toContain(
+      `next\tnone\nrun\t2020-01-01T00:00:00.000Z published ${run.messageId}\n`,
+    );
+    expect(await real.bodies('once')).toEqual(['x']);
+  });
+
+  it.each([
+    ['t x --cron nightly', 1, /^error: cron .*\nnext: see `rrmq schedule put --help`\n$/],
+    ['t x --cron @daily --time-zone Berlin', 1, /must be an IANA name/],
+    ['typo x --every 1h', 3, /^error: there is no topic typo /],
+  ])('refuses %s', async (rest, code, error) => {
+    const ran = await real.run(words(`put wrong ${rest}`));
+    expect(ran).toEqual({ code, out: '', err: expect.stringMatching(error) });
+  });
+});
+
+describe('a schedule', () => {
+  it('is listed, paused, run by hand, resumed and deleted', async () => {
+    await real.client.topics.create('own');
+    await real.run(words('put life own x --every 1d'));
+    expect((await real.run(words('list --topic own'))).out).toBe('life\n');
+    expect((await real.run(words('pause life'))).out).toBe('life\town\tevery 1d\tpaused\t-\n');
+
+    const id = (await real.run(words('run life'))).out.trim();
+    expect((await real.client.topic('own').message(id)).body).toBe('x');
+    expect((await real.run(words('show life'))).out).toContain(` published ${id} (by hand)\n`);
+
+    expect((await real.run(words('resume life'), onTerminal)).out).toMatch(/^resumed life: next/);
+    expect((await real.run(words('ls --topic own'), onTerminal)).out).toMatch(
+      /\nlife +own +every 1d +in 2\dh \d+m +published\n$/,
+    );
+    expect((await real.run(words('delete life'))).out).toBe('life\n');
+    expect((await real.run(words('ls --topic own -o json'))).out).toBe('[]\n');
+  });
+
+  it.each(['show', 'pause', 'resume', 'run', 'delete'])('that %s misses is named', async (verb) => {
+    expect(await real.run(words(`${verb} typo`))).toEqual({
+      code: 3,
+      out: '',
+      err: 'error: there is no schedule typo [unknown-schedule]\nnext: `rrmq schedule ls` lists the schedules\n',
+    });
+  });
+});
