@@ -346,6 +346,12 @@ importers:
         specifier: 'catalog:'
         version: 14.0.3
 
+  examples:
+    dependencies:
+      '@rrmq/client':
+        specifier: workspace:*
+        version: link:../packages/client
+
   packages/client:
     dependencies:
       '@rrmq/contract':

@@ -1,6 +1,7 @@
 packages:
   - packages/*
   - apps/*
+  - examples
 
 # One version of each dependency for the whole repository; packages say "catalog:".
 # A range stands where a published library hands the dependency on to its users: the lockfile pins it here.

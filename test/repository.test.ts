@@ -316,7 +316,7 @@ describe('the rules of the queue', () => {
 
 describe('files that the pages name', () => {
   const pages = files.filter((file) =>
-    /^(?:(?:README|CONTRIBUTING|docs\/(?:decisions\/)?[^/]+)|(?:packages|apps)\/[^/]+\/README)\.md$/.test(
+    /^(?:(?:README|CONTRIBUTING|docs\/(?:decisions\/)?[^/]+)|(?:(?:packages|apps)\/[^/]+|examples)\/README)\.md$/.test(
       file,
     ),
   );
