@@ -41,13 +41,23 @@ export function noteMembers(members: readonly { readonly url: string }[]): void 
   connection.set({ ...connection.value, members: urls });
 }
 
-export function topicPath(topic: string): string {
-  // A browser would take it for a step in the path, however it is encoded, and call another topic.
-  if (topic === '.' || topic === '..') {
-    throw new RangeError(`A browser cannot name the topic "${topic}": use the rrmq command.`);
+function segmentOf(noun: string, name: string): string {
+  // A browser would take it for a step in the path, however it is encoded, and call something else.
+  if (name === '.' || name === '..') {
+    throw new RangeError(`A browser cannot name the ${noun} "${name}": use the rrmq command.`);
   }
-  return `topics/${encodeURIComponent(topic)}`;
+  return encodeURIComponent(name);
 }
+
+export const topicPath = (topic: string): string => `topics/${segmentOf('topic', topic)}`;
+
+export const messagePath = (topic: string, id: string): string =>
+  `${topicPath(topic)}/messages/${encodeURIComponent(id)}`;
+
+export const subscriptionPath = (topic: string, source: string): string =>
+  `${topicPath(topic)}/subscriptions/${segmentOf('topic', source)}`;
+
+export const schedulePath = (name: string): string => `schedules/${segmentOf('schedule', name)}`;
 
 export interface CallOptions {
   readonly method?: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
@@ -60,13 +70,16 @@ export interface CallOptions {
   readonly isRepeatable?: boolean;
   /** How long its answer may take to begin. */
   readonly answerMs?: number;
+  /** Reads the answer, in place of `JSON.parse`. */
+  readonly parse?: (text: string) => unknown;
 }
 
 export async function call<Name extends V1EndpointName>(
   path: string,
   options: CallOptions = {},
 ): Promise<V1ReplyOf<Name>> {
-  return (await (await request(path, options)).json()) as V1ReplyOf<Name>;
+  const { parse = JSON.parse } = options;
+  return parse(await (await request(path, options)).text()) as V1ReplyOf<Name>;
 }
 
 /** Asks the leader, who alone knows of waiting consumers; without a leader, the node itself. */
@@ -88,9 +101,9 @@ export const freshnessOf = ({ isStale }: { readonly isStale: boolean }) => ({
   timeoutMs: 3000,
 });
 
-/** Makes a POST safe to repeat. `randomUUID` is not there without TLS. */
-export const once = (): CallOptions => ({
-  method: 'POST',
+/** Makes a call safe to repeat. `randomUUID` is not there without TLS. */
+export const once = (method: 'POST' | 'PATCH' = 'POST'): CallOptions => ({
+  method,
   isRepeatable: true,
   headers: { 'Idempotency-Key': crypto.getRandomValues(new Uint32Array(4)).join('-') },
 });

@@ -1,8 +1,7 @@
-import type { PeekedBody } from '@rrmq/contract';
 import { useMemo, useState } from 'preact/hooks';
 import { formatBytes, formatCount, plural } from '../format.ts';
 import { saveFile } from '../parts/download.tsx';
-import { bytesOf, isExactNumber, textIn } from './content.ts';
+import { type Content, bytesOf, isExactNumber, textIn } from './content.ts';
 
 /** A body may have 8 MiB: the page draws a part, and the download has all. */
 const TEXT_CHARS_MAX = 100_000;
@@ -12,11 +11,11 @@ const CHILDREN_AT_ONCE = 100;
 /** An `img` runs no script and loads nothing, also when it shows SVG. */
 const IMAGE = /^image\/(?:png|jpeg|gif|webp|avif|svg\+xml)(?=$|;)/i;
 
-export function BodyView({ message }: { message: PeekedBody }) {
-  const { id, body, bodyBase64, contentType } = message;
+export function BodyView({ message, fileName }: { message: Content; fileName: string }) {
+  const { body, bodyBase64, contentType } = message;
   const [isPlain, setPlain] = useState(false);
-  const bytes = useMemo(() => bytesOf(message), [id]);
-  const text = useMemo(() => textIn(bytes), [id]);
+  const bytes = useMemo(() => bytesOf(message), [message]);
+  const text = useMemo(() => textIn(bytes), [bytes]);
   const imageType = IMAGE.exec(contentType)?.[0];
   const isJson = bodyBase64 === undefined;
   const plain = text === undefined ? hexOf(bytes) : clipped(text);
@@ -33,7 +32,7 @@ export function BodyView({ message }: { message: PeekedBody }) {
               Plain
             </button>
           )}
-          <button onClick={() => saveFile(`message-${id}${isJson ? '.json' : ''}`, [bytes])}>
+          <button onClick={() => saveFile(`${fileName}${isJson ? '.json' : ''}`, [bytes])}>
             Save body
           </button>
         </div>

@@ -1,6 +1,12 @@
 // The body of a message as JSON, text or bytes.
 import type { PeekedBody } from '@rrmq/contract';
-import { freshnessOf, request, topicPath } from '../api.ts';
+import { call, freshnessOf, messagePath } from '../api.ts';
+
+/** What a message, or that of a schedule, carries. */
+export interface Content extends Pick<PeekedBody, 'body' | 'bodyBase64' | 'contentType'> {
+  /** `body` to the byte, where that is known. */
+  readonly bodyText?: string | undefined;
+}
 
 /** Newer than TypeScript's types, and than some browsers. */
 const exactJson = JSON as {
@@ -11,27 +17,29 @@ const exactJson = JSON as {
 /** A number that a double would change, such as an id of 64 bits, stays as it was written. */
 export const isExactNumber = (value: unknown): boolean => exactJson.isRawJSON?.(value) === true;
 
-export async function fetchMessage(
+function keepNumber(_: string, value: unknown, context?: { source?: string }): unknown {
+  const source = typeof value === 'number' ? context?.source : undefined;
+  return source === undefined || source === String(value)
+    ? value
+    : (exactJson.rawJSON?.(source) ?? value);
+}
+
+export const parseExactly = (text: string): unknown => JSON.parse(text, keepNumber);
+
+export const fetchMessage = (
   topic: string,
   id: string,
   signal: AbortSignal,
   isStale = false,
-): Promise<PeekedBody> {
-  const response = await request(`${topicPath(topic)}/messages/${encodeURIComponent(id)}`, {
+): Promise<PeekedBody> =>
+  call<'getMessage'>(messagePath(topic, id), {
     query: freshnessOf({ isStale }),
     signal,
+    parse: parseExactly,
   });
-  const keepNumber = (_: string, value: unknown, context?: { source?: string }): unknown => {
-    const source = typeof value === 'number' ? context?.source : undefined;
-    return source === undefined || source === String(value)
-      ? value
-      : (exactJson.rawJSON?.(source) ?? value);
-  };
-  return JSON.parse(await response.text(), keepNumber) as PeekedBody;
-}
 
-export function bytesOf({ body, bodyBase64 }: PeekedBody): Uint8Array<ArrayBuffer> {
-  if (bodyBase64 === undefined) return new TextEncoder().encode(JSON.stringify(body));
+export function bytesOf({ body, bodyText, bodyBase64 }: Content): Uint8Array<ArrayBuffer> {
+  if (bodyBase64 === undefined) return new TextEncoder().encode(bodyText ?? JSON.stringify(body));
   const binary = atob(bodyBase64);
   return new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
 }

@@ -12,6 +12,7 @@ import { useStore, useWork } from '../store.ts';
 import { warningsOf } from '../topics/warnings.ts';
 import { BodyView } from './body-view.tsx';
 import { BulkActions } from './bulk-actions.tsx';
+import { ChangeActions } from './change-dialog.tsx';
 import { fetchMessage } from './content.ts';
 import { PublishDialog } from './publish-dialog.tsx';
 
@@ -61,7 +62,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
           {seen.topic.isStale && <Stale />}
           <Explanation {...seen} />
           <div class="columns">
-            <BodyView message={seen.message} />
+            <BodyView message={seen.message} fileName={`message-${id}`} />
             <div>
               <History {...seen.message} />
               <Fields {...seen} />
@@ -77,6 +78,7 @@ function MessageActions({ message, topic: { name } }: Seen) {
   const { id, state } = message;
   return (
     <div class="actions">
+      {may('manage', name) && <ChangeActions topic={name} message={message} />}
       {may('publish', name) && (
         <Opener
           label="Edit and publish again"
@@ -105,11 +107,16 @@ const DEATHS = {
 function Explanation({ message, topic }: Seen) {
   const { state, death, until = '', history, failures, key } = message;
   const reason = history.findLast((event) => event.reason !== '')?.reason;
+  const { heldBack = 0 } = topic.stats;
   const words = {
     dead: `It is a dead letter, which no consumer gets: ${death && DEATHS[death.reason]}.`,
     leased: `A consumer holds it. Unless that settles it or asks for more time, the lease ends in ${state === 'leased' && formatAge(until)}.`,
-    delayed: `It rests for ${state === 'delayed' && formatAge(until)} more, ${failures > 0 ? `after ${plural(failures, 'failure')}` : 'as its producer asked'}.`,
-    ready: ['It waits for a consumer.', ...warningsOf(topic).map(({ text }) => text)].join(' '),
+    delayed: `It rests for ${state === 'delayed' && formatAge(until)} more, ${failures > 0 ? `after ${plural(failures, 'failure')}` : 'as was asked for'}.`,
+    ready: [
+      'It waits for a consumer.',
+      ...warningsOf(topic).map(({ text }) => text),
+      ...(heldBack > 0 ? [`Limits hold back ${plural(heldBack, 'message')} of its topic.`] : []),
+    ].join(' '),
   };
   return (
     <p class={`banner ${state === 'dead' ? 'bad' : ''}`}>
@@ -129,11 +136,17 @@ function Explanation({ message, topic }: Seen) {
           <a href={topicHref(topic.name, { search: key, in: 'key' })}>
             Earlier messages of its key
           </a>{' '}
-          come first, one at a time.
+          come first{paceOf(topic.settings, key)}.
         </>
       )}
     </p>
   );
+}
+
+function paceOf({ keys }: TopicBody['settings'], key: string): string {
+  const { concurrency } = { concurrency: 1, ...keys, ...keys?.exceptions[key] };
+  if (concurrency === null) return '';
+  return `, ${concurrency === 1 ? 'one' : concurrency} at a time`;
 }
 
 const FAILURES = {

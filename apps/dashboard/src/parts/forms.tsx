@@ -13,6 +13,27 @@ export function textOf(form: FormData, name: string): string {
   return typeof value === 'string' ? value : '';
 }
 
+/** `undefined`: the field is empty, or not there. */
+export function numberOf(form: FormData, name: string): number | undefined {
+  const text = textOf(form, name);
+  return text === '' ? undefined : Number(text);
+}
+
+/** The text of a field that began with `original`. An `input` drops line breaks, which is no change by the person. */
+export function editedTextOf(form: FormData, name: string, original = ''): string {
+  const text = textOf(form, name);
+  return text === original.replaceAll(/[\r\n]/g, '') ? original : text;
+}
+
+/** `subject` begins the error: "The body is". */
+export function parseJson(subject: string, text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    throw new SyntaxError(`${subject} not JSON: ${messageOf(error)}`, { cause: error });
+  }
+}
+
 export function Field(props: {
   label: string;
   hint?: string | undefined;
@@ -57,18 +78,22 @@ export function Dialog(props: FormDialogProps) {
   const titleId = useId();
   const [{ isBusy, error }, setState] = useState<{ isBusy?: boolean; error?: unknown }>({});
   useLayoutEffect(() => dialog.current?.showModal(), []);
+  // Enter submits from any field, and the error or the preview stands at the end of a form that may be long.
+  useLayoutEffect(() => {
+    if (isBusy === false) dialog.current?.scrollTo(0, dialog.current.scrollHeight);
+  }, [isBusy]);
   const submit = async (form: FormData): Promise<void> => {
     if (isBusy === true) return;
     setState({ isBusy: true });
     try {
       const told = await props.submit?.(form);
-      setState({});
+      setState({ isBusy: false });
       if (told === undefined) return;
       dialog.current?.close();
       notify(told);
       noteChange();
     } catch (failure) {
-      setState({ error: failure });
+      setState({ isBusy: false, error: failure });
     }
   };
   return (
@@ -98,16 +123,18 @@ export function Dialog(props: FormDialogProps) {
 
 interface OpenerProps {
   readonly label: string;
-  readonly kind?: 'primary';
+  readonly kind?: 'primary' | 'quiet';
+  /** For screen readers, where several buttons have one label. */
+  readonly fullLabel?: string;
   readonly dialog: (onClose: () => void) => VNode;
 }
 
 /** A button that opens a dialog. */
-export function Opener({ label, kind, dialog }: OpenerProps) {
+export function Opener({ label, kind, fullLabel, dialog }: OpenerProps) {
   const [isOpen, setOpen] = useState(false);
   return (
     <>
-      <button class={kind} onClick={() => setOpen(true)}>
+      <button class={kind} aria-label={fullLabel} onClick={() => setOpen(true)}>
         {label}
       </button>
       {isOpen && dialog(() => setOpen(false))}

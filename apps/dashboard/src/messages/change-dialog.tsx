@@ -1,0 +1,93 @@
+import type { PeekedBody } from '@rrmq/contract';
+import { useState } from 'preact/hooks';
+import { call, messagePath, once } from '../api.ts';
+import { Choice, NumberField, TimeField, timeOf } from '../parts/fields.tsx';
+import { Dialog, type DialogProps, Opener, act, numberOf, textOf } from '../parts/forms.tsx';
+import {
+  MessageFields,
+  attributesOf,
+  encodeContent,
+  encodeMessage,
+  keepsContent,
+} from './message-fields.tsx';
+
+interface Props {
+  readonly topic: string;
+  readonly message: PeekedBody;
+}
+
+const patch = ({ topic, message }: Props, body: object | string) =>
+  call<'patchMessage'>(messagePath(topic, message.id), { ...once('PATCH'), body });
+
+/** Only a message that waits can be changed. */
+export function ChangeActions(props: Props) {
+  const { state } = props.message;
+  if (state !== 'ready' && state !== 'delayed') return null;
+  const deliver = () => patch(props, { delayMs: 0 }).then(() => 'The message is ready.');
+  return (
+    <>
+      <Opener label="Change" dialog={(onClose) => <ChangeDialog {...props} onClose={onClose} />} />
+      {state === 'delayed' && <button onClick={() => act(deliver)}>Deliver now</button>}
+    </>
+  );
+}
+
+const DELIVERIES = { same: 'As it is', now: 'Now', after: 'After a delay', at: 'At a time' };
+const EXPIRIES = { same: 'As it is', never: 'Never', after: 'After a time to live' };
+
+function ChangeDialog({ onClose, ...props }: Props & DialogProps) {
+  const [message] = useState(props.message);
+  const [delivery, setDelivery] = useState<keyof typeof DELIVERIES>('same');
+  const [expiry, setExpiry] = useState<keyof typeof EXPIRIES>('same');
+  const submit = async (form: FormData) => {
+    const content = keepsContent(form, message) ? '{}' : await encodeContent(form);
+    const body = encodeMessage(content, changedFields(form, message));
+    if (body === '{}') return 'Nothing was changed.';
+    await patch(props, body);
+    return 'The message was changed.';
+  };
+  return (
+    <Dialog title={`Change ${message.id}`} action="Apply" submit={submit} onClose={onClose}>
+      <MessageFields original={message}>
+        <NumberField name="priority" label="Priority" value={message.priority} required />
+      </MessageFields>
+      <div class="fields">
+        <Choice
+          name="delivery"
+          label="Deliver"
+          options={DELIVERIES}
+          value={delivery}
+          onChoice={setDelivery}
+        />
+        {delivery === 'after' && <NumberField name="delayMs" label="Delay (ms)" required />}
+        {delivery === 'at' && <TimeField name="deliverAt" label="Due time" value={message.until} />}
+      </div>
+      <div class="fields">
+        <Choice
+          name="expiry"
+          label="Expire"
+          options={EXPIRIES}
+          value={expiry}
+          onChoice={setExpiry}
+        />
+        {expiry === 'after' && (
+          <NumberField name="ttlMs" label="Time to live (ms)" min={1} required />
+        )}
+      </div>
+      <p class="muted">A delay and a time to live count from the change. Its id and key stay.</p>
+    </Dialog>
+  );
+}
+
+/** What is as it was is `undefined`, so that a change by somebody else stays. */
+function changedFields(form: FormData, message: PeekedBody): object {
+  const [priority, attributes] = [numberOf(form, 'priority'), attributesOf(form)];
+  const keepsAttributes = JSON.stringify(attributes) === JSON.stringify(message.attributes);
+  return {
+    priority: priority === message.priority ? undefined : priority,
+    attributes: keepsAttributes ? undefined : attributes,
+    delayMs: textOf(form, 'delivery') === 'now' ? 0 : numberOf(form, 'delayMs'),
+    deliverAt: timeOf(form, 'deliverAt', message.until),
+    ttlMs: textOf(form, 'expiry') === 'never' ? null : numberOf(form, 'ttlMs'),
+  };
+}

@@ -1,0 +1,145 @@
+// The fields for the body and the attributes of a message, and the JSON that comes of them.
+import type { PeekedBody } from '@rrmq/contract';
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { Choice } from '../parts/fields.tsx';
+import { Field, parseJson, textOf } from '../parts/forms.tsx';
+import { type Content, base64Of, bytesOf, textIn } from './content.ts';
+
+const FORMATS = { json: 'JSON', text: 'Text', base64: 'Bytes, as base64', file: 'A file' };
+const TYPES = {
+  json: '',
+  text: 'text/plain; charset=utf-8',
+  base64: 'application/octet-stream',
+  file: '',
+};
+
+/** As base64 that fills the 8 MiB of a request; a larger file is not even read. */
+const FILE_BYTES_MAX = 6 * 1024 * 1024;
+
+type Format = keyof typeof FORMATS;
+
+interface Draft {
+  readonly format: Format;
+  readonly text: string;
+}
+
+function draftOf(original: Content | undefined): Draft {
+  if (original === undefined) return { format: 'json', text: '' };
+  const { body, bodyText, bodyBase64 } = original;
+  if (bodyBase64 === undefined)
+    return { format: 'json', text: bodyText ?? JSON.stringify(body, undefined, 2) };
+  const text = textIn(bytesOf(original));
+  // A text area would drop carriage returns.
+  return text === undefined || text.includes('\r')
+    ? { format: 'base64', text: bodyBase64 }
+    : { format: 'text', text };
+}
+
+interface Props {
+  /** The message that the form begins with. */
+  readonly original: (Content & Pick<PeekedBody, 'attributes'>) | undefined;
+  readonly rows?: number;
+  /** More fields, beside the format. */
+  readonly children: ComponentChildren;
+}
+
+export function MessageFields({ original, rows = 8, children }: Props) {
+  const { attributes = {}, contentType } = original ?? {};
+  const [draft] = useState(() => draftOf(original));
+  const [format, setFormat] = useState(draft.format);
+  return (
+    <>
+      {format === 'file' ? (
+        <Field label="File">
+          <input name="body" type="file" required />
+        </Field>
+      ) : (
+        <Field label="Body">
+          <textarea
+            name="body"
+            rows={rows}
+            spellcheck={false}
+            placeholder={format === 'json' ? '{"order": 1}' : ''}
+            defaultValue={draft.text}
+          />
+        </Field>
+      )}
+      <div class="fields">
+        <Choice
+          name="format"
+          label="Format"
+          options={FORMATS}
+          value={format}
+          onChoice={setFormat}
+        />
+        {children}
+      </div>
+      {format !== 'json' && (
+        <Field label="Content type">
+          <input
+            key={format}
+            name="contentType"
+            defaultValue={(format === draft.format && contentType) || TYPES[format]}
+          />
+        </Field>
+      )}
+      <Field label="Attributes, as JSON">
+        <input
+          name="attributes"
+          placeholder='{"region": "eu"}'
+          defaultValue={Object.keys(attributes).length === 0 ? '' : JSON.stringify(attributes)}
+          autocomplete="off"
+        />
+      </Field>
+    </>
+  );
+}
+
+export const attributesOf = (form: FormData): unknown =>
+  parseJson('The attributes are', textOf(form, 'attributes').trim() || '{}');
+
+const withLineFeeds = (text: string): string => text.replaceAll(/\r\n?/g, '\n');
+
+/** Whether body, format and content type are as the form began. */
+export function keepsContent(form: FormData, original: Content): boolean {
+  const { format, text } = draftOf(original);
+  return (
+    textOf(form, 'format') === format &&
+    withLineFeeds(textOf(form, 'body')) === withLineFeeds(text) &&
+    (format === 'json' || textOf(form, 'contentType') === original.contentType)
+  );
+}
+
+/** As the text of a JSON object. */
+export const encodeBytes = (bytes: Uint8Array, contentType: string | undefined): string =>
+  JSON.stringify({ bodyBase64: base64Of(bytes), contentType });
+
+/** JSON goes into the request as it was typed: parsed and written again, long numbers would change. */
+function encodeJson(text: string): string {
+  parseJson('The body is', text);
+  return `{"body":${text}}`;
+}
+
+/** The body and its type, as the text of a JSON object. */
+export async function encodeContent(form: FormData): Promise<string> {
+  const [format, file] = [textOf(form, 'format'), form.get('body')];
+  const given = textOf(form, 'contentType') || undefined;
+  if (!(file instanceof File)) {
+    const text = withLineFeeds(textOf(form, 'body'));
+    if (format === 'json') return encodeJson(text);
+    if (format === 'text') return encodeBytes(new TextEncoder().encode(text), given);
+    return JSON.stringify({ bodyBase64: text.replaceAll(/\s/g, ''), contentType: given });
+  }
+  if (file.size > FILE_BYTES_MAX)
+    throw new RangeError('The file is larger than the 6 MiB that this page can publish.');
+  const contentType = given ?? (file.type || undefined);
+  if (contentType === 'application/json') return encodeJson(await file.text());
+  return encodeBytes(new Uint8Array(await file.arrayBuffer()), contentType);
+}
+
+/** One JSON object with the members of `content`, which is one already, and `fields`. */
+export function encodeMessage(content: string, fields: object): string {
+  const members = [content, JSON.stringify(fields)].map((text) => text.slice(1, -1));
+  return `{${members.filter(Boolean).join()}}`;
+}
