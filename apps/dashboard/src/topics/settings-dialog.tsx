@@ -2,7 +2,9 @@ import type { TopicBody, TopicSettingsBody } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, topicPath } from '../api.ts';
 import { formatBytes, formatCount, formatDuration } from '../format.ts';
-import { Dialog, type DialogProps, Field, textOf } from '../parts/forms.tsx';
+import { Dialog, type DialogProps, Field, numberOf, textOf } from '../parts/forms.tsx';
+import { LimitFields, limitsOf } from './limit-fields.tsx';
+import { limitChanges } from './limits.tsx';
 
 interface Setting {
   readonly group?: 'backoff' | 'limits';
@@ -30,6 +32,7 @@ const SETTINGS: readonly Setting[] = [
     label: 'When it is full',
     kind: ['reject', 'drop-oldest', 'dead-letter'],
   },
+  { name: 'onCopied', label: 'Once it is copied', kind: ['keep', 'remove'] },
 ];
 
 type Value = string | number | null;
@@ -43,16 +46,43 @@ function wordsOf(value: Value, { kind }: Setting): string {
   return String(value ?? 'no limit');
 }
 
-/** A merge patch: an empty field is `null`, which brings the default back. */
-function patchOf(form: FormData): object {
+/** A node of an earlier release has fewer settings, and refuses the others. */
+const knownIn = (settings: TopicSettingsBody): Setting[] =>
+  SETTINGS.filter(({ group, name }) => (group ?? name) in settings);
+
+/**
+ * All settings: an empty field is left out, which brings the default back, and those without a field stay as they are. A merge
+ * patch could not take one of its two limits from the exception of a key.
+ */
+function settingsOf(form: FormData, before: TopicSettingsBody): object {
   const valuesIn = (group: Setting['group']) =>
     Object.fromEntries(
-      SETTINGS.filter((each) => each.group === group).map(({ name, kind }) => {
-        const text = textOf(form, name);
-        return [name, typeof kind === 'function' ? (text === '' ? null : Number(text)) : text];
-      }),
+      knownIn(before)
+        .filter((each) => each.group === group)
+        .map(({ name, kind }) => [
+          name,
+          (typeof kind === 'function' ? numberOf : textOf)(form, name),
+        ]),
     );
-  return { ...valuesIn(undefined), backoff: valuesIn('backoff'), limits: valuesIn('limits') };
+  return {
+    ...before,
+    ...valuesIn(undefined),
+    backoff: { ...before.backoff, ...valuesIn('backoff') },
+    limits: { ...before.limits, ...valuesIn('limits') },
+    ...limitsOf(form, before),
+  };
+}
+
+function changesOf(before: TopicSettingsBody, after: TopicSettingsBody) {
+  const changed = SETTINGS.filter((each) => valueOf(before, each) !== valueOf(after, each));
+  return [
+    ...changed.map((each) => ({
+      label: each.label.replace(/ \(.*/, ''),
+      before: wordsOf(valueOf(before, each), each),
+      after: wordsOf(valueOf(after, each), each),
+    })),
+    ...limitChanges(before, after),
+  ];
 }
 
 export const etagOf = ({ number, version }: TopicBody): string => `"${number}-${version}"`;
@@ -61,14 +91,14 @@ export const etagOf = ({ number, version }: TopicBody): string => `"${number}-${
 export function SettingsDialog(props: DialogProps & { readonly topic: TopicBody }) {
   const [topic] = useState(props.topic);
   const [preview, setPreview] = useState<TopicSettingsBody | undefined>(undefined);
-  const changed =
-    preview && SETTINGS.filter((each) => valueOf(preview, each) !== valueOf(topic.settings, each));
+  const changed = preview && changesOf(topic.settings, preview);
+  const dropPreview = () => setPreview(undefined);
   const submit = async (form: FormData) => {
     const dryRun = preview === undefined;
-    const { settings } = await call<'patchTopic'>(topicPath(topic.name), {
-      method: 'PATCH',
+    const { settings } = await call<'putTopic'>(topicPath(topic.name), {
+      method: 'PUT',
       query: { dryRun },
-      body: patchOf(form),
+      body: settingsOf(form, topic.settings),
       headers: { 'If-Match': etagOf(topic) },
     });
     if (dryRun) setPreview(settings);
@@ -82,8 +112,8 @@ export function SettingsDialog(props: DialogProps & { readonly topic: TopicBody 
       submit={submit}
       onClose={props.onClose}
     >
-      <div class="fields" onInput={() => setPreview(undefined)}>
-        {SETTINGS.map((setting) => (
+      <div class="fields" onInput={dropPreview}>
+        {knownIn(topic.settings).map((setting) => (
           <SettingField
             key={setting.name}
             setting={setting}
@@ -91,15 +121,14 @@ export function SettingsDialog(props: DialogProps & { readonly topic: TopicBody 
           />
         ))}
       </div>
+      <LimitFields settings={topic.settings} onEdit={dropPreview} />
       <div role="status">
         {changed?.length === 0 && <p class="banner">Nothing would change.</p>}
-        {preview &&
-          changed?.map((each) => (
-            <p key={each.name} class="banner">
-              {each.label.replace(/ \(.*/, '')}: {wordsOf(valueOf(topic.settings, each), each)} →{' '}
-              <b>{wordsOf(valueOf(preview, each), each)}</b>
-            </p>
-          ))}
+        {changed?.map(({ label, before, after }) => (
+          <p key={label} class="banner">
+            <bdi>{label}</bdi>: {before} → <b>{after}</b>
+          </p>
+        ))}
       </div>
     </Dialog>
   );

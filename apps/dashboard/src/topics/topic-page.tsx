@@ -9,6 +9,8 @@ import { type Counted, RateChart, withCounted } from '../parts/rate-chart.tsx';
 import { usePoll } from '../polling.ts';
 import { type Query, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
+import { Limits } from './limits.tsx';
+import { Subscriptions, fetchSubscriptions } from './subscriptions.tsx';
 import { TopicActions } from './topic-actions.tsx';
 import { warningsOf } from './warnings.ts';
 
@@ -18,7 +20,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
     const found = await read<'getTopic'>(topicPath(name), { signal });
     const { published, acked } = found.stats;
     counted.current = withCounted(counted.current, { atMs: Date.now(), published, acked });
-    return found;
+    return { ...found, subscriptions: await fetchSubscriptions(found, signal) };
   }, []);
   const isGone = hasCode(error, 'unknown-topic');
   return (
@@ -43,6 +45,10 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
             <Figures {...topic.stats} />
             <RateChart counted={counted.current} />
           </section>
+          <div class="columns rules">
+            <Subscriptions topic={topic} {...topic.subscriptions} />
+            <Limits {...topic.settings} />
+          </div>
           {may('receive', name) ? (
             <MessageList topic={topic} query={query} />
           ) : (
@@ -58,6 +64,7 @@ function Figures(stats: TopicBody['stats']) {
   const { expired, overflow, purged } = stats.discarded;
   const figures = {
     Ready: formatCount(stats.ready),
+    'Held back': formatCount(stats.heldBack ?? 0),
     Leased: formatCount(stats.leased),
     Delayed: formatCount(stats.delayed),
     Dead: formatCount(stats.dead),

@@ -1,0 +1,237 @@
+// The part of the settings dialog that limits a topic and its keys. The names of an owner's fields begin with its `prefix`.
+import type { TopicSettingsBody } from '@rrmq/contract';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { Choice, NumberField } from '../parts/fields.tsx';
+import { Field, editedTextOf, numberOf, textOf } from '../parts/forms.tsx';
+import { type KeySettings, type LimitPair, type Rate, limitWords } from './limits.tsx';
+
+interface Props {
+  readonly settings: TopicSettingsBody;
+  readonly onEdit: () => void;
+}
+
+export function LimitFields({ settings, onEdit }: Props) {
+  const { keys } = settings;
+  if (keys === undefined) return null;
+  return (
+    <>
+      <fieldset onInput={onEdit}>
+        <legend>Limits of the whole topic</legend>
+        <PairFields prefix="topic" pair={settings} />
+      </fieldset>
+      <fieldset onInput={onEdit}>
+        <legend>Limits of each key</legend>
+        <PairFields prefix="keys" pair={keys} />
+        <small class="muted">Only a key with a concurrency of 1 keeps its order.</small>
+      </fieldset>
+      <Exceptions exceptions={keys.exceptions} onEdit={onEdit} />
+    </>
+  );
+}
+
+function PairFields({ prefix, pair }: { prefix: string; pair: LimitPair }) {
+  return (
+    <div class="fields">
+      <NumberField
+        name={`${prefix}.concurrency`}
+        label="Concurrency"
+        min={1}
+        placeholder="no limit"
+        value={pair.concurrency}
+      />
+      <RateFields prefix={prefix} rate={pair.rate} />
+    </div>
+  );
+}
+
+/** Answers name a burst also where none was given. That one is not filled in, so that it follows a new rate. */
+const givenBurst = ({ limit, periodMs, burst }: Rate): number | undefined =>
+  burst === Math.min(Math.ceil((limit * 100) / periodMs), 100_000) ? undefined : burst;
+
+function RateFields(props: { prefix: string; rate: LimitPair['rate']; required?: boolean }) {
+  const { prefix, rate, required = false } = props;
+  return (
+    <>
+      <NumberField
+        name={`${prefix}.limit`}
+        label="Deliveries"
+        min={1}
+        placeholder={required ? '' : 'no limit'}
+        required={required}
+        value={rate?.limit}
+      />
+      <NumberField
+        name={`${prefix}.periodMs`}
+        label="Per period (ms)"
+        min={1}
+        placeholder="1000"
+        value={rate?.periodMs}
+      />
+      <NumberField
+        name={`${prefix}.burst`}
+        label="Burst"
+        min={1}
+        placeholder="default"
+        value={rate && givenBurst(rate)}
+      />
+    </>
+  );
+}
+
+/** A row is the index of an exception that the topic has, or a higher number for a new one. */
+function Exceptions(props: Pick<KeySettings, 'exceptions'> & Pick<Props, 'onEdit'>) {
+  const known = Object.entries(props.exceptions);
+  const [rows, setRows] = useState(() => known.map((_, row) => row));
+  const nextRow = useRef(known.length);
+  const adder = useRef<HTMLButtonElement>(null);
+  const change = (next: number[]): void => {
+    setRows(next);
+    props.onEdit();
+  };
+  const remove = (row: number): void => {
+    change(rows.filter((each) => each !== row));
+    adder.current?.focus();
+  };
+  return (
+    <fieldset onInput={props.onEdit}>
+      <legend>Exceptions for single keys</legend>
+      <ul class="exceptions">
+        {rows.map((row) => (
+          <li key={row}>
+            <input type="hidden" name="exception" value={row} />
+            <Exception row={row} known={known[row]} onRemove={() => remove(row)} />
+          </li>
+        ))}
+      </ul>
+      <div class="actions">
+        <button type="button" ref={adder} onClick={() => change([...rows, nextRow.current++])}>
+          Add an exception
+        </button>
+      </div>
+    </fieldset>
+  );
+}
+
+interface ExceptionProps {
+  readonly row: number;
+  readonly known: readonly [string, LimitPair] | undefined;
+  readonly onRemove: () => void;
+}
+
+/** A topic may have a thousand: one gets its fields only when it is edited. */
+function Exception({ row, known, onRemove }: ExceptionProps) {
+  const [key, own] = known ?? ['', {}];
+  const [isEdited, setEdited] = useState(known === undefined);
+  return (
+    <div class="exceptions">
+      {isEdited && <ExceptionFields prefix={String(row)} name={key} own={own} />}
+      <div class="heading">
+        {!isEdited && (
+          <span>
+            <b>
+              <bdi>{key}</bdi>
+            </b>
+            : {limitWords(own)}
+          </span>
+        )}
+        <div class="actions">
+          {!isEdited && (
+            <button
+              type="button"
+              class="quiet"
+              aria-label={`Edit ${key}`}
+              onClick={() => setEdited(true)}
+            >
+              Edit
+            </button>
+          )}
+          <button
+            type="button"
+            class="quiet"
+            aria-label={`Remove ${key || 'the new exception'}`}
+            onClick={onRemove}
+          >
+            Remove
+          </button>
+        </div>
+      </div>
+    </div>
+  );
+}
+
+const MODES = { same: 'As other keys', none: 'No limit', own: 'Its own' };
+
+function modeOf(limit: Rate | number | null | undefined): keyof typeof MODES {
+  if (limit === undefined) return 'same';
+  return limit === null ? 'none' : 'own';
+}
+
+function ExceptionFields({ prefix, name, own }: { prefix: string; name: string; own: LimitPair }) {
+  const [concurrencyMode, setConcurrencyMode] = useState(modeOf(own.concurrency));
+  const [rateMode, setRateMode] = useState(modeOf(own.rate));
+  const key = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => key.current?.focus(), []);
+  return (
+    <>
+      <div class="fields">
+        <Field label="Key">
+          <input ref={key} name={`${prefix}.key`} defaultValue={name} required autocomplete="off" />
+        </Field>
+        <Choice
+          name={`${prefix}.concurrencyMode`}
+          label="Its concurrency"
+          options={MODES}
+          value={concurrencyMode}
+          onChoice={setConcurrencyMode}
+        />
+        {concurrencyMode === 'own' && (
+          <NumberField
+            name={`${prefix}.concurrency`}
+            label="At once"
+            min={1}
+            value={own.concurrency}
+            required
+          />
+        )}
+      </div>
+      <div class="fields">
+        <Choice
+          name={`${prefix}.rateMode`}
+          label="Its rate"
+          options={MODES}
+          value={rateMode}
+          onChoice={setRateMode}
+        />
+        {rateMode === 'own' && <RateFields prefix={prefix} rate={own.rate} required />}
+      </div>
+    </>
+  );
+}
+
+function pairOf(form: FormData, prefix: string) {
+  const given = (name: string) => numberOf(form, `${prefix}.${name}`);
+  const isLeftOut = (name: string) => textOf(form, `${prefix}.${name}Mode`) === 'same';
+  const [limit, periodMs = 1000, burst] = ['limit', 'periodMs', 'burst'].map(given);
+  return {
+    ...(!isLeftOut('concurrency') && { concurrency: given('concurrency') ?? null }),
+    ...(!isLeftOut('rate') && { rate: limit === undefined ? null : { limit, periodMs, burst } }),
+  };
+}
+
+/** The settings that `LimitFields` has come to. */
+export function limitsOf(form: FormData, { keys }: TopicSettingsBody): object {
+  if (keys === undefined) return {};
+  const known = Object.entries(keys.exceptions);
+  const exceptions = new Map<string, object>();
+  for (const row of form.getAll('exception').map(Number)) {
+    const [name, own] = known[row] ?? ['', {}];
+    const isEdited = form.has(`${row}.key`);
+    const key = isEdited ? editedTextOf(form, `${row}.key`, name) : name;
+    if (exceptions.has(key)) throw new RangeError(`The key “${key}” has two exceptions.`);
+    exceptions.set(key, isEdited ? pairOf(form, String(row)) : own);
+  }
+  return {
+    ...pairOf(form, 'topic'),
+    keys: { ...keys, ...pairOf(form, 'keys'), exceptions: Object.fromEntries(exceptions) },
+  };
+}

@@ -1,0 +1,71 @@
+// The limits of a topic and of its keys, in words.
+import type { TopicSettingsBody } from '@rrmq/contract';
+import { formatCount, formatExactDuration } from '../format.ts';
+
+export type KeySettings = NonNullable<TopicSettingsBody['keys']>;
+export type Rate = NonNullable<KeySettings['rate']>;
+/** `null`: no limit. What an exception leaves out is as for other keys. */
+export type LimitPair = KeySettings['exceptions'][string];
+
+const AS_OTHERS = 'as other keys';
+
+function concurrencyWords(concurrency: LimitPair['concurrency']): string {
+  if (concurrency === undefined) return `concurrency ${AS_OTHERS}`;
+  return `${concurrency === null ? 'any number' : formatCount(concurrency)} at once`;
+}
+
+function rateWords(rate: LimitPair['rate']): string {
+  if (rate === undefined) return `rate ${AS_OTHERS}`;
+  if (rate === null) return 'at any rate';
+  const { limit, periodMs, burst } = rate;
+  return `${formatCount(limit)} per ${formatExactDuration(periodMs)} (burst ${formatCount(burst)})`;
+}
+
+export const limitWords = ({ concurrency, rate }: LimitPair): string =>
+  `${concurrencyWords(concurrency)}, ${rateWords(rate)}`;
+
+/** By whose limits they are. */
+function wordsByOwner(settings: TopicSettingsBody): Map<string, string> {
+  const { keys } = settings;
+  if (keys === undefined) return new Map();
+  const exceptions = Object.entries(keys.exceptions).map(
+    ([key, own]) => [`Key “${key}”`, limitWords(own)] as const,
+  );
+  return new Map([
+    ['Whole topic', limitWords(settings)],
+    ['Each key', limitWords(keys)],
+    ...exceptions,
+  ]);
+}
+
+export function limitChanges(before: TopicSettingsBody, after: TopicSettingsBody) {
+  const [old, next] = [wordsByOwner(before), wordsByOwner(after)];
+  return [...new Set([...old.keys(), ...next.keys()])]
+    .map((label) => ({
+      label,
+      before: old.get(label) ?? AS_OTHERS,
+      after: next.get(label) ?? AS_OTHERS,
+    }))
+    .filter((each) => each.before !== each.after);
+}
+
+export function Limits(settings: TopicSettingsBody) {
+  if (settings.keys === undefined) return null;
+  return (
+    <section class="card" aria-labelledby="limits">
+      <h2 id="limits">Limits</h2>
+      <div class="scrolls" role="group" aria-label="List of limits" tabIndex={0}>
+        <dl class="pairs">
+          {[...wordsByOwner(settings)].map(([owner, words]) => (
+            <>
+              <dt>
+                <bdi>{owner}</bdi>
+              </dt>
+              <dd>{words}</dd>
+            </>
+          ))}
+        </dl>
+      </div>
+    </section>
+  );
+}
