@@ -8,21 +8,29 @@ import { ClusterPage } from './cluster/cluster-page.tsx';
 import { Login } from './login.tsx';
 import { MessagePage } from './messages/message-page.tsx';
 import { Notices, Problem } from './parts/notices.tsx';
-import { type Route, route, topicsHref } from './route.ts';
+import { type Route, route, schedulesHref, topicsHref } from './route.ts';
+import { SchedulePage } from './schedules/schedule-page.tsx';
+import { SchedulesPage } from './schedules/schedules-page.tsx';
 import { logIn, logOut, session } from './session.ts';
 import { Store, useStore } from './store.ts';
 import { TopicPage } from './topics/topic-page.tsx';
 import { TopicsPage } from './topics/topics-page.tsx';
 
+const PAGES = {
+  cluster: { title: 'Cluster', href: '#/' },
+  topics: { title: 'Topics', href: topicsHref() },
+  schedules: { title: 'Schedules', href: schedulesHref() },
+};
+
 function App() {
   const current = useStore(route);
   const { caller, isKnown } = useStore(session);
   const main = useRef<HTMLElement>(null);
-  const view = [current.page, current.topic, current.id].join('\n');
+  const view = [current.page, current.topic, current.id, current.schedule].join('\n');
   const first = useRef(view);
   useEffect(() => {
-    const page = current.page === 'cluster' ? 'Cluster' : 'Topics';
-    document.title = [current.id, current.topic ?? page, 'RRMQ'].filter(Boolean).join(' · ');
+    const name = current.topic ?? current.schedule ?? PAGES[current.page].title;
+    document.title = [current.id, name, 'RRMQ'].filter(Boolean).join(' · ');
     // Screen readers and the Tab key begin at the new page.
     if (first.current !== view) main.current?.focus();
     first.current = '';
@@ -39,10 +47,12 @@ function App() {
   );
 }
 
-function Page({ page, topic, id, query }: Route) {
+function Page({ page, topic, id, schedule, query }: Route) {
   const [error] = useErrorBoundary() as [unknown, unknown];
   if (error !== undefined) return <Problem error={error} />;
   if (page === 'cluster') return <ClusterPage />;
+  if (schedule !== undefined) return <SchedulePage name={schedule} />;
+  if (page === 'schedules') return <SchedulesPage query={query} />;
   if (topic === undefined) return <TopicsPage query={query} />;
   if (id === undefined) return <TopicPage name={topic} query={query} />;
   return <MessagePage topic={topic} id={id} />;
@@ -57,12 +67,11 @@ function Header({ page, hasToken }: { page: Route['page'] | undefined; hasToken:
       <span class="brand">RRMQ</span>
       {page !== undefined && (
         <nav aria-label="Pages">
-          <a href="#/" aria-current={page === 'cluster' && 'page'}>
-            Cluster
-          </a>
-          <a href={topicsHref()} aria-current={page === 'topics' && 'page'}>
-            Topics
-          </a>
+          {Object.entries(PAGES).map(([each, { title, href }]) => (
+            <a key={each} href={href} aria-current={page === each && 'page'}>
+              {title}
+            </a>
+          ))}
         </nav>
       )}
       <span class="through muted" role="status">

@@ -2,23 +2,27 @@
 import { Store } from './store.ts';
 
 export type Query = Readonly<
-  Partial<Record<'search' | 'in' | 'state' | 'sort' | 'reverse' | 'after', string | undefined>>
+  Partial<
+    Record<'search' | 'in' | 'state' | 'sort' | 'reverse' | 'after' | 'topic', string | undefined>
+  >
 >;
 
 export interface Route {
-  readonly page: 'cluster' | 'topics';
+  readonly page: 'cluster' | 'topics' | 'schedules';
   readonly topic: string | undefined;
   /** Of a message. */
   readonly id: string | undefined;
+  readonly schedule: string | undefined;
   readonly query: Query;
 }
 
 function parseRoute(): Route {
   const [path = '', ...query] = location.hash.slice(2).split('?');
-  const [page, topic, , id] = path.split('/').map(decode);
+  const [page, name, , id] = path.split('/').map(decode);
   return {
-    page: page === 'topics' ? page : 'cluster',
-    topic: page === 'topics' && topic !== '' ? topic : undefined,
+    page: page === 'topics' || page === 'schedules' ? page : 'cluster',
+    topic: page === 'topics' && name !== '' ? name : undefined,
+    schedule: page === 'schedules' && name !== '' ? name : undefined,
     id: id || undefined,
     query: Object.fromEntries(new URLSearchParams(query.join('?'))),
   };
@@ -47,6 +51,10 @@ export const topicHref = (topic: string, query: Query = {}): string =>
 
 export const messageHref = (topic: string, id: string): string =>
   `${topicHref(topic)}/messages/${encodeURIComponent(id)}`;
+
+export const schedulesHref = (query: Query = {}): string => withQuery('#/schedules', query);
+
+export const scheduleHref = (name: string): string => `#/schedules/${encodeURIComponent(name)}`;
 
 export function go(href: string): void {
   location.hash = href;

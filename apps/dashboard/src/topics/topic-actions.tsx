@@ -4,7 +4,7 @@ import { call, once, topicPath } from '../api.ts';
 import { plural } from '../format.ts';
 import { PublishDialog } from '../messages/publish-dialog.tsx';
 import { Dialog, type DialogProps, Field, Opener } from '../parts/forms.tsx';
-import { go, topicsHref } from '../route.ts';
+import { go, schedulesHref, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
 import { SettingsDialog, etagOf } from './settings-dialog.tsx';
 
@@ -14,6 +14,7 @@ export function TopicActions({ topic }: { topic: TopicBody }) {
   const { name, paused } = topic;
   return (
     <div class="actions">
+      <a href={schedulesHref({ topic: name })}>Its schedules</a>
       {may('publish', name) && (
         <Opener
           label="Publish"

@@ -1,0 +1,17 @@
+/** Strings, and the signs that give JSON its shape. */
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\]:,]/g;
+
+/** The value of a member as it is written in `json`, a valid object, with the spaces around it. */
+export function memberText(json: string, name: string): string | undefined {
+  let depth = 0;
+  let previous = '';
+  let start: number | undefined;
+  for (const { 0: token, index } of json.matchAll(TOKEN)) {
+    if (depth === 1 && token === ':' && JSON.parse(previous) === name) start = index + 1;
+    if (depth === 1 && start !== undefined && ',}'.includes(token)) return json.slice(start, index);
+    if ('{['.includes(token)) depth += 1;
+    if ('}]'.includes(token)) depth -= 1;
+    previous = token;
+  }
+  return undefined;
+}

@@ -1,0 +1,226 @@
+import type { ScheduleBody } from '@rrmq/contract';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { call, request, schedulePath } from '../api.ts';
+import { bytesOf } from '../messages/content.ts';
+import {
+  MessageFields,
+  attributesOf,
+  encodeBytes,
+  encodeContent,
+  encodeMessage,
+  keepsContent,
+} from '../messages/message-fields.tsx';
+import { Choice, NumberField, TimeField, timeOf } from '../parts/fields.tsx';
+import {
+  Dialog,
+  type DialogProps,
+  Field,
+  editedTextOf,
+  numberOf,
+  textOf,
+} from '../parts/forms.tsx';
+import { messageOf } from '../parts/notices.tsx';
+import { pause } from '../polling.ts';
+import { go, scheduleHref } from '../route.ts';
+import { useWork } from '../store.ts';
+import { NextTimes, type Schedule } from './schedule.tsx';
+
+const KINDS = { cron: 'By cron', everyMs: 'At an interval', at: 'Once' };
+const KIND_NAMES = ['cron', 'everyMs', 'at'] as const;
+
+/** The preview is asked for when typing rests so long. */
+const TYPING_MS = 200;
+const PREVIEWED_TIMES = 5;
+
+/** For fields that take names, not prose. */
+const VERBATIM = { autocomplete: 'off', autocapitalize: 'off', spellcheck: false } as const;
+
+interface Props extends DialogProps {
+  /** What the form begins with. */
+  readonly topic: string | undefined;
+  /** The schedule to edit; without one a new one is created. */
+  readonly known?: Schedule;
+}
+
+export function ScheduleDialog(props: Props) {
+  const [{ topic, known }] = useState(props);
+  const submit = async (form: FormData) => {
+    const name = known?.name ?? textOf(form, 'name');
+    const message = await encodeScheduled(form, known?.message);
+    const body = encodeMessage(`{"message":${message}}`, {
+      ...planOf(form, { topic, known }),
+      catchUp: form.has('catchUp'),
+    });
+    const put = (dryRun: boolean) =>
+      request(schedulePath(name), { method: 'PUT', query: { dryRun }, body, isRepeatable: true });
+    // The call that creates a schedule also replaces one.
+    if (known === undefined && (await put(true)).status !== 201)
+      throw new RangeError('A schedule of this name exists: edit it, or choose another name.');
+    await put(false);
+    go(scheduleHref(name));
+    return `The schedule ${name} was ${known ? 'changed' : 'created'}.`;
+  };
+  const { key = '', priority, delayMs, ttlMs } = known?.message ?? {};
+  return (
+    <Dialog
+      title={known ? `Edit ${known.name}` : 'Create a schedule'}
+      action={known ? 'Apply' : 'Create'}
+      submit={submit}
+      onClose={props.onClose}
+    >
+      {known === undefined && (
+        <Field label="Name">
+          <input name="name" required {...VERBATIM} />
+        </Field>
+      )}
+      <PlanFields topic={topic} known={known} />
+      <label class="check">
+        <input type="checkbox" name="catchUp" defaultChecked={known?.catchUp ?? true} /> After an
+        outage, run once, late
+      </label>
+      <fieldset>
+        <legend>Its message</legend>
+        <MessageFields original={known?.message} rows={4}>
+          <Field label="Key">
+            <input name="key" defaultValue={key} {...VERBATIM} />
+          </Field>
+          <NumberField name="priority" label="Priority" placeholder="4" value={priority} />
+          <NumberField name="delayMs" label="Delay (ms)" placeholder="0" value={delayMs} />
+          <NumberField
+            name="ttlMs"
+            label="Time to live (ms)"
+            min={1}
+            placeholder="as the topic"
+            value={ttlMs}
+          />
+        </MessageFields>
+      </fieldset>
+    </Dialog>
+  );
+}
+
+/** A body that was left alone goes back as its bytes: a text area changes line breaks. */
+async function encodeScheduled(form: FormData, original?: Schedule['message']): Promise<string> {
+  const content =
+    original !== undefined && keepsContent(form, original)
+      ? encodeBytes(bytesOf(original), original.contentType)
+      : await encodeContent(form);
+  return encodeMessage(content, {
+    attributes: attributesOf(form),
+    key: editedTextOf(form, 'key', original?.key) || undefined,
+    priority: numberOf(form, 'priority'),
+    delayMs: numberOf(form, 'delayMs'),
+    ttlMs: numberOf(form, 'ttlMs'),
+  });
+}
+
+interface Start {
+  readonly topic: string | undefined;
+  readonly known: Schedule | undefined;
+}
+
+/** Where and when a schedule publishes. */
+function planOf(form: FormData, { topic, known }: Start) {
+  return {
+    topic: editedTextOf(form, 'topic', topic),
+    cron: editedTextOf(form, 'cron', known?.cron) || undefined,
+    timeZone: textOf(form, 'timeZone').trim() || undefined,
+    everyMs: numberOf(form, 'everyMs'),
+    at: timeOf(form, 'at', known?.at),
+  };
+}
+
+type Plan = ReturnType<typeof planOf>;
+
+function PlanFields({ topic, known }: Start) {
+  const [kind, setKind] = useState(KIND_NAMES.find((each) => known?.[each]) ?? 'cron');
+  const [plan, setPlan] = useState<Plan | undefined>(undefined);
+  const fields = useRef<HTMLFieldSetElement>(null);
+  const readPlan = () =>
+    setPlan(planOf(new FormData(fields.current?.form ?? undefined), { topic, known }));
+  useLayoutEffect(readPlan, [kind]);
+  return (
+    <fieldset ref={fields} onInput={readPlan}>
+      <legend>Where and when</legend>
+      <div class="fields">
+        <Field label="Topic">
+          <input name="topic" defaultValue={topic ?? ''} required {...VERBATIM} />
+        </Field>
+        <Choice name="kind" label="It runs" options={KINDS} value={kind} onChoice={setKind} />
+      </div>
+      {kind === 'cron' && (
+        <div class="fields">
+          <Field label="Cron" hint="Minute, hour, day, month, day of the week">
+            <input
+              name="cron"
+              defaultValue={known?.cron ?? ''}
+              placeholder="30 2 * * MON-FRI"
+              required
+              {...VERBATIM}
+            />
+          </Field>
+          <Field label="Time zone" hint="Like Europe/Berlin">
+            <input
+              name="timeZone"
+              defaultValue={known?.timeZone ?? ''}
+              placeholder="UTC"
+              {...VERBATIM}
+            />
+          </Field>
+        </div>
+      )}
+      {kind === 'everyMs' && (
+        <NumberField
+          name="everyMs"
+          label="Interval (ms)"
+          min={1000}
+          value={known?.everyMs}
+          required
+        />
+      )}
+      {kind === 'at' && <TimeField name="at" label="Day and time" value={known?.at} />}
+      <Preview plan={plan} known={known} />
+    </fieldset>
+  );
+}
+
+/** The leader works the times out, by a dry run. */
+function Preview({ plan, known }: { plan: Plan | undefined; known: Schedule | undefined }) {
+  const [shown, show] = useState<ScheduleBody | string>('');
+  // A new schedule may have no name yet, and a paused one has no next times: a name that nobody has stands in.
+  const [unused] = useState(() => crypto.getRandomValues(new Uint32Array(4)).join('-'));
+  useWork(
+    async (signal) => {
+      if (!plan?.topic || (plan.cron ?? plan.everyMs ?? plan.at) === undefined)
+        return show('The next times show here when the topic and the time are filled in.');
+      await pause(TYPING_MS, signal);
+      const answer = await call<'putSchedule'>(
+        schedulePath(known?.paused === false ? known.name : unused),
+        {
+          method: 'PUT',
+          query: { dryRun: true },
+          body: { ...plan, message: { body: null } },
+          isRepeatable: true,
+          signal,
+        },
+      ).catch(messageOf);
+      if (signal.aborted) return undefined;
+      return show(
+        typeof answer !== 'string' && answer.next.length === 0 ? 'It has no time left.' : answer,
+      );
+    },
+    [JSON.stringify(plan)],
+  );
+  return (
+    <div class="banner preview" role="status">
+      {typeof shown === 'string' ? (
+        shown
+      ) : (
+        <>
+          <b>{known?.paused ? 'Next times, if it were not paused' : 'Next times'}</b>
+          <NextTimes {...shown} next={shown.next.slice(0, PREVIEWED_TIMES)} />
+        </>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,207 @@
+import { useState } from 'preact/hooks';
+import { call, hasCode, once, schedulePath } from '../api.ts';
+import { formatCount, formatExactDuration } from '../format.ts';
+import { BodyView } from '../messages/body-view.tsx';
+import { Dialog, type DialogProps, Opener, act } from '../parts/forms.tsx';
+import { Empty, Problem, Stale } from '../parts/notices.tsx';
+import { Time } from '../parts/time.tsx';
+import { usePoll } from '../polling.ts';
+import { go, messageHref, schedulesHref, topicHref } from '../route.ts';
+import { may } from '../session.ts';
+import { ScheduleDialog } from './schedule-dialog.tsx';
+import {
+  NextTimes,
+  Outcome,
+  type Schedule,
+  Timing,
+  fetchSchedule,
+  maySchedule,
+} from './schedule.tsx';
+
+export function SchedulePage({ name }: { name: string }) {
+  const { value, error } = usePoll(async (signal) => fetchSchedule(name, signal), []);
+  const isGone = hasCode(error, 'unknown-schedule');
+  const schedule = isGone ? undefined : value;
+  return (
+    <>
+      <div class="heading">
+        <h1>
+          <a href={schedulesHref()}>Schedules</a> <span class="muted">/</span> <bdi>{name}</bdi>
+        </h1>
+        {schedule && <Actions {...schedule} />}
+      </div>
+      {isGone ? <Empty title="No schedule has this name." /> : <Problem error={error} />}
+      {schedule?.isStale && <Stale />}
+      {schedule?.paused && <p class="banner warn">It is paused: its times are skipped.</p>}
+      {schedule && (
+        <div class="columns">
+          <div>
+            <Fields {...schedule} />
+            <Runs {...schedule} />
+            <BodyView message={schedule.message} fileName="scheduled-message" />
+          </div>
+          <section class="card" aria-labelledby="next">
+            <h2 id="next">Next times</h2>
+            {schedule.next.length === 0 ? (
+              <p class="muted">{schedule.paused ? 'None until it is resumed.' : 'None is left.'}</p>
+            ) : (
+              <NextTimes {...schedule} />
+            )}
+          </section>
+        </div>
+      )}
+    </>
+  );
+}
+
+/** Who is shown a schedule has `manage` on its topic. */
+function Actions(schedule: Schedule) {
+  const { name, topic, paused } = schedule;
+  const toggle = async () => {
+    const path = `${schedulePath(name)}/${paused ? 'resume' : 'pause'}`;
+    await call(path, { method: 'POST', isRepeatable: true });
+    return paused ? 'The schedule goes on.' : 'The schedule is paused.';
+  };
+  return (
+    <div class="actions">
+      {maySchedule(topic) && (
+        <>
+          <Opener
+            label="Run now"
+            kind="primary"
+            dialog={(onClose) => <RunDialog {...schedule} onClose={onClose} />}
+          />
+          <Opener
+            label="Edit"
+            dialog={(onClose) => (
+              <ScheduleDialog known={schedule} topic={topic} onClose={onClose} />
+            )}
+          />
+        </>
+      )}
+      <button onClick={() => act(toggle)}>{paused ? 'Resume' : 'Pause'}</button>
+      <Opener
+        label="Delete"
+        dialog={(onClose) => <DeleteDialog {...schedule} onClose={onClose} />}
+      />
+    </div>
+  );
+}
+
+function RunDialog({ name, topic, onClose }: DialogProps & Schedule) {
+  // A second try, after an answer got lost, runs it once.
+  const [options] = useState(() => once());
+  const submit = async () => {
+    const { id } = await call<'runSchedule'>(`${schedulePath(name)}/run`, options);
+    return `Published as ${id}.`;
+  };
+  return (
+    <Dialog title={`Run ${name} now?`} action="Run" submit={submit} onClose={onClose}>
+      <p>
+        Its message is published to <bdi>{topic}</bdi>. Its next times stay.
+      </p>
+    </Dialog>
+  );
+}
+
+function DeleteDialog({ name, onClose }: DialogProps & Schedule) {
+  const submit = async () => {
+    await call(schedulePath(name), { method: 'DELETE' });
+    go(schedulesHref());
+    return `Deleted the schedule ${name}.`;
+  };
+  return (
+    <Dialog title={`Delete ${name}?`} action="Delete" isDangerous submit={submit} onClose={onClose}>
+      <p>The schedule goes for good. The messages of its runs stay.</p>
+    </Dialog>
+  );
+}
+
+function Fields(schedule: Schedule) {
+  const { topic, catchUp, createdAt, message } = schedule;
+  const { key, priority, delayMs, ttlMs, attributes } = message;
+  const fields = {
+    Topic: (
+      <a href={topicHref(topic)}>
+        <bdi>{topic}</bdi>
+      </a>
+    ),
+    When: <Timing {...schedule} />,
+    'After an outage': catchUp ? 'runs once, late' : 'waits for its next time',
+    Created: <Time at={createdAt} />,
+    Key: key && <bdi>{key}</bdi>,
+    Priority: priority,
+    Delay: delayMs && formatExactDuration(delayMs),
+    'Time to live': ttlMs && formatExactDuration(ttlMs),
+  };
+  return (
+    <section class="card" aria-labelledby="fields">
+      <h2 id="fields">Fields and attributes</h2>
+      <dl class="pairs times">
+        {Object.entries(fields)
+          .filter(([, value]) => value !== undefined)
+          .map(([title, value]) => (
+            <>
+              <dt>{title}</dt>
+              <dd>{value}</dd>
+            </>
+          ))}
+        {Object.entries(attributes).map(([name, value]) => (
+          <>
+            <dt>
+              <code>{name}</code>
+            </dt>
+            <dd>
+              <bdi>{value}</bdi>
+            </dd>
+          </>
+        ))}
+      </dl>
+    </section>
+  );
+}
+
+function Runs({ topic, runs, counts }: Schedule) {
+  const totals = Object.entries(counts).map(
+    ([outcome, count]) => `${formatCount(count)} ${outcome}`,
+  );
+  const linkTo = (id: string) =>
+    may('receive', topic) ? <a href={messageHref(topic, id)}>{id}</a> : id;
+  return (
+    <section class="card flush" aria-labelledby="runs">
+      <div class="toolbar">
+        <h2 id="runs">Last runs</h2>
+        <span class="muted">
+          {runs.length === 0 ? 'It has not run yet.' : `In all: ${totals.join(', ')}`}
+        </span>
+      </div>
+      {runs.length > 0 && (
+        <div class="scrolls" role="region" aria-label="Table of runs" tabIndex={0}>
+          <table>
+            <thead>
+              <tr>
+                {['Message', 'Outcome', 'Done', 'Due'].map((title) => (
+                  <th key={title}>{title}</th>
+                ))}
+              </tr>
+            </thead>
+            <tbody>
+              {runs.map(({ scheduledAt, at, outcome, messageId }) => (
+                <tr key={`${scheduledAt} ${at} ${messageId}`}>
+                  <td>{messageId === null ? '–' : linkTo(messageId)}</td>
+                  <td>
+                    <Outcome outcome={outcome} />
+                  </td>
+                  <td>
+                    <Time at={at} />
+                  </td>
+                  <td>{scheduledAt === null ? 'on request' : <Time at={scheduledAt} />}</td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        </div>
+      )}
+    </section>
+  );
+}

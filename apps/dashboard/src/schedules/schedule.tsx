@@ -1,0 +1,85 @@
+// How a schedule is read, and how its times and outcomes are shown.
+import type { ScheduleBody } from '@rrmq/contract';
+import { read, schedulePath } from '../api.ts';
+import { formatExactDuration } from '../format.ts';
+import { type Content, parseExactly } from '../messages/content.ts';
+import { Time } from '../parts/time.tsx';
+import { may } from '../session.ts';
+import { memberText } from './member-text.ts';
+
+export interface Schedule extends ScheduleBody {
+  readonly message: ScheduleBody['message'] & Content;
+}
+
+/** An edit sends the whole message again, so its body is kept to the byte. */
+function parse(text: string): Schedule {
+  const schedule = parseExactly(text) as ScheduleBody;
+  const bodyText = memberText(memberText(text, 'message') ?? '{}', 'body');
+  return { ...schedule, message: { ...schedule.message, bodyText } };
+}
+
+export const fetchSchedule = (
+  name: string,
+  signal: AbortSignal,
+): Promise<Schedule & { readonly isStale: boolean }> =>
+  read<'getSchedule'>(schedulePath(name), { signal, parse });
+
+/** Whether the caller may create, edit and run schedules of the topic; without one, of any topic. */
+export const maySchedule = (topic?: string): boolean =>
+  may('manage', topic) && may('publish', topic);
+
+export function Timing({
+  cron,
+  timeZone,
+  everyMs,
+  at,
+}: Pick<Schedule, 'cron' | 'timeZone' | 'everyMs' | 'at'>) {
+  if (everyMs !== undefined) return <>every {formatExactDuration(everyMs)}</>;
+  if (at !== undefined)
+    return (
+      <>
+        once, <Time at={at} />
+      </>
+    );
+  return (
+    <>
+      <code>{cron}</code> <small class="muted">{timeZone}</small>
+    </>
+  );
+}
+
+const TONES: Readonly<Record<string, string>> = { published: 'good', missed: 'warn' };
+
+/** Any other outcome is the code of a refusal. */
+export function Outcome({ outcome }: { outcome: string }) {
+  return <span class={`pill ${TONES[outcome] ?? 'bad'}`}>{outcome}</span>;
+}
+
+/** `undefined`: the browser does not know the zone. */
+function clockOf(timeZone: string): Intl.DateTimeFormat | undefined {
+  try {
+    const fields = { weekday: 'short', hour: '2-digit', minute: '2-digit' } as const;
+    return new Intl.DateTimeFormat('en', { ...fields, hourCycle: 'h23', timeZone });
+  } catch {
+    return undefined;
+  }
+}
+
+/** Beside each time stands what the clocks of the schedule's zone show then. */
+export function NextTimes({ next, timeZone }: Pick<Schedule, 'next' | 'timeZone'>) {
+  const clock = timeZone === undefined ? undefined : clockOf(timeZone);
+  return (
+    <ol class="times">
+      {next.map((at) => (
+        <li key={at}>
+          <Time at={at} />
+          {clock && (
+            <span class="muted">
+              {clock.format(new Date(at))} in {timeZone}
+            </span>
+          )}
+        </li>
+      ))}
+    </ol>
+  );
+}

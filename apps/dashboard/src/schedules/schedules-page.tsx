@@ -1,0 +1,126 @@
+import type { SchedulePage } from '@rrmq/contract';
+import { read } from '../api.ts';
+import { plural } from '../format.ts';
+import { Opener } from '../parts/forms.tsx';
+import { Empty, Problem, Stale } from '../parts/notices.tsx';
+import { Time } from '../parts/time.tsx';
+import { usePoll } from '../polling.ts';
+import { type Query, scheduleHref, schedulesHref, topicHref } from '../route.ts';
+import { may } from '../session.ts';
+import { ScheduleDialog } from './schedule-dialog.tsx';
+import { Outcome, Timing, maySchedule } from './schedule.tsx';
+
+const PAGE_SCHEDULES = 25;
+
+export function SchedulesPage({ query: { topic, after } }: { query: Query }) {
+  const { value: page, error } = usePoll(
+    (signal) =>
+      read<'listSchedules'>('schedules', {
+        query: { topic, cursor: after, limit: PAGE_SCHEDULES },
+        signal,
+      }),
+    [topic, after],
+  );
+  const isEmpty = page?.schedules.length === 0 && after === undefined;
+  return (
+    <>
+      <div class="heading">
+        <h1>
+          {topic === undefined ? (
+            'Schedules'
+          ) : (
+            <>
+              <a href={schedulesHref()}>Schedules</a> of <bdi>{topic}</bdi>
+            </>
+          )}
+        </h1>
+        {maySchedule(topic) && (
+          <div class="actions">
+            <Opener
+              label="Create a schedule"
+              kind="primary"
+              dialog={(onClose) => <ScheduleDialog topic={topic} onClose={onClose} />}
+            />
+          </div>
+        )}
+      </div>
+      <Problem error={error} />
+      {page?.isStale && <Stale />}
+      {isEmpty && (
+        <Empty title="There is no schedule to show.">
+          <p>A schedule publishes a message to a topic: by cron, at an interval, or once.</p>
+        </Empty>
+      )}
+      {page && !isEmpty && (
+        <div class="card flush">
+          <Table {...page} />
+          <nav class="pager" aria-label="Pages of schedules">
+            <span class="muted">{plural(page.schedules.length, 'schedule')} shown.</span>
+            {after !== undefined && <a href={schedulesHref({ topic })}>First</a>}
+            {page.nextCursor !== null && (
+              <a href={schedulesHref({ topic, after: page.nextCursor })}>Next</a>
+            )}
+          </nav>
+        </div>
+      )}
+    </>
+  );
+}
+
+function Table({ schedules }: SchedulePage) {
+  return (
+    <div class="scrolls" role="region" aria-label="Table of schedules" tabIndex={0}>
+      <table class="times">
+        <thead>
+          <tr>
+            {['Schedule', 'Topic', 'When', 'Next time', 'Last run'].map((title) => (
+              <th key={title}>{title}</th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {schedules.map((schedule) => (
+            <Row key={schedule.name} {...schedule} />
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function Row(schedule: SchedulePage['schedules'][number]) {
+  const {
+    name,
+    topic,
+    paused,
+    nextAt,
+    runs: [last],
+  } = schedule;
+  const title = <bdi>{name}</bdi>;
+  return (
+    <tr>
+      <th scope="row" class="name">
+        {may('manage', topic) ? <a href={scheduleHref(name)}>{title}</a> : title}
+        {paused && <span class="pill warn">paused</span>}
+      </th>
+      <td>
+        <a href={topicHref(topic)}>
+          <bdi>{topic}</bdi>
+        </a>
+      </td>
+      <td>
+        <Timing {...schedule} />
+      </td>
+      <td>{nextAt === null ? '–' : <Time at={nextAt} />}</td>
+      <td>
+        {last === undefined ? (
+          '–'
+        ) : (
+          <>
+            <Outcome {...last} /> <Time at={last.at} />
+          </>
+        )}
+      </td>
+    </tr>
+  );
+}

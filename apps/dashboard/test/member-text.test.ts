@@ -1,0 +1,12 @@
+import { expect, it } from '@jest/globals';
+import { memberText } from '../src/schedules/member-text.ts';
+
+it.each([
+  ['{"body":9007199254740993}', '9007199254740993'],
+  ['{"body": {"2":1.0,\r\n"1":[1e3,{}]} ,"key":"a"}', ' {"2":1.0,\r\n"1":[1e3,{}]} '],
+  ['{"attributes":{"body":"no"},"key":"body","body":null}', 'null'],
+  [String.raw`{"key":"\"body\":1,\\","body":"},\""}`, String.raw`"},\""`],
+  ['{"bodyBase64":"","list":["body",{"body":1}]}', undefined],
+])('finds the body in %j as it is written', (json, text) => {
+  expect(memberText(json, 'body')).toBe(text);
+});
