@@ -33,6 +33,23 @@ export class DashboardTab {
     return this.page.getByRole('button', { name, exact: true }).first().click();
   }
 
+  /** Fills fields of the dialog, or of one of its groups; each is named by how its label begins. */
+  async enter(values: Readonly<Record<string, string>>, group?: string): Promise<void> {
+    const dialog = this.page.getByRole('dialog');
+    const within = group === undefined ? dialog : dialog.getByRole('group', { name: group });
+    for (const [label, value] of Object.entries(values)) {
+      await within
+        .getByLabel(new RegExp(`^${label}`))
+        .last()
+        .fill(value);
+    }
+  }
+
+  async choose(label: string, words: string): Promise<void> {
+    const select = this.page.getByRole('dialog').getByRole('combobox', { name: label });
+    await select.last().selectOption({ label: words });
+  }
+
   /** Presses the button that submits the dialog. */
   confirm(name: string): Promise<void> {
     return this.page.getByRole('dialog').getByRole('button', { name, exact: true }).click();

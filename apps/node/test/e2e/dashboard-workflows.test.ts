@@ -1,0 +1,247 @@
+import { writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { Browser } from 'playwright-core';
+import { findBrowser, startBrowser } from '../processes/browser.ts';
+import { DashboardTab } from '../processes/dashboard-tab.ts';
+import { TempFolder } from '../processes/temp-folder.ts';
+import { TestCluster } from '../processes/test-cluster.ts';
+import { receive, v1 } from '../processes/v1-calls.ts';
+
+const ADMIN = 'an-admin-token-of-some-length';
+const HARM = '<img src=x onerror=alert(1)>';
+
+const executable = findBrowser();
+const withBrowser = executable === undefined ? describe.skip : describe;
+
+withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
+  let browser: Browser;
+  let cluster: TestCluster;
+  let keys: TempFolder;
+  let url = '';
+
+  beforeAll(async () => {
+    keys = new TempFolder();
+    writeFileSync(keys.file('admin'), ADMIN, { mode: 0o600 });
+    [browser, cluster] = await Promise.all([
+      startBrowser(executable ?? ''),
+      TestCluster.start(1, ['--admin-token-file', keys.file('admin')]),
+    ]);
+    url = cluster.url((await cluster.leader()).index);
+  });
+
+  afterAll(async () => {
+    await Promise.all([browser.close(), cluster[Symbol.asyncDispose]()]);
+    keys[Symbol.dispose]();
+  });
+
+  const open = (view: string, token = ADMIN) =>
+    DashboardTab.open(browser, `${url}/ui/#/${view}`, token);
+  const textAt = async (path: string) => (await fetch(`${url}/v1/${path}`)).text();
+
+  it('creates, runs, pauses and deletes a schedule, and shows its times before', async () => {
+    await v1(url, 'PUT', 'topics/reports', {});
+    await using tab = await open('topics/reports');
+    await tab.follow('Its schedules');
+    await tab.press('Create a schedule');
+    await tab.enter({ Name: HARM, Cron: '30 2 1 1 *', 'Time zone': 'Europe/Berlin' });
+    await tab.enter({ Body: '{"account": 9007199254740993}' });
+    await tab.sees('01:30:00 UTC');
+    await tab.sees('02:30 in Europe/Berlin');
+    expect(await tab.barriers()).toEqual([]);
+    await tab.confirm('Create');
+    await tab.sees('account: 9007199254740993');
+    expect(await tab.page.getByRole('listitem').count()).toBe(10);
+
+    await tab.press('Pause');
+    await tab.sees('It is paused');
+    await tab.press('Run now');
+    await tab.confirm('Run');
+    await tab.follow(/^\d+-1$/);
+    await tab.sees('rrmq-schedule');
+    await tab.follow('Schedules');
+    await tab.page.getByRole('row', { name: /paused reports 30 2 1 1 .* published/ }).waitFor();
+    await tab.follow(HARM);
+    await tab.press('Resume');
+    await tab.sees('02:30 in Europe/Berlin');
+    await tab.press('Delete');
+    await tab.confirm('Delete');
+    await tab.sees('There is no schedule to show.');
+    expect(tab.errors).toEqual([]);
+  });
+
+  it('keeps the message of a schedule to the byte through an edit, and replaces none by mistake', async () => {
+    const at = '2099-01-01T00:00:00.123Z';
+    const fields = { key: 'a\nb', priority: 0, ttlMs: 5, attributes: { body: '1' } };
+    const contents = {
+      json: { bodyBase64: btoa('{"2":1.0,\r\n"1":1e400} '), contentType: 'application/json' },
+      bytes: { bodyBase64: btoa('\0\u00ff\r\n'), contentType: 'image/x-raw' },
+    };
+    await v1(url, 'PUT', 'topics/kept', {});
+    await using tab = await open('schedules');
+    for (const [name, content] of Object.entries(contents)) {
+      await v1(url, 'PUT', `schedules/${name}`, {
+        topic: 'kept',
+        at,
+        message: { ...fields, ...content },
+      });
+      const before = await textAt(`schedules/${name}`);
+      await tab.page.goto(`${url}/ui/#/schedules/${name}`);
+      await tab.sees(content.contentType);
+      await tab.press('Edit');
+      await tab.page.getByRole('checkbox').uncheck();
+      await tab.confirm('Apply');
+      await tab.sees(`The schedule ${name} was changed.`);
+      expect(await textAt(`schedules/${name}`)).toBe(
+        before.replace('"catchUp":true', '"catchUp":false'),
+      );
+    }
+    await tab.follow('Schedules');
+    await tab.press('Create a schedule');
+    await tab.enter({ Name: 'json', Topic: 'kept', Cron: '@daily', Body: '1' });
+    await tab.confirm('Create');
+    await tab.sees('A schedule of this name exists');
+  });
+
+  it('sends only what was changed of a message', async () => {
+    await v1(url, 'PUT', 'topics/orders', {});
+    const message = {
+      body: { order: 1 },
+      delayMs: 600_000,
+      ttlMs: 900_000,
+      attributes: { a: 'b' },
+    };
+    const { body: published } = await v1(url, 'POST', 'topics/orders/messages', message);
+    await using tab = await open(
+      `topics/orders/messages/${(published['messages'] as { id: string }[])[0]?.id}`,
+    );
+    const sent: unknown[] = [];
+    tab.page.on('request', (each) => each.method() === 'PATCH' && sent.push(each.postData()));
+    await tab.press('Change');
+    await tab.enter({ Priority: '9' });
+    await tab.choose('Expire', 'Never');
+    await tab.confirm('Apply');
+    await tab.page.getByText('Will expire').waitFor({ state: 'detached' });
+    await tab.press('Deliver now');
+    await tab.sees('It waits for a consumer.');
+    await tab.press('Change');
+    await tab.enter({ Body: '{"order": 9007199254740993}', Attributes: '' });
+    await tab.confirm('Apply');
+    await tab.sees('order: 9007199254740993');
+    await tab.press('Plain');
+    await tab.sees('{"order":9007199254740993}');
+
+    await tab.press('Change');
+    await tab.choose('Deliver', 'At a time');
+    await tab.enter({ 'Due time': '2020-01-01T05:45' });
+    await receive(url, 'orders', {});
+    await tab.confirm('Apply');
+    await tab.sees('the message is leased or dead');
+    expect(sent).toEqual([
+      '{"priority":9,"ttlMs":null}',
+      '{"delayMs":0}',
+      '{"body":{"order": 9007199254740993},"attributes":{}}',
+      '{"deliverAt":"2020-01-01T00:00:00.000Z"}',
+    ]);
+  });
+
+  it('changes limits and exceptions, keeps the other settings, and shows what is held back', async () => {
+    const rate = { limit: 5, periodMs: 1000, burst: 3 };
+    const exceptions = {
+      [HARM]: { rate: null },
+      acme: { concurrency: 9, rate },
+      old: { concurrency: 2 },
+    };
+    const given = { leaseMs: 5000, rate: { limit: 1, periodMs: 1000 }, keys: { exceptions } };
+    const { body: before } = await v1(url, 'PUT', 'topics/calls', given);
+    await v1(url, 'POST', 'topics/calls/messages', {
+      messages: [{ body: 1 }, { body: 2 }, { body: 3 }],
+    });
+    await receive(url, 'calls', { leaseMs: 60_000 });
+    await using tab = await open('topics/calls');
+    await tab.press('Settings');
+    await tab.press('Remove old');
+    await tab.press('Edit acme');
+    await tab.choose('Its concurrency', 'As other keys');
+    await tab.press('Add an exception');
+    await tab.page.keyboard.type('new');
+    await tab.choose('Its concurrency', 'No limit');
+    await tab.enter({ Concurrency: '1', Deliveries: '100' }, 'Limits of the whole topic');
+    await tab.enter({ Concurrency: '' }, 'Limits of each key');
+    await tab.choose('Once it is copied', 'remove');
+    await tab.confirm('Preview');
+    await tab.sees('Each key: 1 at once, at any rate → any number at once, at any rate');
+    expect(await tab.barriers()).toEqual([]);
+    await tab.confirm('Apply');
+    await tab.page
+      .getByRole('region', { name: 'Limits' })
+      .getByText('1 at once, 100 per 1 s (burst 10)')
+      .waitFor();
+    await tab.sees(/Held back\s*2/);
+    expect((await v1(url, 'GET', 'topics/calls')).body['settings']).toEqual({
+      ...(before['settings'] as object),
+      concurrency: 1,
+      rate: { limit: 100, periodMs: 1000, burst: 10 },
+      keys: {
+        concurrency: null,
+        rate: null,
+        exceptions: { [HARM]: { rate: null }, acme: { rate }, new: { concurrency: null } },
+      },
+      onCopied: 'remove',
+    });
+    expect(tab.errors).toEqual([]);
+  });
+
+  it('adds a subscription, edits it at its source, and ends it', async () => {
+    await Promise.all(['sales', 'mails'].map((topic) => v1(url, 'PUT', `topics/${topic}`, {})));
+    await using tab = await open('topics/mails');
+    await tab.press('Subscribe to a topic');
+    await tab.enter({ Source: 'sales', Filter: JSON.stringify({ country: ['de', HARM] }) });
+    await tab.confirm('Subscribe');
+    await tab.sees(`country = "de" or "${HARM}"`);
+    await v1(url, 'POST', 'topics/sales/messages', { body: 1, attributes: { country: 'de' } });
+    await tab.follow('sales');
+    await tab.press('Edit copies to mails');
+    await tab.choose('When the subscriber', 'Dead-letter the copy');
+    await tab.confirm('Apply');
+    await tab.page
+      .getByRole('row', { name: /^to mails country = "de" or .* dead-letter 1/ })
+      .waitFor();
+    expect(await tab.barriers()).toEqual([]);
+    await tab.press('End copies to mails');
+    await tab.confirm('End');
+    await tab.sees('There is no source or subscriber to show.');
+    expect(tab.errors).toEqual([]);
+  });
+
+  it('offers only what the scopes on each topic allow', async () => {
+    await Promise.all(['own', 'read'].map((topic) => v1(url, 'PUT', `topics/${topic}`, {})));
+    await v1(url, 'PUT', 'topics/read/subscriptions/own', {});
+    for (const topic of ['own', 'read'])
+      await v1(url, 'PUT', `schedules/of-${topic}`, {
+        topic,
+        cron: '@yearly',
+        message: { body: 1 },
+      });
+    const created = await fetch(`${url}/v1/tokens`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${ADMIN}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ name: 'narrow', scopes: ['manage:own', 'receive:read'] }),
+    });
+    await using tab = await open('schedules', ((await created.json()) as { token: string }).token);
+    const main = tab.page.getByRole('main');
+    await tab.sees('2 schedules shown.');
+    expect(await main.locator('a, button').allTextContents()).toEqual(['of-own', 'own', 'read']);
+    await tab.follow('of-own');
+    await tab.sees('It has not run yet.');
+    expect(await main.getByRole('button').allTextContents()).toEqual([
+      'Pause',
+      'Delete',
+      'Plain',
+      'Save body',
+    ]);
+    await tab.follow('own');
+    await tab.sees('all messages');
+    expect(await main.getByRole('table').getByRole('button').count()).toBe(0);
+    expect(tab.errors).toEqual([]);
+  });
+});
