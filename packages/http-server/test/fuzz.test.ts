@@ -49,6 +49,8 @@ const hurried = { 'RRMQ-Timeout-Ms': '200', Prefer: 'return=minimal' };
 async function startWithTopic(): Promise<NodeUnderTest> {
   const node = await startNode();
   await node.group.run({ kind: 'create-topic', topic: 'orders' });
+  // Else a change of members waits as long as its request says.
+  node.group.membershipOutcome = { kind: 'unknown' };
   return node;
 }
 
