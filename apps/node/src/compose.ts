@@ -4,7 +4,6 @@ import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import {
   type HttpLimits,
-  type HttpPort,
   type HttpServer,
   createHttpServer,
   defaultHttpLimits,
@@ -19,13 +18,14 @@ import {
   UnbegunKeeper,
 } from '@rrmq/queue';
 import {
+  type GroupStatus,
   type JoiningNode,
-  type Member,
   type NewNode,
   type NodeAddress,
   NodeClock,
   NodeDisk,
   type NodeEvent,
+  type NodeId,
   NodeNetwork,
   NodePeerAuth,
   NodeRandom,
@@ -34,23 +34,17 @@ import {
 } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import { logEvent } from './event-log.ts';
+import { listenAddresses } from './endpoints.ts';
+import { type ListenPlan, listen, requireFreePorts } from './listening.ts';
 import { names } from './names.ts';
-import {
-  type AddressOrigin,
-  type HeldPort,
-  isAnyAddress,
-  listenFailure,
-  requireFreePort,
-} from './ports.ts';
+import { ask } from './peers/ask.ts';
 import type { Secrets } from './secrets.ts';
 import type { Settings } from './settings.ts';
 
 /** A node to be started. */
-export interface NodePlan {
+export interface NodePlan extends Pick<ListenPlan, 'origin' | 'held'> {
+  /** What others are told. */
   readonly address: NodeAddress;
-  readonly origin: AddressOrigin;
-  /** Ports of the node that this process holds already; the others must be free. */
-  readonly held: readonly HeldPort[];
   /** What an empty data directory becomes. */
   readonly create: NewNode | JoiningNode;
   readonly directory: string;
@@ -60,10 +54,12 @@ export interface NodePlan {
   readonly logger: Logger;
   /** The node acknowledges nothing any more: the process must end. */
   readonly onFailure: (error: Error) => void;
+  /** Hears all events, also those before the node listens. */
+  readonly onEvent?: (event: NodeEvent) => void;
 }
 
 /** A node that listens. */
-interface RunningNode {
+export interface RunningNode {
   readonly address: NodeAddress;
   readonly node: RaftNode<QueueResult>;
   /** Resolves when all that calls need is loaded, some time after the node began to listen. */
@@ -88,13 +84,13 @@ const WARM_UP_AFTER_MS = 2_000;
  * be free and before the data directory is touched: a taken port leaves the data as it is.
  */
 export async function startNode(plan: NodePlan, beforeData: () => void): Promise<RunningNode> {
-  const { address, origin, held, secrets } = plan;
-  for (const port of distinctPorts(address)) {
-    if (holderOf(held, port) === undefined) await requireFreePort({ ip: address.ip, port, origin });
-  }
+  const { address, held, secrets, settings } = plan;
+  const origin = settings.listen === undefined ? plan.origin : 'listen';
+  const where = { addresses: listenAddresses(address, settings.listen), origin, held } as const;
+  await requireFreePorts(where);
   beforeData();
 
-  const { tls } = secrets;
+  let { tls } = secrets;
   const network = new NodeNetwork(tls, names.lookup);
   const auth = new NodePeerAuth(secrets.clusterSecret);
   const machine = new QueueMachine({
@@ -119,9 +115,12 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
       version: plan.version,
       ...node.identity,
       health: () => health.problem,
+      doOthersServe: () => doOthersServe(node.status(), tls),
     },
     adminToken: secrets.adminToken,
-    allowOrigins: plan.settings.allowOrigin,
+    allowOrigins: settings.allowOrigin,
+    hostNames: settings.hostNames,
+    pathPrefix: settings.pathPrefix,
     dashboardFolder: fileURLToPath(new URL('../dist/ui', import.meta.url)),
     tls,
     lookup: names.lookup,
@@ -133,9 +132,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   // "A single node leads when it first answers."
   if (node.status().members.length === 1) await leader.knownWithin(FIRST_LEADERSHIP_MS_MAX);
   try {
-    if (!hasOnePort) await listen(http.internal, plan, address.internalPort);
-    await listen(http.external, plan, address.port);
-    await listenLocally(http.external, address, node.status().members);
+    await listen(http, where, node.status().members);
   } catch (error) {
     for (const keeper of keepers) keeper.stop();
     await node.stop();
@@ -152,7 +149,8 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   };
   const renew = (renewed: Secrets): void => {
     auth.renew(renewed.clusterSecret);
-    if (renewed.tls !== undefined) network.renew(renewed.tls);
+    ({ tls } = renewed);
+    if (tls !== undefined) network.renew(tls);
     http.renew(renewed);
   };
   return { address, node, warm, renew, stop };
@@ -193,6 +191,7 @@ function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResul
       logEvent(logger, event);
       parts.leader.saw(event);
       parts.health.saw(event);
+      plan.onEvent?.(event);
     },
     onFailure,
   });
@@ -250,45 +249,17 @@ class FirstLeader {
   }
 }
 
-async function listen(
-  httpPort: HttpPort,
-  { address: { ip }, origin, held }: NodePlan,
-  port: number,
-): Promise<void> {
-  try {
-    await httpPort.listen(port, await names.addressOf(ip), holderOf(held, port));
-  } catch (error) {
-    throw listenFailure(error, { ip, port, origin });
-  }
+/** Whether a member other than this one says that it is ready. */
+async function doOthersServe({ id, members }: GroupStatus, tls: Secrets['tls']): Promise<boolean> {
+  const others = members.filter((member) => member.id !== id);
+  const answers = await Promise.all(others.map(({ address }) => ask(address, '/readyz', { tls })));
+  return answers.some(({ status }) => status === 200);
 }
-
-const LOCAL = '127.0.0.1';
-
-/**
- * Programs on the node's own machine, or in its container, call `localhost`: operators, health checks, tunnels. It is left to
- * a member of the cluster that has that address, and to whoever listens there already.
- */
-async function listenLocally(
-  httpPort: HttpPort,
-  { ip, port }: NodeAddress,
-  members: readonly Member[],
-): Promise<void> {
-  const isServed = [ip, ...members.map(({ address }) => address.ip)].some(
-    (each) => each === LOCAL || each === 'localhost' || isAnyAddress(each),
-  );
-  if (!isServed) await httpPort.listenAlso(port, LOCAL);
-}
-
-const holderOf = (held: NodePlan['held'], port: number) =>
-  held.find((each) => each.port === port)?.holder;
-
-const distinctPorts = ({ port, internalPort }: NodeAddress): number[] => [
-  ...new Set([port, internalPort]),
-];
 
 /** Why a node that runs cannot take part, as far as its peers have told it. */
 class NodeHealth {
   #problem: string | undefined;
+  #refuser: NodeId | undefined;
 
   /** `undefined` when nothing is known to be wrong. */
   get problem(): string | undefined {
@@ -297,9 +268,14 @@ class NodeHealth {
 
   saw(event: NodeEvent): void {
     if (event.kind === 'refused-by-peer') {
+      this.#refuser = event.peer;
       this.#problem = `node ${event.peer} refuses this one (${event.refusal.code}: ${event.refusal.text})`;
     } else if (event.kind === 'stream-opened') {
       this.#problem = undefined;
+    } else if (event.kind === 'configuration-changed') {
+      // A node that replaces another at the same address has dialled itself.
+      const isMember = event.configuration.members.some(({ id }) => id === this.#refuser);
+      if (!isMember) this.#problem = undefined;
     }
   }
 }

@@ -3,10 +3,11 @@ import { statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { type NodeAddress, NodeDisk } from '@rrmq/raft';
 import type { Logger } from 'pino';
+import type * as z from 'zod';
 import { warnAloud } from './logger.ts';
 
 /** The folder under the working directory that holds the data of all clusters. */
-const DATA_ROOT = 'rrmq-data';
+export const DATA_ROOT = 'rrmq-data';
 
 /** Beside the nodes' directories: the address list that they were made from, for people and for `findEarlierData`. */
 const ADDRESSES_FILE = 'addresses.json';
@@ -70,6 +71,15 @@ export async function writeWhole(file: string, value: object): Promise<void> {
   writeFileSync(temp, `${JSON.stringify(value, undefined, 2)}\n`, { flush: true });
   renameSync(temp, file);
   await new NodeDisk().syncParents(file);
+}
+
+/** What `writeWhole` wrote; `undefined` when it is not there or cannot be understood. */
+export function readNote<Note>(file: string, schema: z.ZodType<Note>): Note | undefined {
+  try {
+    return schema.parse(JSON.parse(readFileSync(file, 'utf8')));
+  } catch {
+    return undefined;
+  }
 }
 
 /** Whether a node has its data here. */

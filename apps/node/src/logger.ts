@@ -9,8 +9,10 @@ interface LogSettings {
 
 /** The program's log, on standard output. */
 export function openLog({ logLevel, logFormat }: LogSettings, base: object): Logger {
-  const isReadable = logFormat === 'pretty';
-  const write = (line: string): void => standardOutput.write(isReadable ? formatLine(line) : line);
+  const format = { json: (line: string) => line, pretty: formatLine, journal: journalLine }[
+    logFormat
+  ];
+  const write = (line: string): void => standardOutput.write(format(line));
   const formatters = { level: (label: string) => ({ level: label }) };
   const timestamp = pino.stdTimeFunctions.isoTime;
   const logger = pino({ level: logLevel, base, timestamp, formatters }, { write });
@@ -32,13 +34,29 @@ const SHOWN_APART = new Set(['level', 'time', 'msg', 'event', 'node', 'err']);
 
 /** One line of the JSON log as a person likes to read it: `10:21:03.120 info  leads the cluster (term 2)`. */
 export function formatLine(line: string): string {
-  const fields = JSON.parse(line) as Readonly<Record<string, unknown>>;
+  const fields = JSON.parse(line) as Fields;
+  const time = String(fields['time']).slice('2026-01-01T'.length, -'Z'.length);
+  return `${time} ${String(fields['level']).padEnd(5)} ${wordsOf(fields)}`;
+}
+
+/** As in man 3 syslog. */
+const PRIORITIES: Readonly<Record<string, number>> = { fatal: 2, error: 3, warn: 4, info: 6 };
+const DEBUG = 7;
+
+/** The journal knows the time, and takes the priority from the beginning of each line (man 3 sd-daemon). */
+export function journalLine(line: string): string {
+  const fields = JSON.parse(line) as Fields;
+  const priority = PRIORITIES[String(fields['level'])] ?? DEBUG;
+  return wordsOf(fields).replaceAll(/.*\n/g, (each) => `<${priority}>${each}`);
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+function wordsOf(fields: Fields): string {
   const details = Object.entries(fields)
     .filter(([key]) => !SHOWN_APART.has(key))
     .map(([key, value]) => `${key}=${typeof value === 'string' ? value : JSON.stringify(value)}`);
-  const time = String(fields['time']).slice('2026-01-01T'.length, -'Z'.length);
-  const level = String(fields['level']).padEnd(5);
-  const text = [time, level, String(fields['msg']), ...details].join(' ');
+  const text = [String(fields['msg']), ...details].join(' ');
   return `${text}\n${stackOf(fields['err'])}`;
 }
 

@@ -75,12 +75,18 @@ export class Names {
 
   /** Where to listen as `name`. Rejects as `dns.lookup` does. */
   async addressOf(name: string): Promise<string> {
-    if (isIP(name) !== 0) return name;
+    const [first] = await this.addressesOf(name);
+    if (first === undefined) throw failure({ name });
+    return first;
+  }
+
+  /** Rejects as `dns.lookup` does. */
+  async addressesOf(name: string): Promise<string[]> {
+    if (isIP(name) !== 0) return [name];
     return new Promise((resolve, reject) => {
       this.#find(name, (found) => {
-        const [first] = found instanceof Error ? [] : found;
-        if (first === undefined) reject(found instanceof Error ? found : failure({ name }));
-        else resolve(first.address);
+        if (found instanceof Error) reject(found);
+        else resolve(found.map(({ address }) => address));
       });
     });
   }

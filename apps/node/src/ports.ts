@@ -1,14 +1,15 @@
 import { type Server, createServer } from 'node:net';
 import type { Logger } from 'pino';
+import { isAnyAddress } from './endpoints.ts';
 import { warnAloud } from './logger.ts';
 import { names } from './names.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from './node-failure.ts';
 
 /**
  * The place that says where a node listens, and so where a person can say otherwise: the config file, the flags of a node that
- * joins, or none, since the address of a member is what it joined with.
+ * joins, `--peers`, `--listen`, or none, since the address of a member is what it joined with.
  */
-export type AddressOrigin = 'config-file' | 'flags' | 'joined';
+export type AddressOrigin = 'config-file' | 'flags' | 'joined' | 'peers' | 'listen';
 
 interface ListenAddress {
   readonly ip: string;
@@ -26,12 +27,24 @@ const HINTS: Readonly<
   'config-file': {
     taken: 'Stop that process, or give this node another port in the config file.',
     denied: 'Give this node a port from 1024 up in the config file.',
-    foreign: 'Correct the address in the config file, or give the index of another node.',
+    foreign:
+      'Correct the address in the config file, or give the index of another node; behind NAT add --listen.',
   },
   flags: {
     taken: 'Stop that process, or choose other ports by --port and --internal-port.',
     denied: 'Choose ports from 1024 up by --port and --internal-port.',
     foreign: 'Give an address of this machine by --ip.',
+  },
+  peers: {
+    taken: 'Stop that process, or give this node other ports in --peers or --advertise.',
+    denied: 'Give this node ports from 1024 up, or listen on others by --listen.',
+    foreign:
+      'Where others reach this node at an address that is not its own, add --listen 0.0.0.0.',
+  },
+  listen: {
+    taken: 'Stop that process, or choose other ports by --listen.',
+    denied: 'Choose ports from 1024 up by --listen.',
+    foreign: 'Give --listen an address of this machine, or 0.0.0.0 for all.',
   },
   joined: {
     taken:
@@ -95,6 +108,7 @@ export function listenFailure(error: unknown, { ip, port, origin }: ListenAddres
       return new NodeFailure(message, ExitCode.portTaken, HINTS[origin].denied, error);
     }
     case 'EADDRNOTAVAIL':
+    case 'EAFNOSUPPORT':
     case 'ENOTFOUND':
     case 'EAI_AGAIN': {
       const message = `${ip} is no address of this machine (${code}).`;
@@ -105,11 +119,6 @@ export function listenFailure(error: unknown, { ip, port, origin }: ListenAddres
       return new NodeFailure(message, ExitCode.failure, 'Correct the address.', error);
     }
   }
-}
-
-/** `0.0.0.0`, `::` and other ways to write them: all addresses of a machine. */
-export function isAnyAddress(ip: string): boolean {
-  return /^[0.:]+$/.test(ip);
 }
 
 /** Once, however many there are. `source` is what they stand in. */

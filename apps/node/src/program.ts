@@ -7,6 +7,7 @@ const EXAMPLES = `
 Examples:
   rrmq-node config.json 0                   the first node of config.json
   rrmq-node config.json 2 --data-dir /var/lib/rrmq
+  rrmq-node --peers mq1,mq2,mq3             the same on each machine, no file
   rrmq-node --join http://10.0.0.1:7001     one more node for a running cluster
   rrmq-node --data-dir rrmq-data/joined     the same node again
   rrmq-node dev                             three nodes here, to try things out
@@ -44,7 +45,7 @@ function buildProgram({ version, keepCompiled }: ProgramOptions): Command {
     // What is left beside the names on a terminal of 80 columns: less than commander wants to wrap.
     .configureHelp({ minWidthToWrap: 20 })
     .argument('[config]', 'JSON file with the addresses of all nodes')
-    .argument('[index]', 'place of this node in the list, from 0')
+    .argument('[index]', 'place of this node in the list, from 0; or --advertise')
     .option(
       '--join <url>',
       'join the running cluster of the node at this URL; later starts need no URL',
@@ -60,6 +61,13 @@ function buildProgram({ version, keepCompiled }: ProgramOptions): Command {
     )
     .option('--replaces <id>', 'joining: the member that leaves when this node is a voter')
     .addOption(option('dataDir', 'dir', 'where the data lives'))
+    .addOption(option('peers', 'hosts', 'the first members, each host[:port[:port for peers]]'))
+    .addOption(option('expect', 'count', '--peers is one name for so many first members'))
+    .addOption(option('dropAfterMs', 'ms', 'of silence until a later member is removed; never'))
+    .addOption(option('advertise', 'host', 'where the others reach this node'))
+    .addOption(option('listen', 'hosts', 'where it listens, if not there; 0.0.0.0 or :: for all'))
+    .addOption(option('hostNames', 'names', 'further names by which browsers open it'))
+    .addOption(option('pathPrefix', 'path', 'what a proxy leaves before each path'))
     .addOption(option('clusterSecretFile', 'file', 'what all nodes of a cluster must know'))
     .addOption(option('adminTokenFile', 'file', 'what changes of the cluster and backups need'))
     .addOption(option('allowOrigin', 'origins', 'whose web pages may call, with commas between'))
@@ -67,7 +75,7 @@ function buildProgram({ version, keepCompiled }: ProgramOptions): Command {
     .addOption(option('tlsCert', 'file', 'its certificate, PEM'))
     .addOption(option('tlsCa', 'file', "who signs the nodes' certificates, PEM"))
     .addOption(option('logLevel', 'level', logLevels.join(', ')))
-    .addOption(option('logFormat', 'format', `${logFormats.join(' or ')}; pretty on a terminal`))
+    .addOption(option('logFormat', 'format', `${logFormats.join(', ')}; pretty on a terminal`))
     .addOption(option('heartbeatMs', 'ms', 'between two heartbeats of a leader, 50'))
     .addOption(
       option(
@@ -131,9 +139,9 @@ async function start(
 ): Promise<void> {
   const { runJoinedNode, runNode } = await import('./run-node.ts');
   const { parseJoinFlags } = await import('./join/join-flags.ts');
-  const joining = parseJoinFlags({ config, index, flags });
+  const joining = parseJoinFlags({ config, flags });
   if (joining !== undefined) await runJoinedNode({ ...joining, flags, ...options });
-  else await runNode({ configPath: config ?? '', indexText: index ?? '', flags, ...options });
+  else await runNode({ configPath: config ?? '', indexText: index, flags, ...options });
 }
 
 function addDev(program: Command): void {

@@ -1,30 +1,39 @@
+import { join } from 'node:path';
 import { isatty } from 'node:tty';
-import { type Member, type NewNode, type NodeAddress, clusterIdOf, nodeId } from '@rrmq/raft';
+import { type Member, type NodeAddress, clusterIdOf, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
-import { type NodePlan, startNode } from './compose.ts';
+import { type NodePlan, type RunningNode, startNode } from './compose.ts';
 import { parseIndex, readConfigFile } from './config-file.ts';
 import {
+  DATA_ROOT,
   type DataOwner,
   defaultDirectory,
   findEarlierData,
   noteAddresses,
   warnOfRemoteDisk,
 } from './data-directory.ts';
+import { type Endpoint, completed, endpointText, listenAddresses } from './endpoints.ts';
 import type { WantedAddress } from './join/join-flags.ts';
 import { Lifetime } from './lifetime.ts';
 import { openLog, warnAloud } from './logger.ts';
-import { type NodeFailure, explainFailure } from './node-failure.ts';
+import { ExitCode, NodeFailure, explainFailure } from './node-failure.ts';
 import { endProcess, standardError } from './output.ts';
+import { membersOf } from './peers/next-step.ts';
+import { ownEntry, requireSameAddress } from './peers/own-address.ts';
+import { endWhenRefused } from './peers/refused.ts';
+import { SilentMembers } from './peers/silent-members.ts';
 import { warnOfAnyAddress } from './ports.ts';
 import { readRemembered, rememberFiles, tellRemembered } from './secret-files.ts';
 import { Renewal, type Secrets, readSecrets } from './secrets.ts';
 import {
   type SettingSources,
   type Settings,
-  findDataDir,
+  findSetting,
   resolveSettings,
   unknownKeys,
 } from './settings.ts';
+import { Systemd } from './systemd.ts';
+import { tellChanges } from './told.ts';
 
 /** What both ways of starting a node need to know of the command line. */
 interface StartCommand {
@@ -37,7 +46,7 @@ interface StartCommand {
 /** The program's main use: a node of the config file, until it is told to stop. */
 export interface NodeCommand extends StartCommand {
   readonly configPath: string;
-  readonly indexText: string;
+  readonly indexText: string | undefined;
 }
 
 /** A node that joins a running cluster, or has done so before. */
@@ -57,49 +66,127 @@ export interface JoinCommand extends StartCommand {
 export async function runNode(command: NodeCommand): Promise<void> {
   const { configPath } = command;
   const { addresses, settings: file, unknown } = readConfigFile(configPath);
-  const index = parseIndex(command.indexText, addresses.length);
-  const members = membersOf(addresses);
-  const owner = { clusterId: clusterIdOf(members), addresses, index };
   const sources = sourcesOf(command, file, configPath);
-  const directory = findDataDir(sources) ?? defaultDirectory(owner, process.cwd());
+  const index = await indexOf(command, addresses, findSetting('advertise', sources));
+  const owner = { clusterId: clusterIdOf(membersOf(addresses)), addresses, index };
+  const directory = findSetting('dataDir', sources) ?? defaultDirectory(owner, process.cwd());
   const setup = setUp(sources, directory, { node: index + 1 });
   const { settings, logger } = setup;
+  if (settings.peers !== undefined) throw wrong('A config file and --peers both list the nodes.');
   for (const key of [...unknown, ...unknownKeys(file)]) {
     warnOfUnknownKey(logger, key, configPath);
   }
   const ips = addresses.map(({ ip }) => ip);
   warnOfAnyAddress(logger, ips, configPath);
-  const create: NewNode = {
-    nodeId: nodeId(index + 1),
-    clusterId: owner.clusterId,
-    members,
-    // A directory that the operator named is trusted; the default one is named after the list.
-    storedWins: settings.dataDir !== undefined,
-  };
+  // A directory that the operator named is trusted; the default one is named after the list.
+  const first = firstMember(addresses, index, settings.dataDir !== undefined);
   await run(command, setup, async (options) => {
-    const address = ownAddress(addresses, index);
-    const plan: NodePlan = { address, origin: 'config-file', held: [], create, ...options };
+    const plan: NodePlan = { ...first, origin: 'config-file', ...options };
     const running = await startNode(plan, () => prepareDirectory(owner, settings, logger));
-    tellStoredMembership(logger, members, running.node.status().members);
+    tellStoredMembership(logger, membersOf(addresses), running.node.status().members);
     return running;
   });
 }
 
+async function indexOf(
+  { indexText, configPath }: NodeCommand,
+  addresses: readonly NodeAddress[],
+  advertise: Endpoint | undefined,
+): Promise<number> {
+  const given = indexText === undefined ? undefined : parseIndex(indexText, addresses.length);
+  if (advertise === undefined) {
+    if (given !== undefined) return given;
+    throw wrong('The place of this node in the list is missing: rrmq-node <config> <index>.');
+  }
+  const candidates = addresses.filter((_, index) => given === undefined || index === given);
+  const own = await ownEntry(candidates, advertise);
+  if (own !== undefined) return addresses.indexOf(own);
+  const which = given === undefined ? 'any address' : `address ${given}`;
+  throw wrong(`--advertise ${endpointText(advertise)} is not ${which} of ${configPath}.`);
+}
+
+function firstMember(
+  addresses: readonly NodeAddress[],
+  index: number,
+  storedWins: boolean,
+): Pick<NodePlan, 'address' | 'create' | 'held'> {
+  const address = addresses[index];
+  if (address === undefined) throw new RangeError(`no address has index ${index}`);
+  const members = membersOf(addresses);
+  const create = {
+    nodeId: nodeId(index + 1),
+    clusterId: clusterIdOf(members),
+    members,
+    storedWins,
+  };
+  return { address, create, held: [] };
+}
+
 /** Runs a node that no config file lists, as `runNode` does. */
 export async function runJoinedNode(command: JoinCommand): Promise<void> {
-  const { defaultJoinedDirectory, joinNode } = await import('./join/join-node.ts');
   const sources = sourcesOf(command, {}, 'no file');
-  const directory = findDataDir(sources) ?? defaultJoinedDirectory(process.cwd());
-  const setup = setUp(sources, directory, {});
-  const { logger, remember, secrets } = setup;
+  const [peers, dataDir] = [findSetting('peers', sources), findSetting('dataDir', sources)];
+  if (peers === undefined && command.url === undefined && dataDir === undefined) {
+    throw wrong('Give a config file and an index, or --join <url of a node>, or --peers.');
+  }
+  if (peers !== undefined && command.typed.length > 0) {
+    throw wrong(`With --peers a node joins by itself: leave ${command.typed.join(', ')} out.`);
+  }
+  const folder = peers === undefined ? 'joined' : 'node';
+  const setup = setUp(sources, dataDir ?? join(process.cwd(), DATA_ROOT, folder), {});
   await run(command, setup, async (options, lifetime) => {
-    const credentials = { adminToken: secrets.adminToken, ca: secrets.tls?.ca.toString() };
-    const joining = { ...command, ...credentials, directory, logger, remember };
-    const joined = await lifetime.whileWaiting(() => joinNode(joining));
-    logger.setBindings({ node: joined.create.nodeId });
-    return startNode({ ...joined, origin: 'joined', ...options }, () => undefined);
+    const [one, ...more] = peers ?? [];
+    if (one === undefined) return startJoined(command, options, lifetime);
+    return startAmongPeers([one, ...more], command, options, lifetime);
   });
 }
+
+async function startJoined(
+  command: JoinCommand,
+  options: StartOptions,
+  lifetime: Lifetime,
+): Promise<RunningNode> {
+  const { joinNode } = await import('./join/join-node.ts');
+  const { logger, secrets, settings } = options;
+  const { advertise, listen } = settings;
+  const wanted = { ...command.wanted, ...(command.wanted.ip === undefined && advertise), listen };
+  const credentials = { adminToken: secrets.adminToken, ca: secrets.tls?.ca.toString() };
+  const joining = { ...command, ...options, ...credentials, wanted };
+  const joined = await lifetime.whileWaiting(() => joinNode(joining));
+  requireSameAddress(advertise, joined.address);
+  logger.setBindings({ node: joined.create.nodeId });
+  return startNode({ ...joined, origin: 'joined', ...options }, () => undefined);
+}
+
+async function startAmongPeers(
+  peers: readonly [Endpoint, ...Endpoint[]],
+  command: JoinCommand,
+  given: StartOptions,
+  lifetime: Lifetime,
+): Promise<RunningNode> {
+  const { findPlace } = await import('./peers/find-place.ts');
+  const options = { ...given, onEvent: endWhenRefused(given.directory, given.onFailure) };
+  const { advertise, expect, dropAfterMs } = options.settings;
+  const place = await lifetime.whileWaiting(() => findPlace({ ...options, peers }));
+  let running: RunningNode;
+  if (place.kind === 'first') {
+    const first = firstMember(place.first, place.index, true);
+    requireSameAddress(advertise, first.address);
+    options.logger.setBindings({ node: first.create.nodeId });
+    running = await startNode({ ...first, origin: 'peers', ...options }, () => undefined);
+  } else {
+    const asked = place.kind === 'join' && { ...place, wanted: place.address };
+    running = await startJoined({ ...command, ...asked }, options, lifetime);
+  }
+  const first = expect ?? peers.map(completed);
+  if (dropAfterMs !== undefined) {
+    new SilentMembers({ node: running.node, first, logger: options.logger }).dropAfter(dropAfterMs);
+  }
+  return running;
+}
+
+const wrong = (message: string): NodeFailure =>
+  new NodeFailure(message, ExitCode.usage, 'See "rrmq-node --help".');
 
 function sourcesOf(
   { flags }: StartCommand,
@@ -133,13 +220,13 @@ function setUp(sources: SettingSources, directory: string, logFields: object): S
   return { logger, directory, settings, secrets, remember };
 }
 
-type StartOptions = Setup & Pick<NodePlan, 'version' | 'onFailure'>;
+type StartOptions = Setup & Pick<NodePlan, 'version'> & { onFailure: (error: unknown) => void };
 
 /** Starts a node and ties the process to it: whatever goes wrong ends in words and an exit code. */
 async function run(
   { version, keepCompiled }: StartCommand,
   setup: Setup,
-  start: (options: StartOptions, lifetime: Lifetime) => ReturnType<typeof startNode>,
+  start: (options: StartOptions, lifetime: Lifetime) => Promise<RunningNode>,
 ): Promise<void> {
   const { logger, directory, settings, secrets, remember } = setup;
   const crash = (error: unknown): void => {
@@ -152,16 +239,26 @@ async function run(
   try {
     const running = await start({ ...setup, version, onFailure: crash }, lifetime);
     await remember();
-    const { ip, port, internalPort } = running.address;
+    const { address } = running;
+    await tellChanges({ ...setup, version, address });
+    const { ip, port, internalPort } = address;
     const startMs = Math.round(performance.now());
     const where = { ip, port, internalPort, directory, pid: process.pid, startMs };
     const scheme = secrets.tls === undefined ? 'http' : 'https';
-    logger.info({ event: 'listening', ...where }, `listens on ${scheme}://${ip}:${port}`);
+    const listen = settings.listen && listenAddresses(address, settings.listen).map(endpointText);
+    const on = listen === undefined ? '' : `${listen.join(', ')}, and is reached at `;
+    logger.info(
+      { event: 'listening', ...where, listen },
+      `listens on ${on}${scheme}://${ip}:${port}`,
+    );
+    const systemd = new Systemd(logger);
+    systemd.ready();
     void running.warm.then(keepCompiled);
     void warnOfRemoteDisk(logger, directory);
     const renew = (renewed: Secrets): void => running.renew(renewed);
     const renewal = new Renewal({ settings, secrets, logger, renew });
     const stop = (): Promise<void> => {
+      systemd.stopping();
       renewal.stop();
       return running.stop();
     };
@@ -169,17 +266,6 @@ async function run(
   } catch (error) {
     crash(error);
   }
-}
-
-/** The members that an address list stands for: ids count from 1. */
-function membersOf(addresses: readonly NodeAddress[]): Member[] {
-  return addresses.map((address, index) => ({ id: nodeId(index + 1), address }));
-}
-
-function ownAddress(addresses: readonly NodeAddress[], index: number): NodeAddress {
-  const address = addresses[index];
-  if (address === undefined) throw new RangeError(`no address has index ${index}`);
-  return address;
 }
 
 /** The config file is only the first membership. */

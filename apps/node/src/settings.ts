@@ -1,8 +1,15 @@
 import * as z from 'zod';
+import {
+  type Endpoint,
+  endpointSchema,
+  endpointText,
+  completed,
+  isAnyAddress,
+} from './endpoints.ts';
 import { ExitCode, NodeFailure } from './node-failure.ts';
 
 export const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
-export const logFormats = ['json', 'pretty'] as const;
+export const logFormats = ['json', 'pretty', 'journal'] as const;
 
 export type LogLevel = (typeof logLevels)[number];
 export type LogFormat = (typeof logFormats)[number];
@@ -29,6 +36,19 @@ export interface TlsPaths {
 export interface Settings {
   /** Where the node's data lives; `undefined`: the place derived from the address list. */
   readonly dataDir: string | undefined;
+  /** Where the node listens; `undefined`: at the address that others are told. */
+  readonly listen: readonly Endpoint[] | undefined;
+  /** The address that others are told. */
+  readonly advertise: Endpoint | undefined;
+  /** The first members, or with `expect` one name that has the addresses of them all. */
+  readonly peers: readonly Endpoint[] | undefined;
+  readonly expect: number | undefined;
+  /** A leader removes members beyond the first ones that have been silent for so long. */
+  readonly dropAfterMs: number | undefined;
+  /** Further names under which people open this node in a browser. */
+  readonly hostNames: readonly string[] | undefined;
+  /** What a proxy leaves before each path, such as `/queue`. */
+  readonly pathPrefix: string | undefined;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
   /** Between two heartbeats of a leader. */
@@ -93,10 +113,25 @@ const originSchema = z.string().check((context) => {
 });
 
 /** On the command line and in the environment commas stand between several. */
-const originsSchema = z.preprocess(
-  (value) => (typeof value === 'string' ? value.split(',').map((each) => each.trim()) : value),
-  z.array(originSchema).min(1),
-);
+const severalSchema = <Item extends z.ZodType>(item: Item) =>
+  z.preprocess(
+    (value) => (typeof value === 'string' ? value.split(',').map((each) => each.trim()) : value),
+    z.array(item).min(1),
+  );
+
+/** A shorter silence is a restart. */
+const DROP_AFTER_MS = { least: 1_000, most: 2 ** 31 - 1 } as const;
+const FIRST_MEMBERS_MAX = 32;
+
+/** Paths without the prefix are served, too: nodes call each other so. It must not be the beginning of one. */
+const prefixSchema = z
+  .string()
+  .regex(/^(?:\/[\w~-][\w.~-]*)+\/?$/, 'expected a path such as /queue')
+  .refine(
+    (path) => !/^\/(?:v1|ui|topic|message|status|metrics|livez|readyz|health)(?:\/|$)/.test(path),
+    'the node has paths of its own that begin so',
+  )
+  .transform((path) => path.replace(/\/$/, ''));
 
 const schemas = {
   dataDir: z.string().min(1),
@@ -106,7 +141,17 @@ const schemas = {
   electionTimeoutMs: wholeSchema(ELECTION_TIMEOUT_MS.least, ELECTION_TIMEOUT_MS.most),
   keepLogBytes: wholeSchema(KEEP_LOG_BYTES.least, KEEP_LOG_BYTES.most),
   reserveBytes: wholeSchema(RESERVE_BYTES.least, RESERVE_BYTES.most),
-  allowOrigin: originsSchema,
+  allowOrigin: severalSchema(originSchema),
+  listen: severalSchema(endpointSchema),
+  advertise: endpointSchema.refine(({ ip }) => !isAnyAddress(ip), 'others cannot call that'),
+  peers: severalSchema(endpointSchema).refine(
+    (peers) => new Set(peers.map((each) => endpointText(completed(each)))).size === peers.length,
+    'an address stands twice',
+  ),
+  expect: wholeSchema(1, FIRST_MEMBERS_MAX),
+  dropAfterMs: wholeSchema(DROP_AFTER_MS.least, DROP_AFTER_MS.most),
+  hostNames: severalSchema(z.string().regex(/^[\w.-]+$/, 'expected a name without a port')),
+  pathPrefix: prefixSchema,
   clusterSecretFile: z.string().min(1),
   adminTokenFile: z.string().min(1),
   tlsKey: z.string().min(1),
@@ -125,25 +170,29 @@ type SecretName = 'clusterSecret' | 'adminToken';
  */
 export function resolveSettings(sources: SettingSources): Settings {
   const settings: Settings = {
-    dataDir: find('dataDir', sources),
-    logLevel: find('logLevel', sources) ?? 'info',
-    logFormat: find('logFormat', sources) ?? (sources.isTerminal ? 'pretty' : 'json'),
-    heartbeatMs: find('heartbeatMs', sources) ?? 50,
-    electionTimeoutMs: find('electionTimeoutMs', sources) ?? 300,
-    keepLogBytes: find('keepLogBytes', sources) ?? KEEP_LOG_BYTES.usual,
-    reserveBytes: find('reserveBytes', sources) ?? RESERVE_BYTES.usual,
+    dataDir: findSetting('dataDir', sources),
+    listen: findSetting('listen', sources),
+    advertise: findSetting('advertise', sources),
+    peers: findSetting('peers', sources),
+    expect: findSetting('expect', sources),
+    dropAfterMs: findSetting('dropAfterMs', sources),
+    hostNames: findSetting('hostNames', sources),
+    pathPrefix: findSetting('pathPrefix', sources),
+    logLevel: findSetting('logLevel', sources) ?? 'info',
+    logFormat: findSetting('logFormat', sources) ?? (sources.isTerminal ? 'pretty' : 'json'),
+    heartbeatMs: findSetting('heartbeatMs', sources) ?? 50,
+    electionTimeoutMs: findSetting('electionTimeoutMs', sources) ?? 300,
+    keepLogBytes: findSetting('keepLogBytes', sources) ?? KEEP_LOG_BYTES.usual,
+    reserveBytes: findSetting('reserveBytes', sources) ?? RESERVE_BYTES.usual,
     clusterSecret: findSecret('clusterSecret', sources),
     adminToken: findSecret('adminToken', sources),
-    allowOrigin: find('allowOrigin', sources) ?? [],
+    allowOrigin: findSetting('allowOrigin', sources) ?? [],
     tls: findTls(sources),
   };
   requireRoomForHeartbeats(settings);
+  requirePeers(settings);
   return settings;
 }
-
-/** The place for the data that was asked for. It is known before the other settings: some may stand there. */
-export const findDataDir = (sources: SettingSources): string | undefined =>
-  find('dataDir', sources);
 
 /** Keys of the config file that mean nothing, misspelt ones for example. */
 export function unknownKeys(file: Readonly<Record<string, unknown>>): string[] {
@@ -179,7 +228,8 @@ function findGiven(
   return candidates.find(({ value }) => value !== undefined);
 }
 
-function find<Name extends SettingName>(
+/** One setting, for what must be known before the others: some of those stand in the data directory. */
+export function findSetting<Name extends SettingName>(
   name: Name,
   sources: SettingSources,
 ): z.output<(typeof schemas)[Name]> | undefined {
@@ -200,8 +250,20 @@ function requireRoomForHeartbeats({ heartbeatMs, electionTimeoutMs }: Settings):
   throw new NodeFailure(message, ExitCode.usage, hint);
 }
 
+/** These mean nothing without peers. */
+function requirePeers({ peers, expect, dropAfterMs }: Settings): void {
+  if (expect !== undefined && peers?.length !== 1) {
+    const message = '--expect needs --peers with one name, which has the addresses of all nodes.';
+    throw new NodeFailure(message, ExitCode.usage, 'With a list of peers, leave --expect out.');
+  }
+  if (dropAfterMs !== undefined && peers === undefined) {
+    const message = '--drop-after-ms needs --peers: only then does a dropped node come back.';
+    throw new NodeFailure(message, ExitCode.usage, 'Use "rrmq cluster remove", or give --peers.');
+  }
+}
+
 function findFile(name: SettingName, sources: SettingSources): NamedFile | undefined {
-  const path = find(name, sources);
+  const path = findSetting(name, sources);
   const from = findGiven(name, sources)?.source;
   return path === undefined || from === undefined ? undefined : { path: String(path), from };
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { isAnyAddress } from '../src/ports.ts';
+import { isAnyAddress } from '../src/endpoints.ts';
 
 describe('an address that stands for all of a machine', () => {
   it.each(['0.0.0.0', '::', '0', '0:0:0:0:0:0:0:0'])('%s is one', (ip) => {

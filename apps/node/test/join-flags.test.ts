@@ -9,12 +9,12 @@ describe('flags of nodes that join', () => {
     [{ as: 'learner', replaces: '3' }, '--as, --replaces are for nodes that join'],
     [{ join: 'http://a' }, 'with a config file, or with --join, not with both'],
   ])('%j are refused with a config file', (flags, words) => {
-    expect(() => parseJoinFlags({ config: 'c.json', index: '0', flags })).toThrow(words);
+    expect(() => parseJoinFlags({ config: 'c.json', flags })).toThrow(words);
   });
 
   it('are told as they were typed', () => {
     const flags = { join: 'http://a', internalPort: '7399', dataDir: 'd' };
-    expect(parseJoinFlags({ config: undefined, index: undefined, flags })).toMatchObject({
+    expect(parseJoinFlags({ config: undefined, flags })).toMatchObject({
       typed: ['--join', '--internal-port'],
       as: 'voter',
     });

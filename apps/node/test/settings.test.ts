@@ -50,6 +50,32 @@ describe('settings', () => {
     });
   });
 
+  it('hosts have up to two ports, and IPv6 needs brackets only before one', () => {
+    const environment = { RRMQ_LISTEN: '::, [::1]:8001,MQ-1:8001:9001', RRMQ_PATH_PREFIX: '/a/b/' };
+    expect(resolve({ environment })).toMatchObject({
+      listen: [
+        { ip: '::' },
+        { ip: '::1', port: 8001 },
+        { ip: 'mq-1', port: 8001, internalPort: 9001 },
+      ],
+      pathPrefix: '/a/b',
+    });
+  });
+
+  it.each([
+    [{ listen: 'a:70000' }, 'expected a host'],
+    [{ peers: 'http://a:7001' }, 'expected a host'],
+    [{ peers: 'a,b,a:7001' }, 'an address stands twice'],
+    [{ advertise: '0.0.0.0' }, 'others cannot call that'],
+    [{ peers: 'a,b', expect: '3' }, '--expect needs --peers with one name'],
+    [{ dropAfterMs: '5000' }, '--drop-after-ms needs --peers'],
+    [{ pathPrefix: 'queue' }, 'expected a path'],
+    [{ pathPrefix: '/v1/mq' }, 'paths of its own'],
+    [{ hostNames: 'a:80' }, 'without a port'],
+  ])('%j is refused', (flags, words) => {
+    expect(failureOf({ flags }).message).toContain(words);
+  });
+
   it('an empty variable is none', () => {
     expect(resolve({ environment: { RRMQ_LOG_LEVEL: '' } }).logLevel).toBe('info');
   });

@@ -3,13 +3,13 @@ import { type GroupGauges, type GroupStatus, isQuorum } from '@rrmq/raft';
 import { roleOnTheWire } from './calls/seed.ts';
 import { type Reply, jsonReply } from './reply.ts';
 import { send } from './send.ts';
-import type { ServingNode } from './serving-node.ts';
+import type { NodeInfo, ServingNode } from './serving-node.ts';
 
 export const PROBE_PATHS = ['/', '/livez', '/health', '/readyz'];
 
 /**
  * Tells whether the process lives, and whether it can serve; `false`, and nothing is done, when the request is no probe.
- * Never waits, not for Express either: whoever starts a node asks here first.
+ * Does not wait for Express: whoever starts a node asks here first.
  */
 export function serveProbe(
   node: ServingNode,
@@ -19,7 +19,7 @@ export function serveProbe(
   const [path = '', query] = url.split('?');
   if ((method !== 'GET' && method !== 'HEAD') || !PROBE_PATHS.includes(path)) return false;
   if (path === '/') send(response, greeting(node));
-  else if (path === '/readyz') send(response, readiness(node, new URLSearchParams(query)));
+  else if (path === '/readyz') serveReadiness(node, new URLSearchParams(query), response);
   else send(response, jsonReply(200, { live: true }));
   return true;
 }
@@ -29,8 +29,57 @@ function greeting({ group, info: { version } }: ServingNode): Reply {
   return jsonReply(200, { name: 'RRMQ', version, node: id, role: roleOnTheWire[role], term });
 }
 
-function readiness({ group, admin, info }: ServingNode, query: URLSearchParams): Reply {
-  const checks = readinessChecks(group.status(), admin.gauges(), info.health?.());
+function serveReadiness(node: ServingNode, query: URLSearchParams, response: ServerResponse): void {
+  const purpose = query.get('for');
+  if (purpose === null) send(response, readiness(checksOf(node), query));
+  else if (purpose !== 'rollout' && purpose !== 'ordered') send(response, UNKNOWN_PURPOSE);
+  else {
+    void rolloutChecks(node, purpose).then((checks) => send(response, readiness(checks, query)));
+  }
+}
+
+const UNKNOWN_PURPOSE = jsonReply(400, { ready: false, reason: '"for" is rollout or ordered' });
+
+/** A node that has caught up answers a read within a round trip. */
+const CAUGHT_UP_MS_MAX = 500;
+
+/**
+ * Whoever restarts nodes in turn stops the next when this one is ready, so it must have caught up. `ordered`: nor is the next
+ * one started before, so a node that lacks a majority must not hold back those that would make one.
+ */
+async function rolloutChecks(node: ServingNode, purpose: 'rollout' | 'ordered'): Promise<Check[]> {
+  const { group, info } = node;
+  if (!group.status().ready) {
+    const isAlone = purpose === 'ordered' && (await askOthers(info)) === false;
+    const checks = checksOf(node).map((each) => ({ ...each, blocks: each.blocks && !isAlone }));
+    return [...checks, check('caught-up', !isAlone, 'it has not caught up')];
+  }
+  const isCaughtUp = await new Promise<boolean>((resolve) => {
+    const timer = setTimeout(resolve, CAUGHT_UP_MS_MAX, false);
+    group.read(({ kind }) => {
+      clearTimeout(timer);
+      resolve(kind === 'ready');
+    });
+  });
+  return [
+    ...checksOf(node),
+    check('caught-up', true, isCaughtUp ? undefined : 'it has not caught up'),
+  ];
+}
+
+/** Probes need no token: those that come together share one question to the others. */
+const asking = new WeakMap<NodeInfo, Promise<boolean>>();
+
+async function askOthers(info: NodeInfo): Promise<boolean | undefined> {
+  const asked = asking.get(info) ?? info.doOthersServe?.().finally(() => asking.delete(info));
+  if (asked !== undefined) asking.set(info, asked);
+  return asked;
+}
+
+const checksOf = ({ group, admin, info }: ServingNode): Check[] =>
+  readinessChecks(group.status(), admin.gauges(), info.health?.());
+
+function readiness(checks: readonly Check[], query: URLSearchParams): Reply {
   const reason = checks.find(({ ok, blocks }) => !ok && blocks)?.detail;
   const body = { ready: reason === undefined, reason };
   return jsonReply(body.ready ? 200 : 503, query.has('verbose') ? { ...body, checks } : body);

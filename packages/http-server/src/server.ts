@@ -17,8 +17,10 @@ import { type HttpLimits, defaultHttpLimits } from './limits.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { TopicSums } from './metrics/topic-sums.ts';
 import { HttpPort, type PortTls } from './port.ts';
+import { jsonReply } from './reply.ts';
 import { Router } from './router.ts';
 import { seedRoutes } from './seed-dialect.ts';
+import { send } from './send.ts';
 import { type NodeInfo, type ServingNode, memberUrls, newServingNode } from './serving-node.ts';
 import { v1Routes } from './v1-dialect.ts';
 
@@ -44,6 +46,10 @@ export interface HttpServerOptions {
    * names and numbers.
    */
   readonly allowOrigins?: readonly string[] | undefined;
+  /** Names under which browsers open this node, beside those of the machine and of the members. */
+  readonly hostNames?: readonly string[] | undefined;
+  /** Such as `/queue`: the port for clients serves each path with this before it, too. */
+  readonly pathPrefix?: string | undefined;
   /** The folder with the built files of `apps/dashboard`; without it nothing is served at `/ui/`. */
   readonly dashboardFolder?: string | undefined;
   /** Finds the addresses of nodes that have names; by default as Node.js does. */
@@ -78,7 +84,11 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   const { group, admin, queue, node: info, adminToken, tls, lookup, log } = options;
   const limits = { ...defaultHttpLimits, ...options.limits };
   const scheme = tls === undefined ? 'http' : 'https';
-  const pages = new WebPages(options.allowOrigins ?? [], () => memberUrls({ group, scheme }));
+  const pages = new WebPages(
+    options.allowOrigins ?? [],
+    () => memberUrls({ group, scheme }),
+    options.hostNames,
+  );
   const guard = new AccessGuard({ group, queue, adminToken, pages });
   const node = newServingNode({ group, admin, queue, info, scheme, limits, guard, log });
   let ca = tls?.ca;
@@ -103,7 +113,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     callPath,
     dashboardFolder: options.dashboardFolder,
   });
-  const external = externalPort(node, router, pages, tls);
+  const external = externalPort(node, router, pages, options);
   const internal = new HttpPort(
     (request, response) => router.serve('internal', request, response),
     { ...limits, connectionsMax: limits.internalConnectionsMax },
@@ -137,9 +147,26 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   };
 }
 
-function externalPort(node: ServingNode, router: Router, pages: WebPages, tls?: PortTls): HttpPort {
-  const listener: RequestListener = (request, response) =>
-    pages.share(request, response, () => router.serve('external', request, response));
+function externalPort(
+  node: ServingNode,
+  router: Router,
+  pages: WebPages,
+  { tls, pathPrefix }: HttpServerOptions,
+): HttpPort {
+  const start = pathPrefix === undefined ? undefined : `${pathPrefix}/`;
+  const unprefixed = (request: IncomingMessage): IncomingMessage => {
+    if (start !== undefined && request.url?.startsWith(start) === true) {
+      request.url = request.url.slice(start.length - 1);
+    }
+    return request;
+  };
+  const listener: RequestListener = (request, response) => {
+    if (start !== undefined && request.url === pathPrefix) {
+      send(response, jsonReply(308, { location: start }, ['Location', start]));
+      return;
+    }
+    pages.share(unprefixed(request), response, () => router.serve('external', request, response));
+  };
   const port = new HttpPort(listener, node.limits, tls);
   port.onSettled = (response) => {
     node.counts.end(response);
@@ -149,7 +176,9 @@ function externalPort(node: ServingNode, router: Router, pages: WebPages, tls?: 
   if (tls !== undefined) return port;
   port.openFastHttp({
     serve: (request, response) =>
-      isFast(request) && !pages.isShared(request.headers) && router.serveDirect(request, response),
+      isFast(unprefixed(request)) &&
+      !pages.isShared(request.headers) &&
+      router.serveDirect(request, response),
     end: (socket) => node.responses.endWhenArrived(socket),
   });
   return port;

@@ -29,6 +29,8 @@ export interface NodeInfo {
   readonly clusterEpoch: number;
   /** What keeps this node from serving, for people: its peers refuse it, for example. `undefined` when nothing does. */
   readonly health?: () => string | undefined;
+  /** Whether another member says that it is ready. */
+  readonly doOthersServe?: () => Promise<boolean>;
 }
 
 /** How clients reach the nodes, the same at all nodes of a cluster. */

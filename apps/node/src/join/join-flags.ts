@@ -1,15 +1,14 @@
 import { connect } from 'node:net';
 import type { NodeAddress } from '@rrmq/raft';
+import { type Endpoint, INTERNAL_PORT_OFFSET, USUAL_PORT, listenAddresses } from '../endpoints.ts';
 import { names } from '../names.ts';
 import { ExitCode, NodeFailure } from '../node-failure.ts';
 import { type AddressOrigin, type HeldPort, holdPort } from '../ports.ts';
 import { flagName } from '../settings.ts';
 
 /** Where a joined node listens when it is not told: the first port from here up that is free with its companion. */
-const FIRST_PORT = 7_001;
+const FIRST_PORT = USUAL_PORT;
 const PORTS_TRIED = 1_000;
-/** Ports for peers begin so far behind those for clients, as in a local cluster. */
-const INTERNAL_PORT_OFFSET = 100;
 
 const REACH_MS_MAX = 5_000;
 
@@ -18,6 +17,8 @@ export interface WantedAddress {
   readonly ip: string | undefined;
   readonly port: number | undefined;
   readonly internalPort: number | undefined;
+  /** Where it listens, if not at its address. */
+  readonly listen?: readonly Endpoint[] | undefined;
 }
 
 /** An address on whose ports nobody else can listen until they are released. */
@@ -37,17 +38,19 @@ export async function chooseAddress(
   after = FIRST_PORT - 1,
 ): Promise<HeldAddress> {
   const ip = wanted.ip ?? (await localAddressTowards(url));
-  if (wanted.port === undefined) return chooseFreePorts(ip, wanted.internalPort, after);
+  if (wanted.port === undefined) return chooseFreePorts(ip, wanted, after);
   const internalPort = wanted.internalPort ?? wanted.port + INTERNAL_PORT_OFFSET;
-  return holdAddress({ ip, port: wanted.port, internalPort }, 'flags');
+  return holdAddress({ ip, port: wanted.port, internalPort }, 'flags', wanted.listen);
 }
 
 /** Rejects with a `NodeFailure` when one of its ports is taken. */
 export async function holdAddress(
   address: NodeAddress,
-  origin: AddressOrigin,
+  given: AddressOrigin,
+  listen?: readonly Endpoint[],
 ): Promise<HeldAddress> {
-  const { ip, port, internalPort } = address;
+  const [{ ip, port, internalPort } = address] = listenAddresses(address, listen);
+  const origin = listen === undefined ? given : 'listen';
   const ports: HeldPort[] = [];
   try {
     for (const each of new Set([port, internalPort])) {
@@ -66,13 +69,15 @@ export async function releaseAddress({ ports }: Pick<HeldAddress, 'ports'>): Pro
 
 async function chooseFreePorts(
   ip: string,
-  internal: number | undefined,
+  { internalPort: internal, listen }: WantedAddress,
   after: number,
 ): Promise<HeldAddress> {
   for (let port = after + 1; port < FIRST_PORT + PORTS_TRIED; port += 1) {
     const internalPort = internal ?? port + INTERNAL_PORT_OFFSET;
     if (port === internalPort) continue;
-    const held = await holdAddress({ ip, port, internalPort }, 'flags').catch(undefinedWhenTaken);
+    const held = await holdAddress({ ip, port, internalPort }, 'flags', listen).catch(
+      undefinedWhenTaken,
+    );
     if (held !== undefined) return held;
   }
   const message = `No port from ${FIRST_PORT} to ${FIRST_PORT + PORTS_TRIED - 1} is free on ${ip}.`;
@@ -115,7 +120,6 @@ const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[(.*)\]$/, '$1
 /** What was typed. */
 interface TypedStart {
   readonly config: string | undefined;
-  readonly index: string | undefined;
   readonly flags: Readonly<Record<string, string | undefined>>;
 }
 
@@ -140,7 +144,7 @@ const ID_DIGITS_MAX = 15;
  * `undefined` for a node of a config file. Without one, `--join` names a cluster, and without that the data directory
  * says what was joined before. @throws {NodeFailure} when it is neither.
  */
-export function parseJoinFlags({ config, index, flags }: TypedStart): JoinFlags | undefined {
+export function parseJoinFlags({ config, flags }: TypedStart): JoinFlags | undefined {
   const { join: url, ip, port, internalPort, as, replaces } = flags;
   const typed = JOIN_FLAGS.filter((name) => flags[name] !== undefined).map(flagName);
   if (config !== undefined) {
@@ -153,13 +157,7 @@ export function parseJoinFlags({ config, index, flags }: TypedStart): JoinFlags 
         `${typed.join(', ')} ${verb} for nodes that join: what this one is stands in the config file.`,
       );
     }
-    if (index === undefined) {
-      throw wrong('The place of this node in the list is missing: rrmq-node <config> <index>.');
-    }
     return undefined;
-  }
-  if (url === undefined && flags['dataDir'] === undefined) {
-    throw wrong('Give a config file and an index, or --join <url of a node>.');
   }
   const wanted = {
     ip,

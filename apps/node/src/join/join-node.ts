@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { type JoiningNode, NodeRandom, newInstanceId, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import { holdsLog } from '../data-directory.ts';
@@ -19,10 +18,6 @@ import {
   readJoined,
   writeJoined,
 } from './joined-file.ts';
-
-/** Where a joined node keeps its data unless told otherwise: one in each working directory. */
-export const defaultJoinedDirectory = (workingDirectory: string): string =>
-  join(workingDirectory, 'rrmq-data', 'joined');
 
 export interface JoinPlan {
   /** URL of any node of the cluster; needed for the first start only. */
@@ -69,7 +64,7 @@ export async function joinNode(plan: JoinPlan): Promise<JoinedNode> {
   const { ip, port } = before.address;
   const text = `asks again as the node at ${ip}:${port}, like the start before it`;
   plan.logger.info({ event: 'joining-again', address: before.address }, text);
-  return ask(plan, target, before, await holdAddress(before.address, 'joined'));
+  return ask(plan, target, before, await holdAddress(before.address, 'joined', plan.wanted.listen));
 }
 
 /** Ports that nobody listens on may still be those of a member that is down: then the next ones are tried. */

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { preload } from './preload.ts';
 import { TempFolder } from './temp-folder.ts';
 
-/** Names that end with `.test` are those of files in a folder, which hold an address or `silent`. */
+/** Names that end with `.test` are those of files in a folder, which hold addresses, one a line, or `silent`. */
 const SOURCE = `
 #include <netdb.h>
 #include <stdio.h>
@@ -17,10 +17,15 @@ int getaddrinfo(const char *node, const char *service, const struct addrinfo *hi
   snprintf(path, sizeof path, "%s/%s", getenv("TEST_NAMES"), node);
   FILE *file = fopen(path, "r");
   if (file == NULL) return EAI_AGAIN;
-  if (fgets(address, sizeof address, file) == NULL) address[0] = 0;
+  int status = EAI_AGAIN;
+  for (struct addrinfo **end = result; fscanf(file, "%63s", address) == 1;) {
+    while (strcmp(address, "silent") == 0) pause();
+    if (system(address, service, hints, end) != 0) continue;
+    status = 0;
+    while (*end != NULL) end = &(*end)->ai_next;
+  }
   fclose(file);
-  while (strcmp(address, "silent") == 0) pause();
-  return system(address, service, hints, result);
+  return status;
 }
 `;
 

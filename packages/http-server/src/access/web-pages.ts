@@ -30,15 +30,21 @@ const ASKED_AGAIN_S = 600;
  */
 export class WebPages {
   readonly #allowed: readonly string[];
+  readonly #hostNames: ReadonlySet<string>;
   readonly #memberUrls: () => readonly string[];
   /** Lets pages call by scripts, and read answers. */
   readonly #share: ReturnType<typeof cors>;
 
   /**
    * `allowed`: origins such as `https://app.example.com`, or `*` for all. Members are allowed, too: the only page that they
-   * serve is the dashboard, which goes on through another member when its own dies.
+   * serve is the dashboard, which goes on through another member when its own dies. `hostNames`: what else the node is called.
    */
-  constructor(allowed: readonly string[], memberUrls: () => readonly string[]) {
+  constructor(
+    allowed: readonly string[],
+    memberUrls: () => readonly string[],
+    hostNames: readonly string[] = [],
+  ) {
+    this.#hostNames = new Set(hostNames.map((name) => name.toLowerCase()));
     this.#allowed = allowed;
     this.#memberUrls = memberUrls;
     this.#share = cors({
@@ -80,7 +86,13 @@ export class WebPages {
     if (headers['sec-purpose'] !== undefined) return true;
     if (site !== undefined) return site !== 'same-origin' && site !== 'none';
     if (origin === undefined && !isBrowser(headers)) return false;
-    return hostOf(origin ?? referer) !== host.toLowerCase() || !isOwnHostName(host);
+    if (hostOf(origin ?? referer) !== host.toLowerCase()) return true;
+    return !isOwnHostName(host) && !this.#isNamed(host.toLowerCase());
+  }
+
+  #isNamed(host: string): boolean {
+    const isMember = this.#memberUrls().some((url) => hostOf(url) === host);
+    return isMember || this.#hostNames.has(host.replace(/:\d+$/, ''));
   }
 
   #isAllowed(origin: string): boolean {

@@ -1,0 +1,78 @@
+// Hosts and ports as people write them in settings: `host[:port[:port for peers]]`.
+import { isIPv6 } from 'node:net';
+import type { NodeAddress } from '@rrmq/raft';
+import * as z from 'zod';
+
+/** The port for clients where none is given. */
+export const USUAL_PORT = 7_001;
+
+/** Ports for peers lie so far behind those for clients, as in a local cluster. */
+export const INTERNAL_PORT_OFFSET = 100;
+
+/** A host, and the ports that were written behind it. */
+export interface Endpoint {
+  readonly ip: string;
+  readonly port?: number;
+  readonly internalPort?: number;
+}
+
+const ENDPOINT = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d{1,5}))?(?::(\d{1,5}))?$/;
+
+function parseEndpoint(text: string): Endpoint | undefined {
+  if (isIPv6(text)) return { ip: text };
+  const [, bracketed, name, ...written] = ENDPOINT.exec(text) ?? [];
+  const ip = bracketed ?? name;
+  if (ip === undefined || (bracketed !== undefined && !isIPv6(ip))) return undefined;
+  const [port, internalPort] = written.map((each) => (each === undefined ? each : Number(each)));
+  if (port === undefined) return { ip };
+  const isPort = (each: number): boolean => each >= 1 && each <= 65_535;
+  if (!isPort(port) || !isPort(internalPort ?? port + INTERNAL_PORT_OFFSET)) return undefined;
+  return internalPort === undefined ? { ip, port } : { ip, port, internalPort };
+}
+
+export const endpointSchema = z.string().transform((text, context) => {
+  const endpoint = parseEndpoint(text.toLowerCase());
+  if (endpoint !== undefined) return endpoint;
+  const message = 'expected a host with up to two ports, such as rrmq-1, [::1]:7001 or a:7001:7101';
+  context.issues.push({ code: 'custom', input: text, message });
+  return z.NEVER;
+});
+
+/** With the usual ports for those that were left out. */
+export function completed({ ip, port = USUAL_PORT, internalPort }: Endpoint): NodeAddress {
+  return { ip, port, internalPort: internalPort ?? port + INTERNAL_PORT_OFFSET };
+}
+
+/** Whether all that `endpoint` says is true of `address`. */
+export function fits(endpoint: Endpoint, address: NodeAddress): boolean {
+  const { ip, port = address.port, internalPort = address.internalPort } = endpoint;
+  return (
+    ip === address.ip.toLowerCase() &&
+    port === address.port &&
+    internalPort === address.internalPort
+  );
+}
+
+/** Where a node listens that others know by `address`: there, unless `listen` says otherwise. */
+export function listenAddresses(
+  address: NodeAddress,
+  listen: readonly Endpoint[] | undefined,
+): NodeAddress[] {
+  const hasOnePort = address.port === address.internalPort;
+  return (listen ?? [address]).map(({ ip, port = address.port, internalPort }) => ({
+    ip,
+    port,
+    internalPort: hasOnePort ? port : (internalPort ?? address.internalPort),
+  }));
+}
+
+/** As a setting would say it. */
+export function endpointText({ ip, port, internalPort }: Endpoint): string {
+  const host = ip.includes(':') && port !== undefined ? `[${ip}]` : ip;
+  return [host, port, internalPort].filter((part) => part !== undefined).join(':');
+}
+
+/** `0.0.0.0`, `::` and other ways to write them: all addresses of a machine. */
+export function isAnyAddress(ip: string): boolean {
+  return /^[0.:]+$/.test(ip);
+}

@@ -1,0 +1,145 @@
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { clusterViewSchema, nodeAddressSchema } from '@rrmq/contract';
+import type { NodeAddress } from '@rrmq/raft';
+import type { Logger } from 'pino';
+import * as z from 'zod';
+import { holdsLog, readNote, writeWhole } from '../data-directory.ts';
+import { type Endpoint, completed, listenAddresses } from '../endpoints.ts';
+import { readJoined } from '../join/joined-file.ts';
+import { ExitCode, NodeFailure } from '../node-failure.ts';
+import type { Secrets } from '../secrets.ts';
+import type { Settings } from '../settings.ts';
+import { type Asked, ask, urlOf } from './ask.ts';
+import { type Newcomer, type Sighting, type Step, isSame, nextStep } from './next-step.ts';
+import { addressesOf, advertised, isOfThisMachine, ownEntry } from './own-address.ts';
+import { isRefused, setAside } from './refused.ts';
+import { WAITING_PATH, WaitingRoom, waitingSchema } from './waiting-room.ts';
+
+/** In the data directory of a first member: the list that it began with, and its place there. */
+const FOUNDED_FILE = 'founded.json';
+
+const ASK_AGAIN_MS = 500;
+
+const foundedSchema = z.object({ first: z.array(nodeAddressSchema), index: z.int().min(0) });
+
+interface Search {
+  readonly peers: readonly [Endpoint, ...Endpoint[]];
+  readonly directory: string;
+  readonly settings: Settings;
+  readonly secrets: Secrets;
+  readonly logger: Logger;
+}
+
+export type Place =
+  | ({ readonly kind: 'first' } & z.infer<typeof foundedSchema>)
+  | (Extract<Step, { kind: 'join' }> & { readonly address: NodeAddress })
+  /** The data directory says all. */
+  | { readonly kind: 'joined' };
+
+/** Finds out what a node with `--peers` is. Peers are asked only while its data directory does not say; that may take for ever. */
+export async function findPlace(search: Search): Promise<Place> {
+  const { directory, settings } = search;
+  const wasRefused = isRefused(directory);
+  const joined = readJoined(directory);
+  const founded = readNote(join(directory, FOUNDED_FILE), foundedSchema);
+  const hasJoined = joined !== undefined && joined.membership !== null;
+  if (hasJoined && !wasRefused) return { kind: 'joined' };
+  if (founded !== undefined && !wasRefused) return { kind: 'first', ...founded };
+  const list = settings.expect === undefined ? search.peers.map(completed) : undefined;
+  const address = await ownAddress(search, list);
+  if (holdsLog(directory) && !wasRefused) return ofConfigFile(directory, list, address);
+  const first = list ?? settings.expect ?? 0;
+  const hasAsked = joined !== undefined && !hasJoined;
+  const step = await waitForStep(search, {
+    address,
+    first,
+    proposal: undefined,
+    wasRefused,
+    hasAsked,
+  });
+  if (step.kind === 'join') {
+    if (wasRefused) await setAside(directory, search.logger);
+    return { ...step, address };
+  }
+  const place = { first: [...step.first], index: indexIn(step.first, address) };
+  await writeWhole(join(directory, FOUNDED_FILE), place);
+  return { kind: 'first', ...place };
+}
+
+const indexIn = (list: readonly NodeAddress[], address: NodeAddress): number =>
+  list.findIndex((each) => isSame(each, address));
+
+/** A node that was begun with a config file goes on with the same addresses as its peers. */
+function ofConfigFile(directory: string, first: NodeAddress[] = [], address: NodeAddress): Place {
+  const index = indexIn(first, address);
+  if (index !== -1) return { kind: 'first', first, index };
+  const message = `${directory} holds the data of a node of a config file.`;
+  const hint = 'Give --peers the addresses of that file, in its order, or start with the file.';
+  throw new NodeFailure(message, ExitCode.dataDirectory, hint);
+}
+
+async function ownAddress(search: Search, list?: readonly NodeAddress[]): Promise<NodeAddress> {
+  const { advertise } = search.settings;
+  const like = completed(search.peers[0]);
+  const entry = list && (await ownEntry(list, advertise));
+  if (entry !== undefined) return entry;
+  if (advertise !== undefined) return advertised(advertise, like);
+  const ips = list === undefined ? (await addressesOf(like.ip)).filter(isOfThisMachine) : [];
+  const [ip] = ips;
+  if (ip !== undefined && ips.length === 1) return { ...like, ip };
+  const message = 'Which of the addresses of --peers is this machine cannot be told.';
+  const hint = 'Say by --advertise under which name or address the others reach this node.';
+  throw new NodeFailure(message, ExitCode.usage, hint);
+}
+
+async function waitForStep(
+  search: Search,
+  node: Newcomer,
+): Promise<Extract<Step, { kind: 'found' | 'join' }>> {
+  const { settings, secrets, logger } = search;
+  const room = new WaitingRoom(node.address, secrets);
+  const [where = node.address] = listenAddresses(node.address, settings.listen);
+  await room.open(where, settings.listen === undefined ? 'peers' : 'listen');
+  try {
+    for (;;) {
+      const sightings = await Promise.all(
+        (await whomToAsk(search)).map((one) => look(one, secrets)),
+      );
+      const step = nextStep({ ...node, proposal: room.proposal }, sightings);
+      if (step.kind === 'found' || step.kind === 'join') return step;
+      if (step.kind === 'propose') room.proposal = step.first;
+      else {
+        if (step.why !== room.why) logger.info({ event: 'waiting' }, `waits: ${step.why}`);
+        room.why = step.why;
+        await setTimeout(ASK_AGAIN_MS);
+      }
+    }
+  } finally {
+    await room.close();
+  }
+}
+
+async function whomToAsk({ peers, settings }: Search): Promise<Asked[]> {
+  if (settings.expect === undefined) return peers.map(completed);
+  const name = completed(peers[0]);
+  const addresses = await addressesOf(name.ip);
+  // Asked as it is, a name without addresses gives the reason.
+  return addresses.length === 0 ? [name] : addresses.map((at) => ({ ...name, at }));
+}
+
+async function look(asked: Asked, secrets: Secrets): Promise<Sighting> {
+  const url = urlOf(asked, secrets);
+  const { status, body } = await ask(asked, '/v1/cluster', secrets);
+  const view = clusterViewSchema.safeParse(body).data;
+  if (view !== undefined) {
+    const own = view.members.find(({ id }) => id === view.node);
+    return { kind: 'member', url: own?.url ?? url, view };
+  }
+  if (status === 401 || status === 403) return { kind: 'locked', url };
+  if (status === 0) return { kind: 'silent', url, why: String(body) };
+  const answer = await ask(asked, WAITING_PATH, { tls: secrets.tls });
+  const waiting = waitingSchema.safeParse(answer.body).data;
+  if (waiting !== undefined) return { kind: 'waiting', url, ...waiting };
+  return { kind: 'silent', url, why: `${url} answers with status ${status}` };
+}

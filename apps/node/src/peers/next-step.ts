@@ -1,0 +1,114 @@
+// What a node without data does, given what its peers answer. Decision 0032 has the reasons.
+import type { ClusterView } from '@rrmq/contract';
+import { type Member, type NodeAddress, clusterIdOf, nodeId } from '@rrmq/raft';
+import { endpointText } from '../endpoints.ts';
+
+/** The answer of one peer. */
+export type Sighting = { readonly url: string } & (
+  | { readonly kind: 'member'; readonly view: ClusterView }
+  /** A member that shows nothing without a token. */
+  | { readonly kind: 'locked' }
+  | {
+      readonly kind: 'waiting';
+      readonly address: NodeAddress;
+      readonly proposal?: readonly NodeAddress[] | undefined;
+    }
+  | { readonly kind: 'silent'; readonly why: string }
+);
+
+export interface Newcomer {
+  readonly address: NodeAddress;
+  /** The first members: as listed, or how many they are where a name has their addresses. */
+  readonly first: readonly NodeAddress[] | number;
+  /** What it has proposed so far. */
+  readonly proposal: readonly NodeAddress[] | undefined;
+  /** A cluster has refused it. */
+  readonly wasRefused: boolean;
+  /** An earlier start asked to join, and did not live to hear the answer. */
+  readonly hasAsked: boolean;
+}
+
+export type Step =
+  | { readonly kind: 'found'; readonly first: readonly NodeAddress[] }
+  | { readonly kind: 'join'; readonly url: string; readonly replaces: number | undefined }
+  | { readonly kind: 'propose'; readonly first: readonly NodeAddress[] }
+  | { readonly kind: 'wait'; readonly why: string };
+
+/** It lists the first members; only a leader writes more. */
+const FIRST_ENTRY = 1;
+
+/** The members that an address list stands for: ids count from 1. */
+export function membersOf(addresses: readonly NodeAddress[]): Member[] {
+  return addresses.map((address, index) => ({ id: nodeId(index + 1), address }));
+}
+
+export const isSame = (a: NodeAddress, b: NodeAddress): boolean =>
+  endpointText(a) === endpointText(b);
+
+export function nextStep(node: Newcomer, sightings: readonly Sighting[]): Step {
+  const { address, first } = node;
+  const members = sightings.filter((each) => each.kind === 'member');
+  const led = members.find(({ view }) => view.ready);
+  if (led !== undefined) return enter(node, led);
+  // An empty node must not help to elect a leader: it may have forgotten its votes.
+  if (members.some(({ view }) => view.indexes.last > FIRST_ENTRY))
+    return wait('the cluster has no leader');
+  const isListed = typeof first !== 'number' && first.some((each) => isSame(each, address));
+  if (isListed && mayFound(node)) return { kind: 'found', first };
+  const locked = sightings.find(({ kind }) => kind === 'locked');
+  if (locked !== undefined) return { kind: 'join', url: locked.url, replaces: undefined };
+  const [begun] = members;
+  if (begun !== undefined)
+    return asFirstMember(node, begun.view) ?? wait('the cluster has no leader');
+  if (typeof first === 'number' && mayFound(node)) return agree(node, first, sightings);
+  return wait(`no member answers${silence(sightings)}`);
+}
+
+function enter(node: Newcomer, { url, view }: Extract<Sighting, { kind: 'member' }>): Step {
+  // Whoever had this address is replaced; but after a request, a learner there is this node.
+  const namesake = view.members.find(
+    ({ address, role }) => isSame(address, node.address) && !(node.hasAsked && role === 'learner'),
+  );
+  return asFirstMember(node, view) ?? { kind: 'join', url, replaces: namesake?.id };
+}
+
+/** A first member that is late. One that has lost its disk looks the same, and finds out when its peers refuse it. */
+function asFirstMember(node: Newcomer, view: ClusterView): Step | undefined {
+  const first =
+    typeof node.first === 'number' ? view.members.map((each) => each.address) : node.first;
+  const id = first.findIndex((each) => isSame(each, node.address)) + 1;
+  const isExpected =
+    view.members.some((member) => member.id === id) &&
+    view.clusterId === clusterIdOf(membersOf(first));
+  return isExpected && mayFound(node) ? { kind: 'found', first } : undefined;
+}
+
+/** Nodes may see different addresses of a name. None begins before all of its list have promised to begin with no other. */
+function agree({ address, proposal }: Newcomer, count: number, seen: readonly Sighting[]): Step {
+  const waiting = seen.filter((each) => each.kind === 'waiting');
+  if (proposal === undefined) {
+    const distinct = new Map(waiting.map((each) => [endpointText(each.address), each.address]));
+    if (distinct.size !== count) {
+      return wait(
+        `${count} first members are expected, and ${distinct.size} answer${silence(seen)}`,
+      );
+    }
+    if (!distinct.has(endpointText(address))) return wait('the name does not lead to this node');
+    const sorted = [...distinct].toSorted(([a], [b]) => (a < b ? -1 : 1));
+    return { kind: 'propose', first: sorted.map(([, each]) => each) };
+  }
+  const listOf = (list: readonly NodeAddress[] = []): string => list.map(endpointText).join(', ');
+  const agreed = waiting.filter((each) => listOf(each.proposal) === listOf(proposal));
+  const missing = proposal.filter((each) => !agreed.some((one) => isSame(one.address, each)));
+  if (missing.length === 0) return { kind: 'found', first: proposal };
+  return wait(`${listOf(missing)} must agree to begin with ${listOf(proposal)}`);
+}
+
+const mayFound = ({ wasRefused, hasAsked }: Newcomer): boolean => !wasRefused && !hasAsked;
+
+const wait = (why: string): Step => ({ kind: 'wait', why });
+
+function silence(sightings: readonly Sighting[]): string {
+  const reasons = sightings.flatMap((each) => (each.kind === 'silent' ? [each.why] : []));
+  return reasons.length === 0 ? '' : ` (${reasons.join('; ')})`;
+}

@@ -1,0 +1,61 @@
+// A member that its cluster does not take back: it was removed while it was away, or has lost its disk.
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { DirectoryLocked, NodeDisk, type NodeEvent } from '@rrmq/raft';
+import type { Logger } from 'pino';
+import { writeWhole } from '../data-directory.ts';
+import { ExitCode, NodeFailure } from '../node-failure.ts';
+
+/** In the data directory: the next start joins anew. */
+const REFUSED_FILE = 'refused.json';
+
+/** Holds the data of the member that this node was. */
+const FORMER_FOLDER = 'former';
+
+/** What makes a directory that of a member; all else in it stays. */
+const OF_A_MEMBER = /^(?:\d+\.log|state-.*|spare.*|ballast.*|joined\.json|founded\.json)$/;
+
+export const isRefused = (directory: string): boolean => existsSync(join(directory, REFUSED_FILE));
+
+/** A listener that ends the node when it is refused at its start. One that is removed while it runs stays out: somebody meant it. */
+export function endWhenRefused(
+  directory: string,
+  end: (error: unknown) => void,
+): (event: NodeEvent) => void {
+  let isDecided = false;
+  return (event) => {
+    if (event.kind === 'role-changed' && event.leader !== 0) isDecided = true;
+    if (event.kind !== 'refused-by-peer' || isDecided) return;
+    const { code, text } = event.refusal;
+    if (code !== 'removed' && code !== 'instance') return;
+    isDecided = true;
+    const message = `The cluster does not take this member back: ${text}.`;
+    const hint = 'Start it again as it is: it then sets its data aside and joins anew.';
+    const failure = new NodeFailure(message, ExitCode.notJoined, hint);
+    writeWhole(join(directory, REFUSED_FILE), { code, text }).then(() => end(failure), end);
+  };
+}
+
+/** Nothing is deleted but what was set aside the time before. A start that dies half way does the rest: the mark goes last. */
+export async function setAside(directory: string, logger: Logger): Promise<void> {
+  const disk = new NodeDisk();
+  const lock = await disk.lock(directory);
+  if (lock === undefined) throw new DirectoryLocked(directory);
+  try {
+    const former = join(directory, FORMER_FOLDER);
+    const moving = `${former}.tmp`;
+    const files = readdirSync(directory).filter((name) => OF_A_MEMBER.test(name));
+    if (files.length > 0) mkdirSync(moving, { recursive: true });
+    for (const name of files) renameSync(join(directory, name), join(moving, name));
+    if (existsSync(moving)) {
+      rmSync(former, { recursive: true, force: true });
+      renameSync(moving, former);
+    }
+    await disk.syncParents(former);
+    rmSync(join(directory, REFUSED_FILE));
+    const text = `joins anew; the data of the member that it was lies in ${former}, and may be deleted`;
+    logger.warn({ event: 'set-aside', directory: former }, text);
+  } finally {
+    await lock.release();
+  }
+}

@@ -1,0 +1,57 @@
+import { once } from 'node:events';
+import { type RequestListener, createServer } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
+import { nodeAddressSchema } from '@rrmq/contract';
+import type { NodeAddress } from '@rrmq/raft';
+import * as z from 'zod';
+import { names } from '../names.ts';
+import { type AddressOrigin, listenFailure } from '../ports.ts';
+import type { Secrets } from '../secrets.ts';
+
+export const WAITING_PATH = '/first-members';
+
+/** What a node without a cluster tells others like it. */
+export const waitingSchema = z.object({
+  address: nodeAddressSchema,
+  /** The first members that it has settled on: it never names others. */
+  proposal: z.array(nodeAddressSchema).optional(),
+});
+
+/** Answers on the port for clients while a node has no cluster: to probes, and to nodes that look for each other. */
+export class WaitingRoom {
+  why = 'it looks for its peers';
+  proposal: readonly NodeAddress[] | undefined;
+  readonly #server: ReturnType<typeof createServer>;
+
+  constructor(address: NodeAddress, { tls }: Secrets) {
+    const listener: RequestListener = ({ url = '' }, response) => {
+      const [status, body] = this.#answer(url.split('?')[0], address);
+      const head = { 'content-type': 'application/json', connection: 'close' };
+      response.writeHead(status, head).end(JSON.stringify(body));
+    };
+    this.#server =
+      tls === undefined
+        ? createServer(listener)
+        : createTlsServer({ key: tls.key, cert: tls.cert }, listener);
+  }
+
+  async open({ ip, port }: NodeAddress, origin: AddressOrigin): Promise<void> {
+    try {
+      await once(this.#server.listen(port, await names.addressOf(ip)), 'listening');
+    } catch (error) {
+      throw listenFailure(error, { ip, port, origin });
+    }
+  }
+
+  async close(): Promise<void> {
+    const closed = once(this.#server.close(), 'close');
+    this.#server.closeAllConnections();
+    await closed;
+  }
+
+  #answer(path: string | undefined, address: NodeAddress): [status: number, body: object] {
+    if (path === WAITING_PATH) return [200, { address, proposal: this.proposal }];
+    if (path === '/livez' || path === '/health') return [200, { live: true }];
+    return [503, { ready: false, reason: `this node has no cluster yet: ${this.why}` }];
+  }
+}

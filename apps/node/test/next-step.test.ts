@@ -1,0 +1,92 @@
+import { describe, expect, it } from '@jest/globals';
+import { clusterIdOf } from '@rrmq/raft';
+import { type Newcomer, type Sighting, membersOf, nextStep } from '../src/peers/next-step.ts';
+
+const at = (ip: string) => ({ ip, port: 7001, internalPort: 7101 });
+const [a, b, c, d] = [at('a'), at('b'), at('c'), at('d')];
+const list = [a, b, c];
+
+const step = (node: Partial<Newcomer>, ...seen: Sighting[]) =>
+  nextStep(
+    { address: c, first: list, proposal: undefined, wasRefused: false, hasAsked: false, ...node },
+    seen,
+  );
+
+const voters = membersOf(list).map((each) => ({ ...each, role: 'voter' }));
+
+function member(view: object = {}): Sighting {
+  const usual = {
+    clusterId: clusterIdOf(membersOf(list)),
+    indexes: { last: 2 },
+    ready: true,
+    members: voters,
+  };
+  return { kind: 'member', url: 'http://a:7001', view: { ...usual, ...view } as never };
+}
+
+const waiting = (address: typeof a, proposal?: (typeof a)[]): Sighting => ({
+  kind: 'waiting',
+  url: '',
+  address,
+  proposal,
+});
+
+describe('a node without data', () => {
+  it('of the list begins when nobody answers, and when it is late', () => {
+    expect(step({})).toEqual({ kind: 'found', first: list });
+    expect(step({}, member())).toEqual({ kind: 'found', first: list });
+    expect(step({}, member({ indexes: { last: 1 }, ready: false })).kind).toBe('found');
+  });
+
+  it('does not vote in a cluster that has lost its leader', () => {
+    expect(step({}, member({ ready: false })).kind).toBe('wait');
+  });
+
+  it('beyond the list joins, and never begins', () => {
+    expect(step({ address: d }, member())).toEqual({ kind: 'join', url: 'http://a:7001' });
+    expect(step({ address: d }).kind).toBe('wait');
+  });
+
+  it('that was refused replaces whoever had its address, and never begins', () => {
+    expect(step({ wasRefused: true }, member())).toMatchObject({ kind: 'join', replaces: 3 });
+    expect(step({ wasRefused: true }).kind).toBe('wait');
+  });
+
+  it('replaces its own replacement, whose id is not that of the list', () => {
+    const members = [...voters.slice(0, 2), { id: 4, address: c, role: 'voter' }];
+    expect(step({}, member({ members }))).toMatchObject({ kind: 'join', replaces: 4 });
+  });
+
+  it('that has asked before does not replace itself', () => {
+    const members = [...voters, { id: 4, address: d, role: 'learner' }];
+    expect(step({ address: d, hasAsked: true }, member({ members }))).toEqual({
+      kind: 'join',
+      url: 'http://a:7001',
+    });
+  });
+});
+
+describe('nodes behind one name', () => {
+  it('propose nothing unless exactly as many answer as are expected', () => {
+    expect(step({ first: 3 }, waiting(a), waiting(c)).kind).toBe('wait');
+    expect(step({ first: 3 }, ...[a, b, c, d].map((each) => waiting(each))).kind).toBe('wait');
+    expect(step({ first: 3 }, waiting(c), waiting(a), waiting(b), waiting(b))).toEqual({
+      kind: 'propose',
+      first: list,
+    });
+  });
+
+  it('begin only when all of the list have proposed the same', () => {
+    const node = { first: 3, proposal: list };
+    const two = [waiting(a, list), waiting(c, list)];
+    expect(step(node, ...two, waiting(b)).kind).toBe('wait');
+    expect(step(node, ...two, waiting(b, [b, c, d]), waiting(d, [b, c, d])).kind).toBe('wait');
+    expect(step(node, ...two, waiting(b, list))).toEqual({ kind: 'found', first: list });
+  });
+
+  it('follow one that has begun', () => {
+    const begun = member({ indexes: { last: 1 }, ready: false });
+    expect(step({ first: 3 }, begun)).toEqual({ kind: 'found', first: list });
+    expect(step({ first: 3, address: d }, begun).kind).toBe('wait');
+  });
+});
