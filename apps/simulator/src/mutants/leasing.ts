@@ -66,8 +66,8 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/lifecycle/retry.ts',
-        find: 'blocks: true, history };',
-        replace: 'blocks: false, history };\n  topic.ready.unblock(meta);',
+        find: 'limitsOfKey(topic.settings.keys, key).concurrency === 1;',
+        replace: 'false;',
       },
     ],
   },
@@ -98,8 +98,8 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     what: 'a publish to a full topic drops the oldest messages, whatever the topic says',
     patches: [
       {
-        file: 'queue/src/commands/publish.ts',
-        find: "if (overflow === 'reject') return 'topic-full';",
+        file: 'queue/src/lifecycle/room.ts',
+        find: "overflow !== 'reject' && ",
         replace: '',
       },
     ],

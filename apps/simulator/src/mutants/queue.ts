@@ -3,7 +3,6 @@ import type { Mutant, Patch } from './mutant.ts';
 const PUBLISHING = 'queue/src/commands/publish.ts';
 const FLUSH_PLAN = 'queue/src/state/flush-plan.ts';
 const SNAPSHOT = 'queue/src/snapshot/snapshot-transfer.ts';
-const MACHINE = 'queue/src/queue-machine.ts';
 
 /** What some patches of the flush name. */
 const IMPORT_ROW_KIND: Patch = {
@@ -19,7 +18,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     what: 'the log counts on a state that the store has not synced',
     patches: [
       {
-        file: MACHINE,
+        file: FLUSH_PLAN,
         find: 'await store.write(plan.changes, plan.rows).flushed;',
         replace: 'await store.write(plan.changes, plan.rows).committed;',
       },
@@ -30,7 +29,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     what: 'the store gets the state in one transaction, and how far that came in the next one',
     patches: [
       {
-        file: MACHINE,
+        file: FLUSH_PLAN,
         find: 'await store.write(plan.changes, plan.rows).flushed;',
         replace:
           'await store.write(plan.changes.slice(0, -1)).flushed;\n      await store.write(plan.changes.slice(-1)).flushed;',
@@ -96,7 +95,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/state/live-messages.ts',
-        find: 'if (this.#removing !== undefined && this.#removing.size > 0) this.#stored.forget(this.#slot);',
+        find: 'if ((this.#removing?.size ?? 0) + this.#changing.length > 0) this.#stored.forget(this.#slot);',
         replace: '',
       },
     ],
@@ -107,8 +106,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'yield* leasesOneByOne(withoutLeftovers(view, start, slots));',
-        replace: `for (const row of leasesOneByOne(withoutLeftovers(view, start, slots))) {
+        find: 'yield* leasesOneByOne(withoutLeftovers(view, [start, Buffer.of(RowKind.deletedTopic)], slots));',
+        replace: `for (const row of leasesOneByOne(withoutLeftovers(view, [start, Buffer.of(RowKind.deletedTopic)], slots))) {
           const isDue = row.key[0] === RowKind.due;
           if (!isDue || slots.has(parseKey(row.key).slot)) yield row;
         }`,
@@ -132,9 +131,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'yield* leasesOneByOne(withoutLeftovers(view, start, slots));',
+        find: 'yield* leasesOneByOne(withoutLeftovers(view, [start, Buffer.of(RowKind.deletedTopic)], slots));',
         replace:
-          'for (const row of leasesOneByOne(withoutLeftovers(view, start, slots))) if (row.key[0] !== RowKind.dedup) yield row;',
+          'for (const row of leasesOneByOne(withoutLeftovers(view, [start, Buffer.of(RowKind.deletedTopic)], slots))) if (row.key[0] !== RowKind.dedup) yield row;',
       },
     ],
   },
