@@ -60,7 +60,43 @@ const RARE_PATHS = [
   'read-refused-after-deposition',
 ] as const;
 
-export type RarePath = (typeof RARE_PATHS)[number];
+/** Reported by workflow seeds, beside the others. */
+export const WORKFLOW_PATHS = [
+  'message-changed',
+  /** The old body or the new one has more than 1 KB, and so lies alone in the store. */
+  'large-body-changed',
+  'changed-while-blocking-its-key',
+  'changed-message-delivered',
+  'not-waiting',
+  /** A lease took the last place of a key whose concurrency is above 1. */
+  'key-at-concurrency',
+  'topic-at-concurrency',
+  'key-rate-used-up',
+  'topic-rate-used-up',
+  'rate-changed-in-use',
+  'run-by-interval',
+  'run-by-cron',
+  'run-at-a-time',
+  'run-by-hand',
+  'run-late',
+  'run-missed',
+  'run-refused',
+  /** A leader planned a run that was done already, or whose schedule had changed. */
+  'plan-void',
+  'schedule-replaced',
+  'schedule-resumed',
+  'copied',
+  'copy-of-a-copy',
+  'copied-once-of-two-ways',
+  'copy-filtered-out',
+  'copy-dead-lettered',
+  'refused-by-subscriber',
+  'removed-on-copy',
+  'subscription-loop',
+  'unsubscribed',
+] as const;
+
+export type RarePath = (typeof RARE_PATHS)[number] | (typeof WORKFLOW_PATHS)[number];
 
 /** The last sample of a node. */
 interface Sample {
@@ -74,6 +110,10 @@ export class Coverage {
   readonly #seen = new Map<Core, Sample>();
   readonly #interrupted = new Set<NodeId>();
   #steps = 0;
+
+  constructor(hasWorkflows = false) {
+    if (hasWorkflows) for (const path of WORKFLOW_PATHS) this.counts.set(path, 0);
+  }
 
   add(path: RarePath, count = 1): void {
     this.counts.set(path, (this.counts.get(path) ?? 0) + count);
@@ -107,6 +147,9 @@ export class Coverage {
   result(result: QueueResult): void {
     if (!result.ok) {
       if (result.code === 'paused' || result.code === 'topic-full') this.add(result.code);
+      if (result.code === 'not-waiting' || result.code === 'subscription-loop')
+        this.add(result.code);
+      if (result.subscriber !== undefined) this.add('refused-by-subscriber');
       return;
     }
     switch (result.kind) {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
+  type DecodedMessage,
   type DecodedPlainCommand,
   type QueueMachine,
   type QueueResult,
@@ -10,14 +11,17 @@ import {
 import type { ClocksSet, ExecutedEntry, TermStart } from '@rrmq/raft/testing';
 import type { Coverage } from '../coverage.ts';
 import { AccountWrong } from '../report.ts';
+import { CopyAudit } from './copy-audit.ts';
 import {
   type Lease,
   type LogPosition,
+  type Step,
   isValid,
   wrongContents,
   wrongCounts,
   wrongFill,
 } from './rules.ts';
+import { ScheduleAudit } from './schedule-audit.ts';
 import { type Shared, TopicAudit } from './topic-audit.ts';
 
 /** Entries between two checks of the whole state, which are slow. */
@@ -39,7 +43,9 @@ interface Request {
  */
 export class Audit {
   readonly #topics = new Map<string, TopicAudit>();
-  readonly #shared: Shared = { byBody: new Map(), leases: new Map() };
+  readonly #shared: Shared;
+  readonly #copies: CopyAudit;
+  readonly #schedules: ScheduleAudit;
   readonly #requests = new Map<string, Request>();
   /** The entries by index, to check the answers that clients get. */
   readonly #entries = new Map<number, Entry>();
@@ -53,6 +59,9 @@ export class Audit {
   constructor(fail: (error: unknown) => void, coverage: Coverage) {
     this.#failed = fail;
     this.#coverage = coverage;
+    this.#shared = { byBody: new Map(), leases: new Map(), coverage };
+    this.#copies = new CopyAudit(this.#topics, coverage);
+    this.#schedules = new ScheduleAudit((...run) => this.#publishRun(...run), coverage);
   }
 
   /** A node has applied an entry on this machine. */
@@ -112,6 +121,7 @@ export class Audit {
     if (index <= this.#now.index) return;
     this.#now = { ...this.#now, index, at };
     this.#steppedMs += steppedMs;
+    this.#schedules.clocksSet(aheadMs);
     for (const lease of this.#shared.leases.values()) lease.deadline += steppedMs;
     if (steppedMs > 0) this.#coverage.add('clocks-stepped');
     if (aheadMs > 0) this.#coverage.add('clocks-set-back');
@@ -184,6 +194,12 @@ export class Audit {
   }
 
   #done(machine: QueueMachine, command: DecodedPlainCommand, result: QueueResult): void {
+    const now = { ...this.#now, view: machine };
+    if ('name' in command || 'due' in command) {
+      this.#schedules.applied(command, result, now);
+      return this.#countAll(machine);
+    }
+    if (command.kind === 'advance' || command.kind === 'redrive') this.#noteRedriven(machine);
     if (!('topic' in command)) return this.#countAll(machine);
     if (command.kind === 'create-topic') return this.#created(command, result);
     const topic = this.#topics.get(command.topic);
@@ -195,11 +211,18 @@ export class Audit {
       const isEarlier = command.kind === 'remove' && command.topicNumber !== topic.number;
       if (result.code === 'unknown-topic' && !isEarlier)
         this.#fail(`${command.topic} is there, and not found`);
-      return this.#count(machine, topic);
+      return this.#countAll(machine);
     }
     if (command.kind === 'delete-topic') {
       this.#topics.delete(command.topic);
-      return;
+      return this.#copies.topicDeleted(command.topic);
+    }
+    if (result.kind === 'changed') {
+      if (command.kind === 'change-message') topic.changed(command, now);
+      else if (command.kind === 'subscribe') this.#copies.subscribed(command, now);
+      else if (command.kind === 'unsubscribe') this.#copies.unsubscribed(command);
+      else this.#mismatch(command, result);
+      return this.#countAll(machine);
     }
     if (!('topicNumber' in result)) return this.#mismatch(command, result);
     if (result.topicNumber !== topic.number) {
@@ -207,6 +230,19 @@ export class Audit {
     }
     this.#inTopic(topic, { command, result, machine });
     return this.#countAll(machine);
+  }
+
+  /** No result says in which topic a redrive has published how many. */
+  #noteRedriven(machine: QueueMachine): void {
+    for (const topic of this.#topics.values())
+      topic.lastSequence = machine.lastSequence(topic.name);
+  }
+
+  #publishRun(name: string, message: DecodedMessage, now: Step): number {
+    const topic = this.#topics.get(name) ?? this.#fail(`a run goes to ${name}, which is not there`);
+    const added = topic.addNext(message, now);
+    this.#copies.spread(topic, added, now);
+    return added.tracked.sequence;
   }
 
   #created(command: DecodedPlainCommand & { kind: 'create-topic' }, result: QueueResult): void {
@@ -226,7 +262,8 @@ export class Audit {
     switch (result.kind) {
       case 'published': {
         if (command.kind !== 'publish') return this.#mismatch(command, result);
-        topic.published(command, result, now);
+        for (const added of topic.published(command, result, now))
+          this.#copies.spread(topic, added, now);
         const stats = machine.stats(topic.name);
         const wrong = stats && result.count > 0 ? wrongFill(stats, topic.settings) : undefined;
         if (wrong !== undefined && !topic.isUpdated) this.#fail(`${topic.name}: ${wrong}`);
@@ -247,9 +284,7 @@ export class Audit {
         return;
       case 'topic-updated':
         if (command.kind !== 'update-topic') return this.#mismatch(command, result);
-        topic.isUpdated = true;
-        topic.settings = command.settings;
-        return;
+        return topic.updated(command.settings);
       default:
         return;
     }
@@ -266,6 +301,12 @@ export class Audit {
   #count(machine: QueueMachine, topic: TopicAudit): void {
     const stats = machine.stats(topic.name);
     if (stats === undefined) this.#fail(`${topic.name} is gone, and nobody deleted it`);
+    const last = machine.lastSequence(topic.name);
+    if (last !== topic.lastSequence) {
+      this.#fail(
+        `${topic.name} has got ${last} messages, by publishes, runs and copies ${topic.lastSequence}`,
+      );
+    }
     const wrong = wrongCounts(stats, topic.counts);
     if (wrong !== undefined) this.#fail(`${topic.name}: ${wrong}`);
     const { overflow } = topic.settings.limits;

@@ -12,7 +12,7 @@ const PAGE = 100;
 
 /**
  * Applies the log once more, in the reference model of the queue, each entry when the first node has applied it. What
- * comes of each entry must be the same, and in the end what topics hold and count.
+ * comes of each entry must be the same, and in the end what topics hold and count, their subscriptions, and the schedules.
  */
 export class Replay {
   readonly #model = new ReferenceModel();
@@ -61,6 +61,16 @@ export class Replay {
       if (!isDeepStrictEqual(messagesOf(machine, topic), this.#model.messages(topic))) {
         throw new AccountWrong(`${topic}: the reference model holds other messages`);
       }
+      for (const read of ['subscriptions', 'available', 'poppable'] as const) {
+        if (isDeepStrictEqual(machine[read](topic), this.#model[read](topic))) continue;
+        throw new AccountWrong(`${topic}: the reference model differs in "${read}"`);
+      }
+      if (!isDeepStrictEqual(machine.topic(topic)?.settings, this.#model.topic(topic)?.settings)) {
+        throw new AccountWrong(`${topic}: the reference model has other settings`);
+      }
+    }
+    if (!isDeepStrictEqual([...machine.schedules.after('')], this.#model.schedules())) {
+      throw new AccountWrong('the reference model has other schedules');
     }
   }
 }

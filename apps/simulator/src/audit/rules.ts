@@ -1,4 +1,6 @@
+import { isDeepStrictEqual } from 'node:util';
 import type {
+  Attributes,
   DecodedSettlement,
   Message,
   MessageState,
@@ -15,11 +17,12 @@ type Action = Settlement['action'];
 /** One message of a topic, as far as the log shows it. */
 export interface Tracked {
   readonly sequence: number;
-  readonly body: Buffer;
+  body: Buffer;
+  attributes: Attributes;
   readonly key: string | undefined;
-  readonly priority: number;
+  priority: number;
   /** When its time to live is over, in ms since the Unix epoch. */
-  readonly expiresAt: number | undefined;
+  expiresAt: number | undefined;
   readonly dedupId: string | undefined;
   /** Until then its dedup id is remembered in any case. */
   readonly rememberedUntil: number;
@@ -27,6 +30,8 @@ export interface Tracked {
   notBefore: number;
   /** It was nacked, so its key waits for it during the backoff. */
   blocksKey: boolean;
+  /** It was changed since it was published. */
+  isChanged: boolean;
   deliveries: number;
   /** Not counting the last delivery, if that was never settled. */
   failures: number;
@@ -69,6 +74,21 @@ export interface LogPosition {
   readonly gapMs: number;
 }
 
+/** An entry that was applied, and the state after it. */
+export interface Step extends LogPosition {
+  readonly view: QueueView;
+}
+
+/** What is wrong with changing a message now; `undefined`: nothing. */
+export function wrongChange(
+  { end, lease, expiresAt }: Tracked,
+  now: LogPosition,
+): string | undefined {
+  if (end !== undefined) return `though it has ended (${end})`;
+  if (lease !== undefined && isValid(lease, now)) return 'though somebody holds it';
+  return (expiresAt ?? Infinity) <= now.at ? 'after its time to live was over' : undefined;
+}
+
 /** What is wrong with handing out a message now; `undefined`: nothing. */
 export function wrongDelivery(
   tracked: Tracked,
@@ -77,9 +97,13 @@ export function wrongDelivery(
 ): string | undefined {
   const { end, lease, notBefore, expiresAt } = tracked;
   const { at, gapMs } = now;
-  if (!message.body.equals(tracked.body)) return 'with another body than it was published with';
+  const given = tracked.isChanged ? 'its last change gave it' : 'it was published with';
+  if (!message.body.equals(tracked.body)) return `with another body than ${given}`;
+  if (!isDeepStrictEqual(message.attributes, tracked.attributes)) {
+    return `with other attributes than ${given}`;
+  }
   if (message.key !== tracked.key || message.priority !== tracked.priority) {
-    return 'with another key or priority than it was published with';
+    return `with another key or priority than ${given}`;
   }
   if (end === 'acked') return 'again, though it was acked';
   if (end === 'cancelled') return 'though it was cancelled';
@@ -103,12 +127,13 @@ interface OrderedTopic {
   /** Messages by their keys. */
   readonly byKey: ReadonlyMap<string, readonly Tracked[]>;
   readonly view: QueueView;
+  concurrencyOf(key: string): number;
 }
 
 /**
  * What is wrong with the order in which messages were handed out just now; `undefined`: nothing. Nothing that is ready
- * may have been overtaken, neither among those of a priority that have no key nor among those of a key, and nobody may
- * hold another one of their keys.
+ * may have been overtaken, neither among those of a priority that have no key nor among those of a key, and no key may
+ * have more holders than its concurrency.
  */
 export function wrongOrder(
   topic: OrderedTopic,
@@ -125,9 +150,12 @@ export function wrongOrder(
     if (overtaken !== undefined) {
       return `message ${sequence}${ofKey} overtakes ${overtaken.message.sequence}`;
     }
-    const holder = key === undefined ? undefined : findHolder(topic, message, now);
-    if (holder !== undefined) {
-      const text = `message ${sequence}${ofKey} is delivered while ${holder.sequence}`;
+    if (key === undefined) continue;
+    const ofItsKey = (topic.byKey.get(key) ?? []).filter((each) => each.sequence !== sequence);
+    const holders = ofItsKey.filter((each) => holdsKey(each, now) && isLive(view, name, each));
+    if (holders.length >= topic.concurrencyOf(key)) {
+      const others = holders.map((each) => each.sequence).join(' and ');
+      const text = `message ${sequence}${ofKey} is delivered while ${others}`;
       return `${text} of the same key is held, or rests after a nack`;
     }
   }
@@ -140,22 +168,13 @@ function isBefore({ message: ready }: PeekedMessage, message: Message): boolean 
   return key !== undefined || ready.priority === priority;
 }
 
-/** The message for which the key of this one should wait. */
-function findHolder(
-  { name, byKey, view }: OrderedTopic,
-  { key = '', sequence }: Message,
-  now: LogPosition,
-): Tracked | undefined {
-  for (const tracked of byKey.get(key) ?? []) {
-    if (tracked.sequence === sequence || !holdsKey(tracked, now)) continue;
-    const peeked = view.message(name, tracked.sequence);
-    // It may have been purged, or have died otherwise.
-    if (peeked !== undefined && peeked.death === undefined) return tracked;
-  }
-  return undefined;
+/** A message that the log has not ended may have been purged, or have died otherwise. */
+export function isLive(view: QueueView, topic: string, { sequence }: Tracked): boolean {
+  const peeked = view.message(topic, sequence);
+  return peeked !== undefined && peeked.death === undefined;
 }
 
-function holdsKey({ end, lease, blocksKey, notBefore }: Tracked, now: LogPosition): boolean {
+export function holdsKey({ end, lease, blocksKey, notBefore }: Tracked, now: LogPosition): boolean {
   if (end !== undefined) return false;
   if (lease !== undefined && isValid(lease, now)) return true;
   return blocksKey && notBefore > now.at;

@@ -1,22 +1,28 @@
 import {
+  type ChangeMessage,
   type DecodedMessage,
   type DecodedPublish,
   type DecodedSettlement,
   type Delivery,
   type Message,
   type Published,
-  type QueueView,
   type Remove,
   type Settled,
   type TopicSettings,
   tokenWords,
 } from '@rrmq/queue';
+import type { Coverage } from '../coverage.ts';
 import { AccountWrong } from '../report.ts';
+import { RateAudit, limitsOf } from './limit-audit.ts';
 import {
   type LogPosition,
   type Lease,
+  type Step,
   type Tracked,
+  holdsKey,
+  isLive,
   isValid,
+  wrongChange,
   wrongDelivery,
   wrongOrder,
   wrongSettlement,
@@ -28,15 +34,21 @@ export interface Shared {
   readonly byBody: Map<string, Tracked[]>;
   /** Deliveries by the words of their tokens. */
   readonly leases: Map<string, Lease>;
+  readonly coverage: Coverage;
 }
 
-/** An entry that was applied, and the state after it. */
-interface Step extends LogPosition {
-  readonly view: QueueView;
+/** A message that a topic has got. */
+export interface Added {
+  readonly message: DecodedMessage;
+  readonly tracked: Tracked;
 }
+
+/** A body with more bytes lies alone in the store. */
+const LARGE_BYTES = 1_024;
 
 const UNDELIVERED = {
   blocksKey: false,
+  isChanged: false,
   deliveries: 0,
   failures: 0,
   lease: undefined,
@@ -55,6 +67,9 @@ export class TopicAudit {
   /** What the first application of each producer step answered. */
   readonly #steps = new Map<string, Published>();
   readonly #shared: Shared;
+  readonly #rates: RateAudit;
+  /** The sequence of the newest message. */
+  lastSequence = 0;
   /** Messages of publish commands; acks and pops; deliveries; nacks. */
   readonly counts = { published: 0, acked: 0, delivered: 0, nacked: 0 };
   /** Messages may have disappeared by a purge. */
@@ -70,9 +85,16 @@ export class TopicAudit {
     this.name = name;
     this.settings = settings;
     this.#shared = shared;
+    this.#rates = new RateAudit(shared.coverage);
   }
 
-  published(command: DecodedPublish, result: Published, now: Step): void {
+  updated(settings: TopicSettings): void {
+    this.#rates.updated(this.settings, settings);
+    this.isUpdated = true;
+    this.settings = settings;
+  }
+
+  published(command: DecodedPublish, result: Published, now: Step): Added[] {
     const { producer, messages } = command;
     const step = producer && `${producer.id}, epoch ${producer.epoch}, step ${producer.sequence}`;
     const before = step === undefined ? undefined : this.#steps.get(step);
@@ -81,7 +103,7 @@ export class TopicAudit {
         result.duplicate &&
         result.firstSequence === before?.firstSequence &&
         result.count === before.count;
-      if (isSame) return;
+      if (isSame) return [];
       this.#fail(now, `the publish of ${step} is executed twice, or with another answer`);
     }
     if (step !== undefined) this.#steps.set(step, result);
@@ -89,19 +111,52 @@ export class TopicAudit {
     if (result.count !== messages.length - repeated.size) {
       this.#fail(now, `of ${messages.length} messages ${result.count} are added`);
     }
-    let { firstSequence: sequence } = result;
+    const added: Added[] = [];
     for (const [position, message] of messages.entries()) {
       const earlier = repeated.get(position);
       if (earlier === undefined) {
-        this.#add(sequence, message, now);
-        sequence += 1;
+        added.push(this.#add(result.firstSequence + added.length, message, now));
       } else if (this.messages.get(earlier)?.dedupId !== message.dedupId) {
         this.#fail(now, `message ${earlier} is named for dedup id ${message.dedupId}`);
       }
     }
+    return added;
   }
 
-  #add(sequence: number, message: DecodedMessage, now: Step): void {
+  /** Adds a message whose sequence no result names: a copy, or the run of a schedule. */
+  addNext(message: DecodedMessage, now: Step): Added {
+    return this.#add(this.lastSequence + 1, message, now);
+  }
+
+  /** The topic only passes the message on to its subscribers. */
+  handedOn(tracked: Tracked): void {
+    tracked.end = 'acked';
+    this.counts.delivered += 1;
+    this.counts.acked += 1;
+  }
+
+  changed(command: ChangeMessage, now: Step): void {
+    const { sequence, content, delayMs, deliverAt, ttlMs } = command;
+    const { coverage } = this.#shared;
+    const tracked = this.messages.get(sequence);
+    if (tracked === undefined) this.#fail(now, `message ${sequence} was published by nobody`);
+    const wrong = wrongChange(tracked, now);
+    if (wrong !== undefined) this.#fail(now, `message ${sequence} is changed ${wrong}`);
+    coverage.add('message-changed');
+    if (content !== undefined && Math.max(content.body.length, tracked.body.length) > LARGE_BYTES) {
+      coverage.add('large-body-changed');
+    }
+    tracked.blocksKey = holdsKey(tracked, now);
+    if (tracked.blocksKey) coverage.add('changed-while-blocking-its-key');
+    tracked.isChanged = true;
+    tracked.body = content?.body ?? tracked.body;
+    tracked.priority = command.priority ?? tracked.priority;
+    tracked.attributes = command.attributes ?? tracked.attributes;
+    tracked.notBefore = delayMs === undefined ? (deliverAt ?? tracked.notBefore) : now.at + delayMs;
+    if (ttlMs !== undefined) tracked.expiresAt = ttlMs === 0 ? undefined : now.at + ttlMs;
+  }
+
+  #add(sequence: number, message: DecodedMessage, now: Step): Added {
     const { at } = now;
     const { body, key, priority, dedupId, delayMs, ttlMs = this.settings.ttlMs } = message;
     if (this.messages.has(sequence)) this.#fail(now, `sequence ${sequence} is given twice`);
@@ -110,10 +165,12 @@ export class TopicAudit {
     const notBefore = delayMs === undefined ? (message.deliverAt ?? 0) : at + delayMs;
     const expiresAt = ttlMs === undefined ? undefined : at + ttlMs;
     const rememberedUntil = at + this.settings.dedupMs;
-    const fields = { sequence, body, key, priority, expiresAt };
+    const fields = { sequence, body, key, priority, expiresAt, attributes: message.attributes };
     const tracked = this.#track({ ...fields, dedupId, rememberedUntil, notBefore });
     this.counts.published += 1;
     if (dedupId !== undefined) this.#byDedupId.set(dedupId, tracked);
+    this.lastSequence = sequence;
+    return { message, tracked };
   }
 
   #track(fields: Omit<Tracked, keyof typeof UNDELIVERED>): Tracked {
@@ -137,7 +194,28 @@ export class TopicAudit {
     for (const delivery of deliveries) this.#lease(delivery, now);
     const messages = deliveries.map(({ message }) => message);
     this.#requireOrder(messages, now);
+    if (messages.length > 0) this.#requireConcurrency(messages, now);
   }
+
+  /** These messages were leased just now. `wrongOrder` holds their keys to their concurrency. */
+  #requireConcurrency(messages: readonly Message[], now: Step): void {
+    const { concurrency = Infinity, keys } = this.settings;
+    if (concurrency === Infinity && keys === undefined) return;
+    const held = [...this.messages.values()].filter(
+      (each) => each.lease && isValid(each.lease, now) && isLive(now.view, this.name, each),
+    );
+    if (held.length > concurrency)
+      this.#fail(now, `${held.length} are leased, ${concurrency} may be`);
+    const { coverage } = this.#shared;
+    if (held.length === concurrency) coverage.add('topic-at-concurrency');
+    for (const key of new Set(messages.flatMap((each) => each.key ?? []))) {
+      const holders = held.filter((each) => each.key === key).length;
+      if (holders > 1 && holders === this.#concurrencyOf(key)) coverage.add('key-at-concurrency');
+    }
+  }
+
+  readonly #concurrencyOf = (key: string): number =>
+    limitsOf(this.settings, key).concurrency ?? Infinity;
 
   #lease(
     { message, token, deliveries, failures, leaseExpiresAt }: Delivery,
@@ -187,7 +265,12 @@ export class TopicAudit {
   }
 
   #requireOrder(messages: readonly Message[], now: Step): void {
-    const topic = { name: this.name, byKey: this.#byKey, view: now.view };
+    const topic = {
+      name: this.name,
+      byKey: this.#byKey,
+      view: now.view,
+      concurrencyOf: this.#concurrencyOf,
+    };
     const wrong = wrongOrder(topic, messages, now);
     if (wrong !== undefined) this.#fail(now, wrong);
   }
@@ -197,6 +280,9 @@ export class TopicAudit {
     const tracked = this.messages.get(message.sequence) ?? this.#adopt(message, now);
     const wrong = wrongDelivery(tracked, message, now);
     if (wrong !== undefined) this.#fail(now, `message ${tracked.sequence} is delivered ${wrong}`);
+    const tooFast = this.#rates.delivered(this.settings, tracked.key, now.at);
+    if (tooFast !== undefined) this.#fail(now, tooFast);
+    if (tracked.isChanged) this.#shared.coverage.add('changed-message-delivered');
     const { lease } = tracked;
     // A delivery that nobody settled has failed, or the message would not be here again.
     if (lease !== undefined && lease.settledAs === undefined) tracked.failures += 1;
@@ -214,7 +300,8 @@ export class TopicAudit {
   }
 
   /** Tracks a message that a redrive published: its result says only how many it moved. */
-  #adopt({ sequence, body, key, priority, expiresAt }: Message, now: LogPosition): Tracked {
+  #adopt(message: Message, now: LogPosition): Tracked {
+    const { sequence, body, key, priority, expiresAt, attributes } = message;
     const copies = this.#shared.byBody.get(body.toString('latin1'));
     if (copies === undefined) this.#fail(now, `message ${sequence} was published by nobody`);
     const origin = copies.find(({ end }) => end !== 'acked' && end !== 'moved');
@@ -222,7 +309,7 @@ export class TopicAudit {
       this.#fail(now, `message ${sequence} is back, though it was acked, or came back before`);
     }
     origin.end = 'moved';
-    const fields = { sequence, body: Buffer.from(body), key, priority, expiresAt };
+    const fields = { sequence, body: Buffer.from(body), key, priority, expiresAt, attributes };
     return this.#track({ ...fields, dedupId: undefined, rememberedUntil: 0, notBefore: 0 });
   }
 
@@ -277,7 +364,7 @@ export class TopicAudit {
     const { initialMs, maxMs } = this.settings.backoff;
     const backoffMs = Math.min(initialMs * 2 ** (tracked.failures - 1), maxMs);
     tracked.notBefore = at + (delayMs ?? backoffMs);
-    tracked.blocksKey = true;
+    tracked.blocksKey = tracked.key !== undefined && this.#concurrencyOf(tracked.key) === 1;
   }
 
   #fail(now: LogPosition, what: string): never {

@@ -1,0 +1,100 @@
+import type { DecodedMessage, Subscribe, Unsubscribe } from '@rrmq/queue';
+import type { Coverage } from '../coverage.ts';
+import { AccountWrong } from '../report.ts';
+import type { Step } from './rules.ts';
+import type { Added, TopicAudit } from './topic-audit.ts';
+
+/** Knows the subscriptions by their commands, and tells each topic which copies it must have got. */
+export class CopyAudit {
+  #subscriptions: readonly Subscribe[] = [];
+  readonly #topics: ReadonlyMap<string, TopicAudit>;
+  readonly #coverage: Coverage;
+
+  constructor(topics: ReadonlyMap<string, TopicAudit>, coverage: Coverage) {
+    this.#topics = topics;
+    this.#coverage = coverage;
+  }
+
+  subscribed(command: Subscribe, now: Step): void {
+    const { topic, source } = command;
+    if (reach(this.#subscriptions, topic).has(source)) {
+      throw new AccountWrong(`entry ${now.index}: ${topic} subscribes to ${source} in a loop`);
+    }
+    this.#subscriptions = [...this.#others(command), command];
+  }
+
+  unsubscribed(command: Unsubscribe): void {
+    this.#subscriptions = this.#others(command);
+    this.#coverage.add('unsubscribed');
+  }
+
+  topicDeleted(name: string): void {
+    const stays = ({ topic, source }: Subscribe) => topic !== name && source !== name;
+    this.#subscriptions = this.#subscriptions.filter(stays);
+  }
+
+  /** A message was added to a topic. Each topic that it reaches through filters that it passes has one copy. */
+  spread(origin: TopicAudit, { message, tracked }: Added, now: Step): void {
+    const open = this.#subscriptions.filter((each) => passes(message, each));
+    const reached = reach(open, origin.name);
+    const used = open.filter(({ source }) => reached.has(source));
+    const asked = this.#subscriptions.filter(({ source }) => reached.has(source));
+    if (used.length < asked.length) this.#coverage.add('copy-filtered-out');
+    for (const name of reached) {
+      const topic = this.#topics.get(name);
+      if (topic === undefined) continue;
+      const ways = used.filter((each) => each.topic === name);
+      const own = topic === origin ? tracked : this.#copy(topic, { message, ways, origin }, now);
+      const isTaken = used.some(({ source }) => source === name);
+      if (!isTaken || topic.settings.onCopied !== 'remove') continue;
+      topic.handedOn(own);
+      this.#coverage.add('removed-on-copy');
+    }
+  }
+
+  #copy(topic: TopicAudit, { message, ways, origin }: Arrival, now: Step): Added['tracked'] {
+    const { tracked } = topic.addNext({ ...message, dedupId: undefined }, now);
+    this.#coverage.add('copied');
+    if (ways.length > 1) this.#coverage.add('copied-once-of-two-ways');
+    if (ways.every(({ source }) => source !== origin.name)) this.#coverage.add('copy-of-a-copy');
+    const found = now.view.message(topic.name, tracked.sequence);
+    // It may be gone by a later run of the same entry, or was only passed on.
+    if (found === undefined) return tracked;
+    const which = `entry ${now.index}, ${topic.name}: copy ${tracked.sequence}`;
+    if (!found.message.body.equals(message.body)) {
+      throw new AccountWrong(`${which} has another body than its message`);
+    }
+    if (found.history.length === 0) return tracked;
+    if (ways.every(({ whenFull }) => whenFull === 'refuse')) {
+      throw new AccountWrong(`${which} is a dead letter, though the publish was to be refused`);
+    }
+    tracked.end = 'rejected';
+    this.#coverage.add('copy-dead-lettered');
+    return tracked;
+  }
+
+  #others({ topic, source }: Subscribe | Unsubscribe): Subscribe[] {
+    return this.#subscriptions.filter((each) => each.topic !== topic || each.source !== source);
+  }
+}
+
+interface Arrival {
+  readonly message: DecodedMessage;
+  readonly origin: TopicAudit;
+  /** The subscriptions by which it can come. */
+  readonly ways: readonly Subscribe[];
+}
+
+function passes({ attributes }: DecodedMessage, { filter }: Subscribe): boolean {
+  const given = new Map(attributes);
+  return filter.every(({ name, values }) => values.some((value) => value === given.get(name)));
+}
+
+/** A topic, and all to which these subscriptions lead from it. */
+function reach(subscriptions: readonly Subscribe[], from: string): Set<string> {
+  const reached = new Set([from]);
+  for (const name of reached) {
+    for (const { source, topic } of subscriptions) if (source === name) reached.add(topic);
+  }
+  return reached;
+}

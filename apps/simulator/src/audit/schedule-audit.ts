@@ -1,0 +1,193 @@
+import { isDeepStrictEqual } from 'node:util';
+import type {
+  DecodedMessage,
+  DecodedPlainCommand,
+  QueueResult,
+  Schedule,
+  ScheduleRun,
+  ScheduleTiming,
+} from '@rrmq/queue';
+import type { Coverage } from '../coverage.ts';
+import { AccountWrong } from '../report.ts';
+import type { Step } from './rules.ts';
+
+type ScheduleCommand = Extract<DecodedPlainCommand, { name: string } | { due: unknown }>;
+type Put = Extract<ScheduleCommand, { kind: 'put-schedule' }>;
+
+/** A time that is overdue by more lies in an outage (`docs/SEMANTICS.md`, "Schedules"). */
+const OUTAGE_MS = 5_000;
+
+/** A leader plans a run a moment before its entry gets a time. */
+const PLANNING_MS = 100;
+
+const MINUTE_MS = 60_000;
+
+/** A schedule, as far as the log shows it. */
+interface Known {
+  put: Put;
+  paused: boolean;
+  nextAt: number | undefined;
+  /** The last time that was done. */
+  lastAt: number;
+  /** Runs, whatever came of them. */
+  runs: number;
+}
+
+/** Adds the message of a run to the audit of its topic, and returns the sequence that it must have. */
+type Publish = (topic: string, message: DecodedMessage, now: Step) => number;
+
+/** Knows the schedules by their commands, and judges each run that the machine notes by a calendar of its own. */
+export class ScheduleAudit {
+  readonly #known = new Map<string, Known>();
+  readonly #publish: Publish;
+  readonly #coverage: Coverage;
+  #aheadMs = 0;
+  /** The clocks were set since the last runs: the next ones may have been planned before that. */
+  #wereClocksSet = false;
+
+  constructor(publish: Publish, coverage: Coverage) {
+    this.#publish = publish;
+    this.#coverage = coverage;
+  }
+
+  clocksSet(aheadMs: number): void {
+    this.#aheadMs = aheadMs;
+    this.#wereClocksSet = true;
+  }
+
+  applied(command: ScheduleCommand, result: QueueResult, now: Step): void {
+    if (command.kind === 'advance-schedules') {
+      for (const { name } of command.due) this.#advanced(name, now);
+      this.#wereClocksSet = false;
+    } else if (result.ok) this.#changed(command, now);
+    if (now.view.schedules.size !== this.#known.size) fail(now, 'schedules', 'are miscounted');
+    for (const [name, { nextAt, runs }] of this.#known) {
+      const schedule = find(name, now);
+      if (schedule.nextAt === nextAt && runsOf(schedule) === runs) continue;
+      const has = `has ${runsOf(schedule)} runs and is due at ${schedule.nextAt}`;
+      fail(now, name, `${has}, by the log ${runs} and ${nextAt}`);
+    }
+  }
+
+  #changed(command: Exclude<ScheduleCommand, { due: unknown }>, now: Step): void {
+    const { name } = command;
+    const known = this.#known.get(name);
+    if (command.kind === 'put-schedule') return this.#put(command, known);
+    if (known === undefined) fail(now, name, `is not there, and ${command.kind} succeeds`);
+    if (command.kind === 'delete-schedule') this.#known.delete(name);
+    else if (command.kind === 'run-schedule') {
+      this.#ran(known, undefined, now);
+      this.#coverage.add('run-by-hand');
+    } else if (command.paused !== known.paused) {
+      known.paused = command.paused;
+      known.nextAt = command.paused ? undefined : command.nextAt;
+      if (!command.paused) this.#coverage.add('schedule-resumed');
+    }
+  }
+
+  #put(put: Put, known: Known | undefined): void {
+    if (known === undefined) {
+      this.#known.set(put.name, { put, paused: false, nextAt: put.nextAt, lastAt: 0, runs: 0 });
+      return;
+    }
+    const kept = isDeepStrictEqual(put.timing, known.put.timing) ? known.nextAt : undefined;
+    known.nextAt = known.paused ? undefined : (kept ?? put.nextAt);
+    known.put = put;
+    this.#coverage.add('schedule-replaced');
+  }
+
+  #advanced(name: string, now: Step): void {
+    const known = this.#known.get(name);
+    if (known === undefined) return;
+    const schedule = find(name, now);
+    const { nextAt: dueAt, lastAt } = known;
+    const run = runsOf(schedule) > known.runs ? schedule.runs.at(-1) : undefined;
+    if (run !== undefined && (run.scheduledAt ?? 0) <= lastAt) {
+      fail(now, name, `runs for ${run.scheduledAt}, though ${lastAt} was done before`);
+    }
+    if (dueAt === undefined || schedule.nextAt === dueAt) return this.#coverage.add('plan-void');
+    const lateMs = now.at - this.#aheadMs - dueAt;
+    if (lateMs < 0) fail(now, name, `runs ${-lateMs} ms before its time`);
+    if (dueAt > lastAt) this.#ran(known, dueAt, now);
+    const done = { put: known.put, dueAt, lateMs, run, nextAt: schedule.nextAt };
+    const wrong = wrongTime(done) ?? (this.#wereClocksSet ? undefined : wrongByLateness(done));
+    if (wrong !== undefined) fail(now, name, wrong);
+    if (run?.outcome === 'published') this.#count(done);
+    known.lastAt = Math.max(lastAt, dueAt);
+    known.nextAt = schedule.nextAt;
+  }
+
+  #count({ put: { timing }, lateMs }: Done): void {
+    if ('cron' in timing) this.#coverage.add('run-by-cron');
+    else this.#coverage.add('at' in timing ? 'run-at-a-time' : 'run-by-interval');
+    if (lateMs > OUTAGE_MS) this.#coverage.add('run-late');
+  }
+
+  /** The schedule must have one more run, for this time. */
+  #ran(known: Known, scheduledAt: number | undefined, now: Step): void {
+    const { name, topic, message } = known.put;
+    const schedule = find(name, now);
+    const run = schedule.runs.at(-1);
+    known.runs += 1;
+    if (run === undefined || runsOf(schedule) !== known.runs || run.scheduledAt !== scheduledAt) {
+      fail(now, name, `has no run for ${scheduledAt ?? 'now'}`);
+    }
+    if (run.outcome === 'missed') return this.#coverage.add('run-missed');
+    if (run.outcome !== 'published') return this.#coverage.add('run-refused');
+    const attributes = [
+      ...message.attributes,
+      ['rrmq-schedule', name],
+      ['rrmq-scheduled-at', new Date(scheduledAt ?? now.at - this.#aheadMs).toISOString()],
+    ] as const;
+    const sequence = this.#publish(topic, { ...message, attributes }, now);
+    if (sequence !== run.sequence) fail(now, name, `names ${run.sequence} for message ${sequence}`);
+  }
+}
+
+/** A time of a schedule that an entry has dealt with. */
+interface Done {
+  readonly put: Put;
+  readonly dueAt: number;
+  readonly lateMs: number;
+  readonly run: ScheduleRun | undefined;
+  readonly nextAt: number | undefined;
+}
+
+/** What is wrong whenever the run was planned; `undefined`: nothing. */
+function wrongTime({ put, dueAt, run, nextAt }: Done): string | undefined {
+  if (run?.outcome === 'missed' && put.catchUp) return `misses ${dueAt}, though it catches up`;
+  const stepMs = stepOf(put.timing);
+  const aheadMs = (nextAt ?? Infinity) - dueAt;
+  const isOwn = stepMs === Infinity ? nextAt === undefined : aheadMs > 0 && aheadMs % stepMs === 0;
+  return isOwn ? undefined : `goes on with ${nextAt}, which is none of its times after ${dueAt}`;
+}
+
+/** No time is left out but in an outage, and an outage has one late run at most. */
+function wrongByLateness({ put, dueAt, lateMs, run, nextAt = Infinity }: Done): string | undefined {
+  const stepMs = stepOf(put.timing);
+  const late = `is ${lateMs} ms late`;
+  if (lateMs <= OUTAGE_MS) {
+    const isWhole = run?.outcome !== 'missed' && nextAt === dueAt + stepMs;
+    return isWhole ? undefined : `${late}, which is no outage, and leaves out a time`;
+  }
+  if (nextAt > dueAt + lateMs + stepMs) return `${late}, and leaves out a time after the outage`;
+  if (lateMs <= OUTAGE_MS + PLANNING_MS) return undefined;
+  if (nextAt <= dueAt + lateMs - PLANNING_MS) return `${late}, and plans a second late run`;
+  const isUnwanted = !put.catchUp && run !== undefined && run.outcome !== 'missed';
+  return isUnwanted ? `${late} and runs, though it does not catch up` : undefined;
+}
+
+/** From one time to the next, in ms. Clients write no other cron expression than "every n minutes". */
+function stepOf(timing: ScheduleTiming): number {
+  if ('at' in timing) return Infinity;
+  return 'everyMs' in timing ? timing.everyMs : Number.parseInt(timing.cron.slice(2)) * MINUTE_MS;
+}
+
+const runsOf = ({ counts }: Schedule): number => counts.published + counts.missed + counts.refused;
+
+const find = (name: string, now: Step): Schedule =>
+  now.view.schedules.find(name) ?? fail(now, name, 'is gone, and nobody deleted it');
+
+function fail(now: Step, name: string, what: string): never {
+  throw new AccountWrong(`entry ${now.index}: ${name} ${what}`);
+}

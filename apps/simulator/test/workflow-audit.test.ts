@@ -1,0 +1,113 @@
+import { describe, expect, it } from '@jest/globals';
+import {
+  type Command,
+  MemoryStoreHost,
+  QueueMachine,
+  type TopicSettings,
+  defaultKeySettings,
+  defaultTopicSettings,
+  encodeCommand,
+} from '@rrmq/queue';
+import { logIndex, logTime } from '@rrmq/raft';
+import { Audit } from '../src/audit/audit.ts';
+import { Coverage } from '../src/coverage.ts';
+
+/** The machine applies `command`; the audit is told of `told` in its place. */
+interface Entry {
+  readonly command: Command;
+  readonly told?: Command;
+  readonly at?: number;
+}
+
+async function audited(log: readonly Entry[]): Promise<void> {
+  const machine = new QueueMachine({ host: new MemoryStoreHost() });
+  await machine.open(1);
+  const audit = new Audit((error) => {
+    throw error;
+  }, new Coverage());
+  for (const [position, { command, told = command, at = 0 }] of log.entries()) {
+    const [index, time] = [logIndex(position + 1), logTime(at)];
+    const result = machine.apply(encodeCommand(command), time, index);
+    audit.applied(machine, { index, at: time, command: encodeCommand(told), result });
+  }
+}
+
+const contentOf = (body: string) => ({ contentType: '', body: Buffer.from(body) });
+const create = (topic: string, settings: Partial<TopicSettings> = {}): Command => ({
+  kind: 'create-topic',
+  topic,
+  settings: { ...defaultTopicSettings, ...settings },
+});
+const keys = (concurrency: number) => ({ ...defaultKeySettings, concurrency });
+const messages = ['a', 'b', 'c'].map((body) => ({ ...contentOf(body), key: 'k' }));
+const publish: Entry = { command: { kind: 'publish', topic: 't', producer: undefined, messages } };
+const secret = Buffer.from('sixteen bytes ..');
+const receive: Entry = { command: { kind: 'receive', topic: 't', max: 3, settle: [], secret } };
+const rate = { limit: 1, periodMs: 1_000, burst: 2 };
+
+const limited = (settings: Partial<TopicSettings>): Entry[] => [
+  { command: create('t', { keys: keys(3) }), told: create('t', { keys: keys(3), ...settings }) },
+  publish,
+  receive,
+];
+
+const change = (body: string): Command => ({
+  kind: 'change-message',
+  topic: 't',
+  topicNumber: 1,
+  sequence: 1,
+  content: contentOf(body),
+});
+
+const subscribe = (filter: { name: string; values: string[] }[]): Command => ({
+  kind: 'subscribe',
+  topic: 'u',
+  source: 't',
+  filter,
+  whenFull: 'refuse',
+});
+const [ALL, NONE] = [subscribe([]), subscribe([{ name: 'color', values: ['red'] }])];
+const topics: Entry[] = [{ command: create('t') }, { command: create('u') }];
+
+/** A schedule is due each second from 1,000 on, and a leader plans its first run. */
+function planned(at: number, nextAt: number, isMissed = false): Entry[] {
+  const put = { name: 's', topic: 't', timing: { everyMs: 1_000 }, catchUp: true, nextAt: 1_000 };
+  const due = [{ name: 's', version: 1, dueAt: 1_000, isMissed, nextAt }];
+  return [
+    ...topics,
+    { command: { kind: 'put-schedule', ...put, message: contentOf('a') } },
+    { command: { kind: 'advance-schedules', due }, at },
+  ];
+}
+
+describe('an audit of workflows', () => {
+  it.each<[string, Entry[]]>([
+    ['limits that are kept', limited({})],
+    ['a change', [...topics, publish, { command: change('z') }, receive]],
+    ['copies', [...topics, { command: ALL }, publish]],
+    ['a run in time', planned(1_050, 2_000)],
+    ['one late run after an outage', planned(9_500, 10_000)],
+  ])('finds nothing wrong with %s', async (_, log) => {
+    await expect(audited(log)).resolves.toBeUndefined();
+  });
+
+  it.each<[string, Entry[]]>([
+    ['while 2 and 3 of the same key', limited({ keys: keys(2) })],
+    ['3 are leased, 2 may be', limited({ concurrency: 2 })],
+    ['the topic has 3 deliveries in 0 ms', limited({ rate })],
+    ['key k has 3 deliveries in 0 ms', limited({ keys: { ...keys(3), rate } })],
+    [
+      'another body than its last change gave it',
+      [...topics, publish, { command: change('y'), told: change('z') }, receive],
+    ],
+    ['u has got 0 messages', [...topics, { command: NONE, told: ALL }, publish]],
+    ['u has got 3 messages', [...topics, { command: ALL, told: NONE }, publish]],
+    ['which is no outage, and leaves out a time', planned(2_500, 3_000)],
+    ['plans a second late run', planned(9_500, 2_000)],
+    ['leaves out a time after the outage', planned(9_500, 11_000)],
+    ['none of its times', planned(1_050, 2_050)],
+    ['though it catches up', planned(9_500, 10_000, true)],
+  ])('says "%s"', async (words, log) => {
+    await expect(audited(log)).rejects.toThrow(words);
+  });
+});
