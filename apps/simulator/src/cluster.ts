@@ -7,6 +7,7 @@ import {
   type SimProcess,
   SimRandom,
 } from '@rrmq/raft/testing';
+import { isWorkflowSeed } from './seeds.ts';
 
 export type Cluster = SimCluster<QueueResult, QueueMachine>;
 export type Boot = SimBoot<QueueResult, QueueMachine>;
@@ -27,6 +28,12 @@ const BALLAST_BYTES = 65_536;
 /** A chunk that holds the state of any seed. */
 const WHOLE_STATE_BYTES = 200_000;
 
+/** What a chunk of a snapshot may carry. A brief seed has no time for a state in hundreds of chunks. */
+const CHUNK_BYTES = {
+  usual: [40, 200, 1_000, WHOLE_STATE_BYTES],
+  brief: [4_000, WHOLE_STATE_BYTES],
+} as const;
+
 /** So much of the log is kept for peers that live and lag: little, or more than there ever is. */
 const LAG_BYTES = { little: 8_192, all: 16_777_216 } as const;
 
@@ -44,7 +51,45 @@ export function optionsOf(
   seed: number,
   families: readonly string[],
   stores: Map<number, SimQueueHost>,
-): Omit<Options, 'onEvent' | 'onNodeFailed'> {
+): SeedOptions {
+  const options = usualOptions(seed, families, stores);
+  return isWorkflowSeed(seed) ? briefOptions(options) : options;
+}
+
+type SeedOptions = Omit<Options, 'onEvent' | 'onNodeFailed'>;
+
+/** A full minute of the wall clocks, at which cron schedules are due, comes so long after simulated time begins. */
+const FIRST_MINUTE_MS = 40_000;
+
+/** A seed of a few seconds needs quick elections, early flushes and snapshots, and a full minute within its time. */
+function briefOptions(usual: SeedOptions): SeedOptions {
+  const random = new SimRandom(usual.seed ^ 0xb21ef);
+  const aheadMs = FIRST_MINUTE_MS - random.between(1_000, 5_000);
+  const flush = { flushEntries: random.pick([8, 25]), flushAfterMs: random.pick([500, 2_000]) };
+  return {
+    ...usual,
+    size: usual.size === 5 && random.chance(0.75) ? 3 : usual.size,
+    node: {
+      ...usual.node,
+      timing: { ...TIMING, heartbeatMs: 100 },
+      limits: {},
+      flush: { ...usual.node?.flush, ...flush },
+      keepLogBytes: 0,
+      keepLogBytesMax: LAG_BYTES.all,
+      segmentBytes: { first: 4_096, later: 8_192 },
+    },
+    clock: () => {
+      const { skewMs = 0, rate = 1 } = usual.clock?.() ?? {};
+      return { skewMs: skewMs + aheadMs, rate };
+    },
+  };
+}
+
+function usualOptions(
+  seed: number,
+  families: readonly string[],
+  stores: Map<number, SimQueueHost>,
+): SeedOptions {
   const losses = families.includes('losses');
   const clocks = families.includes('clocks');
   // Snapshots are installed only if the log is compacted past a follower that is away for some seconds.
@@ -57,9 +102,8 @@ export function optionsOf(
     [1, 40],
   ]);
   // Small ones, so that a snapshot is many chunks on their way and may break off between them.
-  const chunkPayloadBytes = random.pick(
-    installs ? [WHOLE_STATE_BYTES] : [40, 200, 1_000, WHOLE_STATE_BYTES],
-  );
+  const chunkBytes = CHUNK_BYTES[isWorkflowSeed(seed) ? 'brief' : 'usual'];
+  const chunkPayloadBytes = random.pick<number>(installs ? [WHOLE_STATE_BYTES] : chunkBytes);
   return {
     size: random.pick(installs ? [3] : [3, 3, 3, 5, 1]),
     seed,
@@ -142,6 +186,10 @@ export function contentHash(machine: QueueMachine): number {
   mix(machine.nextDue() ?? 0);
   if (machine.tokens.required) mix(1);
   for (const { createdAt } of machine.tokens.list()) mix(createdAt);
+  for (const { nextAt = 0, doneThrough, counts } of machine.schedules.after('')) {
+    for (const count of [nextAt, doneThrough, counts.published, counts.missed, counts.refused])
+      mix(count);
+  }
   for (const topic of machine.topics()) {
     mix(machine.available(topic));
     const stats = machine.stats(topic);

@@ -5,6 +5,7 @@ import type { MutantFlags } from './campaign/mutant-campaign.ts';
 import { serveParent } from './campaign/worker.ts';
 import { FAMILY_NAMES } from './faults/schedule.ts';
 import { type OneSeedOptions, runOneSeed } from './one-seed.ts';
+import { workflowSeed } from './seeds.ts';
 
 interface Flags extends Omit<OneSeedOptions, 'length'> {
   readonly seed?: number;
@@ -14,12 +15,13 @@ interface Flags extends Omit<OneSeedOptions, 'length'> {
   readonly workers: number;
   readonly untilFailure: boolean;
   readonly short: boolean;
+  readonly workflows: boolean;
   readonly out?: string;
 }
 
 /** Seeds of a run that says neither how many nor how long. */
 const SEEDS = 200;
-/** Where a hunt may begin. */
+/** Where a hunt may begin. Workflow seeds stay below 2^32 with it. */
 const RANDOM_SEED_MAX = 1_000_000_000;
 
 const program = new Command('simulate')
@@ -32,6 +34,7 @@ const program = new Command('simulate')
   .option('--workers <n>', 'processes', whole, availableParallelism())
   .option('--until-failure', 'stop at the first seed that fails', false)
   .option('--short', '20 simulated seconds and 100 calls a seed, not 60 and 500', false)
+  .option('--workflows', 'brief seeds with changes, limits, schedules and subscriptions', false)
   .option('--families <names>', 'these families of faults in every seed, parted by commas', list)
   .option('--out <file>', 'write what was counted as JSON')
   .option('--verbose', 'with --seed: tell what happens', false)
@@ -50,7 +53,10 @@ const program = new Command('simulate')
     const passed =
       flags.seed === undefined
         ? await runCampaign({ ...flags, ...whichSeeds(flags), length })
-        : await runOneSeed(flags.seed, { ...flags, length });
+        : await runOneSeed(flags.workflows ? workflowSeed(flags.seed) : flags.seed, {
+            ...flags,
+            length,
+          });
     process.exitCode = passed ? 0 : 1;
   });
 
@@ -76,9 +82,10 @@ program
     process.exitCode = (await runMutants(flags)) ? 0 : 1;
   });
 
-function whichSeeds({ seeds, from, minutes }: Flags) {
-  if (minutes === undefined) return { from: from ?? 1, seeds: seeds ?? SEEDS, minutes: Infinity };
-  const first = from ?? Math.floor(Math.random() * RANDOM_SEED_MAX);
+function whichSeeds({ seeds, from, minutes, workflows }: Flags) {
+  const wanted = from ?? (minutes === undefined ? 1 : Math.ceil(Math.random() * RANDOM_SEED_MAX));
+  const first = workflows ? workflowSeed(wanted) : wanted;
+  if (minutes === undefined) return { from: first, seeds: seeds ?? SEEDS, minutes: Infinity };
   return { from: first, seeds: seeds ?? Infinity, minutes };
 }
 

@@ -1,15 +1,8 @@
-import { DueKeeper, StateComparer } from '@rrmq/queue';
+import { DueKeeper, ScheduleKeeper, StateComparer } from '@rrmq/queue';
 import { SimCluster, SimRandom } from '@rrmq/raft/testing';
 import { Audit } from './audit/audit.ts';
 import { Replay } from './audit/replay.ts';
-import { Canceller, hasCanceller } from './clients/canceller.ts';
 import { Client } from './clients/client.ts';
-import { Consumer } from './clients/consumer.ts';
-import { FIFO_TOPICS, FifoClient } from './clients/fifo-client.ts';
-import { Producer } from './clients/producer.ts';
-import { QueueAdmin } from './clients/queue-admin.ts';
-import { Reads } from './clients/reads.ts';
-import { type WorkTopic, workTopics } from './clients/work-topics.ts';
 import {
   type Boot,
   type Cluster,
@@ -22,21 +15,14 @@ import {
 import { Coverage } from './coverage.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { FaultSchedule, chooseFamilies } from './faults/schedule.ts';
-import { History } from './linearizability/fifo-history.ts';
-import { Calls } from './linearizability/lease-history.ts';
-import { type Searched, searchLeases } from './linearizability/lease-monitor.ts';
-import {
-  CATCH_UP_MS,
-  agree,
-  converged,
-  createTopic,
-  drainFifo,
-  drainWork,
-  elect,
-  must,
-} from './recovery.ts';
+import type { Calls } from './linearizability/lease-history.ts';
+import { CATCH_UP_MS, agree, converged, elect, must } from './recovery.ts';
 import { AccountWrong, type Report, SeedFailed } from './report.ts';
+import { isWorkflowSeed } from './seeds.ts';
 import { type Log, describeEvent } from './timeline.ts';
+import { Queueing } from './workloads/queueing.ts';
+import { Workflows } from './workloads/workflows.ts';
+import type { Workload, WorkloadCounts } from './workloads/workload.ts';
 
 /** How much a seed has to do. */
 interface Length {
@@ -53,6 +39,9 @@ const LENGTHS = {
   short: { faultsMs: 20_000, totalMsMin: 20_000, callsMin: 100 },
 } as const satisfies Record<string, Length>;
 
+/** Workflow seeds have one length: they are brief, so that many can run. */
+const WORKFLOW_LENGTH: Length = { faultsMs: 5_000, totalMsMin: 0, callsMin: 60 };
+
 export type SeedLength = keyof typeof LENGTHS;
 
 /** Time for the missing calls: twice what all of them take. */
@@ -60,15 +49,6 @@ const CALLS_MS = 120_000;
 
 /** Faults that destroy data wait this long, until all nodes know each other's data directories. */
 const HANDSHAKES_MS = 3_000;
-
-/** Calls in flight when the clients stop are over by then. */
-const SETTLE_MS = 2_000;
-
-const FIFO_CLIENTS = ['client-1', 'client-2', 'client-3', 'client-4'];
-const PRODUCERS = ['producer-1', 'producer-2'];
-const CONSUMERS = ['consumer-1', 'consumer-2', 'consumer-3'];
-/** Most messages are short. Longer ones make frames of several sectors, which a loss of power tears. */
-const PADDING_BYTES = [0, 0, 500, 2_000] as const;
 
 export interface RunOptions {
   readonly log?: Log | undefined;
@@ -91,29 +71,28 @@ class Scenario {
   readonly #length: Length;
   readonly #log: Log | undefined;
   readonly #families: readonly string[];
-  readonly #workTopics: readonly WorkTopic[];
   readonly #cluster: Cluster;
   readonly #nemesis: Nemesis;
   readonly #faults: FaultSchedule;
   readonly #clients: Client[] = [];
   readonly #fail = (error: unknown): void => this.#cluster.fail(error);
-  readonly #coverage = new Coverage();
-  readonly #audit = new Audit(this.#fail, this.#coverage);
+  readonly #coverage: Coverage;
+  readonly #audit: Audit;
   readonly #replay = new Replay(this.#fail);
-  readonly #history = new History(FIFO_TOPICS);
-  readonly #calls = new Calls();
-  readonly #reads: Reads;
+  readonly #workload: Workload;
 
   constructor(seed: number, options: RunOptions) {
     const { log, without = new Set(), length = 'full' } = options;
     const random = new SimRandom(seed ^ 0xfa117);
     const families = chooseFamilies(seed, random, options.families);
     const stores = new Map<number, SimQueueHost>();
+    const hasWorkflows = isWorkflowSeed(seed);
     this.#seed = seed;
-    this.#length = LENGTHS[length];
+    this.#length = hasWorkflows ? WORKFLOW_LENGTH : LENGTHS[length];
+    this.#coverage = new Coverage(hasWorkflows);
+    this.#audit = new Audit(this.#fail, this.#coverage);
     this.#log = log;
     this.#families = families.map(({ name }) => name);
-    this.#workTopics = workTopics(seed);
     this.#cluster = this.#createCluster(stores);
     this.#nemesis = new Nemesis(this.#cluster, stores, this.#coverage);
     this.#faults = new FaultSchedule(this.#nemesis, {
@@ -122,7 +101,13 @@ class Scenario {
       without,
       log,
     });
-    this.#reads = new Reads(this.#cluster, this.#coverage);
+    this.#workload = new (hasWorkflows ? Workflows : Queueing)({
+      seed,
+      cluster: this.#cluster,
+      audit: this.#audit,
+      coverage: this.#coverage,
+      addClient: (name, calls) => this.#addClient(name, calls),
+    });
   }
 
   async run(): Promise<Report> {
@@ -130,14 +115,14 @@ class Scenario {
     // An error that nobody catches, such as a failed assertion in the driver, would end a real node.
     process.on('uncaughtException', this.#fail);
     try {
-      await this.#start();
+      await this.#workload.start();
       await this.#injectFaults();
       await this.#recover();
       await this.#drain();
-      const searched = this.#check();
+      const counts = this.#check();
       await eventLoopTurn();
       await cluster.run(cluster.world.now() + 1);
-      return this.#report(searched);
+      return this.#report(counts);
     } catch (error) {
       throw new SeedFailed(cluster.world.now(), this.#faults.drawn, error);
     } finally {
@@ -167,31 +152,6 @@ class Scenario {
         return this.#nemesis.supervisor.isExpected(id, error);
       },
     });
-  }
-
-  /** Starts the nodes, creates the topics and starts the clients. */
-  async #start(): Promise<void> {
-    const cluster = this.#cluster;
-    const topics = this.#workTopics;
-    const paddingBytesMax = cluster.random.pick(PADDING_BYTES);
-    const fifo = { cluster, history: this.#history, reads: this.#reads, paddingBytesMax };
-    const workloads = [
-      ...FIFO_CLIENTS.map((name) => new FifoClient(this.#addClient(name), fifo)),
-      ...PRODUCERS.map((name) => new Producer(this.#addClient(name, this.#calls), topics)),
-      ...CONSUMERS.map((name) => new Consumer(this.#addClient(name, this.#calls), topics)),
-      new QueueAdmin(this.#addClient('admin', this.#calls), topics),
-      ...(hasCanceller(this.#seed)
-        ? [new Canceller(this.#addClient('canceller', this.#calls), topics)]
-        : []),
-    ];
-    const reader = this.#addClient('reader');
-    cluster.startAll();
-    for (const topic of FIFO_TOPICS) await createTopic(cluster, { kind: 'create-topic', topic });
-    for (const { name: topic, settings } of topics) {
-      await createTopic(cluster, { kind: 'create-topic', topic, settings });
-    }
-    for (const workload of workloads) workload.start();
-    this.#reads.probe(reader.random, () => reader.isStopped);
   }
 
   #addClient(name: string, calls?: Calls): Client {
@@ -226,26 +186,24 @@ class Scenario {
     await elect(cluster, hangsUntilMs);
     await must(cluster, 'changes of membership come to an end', () => members.isQuiet, CATCH_UP_MS);
     await must(cluster, 'all follow one leader', () => agree(cluster, members), CATCH_UP_MS);
-    const ackedMin = this.#history.acked + FIFO_CLIENTS.length;
-    await must(cluster, 'new messages are acked', () => this.#history.acked >= ackedMin);
+    await this.#workload.served();
     await must(cluster, `${callsMin} calls are made`, () => this.#callCount >= callsMin, CALLS_MS);
-    await cluster.run(totalMsMin - SETTLE_MS);
+    await cluster.run(totalMsMin - this.#workload.settleMs);
   }
 
-  /** Stops the clients, and empties the topics. */
+  /** Stops the clients, and finishes their work. */
   async #drain(): Promise<void> {
     const cluster = this.#cluster;
     const { members } = this.#nemesis;
     for (const client of this.#clients) client.isStopped = true;
-    await cluster.run(cluster.world.now() + SETTLE_MS);
+    await cluster.run(cluster.world.now() + this.#workload.settleMs);
     await must(cluster, 'all still follow one leader', () => agree(cluster, members));
-    for (const topic of FIFO_TOPICS) await drainFifo(cluster, topic, this.#history);
-    for (const { name } of this.#workTopics) await drainWork(cluster, name, this.#calls);
+    await this.#workload.drain();
     await must(cluster, 'all nodes hold the same', () => converged(cluster, members));
   }
 
   /** Checks the final state, and all that clients saw. */
-  #check(): Searched {
+  #check(): WorkloadCounts {
     const machines = this.#cluster.running.map(({ machine }) => machine);
     const [machine] = machines;
     if (machine === undefined || new Set(machines.map(contentHash)).size > 1) {
@@ -253,15 +211,13 @@ class Scenario {
     }
     const violations = machines.flatMap((each) => each.violations());
     if (violations.length > 0) throw new AccountWrong(violations.join('; '));
-    for (const oracle of [this.#history, this.#audit, this.#replay]) oracle.finish(machine);
-    const topics = new Map(this.#workTopics.map(({ name, settings }) => [name, settings]));
-    const { steppedMs } = this.#audit;
-    const { searched, violation } = searchLeases(this.#calls.requests(), topics, { steppedMs });
-    if (violation !== undefined) throw new AccountWrong(violation);
-    return searched;
+    const counts = this.#workload.finish(machine);
+    this.#audit.finish(machine);
+    for (const each of machines) this.#replay.finish(each);
+    return counts;
   }
 
-  #report(searched: Searched): Report {
+  #report(counts: WorkloadCounts): Report {
     const { ids, world, safety } = this.#cluster;
     return {
       seed: this.#seed,
@@ -271,23 +227,20 @@ class Scenario {
       simulatedMs: world.now(),
       events: world.events,
       calls: this.#callCount,
-      acked: this.#history.acked,
-      popped: this.#history.popped,
-      empty: this.#history.empty,
-      reads: this.#reads.served,
+      ...counts,
       committed: safety.committed,
       faults: Object.fromEntries(this.#faults.counts),
       changes: Object.fromEntries(this.#nemesis.members.counts),
       seen: Object.fromEntries(this.#coverage.counts),
-      searched,
       traceHash: world.traceHash,
     };
   }
 }
 
-/** Starts what runs beside Raft in a real node, too: the leader proposes what is due, and compares states. */
+/** Starts what runs beside Raft in a real node, too: the leader proposes what is due, runs schedules, and compares states. */
 function startBackgroundTasks({ node, machine, process }: Boot, fail: Cluster['fail']): void {
   new DueKeeper({ group: node, queue: machine, timers: process.timers }).start();
+  new ScheduleKeeper({ group: node, queue: machine, timers: process.timers }).start();
   new StateComparer({
     group: node,
     admin: node.admin,

@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { type Job, Worker } from '../src/campaign/worker.ts';
+import { WORKFLOW_PATHS } from '../src/coverage.ts';
 import type { Report } from '../src/report.ts';
+import { workflowSeed } from '../src/seeds.ts';
 import { readRegressions, replay } from '../src/shrink.ts';
 
 // All seeds run in one process of the built simulator: Jest slows down every promise, and the first seeds of a process
@@ -70,6 +72,27 @@ describe('families of faults', () => {
       for (const mark of marks) if ((seen[mark] ?? 0) > 0) missing.delete(mark);
     }
     expect([...missing]).toEqual([]);
+  });
+});
+
+const WORKFLOW_SEEDS = 25;
+
+/** These take about a hundred seeds: campaigns and mutants meet them. */
+const TOO_RARE = ['changed-while-blocking-its-key', 'plan-void', 'run-late', 'run-missed'];
+
+describe('clusters with changes, limits, schedules and subscriptions', () => {
+  it(`keep what they promise over ${WORKFLOW_SEEDS} seeds, and take the paths that are counted`, async () => {
+    const missing = new Set<string>(WORKFLOW_PATHS.filter((path) => !TOO_RARE.includes(path)));
+    for (let number = 1; number <= WORKFLOW_SEEDS; number += 1) {
+      const { seen } = (await runShort({ seed: workflowSeed(number) })).report;
+      for (const path of missing) if ((seen[path] ?? 0) > 0) missing.delete(path);
+    }
+    expect([...missing]).toEqual([]);
+  }, 120_000);
+
+  it('do the same when a seed runs again', async () => {
+    const hashOf = async () => (await runShort({ seed: workflowSeed(1) })).report.traceHash;
+    expect(await hashOf()).toBe(await hashOf());
   });
 });
 

@@ -14,9 +14,9 @@ export const hasCanceller = (seed: number): boolean => seed % 14 === 10;
 /** Deletes and rejects single messages, whoever holds them. */
 export class Canceller {
   readonly #client: Client;
-  readonly #topics: readonly WorkTopic[];
+  readonly #topics: readonly Pick<WorkTopic, 'name'>[];
 
-  constructor(client: Client, topics: readonly WorkTopic[]) {
+  constructor(client: Client, topics: readonly Pick<WorkTopic, 'name'>[]) {
     this.#client = client;
     this.#topics = topics;
   }

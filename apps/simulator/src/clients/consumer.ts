@@ -44,14 +44,16 @@ interface Held {
 /** Receives and settles, in time or too late; crashes, and forgets what it held. */
 export class Consumer {
   readonly #client: Client;
-  readonly #topics: readonly WorkTopic[];
+  readonly #topics: readonly Pick<WorkTopic, 'name'>[];
+  readonly #thinkMs: number;
   #held: Held[] = [];
   /** Settlements that may be sent once more. */
   #settled: (Held & { readonly settlement: Settlement })[] = [];
 
-  constructor(client: Client, topics: readonly WorkTopic[]) {
+  constructor(client: Client, topics: readonly Pick<WorkTopic, 'name'>[], thinkMs = THINK_MS) {
     this.#client = client;
     this.#topics = topics;
+    this.#thinkMs = thinkMs;
   }
 
   start(): void {
@@ -65,7 +67,7 @@ export class Consumer {
   }
 
   #think(): void {
-    this.#client.later(() => this.start(), THINK_MS);
+    this.#client.later(() => this.start(), this.#thinkMs);
   }
 
   #crash(topic: string): void {

@@ -1,5 +1,6 @@
 import { SimRandom } from '@rrmq/raft/testing';
 import { pickWeighted } from '../random.ts';
+import { isWorkflowSeed } from '../seeds.ts';
 import type { Log } from '../timeline.ts';
 import { CORRUPTION, FAILING_DISKS, FULL_DISKS, SLOW_DISKS, WIPES } from './disk-faults.ts';
 import type { Family, Fault, Nemesis } from './nemesis.ts';
@@ -41,6 +42,9 @@ const FAMILIES: readonly Family[] = [
  */
 const ALL: readonly Family[] = [...FAMILIES, INSTALLS];
 
+/** These take longer than a workflow seed lasts, and bring nothing to the queue that other faults do not. */
+const TOO_SLOW = new Set([CORRUPTION, WIPES, VERSIONS]);
+
 export const FAMILY_NAMES: readonly string[] = ALL.map(({ name }) => name);
 
 /** Some seeds have no faults at all: what fails in them is simpler, and a cluster at rest is a case of its own. */
@@ -58,6 +62,7 @@ export function chooseFamilies(
   const faultFree = random.chance(FAULT_FREE);
   const chosen = FAMILIES.filter(({ chance }) => random.chance(chance));
   if (only !== undefined) return only.map(familyOf);
+  if (isWorkflowSeed(seed)) return chosen.filter((family) => !TOO_SLOW.has(family));
   if (new SimRandom(seed ^ 0x57a1).chance(INSTALLS.chance)) return [INSTALLS];
   return faultFree ? [] : chosen;
 }

@@ -1,0 +1,172 @@
+import { type PlainCommand, type QueueView, type ScheduleTiming, firstTime } from '@rrmq/queue';
+import type { SimRandom } from '@rrmq/raft/testing';
+import { maybePick, pick, pickWeighted } from '../random.ts';
+import { type Client, requireResult } from './client.ts';
+import {
+  COLORS,
+  KEYS,
+  WORKFLOW_TOPICS,
+  bodyOf,
+  deliveryLimits,
+  workflowSettings,
+} from './workflow-topics.ts';
+
+/** The longest time between two calls. */
+const THINK_MS = 500;
+
+const SCHEDULES = ['report', 'reminder', 'sweep'] as const;
+
+/** Makes a command from what some node shows. */
+type Act = (random: SimRandom, view: QueueView) => PlainCommand;
+
+const wallTimeOf = (view: QueueView): number => view.time - view.aheadMs;
+
+const subscribe: Act = (random) => {
+  const first = random.between(0, WORKFLOW_TOPICS.length - 2);
+  const pair = [WORKFLOW_TOPICS[first] ?? '', pick(random, WORKFLOW_TOPICS.slice(first + 1))];
+  // Against the flow it may close a loop.
+  const [source = '', topic = ''] = random.chance(0.12) ? pair.toReversed() : pair;
+  const values = [pick(random, COLORS), pick(random, COLORS)];
+  const filter = random.chance(0.5) ? [{ name: 'color', values }] : [];
+  const whenFull = random.pick(['refuse', 'dead-letter'] as const);
+  return { kind: 'subscribe', topic, source, filter, whenFull };
+};
+
+const unsubscribe: Act = (random, view) => {
+  const topic = pick(random, WORKFLOW_TOPICS.slice(1));
+  const { source = 'orders' } = maybePick(random, view.subscriptions(topic)?.sources ?? []) ?? {};
+  return { kind: 'unsubscribe', topic, source };
+};
+
+function timingOf(random: SimRandom, now: number): ScheduleTiming {
+  const choice = random.next();
+  if (choice < 0.55) return { everyMs: random.pick([1_000, 1_300, 2_500]) };
+  if (choice < 0.75) return { at: now + random.between(-1_000, 3_000) };
+  const timeZone = random.pick(['UTC', 'Europe/Berlin']);
+  return { cron: `*/${random.between(1, 2)} * * * *`, timeZone };
+}
+
+const putSchedule: Act = (random, view) => {
+  const name = pick(random, SCHEDULES);
+  const known = view.schedules.find(name);
+  const now = wallTimeOf(view);
+  const timing = known !== undefined && random.chance(0.4) ? known.timing : timingOf(random, now);
+  return {
+    kind: 'put-schedule',
+    name,
+    topic: pick(random, WORKFLOW_TOPICS),
+    timing,
+    catchUp: random.chance(0.6),
+    message: {
+      contentType: '',
+      body: bodyOf(random, `${name}-${view.appliedIndex}`, 0.1),
+      ...(random.chance(0.5) && { key: pick(random, KEYS) }),
+      ...(random.chance(0.5) && { attributes: [['color', pick(random, COLORS)]] }),
+    },
+    nextAt: firstTime(timing, now, known?.doneThrough),
+  };
+};
+
+const pauseSchedule: Act = (random, view) => {
+  const resting = SCHEDULES.find((each) => view.schedules.find(each)?.paused);
+  const name = resting ?? pick(random, SCHEDULES);
+  const { timing, version = 0, doneThrough } = view.schedules.find(name) ?? {};
+  const nextAt = timing && firstTime(timing, wallTimeOf(view), doneThrough);
+  return { kind: 'pause-schedule', name, paused: resting === undefined, nextAt, version };
+};
+
+const updateTopic: Act = (random, view) => {
+  const topic = pick(random, WORKFLOW_TOPICS);
+  const known = random.chance(0.6) ? view.topic(topic)?.settings : undefined;
+  const settings = { ...(known ?? workflowSettings(random)), ...deliveryLimits(random) };
+  return { kind: 'update-topic', topic, settings };
+};
+
+const pauseTopic: Act = (random, view) => {
+  const resting = WORKFLOW_TOPICS.find((each) => view.topic(each)?.paused.publishing);
+  const topic = resting ?? pick(random, WORKFLOW_TOPICS.slice(1));
+  return { kind: 'pause-topic', topic, publishing: resting === undefined };
+};
+
+const runSchedule: Act = (random) => ({ kind: 'run-schedule', name: pick(random, SCHEDULES) });
+
+const deleteSchedule: Act = (random) => ({
+  kind: 'delete-schedule',
+  name: pick(random, SCHEDULES),
+});
+
+const deleteTopic: Act = (random) => ({
+  kind: 'delete-topic',
+  topic: pick(random, WORKFLOW_TOPICS),
+});
+
+const ACTS = [
+  { act: updateTopic, weight: 10 },
+  { act: subscribe, weight: 6 },
+  { act: unsubscribe, weight: 2 },
+  { act: putSchedule, weight: 5 },
+  { act: pauseSchedule, weight: 4 },
+  { act: runSchedule, weight: 2 },
+  { act: deleteSchedule, weight: 1 },
+  { act: pauseTopic, weight: 2 },
+  { act: deleteTopic, weight: 1 },
+];
+
+/** Done all at once at the start, so that a short seed has something to work with. */
+const FIRST_ACTS = [subscribe, subscribe, subscribe, subscribe, putSchedule, putSchedule];
+
+const REFUSALS = [
+  'unknown-topic',
+  'topic-exists',
+  'unknown-source',
+  'unknown-subscription',
+  'subscription-loop',
+  'unknown-schedule',
+  'version-mismatch',
+  'paused',
+  'topic-full',
+  'message-too-large',
+] as const;
+
+/** Changes limits, manages subscriptions and schedules, pauses topics, deletes them and creates them again. */
+export class WorkflowAdmin {
+  readonly #client: Client;
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** `view` knows the log's time. */
+  start(view: QueueView): void {
+    for (const act of FIRST_ACTS) this.#send(act(this.#client.random, view), () => undefined);
+    this.#think();
+  }
+
+  #think(): void {
+    this.#client.later(() => this.#next(), THINK_MS);
+  }
+
+  #next(): void {
+    const { random } = this.#client;
+    if (!this.#client.startCall()) return;
+    const view = this.#client.target()?.machine;
+    // A node that has applied nothing knows no time.
+    if (view === undefined || view.topicsCreated === 0) return this.#think();
+    const topic = WORKFLOW_TOPICS.find((each) => !view.has(each));
+    const command: PlainCommand =
+      topic === undefined
+        ? pickWeighted(random, ACTS).act(random, view)
+        : { kind: 'create-topic', topic, settings: workflowSettings(random) };
+    return this.#send(command, () => this.#think());
+  }
+
+  #send(command: PlainCommand, done: () => void): void {
+    const client = this.#client;
+    client.retry(client.random.chance(0.5) ? client.once(command) : command, (result) => {
+      requireResult(`a ${command.kind}`, result, REFUSALS);
+      const subject = 'name' in command ? command.name : 'topic' in command && command.topic;
+      client.log(subject || '', `${command.kind}: ${result.ok ? 'done' : result.code}`);
+      done();
+    });
+  }
+}

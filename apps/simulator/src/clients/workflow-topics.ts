@@ -1,0 +1,63 @@
+import { type Rate, type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import type { SimRandom } from '@rrmq/raft/testing';
+
+/** Copies mostly flow from left to right. */
+export const WORKFLOW_TOPICS = ['orders', 'billing', 'mails', 'archive'] as const;
+
+/** Few, so that each of them meets its limits. */
+export const KEYS = ['ann', 'bob', 'cy'] as const;
+
+/** The values of the attribute `color`, which filters ask for. */
+export const COLORS = ['red', 'green', 'blue'] as const;
+
+/** Bodies above 1 KB lie alone in the store; the others share a page. */
+const LARGE_BYTES = [1_100, 1_600] as const;
+
+/** A body that names its origin. */
+export function bodyOf(random: SimRandom, name: string, largeShare: number): Buffer {
+  const bytes = random.chance(largeShare) ? random.between(...LARGE_BYTES) : 0;
+  return Buffer.from(name.padEnd(bytes, '.'));
+}
+
+/** Limits that a few seconds of work reach. */
+export function workflowSettings(random: SimRandom): TopicSettings {
+  return {
+    ...defaultTopicSettings,
+    leaseMs: random.pick([1_000, 3_000]),
+    maxFailures: random.pick([2, 5]),
+    backoff: { initialMs: random.pick([0, 300]), maxMs: 800 },
+    ttlMs: random.pick([undefined, undefined, undefined, 3_000]),
+    limits: {
+      ...defaultTopicSettings.limits,
+      maxMessages: random.pick([undefined, undefined, 8, 20]),
+      maxBytes: random.pick([undefined, undefined, undefined, 4_000]),
+      maxMessageBytes: random.chance(0.1) ? 1_300 : undefined,
+      overflow: random.pick(['reject', 'reject', 'drop-oldest', 'dead-letter']),
+    },
+    ...(random.chance(0.15) && { onCopied: 'remove' }),
+    ...deliveryLimits(random),
+  };
+}
+
+type DeliveryLimits = Pick<TopicSettings, 'concurrency' | 'rate' | 'keys'>;
+
+export function deliveryLimits(random: SimRandom): DeliveryLimits {
+  const concurrency = () => random.pick([1, 2, 2, 3, null]);
+  const rate = () => (random.chance(0.4) ? rateOf(random, 2) : null);
+  const exceptions = KEYS.filter(() => random.chance(0.25)).map((key) => ({
+    key,
+    concurrency: random.chance(0.7) ? concurrency() : undefined,
+    rate: random.chance(0.5) ? rate() : undefined,
+  }));
+  return {
+    ...(random.chance(0.3) && { concurrency: random.between(1, 5) }),
+    ...(random.chance(0.3) && { rate: rateOf(random, 4) }),
+    ...(random.chance(0.85) && { keys: { concurrency: concurrency(), rate: rate(), exceptions } }),
+  };
+}
+
+const rateOf = (random: SimRandom, most: number): Rate => ({
+  limit: random.between(1, most),
+  periodMs: random.pick([700, 1_000, 3_000]),
+  burst: random.between(1, most),
+});

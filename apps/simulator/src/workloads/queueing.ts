@@ -1,0 +1,80 @@
+import type { QueueMachine } from '@rrmq/queue';
+import { Canceller, hasCanceller } from '../clients/canceller.ts';
+import { Consumer } from '../clients/consumer.ts';
+import { FIFO_TOPICS, FifoClient } from '../clients/fifo-client.ts';
+import { Producer } from '../clients/producer.ts';
+import { QueueAdmin } from '../clients/queue-admin.ts';
+import { Reads } from '../clients/reads.ts';
+import { type WorkTopic, workTopics } from '../clients/work-topics.ts';
+import { History } from '../linearizability/fifo-history.ts';
+import { Calls } from '../linearizability/lease-history.ts';
+import { searchLeases } from '../linearizability/lease-monitor.ts';
+import { createTopic, drainFifo, drainWork, must } from '../recovery.ts';
+import { AccountWrong } from '../report.ts';
+import type { Workload, WorkloadCounts, WorkloadWorld } from './workload.ts';
+
+const FIFO_CLIENTS = ['client-1', 'client-2', 'client-3', 'client-4'];
+const PRODUCERS = ['producer-1', 'producer-2'];
+const CONSUMERS = ['consumer-1', 'consumer-2', 'consumer-3'];
+/** Most messages are short. Longer ones make frames of several sectors, which a loss of power tears. */
+const PADDING_BYTES = [0, 0, 500, 2_000] as const;
+
+/** Clients publish, pop, lease and read; all that they saw must be linearizable. */
+export class Queueing implements Workload {
+  readonly settleMs = 2_000;
+  readonly #world: WorkloadWorld;
+  readonly #topics: readonly WorkTopic[];
+  readonly #history = new History(FIFO_TOPICS);
+  readonly #calls = new Calls();
+  readonly #reads: Reads;
+
+  constructor(world: WorkloadWorld) {
+    this.#world = world;
+    this.#topics = workTopics(world.seed);
+    this.#reads = new Reads(world.cluster, world.coverage);
+  }
+
+  async start(): Promise<void> {
+    const { seed, cluster, addClient } = this.#world;
+    const [topics, calls] = [this.#topics, this.#calls];
+    const paddingBytesMax = cluster.random.pick(PADDING_BYTES);
+    const fifo = { cluster, history: this.#history, reads: this.#reads, paddingBytesMax };
+    const clients = [
+      ...FIFO_CLIENTS.map((name) => new FifoClient(addClient(name), fifo)),
+      ...PRODUCERS.map((name) => new Producer(addClient(name, calls), topics)),
+      ...CONSUMERS.map((name) => new Consumer(addClient(name, calls), topics)),
+      new QueueAdmin(addClient('admin', calls), topics),
+      ...(hasCanceller(seed) ? [new Canceller(addClient('canceller', calls), topics)] : []),
+    ];
+    const reader = addClient('reader');
+    cluster.startAll();
+    for (const topic of FIFO_TOPICS) await createTopic(cluster, { kind: 'create-topic', topic });
+    for (const { name: topic, settings } of topics) {
+      await createTopic(cluster, { kind: 'create-topic', topic, settings });
+    }
+    for (const client of clients) client.start();
+    this.#reads.probe(reader.random, () => reader.isStopped);
+  }
+
+  async served(): Promise<void> {
+    const history = this.#history;
+    const ackedMin = history.acked + FIFO_CLIENTS.length;
+    await must(this.#world.cluster, 'new messages are acked', () => history.acked >= ackedMin);
+  }
+
+  async drain(): Promise<void> {
+    const { cluster } = this.#world;
+    for (const topic of FIFO_TOPICS) await drainFifo(cluster, topic, this.#history);
+    for (const { name } of this.#topics) await drainWork(cluster, name, this.#calls);
+  }
+
+  finish(machine: QueueMachine): WorkloadCounts {
+    this.#history.finish(machine);
+    const topics = new Map(this.#topics.map(({ name, settings }) => [name, settings]));
+    const { steppedMs } = this.#world.audit;
+    const { searched, violation } = searchLeases(this.#calls.requests(), topics, { steppedMs });
+    if (violation !== undefined) throw new AccountWrong(violation);
+    const { acked, popped, empty } = this.#history;
+    return { acked, popped, empty, reads: this.#reads.served, searched };
+  }
+}

@@ -1,0 +1,64 @@
+import { Author } from '../clients/author.ts';
+import { Canceller } from '../clients/canceller.ts';
+import { Consumer } from '../clients/consumer.ts';
+import { WorkflowAdmin } from '../clients/workflow-admin.ts';
+import { WORKFLOW_TOPICS, workflowSettings } from '../clients/workflow-topics.ts';
+import { createTopic, must } from '../recovery.ts';
+import type { Workload, WorkloadCounts, WorkloadWorld } from './workload.ts';
+
+const CONSUMERS = ['consumer-1', 'consumer-2'];
+/** The longest pause of a consumer, in ms: short enough to meet the limits. */
+const CONSUMER_THINK_MS = 300;
+
+/** The share of the seeds in which messages are cancelled, too. */
+const WITH_CANCELLER = 0.2;
+
+/** Entries after the faults: a node that restarted with a wrong state gets the time to show it. */
+const ENTRIES_AFTER_MIN = 10;
+
+/** Clients change messages, consume under limits, and manage schedules and subscriptions. The log alone is checked. */
+export class Workflows implements Workload {
+  readonly settleMs = 0;
+  readonly #world: WorkloadWorld;
+
+  constructor(world: WorkloadWorld) {
+    this.#world = world;
+  }
+
+  async start(): Promise<void> {
+    const { cluster, addClient } = this.#world;
+    const random = cluster.random.fork();
+    const topics = WORKFLOW_TOPICS.map((name) => ({ name }));
+    cluster.startAll();
+    for (const topic of WORKFLOW_TOPICS) {
+      const settings = workflowSettings(random);
+      await createTopic(cluster, { kind: 'create-topic', topic, settings });
+    }
+    await must(cluster, 'a leader has the topics', () => cluster.leader?.machine.topicCount !== 0);
+    const view = cluster.leader?.machine;
+    if (view !== undefined) new WorkflowAdmin(addClient('admin')).start(view);
+    new Author(addClient('author')).start();
+    for (const name of CONSUMERS) new Consumer(addClient(name), topics, CONSUMER_THINK_MS).start();
+    if (random.chance(WITH_CANCELLER)) new Canceller(addClient('canceller'), topics).start();
+  }
+
+  async served(): Promise<void> {
+    const { cluster } = this.#world;
+    const committedMin = cluster.safety.committed + ENTRIES_AFTER_MIN;
+    await must(cluster, 'clients are served', () => cluster.safety.committed >= committedMin);
+  }
+
+  /** Messages stay, so that they can be compared on all nodes. Runs that are due must be done. */
+  async drain(): Promise<void> {
+    const { cluster } = this.#world;
+    await must(cluster, 'no schedule is overdue', () => {
+      const view = cluster.leader?.machine;
+      return view !== undefined && (view.schedules.nextAt ?? Infinity) > view.time - view.aheadMs;
+    });
+  }
+
+  finish(): WorkloadCounts {
+    const searched = { windows: 0, ok: 0, unknown: 0 };
+    return { acked: 0, popped: 0, empty: 0, reads: 0, searched };
+  }
+}
