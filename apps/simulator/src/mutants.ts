@@ -7,6 +7,7 @@ import { QUEUE_MUTANTS } from './mutants/queue.ts';
 import { READ_MUTANTS } from './mutants/reads.ts';
 import { REPLICATION_MUTANTS } from './mutants/replication.ts';
 import { SNAPSHOT_MUTANTS } from './mutants/snapshots.ts';
+import { WORKFLOW_MUTANTS } from './mutants/workflows.ts';
 
 /** All bugs that are put back in, by area. */
 export const MUTANTS: readonly Mutant[] = [
@@ -18,4 +19,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...LOG_MUTANTS,
   ...QUEUE_MUTANTS,
   ...LEASING_MUTANTS,
+  ...WORKFLOW_MUTANTS,
 ];

@@ -17,4 +17,6 @@ export interface Mutant {
   readonly what: string;
   /** Together they are one bug: a rule that stands in two places, or an assertion that would speak up first. */
   readonly patches: readonly [Patch, ...Patch[]];
+  /** Only workflow seeds can catch it. */
+  readonly needsWorkflows?: true;
 }

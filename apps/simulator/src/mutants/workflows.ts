@@ -1,0 +1,140 @@
+import type { Mutant } from './mutant.ts';
+
+const COPIES = 'queue/src/lifecycle/copies.ts';
+const LIVE = 'queue/src/state/live-messages.ts';
+const SCHEDULES = 'queue/src/commands/schedules.ts';
+const TIMES = 'queue/src/leader/schedule-times.ts';
+const TOPIC = 'queue/src/state/topic.ts';
+
+const BUGS: readonly Mutant[] = [
+  {
+    name: 'change-lost-at-flush',
+    what: 'a flush forgets a changed message, and the store keeps the old one',
+    patches: [
+      {
+        file: LIVE,
+        find: "for (const run of this.#changing) changes.push({ kind: 'replace', place: slot, run });",
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'change-during-flush-lost',
+    what: 'a message that is changed again while a flush carries it keeps the earlier change',
+    patches: [{ file: LIVE, find: 'if (this.#changed.get(run.sequence) === run) ', replace: '' }],
+  },
+  {
+    name: 'key-gets-a-holder-too-many',
+    what: 'a key with a concurrency above 1 may have one more holder',
+    patches: [
+      {
+        file: TOPIC,
+        find: 'holders >= (concurrency ?? Infinity)',
+        replace: 'holders >= (concurrency === 1 ? 1 : (concurrency ?? Infinity) + 1)',
+      },
+    ],
+  },
+  {
+    name: 'topic-gets-a-holder-too-many',
+    what: 'a topic leases one message more than its concurrency',
+    patches: [
+      {
+        file: TOPIC,
+        find: 'Math.min(limits.maxInFlight, concurrency)',
+        replace: 'Math.min(limits.maxInFlight, concurrency + 1)',
+      },
+    ],
+  },
+  {
+    name: 'holders-not-stored',
+    what: 'the store says only whether a key is blocked, and not how many hold it',
+    patches: [
+      {
+        file: 'queue/src/state/key-records.ts',
+        find: 'const isPlain = holders === Number(blocked);',
+        replace: 'const isPlain = true;',
+      },
+    ],
+  },
+  {
+    name: 'rate-bucket-not-stored',
+    what: "a node that restarts has the whole burst of a topic's rate again",
+    patches: [
+      {
+        file: 'queue/src/state/topic-record.ts',
+        find: 'LIMITING.write(to, limiting);',
+        replace: 'LIMITING.write(to, { ...limiting, bucket: undefined });',
+      },
+    ],
+  },
+  {
+    name: 'pop-ignores-rate-of-key',
+    what: 'a pop does not count towards the rate of its key',
+    patches: [
+      { file: 'queue/src/commands/pop.ts', find: 'spendKeyRate(state, topic, meta);', replace: '' },
+    ],
+  },
+  {
+    name: 'run-repeated-by-new-leader',
+    what: 'a run that two leaders have planned is done twice',
+    patches: [
+      { file: SCHEDULES, find: ' || schedule.nextAt !== dueAt) continue;', replace: ') continue;' },
+      { file: SCHEDULES, find: 'dueAt > schedule.doneThrough', replace: 'true' },
+    ],
+  },
+  {
+    name: 'all-runs-of-an-outage-done',
+    what: 'after an outage a schedule runs once for each time that has passed',
+    patches: [{ file: TIMES, find: 'wasOutage ? now : dueAt', replace: 'dueAt' }],
+  },
+  {
+    name: 'run-skipped-without-outage',
+    what: 'a change of leader costs a schedule the times that have passed meanwhile',
+    patches: [{ file: TIMES, find: 'wasOutage ? now : dueAt', replace: 'now' }],
+  },
+  {
+    name: 'schedules-not-in-snapshot',
+    what: 'a snapshot leaves out the rates of keys and the schedules',
+    patches: [
+      {
+        file: 'queue/src/snapshot/snapshot-transfer.ts',
+        find: 'yield* withoutLeftovers(view, [keyRates, schedules], slots);',
+        replace: 'return;',
+      },
+    ],
+  },
+  {
+    name: 'copy-not-passed-on',
+    what: 'the subscribers of a subscriber get no copy',
+    patches: [{ file: COPIES, find: 'arrivals.push({ share, messages: added });', replace: '' }],
+  },
+  {
+    name: 'copy-for-each-way',
+    what: 'a topic that a message reaches by two ways gets two copies',
+    patches: [
+      {
+        file: COPIES,
+        find: 'if (share.messages.length === all.length) return [];',
+        replace: 'share.messages = [...share.messages, ...given];\n  return given;',
+      },
+    ],
+  },
+  {
+    name: 'refused-publish-leaves-copies',
+    what: 'a publish that one subscriber refuses leaves its copies in those before it',
+    patches: [
+      {
+        file: COPIES,
+        find: 'const { code, topic } = refusal;',
+        replace:
+          'const { code, topic } = refusal;\n    const before = shares.slice(0, shares.findIndex((each) => each.topic === topic));\n    for (const share of before.slice(1)) addShare(state, share, true, run);',
+      },
+    ],
+  },
+];
+
+/** Bugs of changes, limits, schedules and subscriptions. */
+export const WORKFLOW_MUTANTS: readonly Mutant[] = BUGS.map((bug) => ({
+  ...bug,
+  needsWorkflows: true,
+}));
