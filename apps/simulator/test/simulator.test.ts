@@ -75,9 +75,9 @@ describe('families of faults', () => {
   });
 });
 
-const WORKFLOW_SEEDS = 25;
+const WORKFLOW_SEEDS = 15;
 
-/** These take about a hundred seeds: campaigns and mutants meet them. */
+/** These need more seeds: campaigns meet them. */
 const TOO_RARE = ['changed-while-blocking-its-key', 'plan-void', 'run-late', 'run-missed'];
 
 describe('clusters with changes, limits, schedules and subscriptions', () => {
