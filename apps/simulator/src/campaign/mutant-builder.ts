@@ -13,6 +13,8 @@ const REQUIRE =
 const LINT = {
   categories: { correctness: 'off' },
   env: { node: true, es2024: true },
+  // The cron library asks whether it runs in Deno.
+  globals: { Deno: 'readonly' },
   rules: { 'no-undef': 'error' },
 };
 
