@@ -262,10 +262,13 @@ function requirePeers({ peers, expect, dropAfterMs }: Settings): void {
   }
 }
 
-function findFile(name: SettingName, sources: SettingSources): NamedFile | undefined {
+function findFile(
+  name: `${SecretName}File` | `tls${'Key' | 'Cert' | 'Ca'}`,
+  sources: SettingSources,
+): NamedFile | undefined {
   const path = findSetting(name, sources);
   const from = findGiven(name, sources)?.source;
-  return path === undefined || from === undefined ? undefined : { path: String(path), from };
+  return path === undefined || from === undefined ? undefined : { path, from };
 }
 
 function findSecret(name: SecretName, sources: SettingSources): SecretSource | undefined {

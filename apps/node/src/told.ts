@@ -37,25 +37,33 @@ export async function tellChanges(start: Start): Promise<void> {
   await writeWhole(file, told).catch(() => undefined);
 }
 
+/** Settings that are noted as they are. */
+const PLAIN = [
+  'expect',
+  'dropAfterMs',
+  'pathPrefix',
+  'hostNames',
+  'allowOrigin',
+  'heartbeatMs',
+  'electionTimeoutMs',
+  'keepLogBytes',
+  'reserveBytes',
+] as const;
+
 function toldOf({ version, address, settings }: Start): Record<string, string> {
-  const { listen, peers, allowOrigin, hostNames, tls, clusterSecret, adminToken } = settings;
-  const { expect, dropAfterMs, pathPrefix, heartbeatMs, electionTimeoutMs } = settings;
-  const { keepLogBytes, reserveBytes } = settings;
-  const flags = {
-    advertise: endpointText(address),
-    listen: listen?.map(endpointText),
-    peers: peers?.map(endpointText),
-    ...{ expect, dropAfterMs, pathPrefix, hostNames, allowOrigin },
-    ...{ heartbeatMs, electionTimeoutMs, keepLogBytes, reserveBytes },
-  };
+  const { listen, peers, tls, clusterSecret, adminToken } = settings;
   const all = {
     version,
     'Node.js': process.versions.node,
     TLS: tls && 'set',
     'cluster secret': clusterSecret && 'set',
     'admin token': adminToken && 'set',
-    ...Object.fromEntries(Object.entries(flags).map(([name, value]) => [flagName(name), value])),
+    '--advertise': endpointText(address),
+    '--listen': listen?.map(endpointText).join(),
+    '--peers': peers?.map(endpointText).join(),
+    ...Object.fromEntries(PLAIN.map((name) => [flagName(name), settings[name]?.toString()])),
   };
-  const texts = Object.entries(all).map(([name, value]) => [name, String(value ?? '')] as const);
-  return Object.fromEntries(texts.filter(([, text]) => text !== ''));
+  return Object.fromEntries(
+    Object.entries(all).flatMap(([name, text = '']) => (text === '' ? [] : [[name, text]])),
+  );
 }

@@ -56,7 +56,8 @@ describe('changed messages', () => {
           const content = { contentType: '', body: Buffer.alloc(bytes, String(n)) };
           const command = { topic: 't', topicNumber: 1, sequence, content, priority };
           const { ok } = run(machine, { kind: 'change-message', ...command });
-          expect(ok).toBe(bodies.has(sequence));
+          if (ok !== bodies.has(sequence))
+            throw new Error(`the change of ${sequence} was ${ok ? 'made' : 'refused'}`);
           if (ok) bodies.set(sequence, content.body.toString());
         } else if (event === 'pop') {
           const popped = run(machine, { kind: 'pop', topic: 't' });

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
@@ -97,8 +96,10 @@ describe('nodes with a list of peers', () => {
     await answers(`${third}/readyz?for=rollout`);
     await answers(`${third}/v1/topics/kept`);
   });
+});
 
-  (Authority.isPossible ? it : it.skip)('join with TLS and secrets', async () => {
+(Authority.isPossible ? describe : describe.skip)('nodes with TLS and secrets', () => {
+  it('find their peers, too', async () => {
     await using site = new Site();
     using authority = new Authority();
     const [one, two] = await addresses(2);
@@ -171,11 +172,11 @@ describe('a node', () => {
     });
     const fromPage = async (host: string) => {
       const headers = { host, origin: `http://${host}` };
-      const [answer] = await once(
-        request(`${url}/v1/topics/t`, { method: 'PUT', headers }).end(),
-        'response',
-      );
-      return answer.resume().statusCode;
+      return new Promise((resolve) => {
+        request(`${url}/v1/topics/t`, { method: 'PUT', headers }, (answer) =>
+          resolve(answer.resume().statusCode),
+        ).end();
+      });
     };
     expect([await fromPage('alias.example:8080'), await fromPage('other.example')]).toEqual([
       200, 403,

@@ -121,7 +121,9 @@ function customSchemaOf(schema: z.core.$ZodType): z.core.JSONSchema.BaseSchema |
   if (schema === attributesSchema) return ATTRIBUTES;
   const values = valuesByName.get(schema);
   // A refined schema is a copy, which names its original.
-  const { parent } = schema._zod;
+  const {
+    _zod: { parent },
+  } = schema;
   if (values === undefined) return parent && customSchemaOf(parent);
   return { type: 'object', additionalProperties: schemaOf(values) as z.core.JSONSchema.BaseSchema };
 }
