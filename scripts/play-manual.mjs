@@ -18,21 +18,23 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), 'rrmq-manual-'));
 const LIMIT_MS = 120_000;
 
-/** Process groups that were started here. */
+/** @type {Set<number>} Process groups that were started here. */
 const groups = new Set();
 
-/** Nodes that run, by the command that started them. */
+/** @type {Map<string, ReturnType<typeof shell>>} Nodes that run, by the command that started them. */
 const nodes = new Map();
 
+/** @param {string} script */
 function shell(script) {
   const child = spawn('bash', ['-ec', script], { cwd: folder, detached: true });
-  const run = { child, output: '', ended: once(child, 'exit').then(([code]) => code) };
+  const run = { child, output: '', ended: once(child, 'exit').then(() => child.exitCode) };
   for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (text) => (run.output += text));
-  groups.add(child.pid);
+    stream.on('data', (text) => (run.output += String(text)));
+  if (child.pid !== undefined) groups.add(child.pid);
   return run;
 }
 
+/** @param {string} script */
 async function execute(script, expected = 0) {
   console.log(`$ ${script.replaceAll('\n', '\n  ')}`);
   const run = shell(script);
@@ -40,7 +42,7 @@ async function execute(script, expected = 0) {
   if (code !== expected) throw new Error(`exit code ${code}:\n${run.output}`);
 }
 
-/** What a person does in a terminal of its own, and waits for before going on. */
+/** What a person does in a terminal of its own, and waits for before going on. @param {string} command */
 async function serve(command) {
   console.log(`$ ${command}`);
   const run = shell(`exec ${command}`);
@@ -54,13 +56,14 @@ async function serve(command) {
   }
 }
 
-/** Until the node has caught up, and no change of members is under way. */
+/** Until the node has caught up, and no change of members is under way. @param {string} url */
 async function settled(url) {
   const script = `until curl -sf '${url}/readyz?for=rollout' && curl -s ${url}/v1/cluster | grep '"isSettled":true' | grep -v promoting; do sleep 0.2; done`;
   const ended = await Promise.race([shell(script).ended, setTimeout(LIMIT_MS, 1, { ref: false })]);
   if (ended !== 0) throw new Error(`${url} does not settle`);
 }
 
+/** @param {string} words */
 async function stop(words) {
   for (const [command, { child, ended }] of nodes) {
     if (!command.includes(words)) continue;
@@ -70,11 +73,11 @@ async function stop(words) {
   }
 }
 
-/** What the page leaves to its reader. */
+/** What the page leaves to its reader. @param {string} line */
 function filledIn(line) {
   const second = [...nodes].find(([command]) => command.endsWith('config.json 1'));
   return line
-    .replace('<process id>', () => second[1].child.pid)
+    .replace('<process id>', () => String(second?.[1].child.pid))
     .replace('<new release>', '.')
     .replace('<data directory>', () => {
       const cluster = readdirSync(join(folder, 'rrmq-data')).find((name) =>
@@ -84,6 +87,7 @@ function filledIn(line) {
     });
 }
 
+/** @param {string} line */
 async function playLine(line) {
   if (line.includes('force-new-cluster')) {
     await stop('');
@@ -103,6 +107,7 @@ async function playLine(line) {
   } else await execute(line);
 }
 
+/** @param {string} page */
 async function play(page) {
   const text = readFileSync(join(root, page), 'utf8');
   const blocks = [...text.matchAll(/^```(sh|json)\n([^]*?)^```/gm)];
@@ -112,7 +117,7 @@ async function play(page) {
   }
   for (const { 1: language, 2: code, index } of blocks) {
     if (language === 'json') {
-      const [, name] = [...text.slice(0, index).matchAll(/`(\w+\.json)`/g)].at(-1);
+      const [, name = ''] = [...text.slice(0, index).matchAll(/`(\w+\.json)`/g)].at(-1) ?? [];
       writeFileSync(join(folder, name), code);
     } else if (/ & |^umask/m.test(code)) await execute(code);
     else {

@@ -326,7 +326,8 @@ describe('files that the pages name', () => {
     'config.json', // by users, in examples
     'secure.json',
     'letters.mjs',
-    'joined.json', // by a node, in its data directory
+    'joined.json',
+    'told.json', // by a node, in its data directory
     'secret-files.json',
     'apps/bench/rrmq-data', // by a benchmark, while it runs
   ]);
