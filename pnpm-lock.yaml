@@ -6,12 +6,6 @@ settings:
 
 catalogs:
   default:
-    '@arethetypeswrong/cli':
-      specifier: 0.18.5
-      version: 0.18.5
-    '@jest/globals':
-      specifier: 30.5.2
-      version: 30.5.2
     '@nats-io/jetstream':
       specifier: 3.3.1
       version: 3.3.1
@@ -27,9 +21,6 @@ catalogs:
     '@swc/core':
       specifier: 1.16.22
       version: 1.16.22
-    '@swc/jest':
-      specifier: 0.2.39
-      version: 0.2.39
     '@types/autocannon':
       specifier: 7.12.7
       version: 7.12.7
@@ -39,9 +30,6 @@ catalogs:
     '@types/express':
       specifier: 5.0.6
       version: 5.0.6
-    '@types/node':
-      specifier: 20.19.43
-      version: 20.19.43
     ajv:
       specifier: 8.20.0
       version: 8.20.0
@@ -87,27 +75,9 @@ catalogs:
     helmet:
       specifier: ^8.3.0
       version: 8.3.0
-    jest:
-      specifier: 30.5.2
-      version: 30.5.2
-    jest-environment-node:
-      specifier: 30.5.2
-      version: 30.5.2
-    knip:
-      specifier: 6.44.2
-      version: 6.44.2
     lmdb:
-      specifier: ^3.5.6
+      specifier: 3.5.6
       version: 3.5.6
-    oxfmt:
-      specifier: 0.83.0
-      version: 0.83.0
-    oxlint:
-      specifier: 1.98.0
-      version: 1.98.0
-    oxlint-tsgolint:
-      specifier: 7.1.2000
-      version: 7.1.2000
     picocolors:
       specifier: 1.1.1
       version: 1.1.1
@@ -123,21 +93,9 @@ catalogs:
     prom-client:
       specifier: ^15.1.3
       version: 15.1.3
-    publint:
-      specifier: 0.3.25
-      version: 0.3.25
     selfsigned:
       specifier: 5.5.0
       version: 5.5.0
-    tsup:
-      specifier: 8.5.1
-      version: 8.5.1
-    turbo:
-      specifier: 2.11.11
-      version: 2.11.11
-    typescript:
-      specifier: 7.0.2
-      version: 7.0.2
     uplot:
       specifier: 1.6.32
       version: 1.6.32
@@ -148,54 +106,64 @@ catalogs:
 importers:
 
   .:
+    dependencies:
+      got:
+        specifier: ^14.6.6
+        version: 14.6.6
+      lmdb:
+        specifier: 3.5.6
+        version: 3.5.6
+      zod:
+        specifier: ^4.6.7
+        version: 4.6.7
     devDependencies:
       '@arethetypeswrong/cli':
-        specifier: 'catalog:'
+        specifier: 0.18.5
         version: 0.18.5
       '@jest/globals':
-        specifier: 'catalog:'
+        specifier: 30.5.2
         version: 30.5.2
       '@swc/core':
-        specifier: 'catalog:'
+        specifier: 1.16.22
         version: 1.16.22
       '@swc/jest':
-        specifier: 'catalog:'
+        specifier: 0.2.39
         version: 0.2.39(@swc/core@1.16.22)
       '@types/node':
-        specifier: 'catalog:'
+        specifier: 20.19.43
         version: 20.19.43
       jest:
-        specifier: 'catalog:'
+        specifier: 30.5.2
         version: 30.5.2(@types/node@20.19.43)
       jest-environment-node:
-        specifier: 'catalog:'
+        specifier: 30.5.2
         version: 30.5.2
       knip:
-        specifier: 'catalog:'
+        specifier: 6.44.2
         version: 6.44.2
       oxfmt:
-        specifier: 'catalog:'
+        specifier: 0.83.0
         version: 0.83.0
       oxlint:
-        specifier: 'catalog:'
+        specifier: 1.98.0
         version: 1.98.0(oxlint-tsgolint@7.1.2000)
       oxlint-tsgolint:
-        specifier: 'catalog:'
+        specifier: 7.1.2000
         version: 7.1.2000
       playwright-core:
-        specifier: 'catalog:'
+        specifier: 1.66.1
         version: 1.66.1
       publint:
-        specifier: 'catalog:'
+        specifier: 0.3.25
         version: 0.3.25
       tsup:
-        specifier: 'catalog:'
+        specifier: 8.5.1
         version: 8.5.1(@swc/core@1.16.22)(jiti@2.7.0)(typescript@7.0.2)(yaml@2.9.1)
       turbo:
-        specifier: 'catalog:'
+        specifier: 2.11.11
         version: 2.11.11
       typescript:
-        specifier: 'catalog:'
+        specifier: 7.0.2
         version: 7.0.2
 
   apps/bench:
@@ -4417,7 +4385,7 @@ snapshots:
   '@jest/console@30.5.2':
     dependencies:
       '@jest/types': 30.5.1
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       chalk: 4.1.2
       jest-message-util: 30.5.1
       jest-util: 30.5.1
@@ -4469,7 +4437,7 @@ snapshots:
     dependencies:
       '@jest/fake-timers': 30.5.2
       '@jest/types': 30.5.1
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       jest-mock: 30.5.2
 
   '@jest/expect-utils@30.5.2':
@@ -4487,7 +4455,7 @@ snapshots:
     dependencies:
       '@jest/types': 30.5.1
       '@sinonjs/fake-timers': 15.5.0
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       jest-message-util: 30.5.1
       jest-mock: 30.5.2
       jest-util: 30.5.1
@@ -4505,7 +4473,7 @@ snapshots:
 
   '@jest/pattern@30.5.0':
     dependencies:
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       jest-regex-util: 30.5.0
 
   '@jest/reporters@30.5.2':
@@ -4516,7 +4484,7 @@ snapshots:
       '@jest/transform': 30.5.2
       '@jest/types': 30.5.1
       '@jridgewell/trace-mapping': 0.3.31
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       chalk: 4.1.2
       collect-v8-coverage: 1.0.3
       exit-x: 0.2.2
@@ -4593,7 +4561,7 @@ snapshots:
       '@jest/schemas': 30.5.0
       '@types/istanbul-lib-coverage': 2.0.6
       '@types/istanbul-reports': 3.0.4
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       '@types/yargs': 17.0.35
       chalk: 4.1.2
 
@@ -5333,11 +5301,11 @@ snapshots:
   '@types/body-parser@1.19.6':
     dependencies:
       '@types/connect': 3.4.38
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
 
   '@types/connect@3.4.38':
     dependencies:
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
 
   '@types/cors@2.8.19':
     dependencies:
@@ -5347,7 +5315,7 @@ snapshots:
 
   '@types/express-serve-static-core@5.1.3':
     dependencies:
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       '@types/qs': 6.15.1
       '@types/range-parser': 1.2.7
       '@types/send': 1.2.1
@@ -5386,12 +5354,12 @@ snapshots:
 
   '@types/send@1.2.1':
     dependencies:
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
 
   '@types/serve-static@2.2.0':
     dependencies:
       '@types/http-errors': 2.0.5
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
 
   '@types/stack-utils@2.0.3': {}
 
@@ -6316,7 +6284,7 @@ snapshots:
       '@jest/expect': 30.5.2
       '@jest/test-result': 30.5.2
       '@jest/types': 30.5.1
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       chalk: 4.1.2
       co: 4.6.0
       dedent: 1.7.2
@@ -6411,7 +6379,7 @@ snapshots:
       '@jest/environment': 30.5.2
       '@jest/fake-timers': 30.5.2
       '@jest/types': 30.5.1
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       jest-mock: 30.5.2
       jest-util: 30.5.1
       jest-validate: 30.5.1
@@ -6420,7 +6388,7 @@ snapshots:
     dependencies:
       '@jest/types': 30.5.1
       '@parcel/watcher': 2.6.0
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       anymatch: 3.1.3
       fb-watchman: 2.0.4
       fdir: 6.5.0(picomatch@4.0.7)
@@ -6459,7 +6427,7 @@ snapshots:
     dependencies:
       '@jest/expect-utils': 30.5.2
       '@jest/types': 30.5.1
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       jest-util: 30.5.1
 
   jest-regex-util@30.5.0: {}
@@ -6489,7 +6457,7 @@ snapshots:
       '@jest/test-result': 30.5.2
       '@jest/transform': 30.5.2
       '@jest/types': 30.5.1
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       chalk: 4.1.2
       emittery: 0.13.1
       exit-x: 0.2.2
@@ -6517,7 +6485,7 @@ snapshots:
       '@jest/test-result': 30.5.2
       '@jest/transform': 30.5.2
       '@jest/types': 30.5.1
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       chalk: 4.1.2
       cjs-module-lexer: 2.3.0
       collect-v8-coverage: 1.0.3
@@ -6565,7 +6533,7 @@ snapshots:
   jest-util@30.5.1:
     dependencies:
       '@jest/types': 30.5.1
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       chalk: 4.1.2
       ci-info: 4.5.0
       graceful-fs: 4.2.12
@@ -6584,7 +6552,7 @@ snapshots:
     dependencies:
       '@jest/test-result': 30.5.2
       '@jest/types': 30.5.1
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       ansi-escapes: 4.3.2
       chalk: 4.1.2
       emittery: 0.13.1
@@ -6593,7 +6561,7 @@ snapshots:
 
   jest-worker@30.5.1:
     dependencies:
-      '@types/node': 26.6.6
+      '@types/node': 20.19.43
       '@ungap/structured-clone': 1.4.0
       jest-util: 30.5.1
       merge-stream: 2.0.0

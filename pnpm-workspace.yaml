@@ -4,21 +4,18 @@ packages:
   - examples
 
 # One version of each dependency for the whole repository; packages say "catalog:".
+# The root's package.json names versions itself, as npm reads it to install from a git URL and knows no catalog.
 # A range stands where a published library hands the dependency on to its users: the lockfile pins it here.
 catalogMode: strict
 catalog:
-  '@arethetypeswrong/cli': 0.18.5
-  '@jest/globals': 30.5.2
   '@nats-io/jetstream': 3.3.1
   '@nats-io/transport-node': 3.3.1
   '@redis/client': 6.4.0
   '@seriousme/openapi-schema-validator': 2.11.0
   '@swc/core': 1.16.22
-  '@swc/jest': 0.2.39
   '@types/autocannon': 7.12.7
   '@types/cors': 2.8.19
   '@types/express': 5.0.6
-  '@types/node': 20.19.43
   ajv: 8.20.0
   ajv-formats: 3.0.1
   amqplib: 2.4.4
@@ -34,23 +31,14 @@ catalog:
   fast-string-truncated-width: 3.0.2
   got: ^14.6.6
   helmet: ^8.3.0
-  jest: 30.5.2
-  jest-environment-node: 30.5.2
-  knip: 6.44.2
-  lmdb: ^3.5.6
-  oxfmt: 0.83.0
-  oxlint: 1.98.0
-  oxlint-tsgolint: 7.1.2000
+  # Exact: the node's program holds LMDB's JavaScript of this version, and takes the binary from the installed package.
+  lmdb: 3.5.6
   picocolors: 1.1.1
   pino: ^10.4.0
   playwright-core: 1.66.1
   preact: 11.3.0
   prom-client: ^15.1.3
-  publint: 0.3.25
   selfsigned: 5.5.0
-  tsup: 8.5.1
-  turbo: 2.11.11
-  typescript: 7.0.2
   uplot: 1.6.32
   zod: ^4.6.7
 

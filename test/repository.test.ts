@@ -21,13 +21,13 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     '@rrmq/http-server',
     '@rrmq/dashboard',
   ],
-  rrmq: ['@rrmq/client', '@rrmq/contract'],
+  '@rrmq/cli': ['@rrmq/client', '@rrmq/contract'],
   '@rrmq/bench': ['@rrmq/client', '@rrmq/contract', '@rrmq/raft', '@rrmq/queue'],
   '@rrmq/simulator': ['@rrmq/raft', '@rrmq/raft/testing', '@rrmq/queue', '@rrmq/queue/testing'],
 };
 
 /** Packages that start the node's program, as a process: a dependency that is never imported. */
-const mayRunTheNode = ['rrmq', '@rrmq/bench'];
+const mayRunTheNode = ['@rrmq/cli', '@rrmq/bench'];
 
 /** The end-to-end tests of the node put load on it by the client; its sources must not know it. */
 const mayTestWith: Readonly<Record<string, readonly string[]>> = { 'rrmq-node': ['@rrmq/client'] };
@@ -231,6 +231,26 @@ describe('versions', () => {
       ([name, range]) => range !== (names.includes(name) ? 'workspace:*' : 'catalog:'),
     );
     expect(wrong).toEqual([]);
+  });
+
+  describe('the root, which npm reads to install from a git URL', () => {
+    const rows = read('pnpm-workspace.yaml').matchAll(/^ {2}'?([^\s']+)'?: (\S+)$/gm);
+    const catalog = new Map(Array.from(rows, ([, name, range]) => [name, range]));
+
+    it('names versions itself, the same as the catalog', () => {
+      const wrong = Object.entries({
+        ...manifest.dependencies,
+        ...manifest.devDependencies,
+      }).filter(([name, range]) => range.includes(':') || range !== (catalog.get(name) ?? range));
+      expect(wrong).toEqual([]);
+    });
+
+    it('depends on what the packages inside it depend on', () => {
+      const needed = ['apps/node', 'apps/cli', 'packages/client', 'packages/contract']
+        .flatMap((folder) => Object.keys(readManifest(folder).dependencies ?? {}))
+        .filter((name) => !names.includes(name));
+      expect(new Set(Object.keys(manifest.dependencies ?? {}))).toEqual(new Set(needed));
+    });
   });
 });
 

@@ -1,71 +1,162 @@
-import { execFile, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { describe, expect, it } from '@jest/globals';
-import { freePorts } from '../processes/free-ports.ts';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { readManifest } from '../../src/manifest.ts';
 import { TempFolder } from '../processes/temp-folder.ts';
-import { until } from '../processes/until.ts';
+import { InstalledProject, NPM_FLAGS } from './installed-project.ts';
 
 const repository = fileURLToPath(new URL('../../../../', import.meta.url));
-const PUBLIC = ['./packages/*', './apps/node', './apps/cli'].map((path) => `--filter=${path}`);
+const { version } = readManifest();
+const packs = new TempFolder();
 
-/** npm asks the registry for what it has not got yet. */
-const INSTALL_MS_MAX = 300_000;
+/** The packed file of a package. */
+const packed = (name: string): string =>
+  packs.file(`${name.replace('@rrmq/', 'rrmq-')}-${version}.tgz`);
 
-const run = promisify(execFile);
+const LIBRARIES = ['client', 'contract', 'http-server', 'queue', 'raft'].map(
+  (name) => `@rrmq/${name}`,
+);
+const ALL = ['rrmq', 'rrmq-node', ...LIBRARIES];
 
-describe('the packages as they are published', () => {
-  it(
-    'install in an empty folder, and run there',
-    async () => {
-      using folder = new TempFolder();
-      const packs = folder.file('packs');
-      await run('pnpm', ['-r', ...PUBLIC, 'pack', '--pack-destination', packs], {
-        cwd: repository,
-      });
-      const files = readdirSync(packs).map((name) => join(packs, name));
-      expect(files).toHaveLength(7);
-      const inFolder = { cwd: folder.path };
-      writeFileSync(folder.file('package.json'), '{"private":true,"type":"module"}');
-      await run(
-        'npm',
-        ['install', '--prefer-offline', '--no-audit', '--no-fund', ...files],
-        inFolder,
-      );
-
-      const [port = 0, internalPort = 0] = await freePorts(2);
-      const address = { ip: '127.0.0.1', port, internal_port: internalPort };
-      writeFileSync(folder.file('config.json'), JSON.stringify({ addresses: [address] }));
-      const programs = folder.file('node_modules/.bin');
-      const node = spawn(join(programs, 'rrmq-node'), ['config.json', '0'], {
-        ...inFolder,
-        stdio: 'ignore',
-      });
-      try {
-        const rrmq = async (...args: string[]): Promise<string> => {
-          const url = `http://127.0.0.1:${port}`;
-          return (await run(join(programs, 'rrmq'), ['--url', url, ...args], inFolder)).stdout;
-        };
-        await until('a leader', async () =>
-          (await rrmq('status').catch(() => '')).includes('Leader') ? true : undefined,
-        );
-        await rrmq('topic', 'create', 'orders');
-        writeFileSync(
-          folder.file('publish.js'),
-          `import { connect } from '@rrmq/client';
-           const client = connect('http://127.0.0.1:${port}');
-           await client.topic('orders').publish({ id: 1 });
-           await client.close();`,
-        );
-        await run(process.execPath, ['publish.js'], inFolder);
-        expect(await rrmq('pop', 'orders')).toBe('{"id":1}\n');
-      } finally {
-        node.kill('SIGTERM');
-        await new Promise((resolve) => node.once('exit', resolve));
-      }
-    },
-    INSTALL_MS_MAX,
-  );
+beforeAll(() => {
+  execFileSync(process.execPath, ['scripts/pack.mjs', packs.path], { cwd: repository });
 });
+
+afterAll(() => packs[Symbol.dispose]());
+
+/** Publishes, receives and acks by `rrmq`, and asks for the dashboard. */
+async function useCommands(project: InstalledProject, programs: string): Promise<void> {
+  expect(await project.run(join(programs, 'rrmq-node'), '--version')).toContain(version);
+  await using node = await project.startNode(join(programs, 'rrmq'));
+  const rrmq = async (...args: string[]): Promise<string> =>
+    project.run(join(programs, 'rrmq'), '--url', node.url, ...args);
+  await rrmq('topic', 'create', 'orders');
+  await rrmq('publish', 'orders', 'first');
+  const [token = '', , body] = (await rrmq('receive', 'orders')).trim().split('\t');
+  expect(body).toBe('first');
+  await rrmq('ack', 'orders', '--', token);
+  const page = await fetch(`${node.url}/ui/`);
+  expect([page.status, await page.text()]).toEqual([200, expect.stringContaining('main.js')]);
+}
+
+/** Publishes, receives and acks by the SDK, which is imported by this name. */
+async function useSdk(project: InstalledProject, name: string, url: string): Promise<void> {
+  const printed = await project.evaluate(`
+    import { connect } from '${name}';
+    const client = connect('${url}');
+    await client.topics.create('letters');
+    await client.topic('letters').publish({ to: 'ada' });
+    const [letter] = await client.topic('letters').receive({ waitMs: 10_000 });
+    await letter.ack();
+    console.log(letter.body.to);
+    await client.close();`);
+  expect(printed).toBe('ada\n');
+}
+
+async function useAll(project: InstalledProject, name: string): Promise<void> {
+  expect(project.ownPackages).toEqual([`node_modules/${name}`]);
+  const programs = project.folder.file('node_modules/.bin');
+  await useCommands(project, programs);
+  await using node = await project.startNode(join(programs, 'rrmq-node'));
+  await useSdk(project, name, node.url);
+}
+
+/** The compiler takes a right call and refuses a wrong one, so the types are there and not `any`. */
+async function useTypes(project: InstalledProject, name: string): Promise<void> {
+  writeFileSync(
+    project.folder.file('typed.ts'),
+    `import { connect } from '${name}';
+     await connect('').topics.create('letters', { leaseMs: 1000 });
+     // @ts-expect-error
+     await connect('').topics.create('letters', { leaseMs: 'long' });`,
+  );
+  const modules = join(repository, 'node_modules');
+  const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'esnext'];
+  const ofNode = ['--typeRoots', join(modules, '@types'), '--types', 'node'];
+  expect(await project.run(join(modules, '.bin/tsc'), ...flags, ...ofNode, 'typed.ts')).toBe('');
+}
+
+describe('the packed files', () => {
+  it('are seven', () => {
+    const files = readdirSync(packs.path).map((name) => packs.file(name));
+    expect(files.toSorted()).toEqual(ALL.map(packed).toSorted());
+  });
+
+  it.each(ALL)('%s sends npm to no registry for a package of ours', (name) => {
+    const text = execFileSync('tar', ['-xzOf', packed(name), 'package/package.json']).toString();
+    const manifest = JSON.parse(text) as Readonly<Record<string, object | undefined>>;
+    const optional = Object.keys(manifest['peerDependenciesMeta'] ?? {});
+    const fetched = Object.keys({ ...manifest['dependencies'], ...manifest['peerDependencies'] });
+    expect(fetched.filter((each) => each.includes('rrmq'))).toEqual(optional);
+    expect(text).not.toMatch(/catalog:|workspace:/);
+  });
+
+  it('rrmq alone gives both commands, the dashboard and the SDK', async () => {
+    using project = new InstalledProject();
+    await project.install(packed('rrmq'));
+    await useAll(project, 'rrmq');
+  });
+});
+
+/** Minutes in all: `pnpm verify:install` runs them. */
+function describeOtherWays(): void {
+  it('rrmq under the name @rrmq/client gives the same, with types, also after npm ci', async () => {
+    using project = new InstalledProject();
+    await project.install(`@rrmq/client@file:${packed('rrmq')}`);
+    await project.run('npm', 'ci', ...NPM_FLAGS);
+    await project.run('npm', 'ls', '--all');
+    await useAll(project, '@rrmq/client');
+    await useTypes(project, '@rrmq/client');
+  });
+
+  it.each(['rrmq', '@rrmq/client'])('the git URL gives the last commit as %s', async (name) => {
+    using project = new InstalledProject();
+    const url = `git+${pathToFileURL(repository).href}`;
+    await project.install(name === 'rrmq' ? url : `${name}@${url}`);
+    await useAll(project, name);
+    await useTypes(project, name);
+  });
+
+  it('a global install gives both commands', async () => {
+    using project = new InstalledProject();
+    await project.install('--global', '--prefix', project.folder.path, packed('rrmq'));
+    await useCommands(project, project.folder.file('bin'));
+  });
+
+  it('npx runs both commands', async () => {
+    using project = new InstalledProject();
+    const npx = async (...args: string[]): Promise<string> =>
+      project.run('npx', '--yes', ...NPM_FLAGS, ...args, '--version');
+    expect(await npx(`file:${packed('rrmq')}`)).toContain(version);
+    expect(await npx('--package', packed('rrmq'), 'rrmq-node')).toContain(version);
+  });
+
+  it('rrmq-node alone serves @rrmq/client alone', async () => {
+    using server = new InstalledProject();
+    using project = new InstalledProject();
+    await server.install(packed('rrmq-node'));
+    await project.install(packed('@rrmq/client'));
+    await using node = await server.startNode(server.folder.file('node_modules/.bin/rrmq-node'));
+    await useSdk(project, '@rrmq/client', node.url);
+    await useTypes(project, '@rrmq/client');
+  });
+
+  it.each(LIBRARIES)('%s installs alone', async (name) => {
+    using project = new InstalledProject();
+    await project.install(packed(name));
+    expect(project.ownPackages).toEqual([`node_modules/${name}`]);
+  });
+
+  it('all seven install together, and each library loads', async () => {
+    using project = new InstalledProject();
+    await project.install(...ALL.map(packed));
+    expect(project.ownPackages).toHaveLength(ALL.length);
+    await project.evaluate(LIBRARIES.map((name) => `import '${name}';`).join(''));
+    await useCommands(project, project.folder.file('node_modules/.bin'));
+  });
+}
+
+if (process.env['RRMQ_TEST_INSTALLS'] === 'all')
+  describe('other ways to install', describeOtherWays);
