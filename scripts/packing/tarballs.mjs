@@ -1,3 +1,4 @@
+/// <reference lib="es2023" />
 /**
  * Makes packed files that never send npm to a registry for another package of this repository: until a name is published,
  * whoever takes it there would be installed. What a package needs of its neighbours lies in its `dist/node_modules`, where

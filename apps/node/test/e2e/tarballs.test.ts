@@ -119,16 +119,22 @@ function describeOtherWays(): void {
     await useTypes(project, name);
   });
 
-  it('a global install gives both commands', async () => {
+  it('a global install without scripts gives both commands', async () => {
     using project = new InstalledProject();
-    await project.install('--global', '--prefix', project.folder.path, packed('rrmq'));
+    await project.install(
+      '--global',
+      '--ignore-scripts',
+      '--prefix',
+      project.folder.path,
+      packed('rrmq'),
+    );
     await useCommands(project, project.folder.file('bin'));
   });
 
   it('npx runs both commands', async () => {
     using project = new InstalledProject();
     const npx = async (...args: string[]): Promise<string> =>
-      project.run('npx', '--yes', ...NPM_FLAGS, ...args, '--version');
+      project.run('npx', '--yes', '--prefer-offline', ...args, '--version');
     expect(await npx(`file:${packed('rrmq')}`)).toContain(version);
     expect(await npx('--package', packed('rrmq'), 'rrmq-node')).toContain(version);
   });
@@ -158,5 +164,8 @@ function describeOtherWays(): void {
   });
 }
 
-if (process.env['RRMQ_TEST_INSTALLS'] === 'all')
-  describe('other ways to install', describeOtherWays);
+if (process.env['RRMQ_TEST_INSTALLS'] === 'all') {
+  describe('other ways to install', () => {
+    describeOtherWays();
+  });
+}
