@@ -1,0 +1,124 @@
+/**
+ * Makes a release of what is built: one version for all packages, its section in the changelog, packed files that are ready
+ * for npm's provenance, a commit and a tag. On a commit that has the version already it only packs: that is for the CI job
+ * which publishes. It neither pushes nor publishes.
+ */
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { parseArgs } from 'node:util';
+import { run } from './packing/commands.mjs';
+import { packAll } from './packing/tarballs.mjs';
+import { readPackage, readPackages, root } from './packing/workspace.mjs';
+
+const USAGE = 'usage: pnpm release <version> [--dry-run] [--repository <URL>]';
+const VERSION = /^(?:(?:0|[1-9]\d*)\.){2}(?:0|[1-9]\d*)(?:-[a-z]+\.(?:0|[1-9]\d*))?$/;
+const OUT = join(root, 'out/release');
+
+/** @param {string[]} args */
+const git = (...args) => run('git', args);
+
+/** @param {string} file */
+const read = (file) => readFileSync(join(root, file), 'utf8');
+
+/**
+ * Orders versions as SemVer does: a pre-release comes before its release.
+ * @param {string} version
+ * @param {string} other
+ */
+function isBefore(version, other) {
+  const key = (/** @type {string} */ each) => (each.includes('-') ? each : `${each}-zzzz`);
+  return key(version).localeCompare(key(other), 'en', { numeric: true }) < 0;
+}
+
+/**
+ * The public address of a repository, without the user or token that a remote may hold.
+ * @param {string} remote
+ */
+function parseRepository(remote) {
+  const text = remote.replace(/^git\+/, '').replace(/^[\w.-]+@([\w.-]+):\/?/, 'ssh://$1/');
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url === undefined || !['https:', 'ssh:'].includes(url.protocol)) {
+    throw new Error('provenance needs a public repository: give its URL with --repository');
+  }
+  const host = url.protocol === 'ssh:' ? url.hostname : url.host;
+  return `git+https://${host}${url.pathname.replace(/(?:\.git)?\/?$/, '')}.git`;
+}
+
+const originUrl = () =>
+  git('remote').split('\n').includes('origin') ? git('remote', 'get-url', 'origin') : '';
+
+/**
+ * The changelog, with what was unreleased under the version.
+ * @param {string} changelog
+ * @param {string} version
+ */
+function releaseChangelog(changelog, version) {
+  const heading = /^## Unreleased\n(?=\s*(?!## )\S)/m;
+  if (!heading.test(changelog)) throw new Error('CHANGELOG.md has nothing under "## Unreleased"');
+  const today = new Date().toISOString().slice(0, 10);
+  return changelog.replace(heading, `## Unreleased\n\n## ${version} - ${today}\n`);
+}
+
+/**
+ * The files that a release changes, with their new text. None when this commit is that release.
+ * @param {string} version
+ * @returns {Map<string, string>}
+ */
+function planChanges(version) {
+  const current = readPackage('.').manifest.version;
+  if (isBefore(version, current)) throw new Error(`${version} is before the current ${current}`);
+  const tag = `v${version}`;
+  if (git('tag', '--list', tag, '--points-at', 'HEAD') !== '') return new Map();
+  const changelog = read('CHANGELOG.md');
+  if (git('tag', '--list', tag) !== '' || changelog.includes(`\n## ${version} `)) {
+    throw new Error(`${version} is released: check out ${tag} to pack it again`);
+  }
+  const changes = new Map([['CHANGELOG.md', releaseChangelog(changelog, version)]]);
+  for (const { folder } of readPackages()) {
+    const file = join(folder, 'package.json');
+    changes.set(file, read(file).replace(/^( {2}"version": )"[^"]*"/m, `$1"${version}"`));
+  }
+  return changes;
+}
+
+function release() {
+  const { values, positionals } = parseArgs({
+    options: { 'dry-run': { type: 'boolean' }, repository: { type: 'string' } },
+    allowPositionals: true,
+  });
+  const [version = ''] = positionals;
+  if (positionals.length !== 1 || !VERSION.test(version)) {
+    throw new Error(`name one version, such as 1.2.3 or 1.2.3-rc.1\n${USAGE}`);
+  }
+  const isDry = values['dry-run'] === true;
+  const repositoryUrl = parseRepository(values.repository ?? originUrl());
+  if (!isDry && git('status', '--porcelain') !== '') {
+    throw new Error('there are changes that are not committed');
+  }
+  const changes = planChanges(version);
+
+  // Packed first: a failure here leaves the repository as it was.
+  rmSync(OUT, { recursive: true, force: true });
+  mkdirSync(OUT, { recursive: true });
+  const files = packAll(OUT, { version, repositoryUrl });
+  writeFileSync(join(OUT, 'CHANGELOG.md'), changes.get('CHANGELOG.md') ?? read('CHANGELOG.md'));
+  if (isDry) {
+    console.log(`A dry run: only ${relative(root, OUT)} was written.`);
+  } else if (changes.size > 0) {
+    for (const [file, text] of changes) writeFileSync(join(root, file), text);
+    git('commit', '--all', '--message', `Release ${version}`);
+    git('tag', '--annotate', `v${version}`, '--message', `Release ${version}`);
+    console.log(`Committed and tagged. Next: git push origin HEAD v${version}`);
+  }
+  console.log(`To publish, in a CI job of ${repositoryUrl}:`);
+  // npm refuses a pre-release without a tag of its own.
+  const flags = version.includes('-') ? ' --tag next' : '';
+  for (const file of files) console.log(`  npm publish ./${relative(root, file)}${flags}`);
+}
+
+try {
+  release();
+} catch (error) {
+  console.error(`release: ${error instanceof Error ? error.message : String(error)}`);
+  process.exitCode = 1;
+}
