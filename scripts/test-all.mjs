@@ -1,6 +1,7 @@
 /**
- * What `npm test` does once dependencies are installed: build, check, a short benchmark, test. A failed step does not
- * hide what the later ones find, but fails the whole. Arguments go to jest; with such there is no benchmark.
+ * What `npm test` does once dependencies are installed: build, check, a short benchmark, a short run on the recommended
+ * Node.js, test. A failed step does not hide what the later ones find, but fails the whole. Arguments go to jest; with such
+ * both short runs are left out.
  */
 import { spawnSync } from 'node:child_process';
 
@@ -26,8 +27,19 @@ function run(step, args) {
   return status === 0;
 }
 
+/** A machine on which that Node.js does not run says so, and fails nothing. */
+function tryRecommendedNode() {
+  const args = ['scripts/node-versions.mjs', '--short'];
+  const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' });
+  if (status === 0) passedTests += 1;
+  else if (status !== 2) failedSteps.push('node-version');
+}
+
 const isBuilt = run('build', ['build:js']);
 run('check', ['check']);
-if (isBuilt && jestArguments.length === 0 && run('smoke', ['bench', 'smoke'])) passedTests += 1;
+if (isBuilt && jestArguments.length === 0) {
+  if (run('smoke', ['bench', 'smoke'])) passedTests += 1;
+  tryRecommendedNode();
+}
 run('tests', ['jest', ...jestArguments]);
 process.exitCode = failedSteps.length === 0 ? 0 : 1;

@@ -1,0 +1,92 @@
+/**
+ * Runs tests of what is built on other versions of Node.js, which npm fetches:
+ * `node scripts/node-versions.mjs [--short | --all] [version ...]`. Exits with 1 when a test failed, else with 2 when a
+ * version could not be had on this machine.
+ */
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { run } from './packing/commands.mjs';
+import { root } from './packing/workspace.mjs';
+
+const RECOMMENDED = readFileSync(join(root, '.node-version'), 'utf8').trim();
+
+/** The oldest that `engines` allows, and each line with long-term support since. */
+const VERSIONS = ['20.19.0', '22', '24', RECOMMENDED];
+
+/** @param {string[]} names */
+const e2e = (...names) => names.map((name) => `apps/node/test/e2e/${name}.test.ts`);
+
+/** Real clusters: failover, TLS and tokens, backups, the SDK, the command, the packed file. */
+const USUAL = [
+  ...e2e('leadership', 'retries', 'locks', 'backup', 'consume', 'stream', 'tarballs'),
+  'apps/node/test/compiled-program.test.ts',
+  'apps/cli/test/tls.test.ts',
+];
+
+/** For `npm test`: a cluster that speaks TLS with the SDK and the command, and changes of leader under load. */
+const SHORT = [
+  ...e2e('leadership', 'locks'),
+  '--testNamePattern=a rolling restart|TLS is spoken by nodes',
+];
+
+/**
+ * The path of a Node.js. The package `node` would bring the same one, but by an install script, which npm may not run.
+ * @param {string} version
+ */
+function fetchNode(version) {
+  const { platform, arch } = process;
+  const prefix = platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node';
+  const name = `${prefix}-${platform === 'win32' ? 'win' : platform}-${arch}@${version}`;
+  const npx = ['--yes', '--prefer-offline', '--loglevel=error', `--package=${name}`];
+  const [found = '', path = ''] = run('npx', [
+    ...npx,
+    'node',
+    '--print',
+    "process.version + '|' + process.execPath",
+  ]).split('|');
+  if (!`${found}.`.startsWith(`v${version}.`)) throw new Error(`npx ran Node.js ${found}`);
+  return { found, path };
+}
+
+/**
+ * @param {string} version
+ * @param {readonly string[]} tests
+ * @returns {{ version: string, outcome: 'passed' | 'failed' | 'left out' }}
+ */
+function tryVersion(version, tests) {
+  let node;
+  try {
+    node = fetchNode(version);
+  } catch (error) {
+    console.error(`Node.js ${version} cannot be had here: ${String(error)}`);
+    return { version, outcome: 'left out' };
+  }
+  const flags = ['--experimental-vm-modules', '--no-warnings=ExperimentalWarning'];
+  const jest = ['node_modules/jest/bin/jest.js', ...tests, '--reporters=default'];
+  // Programs that start by their first line take the `node` that comes first.
+  const env = { ...process.env, PATH: [dirname(node.path), process.env.PATH].join(delimiter) };
+  console.log(`Node.js ${node.found}`);
+  const { status } = spawnSync(node.path, [...flags, ...jest], {
+    cwd: root,
+    env,
+    stdio: 'inherit',
+  });
+  return { version: node.found, outcome: status === 0 ? 'passed' : 'failed' };
+}
+
+const { values, positionals } = parseArgs({
+  options: { short: { type: 'boolean' }, all: { type: 'boolean' } },
+  allowPositionals: true,
+});
+const isShort = values.short === true;
+const defaults = isShort ? [RECOMMENDED] : VERSIONS;
+const chosen = isShort ? SHORT : USUAL;
+const results = (positionals.length > 0 ? positionals : defaults).map((version) =>
+  tryVersion(version, values.all === true ? [] : chosen),
+);
+for (const { version, outcome } of results) console.log(`Node.js ${version}: ${outcome}`);
+const outcomes = results.map(({ outcome }) => outcome);
+if (outcomes.includes('failed')) process.exitCode = 1;
+else if (outcomes.includes('left out')) process.exitCode = 2;
