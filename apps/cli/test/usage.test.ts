@@ -71,7 +71,7 @@ describe('usage', () => {
   });
 
   it.each([
-    ['http://b:1/queue', 'the URL of a node has no path: write http://b:1 instead of'],
+    ['http://b:1/ui/', 'the URL of a node names no call: write http://b:1 instead of'],
     ['http://b:1,', 'one of the URLs is empty'],
     ['', 'one of the URLs is empty'],
     ['b', 'not an http or https URL: b'],

@@ -82,7 +82,8 @@ export class BackupClient {
   async restore(source: ByteSource, options: BackupOptions = {}): Promise<Restored> {
     const url = await this.#parts.api.pending.run(options, (scope) => this.#leader(scope));
     const headers = {
-      ...this.#parts.api.headersFor('restoreBackup'),
+      // A proxy may hand the upload to another node than the one that was asked: that one sends it on.
+      ...this.#parts.api.credentialsFor('restoreBackup'),
       'content-type': BACKUP_MEDIA_TYPE,
       // The system takes megabytes at once, and says nothing while a slow line carries them: the node does.
       [headerNames.progress]: 'yes',
@@ -101,12 +102,12 @@ export class BackupClient {
   /** The head of the answer of the first node that begins. */
   #begin(scope: CallScope, options: BackupOptions): Promise<Begun> {
     const { caller, streams, api } = this.#parts;
-    const headers = api.headersFor('saveBackup');
     const leaderless = new Map<string, RrmqError>();
     const attempt = async (url: string): Promise<Tried<Begun>> => {
       try {
         // The call's time bounds only how long it takes to begin.
         const signal = anyOf(scope.signal, options.signal);
+        const headers = api.headersFor('saveBackup');
         const sent = { method: 'GET', path: PATH, headers, signal } as const;
         const response = await scope.race(streams.download(url, sent));
         if (response.statusCode === 200) return { kind: 'success', value: { response, url } };
@@ -141,14 +142,14 @@ export class BackupClient {
     return { ...refusal, error };
   }
 
-  /** The URL of a node that says that it leads: an upload cannot be sent on. */
+  /** The URL of the leader or, where that is hidden, of a node that follows one: an upload cannot be sent twice. */
   #leader(scope: CallScope): Promise<string> {
     const { caller, api } = this.#parts;
     const attempt = async (url: string): Promise<Tried<string>> => {
       const asked = await api.ask(url, { name: 'getCluster' }, scope);
       if (asked.kind === 'failure') return asked;
-      const { role, members } = asked.value.body;
-      if (role === 'leader') return { kind: 'success', value: url };
+      const { role, members, ready } = asked.value.body;
+      if (role === 'leader' || (ready && !caller.isDirect)) return { kind: 'success', value: url };
       const text = 'this node does not lead';
       const details = { code: 'not-leader', outcome: 'none', retryable: true, url } as const;
       const leaderHint = members.find(({ isLeader }) => isLeader)?.url;

@@ -23,9 +23,6 @@ import { TokensClient } from './tokens.ts';
 import { Topic, type TopicParts } from './topic.ts';
 import { TopicsClient } from './topics.ts';
 
-/** How long a node may take to tell its status while the leader is looked for, in ms: it waits for nothing. */
-const PROBE_TIMEOUT_MS = 500;
-
 /** What one node said of itself, or why it said nothing. */
 export type NodeReport =
   | ({ readonly url: string; readonly reachable: true; readonly latencyMs: number } & NodeStatus)
@@ -55,7 +52,7 @@ export class RrmqClient {
   constructor(urls: readonly string[], settings: Settings) {
     this.#urls = urls;
     this.#transport = new Transport(settings);
-    const leaders = new LeaderLocator(urls, (url) => this.#probe(url));
+    const leaders = new LeaderLocator(urls, (url, timeoutMs) => this.#probe(url, timeoutMs));
     const caller = new RetryingCaller(this.#transport, leaders, settings);
     const api = new ApiCaller(caller, settings);
     this.#api = api;
@@ -71,8 +68,9 @@ export class RrmqClient {
     this.topics = new TopicsClient(api);
     this.schedules = new SchedulesClient(api);
     this.tokens = new TokensClient(api);
-    this.cluster = new ClusterClient(api, leaders);
-    this.backup = new BackupClient({ api, caller, streams: new StreamTransport(settings) });
+    const streams = new StreamTransport(settings);
+    this.cluster = new ClusterClient({ api, leaders, streams });
+    this.backup = new BackupClient({ api, caller, streams });
   }
 
   /** The messages of one topic, which need not exist yet. Handles are cheap, and share all that is under way. */
@@ -126,9 +124,8 @@ export class RrmqClient {
     return { url, reachable: true, latencyMs: performance.now() - startedMs, ...attempt.value };
   }
 
-  async #probe(url: string): Promise<NodeStatus> {
-    const limits = { timeoutMs: PROBE_TIMEOUT_MS };
-    const report = await this.#api.pending.runUncounted(limits, (scope) =>
+  async #probe(url: string, timeoutMs: number): Promise<NodeStatus> {
+    const report = await this.#api.pending.runUncounted({ timeoutMs }, (scope) =>
       this.#report(url, scope),
     );
     if (!report.reachable) throw report.error;

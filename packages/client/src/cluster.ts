@@ -1,8 +1,10 @@
-import { type ClusterView, type MemberAdded, addMemberBodySchema, parseBody } from '@rrmq/contract';
+import { type ClusterView, type MemberAdded, type WatchedMember, addMemberBodySchema, parseBody } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
 import type { CallScope } from './calls/call-scope.ts';
 import type { LeaderLocator } from './calls/leader-locator.ts';
+import type { StreamTransport } from './calls/stream-transport.ts';
 import { refused } from './error.ts';
+import { readReports } from './member-reports.ts';
 import { type CallOptions, parseUrls } from './options.ts';
 
 /** A node that shall join. */
@@ -39,6 +41,16 @@ export interface TransferOptions extends CallOptions {
   readonly to?: number;
 }
 
+/** What `client.cluster` works with. */
+interface ClusterParts {
+  readonly api: ApiCaller;
+  readonly leaders: LeaderLocator;
+  readonly streams: StreamTransport;
+}
+
+/** How often a proxy is asked for the leader's view, for each member: it takes turns, but other callers have theirs, too. */
+const TURNS_PER_MEMBER = 3;
+
 /**
  * What operators see and do: `client.cluster`. Changes need the admin token, or, where the nodes have
  * none, a client on the leader's own machine. They are idempotent in effect: one that is in force already succeeds.
@@ -46,8 +58,10 @@ export interface TransferOptions extends CallOptions {
 export class ClusterClient {
   readonly #api: ApiCaller;
   readonly #leaders: LeaderLocator;
+  readonly #streams: StreamTransport;
 
-  constructor(api: ApiCaller, leaders: LeaderLocator) {
+  constructor({ api, leaders, streams }: ClusterParts) {
+    this.#streams = streams;
     this.#api = api;
     this.#leaders = leaders;
   }
@@ -60,6 +74,18 @@ export class ClusterClient {
         ? this.#bestView(scope)
         : this.#viewOf(parseUrls([from]).urls[0] ?? '', scope),
     );
+  }
+
+  /**
+   * Has one node ask all members how they are, so it also tells of those that cannot be reached from here. Each member has its
+   * `report`, or the `problem` that the node had with it.
+   */
+  reports(options: CallOptions = {}): Promise<readonly WatchedMember[]> {
+    return this.#api.pending.run(options, async (scope) => {
+      const { url } = await this.#api.call({ name: 'getCluster' }, scope);
+      const headers = this.#api.credentialsFor('watchCluster');
+      return readReports(this.#streams, { url, headers, scope });
+    });
   }
 
   /** Resolves when the node is a member, at first as a learner. */
@@ -106,15 +132,33 @@ export class ClusterClient {
   }
 
   async #bestView(scope: CallScope): Promise<ClusterView> {
-    const { body: first } = await this.#api.call({ name: 'getCluster' }, scope);
+    const { body: first, url } = await this.#api.call({ name: 'getCluster' }, scope);
     const view = first.leader === null ? ((await this.#ledView(scope)) ?? first) : first;
     const leader = view.members.find(({ isLeader }) => isLeader);
     if (leader === undefined || leader.id === view.node) return view;
-    if (!this.#leaders.follow(leader.url)) return view;
+    if (!(await this.#leaders.follow(leader.url, url))) {
+      const turns = view.members.length * TURNS_PER_MEMBER;
+      return (await this.#hiddenLeaderView(turns, scope)) ?? view;
+    }
     const asked = await this.#api.ask(leader.url, { name: 'getCluster' }, scope);
     if (asked.kind === 'success') return asked.value.body;
     this.#leaders.forget(leader.url);
     return view;
+  }
+
+  /** The view of a leader that answers at another URL than its own: at a published port, or in its turn behind a proxy. */
+  async #hiddenLeaderView(turns: number, scope: CallScope): Promise<ClusterView | undefined> {
+    let urls = this.#leaders.known;
+    for (let turn = 0; turn < turns; turn += 1) {
+      const asked = await Promise.all(
+        urls.map((url) => this.#api.ask(url, { name: 'getCluster' }, scope)),
+      );
+      const answers = asked.flatMap((tried) => (tried.kind === 'success' ? [tried.value] : []));
+      const led = answers.find(({ body }) => body.role === 'leader');
+      if (led !== undefined) return led.body;
+      urls = answers.map(({ url }) => url);
+    }
+    return undefined;
   }
 
   /**

@@ -75,4 +75,5 @@ export {
   type Outcome,
   type Restored,
   type Role,
+  type WatchedMember,
 } from '@rrmq/contract';

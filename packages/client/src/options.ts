@@ -170,8 +170,8 @@ export interface Addresses {
 }
 
 /**
- * Reads a list of URLs, or one string with commas; `host:port` is one with http.
- * @throws {RrmqError} `invalid-parameter` when there is none, or one is not an http(s) URL without path, query and fragment.
+ * Reads a list of URLs, or one string with commas; `host:port` is one with http. A path is a prefix for those of all calls.
+ * @throws {RrmqError} `invalid-parameter` when there is none, or one is not an http(s) URL without query and fragment.
  */
 export function parseUrls(urls: string | readonly string[]): Addresses {
   const given: readonly unknown[] | undefined =
@@ -187,6 +187,9 @@ export function parseUrls(urls: string | readonly string[]): Addresses {
 /** A host with its port, as people write it. Without a port it may be anything, a token too. */
 const HOST_AND_PORT = /^(?:\[[\da-f:.]+\]|[\w.-]+):\d{1,5}\/?$/i;
 
+/** A path that a node serves itself was copied from a call or from the dashboard: it is no prefix. */
+const OWN_PATH = /^\/(?:v1|ui)(?:\/|$)/;
+
 function parseUrl(given: unknown): { readonly url: string; readonly login: string | undefined } {
   const said = typeof given === 'string' ? given.trim() : String(given);
   const text = HOST_AND_PORT.test(said) ? `http://${said}` : said;
@@ -196,11 +199,11 @@ function parseUrl(given: unknown): { readonly url: string; readonly login: strin
   if (url === undefined || !isHttp || url.search !== '' || url.hash !== '') {
     throw invalid(`not an http or https URL: ${withoutSecrets(text)}`);
   }
-  if (url.pathname !== '/') {
+  if (OWN_PATH.test(url.pathname)) {
     const shown = withoutSecrets(text);
-    throw invalid(`the URL of a node has no path: write ${url.origin} instead of ${shown}`);
+    throw invalid(`the URL of a node names no call: write ${url.origin} instead of ${shown}`);
   }
-  return { url: url.origin, login: loginOf(url) };
+  return { url: url.origin + url.pathname.replace(/\/+$/, ''), login: loginOf(url) };
 }
 
 function loginOf({ username, password }: URL): string | undefined {

@@ -191,7 +191,7 @@ describe('connect', () => {
     ['ftp://x', 'not an http or https URL: ftp://x'],
     ['http://x/?a', 'not an http or https URL: http://x/?a'],
     ['http://x#a', 'not an http or https URL: http://x#a'],
-    ['http://x:1/p', 'the URL of a node has no path: write http://x:1 instead of http://x:1/p'],
+    ['http://x:1/v1', 'the URL of a node names no call: write http://x:1 instead of http://x:1/v1'],
   ])('refuses the URLs %j at once: %s', (urls, message) => {
     expect(() => connect(urls)).toThrow(RrmqError);
     expect(() => connect(urls)).toThrow(

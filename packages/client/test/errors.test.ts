@@ -135,7 +135,7 @@ describe('connect refuses without telling a secret', () => {
   it.each<[string, ConnectOptions]>([
     ['htp://me:login-SECRET@127.0.0.1', {}],
     ['me:login-SECRET@127.0.0.1:7001', {}],
-    ['http://me:login-SECRET@127.0.0.1/path', {}],
+    ['http://me:login-SECRET@127.0.0.1/v1', {}],
     ['http://127.0.0.1/?token=token-SECRET', {}],
     ['rrmq_0123456789ab_SECRET', {}],
     ['http://me:100%SECRET@127.0.0.1', {}],

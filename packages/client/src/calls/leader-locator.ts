@@ -12,8 +12,17 @@ const HIDDEN_MS = 30_000;
 /** How long to wait for the leader after a first answer, in ms: by then the node that answered will know the leader. */
 const LEADER_LATE_MS = 200;
 
-/** Asks a node for its status; rejects when it does not answer. */
-export type Probe = (url: string) => Promise<NodeStatus>;
+/** How long a node may take to tell its status while the leader is looked for, in ms: it waits for nothing. */
+const PROBE_MS = 500;
+
+/** How long a call waits for a first answer from the address in a hint, in ms; then other nodes ask the leader for it. */
+const HINT_WAIT_MS = 250;
+
+/** How long that first answer may take at all, in ms: with a lookup and a handshake, on a slow line. */
+const HINT_PROBE_MS = 3000;
+
+/** Asks a node for its status; rejects when it does not answer in time. */
+export type Probe = (url: string, timeoutMs: number) => Promise<NodeStatus>;
 
 interface Asked {
   readonly url: string;
@@ -28,6 +37,10 @@ export class LeaderLocator {
   readonly #configured: readonly string[];
   readonly #protocols: ReadonlySet<string>;
   readonly #learnt = new Set<string>();
+  /** Addresses from hints that are being tried. */
+  readonly #trials = new Map<string, Promise<boolean>>();
+  /** Addresses from hints that were tried and have not answered yet: no call waits for them again. */
+  readonly #silent = new Set<string>();
   readonly #probe: Probe;
   #leader: string | undefined;
   /** The highest term seen: a node that claims to lead an earlier one was cut off. */
@@ -90,7 +103,7 @@ export class LeaderLocator {
   miss(url: string): void {
     this.forget(url);
     // Only other nodes know it by this address: behind a load balancer, say, or in another network.
-    if (this.#learnt.delete(url)) this.#hiddenUntilMs = performance.now() + HIDDEN_MS;
+    if (this.#learnt.delete(url)) this.#hide();
   }
 
   /** Whether the leader may be out of reach from here: then other nodes shall ask it. */
@@ -99,21 +112,54 @@ export class LeaderLocator {
   }
 
   /**
-   * A node said that `url` leads. Returns `false` when that is no usable URL: nobody leads this client to another
-   * protocol than those it was given.
+   * The node at `from` said that `url` leads. Resolves to whether that one can be asked; if not, the leader counts as hidden.
+   * A new address gets no call before it has answered a probe, and nobody leads this client to another protocol than
+   * those it was given. Never rejects.
    */
-  follow(url: string): boolean {
-    if (!URL.canParse(url) || !this.#protocols.has(new URL(url).protocol)) return false;
+  async follow(url: string, from: string): Promise<boolean> {
     const leader = url.replace(/\/+$/, '');
-    if (!this.#configured.includes(leader)) this.#learn(leader);
-    this.#leader = leader;
-    return true;
+    if (this.known.includes(leader)) {
+      this.#leader = leader;
+      return true;
+    }
+    if (this.#mayTry(leader, from)) {
+      const wasSilent = this.#silent.has(leader);
+      const trial = this.#trials.get(leader) ?? this.#try(leader);
+      const late = () => delay(HINT_WAIT_MS, false, { ref: false });
+      if (!wasSilent && (await Promise.race([trial, late()]))) return true;
+      remember(this.#silent, leader);
+    }
+    // A lone URL needs no search, whose probe might take the leader's turn at a proxy each time.
+    if (this.known.length === 1) this.#leader = from;
+    else this.forget(from);
+    this.#hide();
+    return false;
   }
 
-  #learn(url: string): void {
-    this.#learnt.add(url);
-    const [oldest] = this.#learnt;
-    if (this.#learnt.size > LEARNT_MAX && oldest !== undefined) this.#learnt.delete(oldest);
+  #mayTry(url: string, from: string): boolean {
+    if (!URL.canParse(url)) return false;
+    const hint = new URL(url);
+    return this.#protocols.has(hint.protocol) && !isInternal(hint, new URL(from));
+  }
+
+  /** Takes the node at `url` for the leader as soon as it answers, also when no call waits for that any more. */
+  #try(url: string): Promise<boolean> {
+    const reached = (): boolean => {
+      remember(this.#learnt, url);
+      this.#silent.delete(url);
+      this.#leader = url;
+      this.#hiddenUntilMs = 0;
+      return true;
+    };
+    const trial = this.#probe(url, HINT_PROBE_MS)
+      .then(reached, () => false)
+      .finally(() => this.#trials.delete(url));
+    this.#trials.set(url, trial);
+    return trial;
+  }
+
+  #hide(): void {
+    this.#hiddenUntilMs = performance.now() + HIDDEN_MS;
   }
 
   async #searchAll(): Promise<string> {
@@ -145,7 +191,7 @@ export class LeaderLocator {
   }
 
   async #ask(url: string): Promise<Asked> {
-    const { role, term } = await this.#probe(url);
+    const { role, term } = await this.#probe(url, PROBE_MS);
     const leads = role === 'Leader' && term >= this.#term;
     this.#term = Math.max(this.#term, term);
     return { url, leads };
@@ -169,6 +215,24 @@ export class LeaderLocator {
   }
 }
 
+/** Adds a URL to a set that drops its oldest one beyond `LEARNT_MAX`. */
+function remember(urls: Set<string>, url: string): void {
+  urls.add(url);
+  const [oldest] = urls;
+  if (urls.size > LEARNT_MAX && oldest !== undefined) urls.delete(oldest);
+}
+
+const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/;
+
+/**
+ * Whether a hint holds only on the far side of `from`: a proxy has added a path prefix, or a remote node speaks of its own
+ * machine. On this machine that address may belong to another cluster.
+ */
+function isInternal(hint: URL, from: URL): boolean {
+  if (from.pathname !== '/' && hint.pathname === '/') return true;
+  return LOOPBACK.test(hint.hostname) && !LOOPBACK.test(from.hostname);
+}
+
 function slowNode(reason: unknown): string[] {
   const isSlow = reason instanceof RrmqError && reason.code === 'timeout';
   return isSlow && reason.outcome === 'unknown' && reason.url !== undefined ? [reason.url] : [];
@@ -180,7 +244,9 @@ function noneReachable(reasons: readonly unknown[]): RrmqError {
   const url = first instanceof RrmqError ? first.url : undefined;
   // It is there, and does not tell its status: such as the port by which nodes talk to each other.
   const isOther = first instanceof RrmqError && first.status !== undefined;
-  const other = isOther ? `${url} answers ${first.status}, so it is no port for clients: ` : '';
+  const isProxy = isOther && first.status >= 502 && first.status <= 504;
+  const meaning = isProxy ? 'as a proxy does that reaches no node' : 'so it is no port for clients';
+  const other = isOther ? `${url} answers ${first.status}, ${meaning}: ` : '';
   const text = `no node can be reached (${reasons.length} tried): ${other}${reasonOf(first)}`;
   return new RrmqError(text, {
     code: 'unreachable',

@@ -109,7 +109,8 @@ export class RetryingCaller {
       const tried = await this.#attempt(trial, scope);
       if (tried.kind === 'success') return tried.value;
       failures.add(tried.error);
-      const jumped = this.#learnLeader(tried) && jumps < JUMPS_MAX;
+      const isNamed = await scope.race(this.#learnLeader(tried)).catch(() => false);
+      const jumped = isNamed && jumps < JUMPS_MAX;
       jumps = jumped ? jumps + 1 : 0;
       if (scope.end !== undefined || !mayRepeat(tried.error)) throw failures.sum();
       const delayMs = jumped ? 0 : this.#delayMs(failures.count);
@@ -134,10 +135,10 @@ export class RetryingCaller {
     return tried;
   }
 
-  /** Learns from a failure who leads. Returns whether it named the node to ask next. */
-  #learnLeader({ error, leaderHint }: Failure): boolean {
-    if (leaderHint !== undefined && error.code !== 'unexpected-reply') {
-      return this.#leaders.follow(leaderHint);
+  /** Learns from a failure who leads. Resolves to whether it named the node to ask next. */
+  async #learnLeader({ error, leaderHint }: Failure): Promise<boolean> {
+    if (leaderHint !== undefined && error.url !== undefined && error.code !== 'unexpected-reply') {
+      return this.#leaders.follow(leaderHint, error.url);
     }
     if (error.url !== undefined && error.code === 'unreachable') this.#leaders.miss(error.url);
     const isGone = error.retryable ? error.code !== 'overloaded' : isHandshakeFailure(error);

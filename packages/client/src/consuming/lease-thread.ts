@@ -204,7 +204,9 @@ function keepLeases(): void {
     ask(url: string, path: string, body?: string): Promise<boolean> {
       return new Promise((resolve) => {
         const method = body === undefined ? 'GET' : 'POST';
-        const options = { method, path, headers, signal: AbortSignal.timeout(answerMs) };
+        const prefix = new URL(url).pathname.replace(/\/$/, '');
+        const signal = AbortSignal.timeout(answerMs);
+        const options = { method, path: prefix + path, headers, signal };
         // Loaded when first needed, which is hardly ever.
         const request = url.startsWith('https:')
           ? process.getBuiltinModule('node:https').request(url, { ...options, ca })
