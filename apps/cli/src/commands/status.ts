@@ -3,6 +3,7 @@ import { Option } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, exitCodes, nextStepAfter } from '../failure.ts';
 import { reasonOf, repeatedly } from '../io.ts';
+import { mayAsk, reportsByNode } from '../reports.ts';
 import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { parseDuration } from '../units.ts';
@@ -46,8 +47,9 @@ export function addStatusCommand(program: RrmqCommand): void {
     .addOption(watchOption)
     .addOption(intervalOption)
     .details(`
-Shows the nodes named by --url, and the other members of their cluster. Exits
-with 4 when no node answers, or when no leader can be reached.
+Shows the nodes named by --url, and the other members of their cluster. Members
+that only other nodes reach, as behind a proxy, are "indirect". Exits with 4
+when no node answers, or when no leader can be reached in either way.
 
 Examples:
   $ rrmq status
@@ -91,15 +93,30 @@ async function poll(session: Session): Promise<Poll> {
   const views = await Promise.all(
     reports.map(async ({ url, reachable }) => (reachable ? viewFrom(session, url) : undefined)),
   );
-  const named = reports.map((report, i) => toRow(report, views[i]?.node ?? null));
+  const named = reports.map((report, i) => toRow(report, views[i]));
   const errors = reports
     .flatMap((report) => (report.reachable ? [] : [report.error]))
     .toSorted((a, b) => Number(a.retryable) - Number(b.retryable));
   const members = membersBy(views);
   const others = await Promise.all(
-    othersThan(named, members).map((member) => memberRow(session, member)),
+    othersThan(named, members).map(async (member) =>
+      mayAsk(session, member.url)
+        ? memberRow(session, member)
+        : unreachable(member.id, member.url, 'it was not asked: --url names another protocol'),
+    ),
   );
-  return { rows: [...named, ...others], errors, leader: members.find(({ isLeader }) => isLeader) };
+  const isOutside = others.length > 0 && !others.some(({ reachable }) => reachable);
+  const rows = [...named, ...(isOutside ? await withReports(session, others) : others)];
+  return { rows, errors, leader: members.find(({ isLeader }) => isLeader) };
+}
+
+/** The rows of members that cannot be reached from here, with what they told another node. */
+async function withReports(session: Session, rows: readonly NodeRow[]): Promise<NodeRow[]> {
+  const reports = await reportsByNode(session);
+  return rows.map((row) => {
+    const report = row.node === null ? undefined : reports.get(row.node);
+    return report === undefined ? row : { ...row, role: ROLES[report.role], term: report.term };
+  });
 }
 
 /** The members by the newest view that has a leader: a node that was removed, or is cut off, knows none. */
@@ -110,12 +127,9 @@ function membersBy(views: readonly (ClusterView | undefined)[]): readonly Member
   return newest?.members ?? [];
 }
 
-/** Members that `--url` does not name, if they use one of its protocols: a token meant for https must not go by http. */
+/** Members that `--url` does not name. */
 function othersThan(named: readonly NodeRow[], members: readonly MemberView[]): MemberView[] {
-  const protocols = named.map(({ url }) => new URL(url).protocol);
-  return members
-    .filter(({ id, url }) => !named.some((row) => row.node === id || row.url === url))
-    .filter(({ url }) => URL.canParse(url) && protocols.includes(new URL(url).protocol));
+  return members.filter(({ id, url }) => !named.some((row) => row.node === id || row.url === url));
 }
 
 /** Asks twice: the latency of the first answer includes connecting. */
@@ -147,10 +161,11 @@ async function memberRow({ client, call }: Session, { id, url }: MemberView): Pr
   }
 }
 
-function toRow(report: NodeReport, node: number | null): NodeRow {
-  return report.reachable
-    ? answered(node, report)
-    : unreachable(node, report.url, report.error.reason);
+/** Id, role and term are of one answer: behind a proxy the report may be another node's than the view. */
+function toRow(report: NodeReport, view: ClusterView | undefined): NodeRow {
+  if (!report.reachable) return unreachable(null, report.url, report.error.reason);
+  if (view === undefined) return answered(null, report);
+  return answered(view.node, { ...report, role: ROLES[view.role], term: view.term });
 }
 
 type Answer = Pick<NodeRow, 'url' | 'role' | 'term'> & { readonly latencyMs: number };
@@ -171,8 +186,11 @@ const columns: readonly Column<NodeRow>[] = [
   numeric('term'),
   {
     title: 'state',
-    text: ({ reachable }) => (reachable ? 'reachable' : 'unreachable'),
-    color: ({ reachable }) => !reachable && 'red',
+    text: ({ reachable, role }) => {
+      if (reachable) return 'reachable';
+      return role === null ? 'unreachable' : 'indirect';
+    },
+    color: ({ role }) => role === null && 'red',
   },
   {
     title: 'latency',

@@ -1,5 +1,6 @@
 import type { ClusterView, MemberView, TopicSummary } from '@rrmq/client';
 import type { MessageState } from '../../message-content.ts';
+import { type MemberReport, mayAsk, reportsByNode } from '../../reports.ts';
 import type { Session } from '../../session.ts';
 
 /** The state of the cluster at one moment. */
@@ -46,7 +47,8 @@ export async function takeSample(session: Session): Promise<Sample> {
     client.cluster.status(call),
     topicsOf(session),
   ]);
-  const nodes = await Promise.all(view.members.map((member) => sampleNode(session, view, member)));
+  const reports = await askMembers(session, view);
+  const nodes = view.members.map((member) => sampleNode(member, reports.get(member.id)));
   return { atMs: performance.now(), nodes, topics, isTruncated };
 }
 
@@ -62,18 +64,28 @@ async function topicsOf({
   return { topics, isTruncated: false };
 }
 
-async function sampleNode(
-  { client, call }: Session,
-  leaderView: ClusterView,
-  member: MemberView,
-): Promise<NodeSample> {
+/** What a node says of itself, in its view and in its report. */
+type OwnState = Pick<MemberReport, 'node' | 'role' | 'term' | 'indexes' | 'syncMs' | 'disk'>;
+
+/** By id. When no other member can be reached from here, as behind a proxy, a node asks them. */
+async function askMembers(session: Session, view: ClusterView): Promise<Map<number, OwnState>> {
+  const { client, call } = session;
+  const others = view.members.filter(({ id }) => id !== view.node);
+  const asked = await Promise.all(
+    others
+      .filter(({ url }) => mayAsk(session, url))
+      .map(({ url }) =>
+        client.cluster.status({ ...call, from: url, timeoutMs: NODE_MS }).catch(() => undefined),
+      ),
+  );
+  const direct = asked.filter((each) => each !== undefined);
+  const isOutside = others.length > 0 && direct.length === 0;
+  const states = isOutside ? (await reportsByNode(session)).values() : direct;
+  return new Map([...states, view].map((state) => [state.node, state]));
+}
+
+function sampleNode(member: MemberView, view: OwnState | undefined): NodeSample {
   const { id, url, lagEntries, room } = member;
-  const view =
-    leaderView.node === id
-      ? leaderView
-      : await client.cluster
-          .status({ ...call, from: url, timeoutMs: NODE_MS })
-          .catch(() => undefined);
   if (view === undefined) return { id, url, role: 'silent', lagEntries, room };
   return {
     id,
@@ -88,7 +100,7 @@ async function sampleNode(
   };
 }
 
-function roleOf({ role }: ClusterView): NodeSample['role'] {
+function roleOf({ role }: OwnState): NodeSample['role'] {
   return role === 'leader' || role === 'follower' ? role : 'candidate';
 }
 
