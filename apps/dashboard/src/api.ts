@@ -113,8 +113,10 @@ export async function request(path: string, options: CallOptions = {}): Promise<
   try {
     return await requestOnce(path, options);
   } catch (error) {
-    // The leader has died with the call, mostly: the next one answers.
-    if (options.isRepeatable !== true || !hasCode(error, 'not-committed-in-time')) throw error;
+    // The leader has died with the call, mostly, or the node that a proxy chose: the next one answers.
+    const isLost = hasCode(error, 'not-committed-in-time') || hasCode(error, 'proxy-failed');
+    const isRead = options.method === undefined && hasCode(error, 'proxy-failed');
+    if (!isRead && (options.isRepeatable !== true || !isLost)) throw error;
     return requestOnce(path, options);
   }
 }
@@ -172,13 +174,14 @@ async function refusalOf(response: Response, isRead: boolean): Promise<ApiError>
     const problem = (await response.json()) as Problem;
     return new ApiError(isRead ? { ...problem, outcome: 'none' } : problem);
   }
+  const isProxy = response.status >= 502 && response.status <= 504;
   const words = {
     title: `Status ${response.status}`,
-    detail: 'something else than a node has answered',
+    detail: isProxy ? 'a proxy got no answer from a node' : 'something else than a node has answered',
   };
   return new ApiError({
     ...words,
-    code: 'foreign',
+    code: isProxy ? 'proxy-failed' : 'foreign',
     retryable: true,
     outcome: isRead ? 'none' : 'unknown',
   });
