@@ -134,7 +134,10 @@ function amend(schema: z.core.$ZodType, json: z.core.JSONSchema.BaseSchema): voi
   if (json.maximum === Number.MAX_SAFE_INTEGER) delete json.maximum;
   if (json.format === 'date-time') delete json.pattern;
   if (schema === newMessageSchema) {
-    json.oneOf = [{ required: ['body'] }, { required: ['bodyBase64'] }];
+    // One of the two, said without `oneOf`: generators of clients take that for a choice of types, and drop the fields.
+    json.not = { required: ['body', 'bodyBase64'] };
+    json.if = { required: ['body'] };
+    json.else = { required: ['bodyBase64'] };
   }
   // Zod has not finished the fields yet, and objects share them: see `withMeanings`.
   if (json.properties !== undefined) json['meanings'] ??= fieldMeanings.get(schema);

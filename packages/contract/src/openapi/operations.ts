@@ -89,9 +89,12 @@ const jsonContent = (schema: JsonSchema, example?: unknown): ContentByType => ({
   'application/json': example === undefined ? { schema } : { schema, example },
 });
 
+/** Generators of clients leave out a body that has no schema. */
+const BYTES = { schema: { type: 'string', format: 'binary' } };
+
 const otherContent = {
   nothing: {},
-  backup: { content: { [BACKUP_MEDIA_TYPE]: {} } },
+  backup: { content: { [BACKUP_MEDIA_TYPE]: BYTES } },
   lines: { content: { 'application/x-ndjson': { schema: { type: 'string' } } } },
   events: { content: { 'text/event-stream': { schema: { type: 'string' } } } },
 };
@@ -103,8 +106,8 @@ function requestOf(row: Bodies, example?: Example): Pick<Operation, 'requestBody
   if (body === 'backup') return { requestBody: { required: true, ...otherContent.backup } };
   const content = {
     ...jsonContent(refTo(body), example?.body),
-    ...(linesReply && { 'application/x-ndjson': {} }),
-    ...(rawBody && { '*/*': {} }),
+    ...(linesReply && { 'application/x-ndjson': BYTES }),
+    ...(rawBody && { '*/*': BYTES }),
   };
   return { requestBody: body.safeParse({}).success ? { content } : { required: true, content } };
 }
