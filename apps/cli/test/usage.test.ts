@@ -49,7 +49,7 @@ describe('usage', () => {
     [['topic', 'ls', '-o', 'xml']],
     [['topic', 'ls', '--timeout', '5']],
     [['topic', 'ls', '--url', 'localhost']],
-    [['topic', 'ls', '--url', 'http://a:1/,http://b:1/queue']],
+    [['topic', 'ls', '--url', 'http://a:1/,http://b:1/v1']],
     [['topic', 'ls', '--token-file', '/does/not/exist']],
     [['topic', 'ls', '--ca', '/does/not/exist']],
     [['cluster', 'add', 'http://10.0.0.4:7001']],

@@ -177,7 +177,9 @@ async function refusalOf(response: Response, isRead: boolean): Promise<ApiError>
   const isProxy = response.status >= 502 && response.status <= 504;
   const words = {
     title: `Status ${response.status}`,
-    detail: isProxy ? 'a proxy got no answer from a node' : 'something else than a node has answered',
+    detail: isProxy
+      ? 'a proxy got no answer from a node'
+      : 'something else than a node has answered',
   };
   return new ApiError({
     ...words,

@@ -48,6 +48,7 @@ export class RrmqClient {
   readonly #transport: Transport;
   readonly #api: ApiCaller;
   readonly #parts: TopicParts;
+  #hasMet = false;
 
   constructor(urls: readonly string[], settings: Settings) {
     this.#urls = urls;
@@ -61,10 +62,12 @@ export class RrmqClient {
     const thread = new LeaseThread({
       nodes: () => leaders.nodes,
       headers: { 'content-type': 'application/json', ...api.credentialsFor('extend') },
+      logins: settings.logins,
       ca: settings.ca?.toString(),
     });
     const consumers = new Set<AsyncDisposable>();
-    this.#parts = { api, publishing, consumers, thread };
+    const meetMembers = (): void => void this.#meetMembers(leaders);
+    this.#parts = { api, publishing, consumers, thread, meetMembers };
     this.topics = new TopicsClient(api);
     this.schedules = new SchedulesClient(api);
     this.tokens = new TokensClient(api);
@@ -113,6 +116,18 @@ export class RrmqClient {
   /** Calls `close`, for `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** A client that knows one node only asks it for the others, once: it cannot when that node is gone. Never rejects. */
+  async #meetMembers(leaders: LeaderLocator): Promise<void> {
+    const [url, ...others] = leaders.known;
+    if (url === undefined || others.length > 0 || this.#hasMet) return;
+    this.#hasMet = true;
+    const asked = await this.#api.pending.runUncounted({}, (scope) =>
+      this.#api.ask(url, { name: 'getCluster' }, scope),
+    );
+    if (asked.kind === 'success') leaders.meet(url, asked.value.body);
+    else this.#hasMet = !asked.error.retryable;
   }
 
   async #report(url: string, scope: CallScope): Promise<NodeReport> {

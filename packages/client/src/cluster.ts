@@ -1,4 +1,10 @@
-import { type ClusterView, type MemberAdded, type WatchedMember, addMemberBodySchema, parseBody } from '@rrmq/contract';
+import {
+  type ClusterView,
+  type MemberAdded,
+  type WatchedMember,
+  addMemberBodySchema,
+  parseBody,
+} from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
 import type { CallScope } from './calls/call-scope.ts';
 import type { LeaderLocator } from './calls/leader-locator.ts';

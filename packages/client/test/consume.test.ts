@@ -17,7 +17,7 @@ interface Asked {
  */
 async function busyNode(answerMs: number, meeting = 0) {
   const seen = { leased: 0, acked: new Set<string>(), receives: 0, atOnce: 0, lonely: 0 };
-  const node = await V1Node.start(({ body }, response) => {
+  const node = await V1Node.startAlone(({ body }, response) => {
     const { max = 0, settle, ack = settle?.ack ?? [] } = JSON.parse(body) as Asked;
     for (const token of ack) seen.acked.add(token);
     const count = Math.min(max, MESSAGES - seen.leased);
@@ -106,7 +106,7 @@ describe('a consumer', () => {
     const run = { id: '7-41', sequence: 41, priority: 4, publishedAt: at, leaseExpiresAt: at };
     const acked: (readonly string[])[] = [];
     let isAsked = false;
-    await using node = await V1Node.start(({ body }, response) => {
+    await using node = await V1Node.startAlone(({ body }, response) => {
       const { max = 0, settle, ack = settle?.ack ?? [] } = JSON.parse(body) as Asked;
       const messages = max > 0 && !isAsked ? [{ ...run, token: 'T', bodies }] : [];
       isAsked ||= max > 0;
@@ -152,7 +152,7 @@ describe('a consumer', () => {
     { settled: [null], messages: [] },
     { settled: [] },
   ])('calls %j no answer to a receive', async (answer) => {
-    await using node = await V1Node.start((_, response) => json(response, 200, answer));
+    await using node = await V1Node.startAlone((_, response) => json(response, 200, answer));
     await using client = connect([node.url]);
     const received = client.topic('t').receive({ waitMs: 0 });
     await expect(received).rejects.toMatchObject({ code: 'unexpected-reply' });

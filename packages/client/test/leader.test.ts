@@ -143,6 +143,33 @@ describe('the leader', () => {
     ]);
   });
 
+  it.each([
+    ['a remote node names its own machine', 'http://queue.test', 'http://127.0.0.1:7001'],
+    ['a proxy has added a prefix', 'http://queue.test/queue', 'http://node-1.test:7001'],
+    ['a proxy has added TLS', 'https://queue.test', 'http://node-1.test:7001'],
+  ])('is hidden, and gets no probe, when %s', async (_, url, hint) => {
+    const probed: string[] = [];
+    const locator = new LeaderLocator([url], (asked) => {
+      probed.push(asked);
+      return Promise.resolve({ role: 'Leader', term: 1 });
+    });
+    expect(await locator.follow(hint, url)).toBe(false);
+    expect([locator.isHidden, await locator.locate(), probed]).toEqual([true, url, []]);
+  });
+
+  it('that is slow to answer at a new address is hidden until it does', async () => {
+    let answer: (status: NodeStatus) => void = () => undefined;
+    const locator = new LeaderLocator(
+      ['http://a'],
+      () => new Promise((resolve) => (answer = resolve)),
+    );
+    expect(await locator.follow('http://b', 'http://a')).toBe(false);
+    expect([locator.isHidden, await locator.locate()]).toEqual([true, 'http://a']);
+    answer({ role: 'Leader', term: 1 });
+    await until(() => !locator.isHidden);
+    expect(await locator.locate()).toBe('http://b');
+  });
+
   it('is asked for at a node that answers, while others stay silent', async () => {
     const probe = (url: string): Promise<NodeStatus> =>
       url === 'http://c' ? Promise.resolve({ role: 'Follower', term: 1 }) : new Promise(() => {});

@@ -25,7 +25,7 @@ interface Given {
 async function nodeWith(given: readonly Given[], isOver = false) {
   const settled: string[] = [];
   let isAsked = false;
-  const node = await V1Node.start(({ call, body }, response) => {
+  const node = await V1Node.startAlone(({ call, body }, response) => {
     const asked = JSON.parse(body) as Asked & Settle;
     const {
       ack = [],
@@ -142,7 +142,7 @@ describe('messages behind a handler that takes long', () => {
   it('are given back, and no more are fetched: others can have them', async () => {
     let given = 0;
     const over = new Set<string>();
-    await using node = await V1Node.start(({ call, body }, response) => {
+    await using node = await V1Node.startAlone(({ call, body }, response) => {
       const asked = JSON.parse(body) as Asked & Settle;
       const isReceive = call.endsWith('receive');
       const { ack = [], release = [] } = isReceive ? (asked.settle ?? {}) : asked;
@@ -174,7 +174,7 @@ describe('messages that were handled', () => {
     let [isGiven, isAcked] = [false, false];
     let answer = (): void => undefined;
     const answering = new Promise<void>((resolve) => (answer = resolve));
-    await using node = await V1Node.start(async ({ call, body }, response) => {
+    await using node = await V1Node.startAlone(async ({ call, body }, response) => {
       const asked = JSON.parse(body) as Asked & Settle;
       const acked = (call.endsWith('receive') ? asked.settle?.ack : asked.ack) ?? [];
       const messages = isGiven ? [] : given.map((each) => ({ ...each, body: { is: each.id } }));

@@ -9,7 +9,7 @@ const at = '2026-01-01T00:00:00.000Z';
 async function nodeWith(count: number) {
   const settled: SettleBody[] = [];
   let left = count;
-  const node = await V1Node.start(({ call, body }, response) => {
+  const node = await V1Node.startAlone(({ call, body }, response) => {
     const { settle, max, ...other } = JSON.parse(body) as SettleBody & {
       readonly settle?: SettleBody;
       readonly max?: number;

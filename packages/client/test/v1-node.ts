@@ -20,6 +20,7 @@ export class V1Node implements AsyncDisposable {
   readonly seen: Seen[] = [];
   readonly #server: http.Server;
   readonly #scheme: string;
+  #isAlone = false;
   script: Script = (_, response) => problem(response, 'unknown-path');
 
   constructor(tls?: https.ServerOptions) {
@@ -36,6 +37,13 @@ export class V1Node implements AsyncDisposable {
     if (script !== undefined) node.script = script;
     node.#server.listen(0, '127.0.0.1');
     await once(node.#server, 'listening');
+    return node;
+  }
+
+  /** A cluster of one: it answers a consumer that asks for the members, and its script gets the rest. */
+  static async startAlone(script: Script): Promise<V1Node> {
+    const node = await V1Node.start(script);
+    node.#isAlone = true;
     return node;
   }
 
@@ -56,6 +64,8 @@ export class V1Node implements AsyncDisposable {
   async #serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     const call = `${request.method} ${request.url}`;
     if (call === 'GET /status') return json(response, 200, { role: this.role, term: 1 });
+    if (call === 'GET /v1/cluster' && this.#isAlone)
+      return json(response, 200, viewOf([this.url], 1, 1));
     const parts: Buffer[] = [];
     try {
       for await (const part of request) parts.push(part as Buffer);

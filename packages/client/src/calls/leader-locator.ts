@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { NodeStatus } from '@rrmq/contract';
+import type { ClusterView, NodeStatus } from '@rrmq/contract';
 import { RrmqError, plainCause, reasonOf } from '../error.ts';
 import { isHandshakeFailure } from './tls-errors.ts';
 
@@ -20,6 +20,9 @@ const HINT_WAIT_MS = 250;
 
 /** How long that first answer may take at all, in ms: with a lookup and a handshake, on a slow line. */
 const HINT_PROBE_MS = 3000;
+
+/** For so long, in ms, one probe tells all long polls at a node that it is alive. */
+const ALIVE_MS = 1000;
 
 /** Asks a node for its status; rejects when it does not answer in time. */
 export type Probe = (url: string, timeoutMs: number) => Promise<NodeStatus>;
@@ -47,6 +50,7 @@ export class LeaderLocator {
   #term = 0;
   #search: Promise<string> | undefined;
   #succession: Promise<string | undefined> | undefined;
+  #look: { url: string; atMs: number; isSilent: Promise<boolean> } | undefined;
   #turn = 0;
   #hiddenUntilMs = 0;
 
@@ -87,6 +91,31 @@ export class LeaderLocator {
       this.#succession = undefined;
     });
     return this.#succession;
+  }
+
+  /** Whether the node at `url` fails a probe; `false` when no other node could take its place. Never rejects. */
+  async standsStill(url: string): Promise<boolean> {
+    if (this.known.length === 1) return false;
+    const atMs = performance.now();
+    if (this.#look?.url !== url || atMs - this.#look.atMs > ALIVE_MS) {
+      const isSilent = this.#ask(url).then(
+        () => false,
+        () => true,
+      );
+      this.#look = { url, atMs, isSilent };
+    }
+    return this.#look.isSilent;
+  }
+
+  /**
+   * Learns the other members from the node at `url`, if that is its own URL as a member. Any other one may be a proxy's or a
+   * published port, from where the members' URLs lead elsewhere.
+   */
+  meet(url: string, { node, members }: ClusterView): void {
+    if (!members.some((member) => member.id === node && member.url === url)) return;
+    for (const member of members) {
+      if (member.url !== url && this.#mayTry(member.url, url)) remember(this.#learnt, member.url);
+    }
   }
 
   /** The node at `url` did what only a leader does. */

@@ -12,6 +12,9 @@ import type { RawRequest, Transport } from './transport.ts';
  */
 const DOUBT_MS = 250;
 
+/** While a long poll waits, its node is asked for a sign of life so often, in ms: its silence alone says nothing. */
+const SIGN_OF_LIFE_MS = 1500;
+
 /** How often in a row a hint is followed without a wait: stale hints may point in a circle. */
 const JUMPS_MAX = 3;
 
@@ -77,13 +80,21 @@ export class RetryingCaller {
   ): Promise<Tried<RawReply>> {
     return new Promise((resolve) => {
       let isSilent = true;
+      let timer: NodeJS.Timeout;
+      let untilDoubtMs = request.dueMs + DOUBT_MS;
+      const planDoubt = (): void => {
+        const waitMs = Math.max(DOUBT_MS, Math.min(untilDoubtMs, SIGN_OF_LIFE_MS));
+        untilDoubtMs -= waitMs;
+        timer = setTimeout(() => void doubt(), waitMs);
+      };
       const doubt = async (): Promise<void> => {
-        const leader = await this.#leaders.findSuccessor(url);
+        const isDoubted = untilDoubtMs <= 0 || (await this.#leaders.standsStill(url));
+        const leader = isDoubted ? await this.#leaders.findSuccessor(url) : undefined;
         if (!isSilent) return;
-        if (leader === undefined) timer = setTimeout(() => void doubt(), DOUBT_MS);
+        if (leader === undefined) planDoubt();
         else resolve(leaderReplaced(url, leader));
       };
-      let timer = setTimeout(() => void doubt(), request.dueMs + DOUBT_MS);
+      planDoubt();
       const endDoubt = (): void => {
         isSilent = false;
         clearTimeout(timer);

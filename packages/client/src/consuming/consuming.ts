@@ -49,6 +49,8 @@ export interface ConsumerParts {
   /** The consumers that are not stopped. */
   readonly consumers: Set<AsyncDisposable>;
   readonly thread: LeaseThread;
+  /** Called when a consumer begins: it may outlive the only node that the client knows. */
+  readonly meetMembers: () => void;
 }
 
 export function beginLoop<Body>(
@@ -113,6 +115,7 @@ function begin<Body, Made extends AsyncDisposable & { stop(): Promise<void> }>(
     (onChange) => new Prefetcher<Body>({ ...about, leaseMs: askLeaseMs, onChange, onEnd }),
   );
   consumers.add(consumer);
+  parts.meetMembers();
   signal?.addEventListener('abort', stop, { once: true });
   if (signal?.aborted === true) stop();
   return consumer;

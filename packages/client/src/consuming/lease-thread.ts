@@ -79,12 +79,14 @@ interface LeaseThreadOptions {
   /** The nodes that are known, the leader first. Any of them has leases extended by the leader. */
   readonly nodes: () => readonly string[];
   readonly headers: Readonly<Record<string, string>>;
+  /** By URL: the `Authorization` that a proxy there asks for. */
+  readonly logins: ReadonlyMap<string, string>;
   /** PEM. */
   readonly ca: string | undefined;
 }
 
 /** What the thread begins with. */
-interface ThreadData extends Pick<LeaseThreadOptions, 'headers' | 'ca'> {
+interface ThreadData extends Pick<LeaseThreadOptions, 'headers' | 'logins' | 'ca'> {
   readonly tokenLength: number;
   readonly part: typeof LeaseSlot;
 }
@@ -155,11 +157,17 @@ export class LeaseThread {
 
   #start(): void {
     if (this.#worker !== undefined || this.#isOver) return;
-    const { headers, ca } = this.#options;
+    const { headers, logins, ca } = this.#options;
     try {
       // As text it is there in whatever the application is bundled into.
       const code = `(${keepLeases.toString()})();`;
-      const workerData: ThreadData = { headers, ca, tokenLength: TOKEN_LENGTH, part: LeaseSlot };
+      const workerData: ThreadData = {
+        headers,
+        logins,
+        ca,
+        tokenLength: TOKEN_LENGTH,
+        part: LeaseSlot,
+      };
       this.#worker = new Worker(code, { eval: true, execArgv: [], workerData });
     } catch {
       this.#isOver = true;
@@ -191,11 +199,9 @@ export class LeaseThread {
  */
 function keepLeases(): void {
   const threads = process.getBuiltinModule('node:worker_threads');
-  const { headers, ca, tokenLength, part: kind } = threads.workerData as ThreadData;
+  const { headers, logins, ca, tokenLength, part: kind } = threads.workerData as ThreadData;
   const watched = new Map<number, NodeJS.Timeout>();
-  const answerMs = 1500;
-  const tokensMax = 1000;
-  const shortMs = 5000;
+  const [answerMs, tokensMax, shortMs] = [1500, 1000, 5000];
   const keeper = {
     nodes: [] as readonly string[],
     hasShort: false,
@@ -205,8 +211,9 @@ function keepLeases(): void {
       return new Promise((resolve) => {
         const method = body === undefined ? 'GET' : 'POST';
         const prefix = new URL(url).pathname.replace(/\/$/, '');
+        const login = logins.has(url) ? { authorization: logins.get(url) } : {};
         const signal = AbortSignal.timeout(answerMs);
-        const options = { method, path: prefix + path, headers, signal };
+        const options = { method, path: prefix + path, headers: { ...headers, ...login }, signal };
         // Loaded when first needed, which is hardly ever.
         const request = url.startsWith('https:')
           ? process.getBuiltinModule('node:https').request(url, { ...options, ca })
