@@ -1,0 +1,253 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { type AddressInfo, connect as dial, createServer } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { type Retry, type RrmqClient, connect } from '@rrmq/client';
+import { findBrowser, startBrowser } from '../processes/browser.ts';
+import { DashboardTab } from '../processes/dashboard-tab.ts';
+import { RunningProxy, installedProxies } from '../processes/proxy.ts';
+import { RoundTripLoad } from '../processes/round-trip-load.ts';
+import { rrmq } from '../processes/rrmq.ts';
+import { TempFolder } from '../processes/temp-folder.ts';
+import { TestCluster } from '../processes/test-cluster.ts';
+import { until } from '../processes/until.ts';
+
+/** With the real times and sizes it takes four minutes. */
+const IS_LONG = process.env['RRMQ_TEST_LONG'] === '1';
+const POLL_MS = IS_LONG ? 55_000 : 500;
+/** Longer than any of the proxies keeps an idle connection, or waits for a silent answer. */
+const IDLE_MS = IS_LONG ? 100_000 : 0;
+/** Both are more than the 1 MiB that nginx takes as it comes. */
+const UPLOAD_BYTES = (IS_LONG ? 5 : 1.5) * 2 ** 20;
+const UPLOADS = IS_LONG ? 5 : 1;
+const SIGNALS: NodeJS.Signals[] = IS_LONG ? ['SIGTERM', 'SIGSTOP', 'SIGKILL'] : ['SIGKILL'];
+const ADMIN_TOKEN = 'the-admin-token-of-the-proxy-tests';
+
+const names = installedProxies();
+const browserPath = IS_LONG ? findBrowser() : undefined;
+if (!IS_LONG) process.stderr.write('proxies get the short tests: RRMQ_TEST_LONG=1 has all\n');
+
+const folder = new TempFolder();
+const flags = ['--admin-token-file', folder.file('admin.token')];
+const proxies: RunningProxy[] = [];
+let cluster: TestCluster;
+let direct: RrmqClient;
+
+afterAll(() => folder[Symbol.dispose]());
+
+/** Tries all proxies at once; a failure names its proxy. */
+async function atEach(attempt: (proxy: RunningProxy) => Promise<void>): Promise<void> {
+  const ends = await Promise.allSettled(proxies.map(attempt));
+  const failures = ends.flatMap((end, index) =>
+    end.status === 'rejected' ? [`${proxies[index]?.name}: ${String(end.reason)}`] : [],
+  );
+  expect(failures).toEqual([]);
+}
+
+/** Creates a topic, and resolves to its URL at the proxy. */
+async function topicAt({ url }: RunningProxy, topic: string): Promise<string> {
+  await direct.topics.create(topic);
+  return `${url}/v1/topics/${encodeURIComponent(topic)}`;
+}
+
+function send(url: string, body: object, init: RequestInit = {}): Promise<Response> {
+  const headers = { 'content-type': 'application/json' };
+  return fetch(url, { method: 'POST', headers, body: JSON.stringify(body), ...init });
+}
+
+(names.length > 0 ? describe : describe.skip)('behind the proxies of deploy/proxies', () => {
+  beforeAll(async () => {
+    writeFileSync(folder.file('admin.token'), ADMIN_TOKEN);
+    cluster = await TestCluster.start(3, flags);
+    direct = connect(cluster.urls, { timeoutMs: 30_000 });
+    for (const name of names) proxies.push(await RunningProxy.start(name, cluster.urls));
+  });
+
+  afterAll(async () => {
+    for (const proxy of proxies) await proxy[Symbol.asyncDispose]();
+    await direct.close();
+    await cluster[Symbol.asyncDispose]();
+  });
+
+  it('names of topics arrive as they were sent, with the prefix and without', () =>
+    atEach(async ({ name, url, origin }) => {
+      for (const base of [`${url}/`, origin]) {
+        await using client = connect(base, { timeoutMs: 30_000 });
+        const topic = `${name}/queue//ü %2F?${base.length}`;
+        await client.topics.create(topic);
+        await client.topic(topic).publish('tea');
+        expect((await direct.topics.get(topic)).stats.ready).toBe(1);
+        expect(await client.pop(topic)).toBe('tea');
+      }
+    }));
+
+  it('a receive waits as long as it was told, and ends when its client leaves', () =>
+    atEach(async (proxy) => {
+      const topic = `poll-${proxy.name}`;
+      const url = `${await topicAt(proxy, topic)}/receive`;
+      const leaving = send(url, { waitMs: 55_000 }, { signal: AbortSignal.timeout(300) });
+      await expect(leaving).rejects.toThrow(/timeout/);
+      const startedMs = performance.now();
+      expect(await (await send(url, { waitMs: POLL_MS })).json()).toMatchObject({ messages: [] });
+      expect(performance.now() - startedMs).toBeGreaterThan(POLL_MS * 0.9);
+      await direct.topic(topic).publish('tea');
+      const { messages } = (await (await send(url, { waitMs: 0 })).json()) as { messages: unknown };
+      expect(messages).toMatchObject([{ body: 'tea', deliveries: 1 }]);
+    }));
+
+  it('a stream hands over each message as it comes; it and other connections may be idle', () =>
+    atEach(async (proxy) => {
+      const topic = `stream-${proxy.name}`;
+      const retries: Retry[] = [];
+      const onRetry = (retry: Retry): void => void retries.push(retry);
+      await using client = connect(proxy.url, { onRetry, answerTimeoutMs: 10_000 });
+      const leave = new AbortController();
+      const { body } = await fetch(`${await topicAt(proxy, topic)}/stream`, {
+        signal: leave.signal,
+      });
+      let text = '';
+      const write = (part: Uint8Array): void => void (text += Buffer.from(part).toString());
+      body?.pipeTo(new WritableStream({ write })).catch(() => undefined);
+      for (const word of ['first', 'second']) {
+        await client.topic(topic).publish(word);
+        await until(`${word} in the stream`, () => text.includes(`"${word}"`) || undefined);
+        if (word === 'first') await delay(IDLE_MS);
+      }
+      leave.abort();
+      expect(retries.filter(({ error }) => error.code === 'unexpected-reply')).toEqual([]);
+    }));
+
+  it('large messages pass, and a backup goes out and comes in', () =>
+    atEach(async (proxy) => {
+      const [topic, bytes] = [`large-${proxy.name}`, randomBytes(UPLOAD_BYTES)];
+      const options = { adminToken: ADMIN_TOKEN, timeoutMs: 60_000 };
+      await using client = connect(proxy.url, options);
+      await client.topics.create(topic);
+      for (let count = 0; count < UPLOADS; count += 1) await client.topic(topic).publish(bytes);
+      const parts: Buffer[] = [];
+      for await (const part of client.backup.save()) parts.push(part);
+
+      await using empty = await TestCluster.start(IS_LONG ? 3 : 1, flags);
+      const nodes = [0, 1, 2].map((index) => empty.url(index % empty.size));
+      await using other = await RunningProxy.start(proxy.name, nodes);
+      await using restored = connect(other.url, options);
+      await restored.backup.restore(parts);
+      expect((await restored.topics.get(topic)).stats.ready).toBe(UPLOADS);
+      const [delivery] = await restored.topic<Uint8Array>(topic).receive();
+      expect(bytes.equals(delivery?.body ?? Buffer.alloc(0))).toBe(true);
+    }));
+
+  it('a publish or a pop whose answer is lost is not done again by the proxy', () =>
+    atEach(async ({ name }) => {
+      const topic = `lost-${name}`;
+      const leader = cluster.url((await cluster.leader()).index);
+      await using line = await lineThatLoses(topic, leader);
+      await using proxy = await RunningProxy.start(name, [line.url, line.url, line.url]);
+      const url = await topicAt(proxy, topic);
+      for (const lost of [
+        () => send(`${url}/messages`, { body: 'tea' }),
+        () => send(`${proxy.url}/message`, { topic, message: 'tea' }, { method: 'PUT' }),
+        () => fetch(`${proxy.url}/message/${topic}`),
+      ]) {
+        // Proxies are readier to repeat what fails on a connection that was used before.
+        await until(
+          'the proxy serves',
+          async () => (await send(`${proxy.url}/v1/none`, {})).status === 404 || undefined,
+        );
+        expect(
+          await lost().then(
+            ({ status }) => status,
+            () => 502,
+          ),
+        ).toBe(502);
+      }
+      expect((await direct.topics.get(topic)).stats).toMatchObject({ published: 2, ready: 1 });
+    }));
+
+  it('rrmq finds a leader', () =>
+    atEach(async ({ url }) => {
+      const { code, stdout } = await rrmq([url], ['status', '-o', 'json']);
+      expect([code, stdout]).toEqual([0, expect.stringContaining('"Leader"')]);
+    }));
+
+  (IS_LONG ? describe : describe.skip)('at length', () => {
+    it('a handler that computes for longer than its lease keeps it', async () => {
+      await using client = connect(proxies[0]?.url ?? '');
+      await client.topics.create('computing', { leaseMs: 3000 });
+      await client.topic('computing').publish('tea');
+      const block = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5000);
+      client.topic('computing').consume(block);
+      const stats = await until('the ack', async () => {
+        const { stats: seen } = await direct.topics.get('computing');
+        return seen.acked + seen.failed > 0 ? seen : undefined;
+      });
+      expect(stats).toMatchObject({ delivered: 1, acked: 1, failed: 0 });
+    });
+  });
+
+  (browserPath === undefined ? describe.skip : describe)('in a browser', () => {
+    it('the dashboard works below the prefix', async () => {
+      await using browser = await startBrowser(browserPath ?? '');
+      await atEach(async ({ name, url, origin }) => {
+        await direct.topics.create(`page-${name}`);
+        await using tab = await DashboardTab.open(browser, `${url}/ui`, ADMIN_TOKEN);
+        await tab.sees(/leader/i);
+        await tab.follow('Topics');
+        await tab.follow(`page-${name}`);
+        await tab.press('Publish');
+        await tab.enter({ Body: '"tea"' });
+        await tab.confirm('Publish');
+        await until('the message', async () => (await direct.pop(`page-${name}`)) ?? undefined);
+        expect([...tab.origins]).toEqual([origin]);
+      });
+    });
+  });
+
+  it('no call of the SDK fails when the leader dies (and stops, or stands still)', async () => {
+    const loads = await Promise.all(
+      proxies.map(({ name, url }) => RoundTripLoad.start([url], `load-${name}`)),
+    );
+    const goOn = () => Promise.all(loads.map((load) => load.goesOn()));
+    try {
+      for (const signal of SIGNALS) {
+        await goOn();
+        const { index } = await cluster.leader();
+        cluster.node(index).signal(signal);
+        if (signal !== 'SIGSTOP') await cluster.node(index).exited;
+        await goOn();
+        await atEach(publishesWithoutRetries(signal));
+        await cluster.node(index).kill();
+        if (signal !== 'SIGKILL') await cluster.startAll([index]);
+      }
+      expect((await Promise.all(loads.map((load) => load.faults()))).flat()).toEqual([]);
+    } finally {
+      await Promise.all(loads.map((load) => load[Symbol.asyncDispose]()));
+    }
+  });
+});
+
+/** A client that repeats nothing is served while a node is down. nginx does not notice one that stands still. */
+const publishesWithoutRetries = (signal: string) => async (proxy: RunningProxy) => {
+  if (signal === 'SIGSTOP') return;
+  const url = await topicAt(proxy, `plain-${signal}-${proxy.name}`);
+  for (let count = 0; count < 10; count += 1) {
+    expect((await send(`${url}/messages`, { body: count })).status).toBe(201);
+  }
+};
+
+/** A way to a node that breaks as soon as the answer comes to a request with `word` in it. */
+async function lineThatLoses(word: string, nodeUrl: string) {
+  const server = createServer((near) => {
+    const far = dial(Number(new URL(nodeUrl).port), '127.0.0.1');
+    let isDoomed = false;
+    near.on('data', (bytes) => (isDoomed ||= bytes.includes(word))).pipe(far);
+    far.on('data', (bytes) => (isDoomed ? near.destroy() : near.write(bytes)));
+    near.on('error', () => undefined).on('close', () => far.destroy());
+    far.on('error', () => undefined).on('close', () => near.end());
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { url, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
+}

@@ -1,0 +1,114 @@
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { delimiter } from 'node:path';
+import { freePorts } from './free-ports.ts';
+import { TempFolder } from './temp-folder.ts';
+import { until } from './until.ts';
+
+interface ProxyProgram {
+  /** In `deploy/proxies`. */
+  readonly file: string;
+  readonly versionArgument: string;
+  /** The settings as the program needs them to run in a folder, on a port of this machine alone. */
+  readonly local: (settings: string, port: number) => string;
+  readonly args: (file: string, folder: string) => string[];
+}
+
+const NGINX_TEMP = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+  .map((kind) => `${kind}_temp_path ${kind};`)
+  .join(' ');
+
+const PROGRAMS = {
+  nginx: {
+    file: 'nginx.conf',
+    versionArgument: '-v',
+    local: (settings, port) =>
+      `daemon off; master_process off; pid pid; error_log stderr; events {}
+       http { access_log off; ${NGINX_TEMP}\n${settings.replace('listen 8080', `listen 127.0.0.1:${port}`)} }`,
+    args: (file, folder) => ['-e', 'stderr', '-p', folder, '-c', file],
+  },
+  haproxy: {
+    file: 'haproxy.cfg',
+    versionArgument: '-v',
+    local: (settings, port) => settings.replace('bind :8080', `bind 127.0.0.1:${port}`),
+    args: (file) => ['-db', '-f', file],
+  },
+  caddy: {
+    file: 'Caddyfile',
+    versionArgument: 'version',
+    local: (settings, port) =>
+      `{\nadmin off\n}\n${settings.replace(':8080 {', `:${port} {\nbind 127.0.0.1`)}`,
+    args: (file) => ['run', '--adapter', 'caddyfile', '--config', file],
+  },
+} as const satisfies Record<string, ProxyProgram>;
+
+export type ProxyName = keyof typeof PROGRAMS;
+
+/** Debian keeps servers where only root looks for programs. */
+const PATH = [process.env['PATH'], '/usr/sbin'].join(delimiter);
+
+/** Says which ones are missing. */
+export function installedProxies(): ProxyName[] {
+  return (Object.keys(PROGRAMS) as ProxyName[]).filter((name) => {
+    const { status } = spawnSync(name, [PROGRAMS[name].versionArgument], { env: { PATH } });
+    if (status !== 0) process.stderr.write(`no ${name}: its settings are not tested\n`);
+    return status === 0;
+  });
+}
+
+/** A real proxy with the settings of `deploy/proxies`, but for the addresses. Disposing of it kills it. */
+export class RunningProxy {
+  readonly name: ProxyName;
+  /** Without the prefix. */
+  readonly origin: string;
+  readonly url: string;
+  readonly #folder = new TempFolder();
+  readonly #child: ChildProcess;
+  readonly #exited: Promise<unknown>;
+  #log = '';
+
+  private constructor(name: ProxyName, port: number, nodes: readonly string[]) {
+    this.name = name;
+    this.origin = `http://127.0.0.1:${port}`;
+    this.url = `${this.origin}/queue`;
+    const { file, local, args }: ProxyProgram = PROGRAMS[name];
+    const settings = readFileSync(new URL(`../../../../deploy/proxies/${file}`, import.meta.url))
+      .toString()
+      .replaceAll(/10\.0\.0\.(\d):7001/g, (_, id) => new URL(nodes[Number(id) - 1] ?? '').host);
+    const { path } = this.#folder;
+    writeFileSync(this.#folder.file(file), local(settings, port));
+    this.#child = spawn(name, args(this.#folder.file(file), path), {
+      env: { PATH, HOME: path },
+      stdio: ['ignore', 'ignore', 'pipe'],
+    });
+    this.#child.stderr?.on('data', (text: Buffer) => (this.#log += text.toString()));
+    this.#exited = once(this.#child, 'exit');
+  }
+
+  /** In front of the three nodes at these URLs; it serves when this resolves. */
+  static async start(name: ProxyName, nodes: readonly string[]): Promise<RunningProxy> {
+    const [port = 0] = await freePorts(1);
+    const proxy = new RunningProxy(name, port, nodes);
+    try {
+      await until(`${name} serves`, () => proxy.#serves());
+      return proxy;
+    } catch (error) {
+      await proxy[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  async #serves(): Promise<true | undefined> {
+    if (this.#child.exitCode !== null) throw new Error(`${this.name} ended: ${this.#log}`);
+    const answer = await fetch(`${this.url}/readyz`).catch(() => undefined);
+    await answer?.arrayBuffer();
+    return answer?.ok === true ? true : undefined;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#child.kill('SIGKILL');
+    await this.#exited;
+    this.#folder[Symbol.dispose]();
+  }
+}
