@@ -1,0 +1,79 @@
+import { execFile, spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { connect } from '@rrmq/client';
+import { TempFolder } from '../processes/temp-folder.ts';
+import { TestCluster } from '../processes/test-cluster.ts';
+
+const IS_LONG = process.env['RRMQ_TEST_LONG'] === '1';
+
+/** Longer than it takes to download and compile a generator on a starved machine, in ms. */
+const SECTION_MS_MAX = 540_000;
+
+/** By the title of its section: a command that succeeds where it is installed, and whether it downloads or compiles for long. */
+const LANGUAGES: Readonly<Record<string, { needs: string; isSlow: boolean }>> = {
+  Python: { needs: 'python3 -c "import ensurepip"', isSlow: true },
+  Go: { needs: 'go version && curl --version', isSlow: true },
+  PHP: { needs: 'php --version', isSlow: false },
+  Java: { needs: 'javac -version', isSlow: false },
+  'C#': { needs: 'dotnet --list-sdks | grep "^[1-9][0-9]"', isSlow: true },
+};
+
+const env = { ...process.env, DOTNET_CLI_TELEMETRY_OPTOUT: '1', DOTNET_NOLOGO: '1' };
+
+const page = readFileSync(new URL('../../../../docs/LANGUAGES.md', import.meta.url), 'utf8');
+const sections = new Map(page.split(/^## /m).map((text) => [text.split('\n', 1)[0] ?? '', text]));
+
+/** The name of a file at the end of a paragraph, and the block below it. */
+const PROGRAM = /`([\w.]+)`:\n\n```\w+\n(.*?)^```$/ms;
+
+function canRun(title: string): boolean {
+  const { needs = 'false', isSlow = false } = LANGUAGES[title] ?? {};
+  const isThere = (): boolean => spawnSync('sh', ['-c', needs], { env }).status === 0;
+  const lack = isSlow && !IS_LONG ? 'RRMQ_TEST_LONG=1' : !isThere() && 'the language';
+  if (lack !== false) process.stderr.write(`the program in ${title} is not run without ${lack}\n`);
+  return lack === false;
+}
+
+/** Saves the program of a section, and runs its commands. Resolves to what they printed last. */
+async function runSection(section: string, url: string): Promise<string> {
+  using folder = new TempFolder();
+  const text = section.replaceAll('http://127.0.0.1:7001', url);
+  const [, file = '', program = ''] = PROGRAM.exec(text) ?? [];
+  writeFileSync(folder.file(file), program);
+  const blocks = Array.from(text.matchAll(/^```sh\n(.*?)^```$/gms), ([, block = '']) => block);
+  const script = blocks.join('echo next-block\n');
+  const options = { cwd: folder.path, env, timeout: SECTION_MS_MAX };
+  const { stdout } = await promisify(execFile)('sh', ['-ec', script], options);
+  return stdout.split('next-block').at(-1) ?? '';
+}
+
+describe('docs/LANGUAGES.md', () => {
+  let cluster: TestCluster;
+  beforeAll(async () => {
+    cluster = await TestCluster.start(2);
+  });
+  afterAll(() => cluster[Symbol.asyncDispose]());
+
+  it('has no program that is not run here', () => {
+    const titles = [...sections].filter(([, text]) => PROGRAM.test(text)).map(([title]) => title);
+    expect(titles).toEqual(Object.keys(LANGUAGES));
+  });
+
+  for (const title of Object.keys(LANGUAGES)) {
+    (canRun(title) ? describe : describe.skip)(title, () => {
+      it('publishes, receives and acks', async () => {
+        await using client = connect(cluster.urls, { timeoutMs: 30_000 });
+        const follower = cluster.url(1 - (await cluster.leader()).index);
+        try {
+          expect(await runSection(sections.get(title) ?? '', follower)).toMatch(/item\W+tea/);
+          const { stats } = await client.topics.get('orders');
+          expect(stats).toMatchObject({ published: 1, acked: 1, ready: 0, leased: 0 });
+        } finally {
+          await client.topics.delete('orders').catch(() => undefined);
+        }
+      });
+    });
+  }
+});
