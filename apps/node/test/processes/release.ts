@@ -1,0 +1,50 @@
+import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+/** The folder of this release. */
+export const THIS_RELEASE = fileURLToPath(new URL('../../../../', import.meta.url));
+
+/** A shallow clone or an archive lacks earlier commits. */
+export const hasCommit = (commit: string): boolean =>
+  spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: THIS_RELEASE }).status === 0;
+
+/** Builds a commit of this repository in an empty folder, as its own `npm start` would. */
+export async function buildRelease(commit: string, folder: string): Promise<void> {
+  const script = 'git -C "$1" archive "$2" | tar -x && npm run prestart';
+  // What pnpm tells its scripts would lead the other pnpm to this workspace.
+  const own = Object.entries(process.env).filter(
+    ([name]) => !/^(?:npm_(?!config_reg)|pnpm_)/.test(name),
+  );
+  const options = { cwd: folder, env: Object.fromEntries(own), maxBuffer: 2 ** 26 };
+  await promisify(execFile)('sh', ['-ec', script, 'sh', THIS_RELEASE, commit], options);
+}
+
+/** `rrmq-node` of the release in a folder, as a process. */
+export class ReleaseNode {
+  readonly #child: ChildProcess;
+  /** Resolves to the exit code. */
+  readonly exited: Promise<unknown>;
+  output = '';
+
+  constructor(release: string, args: readonly string[], cwd: string) {
+    const file = join(release, 'apps/node/bin/rrmq-node.js');
+    this.#child = spawn(process.execPath, [file, ...args], { cwd, env: {} });
+    for (const stream of [this.#child.stdout, this.#child.stderr]) {
+      stream?.on('data', (text: Buffer) => (this.output += text.toString()));
+    }
+    this.exited = once(this.#child, 'close').then(([code]: unknown[]) => code);
+  }
+
+  get isRunning(): boolean {
+    return this.#child.exitCode === null && this.#child.signalCode === null;
+  }
+
+  /** Resolves to the exit code. */
+  end(signal: NodeJS.Signals): Promise<unknown> {
+    this.#child.kill(signal);
+    return this.exited;
+  }
+}
