@@ -152,6 +152,7 @@ export class RetryingCaller {
       return this.#leaders.follow(leaderHint, error.url);
     }
     if (error.url !== undefined && error.code === 'unreachable') this.#leaders.miss(error.url);
+    if (error.code === 'not-leader' && this.#leaders.known.length === 1) return false; // see `follow`
     const isGone = error.retryable ? error.code !== 'overloaded' : isHandshakeFailure(error);
     if (error.url !== undefined && isGone) this.#leaders.forget(error.url);
     return false;
