@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -119,25 +120,27 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
       expect(retries.filter(({ error }) => error.code === 'unexpected-reply')).toEqual([]);
     }));
 
-  it('large messages pass, and a backup goes out and comes in', () =>
-    atEach(async (proxy) => {
-      const [topic, bytes] = [`large-${proxy.name}`, randomBytes(UPLOAD_BYTES)];
-      const options = { adminToken: ADMIN_TOKEN, timeoutMs: 60_000 };
-      await using client = connect(proxy.url, options);
-      await client.topics.create(topic);
-      for (let count = 0; count < UPLOADS; count += 1) await client.topic(topic).publish(bytes);
-      const parts: Buffer[] = [];
-      for await (const part of client.backup.save()) parts.push(part);
+  // One after the other: so many bytes at once make a small machine elect.
+  it.each(names)('large messages pass %s, and a backup goes out and comes in', async (name) => {
+    const proxy = proxies[names.indexOf(name)];
+    assert(proxy !== undefined);
+    const [topic, bytes] = [`large-${name}`, randomBytes(UPLOAD_BYTES)];
+    const options = { adminToken: ADMIN_TOKEN, timeoutMs: 60_000 };
+    await using client = connect(proxy.url, options);
+    await client.topics.create(topic);
+    for (let count = 0; count < UPLOADS; count += 1) await client.topic(topic).publish(bytes);
+    const parts: Buffer[] = [];
+    for await (const part of client.backup.save()) parts.push(part);
 
-      await using empty = await TestCluster.start(IS_LONG ? 3 : 1, flags);
-      const nodes = [0, 1, 2].map((index) => empty.url(index % empty.size));
-      await using other = await RunningProxy.start(proxy.name, nodes);
-      await using restored = connect(other.url, options);
-      await restored.backup.restore(parts);
-      expect((await restored.topics.get(topic)).stats.ready).toBe(UPLOADS);
-      const [delivery] = await restored.topic<Uint8Array>(topic).receive();
-      expect(bytes.equals(delivery?.body ?? Buffer.alloc(0))).toBe(true);
-    }));
+    await using empty = await TestCluster.start(IS_LONG ? 3 : 1, flags);
+    const nodes = [0, 1, 2].map((index) => empty.url(index % empty.size));
+    await using other = await RunningProxy.start(name, nodes);
+    await using restored = connect(other.url, options);
+    await restored.backup.restore(parts);
+    expect((await restored.topics.get(topic)).stats.ready).toBe(UPLOADS);
+    const [delivery] = await restored.topic<Uint8Array>(topic).receive();
+    expect(bytes.equals(delivery?.body ?? Buffer.alloc(0))).toBe(true);
+  });
 
   it('a publish or a pop whose answer is lost is not done again by the proxy', () =>
     atEach(async ({ name }) => {
