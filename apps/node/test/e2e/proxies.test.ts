@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { type IncomingMessage, request } from 'node:http';
 import { type AddressInfo, connect as dial, createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -176,6 +177,21 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
     }));
 
   (IS_LONG ? describe : describe.skip)('at length', () => {
+    it('a slow upload passes that asks for signs of progress, as those of the SDK do', () =>
+      atEach(async (proxy) => {
+        const url = `${await topicAt(proxy, `slow-${proxy.name}`)}/messages`;
+        const headers = { 'content-type': 'text/plain', 'RRMQ-Progress': 'yes' };
+        const upload = request(url, { method: 'POST', headers });
+        const answered = once(upload, 'response') as Promise<[IncomingMessage]>;
+        for (let part = 0; part < 25; part += 1) {
+          upload.write('tea');
+          await Promise.race([delay(200), answered]);
+        }
+        upload.end();
+        const [answer] = await answered;
+        expect(answer.resume().statusCode).toBe(201);
+      }));
+
     it('a handler that computes for longer than its lease keeps it', async () => {
       await using client = connect(proxies[0]?.url ?? '');
       await client.topics.create('computing', { leaseMs: 3000 });
