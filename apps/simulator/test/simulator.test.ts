@@ -90,6 +90,11 @@ describe('clusters with changes, limits, schedules and subscriptions', () => {
     expect([...missing]).toEqual([]);
   }, 120_000);
 
+  it('allow for a step of the time between the plan of a run and its entry', async () => {
+    const { report } = await runShort({ seed: workflowSeed(9625) });
+    expect(report.seen['put-off']).toBeGreaterThan(0);
+  });
+
   it('do the same when a seed runs again', async () => {
     const hashOf = async () => (await runShort({ seed: workflowSeed(1) })).report.traceHash;
     expect(await hashOf()).toBe(await hashOf());

@@ -111,6 +111,7 @@ export class Audit {
   termStarted({ index, at, gapMs }: TermStart): void {
     if (index <= this.#now.index) return;
     this.#now = { index, at, gapMs: this.#now.gapMs + gapMs };
+    this.#schedules.termStarted(at);
     const isHeld = (lease: Lease): boolean => isValid(lease, this.#now);
     if (gapMs > 0)
       this.#coverage.add('put-off', [...this.#shared.leases.values()].filter(isHeld).length);
