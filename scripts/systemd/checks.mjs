@@ -10,6 +10,9 @@ import { property } from './site.mjs';
 /** Longer than `WatchdogSec=` of the unit. */
 const WATCHDOG_PASSED_MS = 35_000;
 
+/** The next sign of life comes after 10 s, and systemd-notify gives up on it 5 s later. */
+const NOTICE_MISSED_MS = 17_000;
+
 /** Longer than `RestartSec=` of the unit. */
 const RESTART_PASSED_MS = 4_000;
 
@@ -232,6 +235,24 @@ async function nothingLost(site) {
   assert.deepEqual(site.blocks, [], 'every block of the page was run');
 }
 
+/** @param {Site} site */
+async function busySystemd(site) {
+  const [machine] = site.machines;
+  const pid = await property(machine, 'MainPID');
+  const signOfLife = async () => {
+    const last = () => property(machine, 'WatchdogTimestampMonotonic');
+    const before = await last();
+    await until('a sign of life', async () => (await last()) !== before);
+  };
+  await signOfLife();
+  process.kill(machine.initPid, 'SIGSTOP');
+  await delay(NOTICE_MISSED_MS);
+  process.kill(machine.initPid, 'SIGCONT');
+  await signOfLife();
+  await signOfLife();
+  assert.equal(await property(machine, 'MainPID'), pid);
+}
+
 /** @type {readonly (readonly [string, (site: Site) => Promise<void>])[]} */
 export const checks = [
   ['the first commands make a cluster that serves', startThree],
@@ -249,4 +270,5 @@ export const checks = [
   ['an encrypted secret serves after a reboot', encryptSecret],
   ['systemd finds the units sound and hardened', hardening],
   ['every acknowledged message is there, once and in order', nothingLost],
+  ['a node lives on when systemd has missed one sign of life', busySystemd],
 ];

@@ -120,6 +120,14 @@ export class Machine {
     this.#cgroup = join(cgroups ?? '', name);
   }
 
+  /** The machine's systemd, as the host numbers it. */
+  get initPid() {
+    const processes = readFileSync(join(this.#cgroup, 'payload/init.scope/cgroup.procs'), 'utf8');
+    const pid = Number(processes.split('\n')[0]);
+    if (pid > 0) return pid;
+    throw new Error(`${this.ip} has no systemd`);
+  }
+
   async boot() {
     // The namespace outlives a boot, and a real machine begins without an address.
     run('ip', '-n', this.name, 'address', 'flush', 'eth0');
@@ -161,8 +169,7 @@ export class Machine {
    * @param {string} command
    */
   async sh(command) {
-    const processes = readFileSync(join(this.#cgroup, 'payload/init.scope/cgroup.procs'), 'utf8');
-    const [init = ''] = processes.split('\n');
+    const init = String(this.initPid);
     const enter = ['--target', init, '--mount', '--uts', '--ipc', '--net', '--pid', '--cgroup'];
     const shell = ['bash', '-o', 'pipefail', '-ec', `export HOME=~; cd; ${command}`];
     const options = { env: { PATH }, timeout: WAIT_MS_MAX, maxBuffer: 2 ** 26 };
