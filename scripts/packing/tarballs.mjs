@@ -10,6 +10,9 @@ import { join, resolve } from 'node:path';
 import { run } from './commands.mjs';
 import { catalogRange, readPackages, root } from './workspace.mjs';
 
+/** `docs/SYSTEMD.md` copies them from the installed package. */
+const UNITS = 'deploy/systemd';
+
 /** @import { Package } from './workspace.mjs' */
 
 /**
@@ -146,6 +149,7 @@ export function packAll(destination, release) {
       assemble(each, folder, release);
       writeManifest(folder, manifestOf(each, release));
       cpSync(join(root, 'LICENSE'), join(folder, 'LICENSE'));
+      if (each.folder === '.') cpSync(join(root, UNITS), join(folder, UNITS), { recursive: true });
       const readme = join(root, each.folder, 'README.md');
       if (existsSync(readme)) cpSync(readme, join(folder, 'README.md'));
       return folder;

@@ -3,7 +3,7 @@
  * as root, after `pnpm pack:all`. Needs Debian's debootstrap, systemd-container and iproute2.
  *
  *   --suite bookworm   the release of Debian on the machines
- *   --node 24          the version of Node.js there
+ *   --node 26          the version of Node.js there
  *   --tarball <file>   the package; by default the one in `out`
  *   --cache <folder>   keeps Debian and Node.js for the next run; by default /var/cache/rrmq-systemd
  */
@@ -27,7 +27,7 @@ const { version } = /** @type {{ version: string }} */ (
 const { values } = parseArgs({
   options: {
     suite: { type: 'string', default: 'bookworm' },
-    node: { type: 'string', default: '24' },
+    node: { type: 'string', default: '26' },
     tarball: { type: 'string', default: join(root, 'out', `rrmq-${version}.tgz`) },
     cache: { type: 'string', default: '/var/cache/rrmq-systemd' },
   },

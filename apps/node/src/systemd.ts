@@ -3,9 +3,10 @@ import type { Logger } from 'pino';
 
 /**
  * Node.js has no datagram sockets of the Unix domain, so `systemd-notify` speaks for it (man 3 sd_notify). One small shell
- * starts that: a node with gigabytes of memory is slow to fork. It ends when its input does.
+ * starts that: a node with gigabytes of memory is slow to fork. It ends when its input does, or there is no such program:
+ * a notice that fails because systemd is busy must not be the last one.
  */
-const MESSENGER = `trap '' TERM INT HUP; while read -r state; do systemd-notify "$state" || exit; done`;
+const MESSENGER = `trap '' TERM INT HUP; while read -r state; do systemd-notify "$state"; [ $? -lt 126 ] || exit; done`;
 
 /** Tells systemd how the node is; does nothing under any other supervisor. */
 export class Systemd {

@@ -211,10 +211,10 @@ describe('a node', () => {
     await answers(topic);
   });
 
-  it('tells systemd that it is ready, lives and stops', async () => {
+  it('tells systemd that it is ready, lives and stops, also when notices fail', async () => {
     await using site = new Site();
     const [notify, heard] = [site.folder.file('systemd-notify'), site.folder.file('heard')];
-    writeFileSync(notify, '#!/bin/sh\necho "$1" >> "$NOTIFY_SOCKET"\n');
+    writeFileSync(notify, '#!/bin/sh\necho "$1" >> "$NOTIFY_SOCKET"\nexit 1\n');
     chmodSync(notify, 0o755);
     writeFileSync(heard, '');
     const [address] = await addresses(1);
