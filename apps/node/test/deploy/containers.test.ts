@@ -1,0 +1,115 @@
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { connect } from '@rrmq/client';
+import { until } from '../processes/until.ts';
+import { attempt, run, tell } from './commands.ts';
+import { isPlayed, readImage, rootfs } from './container.ts';
+import { Engine, RESOLV_CONF } from './engine.ts';
+import { Network } from './network.ts';
+import { Page } from './page.ts';
+import { Traffic } from './traffic.ts';
+
+const PUBLISHED = 'http://127.0.0.1:7001,http://127.0.0.1:7002,http://127.0.0.1:7003';
+const ONE_NODE = [
+  'run',
+  '--detach',
+  '--name=one',
+  '--volume=one:/data',
+  '--env=RRMQ_PEERS=localhost',
+  'rrmq:local',
+];
+
+(isPlayed ? describe : describe.skip)('containers (node scripts/play-deploy.mjs)', () => {
+  let network: Network;
+  beforeAll(async () => {
+    network = await Network.start(RESOLV_CONF);
+  });
+  afterAll(() => network[Symbol.dispose]());
+
+  it('hadolint finds nothing in the Dockerfile', async () => {
+    expect(await attempt(['hadolint', 'deploy/Dockerfile'])).toMatchObject({ code: 0, stdout: '' });
+  });
+
+  it('the node is process 1, is not root, writes to its one volume only, and ends by SIGTERM', async () => {
+    await using engine = new Engine(network);
+    await engine.docker(...ONE_NODE);
+    await engine.untilHealthy('one');
+    const container = engine.container('one');
+    const shell = async (line: string) => (await container.exec(['sh', '-c', line])).stdout;
+
+    expect(await shell('cat /proc/1/status')).toMatch(/^Uid:\t10001\t[^]*^CapEff:\t0+$/m);
+    expect(await shell('cat /proc/1/cmdline')).toContain('--heap-growing-percent=300');
+    expect(await shell('find / /tmp /opt /usr /etc -xdev -maxdepth 1 -type d -writable')).toBe(
+      '/data\n',
+    );
+    expect(Object.keys(readImage().Volumes)).toEqual(['/data']);
+    expect(await shell('rrmq --version && rrmq-node --version')).toMatch(/^\S+\n\S+\n$/);
+    const tag = 'node --heap-growing-percent=300 -p "v8.cachedDataVersionTag()"';
+    expect(await shell(`ls /opt/rrmq/node_modules/rrmq-node/dist/*.$(${tag}).compiled`)).not.toBe(
+      '',
+    );
+
+    const askedAtMs = performance.now();
+    expect(await container.stop('SIGTERM')).toBe(0);
+    tell(`SIGTERM: ended after ${Math.round(performance.now() - askedAtMs)} ms`);
+    const parts = ['/opt/rrmq', '/usr/local/bin/node', ''].map((path) => rootfs + path);
+    tell(`MiB of RRMQ, of Node.js, and of the rest:\n${await run(['du', '-sm', ...parts])}`);
+  });
+
+  it('a node without a majority is unhealthy, and healthy when another is back', async () => {
+    await using engine = new Engine(network);
+    await engine.docker('compose', 'up', '--wait');
+    await engine.docker('compose', 'stop', 'rrmq-2', 'rrmq-3');
+    const checked = async () => (await engine.container('rrmq-1').checkHealth()).code;
+    expect(await until('unhealthy', async () => (await checked()) || undefined)).toBe(1);
+    await engine.docker('compose', 'up', '--wait', 'rrmq-2');
+    await engine.untilHealthy('rrmq-1');
+  });
+
+  it('a client on the host, which knows no container by name, pops whichever node leads', async () => {
+    await using engine = new Engine(network);
+    await engine.docker('compose', 'up', '--wait');
+    const token = await engine.docker('exec', 'rrmq-1', 'cat', '/run/secrets/admin.token');
+    await using client = connect(PUBLISHED, { adminToken: token.stdout.trim() });
+    await client.topics.create('jokes');
+    for (const to of [1, 2, 3]) {
+      await client.cluster.transferLeadership({ to });
+      await using fresh = connect(PUBLISHED);
+      await using throughOne = connect('http://127.0.0.1:7001');
+      await throughOne.topic('jokes').publish(to);
+      expect(await fresh.pop('jokes')).toBe(to);
+    }
+  });
+
+  it('docs/CONTAINERS.md works line by line, and no call from the host fails meanwhile', async () => {
+    await using engine = new Engine(network);
+    const page = new Page('docs/CONTAINERS.md', async ([program, ...args]) =>
+      program === 'docker' ? engine.docker(...args) : undefined,
+    );
+    expect((await page.runBlock('compose up')).at(-1)).toContain('"ready":1');
+    {
+      await using traffic = await Traffic.start(PUBLISHED);
+      await page.runBlock('backup save');
+      await page.runBlock('compose build');
+      await page.runBlock('volume rm');
+      await using client = connect(PUBLISHED);
+      await until('the new member votes', async () => {
+        const voters = (await client.cluster.status()).members.filter(
+          ({ role }) => role === 'voter',
+        );
+        return voters.map(({ id }) => id).join() === '1,2,4' || undefined;
+      });
+      expect(await traffic.finish('upgrade and a new volume')).toEqual({ failures: [], lost: [] });
+    }
+    await page.runBlock('compose down');
+    expect(engine.exitCodes.filter((code) => code !== 0)).toEqual([7]);
+
+    await engine.docker('compose', 'up', '--wait');
+    expect((await engine.docker('exec', 'rrmq-3', 'rrmq', 'pop', 'orders')).stdout).toContain(
+      'hello',
+    );
+    await engine.docker('compose', 'down');
+
+    expect((await page.runBlock('docker run')).at(-1)).toContain('store whole');
+    expect(page.left).toEqual([]);
+  });
+});
