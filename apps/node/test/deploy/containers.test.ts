@@ -109,7 +109,7 @@ const ONE_NODE = [
     );
     await engine.docker('compose', 'down');
 
-    expect((await page.runBlock('docker run')).at(-1)).toContain('store whole');
+    expect((await page.runBlock('docker run')).at(-1)).toMatch(/^store +whole/m);
     expect(page.left).toEqual([]);
   });
 });
