@@ -9,7 +9,7 @@ COPY . .
 # The build starts a node once, which leaves the compiled code that a read-only container cannot write.
 RUN pnpm install --frozen-lockfile \
   && pnpm exec turbo run build --filter=./apps/node --filter=./apps/cli \
-  && pnpm --filter=./apps/cli deploy --legacy --prod --ignore-scripts /opt/rrmq \
+  && pnpm --filter=./apps/cli --config.inject-workspace-packages=true deploy --prod --ignore-scripts /opt/rrmq \
   && cp deploy/health-check.cjs LICENSE /opt/rrmq/
 
 # Node.js without npm, yarn and headers.
