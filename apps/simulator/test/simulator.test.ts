@@ -90,10 +90,13 @@ describe('clusters with changes, limits, schedules and subscriptions', () => {
     expect([...missing]).toEqual([]);
   }, 120_000);
 
-  it('allow for a step of the time between the plan of a run and its entry', async () => {
-    const { report } = await runShort({ seed: workflowSeed(9625) });
-    expect(report.seen['put-off']).toBeGreaterThan(0);
-  });
+  it.each([9625, 16_333])(
+    'allow for a step of the time after the plan of a run: %i',
+    async (number) => {
+      const { report } = await runShort({ seed: workflowSeed(number) });
+      expect(report.seen['put-off']).toBeGreaterThan(0);
+    },
+  );
 
   it('do the same when a seed runs again', async () => {
     const hashOf = async () => (await runShort({ seed: workflowSeed(1) })).report.traceHash;

@@ -116,7 +116,7 @@ export class ScheduleAudit {
     if (lateMs < 0) fail(now, name, `runs ${-lateMs} ms before its time`);
     if (dueAt > lastAt) this.#ran(known, dueAt, now);
     const done = { put: known.put, dueAt, lateMs, run, nextAt: schedule.nextAt };
-    const isBeforeStep = this.#wereClocksSet || now.at === this.#termStartAt;
+    const isBeforeStep = this.#wereClocksSet || now.at - this.#termStartAt <= PLANNING_MS;
     const wrong = wrongTime(done) ?? (isBeforeStep ? undefined : wrongByLateness(done));
     if (wrong !== undefined) fail(now, name, wrong);
     if (run?.outcome === 'published') this.#count(done);
