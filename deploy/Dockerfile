@@ -1,7 +1,7 @@
 # From the top of the repository: docker build -f deploy/Dockerfile -t rrmq:local .
 # Both stages run on the target's architecture: LMDB's binary and V8's compiled code belong to it.
 
-FROM node:24-trixie-slim AS build
+FROM node:26-trixie-slim AS build
 ENV TURBO_TELEMETRY_DISABLED=1
 RUN npm install --global pnpm@10.34.9
 WORKDIR /src
@@ -12,9 +12,10 @@ RUN pnpm install --frozen-lockfile \
   && pnpm --filter=./apps/cli --config.inject-workspace-packages=true deploy --prod --ignore-scripts /opt/rrmq \
   && cp deploy/health-check.cjs LICENSE /opt/rrmq/
 
-# Node.js without npm, yarn and headers.
+# Node.js without npm, yarn and headers, and the one library of it that Debian's image lacks.
 FROM debian:trixie-slim
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
+COPY --from=build /usr/lib/*-linux-gnu/libatomic.so.1 /usr/lib/
 COPY --from=build /opt/rrmq /opt/rrmq
 RUN ln -s /opt/rrmq/bin/rrmq.js /usr/local/bin/rrmq \
   && ln -s /opt/rrmq/node_modules/rrmq-node/bin/rrmq-node.js /usr/local/bin/rrmq-node \

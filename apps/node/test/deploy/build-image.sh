@@ -28,6 +28,7 @@ if ! buildah inspect --type image "$node" >/dev/null 2>&1; then
   binary=node-linux-$(node -p process.arch)
   npm install --silent --prefix "$folder/npm" "$binary@${major%%-*}" npm@11
   container=$(buildah from --pull-never "$debian")
+  buildah run --isolation chroot "$container" sh -c 'apt-get -qq update && apt-get -qq install libatomic1'
   files=$(buildah mount "$container")
   mkdir -p "$files/usr/local/lib/node_modules"
   cp "$folder/npm/node_modules/$binary/bin/node" "$files/usr/local/bin/"
