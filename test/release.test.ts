@@ -46,6 +46,7 @@ beforeEach(() => {
     '.gitignore',
     'apps/node/bin',
     'apps/cli/bin',
+    'deploy/systemd',
   ];
   for (const path of [...MANIFESTS, ...others]) {
     cpSync(join(root, path), join(copy, path), { recursive: true });
