@@ -8,7 +8,15 @@ const list = [a, b, c];
 
 const step = (node: Partial<Newcomer>, ...seen: Sighting[]) =>
   nextStep(
-    { address: c, first: list, proposal: undefined, wasRefused: false, hasAsked: false, ...node },
+    {
+      address: c,
+      first: list,
+      proposal: undefined,
+      wasRefused: false,
+      hasAsked: false,
+      hasMetCluster: false,
+      ...node,
+    },
     seen,
   );
 
@@ -40,6 +48,12 @@ describe('a node without data', () => {
 
   it('does not vote in a cluster that has lost its leader', () => {
     expect(step({}, member({ ready: false })).kind).toBe('wait');
+  });
+
+  it('does not begin when a cluster that it has met falls silent', () => {
+    expect(step({ hasMetCluster: true }).kind).toBe('wait');
+    expect(step({ hasMetCluster: true, first: 1 }, waiting(c)).kind).toBe('wait');
+    expect(step({ hasMetCluster: true }, member()).kind).toBe('found');
   });
 
   it('beyond the list joins, and never begins', () => {

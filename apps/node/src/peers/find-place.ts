@@ -11,7 +11,14 @@ import { ExitCode, NodeFailure } from '../node-failure.ts';
 import type { Secrets } from '../secrets.ts';
 import type { Settings } from '../settings.ts';
 import { type Asked, ask, urlOf } from './ask.ts';
-import { type Newcomer, type Sighting, type Step, isSame, nextStep } from './next-step.ts';
+import {
+  type Newcomer,
+  type Sighting,
+  type Step,
+  hasLived,
+  isSame,
+  nextStep,
+} from './next-step.ts';
 import { addressesOf, advertised, isOfThisMachine, ownEntry } from './own-address.ts';
 import { isRefused, setAside } from './refused.ts';
 import { WAITING_PATH, WaitingRoom, waitingSchema } from './waiting-room.ts';
@@ -54,7 +61,6 @@ export async function findPlace(search: Search): Promise<Place> {
   const step = await waitForStep(search, {
     address,
     first,
-    proposal: undefined,
     wasRefused,
     hasAsked,
   });
@@ -95,18 +101,21 @@ async function ownAddress(search: Search, list?: readonly NodeAddress[]): Promis
 
 async function waitForStep(
   search: Search,
-  node: Newcomer,
+  node: Omit<Newcomer, 'proposal' | 'hasMetCluster'>,
 ): Promise<Extract<Step, { kind: 'found' | 'join' }>> {
   const { settings, secrets, logger } = search;
   const room = new WaitingRoom(node.address, secrets);
   const [where = node.address] = listenAddresses(node.address, settings.listen);
   await room.open(where, settings.listen === undefined ? 'peers' : 'listen');
+  // Its last member may be stopped for a moment, to be repaired: that must not begin an empty cluster.
+  let hasMetCluster = false;
   try {
     for (;;) {
       const sightings = await Promise.all(
         (await whomToAsk(search)).map((one) => look(one, secrets)),
       );
-      const step = nextStep({ ...node, proposal: room.proposal }, sightings);
+      hasMetCluster ||= sightings.some(hasLived);
+      const step = nextStep({ ...node, proposal: room.proposal, hasMetCluster }, sightings);
       if (step.kind === 'found' || step.kind === 'join') return step;
       if (step.kind === 'propose') room.proposal = step.first;
       else {

@@ -26,6 +26,8 @@ export interface Newcomer {
   readonly wasRefused: boolean;
   /** An earlier start asked to join, and did not live to hear the answer. */
   readonly hasAsked: boolean;
+  /** In this run it has met a cluster that once had a leader. */
+  readonly hasMetCluster: boolean;
 }
 
 export type Step =
@@ -45,14 +47,20 @@ export function membersOf(addresses: readonly NodeAddress[]): Member[] {
 export const isSame = (a: NodeAddress, b: NodeAddress): boolean =>
   endpointText(a) === endpointText(b);
 
+const NO_LEADER =
+  'the cluster has lost its leader, and a node without data cannot vote. Start its other members, or see "When a majority is lost" in docs/CLUSTER.md';
+
+/** Whether this is a member of a cluster that has had a leader. */
+export const hasLived = (seen: Sighting): boolean =>
+  seen.kind === 'member' && seen.view.indexes.last > FIRST_ENTRY;
+
 export function nextStep(node: Newcomer, sightings: readonly Sighting[]): Step {
   const { address, first } = node;
   const members = sightings.filter((each) => each.kind === 'member');
   const led = members.find(({ view }) => view.ready);
   if (led !== undefined) return enter(node, led);
   // An empty node must not help to elect a leader: it may have forgotten its votes.
-  if (members.some(({ view }) => view.indexes.last > FIRST_ENTRY))
-    return wait('the cluster has no leader');
+  if (node.hasMetCluster || members.some(hasLived)) return wait(NO_LEADER);
   const isListed = typeof first !== 'number' && first.some((each) => isSame(each, address));
   if (isListed && mayFound(node)) return { kind: 'found', first };
   const locked = sightings.find(({ kind }) => kind === 'locked');
