@@ -140,7 +140,10 @@ class Scenario {
         this.#audit.applied(machine, entry);
         this.#replay.applied(entry);
       },
-      onTermStarted: (_id, _machine, start) => oracles.forEach((each) => each.termStarted(start)),
+      onTermStarted: (_id, _machine, start) => {
+        this.#audit.termStarted(start, this.#cluster.safety.isAmidTerm(start.index));
+        this.#replay.termStarted(start);
+      },
       onClocksSet: (_id, _machine, set) => oracles.forEach((each) => each.clocksSet(set)),
       onEvent: (id, event) => {
         this.#log?.({ atMs: now(), who: `node ${id}`, what: describeEvent(event) });

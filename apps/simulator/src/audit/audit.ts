@@ -108,10 +108,11 @@ export class Audit {
     if (violations.length > 0) this.#fail(violations.join('; '));
   }
 
-  termStarted({ index, at, gapMs }: TermStart): void {
+  /** `isStep`: it stands amid a term. So a leader steps the time that does not know what its peers speak. */
+  termStarted({ index, at, gapMs }: TermStart, isStep = false): void {
     if (index <= this.#now.index) return;
     this.#now = { index, at, gapMs: this.#now.gapMs + gapMs };
-    this.#schedules.termStarted(at);
+    if (isStep) this.#schedules.clocksSet();
     const isHeld = (lease: Lease): boolean => isValid(lease, this.#now);
     if (gapMs > 0)
       this.#coverage.add('put-off', [...this.#shared.leases.values()].filter(isHeld).length);

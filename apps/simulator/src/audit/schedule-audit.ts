@@ -44,21 +44,15 @@ export class ScheduleAudit {
   #aheadMs = 0;
   /** The clocks were set since the last runs: the next ones may have been planned before that. */
   #wereClocksSet = false;
-  /** A leader that does not know what its peers speak steps the time by an entry like that of a new term. */
-  #termStartAt = 0;
 
   constructor(publish: Publish, coverage: Coverage) {
     this.#publish = publish;
     this.#coverage = coverage;
   }
 
-  clocksSet(aheadMs: number): void {
+  clocksSet(aheadMs = this.#aheadMs): void {
     this.#aheadMs = aheadMs;
     this.#wereClocksSet = true;
-  }
-
-  termStarted(at: number): void {
-    this.#termStartAt = at;
   }
 
   applied(command: ScheduleCommand, result: QueueResult, now: Step): void {
@@ -116,8 +110,7 @@ export class ScheduleAudit {
     if (lateMs < 0) fail(now, name, `runs ${-lateMs} ms before its time`);
     if (dueAt > lastAt) this.#ran(known, dueAt, now);
     const done = { put: known.put, dueAt, lateMs, run, nextAt: schedule.nextAt };
-    const isBeforeStep = this.#wereClocksSet || now.at - this.#termStartAt <= PLANNING_MS;
-    const wrong = wrongTime(done) ?? (isBeforeStep ? undefined : wrongByLateness(done));
+    const wrong = wrongTime(done) ?? (this.#wereClocksSet ? undefined : wrongByLateness(done));
     if (wrong !== undefined) fail(now, name, wrong);
     if (run?.outcome === 'published') this.#count(done);
     known.lastAt = Math.max(lastAt, dueAt);

@@ -143,6 +143,12 @@ export class Safety {
     this.#seen.delete(core);
   }
 
+  /** Whether this entry is known to be committed, in the term of the one before it. */
+  isAmidTerm(index: LogIndex): boolean {
+    const term = this.#committedTerms[index];
+    return term !== undefined && term === this.#committedTerms[index - 1];
+  }
+
   #voted(voter: NodeId, term: Term, candidate: NodeId): void {
     const key = `${voter}:${term}`;
     const before = this.#votes.get(key);
