@@ -194,21 +194,13 @@ describe('POST /v1/topics/{topic}/dead/redrive', () => {
 });
 
 describe('The public limits', () => {
-  it.each([
-    ['LEASE_MS_MIN', contract.LEASE_MS_MIN, queue.LEASE_MS_MIN],
-    ['LEASE_MS_MAX', contract.LEASE_MS_MAX, queue.LEASE_MS_MAX],
-    ['DELAY_MS_MAX', contract.DELAY_MS_MAX, queue.DELAY_MS_MAX],
-    ['TTL_MS_MAX', contract.TTL_MS_MAX, queue.TTL_MS_MAX],
-    ['DEDUP_MS_MAX', contract.DEDUP_MS_MAX, queue.DEDUP_MS_MAX],
-    ['FAILURES_MAX', contract.FAILURES_MAX, queue.FAILURES_MAX],
-    ['IN_FLIGHT_MAX', contract.IN_FLIGHT_MAX, queue.IN_FLIGHT_MAX],
-    ['PRIORITY_MAX', contract.PRIORITY_MAX, queue.PRIORITY_MAX],
-    ['KEY_BYTES_MAX', contract.KEY_BYTES_MAX, queue.KEY_BYTES_MAX],
-    ['ATTRIBUTES_MAX', contract.ATTRIBUTES_MAX, queue.ATTRIBUTES_MAX],
-    ['ATTRIBUTES_BYTES_MAX', contract.ATTRIBUTES_BYTES_MAX, queue.ATTRIBUTES_BYTES_MAX],
-    ['REASON_BYTES_MAX', contract.REASON_BYTES_MAX, queue.REASON_BYTES_MAX],
-  ])('say the same as the queue: %s', (_, ours, its) => {
-    expect(ours).toBe(its);
+  it('say the same as the queue wherever both have the name', () => {
+    const ours = new Map<string, unknown>(Object.entries(contract));
+    const both = Object.entries(queue).filter(
+      ([name]) => /_M(AX|IN)$/.test(name) && ours.has(name),
+    );
+    expect(both.length).toBeGreaterThanOrEqual(26);
+    expect(both.map(([name]) => [name, ours.get(name)])).toEqual(both);
   });
 
   it('say the same as the queue where the names differ', () => {
