@@ -246,6 +246,8 @@ export {
   SCHEDULED_BYTES_MAX,
   SCHEDULES_MAX,
   SUBSCRIPTIONS_MAX,
+  COPIES_MAX,
+  MESSAGES_TO_ANY_TOPIC,
 } from './limits.ts';
 export {
   idempotencyKeySchema,

@@ -104,6 +104,8 @@ export const problemCodes = {
   'version-mismatch': none(412, false, 'The topic has another version'),
   /** A message is larger than the topic takes. */
   'message-too-large': none(413, false, 'A message is too large for the topic'),
+  /** The messages of a publish, times the subscribers that get them, are more than `COPIES_MAX`. */
+  'too-many-copies': none(413, false, 'A publish would make too many copies'),
   /** The body is larger than this call takes. */
   'body-too-large': none(413, false, 'The body is too large'),
   /** The body is announced as something that this call does not take. */

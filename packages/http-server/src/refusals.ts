@@ -1,5 +1,12 @@
 import { headers } from '@rrmq/contract';
-import { type QueueRefusal, type Refused, SCHEDULES_MAX, SUBSCRIPTIONS_MAX } from '@rrmq/queue';
+import {
+  COPIES_MAX,
+  MESSAGES_TO_ANY_TOPIC,
+  type QueueRefusal,
+  type Refused,
+  SCHEDULES_MAX,
+  SUBSCRIPTIONS_MAX,
+} from '@rrmq/queue';
 import type { RefusalReason } from '@rrmq/raft';
 import type { Call } from './call.ts';
 import { Refusal } from './reply.ts';
@@ -87,6 +94,10 @@ export const queueRefusals: Readonly<Record<QueueRefusal, Refusal>> = {
   'too-many-subscriptions': new Refusal(
     'too-many-subscriptions',
     `a topic gives to at most ${SUBSCRIPTIONS_MAX} others, and gets from as many, also through others`,
+  ),
+  'too-many-copies': new Refusal(
+    'too-many-copies',
+    `a publish makes at most ${COPIES_MAX} for all subscribers together, and nothing was added: send ${MESSAGES_TO_ANY_TOPIC} messages at a time`,
   ),
   'unknown-schedule': new Refusal('unknown-schedule', 'no schedule has this name'),
   'too-many-schedules': new Refusal(

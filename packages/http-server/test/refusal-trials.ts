@@ -198,6 +198,16 @@ const reads: Trials = {
   'index-not-reached': { query: 'minIndex=999999', headers: { 'RRMQ-Timeout-Ms': '20' } },
 };
 
+const subscribersOf =
+  (source: string): NonNullable<Trial['prepare']> =>
+  async ({ group }) => {
+    for (let n = 0; n < SUBSCRIPTIONS_MAX; n += 1) {
+      const topic = `t${n}`;
+      await group.run({ kind: 'create-topic', topic });
+      await group.run({ kind: 'subscribe', topic, source, filter: [], whenFull: 'refuse' });
+    }
+  };
+
 /** Codes that a call gives for reasons of its own. */
 const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   listTopics: reads,
@@ -214,13 +224,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     'unknown-source': { params: { source: 'unknown' } },
     'subscription-loop': { params: { source: 'orders' } },
     'too-many-subscriptions': {
-      prepare: async ({ group }) => {
-        for (let n = 0; n < SUBSCRIPTIONS_MAX; n += 1) {
-          const [topic, source] = [`t${n}`, 'source'];
-          await group.run({ kind: 'create-topic', topic });
-          await group.run({ kind: 'subscribe', topic, source, filter: [], whenFull: 'refuse' });
-        }
-      },
+      prepare: subscribersOf('source'),
     },
   },
   listSubscriptions: reads,
@@ -266,6 +270,10 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     'producer-fenced': {
       prepare: publishes({ body: 1 }, producer(2, 1)),
       headers: producer(1, 1),
+    },
+    'too-many-copies': {
+      prepare: subscribersOf('orders'),
+      body: { messages: Array.from({ length: 101 }, (_, body) => ({ body })) },
     },
     'partly-published': {
       headers: { 'Content-Type': 'application/x-ndjson' },

@@ -43,6 +43,21 @@ describe('subscriptions', () => {
     });
   });
 
+  it('get all lines of an upload in order, though a thousand make too many copies', async () => {
+    const [{ node }, copies] = await start({});
+    await using _ = node;
+    for (let n = 0; n < 10; n += 1) {
+      await node.call('PUT', `/v1/topics/t${n}`, {});
+      await node.call('PUT', `/v1/topics/t${n}/subscriptions/orders`, {});
+    }
+    const bodies = Array.from({ length: 1000 }, (_each, n) => n);
+    const lines = bodies.map((body) => JSON.stringify({ body })).join('\n');
+    const type = { 'Content-Type': 'application/x-ndjson' };
+    const { text } = await node.call('POST', '/v1/topics/orders/messages', `${lines}\n`, type);
+    expect(json(text)).toEqual({ lines: 1000, published: 1000, duplicates: 0 });
+    expect((await copies.receive({ max: 1000 })).messages.map(({ body }) => body)).toEqual(bodies);
+  });
+
   it('need a token that may receive from the source, and hide topics that it knows nothing of', async () => {
     const [{ node }] = await start();
     await using _ = node;

@@ -44,6 +44,7 @@ const refusals: Readonly<Record<QueueRefusal, number>> = {
   'too-many-subscriptions': 7430200983432270,
   'unknown-schedule': 6440065413301341,
   'too-many-schedules': 6973167998625577,
+  'too-many-copies': 6949988693706472,
 };
 
 const others: [QueueResult & { ok: true }, number][] = [

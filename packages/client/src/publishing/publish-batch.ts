@@ -1,10 +1,15 @@
 import { randomUUID } from 'node:crypto';
-import { formatProducerHeaders, headers as names } from '@rrmq/contract';
+import { MESSAGES_TO_ANY_TOPIC, formatProducerHeaders, headers as names } from '@rrmq/contract';
 import { type ApiCaller, type DataRequest, READS_BYTES } from '../calls/api-caller.ts';
 import { CallScope } from '../calls/call-scope.ts';
 import type { PendingCalls } from '../calls/pending-calls.ts';
 import { RrmqError, type RrmqErrorCode } from '../error.ts';
-import { type BodyApart, encodeApart, encodeInside } from '../messages/bodies-apart.ts';
+import {
+  type BodyApart,
+  type MessagesText,
+  encodeApart,
+  encodeInside,
+} from '../messages/bodies-apart.ts';
 import { type PublishReceipt, decodePublished, encodePublish } from '../messages/message-codec.ts';
 
 /**
@@ -22,6 +27,8 @@ export interface PendingPublish {
   readonly count: number;
   readonly hasKey: boolean;
   readonly hasDedupId: boolean;
+  /** Cuts several messages into parts that never make too many copies. */
+  readonly cut: (() => readonly Part[]) | undefined;
   readonly timeoutMs: number;
   /** By `performance.now()`. */
   deadlineMs: number;
@@ -39,7 +46,16 @@ export interface PendingPublish {
   onSettled: (() => void) | undefined;
 }
 
-function resolvePublish(
+/** Some messages of a publish that cannot go as one. */
+export interface Part extends MessagesText {
+  readonly count: number;
+  readonly onPublished: (receipts: readonly PublishReceipt[]) => void;
+}
+
+export const countOf = (some: readonly { readonly count: number }[]): number =>
+  some.reduce((sum, { count }) => sum + count, 0);
+
+export function resolvePublish(
   publish: PendingPublish,
   receipts: readonly PublishReceipt[],
   first: number,
@@ -90,18 +106,20 @@ interface PublishRoute {
 
 /** What came of a batch. */
 export type BatchEnd =
-  | { readonly kind: 'published' | 'fault-of-one' }
+  | { readonly kind: 'published' | 'fault-of-one' | 'too-many-copies' }
   | { readonly kind: 'failed'; readonly error: unknown };
 
 /** Publishes that go to a node in one request. */
 export class PublishBatch {
   readonly publishes: readonly PendingPublish[];
+  readonly #part: Part | undefined;
   readonly #scope: CallScope;
   readonly #deadlineMs: number;
 
-  /** At least one. */
-  constructor(publishes: readonly PendingPublish[]) {
+  /** At least one; or a single one, of which only `part` is sent. */
+  constructor(publishes: readonly PendingPublish[], part?: Part) {
     this.publishes = publishes;
+    this.#part = part;
     const last = publishes.reduce((a, b) => (b.deadlineMs > a.deadlineMs ? b : a));
     this.#deadlineMs = last.deadlineMs;
     const leftMs = Math.max(1, Math.ceil(last.deadlineMs - performance.now()));
@@ -109,16 +127,15 @@ export class PublishBatch {
     this.#scope = new CallScope({ timeoutMs: leftMs, toldMs: last.timeoutMs, isSoftDeadline });
   }
 
-  /** Settles all publishes, but for one case: several were refused, and one of them may be at fault. */
+  /** Settles all publishes, unless a part was published, or fewer messages may not be refused. */
   async send(route: PublishRoute): Promise<BatchEnd> {
     try {
       const receipts = await this.#publish(route);
-      let first = 0;
-      for (const publish of this.publishes) {
-        resolvePublish(publish, receipts, first);
-        first += publish.count;
-      }
+      if (this.#part === undefined) this.#resolve(receipts);
+      else this.#part.onPublished(receipts);
     } catch (error) {
+      const mayBeFewer = countOf(this.#contents) > MESSAGES_TO_ANY_TOPIC;
+      if (mayBeFewer && madeTooManyCopies(error)) return { kind: 'too-many-copies' };
       if (this.publishes.length > 1 && isFaultOfOne(error)) return { kind: 'fault-of-one' };
       for (const publish of this.publishes) rejectPublish(publish, error);
       return { kind: 'failed', error };
@@ -146,11 +163,24 @@ export class PublishBatch {
     if (this.publishes.every(({ isSettled }) => isSettled)) this.#scope.abort();
   }
 
+  get #contents(): readonly (Part | PendingPublish)[] {
+    return this.#part === undefined ? this.publishes : [this.#part];
+  }
+
+  #resolve(receipts: readonly PublishReceipt[]): void {
+    let first = 0;
+    for (const publish of this.publishes) {
+      resolvePublish(publish, receipts, first);
+      first += publish.count;
+    }
+  }
+
   async #publish({ topic, api, session }: PublishRoute): Promise<readonly PublishReceipt[]> {
-    const text = encodePublish(this.publishes.map((publish) => publish.text).join(','));
-    const apart = this.publishes.flatMap((publish) => publish.apart);
+    const contents = this.#contents;
+    const text = encodePublish(contents.map((content) => content.text).join(','));
+    const apart = contents.flatMap((content) => content.apart);
     const readsBytes = apart.length === 0 ? {} : READS_BYTES;
-    const count = this.publishes.reduce((sum, publish) => sum + publish.count, 0);
+    const count = countOf(contents);
     let mayBeThere = false;
     const send = (headers: DataRequest<unknown>['headers'] = {}) =>
       api.send(
@@ -184,6 +214,9 @@ export class PublishBatch {
       : receipts;
   }
 }
+
+const madeTooManyCopies = (error: unknown): boolean =>
+  error instanceof RrmqError && error.code === 'too-many-copies' && error.outcome === 'none';
 
 function isFaultOfOne(error: unknown): boolean {
   if (!(error instanceof RrmqError)) return false;

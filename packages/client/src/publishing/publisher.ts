@@ -1,14 +1,17 @@
-import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import { MESSAGES_PER_CALL_MAX, MESSAGES_TO_ANY_TOPIC } from '@rrmq/contract';
 import type { ApiCaller } from '../calls/api-caller.ts';
 import { RrmqError } from '../error.ts';
 import { Fifo } from '../fifo.ts';
 import {
   type BatchEnd,
+  type Part,
   type PendingPublish,
   ProducerSession,
   PublishBatch,
   SLACK_MS,
+  countOf,
   rejectPublish,
+  resolvePublish,
 } from './publish-batch.ts';
 
 /** Characters in a batch of several publishes: at most 3 MiB in UTF-8, and a few milliseconds of a node's time. */
@@ -17,6 +20,9 @@ const BATCH_CHARS_MAX = 1024 * 1024;
 /** So much must wait before a further request is begun beside one under way: small ones cost more than they bring. */
 const FURTHER_MESSAGES_MIN = 250;
 const FURTHER_CHARS_MIN = 128 * 1024;
+
+/** So long after a refusal for too many copies, requests have no more messages than any topic takes. */
+const FEW_MS = 60_000;
 
 export interface PublisherOptions {
   readonly topic: string;
@@ -71,6 +77,7 @@ export class Publisher {
   readonly #keyed = new PublishQueue();
   readonly #unkeyed = new PublishQueue();
   #orders = 0;
+  #fewUntilMs = 0;
   #isPlanned = false;
   #alarmMs = Infinity;
   #alarm: NodeJS.Timeout | undefined;
@@ -154,14 +161,45 @@ export class Publisher {
     this.#start();
   }
 
-  /** When one may be at fault, the halves are sent one after the other, until that one is alone. */
   async #send(sender: Sender, publishes: readonly PendingPublish[]): Promise<BatchEnd> {
     const wanted = publishes.filter(({ isSettled }) => !isSettled);
     if (wanted.length === 0) return { kind: 'published' };
+    if (performance.now() < this.#fewUntilMs && countOf(wanted) > MESSAGES_TO_ANY_TOPIC) {
+      const [whole] = wanted;
+      if (wanted.length > 1 || whole?.cut === undefined) return this.#sendHalves(sender, wanted);
+      return this.#sendParts(sender, whole, whole.cut());
+    }
+    const end = await this.#sendBatch(sender, new PublishBatch(wanted));
+    if (end.kind === 'fault-of-one') return this.#sendHalves(sender, wanted);
+    if (end.kind !== 'too-many-copies') return end;
+    this.#fewUntilMs = performance.now() + FEW_MS;
+    return this.#send(sender, wanted);
+  }
+
+  #sendBatch(sender: Sender, batch: PublishBatch): Promise<BatchEnd> {
     const { topic, api } = this.#options;
-    sender.batch = new PublishBatch(wanted);
-    const end = await sender.batch.send({ topic, api, session: sender.producer });
-    if (end.kind !== 'fault-of-one') return end;
+    sender.batch = batch;
+    return batch.send({ topic, api, session: sender.producer });
+  }
+
+  /** No other publish of this sender comes between the parts, and each has the time of a call. */
+  async #sendParts(
+    sender: Sender,
+    whole: PendingPublish,
+    parts: readonly Part[],
+  ): Promise<BatchEnd> {
+    let end: BatchEnd = { kind: 'published' };
+    for (const part of parts) {
+      if (whole.isSettled) break;
+      whole.deadlineMs = performance.now() + whole.timeoutMs;
+      end = await this.#sendBatch(sender, new PublishBatch([whole], part));
+    }
+    resolvePublish(whole, [], 0);
+    return end;
+  }
+
+  /** One after the other: so one that is at fault is alone in the end. */
+  async #sendHalves(sender: Sender, wanted: readonly PendingPublish[]): Promise<BatchEnd> {
     const half = Math.ceil(wanted.length / 2);
     const rest = wanted.slice(half);
     sender.later.push(rest);

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX, MESSAGES_TO_ANY_TOPIC } from '@rrmq/contract';
 import type { ApiCaller } from '../calls/api-caller.ts';
 import { RrmqError, plainCause, refused } from '../error.ts';
 import { type MessagesText, NONE_APART, charsOf } from '../messages/bodies-apart.ts';
@@ -13,7 +13,7 @@ import {
   encodePublish,
 } from '../messages/message-codec.ts';
 import { type CallOptions, type Settings, parseTimeoutMs } from '../options.ts';
-import type { PendingPublish } from './publish-batch.ts';
+import type { Part, PendingPublish } from './publish-batch.ts';
 import { Publisher, type PublisherOptions } from './publisher.ts';
 
 /** What the messages of one body may have, in bytes. */
@@ -28,11 +28,14 @@ interface PublishingOptions {
 
 type Content = Pick<
   PendingPublish,
-  'text' | 'apart' | 'count' | 'hasKey' | 'hasDedupId' | 'resolve' | 'reject'
+  'text' | 'apart' | 'count' | 'hasKey' | 'hasDedupId' | 'cut' | 'resolve' | 'reject'
 >;
 
 /** Several messages that go as one. */
-type Bundle = Omit<Content, 'resolve' | 'reject'>;
+interface Bundle extends Omit<Content, 'cut' | 'resolve' | 'reject'> {
+  /** The text of each message, as it was when the call was made. */
+  readonly each: () => readonly MessagesText[];
+}
 
 /** Takes in what is to be published, and hands it to the publisher of its topic. */
 export class Publishing {
@@ -65,6 +68,7 @@ export class Publishing {
         count: 1,
         hasKey,
         hasDedupId,
+        cut: undefined,
         resolve: take,
         reject,
       });
@@ -81,10 +85,12 @@ export class Publishing {
     const { traceContext } = this.#options;
     const traced =
       traceContext === undefined ? messages : messages.map((each) => this.#traced(each));
+    const keep: Part['onPublished'] = (receipts) => {
+      for (const receipt of receipts) all.push(receipt);
+    };
     for (const bundle of bundlesOf(traced)) {
       try {
-        const receipts = await this.#publishBundle(publisher, bundle, options);
-        for (const receipt of receipts) all.push(receipt);
+        await this.#publishBundle(publisher, bundle, options, keep);
       } catch (error) {
         throw all.length === 0 ? error : withCount(error, all.length);
       }
@@ -105,18 +111,22 @@ export class Publishing {
     publisher: Publisher,
     bundle: Bundle,
     options: CallOptions,
-  ): Promise<readonly PublishReceipt[]> {
+    onPublished: Part['onPublished'],
+  ): Promise<void> {
     const { count } = bundle;
+    const cut = () => partsOf(bundle.each(), onPublished);
     return new Promise((resolve, reject) => {
-      const take: PendingPublish['resolve'] = (receipts, first) =>
-        resolve(receipts.length === count ? receipts : receipts.slice(first, first + count));
-      this.#add(publisher, options, { ...bundle, resolve: take, reject });
+      const take: PendingPublish['resolve'] = (receipts, first) => {
+        onPublished(receipts.length === count ? receipts : receipts.slice(first, first + count));
+        resolve();
+      };
+      this.#add(publisher, options, { ...bundle, cut, resolve: take, reject });
     });
   }
 
   #add(publisher: Publisher, { timeoutMs, signal }: CallOptions, content: Content): void {
     const { pending } = this.#options.api;
-    const { text, apart, count, hasKey, hasDedupId, resolve, reject } = content;
+    const { text, apart, count, hasKey, hasDedupId, cut, resolve, reject } = content;
     const chars = charsOf(content);
     if (chars * 3 > MESSAGES_BYTES_MAX) checkSize(Buffer.byteLength(text) + chars - text.length);
     const limitMs = timeoutMs === undefined ? pending.timeoutMs : parseTimeoutMs(timeoutMs);
@@ -128,6 +138,7 @@ export class Publishing {
       count,
       hasKey,
       hasDedupId,
+      cut,
       timeoutMs: limitMs,
       deadlineMs: performance.now() + limitMs,
       isSoftDeadline: timeoutMs === undefined,
@@ -160,6 +171,8 @@ function bundlesOf(messages: readonly NewMessage[]): Bundle[] {
         count: some.length,
         hasKey: false,
         hasDedupId: false,
+        each: () =>
+          (JSON.parse(`[${text}]`) as NewMessage[]).map(({ body }) => encodeMessage(body, {})),
       });
     } else {
       const others = some.slice(1).map((message, index) => encode(message, index + 1));
@@ -178,18 +191,29 @@ function* bundlesOfAny(
     const count = countFitting(texts.slice(from));
     const end = from + count;
     const bundled = messages.slice(from, end);
+    const each = texts.slice(from, end);
     yield {
-      text: texts
-        .slice(from, end)
-        .map(({ text }) => text)
-        .join(','),
-      apart: texts.slice(from, end).flatMap(({ apart }) => apart),
-      count,
+      ...joined(each),
+      each: () => each,
       hasKey: bundled.some(({ key }) => key !== undefined),
       hasDedupId: bundled.some(({ dedupId }) => dedupId !== undefined),
     };
     from = end;
   }
+}
+
+const joined = (texts: readonly MessagesText[]) => ({
+  text: texts.map(({ text }) => text).join(','),
+  apart: texts.flatMap(({ apart }) => apart),
+  count: texts.length,
+});
+
+function partsOf(texts: readonly MessagesText[], onPublished: Part['onPublished']): Part[] {
+  const parts: Part[] = [];
+  for (let from = 0; from < texts.length; from += MESSAGES_TO_ANY_TOPIC) {
+    parts.push({ ...joined(texts.slice(from, from + MESSAGES_TO_ANY_TOPIC)), onPublished });
+  }
+  return parts;
 }
 
 /** How many of these, from the first one on, go into one body: one at least. */

@@ -17,9 +17,11 @@ import {
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
   CONTENT_TYPE_LENGTH_MAX,
+  COPIES_MAX,
   DELAY_MS_MAX,
   KEY_BYTES_MAX,
   MESSAGES_PER_CALL_MAX,
+  MESSAGES_TO_ANY_TOPIC,
   PRIORITY_MAX,
   TTL_MS_MAX,
 } from '../limits.ts';
@@ -192,6 +194,8 @@ export const publishingEndpoints = {
 
 201: something was added. 200: all of it had been published before. Lines of JSON (\`application/x-ndjson\`) are messages, too, as many as you like: they are published a thousand at a time while they arrive, and the answer counts them.
 
+One publish makes at most ${COPIES_MAX} copies for the subscribers of its topic; ${MESSAGES_TO_ANY_TOPIC} messages always fit. Lines go so many at a time when more do not.
+
 Many or large messages that are bytes need no base64: with \`Content-Encoding: ${BYTES_CODING}\` the body is a line with the length of the JSON in bytes, the JSON, and behind it the contents themselves, one after the other. In the JSON such a message has \`bodyBytes\`, the length of its content, in place of \`bodyBase64\`; with the \`contentType\` \`application/json\` its content is JSON. So \`abc\` and \`de\` are sent as the line \`46\` and \`{"messages":[{"bodyBytes":3},{"bodyBytes":2}]}abcde\`.
 
 A node that takes this says \`Accept-Encoding: ${BYTES_CODING}\` in its answer to a publish with the same header; older ones refuse it with 415, and do nothing.
@@ -225,6 +229,7 @@ To make repeating safe, give one of these: a \`dedupId\` for each message, an \`
       'producer-sequence-gap',
       'producer-fenced',
       'message-too-large',
+      'too-many-copies',
       'key-reused',
       'partly-published',
       'producer-step-reused',

@@ -2,6 +2,7 @@ import { PassThrough } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import {
   MESSAGES_PER_CALL_MAX,
+  MESSAGES_TO_ANY_TOPIC,
   PROBLEM_MEDIA_TYPE,
   type PartlyPublished,
   type PublishedLines,
@@ -79,6 +80,8 @@ class LineUpload {
   revoked: Refusal | undefined;
   /** Bytes of the line that is still arriving, as counted in `BodyBudget`. */
   #heldBytes = 0;
+  /** Lines in a batch: fewer once one has made too many copies. */
+  #linesMax = MESSAGES_PER_CALL_MAX;
 
   constructor(call: Call, input: Input<'publishMessages'>) {
     this.#call = call;
@@ -120,6 +123,10 @@ class LineUpload {
       if (this.revoked !== undefined) return this.revoked;
       const batch = this.#gather(lines, from);
       const refused = batch.messages.length === 0 ? undefined : await this.#publish(batch);
+      if (refused?.code === 'too-many-copies' && this.#linesMax > MESSAGES_TO_ANY_TOPIC) {
+        this.#linesMax = MESSAGES_TO_ANY_TOPIC;
+        continue;
+      }
       if (refused !== undefined) return refused;
       from += batch.lines;
       this.#done.lines += batch.lines;
@@ -132,7 +139,7 @@ class LineUpload {
   #gather(lines: readonly Buffer[], from: number): Batch {
     const messages: NewMessage[] = [];
     let count = 0;
-    for (const bytes of lines.slice(from, from + MESSAGES_PER_CALL_MAX)) {
+    for (const bytes of lines.slice(from, from + this.#linesMax)) {
       const line = withoutMark(bytes);
       if (!isEmpty(line)) {
         const parsed = this.#parse(line);

@@ -1,6 +1,6 @@
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { viewOf } from '../bytes/byte-writer.ts';
-import { addWithCopies } from '../lifecycle/copies.ts';
+import { addWithCopies, makesTooManyCopies, routesOf } from '../lifecycle/copies.ts';
 import { loadOf, makeRoom } from '../lifecycle/room.ts';
 import { addMessage, addRun } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
@@ -76,7 +76,7 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
     const refusal =
       topic.subscribers.length === 0
         ? addHere(state, topic, added, run)
-        : addWithCopies(state, topic, added, command.run);
+        : addEverywhere(state, topic, added, command.run);
     if (refusal !== undefined) return refusal;
   }
   if (producer !== undefined) {
@@ -98,6 +98,18 @@ function addHere(
   if (run !== undefined) addRun(state, topic, run);
   for (const message of messages) addMessage(state, topic, message);
   return undefined;
+}
+
+/** Adds the messages to a topic and to its subscribers. `run`: the same messages, if they are one. */
+function addEverywhere(
+  state: QueueState,
+  topic: Topic,
+  messages: readonly DecodedMessage[],
+  run: NewRun | undefined,
+): Refused | undefined {
+  const routes = routesOf(state, topic, messages);
+  if (makesTooManyCopies(routes)) return refused('too-many-copies');
+  return addWithCopies(state, routes, run);
 }
 
 interface Deduplicated {

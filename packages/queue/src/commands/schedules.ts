@@ -1,5 +1,5 @@
 import { BOOLEAN, U64, listOf, struct, toBytes, u32Within } from '../bytes/layout.ts';
-import { addWithCopies } from '../lifecycle/copies.ts';
+import { addWithCopies, routesOf } from '../lifecycle/copies.ts';
 import {
   MESSAGES_PER_COMMAND_MAX,
   PROTOCOL_OF_WORKFLOWS,
@@ -247,7 +247,7 @@ function publishRun(state: QueueState, schedule: Schedule, scheduledAt: number |
     [RunAttribute.name, schedule.name],
     [RunAttribute.time, dateOf(scheduledAt ?? run.at).toISOString()],
   ] as const;
-  const refusal = addWithCopies(state, topic, [{ ...message, attributes }]);
+  const refusal = addWithCopies(state, routesOf(state, topic, [{ ...message, attributes }]));
   const bytes = message.body.length;
   if (refusal !== undefined) return { run: { ...run, outcome: refusal.code }, refusal, bytes };
   const { number: topicNumber, lastSequence: sequence } = topic;

@@ -1,5 +1,5 @@
 // Publishes messages to a topic and to all that subscribe to it. `docs/SEMANTICS.md`, "Subscriptions".
-import { DEAD_COPIES_BYTES_MAX } from '../limits.ts';
+import { COPIES_MAX, DEAD_COPIES_BYTES_MAX } from '../limits.ts';
 import type { NewRun } from '../message/message-encoding.ts';
 import type { DecodedMessage } from '../message/message.ts';
 import type { Refused, RoomRefusal } from '../results/result.ts';
@@ -21,7 +21,9 @@ interface Share {
   readonly passedOn: (readonly DecodedMessage[])[];
 }
 
+/** Where the messages of a publish go. */
 interface Routes {
+  readonly source: Topic;
   /** The source first, then the nearest subscribers. */
   readonly shares: readonly Share[];
   /** How many copies each subscription makes. */
@@ -31,11 +33,9 @@ interface Routes {
 /** Adds all messages and their copies, or none. `run`: the same messages, if they are one. */
 export function addWithCopies(
   state: QueueState,
-  source: Topic,
-  messages: readonly DecodedMessage[],
+  { source, shares, copies }: Routes,
   run?: NewRun,
 ): (Refused & { readonly code: RoomRefusal }) | undefined {
-  const { shares, copies } = routesOf(state, source, messages);
   const refusal = firstRefusal(shares) ?? makeNeededRoom(state, shares);
   if (refusal !== undefined) {
     const { code, topic } = refusal;
@@ -49,8 +49,11 @@ export function addWithCopies(
   return undefined;
 }
 
+export const makesTooManyCopies = ({ copies }: Routes): boolean =>
+  copies.reduce((sum, { count }) => sum + count, 0) > COPIES_MAX;
+
 /** A topic gets a message once, by the shortest way. */
-function routesOf(state: QueueState, source: Topic, all: readonly DecodedMessage[]): Routes {
+export function routesOf(state: QueueState, source: Topic, all: readonly DecodedMessage[]): Routes {
   const first: Share = { topic: source, messages: all, isNeeded: true, passedOn: [] };
   const shares = new Map([[source, first]]);
   const copies: Routes['copies'][number][] = [];
@@ -72,7 +75,7 @@ function routesOf(state: QueueState, source: Topic, all: readonly DecodedMessage
       arrivals.push({ share, messages: added });
     }
   }
-  return { shares: [...shares.values()], copies };
+  return { source, shares: [...shares.values()], copies };
 }
 
 /** Adds the messages that a share lacks, in the order of `all`, and returns them. */

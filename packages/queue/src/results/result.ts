@@ -238,6 +238,8 @@ export type QueueRefusal =
   | 'subscription-loop'
   /** A topic would give to, or get from, more than `SUBSCRIPTIONS_MAX` others. */
   | 'too-many-subscriptions'
+  /** A publish would make more than `COPIES_MAX`. */
+  | 'too-many-copies'
   | 'unknown-schedule'
   /** There are `SCHEDULES_MAX`. */
   | 'too-many-schedules'

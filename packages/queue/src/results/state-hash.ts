@@ -121,6 +121,7 @@ const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
   'too-many-subscriptions': 51,
   'unknown-schedule': 52,
   'too-many-schedules': 53,
+  'too-many-copies': 54,
 };
 
 const SettledCode = { done: 1, already: 2, extended: 6, alreadyExtended: 7 } as const;

@@ -1,6 +1,11 @@
 import { bufferOf } from '../bytes/byte-writer.ts';
 import type { Publish } from '../commands/publish.ts';
-import { ANSWERS_PER_PRODUCER_MAX, DELAY_MS_MAX, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import {
+  ANSWERS_PER_PRODUCER_MAX,
+  COPIES_MAX,
+  DELAY_MS_MAX,
+  MESSAGES_PER_COMMAND_MAX,
+} from '../limits.ts';
 import { type Message, type NewMessage, PLAIN } from '../message/message.ts';
 import {
   type QueueRefusal,
@@ -99,6 +104,7 @@ function addEverywhere(
   fresh: readonly NewMessage[],
 ): Refused | undefined {
   const arrivals = arrivalsOf(state, source.name, fresh);
+  if (arrivals.length - fresh.length > COPIES_MAX) return refused('too-many-copies');
   const shares = [...new Set(arrivals.map(({ topic }) => topic))]
     .flatMap((name) => state.topics.filter((topic) => topic.name === name))
     .map((topic) => {

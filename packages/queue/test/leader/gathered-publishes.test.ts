@@ -126,7 +126,7 @@ describe('Publishes of one turn', () => {
     for (let count = 0; count < 300; count += 1) publish(['x']);
     for (let count = 0; count < 3; count += 1) publish(['x'.repeat(40_000)]);
     world.turn();
-    expect(world.entries).toHaveLength(3);
+    expect(world.entries).toHaveLength(5);
     expect(world.machine.stats('t')?.ready).toBe(303);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { SUBSCRIPTIONS_MAX, type Subscribe } from '@rrmq/queue';
+import { COPIES_MAX, SUBSCRIPTIONS_MAX, type Subscribe } from '@rrmq/queue';
 import { type Script, type Settings, describeRules, publishOf } from './script.ts';
 
 /** Subscribes a topic, which is created first unless it is there. */
@@ -18,6 +18,8 @@ const from = (text: string, country: string, size = 'm') => ({
     ['size', size],
   ] as const,
 });
+
+const german = { name: 'country', values: ['de'] };
 
 describeRules('subscriptions', (start) => {
   it('copies what is published from then on, and each copy has its own life', async () => {
@@ -99,6 +101,18 @@ describeRules('subscriptions', (start) => {
     const tooMany = { ok: false, code: 'too-many-subscriptions' };
     expect([link(pair('more')), link(indirect)]).toEqual([tooMany, tooMany]);
     expect(link(pair('u1'))).toEqual({ ok: true, kind: 'changed', created: false });
+  });
+
+  it('makes 10,000 copies in a publish at most, and counts only those that it makes', async () => {
+    const t = await start();
+    subscribe(t, 'u');
+    for (let n = 1; n < 100; n += 1) subscribe(t, `v${n}`, { source: 'u', filter: [german] });
+    const texts = Array.from({ length: COPIES_MAX / 100 }, (_, n) => from(`${n}`, 'de'));
+    expect(t.publish(...texts, 'one more')).toEqual({ ok: false, code: 'too-many-copies' });
+    expect(['t', 'u', 'v99'].map((topic) => textsIn(t, topic))).toEqual([[], [], []]);
+    t.publish({ text: 'first', dedupId: 'd' });
+    expect(t.publish(...texts, { text: 'again', dedupId: 'd' }).ok).toBe(true);
+    expect(textsIn(t, 'v99')).toHaveLength(100);
   });
 
   const hindrances: [string, Settings, string[]][] = [

@@ -53,10 +53,14 @@ async function publishBatch(
     await session.client.topic(topic).publishMany(batch, session.lastCall);
     progress.step(batch.length);
   } catch (error) {
-    if (batch.length === 1 || !isOfOneMessage(error)) throw error;
-    const middle = Math.ceil(batch.length / 2);
-    await publishBatch(session, topic, batch.slice(0, middle), progress);
-    await publishBatch(session, topic, batch.slice(middle), progress);
+    // To a topic with many subscribers a batch goes in parts.
+    const published = error instanceof RrmqError ? (error.published ?? 0) : 0;
+    progress.step(published);
+    const rest = batch.slice(published);
+    if (rest.length === 1 || !isOfOneMessage(error)) throw error;
+    const middle = Math.ceil(rest.length / 2);
+    await publishBatch(session, topic, rest.slice(0, middle), progress);
+    await publishBatch(session, topic, rest.slice(middle), progress);
   }
 }
 
