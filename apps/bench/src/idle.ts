@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
-import { connect } from '@rrmq/client';
+import { connect, type RrmqClient } from '@rrmq/client';
 import { Cluster } from './cluster/cluster.ts';
 import type { ServerProcess } from './cluster/server-process.ts';
 import { median, MIB, type Row, Samples, sum, times } from './figures.ts';
@@ -19,6 +19,8 @@ export const IDLE_FLAGS = {
   nodes: NODES_FLAG,
   waiting: flag.count('receives that wait all the time', 10_000).or(0),
   delayed: flag.count('messages that are due in an hour', 10_000_000).or(0),
+  schedules: flag.count('schedules that are due in half a year', 20_000).or(0),
+  limitedKeys: flag.count('keys whose next message waits for their rate', 1_000_000).or(0),
   start: flag.counts('instead: how soon clusters of these sizes have a leader', NODES_MAX),
   runs: flag.count('with --start: further starts of --nodes nodes', 1000).or(10),
 };
@@ -33,14 +35,19 @@ const WAITED_TOPIC = 'waited-for';
 const WAIT_MS = [20_000, 55_000] as const;
 const HOUR_MS = 3_600_000;
 
+/** Calls that put schedules at once. */
+const SCHEDULES_AT_ONCE = 100;
+
 /** Fails when the log got an entry, or a receive did not wait as it should. */
 export async function runIdle(run: Run, options: IdleOptions): Promise<void> {
   if (options.start) return runStarts(run, options.start, options);
-  const { seconds, waiting, delayed } = options;
+  const { seconds, waiting, delayed, schedules, limitedKeys } = options;
   const cluster = await Cluster.start(run, options, ['idle', WAITED_TOPIC]);
   run.progress('publishing some messages, then waiting until all is quiet');
   const client = connect(cluster.urls, { ordered: false, timeoutMs: WAIT_MS_MAX });
   await Promise.all(times(MESSAGES, (index) => client.topic('idle').publish(`message ${index}`)));
+  await addSchedules(client, schedules);
+  await limitKeys(run, client, limitedKeys);
   await client.close();
   const later = { topic: WAITED_TOPIC, messages: delayed, delayMs: HOUR_MS };
   await fillTopic(cluster, { ...later, messageBytes: 16, connections: 1 });
@@ -62,10 +69,44 @@ export async function runIdle(run: Run, options: IdleOptions): Promise<void> {
   run.progress(`idle for ${seconds} s`);
   waits = { ...noWaits };
   const rows = await watchNodes(cluster, seconds);
-  run.table([{ 'idle seconds': seconds, delayed, 'waiting receives': waiting, ...waits }]);
+  const held = { delayed, schedules, 'limited keys': limitedKeys };
+  run.table([{ 'idle seconds': seconds, ...held, 'waiting receives': waiting, ...waits }]);
   run.table(rows);
   if (rows.some(({ entries }) => entries !== 0)) run.fail('an idle cluster wrote to its log');
   if (waits.failed + waits['with messages'] > 0) run.fail('a receive did not wait as it should');
+}
+
+/** Each has its own time, in one of all time zones. */
+async function addSchedules(client: RrmqClient, count: number): Promise<void> {
+  const zones = Intl.supportedValuesOf('timeZone');
+  const month = ((new Date().getUTCMonth() + 6) % 12) + 1;
+  const put = (n: number) =>
+    client.schedules.put(`report-${n}`, {
+      topic: 'idle',
+      cron: `${n % 60} ${n % 24} ${(n % 28) + 1} ${month} *`,
+      timeZone: zones[n % zones.length] ?? 'UTC',
+      message: { body: { report: n } },
+    });
+  for (let from = 0; from < count; from += SCHEDULES_AT_ONCE) {
+    await Promise.all(times(Math.min(SCHEDULES_AT_ONCE, count - from), (n) => put(from + n)));
+  }
+}
+
+/** Each key may have one message a day. It has had that, and a second one waits. */
+async function limitKeys(run: Run, client: RrmqClient, keys: number): Promise<void> {
+  if (keys === 0) return;
+  const rate = { limit: 1, periodMs: 24 * HOUR_MS };
+  await client.topics.create('limited', { keys: { concurrency: 3, rate } });
+  const topic = client.topic('limited');
+  await topic.publishMany(times(2 * keys, (n) => ({ body: { n }, key: `customer-${n % keys}` })));
+  let acked = 0;
+  for (;;) {
+    const deliveries = await topic.receive({ max: 1000, waitMs: 0 });
+    if (deliveries.length === 0) break;
+    await Promise.all(deliveries.map((delivery) => delivery.ack()));
+    acked += deliveries.length;
+  }
+  if (acked !== keys) run.fail(`${keys} keys that may have one message each got ${acked}`);
 }
 
 async function watchNodes(cluster: Cluster, seconds: number) {

@@ -107,6 +107,14 @@ describe('the programs', () => {
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('idle finds that schedules and limited keys write nothing while they wait', async () => {
+    const held = ['--schedules=150', '--limited-keys=1200', '--nodes=1'];
+    const brief = ['--seconds=1', '--settle-seconds=0.1'];
+    const { code, output } = await run(['idle', ...held, ...brief, `--directory=${data}`]);
+    expect(output).toMatch(/^0 leader +0 /m);
+    expect(code).toBe(0);
+  });
+
   it('takeover kills leaders while clients work: all is handled, nothing is acked twice, no call fails', async () => {
     const { code, output } = await run([
       'takeover',

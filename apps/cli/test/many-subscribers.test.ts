@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import type { NewMessage } from '@rrmq/client';
 import { RealNodes } from './real-nodes.ts';
 
 let real: RealNodes;
@@ -27,7 +28,7 @@ async function copies() {
 }
 
 describe('to a topic with many subscribers', () => {
-  it.each([
+  it.each<[string, (n: number) => NewMessage]>([
     ['bodies only', (n: number) => ({ body: { n } })],
     ['keys', (n: number) => ({ body: { n }, key: `k${n % 7}` })],
     ['dedup ids', (n: number) => ({ body: n, dedupId: `d${n}` })],

@@ -17,7 +17,7 @@ import { clientFlow, Worker } from '../load/worker.ts';
 import { WriteMeter, writtenRows } from '../machine/disk.ts';
 import type { Run } from '../run.ts';
 import { compareFailovers } from './failover.ts';
-import { type Peer, PEERS, RRMQ, startPeer } from './peers.ts';
+import { type Peer, PEERS, RRMQ, rrmqPeer, startPeer } from './peers.ts';
 import { type System, TOPICS } from './system.ts';
 
 export const COMPARE_FLAGS = {
@@ -26,6 +26,7 @@ export const COMPARE_FLAGS = {
   seconds: flag.duration('length of a turn', 600).or(3),
   warmUpSeconds: flag.duration('the same before the first round', 60).or(4),
   peers: flag.names('systems to compare with', namesOf(PEERS)).or(namesOf(PEERS)),
+  from: flag.path('a built clone of another commit: its nodes take turns, too'),
   work: flag
     .names('single messages, or all one client can do', ['put', 'flow'])
     .or(['put', 'flow']),
@@ -57,7 +58,8 @@ interface Running extends Peer, System {
 }
 
 export async function runCompare(run: Run, options: CompareOptions): Promise<void> {
-  const peers: Peer[] = [RRMQ, ...options.peers.map((name) => PEERS[name])];
+  const before = options.from === undefined ? [] : [rrmqPeer('before', options.from)];
+  const peers: Peer[] = [RRMQ, ...before, ...options.peers.map((name) => PEERS[name])];
   if (options.failover) return compareFailovers(run, peers, options.kills);
   const httpWorker = new Worker(run);
   const running: Running[] = [];

@@ -22,13 +22,18 @@ export interface Peer {
 
 const SYNCED = 'synced by a majority of 3';
 
-export const RRMQ: Peer = {
-  title: 'RRMQ',
-  durability: SYNCED,
-  start: startRrmq,
-  http: { 'RRMQ PUT /message': putCall, 'RRMQ POST /v1/…/messages': v1Call },
-  client: 'rrmq',
-};
+export const RRMQ = rrmqPeer('RRMQ');
+
+/** `from`: the built clone whose nodes run, if not this one's. The client is always this one's. */
+export function rrmqPeer(title: string, from?: string): Peer {
+  return {
+    title,
+    durability: SYNCED,
+    start: (run) => startRrmq(run, from),
+    http: { [`${title} PUT /message`]: putCall, [`${title} POST /v1/…/messages`]: v1Call },
+    client: 'rrmq',
+  };
+}
 
 /** Client libraries are loaded only for the systems that take part. */
 export const PEERS = {
@@ -75,10 +80,14 @@ export async function startPeer(run: Run, peer: Peer): Promise<System | undefine
   }
 }
 
-async function startRrmq(run: Run): Promise<System> {
-  const cluster = await Cluster.start(run, { nodes: MEMBERS }, Object.values(TOPICS));
+async function startRrmq(run: Run, from: string | undefined): Promise<System> {
+  const cluster = await Cluster.start(run, { nodes: MEMBERS, from }, Object.values(TOPICS));
   const members = () => cluster.untilCaughtUp().then(() => cluster.members());
-  return { version: versionOf('rrmq-node'), members, openPublisher: openRrmq };
+  return {
+    version: from === undefined ? versionOf('rrmq-node') : `from ${from}`,
+    members,
+    openPublisher: openRrmq,
+  };
 }
 
 function v1Call(topic: string, body: Body): HttpCall {
