@@ -50,15 +50,15 @@ const strictError = (issue: z.core.$ZodRawIssue): string =>
     ? `must not have ${issue.keys.map((key) => JSON.stringify(key)).join(', ')}`
     : 'must be an object';
 
-/** The schema of each value of the objects that `byName` makes. */
-export const valuesByName = new WeakMap<z.core.$ZodType, z.ZodType>();
+/** The schema of each value of the objects that `byName` makes. A registry knows the refined copies of a schema, too. */
+export const valuesByName = z.registry<{ readonly values: unknown }>();
 
 /** An object whose names are the user's own. Zod's `record` would drop one that is called `__proto__` without a word. */
 export function byName<Value extends z.ZodType>(value: Value, most: number, nameBytesMax: number) {
   const isObject = (given: unknown) =>
     typeof given === 'object' && given !== null && !Array.isArray(given);
   const schema = z.custom<Readonly<Record<string, z.infer<Value>>>>(isObject, 'must be an object');
-  valuesByName.set(schema, value);
+  valuesByName.add(schema, { values: value });
   return schema.superRefine((given, context) => {
     const add = (message: string, ...path: PropertyKey[]) =>
       context.addIssue({ code: 'custom', message, path, continue: false });

@@ -119,12 +119,8 @@ const ATTRIBUTES = {
 /** The JSON Schema of what zod only knows as a check. */
 function customSchemaOf(schema: z.core.$ZodType): z.core.JSONSchema.BaseSchema | undefined {
   if (schema === attributesSchema) return ATTRIBUTES;
-  const values = valuesByName.get(schema);
-  // A refined schema is a copy, which names its original.
-  const {
-    _zod: { parent },
-  } = schema;
-  if (values === undefined) return parent && customSchemaOf(parent);
+  const values = valuesByName.get(schema)?.values;
+  if (!(values instanceof z.ZodType)) return undefined;
   return { type: 'object', additionalProperties: schemaOf(values) as z.core.JSONSchema.BaseSchema };
 }
 
