@@ -257,6 +257,22 @@ describe('write-back', () => {
     expect(machine.dirtyBytes).toBe(0);
   });
 
+  it('counts the attributes of messages and of their copies, also after a flush that failed', async () => {
+    const host = new MemoryStoreHost();
+    const machine = await machineAfter([create('t'), create('u')], { host });
+    run(machine, { kind: 'subscribe', topic: 'u', source: 't', filter: [], whenFull: 'refuse' });
+    const attributes = [['note', 'é'.repeat(8000)]] as const;
+    const messages = [{ contentType: 'text/plain', body: 'x', attributes }];
+    run(machine, { kind: 'publish', topic: 't', producer: undefined, messages });
+    const dirty = machine.dirtyBytes;
+    expect(dirty).toBeGreaterThan(2 * 16_000);
+    host.failNext('commit', 'ENOSPC');
+    await expect(machine.flush()).rejects.toMatchObject({ code: 'ENOSPC' });
+    expect(machine.dirtyBytes).toBe(dirty);
+    await machine.flush();
+    expect(machine.dirtyBytes).toBe(0);
+  });
+
   it('counts what a flush that failed may have left in the store, until that is removed', async () => {
     const host = new MemoryStoreHost();
     const machine = await openMachine({ host });

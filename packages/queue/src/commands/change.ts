@@ -81,6 +81,7 @@ function change(state: QueueState, topic: Topic, command: ChangeMessage): QueueR
   topic.live.replace(after);
   topic.bytes += after.body.length - before.body.length;
   state.dirty.touched(topic, CHANGE_BYTES + after.body.length);
+  state.dirty.attributed(after.attributes);
   state.protocolUsed = PROTOCOL_OF_WORKFLOWS;
   const isRetimed = command.delayMs !== undefined || command.deliverAt !== undefined;
   const rest = isRetimed ? restOf(state, command) : row.rest;

@@ -80,3 +80,11 @@ export function metaOf(message: Message): MessageMeta {
 }
 
 export type MessageState = 'ready' | 'leased' | 'delayed' | 'dead';
+
+/** Size of all names and values, in UTF-8. */
+export function attributeBytesOf(attributes: Attributes): number {
+  let bytes = 0;
+  for (const [name, value] of attributes)
+    bytes += Buffer.byteLength(name) + Buffer.byteLength(value);
+  return bytes;
+}

@@ -208,6 +208,7 @@ class RecordRestorer {
     this.#countMessage(message);
     topic.live.add(sequence, { fields: message, lifetime: message, body }, this.#state);
     this.#state.dirty.added(topic, 1, body.length);
+    this.#state.dirty.attributed(message.attributes);
     progress.filled = { slot, sequence };
   }
 

@@ -1,5 +1,6 @@
 import type { ClockStep } from '@rrmq/raft';
 import { SortedList } from '../collections/sorted-list.ts';
+import { type Attributes, attributeBytesOf } from '../message/message.ts';
 import { RecentHashes, RunningHash } from '../results/state-hash.ts';
 import { RowKind } from '../store/keys.ts';
 import type { Store } from '../store/store.ts';
@@ -198,6 +199,9 @@ class Dirty {
   changed: Map<number, string> | undefined;
   /** Cost of the messages that are only in memory, and of the removals. */
   #bytes = 0;
+  /** Size of the attributes that came since the last flush began, and of those that it took. Some may be gone again. */
+  #attributeBytes = 0;
+  #takenAttributeBytes = 0;
   /** The restore began, came on, or ended. */
   restore = false;
   /** Up to this slot the store holds nothing that was thrown away. */
@@ -209,7 +213,7 @@ class Dirty {
 
   /** The estimated cost of the next flush, in bytes. */
   get bytes(): number {
-    return this.#bytes + this.#topics.size * CHANGE_BYTES;
+    return this.#bytes + this.#attributeBytes + this.#topics.size * CHANGE_BYTES;
   }
 
   /** The topic has changed; the next flush has so many bytes more to do with its messages. */
@@ -224,6 +228,11 @@ class Dirty {
     this.touched(topic, count * MESSAGE_BYTES + bytes);
   }
 
+  /** A message with these was added, or changed. */
+  attributed(attributes: Attributes): void {
+    this.#attributeBytes += attributeBytesOf(attributes);
+  }
+
   /** The topic is gone: what was to be written of it need not be. */
   forget(topic: Topic): void {
     this.#note(topic);
@@ -233,6 +242,7 @@ class Dirty {
   /** Hands all dirty topics to a flush. */
   takeTopics(): ReadonlySet<Topic> {
     const topics = this.#topics;
+    this.#takenAttributeBytes = this.#attributeBytes;
     this.clear();
     return topics;
   }
@@ -240,6 +250,7 @@ class Dirty {
   /** A flush of these topics failed: all that it took is dirty as before, together with what came since. */
   putBack(topics: Iterable<Topic>): void {
     for (const topic of topics) this.#topics.add(topic);
+    this.#attributeBytes += this.#takenAttributeBytes;
     this.#bytes = 0;
     for (const topic of this.#topics) this.#bytes += costOf(topic);
   }
@@ -247,6 +258,7 @@ class Dirty {
   clear(): void {
     this.#topics = new Set();
     this.#bytes = 0;
+    this.#attributeBytes = 0;
     this.restore = false;
   }
 
