@@ -21,6 +21,9 @@ afterEach(() => real[Symbol.asyncDispose]());
 
 const numbers = (length: number) => Array.from({ length }, (_, n) => n);
 
+/** A hundred with such a note are too many, too. */
+const noteOf = (n: number) => ({ note: n >= 300 && n < 400 ? 'x'.repeat(10_000) : '' });
+
 async function copies() {
   const bodies: unknown[] = [];
   for await (const { body } of real.client.topic('copy10').peek()) bodies.push(body);
@@ -31,6 +34,7 @@ describe('to a topic with many subscribers', () => {
   it.each<[string, (n: number) => NewMessage]>([
     ['bodies only', (n: number) => ({ body: { n } })],
     ['keys', (n: number) => ({ body: { n }, key: `k${n % 7}` })],
+    ['large attributes late', (n: number) => ({ body: n, attributes: noteOf(n) })],
     ['dedup ids', (n: number) => ({ body: n, dedupId: `d${n}` })],
     ['bytes among them', (n: number) => ({ body: n % 3 === 0 ? Buffer.from([n % 256]) : n })],
   ])('publishMany brings all messages with %s once, in order', async (_, messageOf) => {

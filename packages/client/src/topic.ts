@@ -124,8 +124,8 @@ export class Topic<Body = unknown> {
 
   /**
    * Publishes messages in this order. Up to 1,000 of them, and 8 MiB, are published as one: all or none. More go one
-   * thousand after the other; when one fails the error's `published` tells how many messages went before. To a topic with
-   * more than ten subscribers they may go a hundred at a time.
+   * thousand after the other; when one fails the error's `published` tells how many messages went before. When they would make
+   * more than 10,000 copies for subscribers, and for a minute after that, they go a hundred or fewer at a time.
    */
   publishMany(
     messages: readonly NewMessage<Body>[],

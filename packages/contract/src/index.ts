@@ -247,7 +247,7 @@ export {
   SCHEDULES_MAX,
   SUBSCRIPTIONS_MAX,
   COPIES_MAX,
-  MESSAGES_TO_ANY_TOPIC,
+  fewerMessagesThan,
 } from './limits.ts';
 export {
   idempotencyKeySchema,

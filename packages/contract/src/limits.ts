@@ -126,11 +126,12 @@ export const BURST_MAX = 100_000;
 /** Topics that one topic gives copies to, and that it gets copies from, also through others. */
 export const SUBSCRIPTIONS_MAX = 100;
 
-/** Copies that one publish makes for all subscribers together. */
+/** Copies that one publish makes for all subscribers together. Each counts once more for each full KiB of its attributes. */
 export const COPIES_MAX = 10_000;
 
-/** So many messages in one publish never make too many copies. */
-export const MESSAGES_TO_ANY_TOPIC = 100;
+/** How many messages to try after so many have made too many copies. A hundred mostly fit, and one always does. */
+export const fewerMessagesThan = (count: number): number =>
+  Math.min(Math.floor(count / 2), COPIES_MAX / SUBSCRIPTIONS_MAX);
 /** Values in the filter of a subscription. */
 export const FILTER_VALUES_MAX = 64;
 /** Names and values of a filter together, in UTF-8 bytes. */

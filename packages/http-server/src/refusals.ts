@@ -1,7 +1,6 @@
 import { headers } from '@rrmq/contract';
 import {
   COPIES_MAX,
-  MESSAGES_TO_ANY_TOPIC,
   type QueueRefusal,
   type Refused,
   SCHEDULES_MAX,
@@ -97,7 +96,7 @@ export const queueRefusals: Readonly<Record<QueueRefusal, Refusal>> = {
   ),
   'too-many-copies': new Refusal(
     'too-many-copies',
-    `a publish makes at most ${COPIES_MAX} for all subscribers together, and nothing was added: send ${MESSAGES_TO_ANY_TOPIC} messages at a time`,
+    `a publish makes at most ${COPIES_MAX} for all subscribers together, and each KiB of attributes counts as one more; nothing was added: send fewer messages at a time`,
   ),
   'unknown-schedule': new Refusal('unknown-schedule', 'no schedule has this name'),
   'too-many-schedules': new Refusal(

@@ -197,7 +197,7 @@ describe('The public limits', () => {
   it('say the same as the queue wherever both have the name', () => {
     const ours = new Map<string, unknown>(Object.entries(contract));
     const both = Object.entries(queue).filter(
-      ([name]) => /_M(AX|IN)$|^MESSAGES_/.test(name) && ours.has(name),
+      ([name]) => /_M(AX|IN)$/.test(name) && ours.has(name),
     );
     expect(both.length).toBeGreaterThanOrEqual(26);
     expect(both.map(([name]) => [name, ours.get(name)])).toEqual(both);

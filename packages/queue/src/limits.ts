@@ -80,8 +80,8 @@ export const BURST_MAX = 100_000;
 export const SUBSCRIPTIONS_MAX = 100;
 /** Copies that one publish makes: one with a key, a delay or a time to live takes 5 to 10 µs, and nothing else runs meanwhile. */
 export const COPIES_MAX = 10_000;
-/** So many messages never make too many copies. */
-export const MESSAGES_TO_ANY_TOPIC = COPIES_MAX / SUBSCRIPTIONS_MAX;
+/** Copies do not share their attributes: each counts once more for so many bytes of them. */
+export const ATTRIBUTE_BYTES_PER_COPY = 1024;
 /** Values in a filter, and bytes of its names and values: each message is held against it. */
 export const FILTER_VALUES_MAX = 64;
 export const FILTER_BYTES_MAX = 4096;

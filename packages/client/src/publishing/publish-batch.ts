@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { MESSAGES_TO_ANY_TOPIC, formatProducerHeaders, headers as names } from '@rrmq/contract';
+import { formatProducerHeaders, headers as names } from '@rrmq/contract';
 import { type ApiCaller, type DataRequest, READS_BYTES } from '../calls/api-caller.ts';
 import { CallScope } from '../calls/call-scope.ts';
 import type { PendingCalls } from '../calls/pending-calls.ts';
@@ -27,8 +27,8 @@ export interface PendingPublish {
   readonly count: number;
   readonly hasKey: boolean;
   readonly hasDedupId: boolean;
-  /** Cuts several messages into parts that never make too many copies. */
-  readonly cut: (() => readonly Part[]) | undefined;
+  /** Up to `count` of its messages, for when all make too many copies. A single message has no parts. */
+  readonly cut: ((from: number, count: number) => Part) | undefined;
   readonly timeoutMs: number;
   /** By `performance.now()`. */
   deadlineMs: number;
@@ -134,8 +134,7 @@ export class PublishBatch {
       if (this.#part === undefined) this.#resolve(receipts);
       else this.#part.onPublished(receipts);
     } catch (error) {
-      const mayBeFewer = countOf(this.#contents) > MESSAGES_TO_ANY_TOPIC;
-      if (mayBeFewer && madeTooManyCopies(error)) return { kind: 'too-many-copies' };
+      if (this.count > 1 && madeTooManyCopies(error)) return { kind: 'too-many-copies' };
       if (this.publishes.length > 1 && isFaultOfOne(error)) return { kind: 'fault-of-one' };
       for (const publish of this.publishes) rejectPublish(publish, error);
       return { kind: 'failed', error };
@@ -163,6 +162,11 @@ export class PublishBatch {
     if (this.publishes.every(({ isSettled }) => isSettled)) this.#scope.abort();
   }
 
+  /** How many messages it sends. */
+  get count(): number {
+    return countOf(this.#contents);
+  }
+
   get #contents(): readonly (Part | PendingPublish)[] {
     return this.#part === undefined ? this.publishes : [this.#part];
   }
@@ -180,7 +184,7 @@ export class PublishBatch {
     const text = encodePublish(contents.map((content) => content.text).join(','));
     const apart = contents.flatMap((content) => content.apart);
     const readsBytes = apart.length === 0 ? {} : READS_BYTES;
-    const count = countOf(contents);
+    const { count } = this;
     let mayBeThere = false;
     const send = (headers: DataRequest<unknown>['headers'] = {}) =>
       api.send(

@@ -1,10 +1,9 @@
-import { MESSAGES_PER_CALL_MAX, MESSAGES_TO_ANY_TOPIC } from '@rrmq/contract';
+import { MESSAGES_PER_CALL_MAX, fewerMessagesThan } from '@rrmq/contract';
 import type { ApiCaller } from '../calls/api-caller.ts';
 import { RrmqError } from '../error.ts';
 import { Fifo } from '../fifo.ts';
 import {
   type BatchEnd,
-  type Part,
   type PendingPublish,
   ProducerSession,
   PublishBatch,
@@ -21,7 +20,7 @@ const BATCH_CHARS_MAX = 1024 * 1024;
 const FURTHER_MESSAGES_MIN = 250;
 const FURTHER_CHARS_MIN = 128 * 1024;
 
-/** So long after a refusal for too many copies, requests have no more messages than any topic takes. */
+/** So long after a refusal for too many copies, requests have fewer messages. */
 const FEW_MS = 60_000;
 
 export interface PublisherOptions {
@@ -77,7 +76,7 @@ export class Publisher {
   readonly #keyed = new PublishQueue();
   readonly #unkeyed = new PublishQueue();
   #orders = 0;
-  #fewUntilMs = 0;
+  #few = { messages: MESSAGES_PER_CALL_MAX, untilMs: 0 };
   #isPlanned = false;
   #alarmMs = Infinity;
   #alarm: NodeJS.Timeout | undefined;
@@ -164,35 +163,42 @@ export class Publisher {
   async #send(sender: Sender, publishes: readonly PendingPublish[]): Promise<BatchEnd> {
     const wanted = publishes.filter(({ isSettled }) => !isSettled);
     if (wanted.length === 0) return { kind: 'published' };
-    if (performance.now() < this.#fewUntilMs && countOf(wanted) > MESSAGES_TO_ANY_TOPIC) {
+    if (countOf(wanted) > this.#messagesMax) {
       const [whole] = wanted;
       if (wanted.length > 1 || whole?.cut === undefined) return this.#sendHalves(sender, wanted);
-      return this.#sendParts(sender, whole, whole.cut());
+      return this.#sendParts(sender, whole, whole.cut);
     }
     const end = await this.#sendBatch(sender, new PublishBatch(wanted));
     if (end.kind === 'fault-of-one') return this.#sendHalves(sender, wanted);
-    if (end.kind !== 'too-many-copies') return end;
-    this.#fewUntilMs = performance.now() + FEW_MS;
-    return this.#send(sender, wanted);
+    return end.kind === 'too-many-copies' ? this.#send(sender, wanted) : end;
   }
 
-  #sendBatch(sender: Sender, batch: PublishBatch): Promise<BatchEnd> {
+  get #messagesMax(): number {
+    return performance.now() < this.#few.untilMs ? this.#few.messages : MESSAGES_PER_CALL_MAX;
+  }
+
+  async #sendBatch(sender: Sender, batch: PublishBatch): Promise<BatchEnd> {
     const { topic, api } = this.#options;
     sender.batch = batch;
-    return batch.send({ topic, api, session: sender.producer });
+    const end = await batch.send({ topic, api, session: sender.producer });
+    if (end.kind === 'too-many-copies') {
+      this.#few = { messages: fewerMessagesThan(batch.count), untilMs: performance.now() + FEW_MS };
+    }
+    return end;
   }
 
   /** No other publish of this sender comes between the parts, and each has the time of a call. */
   async #sendParts(
     sender: Sender,
     whole: PendingPublish,
-    parts: readonly Part[],
+    cut: NonNullable<PendingPublish['cut']>,
   ): Promise<BatchEnd> {
     let end: BatchEnd = { kind: 'published' };
-    for (const part of parts) {
-      if (whole.isSettled) break;
+    for (let from = 0; from < whole.count && !whole.isSettled;) {
+      const part = cut(from, this.#messagesMax);
       whole.deadlineMs = performance.now() + whole.timeoutMs;
       end = await this.#sendBatch(sender, new PublishBatch([whole], part));
+      if (end.kind === 'published') from += part.count;
     }
     resolvePublish(whole, [], 0);
     return end;

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX, MESSAGES_TO_ANY_TOPIC } from '@rrmq/contract';
+import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import type { ApiCaller } from '../calls/api-caller.ts';
 import { RrmqError, plainCause, refused } from '../error.ts';
 import { type MessagesText, NONE_APART, charsOf } from '../messages/bodies-apart.ts';
@@ -114,7 +114,11 @@ export class Publishing {
     onPublished: Part['onPublished'],
   ): Promise<void> {
     const { count } = bundle;
-    const cut = () => partsOf(bundle.each(), onPublished);
+    let texts: readonly MessagesText[] | undefined;
+    const cut = (from: number, most: number): Part => {
+      texts ??= bundle.each();
+      return { ...joined(texts.slice(from, from + most)), onPublished };
+    };
     return new Promise((resolve, reject) => {
       const take: PendingPublish['resolve'] = (receipts, first) => {
         onPublished(receipts.length === count ? receipts : receipts.slice(first, first + count));
@@ -207,14 +211,6 @@ const joined = (texts: readonly MessagesText[]) => ({
   apart: texts.flatMap(({ apart }) => apart),
   count: texts.length,
 });
-
-function partsOf(texts: readonly MessagesText[], onPublished: Part['onPublished']): Part[] {
-  const parts: Part[] = [];
-  for (let from = 0; from < texts.length; from += MESSAGES_TO_ANY_TOPIC) {
-    parts.push({ ...joined(texts.slice(from, from + MESSAGES_TO_ANY_TOPIC)), onPublished });
-  }
-  return parts;
-}
 
 /** How many of these, from the first one on, go into one body: one at least. */
 function countFitting(texts: readonly MessagesText[]): number {

@@ -21,7 +21,6 @@ import {
   DELAY_MS_MAX,
   KEY_BYTES_MAX,
   MESSAGES_PER_CALL_MAX,
-  MESSAGES_TO_ANY_TOPIC,
   PRIORITY_MAX,
   TTL_MS_MAX,
 } from '../limits.ts';
@@ -194,7 +193,7 @@ export const publishingEndpoints = {
 
 201: something was added. 200: all of it had been published before. Lines of JSON (\`application/x-ndjson\`) are messages, too, as many as you like: they are published a thousand at a time while they arrive, and the answer counts them.
 
-One publish makes at most ${COPIES_MAX} copies for the subscribers of its topic; ${MESSAGES_TO_ANY_TOPIC} messages always fit. Lines go so many at a time when more do not.
+One publish makes at most ${COPIES_MAX} copies for the subscribers of its topic, and each counts once more for each full KiB of its attributes. Lines go fewer at a time when a thousand make too many.
 
 Many or large messages that are bytes need no base64: with \`Content-Encoding: ${BYTES_CODING}\` the body is a line with the length of the JSON in bytes, the JSON, and behind it the contents themselves, one after the other. In the JSON such a message has \`bodyBytes\`, the length of its content, in place of \`bodyBase64\`; with the \`contentType\` \`application/json\` its content is JSON. So \`abc\` and \`de\` are sent as the line \`46\` and \`{"messages":[{"bodyBytes":3},{"bodyBytes":2}]}abcde\`.
 

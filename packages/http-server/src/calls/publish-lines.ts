@@ -2,10 +2,10 @@ import { PassThrough } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import {
   MESSAGES_PER_CALL_MAX,
-  MESSAGES_TO_ANY_TOPIC,
   PROBLEM_MEDIA_TYPE,
   type PartlyPublished,
   type PublishedLines,
+  fewerMessagesThan,
   headers,
   problemOf,
 } from '@rrmq/contract';
@@ -123,8 +123,8 @@ class LineUpload {
       if (this.revoked !== undefined) return this.revoked;
       const batch = this.#gather(lines, from);
       const refused = batch.messages.length === 0 ? undefined : await this.#publish(batch);
-      if (refused?.code === 'too-many-copies' && this.#linesMax > MESSAGES_TO_ANY_TOPIC) {
-        this.#linesMax = MESSAGES_TO_ANY_TOPIC;
+      if (refused?.code === 'too-many-copies' && batch.lines > 1) {
+        this.#linesMax = fewerMessagesThan(batch.lines);
         continue;
       }
       if (refused !== undefined) return refused;

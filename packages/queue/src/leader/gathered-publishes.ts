@@ -1,19 +1,22 @@
 import type { Group, GrowingCommand, Outcome } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
 import type { Publish } from '../commands/publish.ts';
-import { MESSAGES_TO_ANY_TOPIC } from '../limits.ts';
 import type { NewMessage } from '../message/message.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
 
 type Done = (outcome: Outcome<QueueResult>) => void;
 
-/** More than one turn of the event loop usually brings, and never too many copies; further messages begin the next command. */
-const MESSAGES_MAX = MESSAGES_TO_ANY_TOPIC;
+/** More than one turn of the event loop usually brings; further messages begin the next command. */
+const MESSAGES_MAX = 256;
 const BYTES_MAX = 65_536;
 
 /** Refusals that may be the fault of one message: there may be room for the others. */
-const REFUSALS_OF_ONE: ReadonlySet<string> = new Set(['topic-full', 'message-too-large']);
+const REFUSALS_OF_ONE: ReadonlySet<string> = new Set([
+  'topic-full',
+  'message-too-large',
+  'too-many-copies',
+]);
 
 /** The messages for one topic, each with its callback. */
 class Gathered implements GrowingCommand {

@@ -1,7 +1,7 @@
 // Publishes messages to a topic and to all that subscribe to it. `docs/SEMANTICS.md`, "Subscriptions".
-import { COPIES_MAX, DEAD_COPIES_BYTES_MAX } from '../limits.ts';
+import { ATTRIBUTE_BYTES_PER_COPY, COPIES_MAX, DEAD_COPIES_BYTES_MAX } from '../limits.ts';
 import type { NewRun } from '../message/message-encoding.ts';
-import type { DecodedMessage } from '../message/message.ts';
+import { type DecodedMessage, attributeBytesOf } from '../message/message.ts';
 import type { Refused, RoomRefusal } from '../results/result.ts';
 import { UNTOUCHED, noted } from '../state/delivery-history.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -49,8 +49,22 @@ export function addWithCopies(
   return undefined;
 }
 
-export const makesTooManyCopies = ({ copies }: Routes): boolean =>
-  copies.reduce((sum, { count }) => sum + count, 0) > COPIES_MAX;
+export function makesTooManyCopies({ shares: [own, ...others] }: Routes): boolean {
+  const weights = new Map<DecodedMessage, number>();
+  for (const message of own?.messages ?? []) {
+    if (message.attributes.length > 0) weights.set(message, weightOf(message));
+  }
+  let copies = 0;
+  for (const { messages } of others) {
+    if (weights.size === 0) copies += messages.length;
+    else for (const message of messages) copies += weights.get(message) ?? 1;
+  }
+  return copies > COPIES_MAX;
+}
+
+/** How many times a copy of the message counts. */
+const weightOf = ({ attributes }: DecodedMessage): number =>
+  1 + Math.floor(attributeBytesOf(attributes) / ATTRIBUTE_BYTES_PER_COPY);
 
 /** A topic gets a message once, by the shortest way. */
 export function routesOf(state: QueueState, source: Topic, all: readonly DecodedMessage[]): Routes {

@@ -2,6 +2,7 @@ import { bufferOf } from '../bytes/byte-writer.ts';
 import type { Publish } from '../commands/publish.ts';
 import {
   ANSWERS_PER_PRODUCER_MAX,
+  ATTRIBUTE_BYTES_PER_COPY,
   COPIES_MAX,
   DELAY_MS_MAX,
   MESSAGES_PER_COMMAND_MAX,
@@ -104,7 +105,9 @@ function addEverywhere(
   fresh: readonly NewMessage[],
 ): Refused | undefined {
   const arrivals = arrivalsOf(state, source.name, fresh);
-  if (arrivals.length - fresh.length > COPIES_MAX) return refused('too-many-copies');
+  const copies = arrivals.slice(fresh.length).flatMap(({ position }) => fresh[position] ?? []);
+  if (copies.reduce((sum, copy) => sum + weightOf(copy), 0) > COPIES_MAX)
+    return refused('too-many-copies');
   const shares = [...new Set(arrivals.map(({ topic }) => topic))]
     .flatMap((name) => state.topics.filter((topic) => topic.name === name))
     .map((topic) => {
@@ -132,6 +135,9 @@ function addEverywhere(
   }));
   return undefined;
 }
+
+const weightOf = ({ attributes = [] }: NewMessage): number =>
+  1 + Math.floor(Buffer.byteLength(attributes.flat().join('')) / ATTRIBUTE_BYTES_PER_COPY);
 
 const mayRefuse = ({ by }: Arrival): boolean => by?.whenFull !== 'dead-letter';
 

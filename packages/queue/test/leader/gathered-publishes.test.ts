@@ -85,6 +85,17 @@ describe('Publishes of one turn', () => {
     expect(heard()).toEqual([[1, 1], [2, 1], 'topic-full']);
   });
 
+  test('go one by one when together they make too many copies', () => {
+    for (let n = 0; n < 50; n += 1) {
+      const topic = `u${n}`;
+      world.run({ kind: 'create-topic', topic });
+      world.run({ kind: 'subscribe', topic, source: 't', filter: [], whenFull: 'refuse' });
+    }
+    for (let count = 0; count < 201; count += 1) publish(['x']);
+    world.settle();
+    expect(heard()).toEqual(Array.from({ length: 201 }, (_, index) => [index + 1, 1]));
+  });
+
   test('are refused together by a topic that takes none', () => {
     world.run({ kind: 'pause-topic', topic: 't', publishing: true });
     for (const body of ['a', 'b', 'c']) publish([body]);
@@ -126,7 +137,7 @@ describe('Publishes of one turn', () => {
     for (let count = 0; count < 300; count += 1) publish(['x']);
     for (let count = 0; count < 3; count += 1) publish(['x'.repeat(40_000)]);
     world.turn();
-    expect(world.entries).toHaveLength(5);
+    expect(world.entries).toHaveLength(3);
     expect(world.machine.stats('t')?.ready).toBe(303);
   });
 });

@@ -115,6 +115,16 @@ describeRules('subscriptions', (start) => {
     expect(textsIn(t, 'v99')).toHaveLength(100);
   });
 
+  it('counts a copy once more for each full KiB of its attributes', async () => {
+    const t = await start();
+    for (let n = 0; n < 100; n += 1) subscribe(t, `u${n}`);
+    const tenWith = (value: string) =>
+      Array.from({ length: 10 }, () => ({ text: 'a', attributes: [['ab', value]] as const }));
+    const value = 'é'.repeat(5119);
+    expect(t.publish(...tenWith(value))).toEqual({ ok: false, code: 'too-many-copies' });
+    expect(t.publish(...tenWith(value.slice(1))).ok).toBe(true);
+  });
+
   const hindrances: [string, Settings, string[]][] = [
     ['topic-full', { limits: { maxMessages: 1 } }, ['ready', 'dead']],
     ['message-too-large', { limits: { maxMessageBytes: 1 } }, ['ready', 'dead']],
