@@ -1,3 +1,5 @@
+// Supported API.
+
 export {
   connect,
   type History,
@@ -37,6 +39,9 @@ export {
   type Handler,
   type HandlerConsumer,
   type StopOptions,
+  Reject,
+  RetryLater,
+  Snooze,
 } from './consuming/handler-consumer.ts';
 export {
   type Backoff,
@@ -70,8 +75,6 @@ export {
   type TopicSummary,
   type TopicVersion,
   type DryRunOptions,
-  /** @deprecated Use {@link DryRunOptions}. */
-  type DryRunOptions as TryOptions,
 } from './topics.ts';
 export {
   type ListSchedulesOptions,
@@ -82,26 +85,26 @@ export {
   type ScheduleTimes,
 } from './schedules.ts';
 export { type CreatedToken, type NewToken, type TokenInfo, type TokensClient } from './tokens.ts';
-export { type BackupClient, type BackupOptions } from './backup.ts';
-export { type BackupSummary, BackupVerifier } from './backup.ts';
+export {
+  type BackupClient,
+  type BackupOptions,
+  type BackupSummary,
+  BackupVerifier,
+} from './backup.ts';
 export {
   type AddMemberResult,
-  /** @deprecated Use {@link AddMemberResult}. */
-  type AddMemberResult as Addition,
   type ClusterClient,
   type ClusterStatusOptions,
   type NewMember,
   type TransferOptions,
 } from './cluster.ts';
-export { RrmqError, type RrmqErrorDetails } from './error.ts';
-export { type RrmqErrorCode } from './error.ts';
+export { RrmqError, type RrmqErrorDetails, type RrmqErrorCode } from './error.ts';
 export {
   type CallOptions,
   type ConnectOptions,
   type RequestReport,
   type Retry,
 } from './options.ts';
-export { Reject, RetryLater, Snooze } from './consuming/handler-consumer.ts';
 export { type ByteSource } from './calls/stream-transport.ts';
 export {
   type BackupHeader,
@@ -116,3 +119,14 @@ export {
   type Role,
   type WatchedMember,
 } from '@rrmq/contract';
+
+// Deprecated: these names remain only for compatibility with earlier releases.
+
+export {
+  /** @deprecated Use {@link DryRunOptions}. */
+  type DryRunOptions as TryOptions,
+} from './topics.ts';
+export {
+  /** @deprecated Use {@link AddMemberResult}. */
+  type AddMemberResult as Addition,
+} from './cluster.ts';
