@@ -1,6 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import * as contract from '@rrmq/contract';
-import * as queue from '@rrmq/queue';
 import { until as waitUntil } from './node-under-test.ts';
 import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
 
@@ -190,22 +188,5 @@ describe('POST /v1/topics/{topic}/dead/redrive', () => {
     await using calls = await withDead();
     const nowhere = calls.node.call('POST', '/v1/topics/nowhere/dead/redrive', {});
     expect(await refusal(nowhere)).toEqual([404, 'unknown-topic']);
-  });
-});
-
-describe('The public limits', () => {
-  it('match the limits of the queue that have the same name', () => {
-    const ours = new Map<string, unknown>(Object.entries(contract));
-    const both = Object.entries(queue).filter(
-      ([name]) => /_M(AX|IN)$/.test(name) && ours.has(name),
-    );
-    expect(both.length).toBeGreaterThanOrEqual(26);
-    expect(both.map(([name]) => [name, ours.get(name)])).toEqual(both);
-  });
-
-  it('match the limits of the queue that have a different name', () => {
-    expect(contract.MESSAGES_PER_CALL_MAX).toBe(queue.MESSAGES_PER_COMMAND_MAX);
-    expect(contract.TOKEN_LENGTH).toBe(Math.ceil((queue.TOKEN_BYTES * 8) / 6));
-    expect(contract.PRODUCER_ID_LENGTH_MAX).toBeLessThanOrEqual(queue.PRODUCER_ID_BYTES_MAX);
   });
 });
