@@ -1,266 +1,40 @@
+// Supported API.
+
 export {
-  BACKUP_CHUNK_BYTES_MAX,
   BACKUP_FORMAT,
   BACKUP_MEDIA_TYPE,
   BackupDecoder,
   type BackupHeader,
-  backupHeaderSchema,
   BackupMalformed,
   type BackupPart,
   type BackupTrailer,
-  encodeBackupChunkHead,
-  encodeBackupStart,
-  encodeBackupTrailer,
 } from './backup-format.ts';
-export {
-  encodeLengthLine,
-  /** @deprecated Use {@link encodeLengthLine}. */
-  encodeLengthLine as beginApart,
-  BYTES_CODING,
-  type BytesPayload,
-  /** @deprecated Use {@link BytesPayload}. */
-  type BytesPayload as BytesApart,
-  listsBytesCoding,
-  splitPayload,
-  /** @deprecated Use {@link splitPayload}. */
-  splitPayload as readApart,
-} from './bytes-coding.ts';
 export type { ClusterVersionView } from './calls/cluster-version.ts';
+export type { ClusterView, MemberView } from './calls/cluster.ts';
+export type { FlowSummary } from './calls/flows.ts';
+export type { WatchedMember } from './calls/monitoring.ts';
+export type { DeadReasons } from './calls/observations.ts';
 export {
-  addMemberBodySchema,
-  type ClusterView,
-  clusterViewSchema,
-  type ConfigurationBody,
-  configurationSchema,
-  leadershipSchema,
-  MEMBER_IDS_MAX,
-  type MemberAdded,
-  memberAddedSchema,
-  type MemberView,
-  memberViewSchema,
-  type NodeAddressBody,
-  nodeAddressSchema,
-  transferBodySchema,
-} from './calls/cluster.ts';
-export {
-  type PutScheduleBody,
-  putScheduleBodySchema,
-  type ScheduleBody,
-  scheduleNameSchema,
-  type SchedulePage,
-  schedulePageSchema,
-  scheduleSchema,
-} from './calls/schedules.ts';
-export {
-  type SubscribeBody,
-  subscribeBodySchema,
-  type SubscriptionBody,
-  type SubscriptionsBody,
-  subscriptionSchema,
-  subscriptionsSchema,
-} from './calls/subscriptions.ts';
-export {
-  type DependencyBody,
-  type DependencyPage,
-  dependencyPageSchema,
-  type FlowBody,
-  type FlowPage,
-  flowPageSchema,
-  type FlowPublished,
-  flowPublishedSchema,
-  flowSchema,
-  type FlowStepBody,
-  flowStepSchema,
-  type FlowSummary,
-  type NewStepBody,
-  type PublishFlowBody,
-  publishFlowBodySchema,
-} from './calls/flows.ts';
-export { defaultBurst, type RateBody } from './calls/topic-limits.ts';
-export {
-  messagePageSchema,
-  patchMessageBodySchema,
-  type PeekedBody,
-  peekedSchema,
-  redriveBodySchema,
-  redrivenSchema,
-} from './calls/messages.ts';
-export type { BulkBody, BulkStep } from './calls/bulk.ts';
-export {
-  attributesSchema,
-  contentTypeSchema,
-  type NewMessageBody,
-  newMessageSchema,
-  type PartlyPublished,
-  partlyPublishedSchema,
-  type PublishedBody,
-  type PublishedLines,
-  publishedLinesSchema,
-  type PublishedRanges,
-  publishedRangesSchema,
-  publishedSchema,
-  publishManySchema,
-  publishMessagesSchema,
-} from './calls/publishing.ts';
-export {
-  type DeliveryBody,
-  type DeliveryRun,
-  deliveryRunSchema,
-  deliverySchema,
-  type ReceiveBody,
-  receiveBodySchema,
-  type ReceivedBody,
-  type ReceivedRuns,
-  receivedRunsSchema,
-  receivedSchema,
-} from './calls/receiving.ts';
-export { type DeliveryLimits, hasDeliveryLimits } from './delivery-limits.ts';
-export {
-  createTopicBodySchema,
   type Endpoint,
   type EndpointName,
   endpoints,
-  messageTextSchema,
   type NodeStatus,
-  poppedSchema,
-  publishBodySchema,
-  refusalSchema,
   type ReplyOf,
   type RequestOf,
   type Role,
-  roleSchema,
   type StatusOf,
-  statusSchema,
-  successSchema,
-  topicParamsSchema,
-  topicsSchema,
 } from './calls/root-api.ts';
-export {
-  ackBodySchema,
-  extendBodySchema,
-  type FollowUpBody,
-  followUpsOf,
-  nackBodySchema,
-  rejectBodySchema,
-  releaseBodySchema,
-  type SettleBody,
-  settleBodySchema,
-  type SettledBody,
-  settledSchema,
-  tokensOf,
-} from './calls/settling.ts';
-export {
-  type AccessBody,
-  accessSchema,
-  type Caller,
-  type ClientTokenBody,
-  type ClientTokenPage,
-  clientTokenPageSchema,
-  clientTokenSchema,
-  type CreateTokenBody,
-  createTokenBodySchema,
-  parseScope,
-  putAccessBodySchema,
-  type Scope,
-  type ScopeKind,
-  scopeKinds,
-  type TokenCreated,
-  tokenCreatedSchema,
-} from './calls/tokens.ts';
-export {
-  type ClusterSample,
-  type NodeEventBody,
-  type NodeReport,
-  nodeReportSchema,
-  type WatchedMember,
-} from './calls/monitoring.ts';
-export {
-  type DeadReason,
-  type DeadReasons,
-  deadReasonsSchema,
-  type HistoryBody,
-  type HistoryPoint,
-  historySchema,
-  type WorkerBody,
-  type WorkerList,
-  workerListSchema,
-} from './calls/observations.ts';
-export { decodeWorkerName } from './worker-name.ts';
-export {
-  emptyTopicStats,
-  patchTopicBodySchema,
-  pausedSchema,
-  type PutTopicBody,
-  putTopicBodySchema,
-  type TopicBody,
-  topicSchema,
-  type TopicSettingsBody,
-  topicSettingsSchema,
-  type TopicStatsBody,
-  topicStatsSchema,
-} from './calls/topic-body.ts';
-export {
-  pauseBodySchema,
-  pauseReplySchema,
-  type PurgeBody,
-  purgeBodySchema,
-  purgedSchema,
-  topicDeletedSchema,
-  type TopicPage,
-  topicPageSchema,
-} from './calls/topics.ts';
-export { crc32 } from './crc32.ts';
-export { durationText, readDuration, readRate } from './durations.ts';
-export { type Access, type V1Endpoint } from './endpoint.ts';
+export type { V1Endpoint } from './endpoint.ts';
 export {
   type ErrorCode,
   type ErrorCodeInfo,
   errorCodes,
   type ErrorHeader,
-  formatErrorHeader,
   isErrorCode,
   type Outcome,
-  outcomeOfStatus,
   parseErrorHeader,
 } from './error-codes.ts';
-export {
-  allMessageStates,
-  flowStates,
-  messageStates,
-  parseBody,
-  type ParsedBody,
-  topicNameSchema,
-} from './fields.ts';
-export {
-  type FileText,
-  findForeignFormat,
-  type TextProblem,
-  /** @deprecated Use {@link TextProblem}. */
-  type TextProblem as NoText,
-  positionAtEnd,
-  /** @deprecated Use {@link positionAtEnd}. */
-  positionAtEnd as placeAtEnd,
-  readFileText,
-  readPemBlocks,
-  utf16Decoder,
-} from './file-text.ts';
 export { headers } from './headers.ts';
-export { explainJsonError, findJsonError, type JsonError } from './json-error.ts';
-export {
-  compactJson,
-  exportedBodyFields,
-  type JsonMember,
-  jsonMembers,
-  propertySource,
-  singleLineJson,
-} from './json-source.ts';
-export {
-  deliveriesOf,
-  partOfToken,
-  tokenOfPart,
-  type TokenPart,
-  tokenSchema,
-} from './lease-token.ts';
 export {
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
@@ -287,12 +61,7 @@ export {
   SCOPES_BYTES_MAX,
   SCOPES_MAX,
   SEARCH_BYTES_MAX,
-  ROOT_RESPONSE_MAX_MS,
-  /** @deprecated Use {@link ROOT_RESPONSE_MAX_MS}. */
-  ROOT_RESPONSE_MAX_MS as SEED_ANSWER_MAX_MS,
   ROOT_COMMIT_TIMEOUT_MS,
-  /** @deprecated Use {@link ROOT_COMMIT_TIMEOUT_MS}. */
-  ROOT_COMMIT_TIMEOUT_MS as SEED_COMMIT_TIMEOUT_MS,
   STREAM_CREDIT_DEFAULT,
   TOKEN_LENGTH,
   TOKEN_TTL_MS_MAX,
@@ -315,20 +84,12 @@ export {
   COPIES_MAX,
   COMPLETED_MS_MAX,
   COMPLETED_MS_MIN,
-  FLOW_DEPENDENCIES_MAX,
   FLOW_RETENTION_MS_DEFAULT,
-  FLOW_RETENTION_MS_MAX,
   PROGRESS_BYTES_MAX,
   RESULT_BYTES_MAX,
-  STEP_NAME_BYTES_MAX,
-  reducedBatchSize,
-  /** @deprecated Use {@link reducedBatchSize}. */
-  reducedBatchSize as fewerMessagesThan,
   WORKER_BYTES_MAX,
 } from './limits.ts';
 export {
-  idempotencyKeySchema,
-  parseParameter,
   type V1Parameter,
   type V1ParameterName,
   v1Parameters,
@@ -341,23 +102,294 @@ export {
   type ProblemCode,
   type ProblemCodeInfo,
   problemCodes,
-  problemOf,
   problemSchema,
 } from './problems.ts';
 export {
-  formatProducerHeaders,
-  parseProducerHeaders,
-  type ProducerHeaders,
-  type ProducerIdentity,
-  producerIdentitySchema,
-  type RequestHeaders,
-} from './producer-identity.ts';
-export {
-  problemCodesOf,
   type Restored,
-  restoredSchema,
   type V1BodyOf,
   type V1EndpointName,
   v1Endpoints,
   type V1ReplyOf,
 } from './v1-endpoints.ts';
+
+// Internal: only other RRMQ packages use these names, and they may change.
+
+export {
+  /** @internal */ encodeBackupChunkHead,
+  /** @internal */ encodeBackupStart,
+  /** @internal */ encodeBackupTrailer,
+} from './backup-format.ts';
+export {
+  /** @internal */ encodeLengthLine,
+  /** @internal */ BYTES_CODING,
+  /** @internal */ listsBytesCoding,
+  /** @internal */ splitPayload,
+} from './bytes-coding.ts';
+export type { /** @internal */ BulkBody, /** @internal */ BulkStep } from './calls/bulk.ts';
+export {
+  /** @internal */ clusterViewSchema,
+  /** @internal */ type ConfigurationBody,
+  /** @internal */ configurationSchema,
+  /** @internal */ MEMBER_IDS_MAX,
+  /** @internal */ type MemberAdded,
+  /** @internal */ type NodeAddressBody,
+  /** @internal */ nodeAddressSchema,
+} from './calls/cluster.ts';
+export {
+  /** @internal */ type DependencyBody,
+  /** @internal */ type DependencyPage,
+  /** @internal */ dependencyPageSchema,
+  /** @internal */ type FlowBody,
+  /** @internal */ type FlowPage,
+  /** @internal */ flowPageSchema,
+  /** @internal */ type FlowPublished,
+  /** @internal */ flowSchema,
+  /** @internal */ type FlowStepBody,
+  /** @internal */ type NewStepBody,
+  /** @internal */ type PublishFlowBody,
+  /** @internal */ publishFlowBodySchema,
+} from './calls/flows.ts';
+export {
+  /** @internal */ messagePageSchema,
+  /** @internal */ type PeekedBody,
+  /** @internal */ peekedSchema,
+} from './calls/messages.ts';
+export {
+  /** @internal */ type ClusterSample,
+  /** @internal */ type NodeEventBody,
+  /** @internal */ type NodeReport,
+  /** @internal */ nodeReportSchema,
+} from './calls/monitoring.ts';
+export {
+  /** @internal */ type DeadReason,
+  /** @internal */ deadReasonsSchema,
+  /** @internal */ type HistoryBody,
+  /** @internal */ type HistoryPoint,
+  /** @internal */ historySchema,
+  /** @internal */ type WorkerBody,
+  /** @internal */ type WorkerList,
+  /** @internal */ workerListSchema,
+} from './calls/observations.ts';
+export {
+  /** @internal */ contentTypeSchema,
+  /** @internal */ type NewMessageBody,
+  /** @internal */ newMessageSchema,
+  /** @internal */ type PartlyPublished,
+  /** @internal */ partlyPublishedSchema,
+  /** @internal */ type PublishedBody,
+  /** @internal */ type PublishedLines,
+  /** @internal */ type PublishedRanges,
+  /** @internal */ publishedSchema,
+  /** @internal */ publishManySchema,
+} from './calls/publishing.ts';
+export {
+  /** @internal */ type DeliveryBody,
+  /** @internal */ type DeliveryRun,
+  /** @internal */ deliverySchema,
+  /** @internal */ type ReceiveBody,
+  /** @internal */ receiveBodySchema,
+  /** @internal */ type ReceivedRuns,
+  /** @internal */ receivedRunsSchema,
+  /** @internal */ receivedSchema,
+} from './calls/receiving.ts';
+export {
+  /** @internal */ type PutScheduleBody,
+  /** @internal */ type ScheduleBody,
+  /** @internal */ scheduleNameSchema,
+  /** @internal */ type SchedulePage,
+  /** @internal */ schedulePageSchema,
+  /** @internal */ scheduleSchema,
+} from './calls/schedules.ts';
+export {
+  /** @internal */ type SettleBody,
+  /** @internal */ settleBodySchema,
+  /** @internal */ type SettledBody,
+  /** @internal */ settledSchema,
+  /** @internal */ tokensOf,
+} from './calls/settling.ts';
+export type {
+  /** @internal */ SubscribeBody,
+  /** @internal */ SubscriptionBody,
+  /** @internal */ SubscriptionsBody,
+} from './calls/subscriptions.ts';
+export {
+  /** @internal */ type AccessBody,
+  /** @internal */ type Caller,
+  /** @internal */ type ClientTokenBody,
+  /** @internal */ type ClientTokenPage,
+  /** @internal */ type CreateTokenBody,
+  /** @internal */ parseScope,
+  /** @internal */ type Scope,
+  /** @internal */ type ScopeKind,
+  /** @internal */ scopeKinds,
+  /** @internal */ type TokenCreated,
+  /** @internal */ tokenCreatedSchema,
+} from './calls/tokens.ts';
+export {
+  /** @internal */ emptyTopicStats,
+  /** @internal */ type PutTopicBody,
+  /** @internal */ putTopicBodySchema,
+  /** @internal */ type TopicBody,
+  /** @internal */ topicSchema,
+  /** @internal */ type TopicSettingsBody,
+  /** @internal */ type TopicStatsBody,
+} from './calls/topic-body.ts';
+export {
+  /** @internal */ defaultBurst,
+  /** @internal */ type RateBody,
+} from './calls/topic-limits.ts';
+export {
+  /** @internal */ type TopicPage,
+  /** @internal */ topicPageSchema,
+} from './calls/topics.ts';
+export { /** @internal */ hasDeliveryLimits } from './delivery-limits.ts';
+export {
+  /** @internal */ durationText,
+  /** @internal */ readDuration,
+  /** @internal */ readRate,
+} from './durations.ts';
+export type { /** @internal */ Access } from './endpoint.ts';
+export {
+  /** @internal */ formatErrorHeader,
+  /** @internal */ outcomeOfStatus,
+} from './error-codes.ts';
+export {
+  /** @internal */ allMessageStates,
+  /** @internal */ flowStates,
+  /** @internal */ messageStates,
+  /** @internal */ parseBody,
+  /** @internal */ type ParsedBody,
+  /** @internal */ topicNameSchema,
+} from './fields.ts';
+export {
+  /** @internal */ findForeignFormat,
+  /** @internal */ readFileText,
+  /** @internal */ readPemBlocks,
+  /** @internal */ utf16Decoder,
+} from './file-text.ts';
+export { /** @internal */ explainJsonError, /** @internal */ findJsonError } from './json-error.ts';
+export {
+  /** @internal */ compactJson,
+  /** @internal */ exportedBodyFields,
+  /** @internal */ jsonMembers,
+  /** @internal */ propertySource,
+  /** @internal */ singleLineJson,
+} from './json-source.ts';
+export {
+  /** @internal */ deliveriesOf,
+  /** @internal */ partOfToken,
+  /** @internal */ tokenOfPart,
+  /** @internal */ tokenSchema,
+} from './lease-token.ts';
+export { /** @internal */ reducedBatchSize } from './limits.ts';
+export { /** @internal */ parseParameter } from './parameters.ts';
+export { /** @internal */ problemOf } from './problems.ts';
+export {
+  /** @internal */ formatProducerHeaders,
+  /** @internal */ parseProducerHeaders,
+} from './producer-identity.ts';
+export {
+  /** @internal */ problemCodesOf,
+  /** @internal */ restoredSchema,
+} from './v1-endpoints.ts';
+export { /** @internal */ decodeWorkerName } from './worker-name.ts';
+
+// Deprecated: these names remain only for compatibility with earlier releases.
+
+export {
+  /** @deprecated */ BACKUP_CHUNK_BYTES_MAX,
+  /** @deprecated */ backupHeaderSchema,
+} from './backup-format.ts';
+export {
+  /** @deprecated */ encodeLengthLine as beginApart,
+  /** @deprecated */ type BytesPayload as BytesApart,
+  /** @deprecated */ splitPayload as readApart,
+} from './bytes-coding.ts';
+export {
+  /** @deprecated */ addMemberBodySchema,
+  /** @deprecated */ leadershipSchema,
+  /** @deprecated */ memberAddedSchema,
+  /** @deprecated */ memberViewSchema,
+  /** @deprecated */ transferBodySchema,
+} from './calls/cluster.ts';
+export {
+  /** @deprecated */ patchMessageBodySchema,
+  /** @deprecated */ redriveBodySchema,
+  /** @deprecated */ redrivenSchema,
+} from './calls/messages.ts';
+export {
+  /** @deprecated */ attributesSchema,
+  /** @deprecated */ publishedLinesSchema,
+  /** @deprecated */ publishedRangesSchema,
+  /** @deprecated */ publishMessagesSchema,
+} from './calls/publishing.ts';
+export {
+  /** @deprecated */ deliveryRunSchema,
+  /** @deprecated */ type ReceivedBody,
+} from './calls/receiving.ts';
+export {
+  /** @deprecated */ createTopicBodySchema,
+  /** @deprecated */ messageTextSchema,
+  /** @deprecated */ poppedSchema,
+  /** @deprecated */ publishBodySchema,
+  /** @deprecated */ refusalSchema,
+  /** @deprecated */ roleSchema,
+  /** @deprecated */ statusSchema,
+  /** @deprecated */ successSchema,
+  /** @deprecated */ topicParamsSchema,
+  /** @deprecated */ topicsSchema,
+} from './calls/root-api.ts';
+export { /** @deprecated */ putScheduleBodySchema } from './calls/schedules.ts';
+export {
+  /** @deprecated */ ackBodySchema,
+  /** @deprecated */ extendBodySchema,
+  /** @deprecated */ nackBodySchema,
+  /** @deprecated */ rejectBodySchema,
+  /** @deprecated */ releaseBodySchema,
+} from './calls/settling.ts';
+export {
+  /** @deprecated */ subscribeBodySchema,
+  /** @deprecated */ subscriptionSchema,
+  /** @deprecated */ subscriptionsSchema,
+} from './calls/subscriptions.ts';
+export {
+  /** @deprecated */ accessSchema,
+  /** @deprecated */ clientTokenPageSchema,
+  /** @deprecated */ clientTokenSchema,
+  /** @deprecated */ createTokenBodySchema,
+  /** @deprecated */ putAccessBodySchema,
+} from './calls/tokens.ts';
+export {
+  /** @deprecated */ patchTopicBodySchema,
+  /** @deprecated */ pausedSchema,
+  /** @deprecated */ topicSettingsSchema,
+  /** @deprecated */ topicStatsSchema,
+} from './calls/topic-body.ts';
+export {
+  /** @deprecated */ pauseBodySchema,
+  /** @deprecated */ pauseReplySchema,
+  /** @deprecated */ type PurgeBody,
+  /** @deprecated */ purgeBodySchema,
+  /** @deprecated */ purgedSchema,
+  /** @deprecated */ topicDeletedSchema,
+} from './calls/topics.ts';
+export { /** @deprecated */ crc32 } from './crc32.ts';
+export {
+  /** @deprecated */ type FileText,
+  /** @deprecated */ type TextProblem as NoText,
+  /** @deprecated */ positionAtEnd as placeAtEnd,
+} from './file-text.ts';
+export type { /** @deprecated */ JsonError } from './json-error.ts';
+export type { /** @deprecated */ TokenPart } from './lease-token.ts';
+export {
+  /** @deprecated */ ROOT_RESPONSE_MAX_MS as SEED_ANSWER_MAX_MS,
+  /** @deprecated */ ROOT_COMMIT_TIMEOUT_MS as SEED_COMMIT_TIMEOUT_MS,
+  /** @deprecated */ reducedBatchSize as fewerMessagesThan,
+} from './limits.ts';
+export { /** @deprecated */ idempotencyKeySchema } from './parameters.ts';
+export {
+  /** @deprecated */ type ProducerHeaders,
+  /** @deprecated */ type ProducerIdentity,
+  /** @deprecated */ producerIdentitySchema,
+  /** @deprecated */ type RequestHeaders,
+} from './producer-identity.ts';

@@ -1,13 +1,26 @@
-export type { Grant } from './access/tokens.ts';
-export type { Applied, AwsCall, LeasedBatch } from './aws/aws-call.ts';
-export type { AwsDialect, AwsReply, NodeProblem } from './aws/dialect.ts';
-export { isJson } from './json/parse-json.ts';
+// Supported API.
+
 export { type HttpLimits, defaultHttpLimits } from './limits.ts';
-export { type HttpPort, type PortTls } from './port.ts';
+export type { HttpPort, PortTls } from './port.ts';
 export {
   type HttpServer,
   type HttpServerOptions,
   type NodeTls,
   createHttpServer,
 } from './server.ts';
-export { type NodeInfo } from './serving-node.ts';
+export type { NodeInfo } from './serving-node.ts';
+
+// Internal: only other RRMQ packages use these names, and they may change.
+
+export type { /** @internal */ Grant } from './access/tokens.ts';
+export type {
+  /** @internal */ Applied,
+  /** @internal */ AwsCall,
+  /** @internal */ LeasedBatch,
+} from './aws/aws-call.ts';
+export type {
+  /** @internal */ AwsDialect,
+  /** @internal */ AwsReply,
+  /** @internal */ NodeProblem,
+} from './aws/dialect.ts';
+export { /** @internal */ isJson } from './json/parse-json.ts';

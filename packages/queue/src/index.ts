@@ -1,13 +1,5 @@
-export { BytePiece, type Bytes, bufferOf } from './bytes/byte-writer.ts';
-export type { Advance } from './commands/advance.ts';
-export type { CancelRedrive } from './commands/cancel-redrive.ts';
-export type { ChangeMessage } from './commands/change.ts';
-export type {
-  AccessCommand,
-  CreateToken,
-  DeleteToken,
-  RequireTokens,
-} from './commands/client-tokens.ts';
+// Supported API.
+
 export {
   type Command,
   type DecodedCommand,
@@ -16,306 +8,336 @@ export {
   decodeCommand,
   encodeCommand,
 } from './commands/command.ts';
-export { type CompareStates, StateDiverged } from './commands/compare-states.ts';
-export type { CreateTopic } from './commands/create-topic.ts';
-export type { DeleteTopic } from './commands/delete-topic.ts';
-export type { CancelFlow, NewStep, PublishFlow } from './commands/flows.ts';
-export type { CancelMove, StartMove } from './commands/moves.ts';
-export type { DecodedOnce, Once } from './commands/once.ts';
-export type { PauseTopic } from './commands/pause-topic.ts';
-export type { DecodedPlainCommand, PlainCommand } from './commands/plain-commands.ts';
-export type { Pop } from './commands/pop.ts';
-export type { DecodedPublish, Publish } from './commands/publish.ts';
-export type { Remove } from './commands/remove.ts';
-export type { Purge } from './commands/purge.ts';
-export type { DecodedReceive, Receive } from './commands/receive.ts';
-export type { Redrive } from './commands/redrive.ts';
-export type { Replay } from './commands/replay.ts';
-export type { DecodedChunk, RestoreBegin, RestoreChunk, RestoreEnd } from './commands/restore.ts';
-export {
-  type AdvanceSchedules,
-  type DeleteSchedule,
-  type DueSchedule,
-  type PauseSchedule,
-  type PutSchedule,
-  RunAttribute,
-  type RunSchedule,
-} from './commands/schedules.ts';
-export type { DecodedSettle, Settle } from './commands/settle.ts';
-export {
-  type DecodedSettlement,
-  type FollowUp,
-  type RunPart,
-  type Settlement,
-  reasonBytesMax,
-} from './commands/settlement.ts';
-export type { Subscribe, Unsubscribe } from './commands/subscribe.ts';
-export type { TopicVersion, UpdateTopic } from './commands/update-topic.ts';
-export {
-  PublishBatcher,
-  /** @deprecated Use {@link PublishBatcher}. */
-  PublishBatcher as GatheredPublishes,
-} from './leader/publish-batcher.ts';
-export {
-  DueWorkRunner,
-  /** @deprecated Use {@link DueWorkRunner}. */
-  DueWorkRunner as DueKeeper,
-  type DueWorkRunnerOptions,
-  /** @deprecated Use {@link DueWorkRunnerOptions}. */
-  type DueWorkRunnerOptions as DueKeeperOptions,
-  ScheduleRunner,
-  /** @deprecated Use {@link ScheduleRunner}. */
-  ScheduleRunner as ScheduleKeeper,
-  type ScheduleRunnerOptions,
-  /** @deprecated Use {@link ScheduleRunnerOptions}. */
-  type ScheduleRunnerOptions as ScheduleKeeperOptions,
-  PrefetchReleaser,
-  /** @deprecated Use {@link PrefetchReleaser}. */
-  PrefetchReleaser as UnbegunKeeper,
-  type PrefetchReleaserOptions,
-  /** @deprecated Use {@link PrefetchReleaserOptions}. */
-  type PrefetchReleaserOptions as UnbegunKeeperOptions,
-} from './leader/timed-tasks.ts';
-export {
-  type MessageStream,
-  MessageStreams,
-  type MessageStreamsOptions,
-  type StreamEnd,
-  type StreamRequest,
-  type StreamSink,
-} from './leader/message-streams.ts';
-export {
-  OUTAGE_MS,
-  firstTime,
-  nextTime,
-  planRun,
-  resumeTime,
-  findCronProblem,
-  /** @deprecated Use {@link findCronProblem}. */
-  findCronProblem as problemOfCron,
-} from './leader/schedule-times.ts';
-export { StateComparer, type StateComparerOptions } from './leader/state-comparer.ts';
-export type { ReceiveOutcome, ReceiveRequest } from './leader/waiter-queue.ts';
-export { HistoryPurger } from './leader/history-purger.ts';
-export { VersionRaiser, silentMembers } from './leader/version-raiser.ts';
-export { WaitingReceives, type WaitingReceivesOptions } from './leader/waiting-receives.ts';
-export {
-  type LeasedRun,
-  SECRET_BYTES,
-  TOKEN_BYTES,
-  type TokenParts,
-  TokenSigner,
-  type TokenWords,
-  sipHash,
-  tokenWords,
-  type TokenRange,
-  rangeOfToken,
-} from './message/lease-token.ts';
-export {
-  PREFETCH_RESERVE_MS,
-  /** @deprecated Use {@link PREFETCH_RESERVE_MS}. */
-  PREFETCH_RESERVE_MS as AHEAD_RESERVE_MS,
-  leaseTerms,
-  prefetchLeaseMs,
-  prefetchReserveMs,
-  /** @deprecated Use {@link prefetchLeaseMs}. */
-  prefetchLeaseMs as aheadLeaseMs,
-  regularLeaseMs,
-  /** @deprecated Use {@link regularLeaseMs}. */
-  regularLeaseMs as handledLeaseMs,
-} from './lifecycle/prefetch.ts';
-export {
-  RESULTS_PER_PRODUCER_MAX,
-  /** @deprecated Use {@link RESULTS_PER_PRODUCER_MAX}. */
-  RESULTS_PER_PRODUCER_MAX as ANSWERS_PER_PRODUCER_MAX,
-  ATTRIBUTES_BYTES_MAX,
-  ATTRIBUTES_MAX,
-  BURST_MAX,
-  CLIENT_TOKENS_MAX,
-  CRON_LENGTH_MAX,
-  EVERY_MS_MIN,
-  FILTER_BYTES_MAX,
-  FILTER_VALUES_MAX,
-  KEY_EXCEPTIONS_MAX,
-  RATE_LIMIT_MAX,
-  RATE_PERIOD_MS_MAX,
-  RUNS_KEPT_MAX,
-  SCHEDULED_BYTES_MAX,
-  SCHEDULES_MAX,
-  SUBSCRIPTIONS_MAX,
-  COPIES_MAX,
-  DEDUP_MS_MAX,
-  DELAY_MS_MAX,
-  FAILURES_MAX,
-  HISTORY_MAX,
-  IN_FLIGHT_MAX,
-  KEY_BYTES_MAX,
-  LEASE_MS_MAX,
-  LEASE_MS_MIN,
-  MESSAGES_PER_COMMAND_MAX,
-  PRIORITY_DEFAULT,
-  PRIORITY_MAX,
-  PRODUCERS_MAX,
-  PRODUCER_ID_BYTES_MAX,
-  REASON_BYTES_MAX,
-  RECEIVE_BYTES_MAX,
-  REQUESTS_MAX,
-  REQUEST_MS,
-  SCOPES_BYTES_MAX,
-  SCOPES_MAX,
-  SETTLEMENTS_MAX,
-  TOKEN_ID_LENGTH_MAX,
-  TTL_MS_MAX,
-  COMPLETED_MS_MAX,
-  COMPLETED_MS_MIN,
-  FLOW_DEPENDENCIES_MAX,
-  FLOW_RETENTION_MS_MAX,
-  PROGRESS_BYTES_MAX,
-  RESULT_BYTES_MAX,
-  STEP_NAME_BYTES_MAX,
-  WORKER_BYTES_MAX,
-  MOVES_KEPT_MAX,
-  TAGS_BYTES_MAX,
-  TAGS_MAX,
-  TYPED_ATTRIBUTES_BYTES_MAX,
-} from './limits.ts';
-export type {
-  Completion,
-  Flow,
-  FlowState,
-  FlowStep,
-  FlowsView,
-  OutcomeWatcher,
-} from './job-view.ts';
-export type {
-  JobFields,
-  NewJobFields,
-  Origin,
-  RetryOverrides,
-  StepRef,
-  TypedAttribute,
-} from './message/job-fields.ts';
-export { jobVersionOf, typedCostOf } from './message/job-fields.ts';
-export type {
-  Attributes,
-  DecodedMessage,
-  Message,
-  MessageState,
-  NewMessage,
-} from './message/message.ts';
-export { QueueMachine } from './queue-machine.ts';
+export { StateDiverged } from './commands/compare-states.ts';
+export type { Settlement } from './commands/settlement.ts';
+export type { Attributes, Message, MessageState, NewMessage } from './message/message.ts';
 export type { QueueMachineOptions } from './queue-machine-options.ts';
-export type {
-  ClientToken,
-  ClientTokensView,
-  Death,
-  DeathReason,
-  FailureEvent,
-  LeasedDelivery,
-  MoveTask,
-  OngoingView,
-  PeekPage,
-  PeekRange,
-  PeekedMessage,
-  QueueView,
-  RedriveView,
-  RestoreStatus,
-  Subscription,
-  SubscriptionsView,
-  TopicActivity,
-  TopicRates,
-  TopicStats,
-  TopicView,
-} from './queue-view.ts';
-export { type Success, decodeResult, encodeResult } from './results/result-encoding.ts';
+export { QueueMachine } from './queue-machine.ts';
+export type { QueueView, TopicStats, TopicView } from './queue-view.ts';
 export {
-  type Advanced,
-  type Changed,
   type Delivery,
-  type DeliveryRun,
-  type FlowCancelled,
-  type FlowPublished,
-  type FollowUpRefusal,
-  type LeaseHandle,
-  type LeasedNow,
-  type Popped,
-  type Published,
-  type Purged,
   type QueueRefusal,
   type QueueResult,
-  type Received,
-  type Redriven,
   type Refused,
-  type Repeated,
-  type RestoreBegun,
-  type RestoreChunkTaken,
-  type Restored,
-  type SettleRefusal,
-  type Settled,
-  type SettlementsDone,
-  type TopicCreated,
-  type TopicDeleted,
-  type TopicPaused,
-  type TopicUpdated,
   messageId,
 } from './results/result.ts';
+export { SnapshotRejected } from './snapshot/snapshot-transfer.ts';
+export { type TopicSettings, defaultTopicSettings } from './state/topics/topic-settings.ts';
+export { MemoryStoreHost, type MemoryStoreOptions } from './store/memory-store.ts';
+export { NodeStoreHost } from './store/node-store-host.ts';
+export { StoreCorrupt } from './store/store-map.ts';
+export type { StoreHost } from './store/store.ts';
+export { verifyStore } from './verify/node-verify-store.ts';
+export type { StoreReport } from './verify/store-walk.ts';
+export { VERSION_MAX, VersionUnsupported } from './versions.ts';
+
+// Internal: only other RRMQ packages use these names, and they may change.
+
+export { /** @internal */ BytePiece, /** @internal */ bufferOf } from './bytes/byte-writer.ts';
+export type { /** @internal */ ChangeMessage } from './commands/change.ts';
+export type { /** @internal */ NewStep } from './commands/flows.ts';
 export type {
-  Schedule,
-  ScheduleCounts,
-  ScheduleRun,
-  ScheduleTiming,
-  SchedulesView,
+  /** @internal */ DecodedPlainCommand,
+  /** @internal */ PlainCommand,
+} from './commands/plain-commands.ts';
+export type {
+  /** @internal */ DecodedPublish,
+  /** @internal */ Publish,
+} from './commands/publish.ts';
+export type { /** @internal */ Purge } from './commands/purge.ts';
+export type { /** @internal */ Receive } from './commands/receive.ts';
+export type { /** @internal */ Redrive } from './commands/redrive.ts';
+export type { /** @internal */ Remove } from './commands/remove.ts';
+export type { /** @internal */ Replay } from './commands/replay.ts';
+export type {
+  /** @internal */ RestoreBegin,
+  /** @internal */ RestoreChunk,
+  /** @internal */ RestoreEnd,
+} from './commands/restore.ts';
+export type { /** @internal */ PutSchedule } from './commands/schedules.ts';
+export {
+  /** @internal */ type DecodedSettlement,
+  /** @internal */ type FollowUp,
+  /** @internal */ reasonBytesMax,
+} from './commands/settlement.ts';
+export type {
+  /** @internal */ Subscribe,
+  /** @internal */ Unsubscribe,
+} from './commands/subscribe.ts';
+export type { /** @internal */ TopicVersion } from './commands/update-topic.ts';
+export type {
+  /** @internal */ Flow,
+  /** @internal */ FlowStep,
+  /** @internal */ FlowsView,
+  /** @internal */ OutcomeWatcher,
+} from './job-view.ts';
+export { /** @internal */ HistoryPurger } from './leader/history-purger.ts';
+export {
+  /** @internal */ type MessageStream,
+  /** @internal */ MessageStreams,
+  /** @internal */ type StreamEnd,
+  /** @internal */ type StreamRequest,
+  /** @internal */ type StreamSink,
+} from './leader/message-streams.ts';
+export { /** @internal */ PublishBatcher } from './leader/publish-batcher.ts';
+export {
+  /** @internal */ firstTime,
+  /** @internal */ nextTime,
+  /** @internal */ resumeTime,
+  /** @internal */ findCronProblem,
+} from './leader/schedule-times.ts';
+export { /** @internal */ StateComparer } from './leader/state-comparer.ts';
+export {
+  /** @internal */ DueWorkRunner,
+  /** @internal */ ScheduleRunner,
+  /** @internal */ PrefetchReleaser,
+} from './leader/timed-tasks.ts';
+export {
+  /** @internal */ VersionRaiser,
+  /** @internal */ silentMembers,
+} from './leader/version-raiser.ts';
+export type {
+  /** @internal */ ReceiveOutcome,
+  /** @internal */ ReceiveRequest,
+} from './leader/waiter-queue.ts';
+export { /** @internal */ WaitingReceives } from './leader/waiting-receives.ts';
+export {
+  /** @internal */ leaseTerms,
+  /** @internal */ prefetchReserveMs,
+} from './lifecycle/prefetch.ts';
+export {
+  /** @internal */ ATTRIBUTES_BYTES_MAX,
+  /** @internal */ ATTRIBUTES_MAX,
+  /** @internal */ CLIENT_TOKENS_MAX,
+  /** @internal */ FILTER_BYTES_MAX,
+  /** @internal */ FILTER_VALUES_MAX,
+  /** @internal */ SCHEDULED_BYTES_MAX,
+  /** @internal */ SCHEDULES_MAX,
+  /** @internal */ SUBSCRIPTIONS_MAX,
+  /** @internal */ COPIES_MAX,
+  /** @internal */ FAILURES_MAX,
+  /** @internal */ IN_FLIGHT_MAX,
+  /** @internal */ LEASE_MS_MIN,
+  /** @internal */ MESSAGES_PER_COMMAND_MAX,
+  /** @internal */ PRIORITY_DEFAULT,
+  /** @internal */ RECEIVE_BYTES_MAX,
+  /** @internal */ REQUEST_MS,
+  /** @internal */ MOVES_KEPT_MAX,
+  /** @internal */ TAGS_BYTES_MAX,
+  /** @internal */ TAGS_MAX,
+} from './limits.ts';
+export {
+  /** @internal */ type JobFields,
+  /** @internal */ type Origin,
+  /** @internal */ type RetryOverrides,
+  /** @internal */ type StepRef,
+  /** @internal */ type TypedAttribute,
+  /** @internal */ jobVersionOf,
+  /** @internal */ typedCostOf,
+} from './message/job-fields.ts';
+export {
+  /** @internal */ SECRET_BYTES,
+  /** @internal */ TOKEN_BYTES,
+  /** @internal */ tokenWords,
+  /** @internal */ type TokenRange,
+  /** @internal */ rangeOfToken,
+} from './message/lease-token.ts';
+export type { /** @internal */ DecodedMessage } from './message/message.ts';
+export type {
+  /** @internal */ ClientToken,
+  /** @internal */ MoveTask,
+  /** @internal */ OngoingView,
+  /** @internal */ PeekRange,
+  /** @internal */ PeekedMessage,
+  /** @internal */ Subscription,
+} from './queue-view.ts';
+export type {
+  /** @internal */ DeliveryRun,
+  /** @internal */ LeaseHandle,
+  /** @internal */ LeasedNow,
+  /** @internal */ Published,
+  /** @internal */ Settled,
+} from './results/result.ts';
+export type {
+  /** @internal */ Schedule,
+  /** @internal */ ScheduleRun,
+  /** @internal */ ScheduleTiming,
+  /** @internal */ SchedulesView,
 } from './schedule.ts';
-export { CHUNK_BYTES_MAX, RECORDS_PER_CHUNK_MAX, decodeChunk } from './store/snapshot-format.ts';
-export { SnapshotRejected, aheadMsOf, protocolOfBackup } from './snapshot/snapshot-transfer.ts';
 export {
-  type KeyException,
-  type KeyLimits,
-  type KeySettings,
-  defaultKeySettings,
+  /** @internal */ aheadMsOf,
+  /** @internal */ protocolOfBackup,
+} from './snapshot/snapshot-transfer.ts';
+export type { /** @internal */ ProducerStep } from './state/dedup/producers.ts';
+export type { /** @internal */ Retention } from './state/jobs/retention.ts';
+export {
+  /** @internal */ type KeyLimits,
+  /** @internal */ type KeySettings,
+  /** @internal */ defaultKeySettings,
 } from './state/limits/key-settings.ts';
-export type { ProducerStep } from './state/dedup/producers.ts';
-export type { Retention } from './state/jobs/retention.ts';
-export type { Rate } from './state/limits/rate.ts';
-export type { AttributeFilter, WhenFull } from './state/topics/subscribers.ts';
-export {
-  type DeadLetterTarget,
-  type Overflow,
-  type Tag,
-  type TopicLimits,
-  type TopicSettings,
-  defaultTopicSettings,
-  hasWorkflowSettings,
+export type { /** @internal */ Rate } from './state/limits/rate.ts';
+export type { /** @internal */ AttributeFilter } from './state/topics/subscribers.ts';
+export type {
+  /** @internal */ Tag,
+  /** @internal */ TopicLimits,
 } from './state/topics/topic-settings.ts';
 export {
-  MemoryStoreHost,
-  type MemoryStoreOptions,
-  type StoreOperation,
-  type StoreOperationKind,
-} from './store/memory-store.ts';
-export { NodeStoreHost } from './store/node-store-host.ts';
-export { verifyStore } from './verify/node-verify-store.ts';
-export {
-  type Change,
-  type RangeLimit,
-  StoreCorrupt,
-  type StoreEntry,
-  type StoreReader,
-  type StoreView,
-  type WriteLevels,
-} from './store/store-map.ts';
-export type { ReceivingStore, Store, StoreHost } from './store/store.ts';
-export type { StoreReport } from './verify/store-walk.ts';
-export {
-  VERSION_3,
-  VERSION_4,
-  VERSION_5,
-  /** @deprecated Use {@link VERSION_5}. */
-  VERSION_5 as PROTOCOL_OF_WORKFLOWS,
-  VERSION_6,
-  VERSION_7,
-  VERSION_8,
-  VERSION_9,
-  VERSION_MAX,
-  VersionUnsupported,
+  /** @internal */ VERSION_3,
+  /** @internal */ VERSION_5,
+  /** @internal */ VERSION_6,
+  /** @internal */ VERSION_7,
+  /** @internal */ VERSION_8,
+  /** @internal */ VERSION_9,
 } from './versions.ts';
+
+// Deprecated: these names remain only for compatibility with earlier releases.
+
+export type { /** @deprecated */ Bytes } from './bytes/byte-writer.ts';
+export type { /** @deprecated */ Advance } from './commands/advance.ts';
+export type { /** @deprecated */ CancelRedrive } from './commands/cancel-redrive.ts';
+export type {
+  /** @deprecated */ AccessCommand,
+  /** @deprecated */ CreateToken,
+  /** @deprecated */ DeleteToken,
+  /** @deprecated */ RequireTokens,
+} from './commands/client-tokens.ts';
+export type { /** @deprecated */ CompareStates } from './commands/compare-states.ts';
+export type { /** @deprecated */ CreateTopic } from './commands/create-topic.ts';
+export type { /** @deprecated */ DeleteTopic } from './commands/delete-topic.ts';
+export type { /** @deprecated */ DecodedOnce, /** @deprecated */ Once } from './commands/once.ts';
+export type { /** @deprecated */ PauseTopic } from './commands/pause-topic.ts';
+export type { /** @deprecated */ Pop } from './commands/pop.ts';
+export type { /** @deprecated */ DecodedReceive } from './commands/receive.ts';
+export type { /** @deprecated */ DecodedChunk } from './commands/restore.ts';
+export {
+  /** @deprecated */ type AdvanceSchedules,
+  /** @deprecated */ type DeleteSchedule,
+  /** @deprecated */ type DueSchedule,
+  /** @deprecated */ type PauseSchedule,
+  /** @deprecated */ RunAttribute,
+  /** @deprecated */ type RunSchedule,
+} from './commands/schedules.ts';
+export type {
+  /** @deprecated */ DecodedSettle,
+  /** @deprecated */ Settle,
+} from './commands/settle.ts';
+export type { /** @deprecated */ RunPart } from './commands/settlement.ts';
+export type { /** @deprecated */ UpdateTopic } from './commands/update-topic.ts';
+export type { /** @deprecated */ MessageStreamsOptions } from './leader/message-streams.ts';
+export {
+  /** @deprecated */ PublishBatcher as GatheredPublishes,
+} from './leader/publish-batcher.ts';
+export {
+  /** @deprecated */ OUTAGE_MS,
+  /** @deprecated */ planRun,
+  /** @deprecated */ findCronProblem as problemOfCron,
+} from './leader/schedule-times.ts';
+export type { /** @deprecated */ StateComparerOptions } from './leader/state-comparer.ts';
+export {
+  /** @deprecated */ DueWorkRunner as DueKeeper,
+  /** @deprecated */ type DueWorkRunnerOptions as DueKeeperOptions,
+  /** @deprecated */ ScheduleRunner as ScheduleKeeper,
+  /** @deprecated */ type ScheduleRunnerOptions as ScheduleKeeperOptions,
+  /** @deprecated */ PrefetchReleaser as UnbegunKeeper,
+  /** @deprecated */ type PrefetchReleaserOptions as UnbegunKeeperOptions,
+} from './leader/timed-tasks.ts';
+export type { /** @deprecated */ WaitingReceivesOptions } from './leader/waiting-receives.ts';
+export {
+  /** @deprecated */ PREFETCH_RESERVE_MS as AHEAD_RESERVE_MS,
+  /** @deprecated */ prefetchLeaseMs as aheadLeaseMs,
+  /** @deprecated */ regularLeaseMs as handledLeaseMs,
+} from './lifecycle/prefetch.ts';
+export {
+  /** @deprecated */ RESULTS_PER_PRODUCER_MAX as ANSWERS_PER_PRODUCER_MAX,
+  /** @deprecated */ BURST_MAX,
+  /** @deprecated */ CRON_LENGTH_MAX,
+  /** @deprecated */ EVERY_MS_MIN,
+  /** @deprecated */ KEY_EXCEPTIONS_MAX,
+  /** @deprecated */ RATE_LIMIT_MAX,
+  /** @deprecated */ RATE_PERIOD_MS_MAX,
+  /** @deprecated */ RUNS_KEPT_MAX,
+  /** @deprecated */ DEDUP_MS_MAX,
+  /** @deprecated */ DELAY_MS_MAX,
+  /** @deprecated */ HISTORY_MAX,
+  /** @deprecated */ KEY_BYTES_MAX,
+  /** @deprecated */ LEASE_MS_MAX,
+  /** @deprecated */ PRIORITY_MAX,
+  /** @deprecated */ PRODUCERS_MAX,
+  /** @deprecated */ PRODUCER_ID_BYTES_MAX,
+  /** @deprecated */ REASON_BYTES_MAX,
+  /** @deprecated */ REQUESTS_MAX,
+  /** @deprecated */ SCOPES_BYTES_MAX,
+  /** @deprecated */ SCOPES_MAX,
+  /** @deprecated */ SETTLEMENTS_MAX,
+  /** @deprecated */ TOKEN_ID_LENGTH_MAX,
+  /** @deprecated */ TTL_MS_MAX,
+} from './limits.ts';
+export {
+  /** @deprecated */ type LeasedRun,
+  /** @deprecated */ type TokenParts,
+  /** @deprecated */ TokenSigner,
+  /** @deprecated */ type TokenWords,
+  /** @deprecated */ sipHash,
+} from './message/lease-token.ts';
+export type {
+  /** @deprecated */ ClientTokensView,
+  /** @deprecated */ Death,
+  /** @deprecated */ DeathReason,
+  /** @deprecated */ FailureEvent,
+  /** @deprecated */ LeasedDelivery,
+  /** @deprecated */ PeekPage,
+  /** @deprecated */ RedriveView,
+  /** @deprecated */ RestoreStatus,
+  /** @deprecated */ SubscriptionsView,
+  /** @deprecated */ TopicActivity,
+  /** @deprecated */ TopicRates,
+} from './queue-view.ts';
+export {
+  /** @deprecated */ type Success,
+  /** @deprecated */ decodeResult,
+  /** @deprecated */ encodeResult,
+} from './results/result-encoding.ts';
+export type {
+  /** @deprecated */ Advanced,
+  /** @deprecated */ Changed,
+  /** @deprecated */ Popped,
+  /** @deprecated */ Purged,
+  /** @deprecated */ Received,
+  /** @deprecated */ Redriven,
+  /** @deprecated */ Repeated,
+  /** @deprecated */ RestoreBegun,
+  /** @deprecated */ RestoreChunkTaken,
+  /** @deprecated */ Restored,
+  /** @deprecated */ SettleRefusal,
+  /** @deprecated */ SettlementsDone,
+  /** @deprecated */ TopicCreated,
+  /** @deprecated */ TopicDeleted,
+  /** @deprecated */ TopicPaused,
+  /** @deprecated */ TopicUpdated,
+} from './results/result.ts';
+export type { /** @deprecated */ ScheduleCounts } from './schedule.ts';
+export type { /** @deprecated */ KeyException } from './state/limits/key-settings.ts';
+export type { /** @deprecated */ WhenFull } from './state/topics/subscribers.ts';
+export {
+  /** @deprecated */ type Overflow,
+  /** @deprecated */ hasWorkflowSettings,
+} from './state/topics/topic-settings.ts';
+export type {
+  /** @deprecated */ StoreOperation,
+  /** @deprecated */ StoreOperationKind,
+} from './store/memory-store.ts';
+export {
+  /** @deprecated */ CHUNK_BYTES_MAX,
+  /** @deprecated */ RECORDS_PER_CHUNK_MAX,
+  /** @deprecated */ decodeChunk,
+} from './store/snapshot-format.ts';
+export type {
+  /** @deprecated */ Change,
+  /** @deprecated */ RangeLimit,
+  /** @deprecated */ StoreEntry,
+  /** @deprecated */ StoreReader,
+  /** @deprecated */ StoreView,
+  /** @deprecated */ WriteLevels,
+} from './store/store-map.ts';
+export type { /** @deprecated */ ReceivingStore, /** @deprecated */ Store } from './store/store.ts';
+export { /** @deprecated */ VERSION_5 as PROTOCOL_OF_WORKFLOWS } from './versions.ts';

@@ -1,8 +1,13 @@
 import * as current from '@rrmq/queue';
-import { type RecordedEntry, type Recording, numbersOf, replay } from '@rrmq/queue/testing';
 import type { ClockStep } from '@rrmq/raft';
 import * as fc from 'fast-check';
 import * as limits from '../src/limits.ts';
+import {
+  type RecordedEntry,
+  type Recording,
+  numbersOf,
+  replay,
+} from '../src/testing/recorded-logs.ts';
 import { VERSION_9 } from '../src/versions.ts';
 import { openMachine } from './commands.ts';
 import { type Step, newMemory, runStep } from './history.ts';

@@ -1,8 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { RESULTS_PER_PRODUCER_MAX, commandEffect, messageId } from '@rrmq/queue';
+import { commandEffect, messageId } from '@rrmq/queue';
 import { ReferenceModel } from '@rrmq/queue/testing';
 import { logIndex, logTime } from '@rrmq/raft';
 import * as fc from 'fast-check';
+import { RESULTS_PER_PRODUCER_MAX } from '../src/limits.ts';
 import {
   type TopicCommand,
   create,

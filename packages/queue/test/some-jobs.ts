@@ -2,12 +2,12 @@ import type {
   NewMessage,
   NewStep,
   PlainCommand,
-  PublishFlow,
   Retention,
   RetryOverrides,
   TopicSettings,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
+import type { PublishFlow } from '../src/commands/flows.ts';
 import type { Act, SettleStep, Step } from './history.ts';
 import {
   createStep,

@@ -1,1 +1,3 @@
+// Supported API.
+
 export { awsDialect } from './dialect.ts';

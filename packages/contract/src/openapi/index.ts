@@ -1,12 +1,16 @@
+// Supported API.
+
 export { openApiDocument } from './document.ts';
-export { type Example, examples } from './examples.ts';
 export { markdownReference } from './markdown.ts';
-export {
-  type JsonSchema,
-  type OpenApiDocument,
-  type Operation,
-  type Parameter,
-  type Place,
-  placesOf,
-  type Response,
+export type {
+  JsonSchema,
+  OpenApiDocument,
+  Operation,
+  Parameter,
+  Response,
 } from './specification.ts';
+
+// Internal: only other RRMQ packages use these names, and they may change.
+
+export { /** @internal */ type Example, /** @internal */ examples } from './examples.ts';
+export { /** @internal */ type Place, /** @internal */ placesOf } from './specification.ts';

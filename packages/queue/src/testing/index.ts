@@ -1,10 +1,12 @@
-export { commandOf } from './decoded-command.ts';
-export { type PackedRows, findPackedRows } from './packed-rows.ts';
-export { ReferenceModel } from './reference-model.ts';
+// Internal: only other RRMQ packages use these names, and they may change.
+
+export { /** @internal */ commandOf } from './decoded-command.ts';
 export {
-  type RecordedEntry,
-  type Recording,
-  differencesFrom,
-  numbersOf,
-  replay,
+  /** @internal */ type PackedRows,
+  /** @internal */ findPackedRows,
+} from './packed-rows.ts';
+export {
+  /** @internal */ type Recording,
+  /** @internal */ differencesFrom,
 } from './recorded-logs.ts';
+export { /** @internal */ ReferenceModel } from './reference-model.ts';

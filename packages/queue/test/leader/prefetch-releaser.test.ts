@@ -4,8 +4,8 @@ import {
   type ReceiveRequest,
   PrefetchReleaser,
   defaultTopicSettings,
-  regularLeaseMs,
 } from '@rrmq/queue';
+import { regularLeaseMs } from '../../src/lifecycle/prefetch.ts';
 import { MachineWorld } from './machine-world.ts';
 
 const LEASE_MS = 1000;

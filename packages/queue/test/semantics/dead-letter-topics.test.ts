@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { type StartMove, VERSION_8 } from '@rrmq/queue';
+import { VERSION_8 } from '@rrmq/queue';
+import type { StartMove } from '../../src/commands/moves.ts';
 import { type Script, type Settings, type Start, describeRules } from './script.ts';
 
 const TO_DEAD = { maxFailures: 1, deadLetterTo: { topic: 'dead', restartTtl: false } };

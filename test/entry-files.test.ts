@@ -1,0 +1,95 @@
+import { describe, expect, it } from '@jest/globals';
+import { files, read } from './repository-files.ts';
+
+/** The sections of an entry file in order, with the tag that each name in the section carries. */
+const sections = [
+  { heading: '// Supported API.', tag: undefined },
+  {
+    heading: '// Internal: only other RRMQ packages use these names, and they may change.',
+    tag: 'internal',
+  },
+  {
+    heading: '// Deprecated: these names remain only for compatibility with earlier releases.',
+    tag: 'deprecated',
+  },
+];
+
+interface Listed {
+  readonly name: string;
+  /** The tag on the name itself. Editors ignore a tag above a whole `export` statement. */
+  readonly tag: string | undefined;
+  readonly offset: number;
+}
+
+/** Returns the names that an entry file exports. */
+function exportsOf(file: string): Listed[] {
+  const statement = /^export (?:type )?\{([\s\S]*?)\} from '/gm;
+  const specifier = /(?:\/\*\*([\s\S]*?)\*\/\s*)?(?:type )?(?:\w+ as )?(\w+)/g;
+  return [...read(file).matchAll(statement)].flatMap(({ 1: list = '', index }) =>
+    Array.from(list.matchAll(specifier), ([, comment = '', name = '']) => ({
+      name,
+      tag: /@(internal|deprecated)\b/.exec(comment)?.[1],
+      offset: index,
+    })),
+  );
+}
+
+/** Every name that a file imports or re-exports from a workspace package. */
+const imports = files
+  .filter((file) => /\.(?:tsx?|mjs)$/.test(file))
+  .flatMap((file) =>
+    [...read(file).matchAll(/\{([^{}]*)\} from '(@rrmq\/[\w/-]+)'/g)].flatMap(
+      ([, list = '', from]) =>
+        Array.from(list.matchAll(/(?:type )?(\w+)(?: as \w+)?/g), ([, name]) => ({
+          file,
+          from,
+          name,
+        })),
+    ),
+  );
+
+const entries = files.flatMap((file) => {
+  const [, folder, subpath = ''] = /^packages\/([^/]+)\/src(\/[^/]+)?\/index\.ts$/.exec(file) ?? [];
+  if (folder === undefined) return [];
+  if (folder === 'raft' && !sections.some(({ heading }) => read(file).includes(heading))) return [];
+  const entry = `@rrmq/${folder}${subpath}`;
+  const outside = imports.filter(
+    (each) => each.from === entry && !each.file.startsWith(`packages/${folder}/`),
+  );
+  return [{ entry, file, outside, listed: exportsOf(file) }];
+});
+
+describe.each(entries)('the entry file of $entry', ({ file, outside, listed }) => {
+  const tagged = (tag: string): string[] =>
+    listed.filter((each) => each.tag === tag).map(({ name }) => name);
+
+  it('lists supported, internal and deprecated names in that order, with a tag on each name', () => {
+    const text = read(file);
+    const starts = sections
+      .map(({ heading, tag }) => ({ tag, offset: text.indexOf(heading) }))
+      .filter(({ offset }) => offset >= 0);
+    expect(starts).toEqual(starts.toSorted((a, b) => a.offset - b.offset));
+    const misplaced = listed.filter(({ tag, offset }) => {
+      const section = starts.findLast((start) => start.offset < offset);
+      return section === undefined || section.tag !== tag;
+    });
+    expect(listed).not.toEqual([]);
+    expect(misplaced).toEqual([]);
+  });
+
+  it('has no internal name that no other package imports', () => {
+    const used = new Set(outside.map(({ name }) => name));
+    expect(tagged('internal').filter((name) => !used.has(name))).toEqual([]);
+  });
+
+  it('has no deprecated name that the source of another package imports', () => {
+    const deprecated = new Set<string | undefined>(tagged('deprecated'));
+    const sources = outside.filter((each) => each.file.includes('/src/'));
+    expect(sources.filter(({ name }) => deprecated.has(name))).toEqual([]);
+  });
+});
+
+it('no TypeScript configuration strips internal names from the published types', () => {
+  const configurations = files.filter((file) => /(?:^|\/)tsconfig[\w.]*\.json$/.test(file));
+  expect(configurations.filter((file) => read(file).includes('stripInternal'))).toEqual([]);
+});
