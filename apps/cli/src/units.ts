@@ -1,4 +1,4 @@
-import { durationText, readDuration, readRate } from '@rrmq/contract';
+import { durationText, readDuration, readRate, readSize } from '@rrmq/contract';
 import { InvalidArgumentError } from 'commander';
 
 /** Longest delay that a Node.js timer supports. */
@@ -99,15 +99,6 @@ export function parseJitter(text: string): number {
 
 const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 
-const unitBytes: Readonly<Record<string, number>> = {
-  '': 1,
-  ...Object.fromEntries(units.map((unit, power) => [unit.toLowerCase(), 1024 ** power])),
-  kb: 1e3,
-  mb: 1e6,
-  gb: 1e9,
-  tb: 1e12,
-};
-
 /** Formats a size in binary units, such as `1.5 MiB`. */
 export function formatBytes(bytes: number): string {
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
@@ -120,9 +111,8 @@ export function formatBytes(bytes: number): string {
  * powers of 1024, and `KB`, `MB` and so on are powers of 1000.
  */
 export function parseBytes(text: string): number {
-  const [, number = '', unit = ''] = /^(\d+(?:\.\d+)?)\s?([A-Za-z]*)$/.exec(text) ?? [];
-  const bytes = Math.round(Number(number) * (unitBytes[unit.toLowerCase()] ?? Number.NaN));
-  if (number !== '' && bytes >= 1 && Number.isSafeInteger(bytes)) return bytes;
+  const bytes = readSize(text);
+  if (bytes !== undefined) return bytes;
   throw new InvalidArgumentError('It must be a size such as 500, 64KiB or 1MiB.');
 }
 

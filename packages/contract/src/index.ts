@@ -288,6 +288,7 @@ export {
   /** @internal */ formatProducerHeaders,
   /** @internal */ parseProducerHeaders,
 } from './producer-identity.ts';
+export { /** @internal */ readSize, /** @internal */ sizeText } from './sizes.ts';
 export {
   /** @internal */ problemCodesOf,
   /** @internal */ restoredSchema,

@@ -1,10 +1,16 @@
 // Labeled form fields that several dialogs share.
 import '../styles/jobs.css';
-import { FAILURES_MAX, durationText, readDuration, readRate } from '@rrmq/contract';
+import {
+  FAILURES_MAX,
+  durationText,
+  readDuration,
+  readRate,
+  readSize,
+  sizeText,
+} from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { formatCount, formatLocalTime } from '../format.ts';
 import { Field, numberOf, textOf } from './forms.tsx';
-import { readSize, sizeText } from './sizes.ts';
 
 interface NumberProps {
   readonly name: string;

@@ -1,4 +1,4 @@
-import { type TopicBody, type TopicSettingsBody, durationText } from '@rrmq/contract';
+import { type TopicBody, type TopicSettingsBody, durationText, sizeText } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, hasCode, topicPath } from '../api.ts';
 import { formatCount, plural } from '../format.ts';
@@ -26,7 +26,6 @@ import {
   textOf,
 } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
-import { sizeText } from '../components/sizes.ts';
 import { LimitFields, limitsOf } from './limit-fields.tsx';
 import { limitChanges } from './limits.tsx';
 import { RETENTION, SETTING_GROUPS, type Setting, type SettingGroup } from './setting-groups.ts';

@@ -1,4 +1,4 @@
-// The notation for sizes that users type into forms. The HTTP API takes bytes.
+// The notation for sizes that users type into the CLI and the dashboard. The HTTP API takes bytes.
 
 /** Binary units come first, so that `sizeText` prefers them. */
 const UNITS = Object.entries({
