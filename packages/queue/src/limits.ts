@@ -1,3 +1,6 @@
+// The limits of the state machine. Changing one changes the effect of committed entries, so it needs a new cluster
+// version. `@rrmq/contract` has its own copies for validating requests, and `test/limits.test.ts` compares the two.
+
 /**
  * Maximum number of messages per command, which keeps a single command from delaying heartbeats. At about 1 µs per
  * message, a command takes a few milliseconds at most.
@@ -48,7 +51,7 @@ export const ATTRIBUTES_BYTES_MAX = 16_384;
 
 /** Maximum length of a failure reason, which is one line of text. Callers truncate longer reasons. */
 export const REASON_BYTES_MAX = 512;
-/** Maximum length of the reason for a nack or a reject from cluster version 6 on. It has room for a stack trace. */
+/** Maximum length of the reason for a nack or a reject from cluster version 6 on. A stack trace fits within this limit. */
 export const STACK_BYTES_MAX = 4096;
 
 /** Number of recent failures kept per message. */
@@ -147,7 +150,7 @@ export const FLOW_RETENTION_MS_MAX = 31_536_000_000;
 export const TAGS_MAX = 200;
 /** Maximum total size of a topic's tag names and values. */
 export const TAGS_BYTES_MAX = 65_536;
-/** Maximum total size of the names, types and values of a message's typed attributes. It has room for 1 MiB of values. */
+/** Maximum total size of the names, types and values of a message's typed attributes. This allows 1 MiB of values. */
 export const TYPED_ATTRIBUTES_BYTES_MAX = 1_114_112;
 /** Number of recent move tasks kept per topic. */
 export const MOVES_KEPT_MAX = 10;
