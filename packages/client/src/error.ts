@@ -125,7 +125,7 @@ const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
   'unknown-source': 'In the SDK, use client.topics.create(name).',
   'topic-exists':
     'In the SDK, use client.topics.put(name), or pass { ifNotExists: true } to keep the topic as it is.',
-  'version-mismatch': 'In the SDK, pass the latest result of client.topics.get(name) as ifMatch.',
+  'version-mismatch': 'In the SDK, read the resource again and pass the result as ifMatch.',
   'topic-full': 'In the SDK, change limits with client.topics.update(name, { limits }).',
   'message-too-large': 'In the SDK, change limits with client.topics.update(name, { limits }).',
   'no-retention':

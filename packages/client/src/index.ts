@@ -78,6 +78,7 @@ export {
 } from './topics.ts';
 export {
   type ListSchedulesOptions,
+  type PutScheduleOptions,
   type NewSchedule,
   type ScheduleInfo,
   type SchedulesClient,
@@ -105,6 +106,7 @@ export {
   type RequestReport,
   type Retry,
 } from './options.ts';
+export type { IfMatchOptions, PreconditionOptions } from './calls/preconditions.ts';
 export { type ByteSource } from './calls/stream-transport.ts';
 export {
   type BackupHeader,

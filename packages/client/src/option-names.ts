@@ -78,6 +78,7 @@ const SETTINGS: Unsupported = [
 export const OPTIONS = {
   read: { known: CALL },
   write: { known: CALL, unsupported: [NO_DRY_RUN] },
+  conditionalWrite: { known: { ...CALL, ifMatch: true }, unsupported: [NO_DRY_RUN] },
   dryRun: { known: { ...CALL, dryRun: true } },
   connect: {
     known: {
@@ -155,7 +156,7 @@ export const OPTIONS = {
   changeTopic: { known: { ...CALL, dryRun: true, ifMatch: true }, unsupported: [SETTINGS] },
   pause: { known: { ...CALL, only: true }, unsupported: [NO_DRY_RUN] },
   putSchedule: {
-    known: { ...CALL, dryRun: true },
+    known: { ...CALL, dryRun: true, ifMatch: true, ifNoneMatch: true },
     unsupported: [
       ['catchUp overlap timeZone tz', 'Set this on the schedule, in the second argument.'],
     ],

@@ -1,7 +1,12 @@
-import { type ScheduleBody, type SchedulePage, headers } from '@rrmq/contract';
+import { type ScheduleBody, type SchedulePage, type V1ReplyOf, headers } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
 import { scheduleNameProblem } from './calls/api-schemas.ts';
 import { requestWith } from './calls/job-support.ts';
+import {
+  type IfMatchOptions,
+  type PreconditionOptions,
+  preconditionHeaders,
+} from './calls/preconditions.ts';
 import { failedAfterRetry, invalidCall } from './error.ts';
 import {
   type NewMessage,
@@ -53,6 +58,8 @@ export interface ScheduleInfo extends Omit<ScheduleBody, 'message'> {
 /** A schedule as returned by `list`. Only the most recent run is included. */
 export type ScheduleSummary = SchedulePage['schedules'][number];
 
+export interface PutScheduleOptions extends DryRunOptions, PreconditionOptions {}
+
 export interface ListSchedulesOptions extends CallOptions {
   /** Lists only schedules that publish to this topic. */
   readonly topic?: string | undefined;
@@ -70,7 +77,7 @@ export class SchedulesClient {
   async put<Body>(
     name: string,
     schedule: NewSchedule<Body>,
-    options: DryRunOptions = {},
+    options: PutScheduleOptions = {},
   ): Promise<ScheduleInfo> {
     checkOptions('schedules.put()', options, OPTIONS.putSchedule);
     const { body: content, contentType, backoff, ...fields } = schedule.message;
@@ -82,11 +89,27 @@ export class SchedulesClient {
       name: 'putSchedule',
       params: named(name),
       query: dryRunQuery(options),
+      headers: await preconditionHeaders(this.#api, options),
       body,
     } as const;
     const overlap = schedule.overlap && 'the schedule option overlap';
     const feature = featureOfMessage(message) ?? overlap;
-    return infoOf(await requestWith(this.#api, feature, request, options));
+    try {
+      return infoOf(await requestWith(this.#api, feature, request, options));
+    } catch (error) {
+      // An earlier attempt may have saved this definition even though no response arrived.
+      const mayBeOurs =
+        failedAfterRetry(error, 'version-mismatch') || failedAfterRetry(error, 'schedule-exists');
+      if (!mayBeOurs) throw error;
+      const call = { signal: options.signal, timeoutMs: options.timeoutMs };
+      const trial = { ...request, query: dryRunQuery({ dryRun: true }), headers: {} };
+      const [wanted, current] = await Promise.all([
+        this.#api.request(trial, call),
+        this.get(name, call),
+      ]).catch(() => Promise.reject(error));
+      if (wanted.etag !== current.etag) throw error;
+      return current;
+    }
   }
 
   /** Returns a schedule. Rejects with `unknown-schedule` if the schedule does not exist. */
@@ -109,17 +132,15 @@ export class SchedulesClient {
   }
 
   /** Pauses a schedule. Runs that fall due before `resume` is called are skipped. */
-  async pause(name: string, options: CallOptions = {}): Promise<ScheduleInfo> {
-    checkOptions('schedules.pause()', options, OPTIONS.write);
-    return infoOf(await this.#api.request({ name: 'pauseSchedule', params: named(name) }, options));
+  async pause(name: string, options: IfMatchOptions = {}): Promise<ScheduleInfo> {
+    checkOptions('schedules.pause()', options, OPTIONS.conditionalWrite);
+    return infoOf(await this.#change('pauseSchedule', name, options));
   }
 
   /** Resumes a paused schedule, starting with its next future run time. */
-  async resume(name: string, options: CallOptions = {}): Promise<ScheduleInfo> {
-    checkOptions('schedules.resume()', options, OPTIONS.write);
-    return infoOf(
-      await this.#api.request({ name: 'resumeSchedule', params: named(name) }, options),
-    );
+  async resume(name: string, options: IfMatchOptions = {}): Promise<ScheduleInfo> {
+    checkOptions('schedules.resume()', options, OPTIONS.conditionalWrite);
+    return infoOf(await this.#change('resumeSchedule', name, options));
   }
 
   /** Publishes the schedule's message immediately, even if the schedule is paused. Returns the message ID. */
@@ -133,14 +154,24 @@ export class SchedulesClient {
    * Deletes a schedule. Messages that were already published are kept. Rejects with `unknown-schedule` if the schedule
    * does not exist.
    */
-  async delete(name: string, options: CallOptions = {}): Promise<void> {
-    checkOptions('schedules.delete()', options, OPTIONS.write);
+  async delete(name: string, options: IfMatchOptions = {}): Promise<void> {
+    checkOptions('schedules.delete()', options, OPTIONS.conditionalWrite);
     try {
-      await this.#api.request({ name: 'deleteSchedule', params: named(name) }, options);
+      await this.#change('deleteSchedule', name, options);
     } catch (error) {
       // An earlier attempt may have deleted the schedule even though no response arrived.
       if (!failedAfterRetry(error, 'unknown-schedule')) throw error;
     }
+  }
+
+  async #change<Name extends 'pauseSchedule' | 'resumeSchedule' | 'deleteSchedule'>(
+    name: Name,
+    schedule: string,
+    options: IfMatchOptions,
+  ): Promise<V1ReplyOf<Name>> {
+    const params = named(schedule);
+    const conditions = await preconditionHeaders(this.#api, options);
+    return this.#api.request({ name, params, headers: conditions }, options);
   }
 }
 

@@ -18,6 +18,11 @@ import {
   requestWith,
   sinceVersion9,
 } from './calls/job-support.ts';
+import {
+  type IfMatchOptions,
+  type PreconditionOptions,
+  preconditionHeaders,
+} from './calls/preconditions.ts';
 import { invalidTopicName, RrmqError, failedAfterRetry } from './error.ts';
 import { checkOptions } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
@@ -51,7 +56,7 @@ type Patch<Value> = Value extends object
 export type Subscription = SubscriptionBody;
 
 /** Selects which messages are copied (`filter`) and what happens if the subscriber cannot accept a copy (`whenFull`). */
-export interface SubscribeOptions extends CallOptions, SubscribeBody {}
+export interface SubscribeOptions extends PreconditionOptions, SubscribeBody {}
 
 /** Identifies a version of a topic's settings. You can pass the result of `get`. */
 export type TopicVersion = Pick<TopicInfo, 'number' | 'version'>;
@@ -263,23 +268,38 @@ export class TopicsClient {
   async subscribe(
     name: string,
     source: string,
-    { signal, timeoutMs, ...body }: SubscribeOptions = {},
+    { signal, timeoutMs, ifMatch, ifNoneMatch, ...body }: SubscribeOptions = {},
   ): Promise<Subscription> {
-    const request = { name: 'subscribe', params: subscriptionParams(name, source), body } as const;
-    return this.#api.request(request, { signal, timeoutMs });
+    const [params, call] = [subscriptionParams(name, source), { signal, timeoutMs }];
+    const conditions = await preconditionHeaders(this.#api, { ...call, ifMatch, ifNoneMatch });
+    try {
+      return await this.#api.request(
+        { name: 'subscribe', params, headers: conditions, body },
+        call,
+      );
+    } catch (error) {
+      // An earlier attempt may have saved this definition even though no response arrived.
+      const mayBeOurs =
+        failedAfterRetry(error, 'version-mismatch') ||
+        failedAfterRetry(error, 'subscription-exists');
+      if (!mayBeOurs) throw error;
+      const { sources } = await this.subscriptions(name, call).catch(() => Promise.reject(error));
+      const current = sources.find((each) => each.source === source);
+      if (current === undefined || definitionOf(current) !== definitionOf(body)) throw error;
+      return current;
+    }
   }
 
   /**
    * Stops copying messages from `source` and keeps existing copies. Rejects with `unknown-subscription` if there is no
    * such subscription.
    */
-  async unsubscribe(name: string, source: string, options: CallOptions = {}): Promise<void> {
-    checkOptions('topics.unsubscribe()', options, OPTIONS.write);
+  async unsubscribe(name: string, source: string, options: IfMatchOptions = {}): Promise<void> {
+    checkOptions('topics.unsubscribe()', options, OPTIONS.conditionalWrite);
+    const params = subscriptionParams(name, source);
+    const conditions = await preconditionHeaders(this.#api, options);
     try {
-      await this.#api.request(
-        { name: 'unsubscribe', params: subscriptionParams(name, source) },
-        options,
-      );
+      await this.#api.request({ name: 'unsubscribe', params, headers: conditions }, options);
     } catch (error) {
       // An earlier attempt may have succeeded even though no response arrived.
       if (!failedAfterRetry(error, 'unknown-subscription')) throw error;
@@ -343,6 +363,10 @@ function subscriptionParams(topic: string, source: string): Record<string, strin
   if (problem !== undefined) throw invalidTopicName(problem);
   return { topic, source };
 }
+
+/** Returns a text that is equal for equal subscription settings. */
+const definitionOf = ({ filter = {}, whenFull = 'refuse' }: SubscribeBody): string =>
+  JSON.stringify([whenFull, Object.entries(filter).map((condition) => condition.flat())]);
 
 /** Returns the query parameters for the `dryRun` option. */
 export function dryRunQuery({ dryRun }: Pick<DryRunOptions, 'dryRun'>): {

@@ -126,6 +126,7 @@ describe('an unknown option', () => {
 interface OptionTypes {
   read: sdk.CallOptions;
   write: sdk.CallOptions;
+  conditionalWrite: sdk.IfMatchOptions;
   dryRun: sdk.DryRunOptions;
   connect: sdk.ConnectOptions;
   topic: sdk.TopicOptions;
@@ -152,7 +153,7 @@ interface OptionTypes {
   createTopic: sdk.CreateTopicOptions;
   changeTopic: sdk.ChangeTopicOptions;
   pause: sdk.PauseOptions;
-  putSchedule: sdk.DryRunOptions;
+  putSchedule: sdk.PutScheduleOptions;
   listSchedules: sdk.ListSchedulesOptions;
   clusterStatus: sdk.ClusterStatusOptions;
   transfer: sdk.TransferOptions;

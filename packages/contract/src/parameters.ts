@@ -72,7 +72,7 @@ const optionHeader = <Schema extends z.ZodType>(name: string, option: string, sc
     summary: `Sets the \`${option}\` of each published message that has none.`,
   }) as const;
 
-const etagText = 'must be * or a comma-separated list of topic ETags such as "7-3"';
+const etagText = 'must be * or a comma-separated list of ETags such as "7-3"';
 /**
  * A list of ETags, which may contain empty items (RFC 9110, section 5.6.1.2). The pattern is unambiguous, which avoids
  * slow backtracking.
@@ -236,14 +236,14 @@ export const v1Parameters = {
     name: 'If-Match',
     schema: etags,
     summary:
-      'Proceed only if the topic has one of these ETags. `*` requires only that the topic exists.',
+      'Proceed only if the resource has one of these ETags. `*` requires only that the resource exists.',
   },
   ifNoneMatch: {
     in: 'header',
     name: 'If-None-Match',
     schema: etags,
     summary:
-      'Proceed only if the topic has none of these ETags. `*` requires that the topic does not exist.',
+      'Proceed only if the resource has none of these ETags. `*` requires that the resource does not exist.',
   },
   ifDocumentChanged: {
     in: 'header',

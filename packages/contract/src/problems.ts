@@ -104,8 +104,12 @@ export const problemCodes = {
   'restore-conflict': none(409, false, 'Another restore is in progress'),
   /** The request has `If-None-Match: *`, but the topic exists. */
   'topic-exists': none(412, false, 'Topic already exists'),
-  /** The topic's ETag does not satisfy the request's precondition. */
-  'version-mismatch': none(412, false, 'Topic version does not match'),
+  /** The request has `If-None-Match: *`, but the schedule exists. */
+  'schedule-exists': none(412, false, 'Schedule already exists'),
+  /** The request has `If-None-Match: *`, but the subscription exists. */
+  'subscription-exists': none(412, false, 'Subscription already exists'),
+  /** The ETag of the topic, schedule or subscription does not satisfy the request's precondition. */
+  'version-mismatch': none(412, false, 'Version does not match'),
   'message-too-large': none(413, false, 'Message is too large for the topic'),
   /** The request would create more than `COPIES_MAX` message copies across all subscribers. */
   'too-many-copies': none(413, false, 'Publish exceeds the fan-out limit'),

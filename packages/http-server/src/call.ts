@@ -47,6 +47,8 @@ export interface Route {
   readonly bodyBytesMax: number;
   /** Returns whether the handler reads the body itself. */
   isStreamed(request: IncomingMessage): boolean;
+  /** Rejects a request that the cluster version does not allow. Runs before forwarding, because the leader may run an older release. */
+  readonly checkSupport?: ((call: Call) => ErrorReply | undefined) | undefined;
   checkHead(request: IncomingMessage): ErrorReply | undefined;
   decode(
     request: IncomingMessage,

@@ -45,7 +45,9 @@ export class RequestPipeline {
   #chooseNode(call: Call, verdict: Verdict): void {
     if (!(verdict instanceof ErrorReply)) call.grant = verdict;
     else if (verdict !== UNKNOWN_TOKEN) return call.respond(verdict);
-    const { api, row } = call.route;
+    const { api, row, checkSupport } = call.route;
+    const unsupported = checkSupport?.(call);
+    if (unsupported) return call.respond(verdict instanceof ErrorReply ? verdict : unsupported);
     call.reforward = this.#reforward;
     const needsLeader = api.forwards && row.answeredBy === 'leader';
     if (!needsLeader || this.#node.group.status().role === 'leader') this.#admit(call);

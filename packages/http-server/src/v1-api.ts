@@ -30,6 +30,7 @@ import type { HttpLimits } from './limits.ts';
 import { workerOf } from './observations/worker-name.ts';
 import { accepts, readParameter, parseTopic, queryOf } from './parameters.ts';
 import { NOT_COMMITTED_IN_TIME } from './errors.ts';
+import { checkPreconditionVersion } from './preconditions.ts';
 import { ErrorReply, invalidBody, invalidParameter } from './reply.ts';
 import { isArriving } from './request-body.ts';
 import { respondEarly, send } from './send.ts';
@@ -105,6 +106,8 @@ function v1Route<Name extends V1EndpointName>(
   const namesWorker = parameters.includes('worker');
   // Endpoints that operate on the queue reject a malformed idempotency key even if they do not use the key.
   const checksKey = supportsTimeout && !path.startsWith('/v1/cluster');
+  const hasNewerEtags =
+    parameters.includes('ifMatch') && /\/(?:schedules|subscriptions)\//.test(path);
   return {
     name,
     row,
@@ -115,6 +118,7 @@ function v1Route<Name extends V1EndpointName>(
     showsIndex: /^\/v1\/(?:topics|schedules|flows)/.test(path),
     bodyBytesMax: access === 'admin' ? V1_BODY_BYTES_MAX : limits.bodyBytesMax,
     isStreamed: (request) => body === 'backup' || hasLines(row, request),
+    checkSupport: hasNewerEtags ? checkPreconditionVersion : undefined,
     checkHead: (request) =>
       checkAccept(row, request) ?? checkQuery(inQuery, request) ?? checkContent(row, request),
     decode: (request, bytes) => decodeContent(row, parse, request, bytes),

@@ -18,6 +18,8 @@ import {
   strangerHeaders,
   tick,
   waitingRedrive,
+  withSchedule,
+  withSubscription,
   withToken,
 } from './sample-requests.ts';
 
@@ -206,6 +208,8 @@ const reads: Trials = {
   'index-not-reached': { query: 'minIndex=999999', headers: { 'RRMQ-Timeout-Ms': '20' } },
 };
 
+const conditional = { 'member-outdated': { prepare: outdated, headers: { 'If-Match': '*' } } };
+
 const subscribersOf =
   (source: string): NonNullable<Trial['prepare']> =>
   async ({ group }) => {
@@ -241,6 +245,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     'topic-full': { prepare: limited({ maxBytes: 1 }) },
   },
   subscribe: {
+    'subscription-exists': { prepare: withSubscription, headers: { 'If-None-Match': '*' } },
     'unknown-source': { params: { source: 'unknown' } },
     'subscription-loop': { params: { source: 'orders' } },
     'too-many-subscriptions': {
@@ -249,8 +254,12 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   },
   listMoves: reads,
   listSubscriptions: reads,
-  unsubscribe: { 'unknown-subscription': { params: { source: 'unknown' } } },
+  unsubscribe: { ...conditional, 'unknown-subscription': { params: { source: 'unknown' } } },
+  pauseSchedule: conditional,
+  resumeSchedule: conditional,
+  deleteSchedule: conditional,
   putSchedule: {
+    'schedule-exists': { prepare: withSchedule, headers: { 'If-None-Match': '*' } },
     'unknown-topic': { body: { ...tick, topic: 'unknown' } },
     'too-many-schedules': {
       prepare: async ({ group }) => {

@@ -122,7 +122,7 @@ export const sampleRequests: Readonly<Partial<Record<V1EndpointName, Trial>>> = 
   addMember: { body: { address }, prepare: changed },
   removeMembers: { params: { ids: '2,3' }, prepare: changed },
   promoteMembers: { params: { ids: '2' }, prepare: changed },
-  finalizeUpgrade: { prepare: ({ group }) => group.awaitUpgrade({ supported: 9, held: 5 }) },
+  finalizeUpgrade: { prepare: ({ group }) => group.awaitUpgrade({ supported: 10, held: 5 }) },
   transferLeadership: { body: {} },
   saveBackup: {},
   restoreBackup: {

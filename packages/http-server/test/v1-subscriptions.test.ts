@@ -25,6 +25,7 @@ describe('subscriptions', () => {
           source: 'orders',
           filter: { country: ['de'] },
           whenFull: 'refuse',
+          etag: expect.any(String),
           copied: 1,
         },
       ],

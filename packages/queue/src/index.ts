@@ -176,7 +176,11 @@ export {
   /** @internal */ defaultKeySettings,
 } from './state/limits/key-settings.ts';
 export type { /** @internal */ Rate } from './state/limits/rate.ts';
-export type { /** @internal */ AttributeFilter } from './state/topics/subscribers.ts';
+export { /** @internal */ scheduleEtag } from './state/schedules/schedules.ts';
+export {
+  /** @internal */ type AttributeFilter,
+  /** @internal */ subscriptionEtag,
+} from './state/topics/subscribers.ts';
 export type {
   /** @internal */ Tag,
   /** @internal */ TopicLimits,
@@ -188,6 +192,7 @@ export {
   /** @internal */ VERSION_7,
   /** @internal */ VERSION_8,
   /** @internal */ VERSION_9,
+  /** @internal */ VERSION_10,
 } from './versions.ts';
 
 // Deprecated: these names remain only for compatibility with earlier releases.

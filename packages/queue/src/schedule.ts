@@ -82,6 +82,8 @@ export interface SchedulesView {
   find(name: string): Schedule | undefined;
   /** Returns the message that a schedule publishes. The schedule must exist. */
   messageOf(name: string): DecodedMessage;
+  /** Returns the ETag of a schedule's definition, or `undefined` if the schedule does not exist. */
+  etagOf(name: string): string | undefined;
   /** Returns the schedules whose names sort after `name`, in UTF-16 code unit order. */
   after(name: string): Iterable<Schedule>;
   /** Returns the schedules that have a next run and are not paused, earliest first. */

@@ -21,9 +21,11 @@ export const VERSION_7 = 7;
 export const VERSION_8 = 8;
 /** Adds dead-letter topics, move tasks, late acks, strict deduplication, default delays, typed attributes and tags. */
 export const VERSION_9 = 9;
+/** Adds conditional changes to schedules and subscriptions, and paused restores. */
+export const VERSION_10 = 10;
 
 /** The newest version that this release supports. */
-export const VERSION_MAX: number = 9;
+export const VERSION_MAX: number = 10;
 
 /** Thrown when the log or the store needs a newer release. The node must exit, because it cannot apply the rules. */
 export class VersionUnsupported extends StoreCorrupt {

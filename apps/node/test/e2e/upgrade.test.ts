@@ -115,7 +115,7 @@ describeRelease('bef936b2', 'RRMQ_TEST_UPGRADE', (earlier) => {
     expect((await cluster.client.cluster.status()).clusterVersion).toBeUndefined();
 
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
-    expect(await cluster.client.cluster.finalizeUpgrade()).toMatchObject({ current: 9 });
+    expect(await cluster.client.cluster.finalizeUpgrade()).toMatchObject({ current: 10 });
     await run.install(3, THIS_RELEASE, HOLD, 'kill');
     await cluster.reaches(9, 'complete');
     await run.expectNoLoss();

@@ -113,6 +113,10 @@ const summaryFields = {
   at: timeSchema.exactOptional(),
   catchUp: anyBoolean,
   overlap: [z.enum(['allow', 'skip']).exactOptional(), 'Omitted if it is `allow`.'],
+  etag: [
+    anyString.exactOptional(),
+    'Identifies the definition, for `If-Match`. Runs and pauses do not change it. Omitted below cluster version 10.',
+  ],
   paused: anyBoolean,
   createdAt: timeSchema,
   nextAt: [
@@ -171,6 +175,7 @@ const summary = {
   cron: '30 2 * * *',
   timeZone: 'Europe/Berlin',
   catchUp: true,
+  etag: '"lQU8dBONdojQtEYu7ZQKdA"',
   paused: false,
   createdAt: '2026-12-18T04:57:12.311Z',
   nextAt: '2026-12-19T01:30:00.000Z',
@@ -189,6 +194,8 @@ const example = {
   },
 };
 
+const CHANGE_ERRORS = ['unknown-schedule', 'version-mismatch', 'member-outdated'] as const;
+
 const scheduleAction = { access: 'manage', answeredBy: 'leader', body: undefined } as const;
 
 /** Schedule endpoints. A token's scopes are checked against the schedule's topic. */
@@ -198,14 +205,21 @@ export const scheduleEndpoints = {
     path: '/v1/schedules/:name',
     title: 'Create or replace a schedule',
     summary: 'Creates or replaces a schedule. A schedule publishes one message each time it runs.',
-    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history and paused state. The next run time is also preserved unless the timing fields change.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`manage\` and \`publish\` scopes on the topic.`,
+    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history and paused state. The next run time is also preserved unless the timing fields change.\n\nSend \`If-Match\` to replace only the definition that you read, or \`If-None-Match: *\` to only create the schedule. Both headers need cluster version 10.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`manage\` and \`publish\` scopes on the topic.`,
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['dryRun', 'timeoutMs'],
+    parameters: ['dryRun', 'ifMatch', 'ifNoneMatch', 'timeoutMs'],
     body: putScheduleBodySchema,
     keepsBody: true,
     replies: { 200: scheduleSchema, 201: scheduleSchema },
-    errors: ['unknown-topic', 'too-many-schedules', 'member-outdated', 'disk-full'],
+    errors: [
+      'unknown-topic',
+      'schedule-exists',
+      'version-mismatch',
+      'too-many-schedules',
+      'member-outdated',
+      'disk-full',
+    ],
     examples: [
       {
         params,
@@ -225,6 +239,7 @@ export const scheduleEndpoints = {
     path: '/v1/schedules/:name',
     title: 'Get a schedule',
     summary: 'Returns a schedule with its upcoming run times and recent runs.',
+    notes: 'The `ETag` response header has the same value as the `etag` field.',
     access: 'manage',
     answeredBy: 'any-node',
     parameters: ['consistency', 'minIndex', 'timeoutMs'],
@@ -260,9 +275,9 @@ export const scheduleEndpoints = {
     path: '/v1/schedules/:name/pause',
     title: 'Pause a schedule',
     summary: 'Skips all runs of a schedule until it is resumed.',
-    parameters: ['timeoutMs'],
+    parameters: ['ifMatch', 'timeoutMs'],
     replies: { 200: scheduleSchema },
-    errors: ['unknown-schedule'],
+    errors: CHANGE_ERRORS,
     examples: [{ params, answer: { ...example, paused: true, nextAt: null, next: [] } }],
   },
   resumeSchedule: {
@@ -272,9 +287,9 @@ export const scheduleEndpoints = {
     title: 'Resume a schedule',
     summary:
       'Resumes a paused schedule. Runs that were due while it was paused are skipped, and later runs keep their times.',
-    parameters: ['timeoutMs'],
+    parameters: ['ifMatch', 'timeoutMs'],
     replies: { 200: scheduleSchema },
-    errors: ['unknown-schedule'],
+    errors: CHANGE_ERRORS,
     examples: [{ params, like: 'getSchedule' }],
   },
   runSchedule: {
@@ -304,9 +319,9 @@ export const scheduleEndpoints = {
     path: '/v1/schedules/:name',
     title: 'Delete a schedule',
     summary: 'Deletes a schedule. Messages that it already published are kept.',
-    parameters: ['timeoutMs'],
+    parameters: ['ifMatch', 'timeoutMs'],
     replies: { 200: object({ name: [anyString, 'Name of the deleted schedule.'] }) },
-    errors: ['unknown-schedule'],
+    errors: CHANGE_ERRORS,
     examples: [{ params, answer: params }],
   },
 } as const satisfies Record<string, V1Endpoint>;

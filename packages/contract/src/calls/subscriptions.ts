@@ -44,6 +44,10 @@ export const subscriptionSchema = object({
   source: [anyString, 'Topic whose messages are copied.'],
   filter: [byName(z.array(anyString), Infinity, Infinity), 'Accepted values for each attribute.'],
   whenFull,
+  etag: [
+    anyString.exactOptional(),
+    'Identifies `filter` and `whenFull`, for `If-Match`. Omitted below cluster version 10.',
+  ],
   copied: [integer, 'Number of messages copied so far, including copies stored as dead letters.'],
 });
 
@@ -61,6 +65,7 @@ const example = {
   source: 'orders',
   filter: { country: ['de', 'at'] },
   whenFull: 'dead-letter',
+  etag: '"pSAWWreAe839JZ3PUyfJPE"',
   copied: 0,
 };
 
@@ -73,15 +78,17 @@ export const subscriptionEndpoints = {
     title: 'Subscribe to a topic',
     summary:
       'Subscribes this topic to `source`. From then on, every message published to `source` is copied into this topic (fan-out).',
-    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source.`,
+    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nSend \`If-Match\` to replace only the subscription that you read, or \`If-None-Match: *\` to only create it. Both headers need cluster version 10.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source.`,
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['timeoutMs'],
+    parameters: ['ifMatch', 'ifNoneMatch', 'timeoutMs'],
     body: subscribeBodySchema,
     replies: { 200: subscriptionSchema, 201: subscriptionSchema },
     errors: [
       'unknown-topic',
       'unknown-source',
+      'subscription-exists',
+      'version-mismatch',
       'subscription-loop',
       'too-many-subscriptions',
       'member-outdated',
@@ -116,10 +123,10 @@ export const subscriptionEndpoints = {
     summary: 'Stops copying messages from `source` into this topic. Existing copies are kept.',
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['timeoutMs'],
+    parameters: ['ifMatch', 'timeoutMs'],
     body: undefined,
     replies: { 200: subscriptionSchema },
-    errors: ['unknown-topic', 'unknown-subscription'],
+    errors: ['unknown-topic', 'unknown-subscription', 'version-mismatch', 'member-outdated'],
     examples: [{ params, answer: example }],
   },
 } as const satisfies Record<string, V1Endpoint>;

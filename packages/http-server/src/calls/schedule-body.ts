@@ -11,7 +11,7 @@ import {
   findCronProblem,
 } from '@rrmq/queue';
 import { JSON_TYPE } from '../json/content.ts';
-import { type ErrorReply, type Reply, invalidBody, jsonTextReply } from '../reply.ts';
+import { type ErrorReply, invalidBody } from '../reply.ts';
 import { overridesBody } from './retry-fields.ts';
 import { typedAttributesBody } from './typed-attributes.ts';
 
@@ -25,7 +25,11 @@ const nextRunOf = ({ paused, nextAt }: Schedule): number | undefined =>
   paused ? undefined : nextAt;
 
 /** Converts a schedule to its JSON form, with at most `runsMax` of its latest runs. */
-export function summaryOf(schedule: Schedule, runsMax: number): SchedulePage['schedules'][number] {
+export function summaryOf(
+  schedule: Schedule,
+  runsMax: number,
+  etag: string | undefined,
+): SchedulePage['schedules'][number] {
   const { name, topic, timing, catchUp, overlap, paused, createdAt, counts } = schedule;
   const nextAt = nextRunOf(schedule);
   const runs = schedule.runs.toReversed().slice(0, runsMax);
@@ -35,6 +39,7 @@ export function summaryOf(schedule: Schedule, runsMax: number): SchedulePage['sc
     ...('at' in timing ? { at: textOf(timing.at) } : timing),
     catchUp,
     ...(overlap && { overlap }),
+    ...(etag !== undefined && { etag }),
     paused,
     createdAt: textOf(createdAt),
     nextAt: nextAt === undefined ? null : textOf(nextAt),
@@ -55,8 +60,12 @@ type ShownMessage = { readonly [Name in keyof NewMessage]: NewMessage[Name] | un
   'body' | 'contentType'
 >;
 
-/** Builds a response matching `scheduleSchema`. A JSON message body is embedded exactly as it was sent. */
-export function scheduleReply(status: number, schedule: Schedule, message: ShownMessage): Reply {
+/** Returns JSON that matches `scheduleSchema`. A JSON message body is embedded exactly as it was sent. */
+export function scheduleJson(
+  schedule: Schedule,
+  message: ShownMessage,
+  etag: string | undefined,
+): string {
   const next: string[] = [];
   for (let time = nextRunOf(schedule); time !== undefined && next.length < NEXT_SHOWN;) {
     next.push(textOf(time));
@@ -75,13 +84,13 @@ export function scheduleReply(status: number, schedule: Schedule, message: Shown
     typedAttributes:
       message.job?.typedAttributes && typedAttributesBody(message.job.typedAttributes),
   };
-  const text = JSON.stringify({ ...summaryOf(schedule, Infinity), next, message: fields });
+  const text = JSON.stringify({ ...summaryOf(schedule, Infinity, etag), next, message: fields });
   const body = bufferOf(message.body);
   const content =
     contentType === JSON_TYPE
       ? `"body":${body.toString()}`
       : `"bodyBase64":"${body.toString('base64')}"`;
-  return jsonTextReply(status, `${text.slice(0, -2)},${content}}}`);
+  return `${text.slice(0, -2)},${content}}}`;
 }
 
 /** The last UTC time that has a four-digit year. */

@@ -8,19 +8,28 @@ import {
   firstTime,
   messageId,
   resumeTime,
+  scheduleEtag,
   typedCostOf,
 } from '@rrmq/queue';
 import { forbidden } from '../access/guard.ts';
 import type { MaybeReply, Call } from '../call.ts';
 import { quote } from '../error-text.ts';
 import { isFailing } from '../observations/filters.ts';
+import { checkEtag, etagHead, shownEtag } from '../preconditions.ts';
 import { commandError, queueError, unknownTopic } from '../queue-errors.ts';
-import { ErrorReply, type Reply, invalidBody, invalidParameter, jsonReply } from '../reply.ts';
+import {
+  ErrorReply,
+  type Reply,
+  invalidBody,
+  invalidParameter,
+  jsonReply,
+  jsonTextReply,
+} from '../reply.ts';
 import type { Handlers, Input } from '../v1-api.ts';
 import { newMessage } from './new-messages.ts';
 import { serveRead } from './reads.ts';
-import { scheduleReply, summaryOf, timingOf } from './schedule-body.ts';
-import { commit, confirm, propose, withIdempotencyKey } from './steps.ts';
+import { scheduleJson, summaryOf, timingOf } from './schedule-body.ts';
+import { commitOrRetry, confirm, propose, withIdempotencyKey } from './steps.ts';
 import { logTimeOf } from './topic-body.ts';
 
 /**
@@ -38,12 +47,7 @@ export const scheduleCalls = {
   resumeSchedule: (call) => setPaused(call, false),
   runSchedule: (call) =>
     confirm(call, () => withSchedule(call, ['manage', 'publish'], (found) => run(call, found))),
-  deleteSchedule: (call) =>
-    confirm(call, () =>
-      withSchedule(call, ['manage'], ({ name }) =>
-        commit(call, { kind: 'delete-schedule', name }, 'changed', () => jsonReply(200, { name })),
-      ),
-    ),
+  deleteSchedule,
 } satisfies Partial<Handlers>;
 
 /** Looks up a schedule. Schedules from an unfinished restore are hidden. */
@@ -86,7 +90,43 @@ function withSchedule(
 function show(call: Call, status: number, name: string): Reply {
   const found = find(call, name);
   if (found === undefined) return queueError('unknown-schedule', { name });
-  return scheduleReply(status, found, call.node.queue.schedules.messageOf(name));
+  const { schedules } = call.node.queue;
+  const etag = shownEtag(call, schedules.etagOf(name));
+  return jsonTextReply(
+    status,
+    scheduleJson(found, schedules.messageOf(name), etag),
+    etagHead(etag),
+  );
+}
+
+/** Checks the request's precondition, and returns the command fields that enforce it. */
+const conditionOf = (call: Call, name: string) =>
+  checkEtag(call, find(call, name) && call.node.queue.schedules.etagOf(name), (header) =>
+    header === 'If-Match'
+      ? new ErrorReply(
+          'version-mismatch',
+          `Schedule ${quote(name)} does not satisfy the If-Match header. Get the schedule again to see its current ETag.`,
+        )
+      : new ErrorReply(
+          'schedule-exists',
+          `Schedule ${quote(name)} already exists. To change it anyway, omit the If-None-Match header.`,
+        ),
+  );
+
+function deleteSchedule(call: Call): MaybeReply {
+  return confirm(call, () =>
+    withSchedule(call, ['manage'], ({ name }) => {
+      const condition = conditionOf(call, name);
+      if (condition instanceof ErrorReply) return condition;
+      const command = { kind: 'delete-schedule', name, ...condition } as const;
+      return commitOrRetry(
+        call,
+        command,
+        () => jsonReply(200, { name }),
+        () => deleteSchedule(call),
+      );
+    }),
+  );
 }
 
 const wallTimeOf = ({ node }: Call): number => logTimeOf(node) - node.queue.aheadMs;
@@ -102,7 +142,8 @@ function run(call: Call, { name, topic }: Schedule): MaybeReply {
   });
 }
 
-function putSchedule(call: Call, { query, body }: Input<'putSchedule'>): MaybeReply {
+function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
+  const { query, body } = input;
   const { data: name, error } = scheduleNameSchema.safeParse(call.params.name);
   if (name === undefined) return invalidParameter(`The schedule name ${error?.issues[0]?.message}`);
   const message = newMessage(body.message, 'message.');
@@ -117,6 +158,8 @@ function putSchedule(call: Call, { query, body }: Input<'putSchedule'>): MaybeRe
     const timing = timingOf(body, known, call.node.queue.version);
     if (timing instanceof ErrorReply) return timing;
     if (!call.node.queue.has(topic)) return unknownTopic(topic);
+    const condition = conditionOf(call, name);
+    if (condition instanceof ErrorReply) return condition;
     // Declaring a schedule again must not bring back a run that a pause skipped.
     const nextAt =
       known !== undefined && isDeepStrictEqual(known.timing, timing)
@@ -131,9 +174,11 @@ function putSchedule(call: Call, { query, body }: Input<'putSchedule'>): MaybeRe
       ...(overlap === 'skip' && { overlap }),
       message,
       nextAt,
+      ...condition,
     } as const;
     if (query.dryRun === 'true') return preview(call, command, known);
-    return commit(call, command, 'changed', ({ created }) => show(call, created ? 201 : 200, name));
+    const reply = (created: boolean) => show(call, created ? 201 : 200, name);
+    return commitOrRetry(call, command, reply, () => putSchedule(call, input));
   };
   return (
     checkScopes(call, ['manage', 'publish'], topic) ??
@@ -157,7 +202,8 @@ function preview(call: Call, command: PutSchedule, known: Schedule | undefined):
     ...(overlap && { overlap }),
     nextAt: kept ?? command.nextAt,
   };
-  return scheduleReply(known === undefined ? 201 : 200, schedule, message);
+  const etag = shownEtag(call, scheduleEtag(command, message));
+  return jsonTextReply(known === undefined ? 201 : 200, scheduleJson(schedule, message, etag));
 }
 
 /**
@@ -169,11 +215,22 @@ function setPaused(call: Call, paused: boolean): MaybeReply {
     withSchedule(call, ['manage'], (schedule) => {
       const { name, version } = schedule;
       const nextAt = paused ? undefined : resumeTime(schedule, wallTimeOf(call));
-      return propose(call, { kind: 'pause-schedule', name, paused, nextAt, version }, (result) => {
-        if (result.ok) return show(call, 200, name);
-        if (result.code !== 'version-mismatch') return commandError(result, { name });
-        return call.isDone ? undefined : setPaused(call, paused);
-      });
+      const condition = conditionOf(call, name);
+      if (condition instanceof ErrorReply) return condition;
+      const command = {
+        kind: 'pause-schedule',
+        name,
+        paused,
+        nextAt,
+        version,
+        ...condition,
+      } as const;
+      return commitOrRetry(
+        call,
+        command,
+        () => show(call, 200, name),
+        () => setPaused(call, paused),
+      );
     }),
   );
 }
@@ -188,7 +245,9 @@ function listSchedules(call: Call, { query }: Input<'listSchedules'>): Reply {
     if (topic === (ofTopic ?? topic) && call.grant.may('any-token', topic)) found.push(schedule);
     if (found.length > limit) break;
   }
-  const schedules = found.slice(0, limit).map((each) => summaryOf(each, 1));
+  const schedules = found
+    .slice(0, limit)
+    .map((each) => summaryOf(each, 1, shownEtag(call, queue.schedules.etagOf(each.name))));
   const nextCursor = found.length > limit ? schedules.at(-1)?.name : null;
   return jsonReply(200, { schedules, nextCursor });
 }

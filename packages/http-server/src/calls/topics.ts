@@ -10,9 +10,9 @@ import {
   commandVersion,
 } from '@rrmq/queue';
 import type { MaybeReply, Call } from '../call.ts';
-import { matchesEtag, readParameter } from '../parameters.ts';
+import { type Precondition, isMet, parsePrecondition } from '../preconditions.ts';
 import { commandError, queueError, unknownTopic } from '../queue-errors.ts';
-import { ErrorReply, invalidBody, invalidParameter, jsonReply } from '../reply.ts';
+import { ErrorReply, invalidBody, jsonReply } from '../reply.ts';
 import type { Handlers, Input } from '../v1-api.ts';
 import { commit, confirm, propose, withTopic } from './steps.ts';
 import { checkMoveAccess } from './move-access.ts';
@@ -53,7 +53,7 @@ function putTopic(call: Call, input: Input<'putTopic'>): MaybeReply {
   if (wanted instanceof ErrorReply) return wanted;
   const put = (): MaybeReply => {
     const found = node.queue.topic(topic);
-    if (!isMet(precondition, found)) {
+    if (!isMet(precondition, found && etagOf(found))) {
       const code = precondition?.header === 'If-Match' ? 'version-mismatch' : 'topic-exists';
       return queueError(code, { topic });
     }
@@ -149,24 +149,6 @@ function setPaused(
   return withTopic(call, topic, () => commit(call, command, 'topic-paused', reply));
 }
 
-/** The request's ETag precondition, or `undefined` if it has none. */
-type Precondition =
-  | { readonly header: 'If-Match' | 'If-None-Match'; readonly value: string }
-  | undefined;
-
-function parsePrecondition(call: Call): Precondition | ErrorReply {
-  const match = readParameter(call, 'ifMatch');
-  if (match instanceof ErrorReply) return match;
-  const noneMatch = readParameter(call, 'ifNoneMatch');
-  if (noneMatch instanceof ErrorReply) return noneMatch;
-  if (noneMatch === undefined)
-    return match === undefined ? undefined : { header: 'If-Match', value: match };
-  if (match === undefined) return { header: 'If-None-Match', value: noneMatch };
-  return invalidParameter(
-    'The If-Match and If-None-Match headers cannot be combined. Send only one of them.',
-  );
-}
-
 /** Calls `then` once a linearizable read shows that the topic exists and meets the request's precondition. */
 function withMatchingTopic(
   call: Call,
@@ -178,17 +160,9 @@ function withMatchingTopic(
   return confirm(call, () => {
     const found = call.node.queue.topic(topic);
     if (found === undefined) return unknownTopic(topic);
-    if (!isMet(precondition, found)) return queueError('version-mismatch', { topic });
+    if (!isMet(precondition, etagOf(found))) return queueError('version-mismatch', { topic });
     return then(found, precondition);
   });
-}
-
-/** Returns whether the precondition is met. `topic` is `undefined` if the topic does not exist. */
-function isMet(precondition: Precondition, topic: TopicView | undefined): boolean {
-  if (precondition === undefined) return true;
-  const { header, value } = precondition;
-  const isListed = topic !== undefined && matchesEtag(value, etagOf(topic), header);
-  return isListed === (header === 'If-Match');
 }
 
 /**

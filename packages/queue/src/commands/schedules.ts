@@ -8,6 +8,7 @@ import {
   toBytes,
   u32Within,
 } from '../bytes/layout.ts';
+import { type Conditional, conditionVersion, expectedField } from '../etags.ts';
 import { addWithCopies, routesOf } from '../lifecycle/fan-out.ts';
 import {
   MESSAGES_PER_COMMAND_MAX,
@@ -40,7 +41,7 @@ import { receiversOf } from './subscribe.ts';
  */
 
 /** Creates or replaces a schedule. An existing schedule keeps its paused state and its run history. */
-export interface PutSchedule {
+export interface PutSchedule extends Conditional {
   readonly kind: 'put-schedule';
   readonly name: string;
   readonly topic: string;
@@ -70,14 +71,19 @@ const DEFINITION = {
 const PUT = defineCommand<DecodedPutSchedule>({
   kind: 'put-schedule',
   number: 25,
-  minVersion: ({ overlap, message }) =>
-    Math.max(overlap ? VERSION_8 : VERSION_5, jobVersionOf([message])),
+  minVersion: (command) =>
+    Math.max(
+      command.overlap ? VERSION_8 : VERSION_5,
+      jobVersionOf([command.message]),
+      conditionVersion(command),
+    ),
   effect: 'grows',
   fields: {
     name: SCHEDULE_NAME,
     ...DEFINITION,
     nextAt: TIME_OR_NONE,
     overlap: optional(1, oneOf(['skip'])),
+    expected: expectedField(2),
   },
   apply: putSchedule,
 });
@@ -91,6 +97,7 @@ function putSchedule(state: QueueState, command: DecodedPutSchedule): QueueResul
   const { schedules } = state;
   const { name, topic, timing, catchUp, overlap, message } = command;
   if (!state.topics.has(topic)) return refused('unknown-topic');
+  if (!isExpected(state, command)) return refused('version-mismatch');
   const known = schedules.find(name);
   if (known === undefined && !makeRoom(state)) return refused('too-many-schedules');
   const { overlap: _overlap, ...before } = known ?? {
@@ -135,16 +142,23 @@ const NEW_SCHEDULE = {
 
 const CHANGED: QueueResult = { ok: true, kind: 'changed', created: false };
 
-function onSchedule<Decoded extends { readonly name: string }>(
+type Named = Conditional & { readonly name: string };
+
+const isExpected = ({ schedules }: QueueState, { name, expected }: Named): boolean =>
+  expected === undefined || expected.etag === schedules.etagOf(name);
+
+function onSchedule<Decoded extends Named>(
   apply: (state: QueueState, schedule: Schedule, command: Decoded) => QueueResult,
 ) {
   return (state: QueueState, command: Decoded): QueueResult => {
     const schedule = state.schedules.find(command.name);
-    return schedule === undefined ? refused('unknown-schedule') : apply(state, schedule, command);
+    if (schedule === undefined) return refused('unknown-schedule');
+    if (!isExpected(state, command)) return refused('version-mismatch');
+    return apply(state, schedule, command);
   };
 }
 
-export interface DeleteSchedule {
+export interface DeleteSchedule extends Conditional {
   readonly kind: 'delete-schedule';
   readonly name: string;
 }
@@ -152,9 +166,9 @@ export interface DeleteSchedule {
 export const DELETE_SCHEDULE = defineCommand<DeleteSchedule>({
   kind: 'delete-schedule',
   number: 26,
-  minVersion: () => VERSION_5,
+  minVersion: conditionVersion,
   effect: 'shrinks',
-  fields: { name: SCHEDULE_NAME },
+  fields: { name: SCHEDULE_NAME, expected: expectedField(1) },
   apply: onSchedule(({ schedules }, { name }) => {
     schedules.delete(name);
     return CHANGED;
@@ -162,7 +176,7 @@ export const DELETE_SCHEDULE = defineCommand<DeleteSchedule>({
 });
 
 /** Pauses or resumes a schedule. Does nothing if the schedule is already in that state. */
-export interface PauseSchedule {
+export interface PauseSchedule extends Conditional {
   readonly kind: 'pause-schedule';
   readonly name: string;
   readonly paused: boolean;
@@ -175,9 +189,15 @@ export interface PauseSchedule {
 export const PAUSE_SCHEDULE = defineCommand<PauseSchedule>({
   kind: 'pause-schedule',
   number: 27,
-  minVersion: () => VERSION_5,
+  minVersion: conditionVersion,
   effect: 'shrinks',
-  fields: { name: SCHEDULE_NAME, paused: BOOLEAN, nextAt: TIME_OR_NONE, version: U64 },
+  fields: {
+    name: SCHEDULE_NAME,
+    paused: BOOLEAN,
+    nextAt: TIME_OR_NONE,
+    version: U64,
+    expected: expectedField(1),
+  },
   apply: onSchedule((state, schedule, { paused, nextAt, version }) => {
     if (paused === schedule.paused) return CHANGED;
     if (!paused && version !== schedule.version) return refused('version-mismatch');

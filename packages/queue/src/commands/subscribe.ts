@@ -1,3 +1,4 @@
+import { type Conditional, conditionVersion, expectedField } from '../etags.ts';
 import { SUBSCRIPTIONS_MAX } from '../limits.ts';
 import type { Subscription, SubscriptionsView } from '../queue-view.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
@@ -5,17 +6,19 @@ import type { QueueState } from '../state/queue-state.ts';
 import {
   type AttributeFilter,
   FILTER,
+  type Subscriber,
   WHEN_FULL,
   type WhenFull,
   reachOf,
+  subscriptionEtag,
 } from '../state/topics/subscribers.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_5, useVersion5 } from '../versions.ts';
+import { useVersion5 } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
 /** Copies future messages of `source` into `topic`. Replaces any existing subscription between the two topics. */
-export interface Subscribe {
+export interface Subscribe extends Conditional {
   readonly kind: 'subscribe';
   readonly topic: string;
   readonly source: string;
@@ -26,13 +29,19 @@ export interface Subscribe {
 export const SUBSCRIBE = defineCommand<Subscribe>({
   kind: 'subscribe',
   number: 23,
-  minVersion: () => VERSION_5,
+  minVersion: conditionVersion,
   effect: 'grows',
-  fields: { topic: TOPIC_NAME, source: TOPIC_NAME, filter: FILTER, whenFull: WHEN_FULL },
+  fields: {
+    topic: TOPIC_NAME,
+    source: TOPIC_NAME,
+    filter: FILTER,
+    whenFull: WHEN_FULL,
+    expected: expectedField(1),
+  },
   apply: onTopic(subscribe),
 });
 
-export interface Unsubscribe {
+export interface Unsubscribe extends Conditional {
   readonly kind: 'unsubscribe';
   readonly topic: string;
   readonly source: string;
@@ -41,13 +50,20 @@ export interface Unsubscribe {
 export const UNSUBSCRIBE = defineCommand<Unsubscribe>({
   kind: 'unsubscribe',
   number: 24,
-  minVersion: () => VERSION_5,
+  minVersion: conditionVersion,
   effect: 'shrinks',
-  fields: { topic: TOPIC_NAME, source: TOPIC_NAME },
-  apply: onTopic((state, { name }, { source }) =>
-    unlink(state, name, source) ? changed(false) : refused('unknown-subscription'),
-  ),
+  fields: { topic: TOPIC_NAME, source: TOPIC_NAME, expected: expectedField(1) },
+  apply: onTopic((state, { name }, command) => {
+    const known = state.topics.get(command.source)?.subscribers.find(({ topic }) => topic === name);
+    if (known === undefined) return refused('unknown-subscription');
+    if (!isExpected(known, command)) return refused('version-mismatch');
+    unlink(state, name, command.source);
+    return changed(false);
+  }),
 });
+
+const isExpected = (known: Subscriber | undefined, { expected }: Conditional): boolean =>
+  expected === undefined || expected.etag === (known && subscriptionEtag(known));
 
 const changed = (created: boolean): QueueResult => ({ ok: true, kind: 'changed', created });
 
@@ -56,6 +72,7 @@ function subscribe(state: QueueState, { name }: Topic, command: Subscribe): Queu
   if (source === undefined) return refused('unknown-source');
   const { subscribers } = source;
   const known = subscribers.find(({ topic }) => topic === name);
+  if (!isExpected(known, command)) return refused('version-mismatch');
   const refusal = known === undefined ? checkNewSubscription(state, name, source.name) : undefined;
   if (refusal !== undefined) return refused(refusal);
   const { filter, whenFull } = command;
@@ -95,15 +112,14 @@ function checkNewSubscription(
 export const receiversOf = ({ topics }: QueueState, source: string): Set<string> =>
   reachOf(source, (each) => topics.get(each)?.subscribers.map(({ topic }) => topic) ?? []);
 
-/** Removes a subscription. Returns false if it does not exist. */
-function unlink(state: QueueState, topic: string, sourceName: string): boolean {
+/** Removes a subscription if it exists. */
+function unlink(state: QueueState, topic: string, sourceName: string): void {
   const source = state.topics.get(sourceName);
   const others = source?.subscribers.filter((each) => each.topic !== topic) ?? [];
-  if (source === undefined || others.length === source.subscribers.length) return false;
+  if (source === undefined || others.length === source.subscribers.length) return;
   source.subscribers = others;
   state.sources.delete(topic, sourceName);
   state.dirty.touched(source);
-  return true;
 }
 
 /** Removes all subscriptions to and from a deleted topic. */

@@ -6,9 +6,11 @@ import type {
   PutSchedule,
   RunSchedule,
 } from '../commands/schedules.ts';
+import type { Conditional } from '../etags.ts';
 import { MESSAGES_PER_COMMAND_MAX, RUNS_KEPT_MAX, SCHEDULES_MAX } from '../limits.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { type Schedule, type ScheduleRun, dateOf } from '../schedule.ts';
+import { scheduleEtag } from '../state/schedules/schedules.ts';
 import { VERSION_6, VERSION_8 } from '../versions.ts';
 import { isLive } from './model-message.ts';
 import { publish } from './publishing.ts';
@@ -17,10 +19,15 @@ import { reachOf } from './subscriptions.ts';
 
 const CHANGED = { ok: true, kind: 'changed', created: false } as const;
 
+const hasOtherEtag = (known: KnownSchedule | undefined, { expected }: Conditional): boolean =>
+  expected !== undefined &&
+  expected.etag !== (known && scheduleEtag(known.schedule, known.message));
+
 export function putSchedule(state: ReferenceState, command: PutSchedule): QueueResult {
   const { name, topic, timing, catchUp, overlap, message, nextAt } = command;
   if (!state.topics.some((each) => each.name === topic)) return refused('unknown-topic');
   const known = state.schedules.get(name);
+  if (hasOtherEtag(known, command)) return refused('version-mismatch');
   if (known === undefined) {
     if (state.schedules.size >= SCHEDULES_MAX && !deleteFinished(state))
       return refused('too-many-schedules');
@@ -65,6 +72,7 @@ export function onSchedule(
     if (result.ok) note(known, run);
     return result;
   }
+  if (hasOtherEtag(known, command)) return refused('version-mismatch');
   if (command.kind === 'delete-schedule') state.schedules.delete(command.name);
   else if (command.paused !== known.schedule.paused) {
     const { paused, nextAt } = command;

@@ -1,14 +1,20 @@
 import type { Subscribe, Unsubscribe } from '../commands/subscribe.ts';
+import type { Conditional } from '../etags.ts';
 import { SUBSCRIPTIONS_MAX } from '../limits.ts';
 import type { NewMessage } from '../message/message.ts';
 import type { Subscription, SubscriptionsView } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
+import { subscriptionEtag } from '../state/topics/subscribers.ts';
 import type { ReferenceState } from './state.ts';
+
+const hasOtherEtag = (known: Subscription | undefined, { expected }: Conditional): boolean =>
+  expected !== undefined && expected.etag !== (known && subscriptionEtag(known));
 
 export function subscribe(state: ReferenceState, command: Subscribe): QueueResult {
   const { topic, source, filter, whenFull } = command;
   if (!state.topics.some(({ name }) => name === source)) return refused('unknown-source');
   const known = state.subscriptions.find((each) => each.topic === topic && each.source === source);
+  if (hasOtherEtag(known, command)) return refused('version-mismatch');
   const wanted = { topic, source, filter, whenFull, copied: known?.copied ?? 0 };
   const all = state.subscriptions.map((each) => (each === known ? wanted : each));
   if (known === undefined) all.push(wanted);
@@ -31,12 +37,12 @@ export function reachOf(all: readonly Subscription[], source: string): Set<strin
   return found;
 }
 
-export function unsubscribe(state: ReferenceState, { topic, source }: Unsubscribe): QueueResult {
-  const others = state.subscriptions.filter(
-    (each) => each.topic !== topic || each.source !== source,
-  );
-  if (others.length === state.subscriptions.length) return refused('unknown-subscription');
-  state.subscriptions = others;
+export function unsubscribe(state: ReferenceState, command: Unsubscribe): QueueResult {
+  const { topic, source } = command;
+  const known = state.subscriptions.find((each) => each.topic === topic && each.source === source);
+  if (known === undefined) return refused('unknown-subscription');
+  if (hasOtherEtag(known, command)) return refused('version-mismatch');
+  state.subscriptions = state.subscriptions.filter((each) => each !== known);
   return { ok: true, kind: 'changed', created: false };
 }
 

@@ -15,6 +15,7 @@ import {
   where,
 } from '../../bytes/layout.ts';
 import { SortedList, byCodeUnits } from '../../collections/sorted-list.ts';
+import { etagOf } from '../../etags.ts';
 import {
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
@@ -58,6 +59,8 @@ export class Schedules implements SchedulesView {
   );
   readonly #counts = { paused: 0, published: 0, missed: 0, refused: 0, skipped: 0 };
   readonly #handled = { published: 0, missed: 0, refused: 0, skipped: 0 };
+  /** Caches ETags, because computing one reads and hashes the schedule's message. */
+  readonly #etags = new Map<string, string>();
   #lastRunAt = 0;
   #outageEndedAt = 0;
 
@@ -115,8 +118,18 @@ export class Schedules implements SchedulesView {
     return fromBytes(SCHEDULE_ROW, value).message;
   }
 
-  /** Adds or replaces a schedule. If `message` is omitted, the schedule keeps its current message. */
-  put(schedule: Schedule, message = this.messageOf(schedule.name)): void {
+  etagOf(name: string): string | undefined {
+    const schedule = this.#byName.get(name);
+    if (schedule === undefined) return undefined;
+    const etag = this.#etags.get(name) ?? scheduleEtag(schedule, this.messageOf(name));
+    this.#etags.set(name, etag);
+    return etag;
+  }
+
+  /** Adds or replaces a schedule. Omit `newMessage` only if the schedule's definition is unchanged. */
+  put(schedule: Schedule, newMessage?: DecodedMessage): void {
+    if (newMessage !== undefined) this.#etags.delete(schedule.name);
+    const message = newMessage ?? this.messageOf(schedule.name);
     this.#rows.put(keyOf(schedule.name), toBytes(SCHEDULE_ROW, { schedule, message }));
     // A restored schedule brings its earlier runs, which this process did not handle.
     const before = this.#byName.get(schedule.name) ?? schedule;
@@ -137,6 +150,7 @@ export class Schedules implements SchedulesView {
 
   delete(name: string): void {
     this.#rows.delete(keyOf(name));
+    this.#etags.delete(name);
     this.#forget(name);
   }
 
@@ -224,6 +238,23 @@ export const SCHEDULED_MESSAGE = where<DecodedMessage>(
     attributes.length <= ATTRIBUTES_MAX - RUN_ATTRIBUTES.count &&
     Buffer.byteLength(attributes.flat().join('')) <= ATTRIBUTES_BYTES_MAX - RUN_ATTRIBUTES.bytes,
 );
+
+const DEFINITION = struct({
+  topic: TOPIC_NAME,
+  timing: TIMING,
+  catchUp: BOOLEAN,
+  overlap: oneOf([undefined, 'skip']),
+  message: SCHEDULED_MESSAGE,
+});
+
+/** Returns the ETag of a schedule. It covers what `put-schedule` sets, so runs and pauses do not change it. */
+export function scheduleEtag(
+  { topic, timing, catchUp, overlap }: Pick<Schedule, 'topic' | 'timing' | 'catchUp' | 'overlap'>,
+  message: NewMessage | DecodedMessage,
+): string {
+  const definition = { topic, timing, catchUp, overlap, message: message as DecodedMessage };
+  return etagOf(toBytes(DEFINITION, definition));
+}
 
 const RUN = struct<ScheduleRun>({
   scheduledAt: U64_OR_NONE,

@@ -1,4 +1,14 @@
-import { U64, listOf, oneOf, struct, textWithin, u32Within, where } from '../../bytes/layout.ts';
+import {
+  U64,
+  listOf,
+  oneOf,
+  struct,
+  textWithin,
+  toBytes,
+  u32Within,
+  where,
+} from '../../bytes/layout.ts';
+import { etagOf } from '../../etags.ts';
 import { FILTER_BYTES_MAX, FILTER_VALUES_MAX, SUBSCRIPTIONS_MAX } from '../../limits.ts';
 import type { EncodedAttributes } from '../../message/attributes.ts';
 import { TOPIC_NAME } from './topic-settings.ts';
@@ -49,6 +59,14 @@ export const SUBSCRIBERS = listOf(
   u32Within(1, SUBSCRIPTIONS_MAX),
   struct<Subscriber>({ topic: TOPIC_NAME, filter: FILTER, whenFull: WHEN_FULL, copied: U64 }),
 );
+
+type Definition = Pick<Subscriber, 'filter' | 'whenFull'>;
+
+const DEFINITION = struct<Definition>({ filter: FILTER, whenFull: WHEN_FULL });
+
+/** Returns the ETag of a subscription. Copying messages does not change it. */
+export const subscriptionEtag = (definition: Definition): string =>
+  etagOf(toBytes(DEFINITION, definition));
 
 /** Matches the messages of one publish against many filters, without scanning every attribute for each filter. */
 export class MessageFilter<Message extends { readonly attributes: EncodedAttributes }> {
