@@ -14,8 +14,8 @@ const PAGE = 'docs/internals/scenarios.md';
 
 const SCENARIO_ID = /\b[ERMSWLQ]\d\d\b/g;
 
-/** Matches a table row such as `| E01 | text |`. */
-const ROW = /^\| ([A-Z]\d\d) +\| (.*?) *\|$/gm;
+/** Matches a list item such as `- E01: text`, including its indented continuation lines. */
+const ITEM = /^- ([A-Z]\d\d): (.*(?:\n +.*)*)/gm;
 
 /** @param {string} path */
 function read(path) {
@@ -23,8 +23,10 @@ function read(path) {
 }
 
 /** @param {string} text */
-function rowsOf(text) {
-  return new Map([...text.matchAll(ROW)].map(([, id = '', cell = '']) => [id, cell]));
+function itemsOf(text) {
+  return new Map(
+    [...text.matchAll(ITEM)].map(([, id = '', item = '']) => [id, item.replaceAll(/\n +/g, ' ')]),
+  );
 }
 
 /**
@@ -76,8 +78,8 @@ function* allTitles() {
 const [described = '', , leftOutText = ''] = read(PAGE).split(
   /^## (?:Tested with limits|Left out)$/m,
 );
-const scenarios = rowsOf(described);
-const leftOut = rowsOf(leftOutText);
+const scenarios = itemsOf(described);
+const leftOut = itemsOf(leftOutText);
 
 /** @type {Map<string, string[]>} */
 const tests = new Map();
