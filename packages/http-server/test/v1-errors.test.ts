@@ -38,6 +38,18 @@ const successes = names.flatMap((name) => {
   return Object.keys(replies).map((status) => ({ name, status: Number(status) }));
 });
 
+async function expectError({ name, code }: (typeof refusals)[number]) {
+  const trial = trialOf(name, code);
+  expect(trial).toBeDefined();
+  const answer = await attempt(name, sampleRequests[name] ?? {}, trial ?? {});
+  // An open stream reports the error in its last event.
+  const [, ended] = /^event: end\ndata: (.*)$/m.exec(answer.text) ?? [];
+  const { status } = problemCodes[code];
+  expect(JSON.parse(ended ?? answer.text)).toMatchObject({ code, status });
+  expect(answer.status).toBe(ended === undefined ? status : 200);
+  expect(check.trouble(name, answer)).toBeUndefined();
+}
+
 describe('Every /v1 endpoint', () => {
   it.each(successes)('$name succeeds with $status, as documented', async (success) => {
     const { name, status } = success;
@@ -48,15 +60,17 @@ describe('Every /v1 endpoint', () => {
     expect(check.trouble(name, answer)).toBeUndefined();
   });
 
-  it.each(refusals)('$name can fail with $code', async ({ name, code }) => {
-    const trial = trialOf(name, code);
-    expect(trial).toBeDefined();
-    const answer = await attempt(name, sampleRequests[name] ?? {}, trial ?? {});
-    // An open stream reports the error in its last event.
-    const [, ended] = /^event: end\ndata: (.*)$/m.exec(answer.text) ?? [];
-    const { status } = problemCodes[code];
-    expect(JSON.parse(ended ?? answer.text)).toMatchObject({ code, status });
-    expect(answer.status).toBe(ended === undefined ? status : 200);
-    expect(check.trouble(name, answer)).toBeUndefined();
+  const waiting = refusals.filter(({ code }) => code === 'no-leader');
+  const immediate = refusals.filter((refusal) => !waiting.includes(refusal));
+  it.each(immediate)('$name can fail with $code', expectError);
+
+  // Each of these requests first waits for an election, so they run concurrently.
+  it('fails with no-leader where that is documented', async () => {
+    const outcomes = await Promise.allSettled(waiting.map(expectError));
+    const failures = outcomes.flatMap((outcome, index) =>
+      outcome.status === 'rejected' ? [`${waiting[index]?.name}: ${outcome.reason}`] : [],
+    );
+    expect(waiting).not.toEqual([]);
+    expect(failures).toEqual([]);
   });
 });

@@ -37,6 +37,8 @@ describe('POST /v1/topics/{topic}/messages', () => {
     await calls.publish({ bodyBase64, contentType: 'application/json' });
     const received = await calls.post('receive', '\uFEFF{"max":2}', asJson);
     expect(json(received.text)).toMatchObject({ messages: [{ body: { n: 1 } }, { body: [2] }] });
+    // An empty request waits for up to 20 seconds unless a message is ready.
+    await calls.publish({ body: 3 });
     expect((await calls.post('receive', '\uFEFF', asJson)).status).toBe(200);
   });
 
