@@ -1,24 +1,66 @@
+/** Tests that need no build and start no process. `npm run test:unit` runs them in under a minute. */
+const UNIT = [
+  'packages/contract/test/*',
+  'packages/queue/test/semantics/*',
+  'packages/raft/test/{core,driver,founding}/*',
+  'apps/dashboard/test/*',
+];
+
+/** Tests of real clusters, and random campaigns. `npm run test:slow` runs them, and `npm test` runs all other tests. */
+const SLOW = [
+  'apps/node/test/{chaos,e2e}/*',
+  'apps/bench/test/programs',
+  'apps/cli/test/{many-subscribers,reference,work}',
+  'apps/simulator/test/{campaign,mutants,simulator}',
+  'packages/http-server/test/{fuzz,slow-clients}',
+];
+
+/** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters. */
+const BASIC = 'apps/node/test/e2e/{first-start,start,root-api-clients,receive,retries,sqs-sdk}';
+
+/** @param {string} pattern */
+const include = (pattern) => `**/${pattern}.test.ts`;
+/** @param {string} pattern */
+const exclude = (pattern) => `!${include(pattern)}`;
+
 /**
- * Runs tests as native ESM, compiles TypeScript with swc, and resolves workspace packages to their sources (the
- * @rrmq/source export condition). This one configuration serves all packages.
- * @type {import("jest").Config}
+ * Defines a suite that runs tests as native ESM, compiles TypeScript with swc, and resolves workspace packages to their
+ * sources (the @rrmq/source export condition).
+ * @param {string} displayName
+ * @param {string[]} testMatch
  */
-const config = {
+const suite = (displayName, testMatch) => ({
+  displayName,
+  testMatch,
   testEnvironment: '<rootDir>/scripts/test-environment.mjs',
   testEnvironmentOptions: { customExportConditions: ['@rrmq/source', 'node', 'node-addons'] },
   extensionsToTreatAsEsm: ['.ts'],
-  testMatch: ['<rootDir>/{packages,apps}/*/test/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],
   modulePathIgnorePatterns: ['/dist/', '/out/', '/.turbo/'],
   transform: {
-    '^.+\\.ts$': [
+    '^.+\\.ts$': /** @type {[string, Record<string, unknown>]} */ ([
       '@swc/jest',
       {
         jsc: { target: 'es2022', parser: { syntax: 'typescript' } },
         module: { type: 'es6' },
         sourceMaps: 'inline',
       },
-    ],
+    ]),
   },
+});
+
+/** @type {import("jest").Config} */
+const config = {
+  projects: [
+    suite('unit', UNIT.map(include)),
+    // This suite is the remainder, so every test file belongs to a suite.
+    suite('integration', [
+      '<rootDir>/{packages,apps}/*/test/**/*.test.ts',
+      '<rootDir>/test/**/*.test.ts',
+      ...[...UNIT, ...SLOW].map(exclude),
+      include(BASIC),
+    ]),
+    suite('slow', [...SLOW.map(include), exclude(BASIC)]),
+  ],
   reporters: ['default', '<rootDir>/scripts/count-reporter.mjs'],
   // Some tests start real clusters, so more workers would only slow them down.
   maxWorkers: 2,

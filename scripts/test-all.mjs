@@ -1,7 +1,7 @@
 /**
  * Runs the steps of `npm test`: the build, static checks, a short benchmark, a short run on the recommended Node.js
- * version, and Jest. A failed step fails the run but does not stop later steps. Arguments are passed to Jest and skip
- * the two short runs.
+ * version, and all Jest suites except the slow one. A failed step fails the run but does not stop later steps. Arguments
+ * are passed to Jest, can select tests of any suite, and skip the two short runs.
  */
 import { spawnSync } from 'node:child_process';
 
@@ -41,5 +41,5 @@ if (isBuilt && jestArguments.length === 0) {
   if (run('smoke', ['bench', 'smoke'])) passedTests += 1;
   tryRecommendedNode();
 }
-run('tests', ['jest', ...jestArguments]);
+run('tests', ['jest', ...(jestArguments.length > 0 ? jestArguments : ['--ignoreProjects=slow'])]);
 process.exitCode = failedSteps.length === 0 ? 0 : 1;

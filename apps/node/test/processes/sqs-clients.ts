@@ -48,9 +48,8 @@ export function connectSqs(endpoint: string): SQSClient {
   });
 }
 
-/** Returns whether the slower SQS tests are enabled and the command, which checks for a client, succeeds. */
+/** Returns whether a command that checks for an installed client succeeds. */
 export function hasClient(command: string, ...args: string[]): boolean {
-  if (process.env['RRMQ_TEST_SQS'] === undefined) return false;
   return spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 }
 
