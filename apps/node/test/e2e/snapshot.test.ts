@@ -5,7 +5,7 @@ import { rrmq } from '../processes/rrmq.ts';
 import { TestCluster } from '../processes/test-cluster.ts';
 import { until } from '../processes/until.ts';
 
-/** The second log segment holds 64 MiB. When it fills up, the first segment is deleted. */
+/** Large messages fill log segments quickly, so that the first segment is soon deleted. */
 const LARGE_BYTES = 2 ** 19;
 
 describe('a follower that has fallen behind the retained log', () => {

@@ -74,6 +74,11 @@ export class Compaction {
     return this.#firstNeeded(this.#held, 'soon').base?.index;
   }
 
+  /** Size of the segments that end at or before `leavingThrough`. */
+  get leavingBytes(): number {
+    return sumOf(this.#held.slice(0, this.#firstNeeded(this.#held, 'soon').position));
+  }
+
   /** Records the new size of the newest segment. */
   grew(bytes: number): void {
     this.#held = this.#held.map((segment, i) =>
@@ -183,7 +188,7 @@ const KEEP_BYTES = 268_435_456;
  */
 const KEEP_BYTES_MAX = 1_073_741_824;
 
-/** Amount of log to retain even when disk space is low: one segment. */
+/** Amount of log to retain even when disk space is low. */
 const KEEP_BYTES_MIN = 67_108_864;
 
 /**

@@ -97,13 +97,12 @@ interface Prepared {
 /** Keeps one compacted segment file for reuse, because its disk blocks are already allocated. */
 export class SpareSegment {
   readonly #directory: LogDirectory;
-  /** Minimum size of a file worth keeping. */
-  readonly #bytesMin: number;
+  readonly #segmentBytes: number;
   #bytes = 0;
 
-  constructor(directory: LogDirectory, bytesMin: number) {
+  constructor(directory: LogDirectory, segmentBytes: number) {
     this.#directory = directory;
-    this.#bytesMin = bytesMin;
+    this.#segmentBytes = segmentBytes;
   }
 
   /** Size of the spare segment, or 0 if there is none. */
@@ -111,18 +110,18 @@ export class SpareSegment {
     return this.#bytes;
   }
 
-  /** Looks for a spare segment that already existed at startup, and keeps the segment if it is large enough. */
+  /** Looks for a spare segment that already existed at startup, and keeps the segment if it has a suitable size. */
   async find(): Promise<void> {
     const { spare } = await this.#directory.contents();
     if (!spare) return;
     const bytes = await this.#directory.withFile(SPARE, 'read', (file) => file.size());
-    if (bytes >= this.#bytesMin) this.#bytes = bytes;
+    if (this.#isSuitable(bytes)) this.#bytes = bytes;
     else await this.#directory.discard(SPARE);
   }
 
   /** Keeps a compacted segment as the spare. If this returns false, the caller must delete the file. */
   async offer(file: string, bytes: number): Promise<boolean> {
-    if (bytes < this.#bytesMin || this.#bytes > 0) return false;
+    if (!this.#isSuitable(bytes) || this.#bytes > 0) return false;
     try {
       await this.#directory.rename(file, SPARE);
     } catch {
@@ -147,5 +146,13 @@ export class SpareSegment {
     await this.#directory.discard(SEGMENT_TEMP);
     await this.#directory.withFile(SEGMENT_TEMP, 'create', async () => undefined);
     return { bytes, zeroFilled: true };
+  }
+
+  /**
+   * Checks whether a file is within 50% of the segment size. A smaller file is not worth keeping. A recycled file never
+   * shrinks, so a larger one would hold its extra space forever.
+   */
+  #isSuitable(bytes: number): boolean {
+    return Math.abs(bytes - this.#segmentBytes) <= this.#segmentBytes / 2;
   }
 }

@@ -23,7 +23,7 @@ import type { LogImage } from './log-image.ts';
  */
 const READ_BYTES = 16_384;
 
-/** Maximum number of segment files kept open. At 64 MiB per segment, this usually covers the whole log. */
+/** Maximum number of segment files kept open. At the default sizes, this usually covers the whole log. */
 const FILES_MAX = 16;
 
 /**

@@ -83,11 +83,13 @@ export class LogWriter {
 
   /**
    * Appends an idle record, so that the final frame holds no data. Recovery can then discard a damaged final frame
-   * without losing anything.
+   * without losing anything. After that, compacts the log if a peer or reader has stopped needing old segments.
    */
   markIdle(): void {
-    if (this.#writing !== undefined || this.#image.endsIdle) return;
-    this.submit({ kind: 'idle', done: () => undefined });
+    if (this.#writing !== undefined) return;
+    if (!this.#image.endsIdle) this.submit({ kind: 'idle', done: () => undefined });
+    else if (this.#options.compaction.wantsEarlyRotation)
+      this.submit({ kind: 'less-needed', done: () => undefined });
   }
 
   /**

@@ -82,12 +82,12 @@ export class DurableLog {
   }
 
   /**
-   * Bytes that can be appended without using more disk space. This is the unused part of the current segment plus the
-   * spare segment.
+   * Bytes that can be appended without using more disk space. This is the unused part of the current segment, the spare
+   * segment, and the old segment that becomes the next spare.
    */
   get preparedBytes(): number {
-    const { writer, spare } = this.#parts;
-    return writer.remainingBytes + spare.bytes;
+    const { writer, spare, compaction } = this.#parts;
+    return writer.remainingBytes + spare.bytes + Math.min(spare.bytes, compaction.leavingBytes);
   }
 
   stats(): LogStats {
@@ -140,7 +140,8 @@ export class DurableLog {
 
   /**
    * Appends an idle record during a quiet period, so that the last frame with data is no longer the final frame. If
-   * that data is damaged later, recovery reports corruption instead of assuming an interrupted write.
+   * that data is damaged later, recovery reports corruption instead of assuming an interrupted write. Also frees the
+   * segments that were retained for a peer or reader that has finished since the last write.
    */
   markIdle(): void {
     if (!this.#closed) this.#parts.writer.markIdle();

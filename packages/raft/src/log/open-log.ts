@@ -26,7 +26,11 @@ import { LogWriter, WriteTimes } from './log-writer.ts';
 import { type RecoveredLog, Recovery } from './recovery.ts';
 import { STEP_BYTES_MAX } from './segment.ts';
 
-const SEGMENT_BYTES: SegmentBytes = { first: 67_108_864, later: 67_108_864 };
+/**
+ * Default segment size. A segment normally ends less than one frame (1 MiB) short of this size, so eight segments hold
+ * the 256 MiB that the log retains by default. The active and the spare segment use disk space in addition to those.
+ */
+const SEGMENT_BYTES: SegmentBytes = { first: 34_603_008, later: 34_603_008 };
 
 /** Default size of the ballast file. This is enough, because the writes that must succeed on a full disk are small. */
 const BALLAST_BYTES = 67_108_864;
@@ -37,9 +41,6 @@ const BALLAST_BYTES = 67_108_864;
  */
 const CARRIED_FRACTION = 1 / 4;
 const CARRIED_BYTES_MAX = 262_144;
-
-/** Minimum file size for a segment to be recycled, as a fraction of the full segment size. */
-const SPARE_FRACTION = 1 / 2;
 
 /** The components of an open log. */
 export interface Parts {
@@ -90,7 +91,7 @@ export async function openLocked(options: LogOptions, lock: DirectoryLock): Prom
   const booted = await begin(booting, found, options.create);
   const recovered = await describe(directory, booted, found);
   const { image, segment } = booted;
-  const spare = new SpareSegment(directory, segmentBytes.later * SPARE_FRACTION);
+  const spare = new SpareSegment(directory, segmentBytes.later);
   await spare.find();
   const { pace, ballastBytes = BALLAST_BYTES } = options;
   const ballast = new BallastFile(directory, { bytes: ballastBytes, pace });

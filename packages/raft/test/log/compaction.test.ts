@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { logIndex } from '../../src/core/numbers.ts';
+import { type LogIndex, logIndex } from '../../src/core/numbers.ts';
 import { NotInLog } from '../../src/log/errors.ts';
 import { FrameIndex } from '../../src/log/frame-index.ts';
 import { SimDisk } from '../../src/testing/sim-disk.ts';
@@ -120,6 +120,40 @@ describe('compaction', () => {
     needed = undefined;
     await grow();
     expect(log.compacted).toBeGreaterThan(log.durable - 10);
+  });
+
+  it('frees the segments of a finished transfer while the log is idle, and then writes nothing', async () => {
+    const machine = new CrashDisk(1);
+    let needed: LogIndex | undefined = logIndex(1);
+    const log = await openLog(machine.disk, { segmentBytes: SEGMENTS, keepFrom: () => needed });
+    await appendSingly(log, 20, BIG);
+    await mark(log, markOf(log.durable));
+    const idle = async () => {
+      log.markIdle();
+      await settled();
+    };
+    await idle();
+    expect(log.compacted).toBeLessThanOrEqual(1);
+    needed = undefined;
+    await idle();
+    expect(log.compacted).toBeGreaterThan(15);
+    machine.seen.length = 0;
+    await idle();
+    expect(machine.seen).toEqual([]);
+  });
+
+  it('does not recycle the larger segments of an earlier run', async () => {
+    const disk = simDisk();
+    const before = await openLog(disk, { segmentBytes: { first: 16_384, later: 16_384 } });
+    await appendSingly(before, 40, BIG);
+    await before.close({ clean: true });
+    const log = await openLog(disk, { segmentBytes: SEGMENTS });
+    for (let round = 0; round < 10; round += 1) {
+      await appendSingly(log, 2, BIG);
+      await mark(log, markOf(log.durable));
+      await settled();
+    }
+    expect(log.stats().bytes).toBeLessThanOrEqual(4 * 4096);
   });
 
   it('waits until a later segment header is durable, so that a crash loses nothing', async () => {
