@@ -15,7 +15,7 @@ import {
   SimRandom,
 } from '@rrmq/raft/testing';
 import { NEW, type Release } from './releases.ts';
-import { isWorkflowSeed } from './seeds.ts';
+import { hasCompactions, isWorkflowSeed } from './seeds.ts';
 
 export type Cluster = SimCluster<QueueResult, QueueMachine>;
 export type Boot = SimBoot<QueueResult, QueueMachine>;
@@ -137,6 +137,7 @@ function baseOptions(
       // The nodes of a cluster have different cache sizes, which must not affect their results.
       const keyCacheBytes = new SimRandom(seed ^ (id * 0xcac4e)).pick(KEY_CACHE_BYTES);
       const host = new SimQueueHost(nodeRandom, diskMs, { chunkPayloadBytes, keyCacheBytes });
+      host.compacts = hasCompactions(seed);
       stores.set(id, host);
       return host;
     },
@@ -234,10 +235,13 @@ export function contentHash(machine: QueueMachine): number {
 }
 
 /** Store operations that write to disk. */
-const DURABLE = new Set(['flush', 'keep', 'commit']);
+const DURABLE = new Set(['flush', 'keep', 'commit', 'copy', 'replace', 'sync', 'free']);
 
 /** How long a store pauses to let other writers use the disk. It matches the pause on a real disk. */
 const STORE_PAUSE_MS = 50;
+
+/** Pause between two compactions of a store. It is short, so that most faults interrupt a compaction. */
+const COMPACTION_PAUSE_MS = 100;
 
 type MachineSizes = Pick<QueueMachineOptions, 'chunkPayloadBytes' | 'keyCacheBytes'>;
 
@@ -252,6 +256,8 @@ export class SimQueueHost implements SimMachineHost<QueueMachine> {
   openMs: Range = [0, 0];
   /** The release that the next process runs. */
   release: Release = NEW;
+  /** Whether each process compacts its store again and again. */
+  compacts = false;
   /** Called whenever a process opens a store. */
   onOpened: ((packed: PackedRows) => void) | undefined;
   #process: SimProcess | undefined;
@@ -277,6 +283,7 @@ export class SimQueueHost implements SimMachineHost<QueueMachine> {
     const open: StoreHost['open'] = async (generation, log) => {
       const store = await mount.open(generation, log);
       this.onOpened?.(findPackedRows(store));
+      if (this.compacts) void keepCompacting(this.#stores.compactor, process);
       return store;
     };
     const { supportedVersion } = this.release;
@@ -308,6 +315,22 @@ export class SimQueueHost implements SimMachineHost<QueueMachine> {
   /** Cancels all pending injected failures. */
   failNever(): void {
     this.#stores.failNever();
+  }
+}
+
+/** Compacts a store until it is closed or its process dies. */
+async function keepCompacting(
+  compactor: StoreHost['compactor'],
+  process: SimProcess,
+): Promise<void> {
+  // An injected disk error fails the compaction, and a real node would then try again later.
+  const retryAfterDiskError = (error: unknown): true => {
+    if (error instanceof Error && /^(?:EIO|ENOSPC):/.test(error.message)) return true;
+    throw error;
+  };
+  for (;;) {
+    await process.delay(COMPACTION_PAUSE_MS);
+    if (!(await compactor?.compact().catch(retryAfterDiskError))) return;
   }
 }
 

@@ -12,6 +12,9 @@ export const hasJobs = (seed: number): boolean => seed % 4 === 0;
 /** Whether a seed also runs the clients that use dead-letter topics, move tasks and late acks. */
 export const hasMoves = (seed: number): boolean => isWorkflowSeed(seed) && seed % 16 === 9;
 
+/** Whether the nodes of a seed keep compacting their stores. */
+export const hasCompactions = (seed: number): boolean => seed % 32 === 18 || seed % 32 === 19;
+
 /** Returns the nth workflow seed, counting from 1. A number that is already a workflow seed is returned unchanged. */
 export const workflowSeed = (number: number): number =>
   isWorkflowSeed(number) ? number : WORKFLOW_SEEDS_ABOVE + number;

@@ -1,6 +1,7 @@
 import type { Mutant } from './mutant.ts';
 
 const COMPACTION = 'raft/src/log/compaction.ts';
+const COMPACTOR = 'queue/src/store/store-compactor.ts';
 const RECOVERY = 'raft/src/log/recovery.ts';
 const TORN_TAIL = 'raft/src/log/torn-tail.ts';
 const WRITER = 'raft/src/log/log-writer.ts';
@@ -157,6 +158,19 @@ export const LOG_MUTANTS: readonly Mutant[] = [
         find: 'return (this.#options.neededFrom?.() ?? Infinity) - 1;',
         replace: 'return this.#options.neededFrom?.() === 0 ? 0 : Infinity;',
       },
+    ],
+  },
+  {
+    name: 'compacted-store-not-synced',
+    what: 'the original store file is freed before the rename of its compacted copy is durable',
+    patches: [{ file: COMPACTOR, find: 'await copy.syncDirectory();', replace: '' }],
+  },
+  {
+    name: 'compacted-store-misses-writes',
+    what: 'a compacted store lacks the changes to keys that had already been copied',
+    patches: [
+      { file: COMPACTOR, find: 'key.compare(progress.next) < 0', replace: 'key.length === 0' },
+      { file: COMPACTOR, find: 'copy.file.entryCount === entryCount', replace: 'entryCount >= 0' },
     ],
   },
 ];

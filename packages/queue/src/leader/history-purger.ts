@@ -88,7 +88,7 @@ export class HistoryPurger {
     if (now === undefined) return;
     const { freeBytes = Infinity, flushed, peers } = admin.gauges();
     if (this.#isAwaitingEffect(now, flushed)) return;
-    // The store's file never shrinks, so a purge adds to the reusable space instead of the free space.
+    // A purge adds to the store's reusable space instead of the free space.
     const neededBytes = reserveBytes + MARGIN_BYTES - freeBytes;
     const missingBytes = neededBytes > 0 ? neededBytes - queue.reusableBytes : 0;
     if (missingBytes > 0) return this.#purge(missingBytes + EXTRA_BYTES, now, 0);

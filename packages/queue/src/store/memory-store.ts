@@ -1,13 +1,13 @@
 import { type LoggedCommands, assert } from '@rrmq/raft';
-import { byCodeUnits } from '../collections/sorted-list.ts';
+import { MemoryImage } from './memory-image.ts';
 import { PagedStore } from './paged-store.ts';
+import { type FileCopy, StoreCompactor, type StoreFile } from './store-compactor.ts';
 import {
   type Change,
   type RangeLimit,
   StoreCorrupt,
   type StoreEntry,
   type StoreMap,
-  type StoreReader,
   type StoreView,
   type WriteLevels,
   trackedView,
@@ -22,6 +22,10 @@ export type StoreOperationKind =
   | 'flush'
   | 'keep'
   | 'discard'
+  | 'copy'
+  | 'replace'
+  | 'sync'
+  | 'free'
   | 'turn'
   | 'rest';
 
@@ -44,6 +48,9 @@ const RECEIVING = 'receiving ';
 /** A small journal limit, so that even the small stores in simulations regularly move rows out of the journal. */
 const CHANGES_MAX = 32;
 
+/** A small read size, so that compacting a small store takes several transactions. */
+const COPY_PORTION = { entries: 1, bytes: 1 };
+
 /** One simulated store file. Reads see `committed`, and only `flushed` survives a crash. */
 interface MemoryFile {
   committed: MemoryImage;
@@ -65,9 +72,15 @@ export class MemoryStoreHost implements StoreHost {
   /** The files that survive a crash. */
   #durable = new Map<string, MemoryFile>();
   #incarnation = 0;
+  #compactor: StoreCompactor | undefined;
 
   constructor({ delay = () => undefined }: MemoryStoreOptions = {}) {
     this.#delay = delay;
+  }
+
+  /** Compacts the store that the current process has open. This saves no memory, but lets tests crash a compaction. */
+  get compactor(): StoreCompactor | undefined {
+    return this.#compactor;
   }
 
   /** Returns a host for one process. After `crash` or `kill`, the host's operations never complete and have no effect. */
@@ -113,6 +126,7 @@ export class MemoryStoreHost implements StoreHost {
   /** Simulates a killed process on a running machine, so committed data stays visible. Invalidates all mounts. */
   kill(): void {
     this.#incarnation += 1;
+    this.#compactor = undefined;
     this.#failures.clear();
   }
 
@@ -137,15 +151,20 @@ export class MemoryStoreHost implements StoreHost {
   }
 
   #paged(incarnation: number, map: StoreMap, log: LoggedCommands | undefined): Store {
-    const wait = (kind: 'rest' | 'turn') => async () =>
-      this.#operate(incarnation, { kind, changes: 0 }, () => undefined);
-    const waits = { rest: wait('rest'), turn: wait('turn') };
+    const waits = this.#waits(incarnation);
     // Disable the log cache. A small log would fit entirely in the cache, which would hide invalid reads of compacted
     // entries.
     return new PagedStore(map, { log, ...waits, logCacheBytesMax: 0, changesMax: CHANGES_MAX });
   }
 
+  #waits(incarnation: number): Pick<StoreHost, 'rest' | 'turn'> {
+    const wait = (kind: 'rest' | 'turn') => async () =>
+      this.#operate(incarnation, { kind, changes: 0 }, () => undefined);
+    return { rest: wait('rest'), turn: wait('turn') };
+  }
+
   async #open(incarnation: number, generation: number): Promise<StoreMap> {
+    if (incarnation === this.#incarnation && this.#compactor) await this.#compactor.stop();
     return this.#operate(incarnation, { kind: 'open', changes: 0 }, () => {
       const name = `${generation}`;
       const found = this.#files.get(name);
@@ -157,8 +176,44 @@ export class MemoryStoreHost implements StoreHost {
       file.flushed = file.committed;
       this.#files = new Map([[name, file]]);
       this.#durable = new Map(this.#files);
-      return new MemoryStore(file, this.#runner(incarnation));
+      this.#compactor = new StoreCompactor(new MemoryStore(file, this.#runner(incarnation)), {
+        ...this.#waits(incarnation),
+        createCopy: async () => this.#createCopy(incarnation, name),
+        portion: COPY_PORTION,
+      });
+      return this.#compactor;
     });
+  }
+
+  async #createCopy(incarnation: number, name: string): Promise<FileCopy> {
+    const run = this.#runner(incarnation);
+    const step = async (kind: StoreOperationKind, act: () => unknown) =>
+      run({ kind, changes: 0 }, act);
+    const temporary = `${RECEIVING}${name}`;
+    const original = this.#files.get(name);
+    assert(original !== undefined, 'only an existing store can be copied');
+    const file = { committed: MemoryImage.empty, flushed: MemoryImage.empty };
+    await step('copy', () => this.#files.set(temporary, file));
+    const store = new MemoryStore(file, async (operation, act) =>
+      run(this.#files.get(name) === file ? operation : { ...operation, kind: 'copy' }, act),
+    );
+    return {
+      file: store,
+      rename: async () =>
+        step('replace', () => {
+          this.#files.delete(temporary);
+          this.#files.set(name, file);
+        }),
+      syncDirectory: async () => step('sync', () => (this.#durable = new Map(this.#files))),
+      freeOriginal: async (replaced) => {
+        await step('free', () => (original.committed = original.flushed = MemoryImage.empty));
+        await replaced.close();
+      },
+      discard: async () => {
+        await store.close();
+        await step('discard', () => this.#files.delete(temporary));
+      },
+    };
   }
 
   async #receive(incarnation: number, generation: number): Promise<ReceivingStore> {
@@ -211,8 +266,9 @@ export class MemoryStoreHost implements StoreHost {
 
 type Runner = (operation: StoreOperation, act: () => void) => Promise<void>;
 
-class MemoryStore implements StoreMap {
+class MemoryStore implements StoreFile {
   readonly reusableBytes = 0;
+  readonly usedBytes = 0;
   readonly #file: MemoryFile;
   readonly #run: Runner;
   readonly #views = new Set<StoreView>();
@@ -223,6 +279,10 @@ class MemoryStore implements StoreMap {
   constructor(file: MemoryFile, run: Runner) {
     this.#file = file;
     this.#run = run;
+  }
+
+  get entryCount(): number {
+    return this.#file.committed.entryCount;
   }
 
   get(key: Buffer): Buffer | undefined {
@@ -275,77 +335,3 @@ class MemoryStore implements StoreMap {
 async function never(): Promise<never> {
   return new Promise<never>(() => undefined);
 }
-
-/** The contents of an in-memory store. They are immutable, so views and simulated crashes need no copying. */
-class MemoryImage implements StoreReader {
-  static readonly empty = new MemoryImage([], []);
-
-  /** The keys in ascending order, as Latin-1 strings that sort like their bytes. */
-  readonly #keys: readonly string[];
-  readonly #values: readonly Buffer[];
-
-  private constructor(keys: readonly string[], values: readonly Buffer[]) {
-    this.#keys = keys;
-    this.#values = values;
-  }
-
-  get(key: Buffer): Buffer | undefined {
-    const name = nameOf(key);
-    const index = this.#indexOf(name);
-    const value = this.#values[index];
-    return value !== undefined && this.#keys[index] === name ? Buffer.from(value) : undefined;
-  }
-
-  range(from: Buffer, to: Buffer, limit: RangeLimit): StoreEntry[] {
-    const entries: StoreEntry[] = [];
-    const end = this.#indexOf(nameOf(to));
-    let bytes = 0;
-    for (let index = this.#indexOf(nameOf(from)); index < end; index += 1) {
-      const value = this.#values[index] ?? Buffer.alloc(0);
-      entries.push({
-        key: Buffer.from(this.#keys[index] ?? '', 'latin1'),
-        value: Buffer.from(value),
-      });
-      bytes += value.length;
-      if (entries.length >= limit.entries || bytes >= limit.bytes) break;
-    }
-    return entries;
-  }
-
-  /** Returns a new image with the changes applied. */
-  with(changes: readonly Change[]): MemoryImage {
-    const changed = new Map(
-      changes.map(({ key, value }) => [nameOf(key), value && Buffer.from(value)]),
-    );
-    const keys: string[] = [];
-    const values: Buffer[] = [];
-    const add = (key: string, value: Buffer | undefined) => {
-      if (value === undefined) return;
-      keys.push(key);
-      values.push(value);
-    };
-    let index = 0;
-    for (const key of [...changed.keys()].toSorted(byCodeUnits)) {
-      for (; (this.#keys[index] ?? key) < key; index += 1) {
-        add(this.#keys[index] ?? '', this.#values[index]);
-      }
-      if (this.#keys[index] === key) index += 1;
-      add(key, changed.get(key));
-    }
-    for (; index < this.#keys.length; index += 1) add(this.#keys[index] ?? '', this.#values[index]);
-    return new MemoryImage(keys, values);
-  }
-
-  /** Returns the index of the first key that is at least `name`. */
-  #indexOf(name: string): number {
-    let [low, high] = [0, this.#keys.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#keys[middle] ?? '') < name) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  }
-}
-
-const nameOf = (key: Buffer): string => key.toString('latin1');

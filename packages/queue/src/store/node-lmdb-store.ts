@@ -4,12 +4,12 @@ import * as path from 'node:path';
 import { getSystemErrorName } from 'node:util';
 import { NodeDisk, isDiskFull } from '@rrmq/raft';
 import { type RootDatabase, type Transaction, open } from 'lmdb';
+import type { StoreFile } from './store-compactor.ts';
 import {
   type Change,
   type RangeLimit,
   StoreCorrupt,
   type StoreEntry,
-  type StoreMap,
   type StoreReader,
   type StoreView,
   type WriteLevels,
@@ -38,7 +38,7 @@ const disk = new NodeDisk();
  * A store in an LMDB file. LMDB writes and syncs on a separate thread, so `write` blocks the event loop for only about
  * 1 µs per change. Reads use a memory map and block on the disk if the page is not cached.
  */
-export class LmdbStore implements StoreMap {
+export class LmdbStore implements StoreFile {
   readonly #file: string;
   readonly #lmdb: Lmdb;
   readonly #views = new Set<StoreView>();
@@ -52,6 +52,16 @@ export class LmdbStore implements StoreMap {
 
   get reusableBytes(): number {
     return this.#closed ? 0 : reading(() => unusedBytes(this.#lmdb));
+  }
+
+  get usedBytes(): number {
+    if (this.#closed) return 0;
+    const stats = reading(() => this.#lmdb.getStats() as FileStats);
+    return pagesOf(stats) * stats.pageSize;
+  }
+
+  get entryCount(): number {
+    return reading(() => this.#lmdb.getStats() as FileStats).entryCount;
   }
 
   get(key: Buffer, transaction?: Transaction): Buffer | undefined {
@@ -255,6 +265,7 @@ interface TreeStats {
 
 /** LMDB's statistics for a file. The inherited fields describe the data tree, and `free` describes the free-page tree. */
 interface FileStats extends TreeStats {
+  readonly entryCount: number;
   readonly pageSize: number;
   readonly lastPageNumber: number;
   readonly free: TreeStats;

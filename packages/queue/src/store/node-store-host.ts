@@ -4,6 +4,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 import { type LoggedCommands, NodeDisk } from '@rrmq/raft';
 import { LmdbStore, openLmdb } from './node-lmdb-store.ts';
 import { PagedStore } from './paged-store.ts';
+import { type FileCopy, StoreCompactor, type StoreFile } from './store-compactor.ts';
 import { StoreCorrupt } from './store-map.ts';
 import type { ReceivingStore, Store, StoreHost } from './store.ts';
 
@@ -18,6 +19,12 @@ const HOST_FILE = /^state-\d+(?:\.receiving)?\.mdb(?:-lock|-trial)?$/;
  */
 const PAUSE_MS = 50;
 
+/**
+ * Amount by which a replaced file is truncated at a time. Freeing a large file at once can delay the log's writes, and
+ * unmapping its pages would block the event loop.
+ */
+const FREE_STEP_BYTES = 33_554_432;
+
 const disk = new NodeDisk();
 
 const rest = async (): Promise<void> => setTimeout(PAUSE_MS);
@@ -27,12 +34,19 @@ const turn = async (): Promise<void> => setImmediate();
 /** Manages the LMDB files in a data directory. The directory must exist and be locked by this process. */
 export class NodeStoreHost implements StoreHost {
   readonly #directory: string;
+  #compactor: StoreCompactor | undefined;
 
   constructor(directory: string) {
     this.#directory = directory;
   }
 
+  get compactor(): StoreCompactor | undefined {
+    return this.#compactor;
+  }
+
   async open(generation: number, log?: LoggedCommands): Promise<Store> {
+    // The previous generation's files are about to be deleted, so its compactor must stop creating and renaming them.
+    await this.#compactor?.stop();
     const file = stateFile(this.#directory, generation);
     const isNew = generation === 1 && !(await this.#hasState());
     if (!isNew && !(await exists(file))) throw new StoreCorrupt(`${file} is missing`);
@@ -41,12 +55,14 @@ export class NodeStoreHost implements StoreHost {
     // A killed process may have left data that is visible but not yet on disk.
     await syncFile(file);
     await disk.syncDirectory(this.#directory);
-    return new PagedStore(new LmdbStore(file, lmdb), { log, rest, turn });
+    const files = { createCopy: async () => createCopy(file), rest, turn };
+    this.#compactor = new StoreCompactor(new LmdbStore(file, lmdb), files);
+    return new PagedStore(this.#compactor, { log, rest, turn });
   }
 
   async receive(generation: number): Promise<ReceivingStore> {
     const kept = stateFile(this.#directory, generation);
-    const file = kept.replace(/\.mdb$/, '.receiving.mdb');
+    const file = temporaryFile(kept);
     await remove(kept);
     await remove(file);
     const map = new LmdbStore(file, await openLmdb(file));
@@ -101,6 +117,67 @@ export async function openReadOnly(
 
 function stateFile(directory: string, generation: number): string {
   return path.join(directory, `state-${generation}.mdb`);
+}
+
+/**
+ * Returns the name of an unfinished store. Snapshots are received into the next generation, so they never share a name
+ * with a compacted copy of the current one. Every release deletes these files at startup.
+ */
+function temporaryFile(file: string): string {
+  return file.replace(/\.mdb$/, '.receiving.mdb');
+}
+
+async function createCopy(file: string): Promise<FileCopy> {
+  const temporary = temporaryFile(file);
+  // After the rename, this handle is the only way to truncate the original file.
+  const original = await fs.open(file, 'r+');
+  const cleanUp = async (): Promise<void> => {
+    await original.close();
+    await remove(temporary);
+  };
+  try {
+    await remove(temporary);
+    const copy = new LmdbStore(file, await openLmdb(temporary));
+    return {
+      file: copy,
+      rename: async () => {
+        await syncFile(temporary);
+        // A lock file holds no data. LMDB resets it when a process opens the store.
+        await fs.rename(`${temporary}-lock`, `${file}-lock`);
+        await fs.rename(temporary, file);
+      },
+      syncDirectory: async () => disk.syncDirectory(path.dirname(file)),
+      freeOriginal: async (replaced, pause) => free(original, replaced, pause),
+      discard: async () => {
+        await copy.close();
+        await cleanUp();
+      },
+    };
+  } catch (error) {
+    await cleanUp();
+    throw error;
+  }
+}
+
+/** Closes a replaced store, and returns its disk space in steps. */
+async function free(
+  handle: fs.FileHandle,
+  store: StoreFile,
+  pause: () => Promise<void>,
+): Promise<void> {
+  try {
+    const { size, nlink } = await handle.stat();
+    // A file that still has a name, such as an operator's hard link, must keep its contents.
+    const steps = nlink === 0 ? Math.floor(size / FREE_STEP_BYTES) : 0;
+    for (let step = steps; step > 0; step -= 1) {
+      await handle.truncate(step * FREE_STEP_BYTES);
+      await pause();
+    }
+  } finally {
+    // The last descriptor to close frees the remaining blocks, and only `handle` closes outside the event loop.
+    await store.close();
+    await handle.close();
+  }
 }
 
 async function remove(file: string): Promise<void> {

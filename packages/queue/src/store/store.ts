@@ -1,6 +1,7 @@
 import type { LoggedCommands } from '@rrmq/raft';
 import type { BlockPositions } from './message-block.ts';
 import type { MessageRun } from './message-run.ts';
+import type { StoreCompactor } from './store-compactor.ts';
 import type { Change, RowChange, RowReader, StoreMap, WriteLevels } from './store-map.ts';
 
 /**
@@ -70,6 +71,8 @@ export interface BlockRemoval {
  * The current store is `state-<generation>.mdb`, and an incoming snapshot is `state-<generation>.receiving.mdb`.
  */
 export interface StoreHost {
+  /** Compacts the file of the open store. Is `undefined` before `open`, or if the host does not support compaction. */
+  readonly compactor?: StoreCompactor | undefined;
   /**
    * Opens the store of a generation and deletes all others. If the directory has no store, generation 1 is created
    * empty. Rejects with `StoreCorrupt`, and deletes nothing, if the store is missing or invalid. The bodies of new

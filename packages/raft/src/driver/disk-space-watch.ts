@@ -39,7 +39,7 @@ interface DiskSpaceWatchOptions {
 
 /**
  * Polls the available disk space, which includes reusable space inside the node's files. That space has to count
- * because the store's file never shrinks. Otherwise, a disk that filled up once would count as full forever.
+ * because deleting data does not shrink the store's file. Otherwise, a disk that filled up could count as full forever.
  */
 export class DiskSpaceWatch {
   readonly #options: DiskSpaceWatchOptions;
