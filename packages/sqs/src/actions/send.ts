@@ -123,24 +123,43 @@ function prepare(
 
 type Draft = { -readonly [Field in keyof Prepared['message']]: Prepared['message'][Field] };
 
-/** Publishes messages in one command. A duplicate gets the ID of its original but the digests of this request. */
-async function publish(context: Context, topic: string, all: readonly Prepared[]): Promise<Sent[]> {
+/** The position of a published message in its topic. */
+interface Position {
+  readonly topicNumber: number;
+  readonly sequence: number;
+  /** The sequence as AWS reports it, which only FIFO queues and topics do. */
+  readonly SequenceNumber: string | undefined;
+}
+
+/** Publishes messages in one command, and builds a result for each. A duplicate gets the position of its original. */
+export async function publishAll<Item extends { readonly message: NewMessage }, Result>(
+  context: Context,
+  topic: string,
+  all: readonly Item[],
+  resultOf: (item: Item, position: Position) => Result,
+): Promise<Result[]> {
   const messages = all.map(({ message }) => message);
   const command = { kind: 'publish', topic, producer: undefined, messages } as const;
   const { topicNumber, firstSequence, repeated } = await context.commit(command, 'published');
   let next = firstSequence;
-  return all.map(({ given, message }, index) => {
+  return all.map((item, index) => {
     const original = repeated.find(({ position }) => position === index)?.sequence;
     const sequence = original ?? next;
     if (original === undefined) next += 1;
-    return {
-      MessageId: uuidOf(context, topicNumber, sequence),
-      MD5OfMessageBody: md5(message.body),
-      MD5OfMessageAttributes: md5OfAttributes(given.MessageAttributes ?? NO_ATTRIBUTES),
-      MD5OfMessageSystemAttributes: md5OfAttributes(given.MessageSystemAttributes ?? NO_ATTRIBUTES),
-      SequenceNumber: isFifo(topic) ? sequenceNumberOf(sequence) : undefined,
-    };
+    const SequenceNumber = isFifo(topic) ? sequenceNumberOf(sequence) : undefined;
+    return resultOf(item, { topicNumber, sequence, SequenceNumber });
   });
+}
+
+/** Sends messages to a queue. A duplicate gets the ID of its original but the digests of this request. */
+function publish(context: Context, topic: string, all: readonly Prepared[]): Promise<Sent[]> {
+  return publishAll(context, topic, all, ({ given, message }, position) => ({
+    MessageId: uuidOf(context, position.topicNumber, position.sequence),
+    MD5OfMessageBody: md5(message.body),
+    MD5OfMessageAttributes: md5OfAttributes(given.MessageAttributes ?? NO_ATTRIBUTES),
+    MD5OfMessageSystemAttributes: md5OfAttributes(given.MessageSystemAttributes ?? NO_ATTRIBUTES),
+    SequenceNumber: position.SequenceNumber,
+  }));
 }
 
 export const sendMessage: Action = action({

@@ -3,7 +3,7 @@ import type { NewMessage, TopicView } from '@rrmq/queue';
 import { type Action, action } from '../action.ts';
 import { checkBatch, runBatch } from '../actions/batch.ts';
 import { isFifo } from '../actions/queue-lookup.ts';
-import { sequenceNumberOf } from '../actions/send.ts';
+import { publishAll } from '../actions/send.ts';
 import type { Context } from '../context.ts';
 import { AwsError } from '../errors.ts';
 import { FORBIDDEN_CHARACTER, NO_ATTRIBUTES, toQueueMessage } from '../messages/content.ts';
@@ -114,21 +114,15 @@ function preparerOf(context: Context, topic: TopicView): (given: Given) => Prepa
 }
 
 /** Publishes messages and their copies in one command. */
-async function commit(
+function commit(
   context: Context,
   topic: string,
   all: readonly Prepared[],
 ): Promise<Values<typeof publishedFields>[]> {
-  const messages = all.map(({ message }) => message);
-  const command = { kind: 'publish', topic, producer: undefined, messages } as const;
-  const { firstSequence, repeated } = await context.commit(command, 'published');
-  let next = firstSequence;
-  return all.map(({ MessageId }, index) => {
-    const original = repeated.find(({ position }) => position === index)?.sequence;
-    const sequence = original ?? next;
-    if (original === undefined) next += 1;
-    return { MessageId, SequenceNumber: isFifo(topic) ? sequenceNumberOf(sequence) : undefined };
-  });
+  return publishAll(context, topic, all, ({ MessageId }, { SequenceNumber }) => ({
+    MessageId,
+    SequenceNumber,
+  }));
 }
 
 export const publish: Action = action({
