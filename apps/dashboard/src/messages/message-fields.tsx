@@ -2,7 +2,7 @@
 import type { PeekedBody } from '@rrmq/contract';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { Choice } from '../components/fields.tsx';
+import { Choice, DurationField } from '../components/fields.tsx';
 import { Field, parseJson, textOf } from '../components/forms.tsx';
 import { type Content, base64Of, bytesOf, textIn } from './content.ts';
 
@@ -93,6 +93,22 @@ export function MessageFields({ original, rows = 8, children }: Props) {
           autocomplete="off"
         />
       </Field>
+    </>
+  );
+}
+
+/** Renders the fields for a message's delay and time to live. */
+export function TimingFields({ delayMs, ttlMs }: Record<'delayMs' | 'ttlMs', number | undefined>) {
+  return (
+    <>
+      <DurationField name="delayMs" label="Delay" placeholder="none" value={delayMs} />
+      <DurationField
+        name="ttlMs"
+        label="Time to live"
+        minMs={1}
+        placeholder="topic default"
+        value={ttlMs}
+      />
     </>
   );
 }

@@ -4,6 +4,7 @@ import { saveFile } from '../components/download.tsx';
 import { DialogButton } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
+import { Pairs } from '../components/pairs.tsx';
 import { noteChange } from '../polling.ts';
 import { flowHref, go, topicHref, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
@@ -165,14 +166,7 @@ function Fields({ message, topic }: Loaded) {
     <section class="card" aria-labelledby="fields">
       <h2 id="fields">Details</h2>
       <dl class="pairs">
-        {Object.entries(fields)
-          .filter(([, value]) => value !== undefined)
-          .map(([title, value]) => (
-            <>
-              <dt>{title}</dt>
-              <dd>{value}</dd>
-            </>
-          ))}
+        <Pairs fields={fields} />
         {Object.entries(attributes).map(([name, value]) => (
           <>
             <dt>

@@ -1,12 +1,18 @@
 import { useState } from 'preact/hooks';
 import { call, idempotent, topicPath } from '../api.ts';
-import { DurationField, NumberField, durationOf } from '../components/fields.tsx';
+import { NumberField, durationOf } from '../components/fields.tsx';
 import { Dialog, type DialogProps, Field, editedTextOf, numberOf } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
 import { go, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import type { Message } from './content.ts';
-import { MessageFields, attributesOf, encodeContent, encodeMessage } from './message-fields.tsx';
+import {
+  MessageFields,
+  TimingFields,
+  attributesOf,
+  encodeContent,
+  encodeMessage,
+} from './message-fields.tsx';
 import { RetryFields, overridesOf } from './retry-fields.tsx';
 
 interface Props extends DialogProps {
@@ -70,14 +76,7 @@ export function PublishDialog({ topic, original, onClose }: Props) {
         <NumberField name="priority" label="Priority" placeholder="4" value={original?.priority} />
       </MessageFields>
       <div class="fields">
-        <DurationField name="delayMs" label="Delay" placeholder="none" value={delayMs} />
-        <DurationField
-          name="ttlMs"
-          label="Time to live"
-          minMs={1}
-          placeholder="topic default"
-          value={ttlMs}
-        />
+        <TimingFields delayMs={delayMs} ttlMs={ttlMs} />
       </div>
       <RetryFields original={original} />
       {original?.dedupId !== undefined && (

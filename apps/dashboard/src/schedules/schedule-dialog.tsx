@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { call, request, schedulePath } from '../api.ts';
 import {
   MessageFields,
+  TimingFields,
   attributesOf,
   encodeContent,
   encodeMessage,
@@ -102,14 +103,7 @@ function ScheduledMessageFields({ message }: { message: Schedule['message'] | un
           <input name="key" defaultValue={key} {...VERBATIM} />
         </Field>
         <NumberField name="priority" label="Priority" placeholder="4" value={priority} />
-        <DurationField name="delayMs" label="Delay" placeholder="none" value={delayMs} />
-        <DurationField
-          name="ttlMs"
-          label="Time to live"
-          minMs={1}
-          placeholder="topic default"
-          value={ttlMs}
-        />
+        <TimingFields delayMs={delayMs} ttlMs={ttlMs} />
       </MessageFields>
       <RetryFields original={message} />
     </fieldset>

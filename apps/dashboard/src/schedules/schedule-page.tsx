@@ -7,6 +7,7 @@ import { describeOverrides } from '../messages/retry-fields.tsx';
 import { Dialog, type DialogProps, DialogButton, act } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
+import { Pairs } from '../components/pairs.tsx';
 import { Time } from '../components/time.tsx';
 import { usePoll } from '../polling.ts';
 import { go, messageHref, schedulesHref, topicHref } from '../route.ts';
@@ -156,14 +157,7 @@ function Fields(schedule: Schedule) {
     <section class="card" aria-labelledby="fields">
       <h2 id="fields">Details</h2>
       <dl class="pairs times">
-        {Object.entries(fields)
-          .filter(([, value]) => value !== undefined)
-          .map(([title, value]) => (
-            <>
-              <dt>{title}</dt>
-              <dd>{value}</dd>
-            </>
-          ))}
+        <Pairs fields={fields} />
         {Object.entries(attributes).map(([name, value]) => (
           <>
             <dt>
