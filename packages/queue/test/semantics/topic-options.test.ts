@@ -32,6 +32,23 @@ describeRules('optional topic behavior', (start) => {
     expect(t.states()).toEqual({ after: 'ready' });
   });
 
+  it('reserves an ID from before dedupStrict until a long purge removes its message', async () => {
+    const t = await start();
+    t.publish('first', { text: 'old', dedupId: 'old' });
+    t.update({ dedupStrict: true });
+    t.publish({ text: 'strict', dedupId: 'strict' });
+    t.run({ kind: 'set-budget', limits: { steps: 1, bytes: 1_000_000, resultBytes: 1_000_000 } });
+    expect(t.run({ kind: 'purge', topic: 't', state: 'all' })).toMatchObject({ goesOn: true });
+
+    t.publish({ text: 'too early', dedupId: 'old' });
+    t.publish({ text: 'strict again', dedupId: 'strict' });
+    expect(Object.keys(t.states())).toEqual(['old', 'strict', 'strict again']);
+
+    t.advance();
+    t.publish({ text: 'old again', dedupId: 'old' });
+    expect(Object.keys(t.states())).toEqual(['strict', 'strict again', 'old again']);
+  });
+
   it('applies the default delay to messages and copies that set no delay', async () => {
     const t = await start({ delayMs: 1000 });
     t.create('source');
