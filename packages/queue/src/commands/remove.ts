@@ -101,7 +101,7 @@ export function cancelMessage(state: QueueState, topic: Topic, sequence: number)
 }
 
 function forgetDedupId(state: QueueState, topic: Topic, meta: MessageMeta): void {
-  // The job counters tell store verification that a timer entry may have lost its ID.
+  // Create the topic's job counters. Store verification accepts a dedup timer without an ID only if they exist.
   jobsOf(topic);
   state.dedup.free(topic.slot, meta);
 }

@@ -110,7 +110,7 @@ export function expire(state: QueueState, topic: Topic, message: DetachedMessage
   return removeMessage(state, topic, message.meta, 'expired');
 }
 
-/** Deletes a dead letter for good. */
+/** Permanently deletes a dead letter. */
 export function discardDeadLetter(
   state: QueueState,
   topic: Topic,
