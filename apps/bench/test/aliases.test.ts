@@ -21,7 +21,7 @@ it.each([
   ['pipeline --windows 1,5 --messages orders', { name: 'sdk', pipeline: [1, 5] }],
   ['delayed --messages 9 --delay-seconds 2', { name: 'sdk', delayed: 9, seconds: 20 }],
   ['keys --keys 5,9 --message-bytes 9', { name: 'sdk', keys: [0, 5, 9], messageBytes: 9 }],
-  ['backlog --messages 10000000 --connections 2', { name: 'growth', backlog: 1e7, nodes: [1, 3] }],
+  ['backlog --messages 10000000 --connections 2', { name: 'growth', backlog: 1e7 }],
   ['backlog --keys unique --nodes 3', { name: 'growth', keys: 'unique', nodes: [3] }],
   ['drain --messages 9 --consumers 1,2', { name: 'growth', drain: 9, nodes: [3] }],
   ['start --nodes 1,3 --runs 2', { name: 'idle', start: [1, 3], nodes: 3 }],

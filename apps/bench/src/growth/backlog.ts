@@ -38,7 +38,10 @@ export const BACKLOG_FLAGS = {
     '<n>',
     (text) => (text === 'unique' ? text : parseCount(text, 1e8)),
   ),
-  nodes: flag.counts('With --backlog or --drain: cluster sizes to test', NODES_MAX).or([1, 3]),
+  nodes: flag.counts(
+    'Cluster sizes to test (default: 1,3 with --backlog or --drain, and 1 with --completed)',
+    NODES_MAX,
+  ),
 };
 type BacklogOptions = OptionsOf<typeof BACKLOG_FLAGS>;
 
@@ -52,7 +55,9 @@ const SAMPLE_MS = 100;
 const SETTLE_MS = 2000;
 
 export async function runBacklog(run: Run, options: BacklogOptions): Promise<void> {
-  for (const nodes of options.nodes) {
+  // Every node stores the same history, so one node is enough to measure it.
+  const defaultNodes = (options.backlog ?? options.drain) === undefined ? [1] : [1, 3];
+  for (const nodes of options.nodes ?? defaultNodes) {
     const cluster = await Cluster.start(run, { nodes }, ['backlog', 'few']);
     run.print(`${nodes} node${nodes === 1 ? '' : 's'}`);
     if (options.drain) await measureDrain(run, cluster, options.drain, options);
