@@ -7,7 +7,7 @@ interface Limits {
 }
 
 /** The topic settings that limit deliveries, in the format of either the HTTP API or the queue. */
-export interface DeliveryLimits extends Limits {
+interface DeliveryLimits extends Limits {
   readonly limits: { readonly maxInFlight: number };
   readonly keys?: Limits & {
     readonly exceptions: Readonly<Record<string, Limits>> | readonly Limits[];

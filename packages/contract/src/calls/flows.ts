@@ -82,7 +82,7 @@ const nextCursor = [
 ] as const;
 
 /** The response to `POST /v1/flows`. */
-export const flowPublishedSchema = object({
+const flowPublishedSchema = object({
   id: flowId,
   messages: [z.array(object(stepIdentity)), 'One item per step, in request order.'],
 });

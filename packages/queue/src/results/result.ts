@@ -70,14 +70,14 @@ export interface Published extends DoneInTopic<'published'> {
   readonly advances?: number;
 }
 
-export interface FlowPublished extends Done<'flow-published'> {
+interface FlowPublished extends Done<'flow-published'> {
   /** Unique flow number, assigned in publish order starting at 1. */
   readonly flow: number;
   /** The message of each step, in command order. */
   readonly messages: readonly { readonly topicNumber: number; readonly sequence: number }[];
 }
 
-export interface FlowCancelled extends Done<'flow-cancelled'> {
+interface FlowCancelled extends Done<'flow-cancelled'> {
   /** Number of messages that the command discarded. */
   readonly cancelled: number;
 }

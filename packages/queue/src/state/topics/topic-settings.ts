@@ -78,7 +78,7 @@ export interface TopicSettings {
   readonly tags?: readonly Tag[];
 }
 
-export interface DeadLetterTarget {
+interface DeadLetterTarget {
   readonly topic: string;
   /** Whether the target's time to live counts from the move, instead of from the first publish. */
   readonly restartTtl: boolean;
