@@ -40,6 +40,7 @@ import { startLeaderTasks } from './leader-tasks.ts';
 import { type ListenPlan, listen, requireFreePorts } from './listening.ts';
 import { resolver } from './name-resolver.ts';
 import { queryPeer } from './peers/peer-query.ts';
+import { startReclaiming } from './reclaiming.ts';
 import type { Secrets } from './secrets.ts';
 import type { Settings } from './settings.ts';
 
@@ -96,6 +97,12 @@ const FIRST_LEADERSHIP_MS_MAX = 1_000;
 const WARM_UP_AFTER_MS = 2_000;
 
 /**
+ * Amount of log that Raft retains in addition to its `keepLogBytes`, because the latest flush is in the previous
+ * segment. Lagging nodes can catch up from those entries too, so they count toward `--keep-log-bytes`.
+ */
+const UNFLUSHED_LOG_BYTES = 33_554_432;
+
+/**
  * Assembles and starts a node, and resolves once it is listening. `beforeData` runs after the ports are confirmed free
  * and before the data directory is touched, so a port conflict leaves the data unchanged.
  */
@@ -117,7 +124,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   const health = new NodeHealth();
   const timers = new NodeTimers();
   const node = await openNode(plan, { machine, auth, network, timers, leader, health });
-  const leaderTasks = startLeaderTasks(plan, node, machine);
+  const tasks = [...startLeaderTasks(plan, node, machine), startReclaiming(plan, node, host)];
 
   const http = createHttpServer({
     group: node,
@@ -148,7 +155,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   try {
     await listen(http, where, node.status().members, plan.logger);
   } catch (error) {
-    for (const task of leaderTasks) task.stop();
+    for (const task of tasks) task.stop();
     await node.stop();
     throw error;
   }
@@ -156,7 +163,7 @@ export async function startNode(plan: NodePlan, beforeData: () => void): Promise
   const stop = async (): Promise<void> => {
     await node.handOver();
     await http.stop();
-    for (const task of leaderTasks) task.stop();
+    for (const task of tasks) task.stop();
     await node.stop();
     network.close();
     resolver[Symbol.dispose]();
@@ -202,7 +209,7 @@ function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResul
       electionTimeoutMaxMs: 2 * settings.electionTimeoutMs,
     },
     heldVersion: settings.holdVersion,
-    keepLogBytes: settings.keepLogBytes,
+    keepLogBytes: Math.max(settings.keepLogBytes - UNFLUSHED_LOG_BYTES, 0),
     reserveBytes: settings.reserveBytes,
     guardsFounding: true,
     onEvent: (event) => {

@@ -119,6 +119,12 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
       'Free disk space required to accept new messages, in bytes',
       '64 MiB',
     ],
+    [
+      'reclaimAfterMs',
+      'ms',
+      'Shrink the state file once at least half of it has been unused for this many milliseconds',
+      '30000',
+    ],
   ],
   'Security options:': [
     [

@@ -52,6 +52,7 @@ const PLAIN = [
   'electionTimeoutMs',
   'keepLogBytes',
   'reserveBytes',
+  'reclaimAfterMs',
 ] as const;
 
 function describeSettings({ version, address, settings }: Start): Record<string, string> {

@@ -69,6 +69,8 @@ export interface Settings {
   readonly keepLogBytes: number;
   /** Free disk space that the node needs in order to accept new messages. */
   readonly reserveBytes: number;
+  /** How long the state file must stay mostly unused before the node compacts it. */
+  readonly reclaimAfterMs: number;
   /** The secret that authenticates peers. If `undefined`, peers are not authenticated. See `readSecrets`. */
   readonly clusterSecret: SecretSource | undefined;
   /** The token that authenticates operators. If `undefined`, admin requests are accepted only from this machine. */
@@ -116,6 +118,8 @@ const ELECTION_TIMEOUT_MS = { min: 20, max: 60_000 } as const;
 const KEEP_LOG_BYTES = { min: 0, default: 2 ** 28, max: 2 ** 40 } as const;
 /** Range and default for the required free disk space. A disk can fill by over 1 MiB between two checks. */
 const RESERVE_BYTES = { min: 2 ** 20, default: 2 ** 26, max: 2 ** 40 } as const;
+/** Range and default for the wait before disk space is reclaimed. The maximum is one year. */
+const RECLAIM_AFTER_MS = { min: 300, default: 30_000, max: 31_536_000_000 } as const;
 
 const originSchema = z.string().check((context) => {
   const { value } = context;
@@ -166,6 +170,7 @@ const schemas = {
   holdVersion: integerSchema(VERSION_3, VERSION_MAX),
   keepLogBytes: integerSchema(KEEP_LOG_BYTES.min, KEEP_LOG_BYTES.max),
   reserveBytes: integerSchema(RESERVE_BYTES.min, RESERVE_BYTES.max),
+  reclaimAfterMs: integerSchema(RECLAIM_AFTER_MS.min, RECLAIM_AFTER_MS.max),
   allowOrigin: listSchema(originSchema),
   listen: listSchema(endpointSchema),
   advertise: endpointSchema.refine(
@@ -221,6 +226,7 @@ export function resolveSettings(sources: SettingSources): Settings {
     holdVersion: findSetting('holdVersion', sources),
     keepLogBytes: findSetting('keepLogBytes', sources) ?? KEEP_LOG_BYTES.default,
     reserveBytes: findSetting('reserveBytes', sources) ?? RESERVE_BYTES.default,
+    reclaimAfterMs: findSetting('reclaimAfterMs', sources) ?? RECLAIM_AFTER_MS.default,
     clusterSecret: findSecret('clusterSecret', sources),
     adminToken: findSecret('adminToken', sources),
     allowOrigin: findSetting('allowOrigin', sources) ?? [],

@@ -30,6 +30,7 @@ describe('settings', () => {
       heartbeatMs: 50,
       keepLogBytes: 268_435_456,
       reserveBytes: 67_108_864,
+      reclaimAfterMs: 30_000,
       electionTimeoutMs: 300,
       allowOrigin: [],
     });

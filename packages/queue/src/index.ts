@@ -73,6 +73,10 @@ export type {
 } from './job-view.ts';
 export { /** @internal */ HistoryPurger } from './leader/history-purger.ts';
 export {
+  /** @internal */ type ReclaimEvent,
+  /** @internal */ SpaceReclaimer,
+} from './store/space-reclaimer.ts';
+export {
   /** @internal */ type MessageStream,
   /** @internal */ MessageStreams,
   /** @internal */ type StreamEnd,
