@@ -85,6 +85,20 @@ describe('rrmq cluster status', () => {
     expect(ran.out).toMatch(/^ 2 .* unreach/m);
   });
 
+  it('adds the lag in seconds, rounded up, only if the cluster has a learner', async () => {
+    const lagging = members.map((member) => ({ ...member, lagMs: member.id === 3 ? 1201 : 0 }));
+    const lastColumns = async (shown: MemberView[]) => {
+      node.view = { members: shown, node: 1, leader: 1 };
+      const { out } = await onNode(['cluster', 'status']);
+      return out
+        .trim()
+        .split('\n')
+        .map((line) => line.split('\t')[7]);
+    };
+    expect(await lastColumns(lagging)).toEqual(['0.0', '0.0', '1.3']);
+    expect(await lastColumns(lagging.slice(0, 2))).toEqual([undefined, undefined]);
+  });
+
   it('shows placeholders for values that the responding node does not know', async () => {
     const unseen = { ...members[1], match: 0, room: true } as never;
     node.view = { members: [members[0], unseen] as never, node: 2, role: 'follower', leader: 1 };

@@ -140,7 +140,7 @@ function readinessChecks(
     check('quorum', false, quorumProblem(status, gauges)),
     check('log', false, logProblem(gauges)),
     check('disk', false, diskProblem(gauges)),
-    check('lag', false, lagProblem(gauges)),
+    check('lag', false, lagProblem(status, gauges)),
     // Most nodes cannot evaluate the clock check, so that check is listed only when it fails.
     ...(gauges.differingClocks.length === 0 ? [] : [check('clocks', false, clockProblem(gauges))]),
   ];
@@ -196,11 +196,17 @@ function clockProblem({ differingClocks }: GroupGauges): string {
 
 /**
  * Describes any replication lag. The leader can see which peers are behind, but a follower sees only its own backlog of
- * unapplied entries.
+ * unapplied entries. Learners do not count, because a healthy standby at another site is always a round trip behind.
  */
-function lagProblem({ committed, applied, peers }: GroupGauges): string | undefined {
+function lagProblem(
+  { configuration }: GroupStatus,
+  { committed, applied, peers }: GroupGauges,
+): string | undefined {
   const own = committed - applied;
   if (own > LAG_ENTRIES_MAX) return `This node has ${own} committed entries left to apply.`;
-  const last = peers.find(({ live, lagEntries }) => live && lagEntries > LAG_ENTRIES_MAX);
+  const last = peers.find(
+    ({ id, live, lagEntries }) =>
+      live && lagEntries > LAG_ENTRIES_MAX && !configuration.learners.includes(id),
+  );
   return last && `Node ${last.id} is ${last.lagEntries} entries behind the leader.`;
 }

@@ -36,6 +36,9 @@ The leader reports this information. If there is no leader, the command shows
 what another node knows and exits with code 4. With --watch, -o jsonl prints one
 line per refresh.
 
+The lag column counts log entries. If the cluster has a learner, the last column
+shows the age of the oldest write that each member lacks, in seconds.
+
 Examples:
   $ rrmq cluster status
   $ rrmq cluster status --watch
@@ -198,7 +201,11 @@ async function watch(session: Session, intervalMs: number): Promise<void> {
 async function show({ output }: Session, view: ClusterView): Promise<void> {
   for (const line of summaryOf(view)) await output.note(line);
   for (const line of versionLines(view)) await output.note(line);
-  await output.object(view, memberRows(view), memberColumns(output));
+  const hasLearner = view.members.some(
+    ({ role, lagMs }) => role === 'learner' && lagMs !== undefined,
+  );
+  const columns = [...memberColumns(output), ...(hasLearner ? [LAG_SECONDS] : [])];
+  await output.object(view, memberRows(view), columns);
 }
 
 /** Returns the cluster version, and one line for each sentence about an incomplete upgrade. */
@@ -239,7 +246,7 @@ interface MemberRow extends MemberView {
 function memberRows({ members, node, role, indexes, disk }: ClusterView): MemberRow[] {
   return members.map((member) => {
     if (member.id !== node || role !== 'leader') return member;
-    return { ...member, match: indexes.last, lagEntries: 0, freeBytes: disk.freeBytes };
+    return { ...member, match: indexes.last, lagEntries: 0, lagMs: 0, freeBytes: disk.freeBytes };
   });
 }
 
@@ -264,6 +271,13 @@ const memberColumns = (output: Output): readonly Column<MemberRow>[] => [
     color: ({ room }) => room === false && 'red',
   },
 ];
+
+/** The lag is rounded up, so that it is never understated. */
+const LAG_SECONDS: Column<MemberRow> = {
+  title: 'lag (s)',
+  text: ({ lagMs }) => (lagMs === undefined ? '-' : (Math.ceil(lagMs / 100) / 10).toFixed(1)),
+  align: 'right',
+};
 
 /** Returns the two summary lines that appear above the member table. */
 function summaryOf(view: ClusterView): string[] {

@@ -44,6 +44,7 @@ function NodeCard({
 }) {
   const { id, url, report, problem, role, room } = member;
   const state = report?.role ?? (problem === undefined ? 'checking' : 'no status');
+  const lagMs = leader?.report?.learnerLags?.find((each) => each.id === id)?.lagMs;
   const tone = { leader: 'good', follower: '', 'no status': 'bad' }[state as string] ?? 'warn';
   return (
     <li class={`card node ${tone}`}>
@@ -51,6 +52,11 @@ function NodeCard({
         <h2>Node {id}</h2>
         <span class={`pill ${tone}`}>{state}</span>
         {role !== 'voter' && <span class="pill warn">{role}</span>}
+        {lagMs !== undefined && (
+          <span class="pill" title="Age of the oldest write that this learner lacks">
+            {lagMs === 0 ? 'caught up' : `${formatDuration(lagMs)} behind`}
+          </span>
+        )}
         {room === false && <span class="pill bad">disk full</span>}
       </div>
       <p class="muted">

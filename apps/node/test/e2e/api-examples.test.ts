@@ -21,7 +21,7 @@ const volatile = [
 
 /** Paths of numbers that are measured or depend on how the cluster started, including everything under `rates`. */
 const measured =
-  /(?:port|internalPort|term|match|lagEntries|syncMs|moves\.0\.moved|rates\.\w+|points\.0\.(?:wait|run)Ms|(?:indexes|disk)\.\w+)$/;
+  /(?:port|internalPort|term|match|lagEntries|lagMs|syncMs|moves\.0\.moved|rates\.\w+|points\.0\.(?:wait|run)Ms|(?:indexes|disk)\.\w+)$/;
 
 interface Received {
   readonly messages: readonly { readonly token: string }[];

@@ -15,7 +15,9 @@ const exampleMembers = [1, 2, 3].map((id) => ({
   role: 'voter',
   isLeader: id === 1,
   supportedVersion: 10,
-  ...(id === 1 ? {} : { state: 'replicate', match: 30, lagEntries: 0, live: true, room: true }),
+  ...(id === 1
+    ? {}
+    : { state: 'replicate', match: 30, lagEntries: 0, lagMs: 0, live: true, room: true }),
 }));
 
 /** Errors that any membership change can return during an election or a leadership transfer. */
@@ -108,6 +110,7 @@ export const clusterEndpoints = {
               state: 'probe',
               match: 30,
               lagEntries: 0,
+              lagMs: 0,
               live: false,
               room: true,
             },

@@ -79,7 +79,7 @@ export const transferBodySchema = object(
   'must be an object',
 );
 
-/** A member as seen by the responding node. Only the leader reports the last five fields, and only for other members. */
+/** A member as seen by the responding node. Only the leader reports the replication state, and only for other members. */
 export const memberViewSchema = object({
   id: [integer, 'Member ID, assigned when the member was added and never reused.'],
   url: [anyString, 'Base URL for clients.'],
@@ -110,6 +110,10 @@ export const memberViewSchema = object({
   lagEntries: [
     integer.exactOptional(),
     'Number of log entries by which the member lags behind the leader.',
+  ],
+  lagMs: [
+    integer.exactOptional(),
+    'Age of the oldest log entry that the member lacks, in milliseconds, or 0 if it has every entry. This is an upper bound: a new or restarted leader that cannot tell the age reports the age of the cluster. Older releases omit this field.',
   ],
   live: [anyBoolean.exactOptional(), 'Whether the member responds to heartbeats.'],
   room: [

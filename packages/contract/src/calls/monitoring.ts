@@ -28,6 +28,10 @@ export const nodeReportSchema = object({
   ],
   startedAt: [timeSchema, 'Time this process started serving requests.'],
   memoryBytes: [integer, 'Resident memory, including memory-mapped files.'],
+  learnerLags: [
+    z.array(object({ id: integer, lagMs: integer })).exactOptional(),
+    'The `lagMs` of each learner, as in `GET /v1/cluster`. Only a leader that has learners reports this field.',
+  ],
   events: [
     z.array(nodeEventSchema),
     'Recent events, oldest first. Event numbers keep increasing across restarts.',

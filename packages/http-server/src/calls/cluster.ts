@@ -220,6 +220,6 @@ function versionsOf(offer: VersionOffer | undefined): Partial<MemberView> {
 
 function progressOf(peer: PeerGauges | undefined): Partial<MemberView> {
   if (peer === undefined) return {};
-  const { state, match, lagEntries, live, room } = peer;
-  return { state, match, lagEntries, live, room };
+  const { state, match, lagEntries, lagMs, live, room } = peer;
+  return { state, match, lagEntries, ...(lagMs === undefined ? {} : { lagMs }), live, room };
 }

@@ -26,7 +26,12 @@ export class NodeHistory {
 
   /** Returns the node's status and the events with a `number` greater than `after`. */
   report(after = 0): NodeReport {
-    const { node, role, term, leader, ready, indexes, disk, syncMs } = clusterView(this.#node);
+    const { node, role, term, leader, ready, indexes, disk, syncMs, members } = clusterView(
+      this.#node,
+    );
+    const learnerLags = members.flatMap(({ id, lagMs, ...member }) =>
+      member.role === 'learner' && lagMs !== undefined ? [{ id, lagMs }] : [],
+    );
     return {
       node,
       role,
@@ -40,6 +45,7 @@ export class NodeHistory {
       timeZoneData: process.versions['tz'] ?? 'unknown',
       startedAt: this.#startedAt,
       memoryBytes: process.memoryUsage.rss(),
+      ...(learnerLags.length === 0 ? {} : { learnerLags }),
       events: this.#events.slice(this.#events.findLastIndex(({ number }) => number <= after) + 1),
     };
   }

@@ -1,11 +1,13 @@
 // Administrative operations: membership changes, leadership transfers, gauges, events and backups.
 import type { MembershipChange } from '../core/membership.ts';
-import { type LogIndex, NO_NODE, type NodeId, type Term } from '../core/numbers.ts';
+import { type LogIndex, NO_NODE, type NodeId, type Term, logIndex } from '../core/numbers.ts';
 import type { Raft } from '../core/raft.ts';
+import type { LogWrite } from '../core/ready.ts';
 import type { MachineSnapshot } from '../ports.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Completions } from './completions.ts';
 import type { DiskSpaceWatch } from './disk-space-watch.ts';
+import { EntryTimes } from './entry-times.ts';
 import type { Flusher } from './flusher.ts';
 import type {
   GroupAdmin,
@@ -54,11 +56,14 @@ export class Admin implements GroupAdmin {
   /** Callbacks waiting for a leadership transfer to finish. */
   readonly #transfers = new Set<(outcome: TransferOutcome) => void>();
   readonly #listeners = new Set<(event: NodeEvent) => void>();
+  readonly #entryTimes: EntryTimes;
   #differingClocks: GroupGauges['differingClocks'] = [];
 
   constructor(node: AdminContext) {
     this.#node = node;
     this.#changes = new MembershipChanges(node.core);
+    const { last, lastAt } = node.log.recovered;
+    this.#entryTimes = new EntryTimes({ index: last, at: lastAt });
   }
 
   changeMembers(change: MembershipChange, done: ChangeDone): void {
@@ -98,6 +103,7 @@ export class Admin implements GroupAdmin {
       proposalsWaiting: completions.waiting,
       peers: core.peers().map((peer) => ({
         ...peer,
+        lagMs: this.#lagMs(peer.match),
         connected: streams.get(peer.id)?.connected ?? false,
         queuedBytes: streams.get(peer.id)?.queuedBytes ?? 0,
         protocol: streams.get(peer.id)?.offer?.supported,
@@ -138,6 +144,11 @@ export class Admin implements GroupAdmin {
     for (const listener of this.#listeners) listener(event);
   }
 
+  /** Called with each write that is submitted to the log. */
+  wrote(write: LogWrite): void {
+    this.#entryTimes.record(write);
+  }
+
   /** Called when the commit index may have advanced. */
   committed(): void {
     this.#changes.poke();
@@ -153,6 +164,20 @@ export class Admin implements GroupAdmin {
 
   stop(): void {
     this.#changes.unknownAll();
+  }
+
+  /** Returns an upper bound on the age of the first entry after `match`. See `PeerGauges.lagMs`. */
+  #lagMs(match: LogIndex): number {
+    const { core, clock, machine } = this.#node;
+    if (match >= core.last) return 0;
+    const sinceMs =
+      this.#entryTimes.earliestAt(logIndex(match + 1)) ?? core.configuration.founding?.atMs ?? 0;
+    // The leader has no log time while it waits for a quorum.
+    const nowMs =
+      core.logTimeAt({ monotonicMs: clock.monotonicMs() }) ??
+      clock.wallMs() + (machine.aheadMs ?? 0);
+    // Log time is rounded down, and only a peer that has every entry reports 0.
+    return Math.max(0, Math.ceil(nowMs - sinceMs)) + 1;
   }
 
   #transfer(target: NodeId | undefined, done: (outcome: TransferOutcome) => void): void {

@@ -197,6 +197,12 @@ export interface GroupGauges {
 /** The leader's view of one peer and of the connections to that peer. */
 export interface PeerGauges extends Omit<PeerView, 'answeredRound'> {
   readonly connected: boolean;
+  /**
+   * Age of the oldest entry that the peer has not acknowledged, in milliseconds, or 0 if the peer has every entry. The
+   * value is never too low. If the leader has not reached the peer yet, or restarted after that entry was written, the
+   * value is the age of the cluster.
+   */
+  readonly lagMs?: number;
   /** Bytes queued on both streams to the peer that the operating system has not accepted yet. */
   readonly queuedBytes: number;
   /**

@@ -281,6 +281,7 @@ export class RaftNode<Result> implements Group<Result> {
   #write(write: ReadyWrite): void {
     this.#wroteAtMs = this.#tickedAtMs;
     this.#flusher.wrote(bytesOf(write.batches));
+    this.#admin.wrote(write);
     this.#log.append(write, () => this.#persisted(write));
   }
 
