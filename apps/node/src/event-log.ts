@@ -108,7 +108,7 @@ function describeSnapshot(event: SnapshotEvent): Line {
     case 'compacted':
       return ['debug', `Compacted the log through entry ${event.index}`];
     case 'snapshot-sending':
-      return ['info', `Sending a snapshot at entry ${event.index} to node ${event.peer}`];
+      return describeSending(event);
     case 'snapshot-sent':
       return event.installed
         ? ['info', `Node ${event.peer} installed the snapshot at entry ${event.index}`]
@@ -122,6 +122,15 @@ function describeSnapshot(event: SnapshotEvent): Line {
     default:
       return event satisfies never;
   }
+}
+
+function describeSending(event: Extract<NodeEvent, { kind: 'snapshot-sending' }>): Line {
+  const { index, peer, attempt = 1 } = event;
+  const text = `Sending a snapshot at entry ${index} to node ${peer}`;
+  if (attempt === 1) return ['info', text];
+  const hint =
+    'If the node keeps falling behind, check its link and disk, and raise --keep-log-bytes on the voters.';
+  return ['warn', `${text} again (attempt ${attempt}). ${hint}`];
 }
 
 function describeDiskSpace(event: Extract<NodeEvent, { kind: 'room-changed' }>): Line {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { logIndex, nodeId } from '@rrmq/raft';
 import { pino } from 'pino';
 import { logEvent } from '../src/event-log.ts';
 
@@ -23,6 +24,18 @@ describe('the disk space log message', () => {
       'The disk is almost full (57 MiB free). Publishes are rejected unless a majority of nodes have enough space. Consuming still works.',
       'Storage available: 85 MiB (57 MiB free on disk)',
     ]);
+  });
+});
+
+describe('the snapshot log message', () => {
+  it.each([
+    [1, []],
+    [3, [expect.stringMatching(/to node 4 again \(attempt 3\)\..*--keep-log-bytes/)]],
+  ])('is a warning only for a repeated attempt (attempt %i)', (attempt, expected) => {
+    const lines: string[] = [];
+    const logger = pino({ level: 'warn' }, { write: (line) => void lines.push(line) });
+    logEvent(logger, { kind: 'snapshot-sending', peer: nodeId(4), index: logIndex(9), attempt });
+    expect(lines).toEqual(expected);
   });
 });
 

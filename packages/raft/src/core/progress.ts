@@ -2,7 +2,7 @@
 import { assert } from './assert.ts';
 import { type LogIndex, type NodeId, logIndex } from './numbers.ts';
 import { NOTHING_APPLIED } from './rpc.ts';
-import type { Settings } from './settings.ts';
+import type { InflightLimits } from './settings.ts';
 
 /**
  * The leader's replication state for one peer, as in etcd/raft. The invariant `match < next` always holds.
@@ -93,16 +93,15 @@ export class Progress {
   }
 }
 
-type InflightLimits = Pick<Settings, 'appendsInFlightMax' | 'inflightBytesMax'>;
-
 /** The window of in-flight appends to one peer, limited by count and by bytes. */
 export class Inflights {
-  readonly #limits: InflightLimits;
+  /** The limits change when a learner is promoted. */
+  limits: InflightLimits;
   #appends: { readonly last: LogIndex; readonly bytes: number }[] = [];
   #bytes = 0;
 
   constructor(limits: InflightLimits) {
-    this.#limits = limits;
+    this.limits = limits;
   }
 
   get count(): number {
@@ -114,13 +113,13 @@ export class Inflights {
   }
 
   get full(): boolean {
-    return this.#appends.length >= this.#limits.appendsInFlightMax;
+    return this.#appends.length >= this.limits.appendsInFlightMax;
   }
 
   /** Checks whether an append of this size fits in the window. An oversized append fits only if the window is empty. */
   admits(bytes: number): boolean {
     if (this.full) return false;
-    return this.#appends.length === 0 || this.#bytes + bytes <= this.#limits.inflightBytesMax;
+    return this.#appends.length === 0 || this.#bytes + bytes <= this.limits.inflightBytesMax;
   }
 
   add(last: LogIndex, bytes: number): void {

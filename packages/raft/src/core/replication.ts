@@ -7,6 +7,7 @@ import { isLive } from './peer-status.ts';
 import type { Progress } from './progress.ts';
 import type { Leader } from './role.ts';
 import type { AppendEntries, AppendReply } from './rpc.ts';
+import type { InflightLimits } from './settings.ts';
 import type { CoreState } from './state.ts';
 import { maybeSendTimeoutNow } from './transfer.ts';
 
@@ -27,6 +28,7 @@ export function maybeSendAppend(core: CoreState, peer: NodeId, { evenEmpty = fal
     maybeRequestSnapshot(core, progress);
     return;
   }
+  progress.inflights.limits = learnerWindowOf(core, peer) ?? core.settings;
   let sent = 0;
   while (!progress.paused && progress.next <= core.log.last) {
     const { appendBytesMax } = core.settings;
@@ -40,6 +42,12 @@ export function maybeSendAppend(core: CoreState, peer: NodeId, { evenEmpty = fal
     sent += 1;
   }
   if (evenEmpty && sent === 0) sendFromNext(core, progress, []);
+}
+
+/** Returns the larger window that applies to the peer, if the peer is a learner. */
+function learnerWindowOf(core: CoreState, peer: NodeId): InflightLimits | undefined {
+  const { learnerWindow } = core.settings;
+  return learnerWindow && core.configuration.learners.includes(peer) ? learnerWindow : undefined;
 }
 
 /**
@@ -76,7 +84,11 @@ function loadOrProbe(core: CoreState, progress: Progress): number {
     progress.probing = true;
     return 1;
   }
-  if (progress.inflights.count > 0) return 0;
+  // Only a learner's disk reads overlap its appends in flight, so that a distant learner can catch up.
+  const mayOverlap =
+    learnerWindowOf(core, progress.id) !== undefined &&
+    progress.inflights.admits(core.settings.appendBytesMax);
+  if (progress.inflights.count > 0 && !mayOverlap) return 0;
   progress.loading = true;
   const { id: peer, next: from } = progress;
   core.outbox.loads.push({ peer, from, maxBytes: core.settings.appendBytesMax });
@@ -97,8 +109,9 @@ export function onLoaded(core: CoreState, peer: NodeId, batches: readonly EntryB
     !needsSnapshot(core, progress) &&
     core.log.termAt(newest.last) === newest.termAt(newest.last);
   if (!fits) return;
-  if (progress.state === 'replicate' && !progress.inflights.full)
-    sendAppend(core, progress, batches);
+  // An oversized entry is read again after the next acknowledgment, because the entry must be sent alone.
+  if (!progress.inflights.admits(bytesOf(batches))) return;
+  if (progress.state === 'replicate') sendAppend(core, progress, batches);
   maybeSendAppend(core, peer);
 }
 

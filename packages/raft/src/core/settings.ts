@@ -22,6 +22,11 @@ export interface Settings {
   /** Maximum size of the entries in flight to one peer. A larger entry is sent alone. */
   readonly inflightBytesMax: number;
   /**
+   * Replaces the two limits above for learners, and sets the size of the snapshot chunks in flight to a learner. A
+   * learner at another site needs a large window, because it receives at most one window per round trip.
+   */
+  readonly learnerWindow?: InflightLimits | undefined;
+  /**
    * The leader rejects proposals when its pending entries reach this size. An entry is pending until it is both
    * committed and locally durable. See `PendingBytes`.
    */
@@ -37,6 +42,8 @@ export interface Settings {
   /** The identity that this node gives the cluster if it becomes the first leader. Without one, none is recorded. */
   readonly foundingId?: string | undefined;
 }
+
+export type InflightLimits = Pick<Settings, 'appendsInFlightMax' | 'inflightBytesMax'>;
 
 /** Default timing and limits. */
 export const DEFAULT_SETTINGS = {

@@ -263,7 +263,13 @@ export type SnapshotEvent =
   | { readonly kind: 'flushed'; readonly index: LogIndex }
   /** Entries up to `index` have been compacted. */
   | { readonly kind: 'compacted'; readonly index: LogIndex }
-  | { readonly kind: 'snapshot-sending'; readonly peer: NodeId; readonly index: LogIndex }
+  | {
+      readonly kind: 'snapshot-sending';
+      readonly peer: NodeId;
+      readonly index: LogIndex;
+      /** Counts the transfers to this peer that followed each other within minutes, starting at 1. */
+      readonly attempt?: number;
+    }
   | {
       readonly kind: 'snapshot-sent';
       readonly peer: NodeId;

@@ -87,9 +87,16 @@ export interface RaftNodeOptions<Result> {
   readonly timing?: Partial<
     Pick<Settings, 'heartbeatMs' | 'electionTimeoutMinMs' | 'electionTimeoutMaxMs'>
   >;
-  /** Flow control and memory limits for replication. Tests use smaller values. */
+  /** Flow control and memory limits for replication. */
   readonly limits?: Partial<
-    Pick<Settings, 'appendBytesMax' | 'appendsInFlightMax' | 'uncommittedBytesMax' | 'windowBytes'>
+    Pick<
+      Settings,
+      | 'appendBytesMax'
+      | 'appendsInFlightMax'
+      | 'uncommittedBytesMax'
+      | 'windowBytes'
+      | 'learnerWindow'
+    >
   >;
   /** Sizes of log segment files. Tests use smaller values. */
   readonly segmentBytes?: SegmentBytes;
@@ -222,13 +229,14 @@ export class BackupRefused extends Error {
   }
 }
 
-/** Thrown when the data directory belongs to a node that was removed from its cluster. */
+/** Thrown when the data directory belongs to a node that was removed, or that is still catching up after joining. */
 export class NotMember extends Error {
   override readonly name = 'NotMember';
   readonly directory: string;
 
-  constructor(directory: string, id: NodeId) {
-    super(`Data directory ${directory} belongs to node ${id}, which was removed from its cluster.`);
+  constructor(directory: string, id: NodeId, isJoining = false) {
+    const why = isJoining ? 'has not caught up since it joined' : 'was removed from';
+    super(`Data directory ${directory} belongs to node ${id}, which ${why} its cluster.`);
     this.directory = directory;
   }
 }

@@ -8,8 +8,8 @@ import type { SnapshotSink, StateMachine } from '../ports.ts';
 import type { NodeContext } from './options.ts';
 
 /**
- * Maximum number of chunks queued for writing. The leader keeps only two chunks in flight. Chunks beyond this limit are
- * dropped, and the leader resends them later.
+ * Maximum number of chunks queued for writing, unless they fit in `windowBytes`. By default, the leader keeps only two
+ * chunks in flight. Chunks beyond the limit are dropped, and the leader resends them later.
  */
 const WAITING_MAX = 4;
 
@@ -18,6 +18,8 @@ interface SnapshotReceiverOptions extends Pick<NodeContext, 'timers' | 'schedule
   readonly machine: Pick<StateMachine<unknown>, 'receive'>;
   /** Time without a chunk after which a partial snapshot is deleted. */
   readonly timeoutMs: number;
+  /** Size of the chunks that the leader may have in flight to a learner. */
+  readonly windowBytes?: number | undefined;
   /** Returns whether a large frame from the peer is still arriving. */
   readonly isTransferring: (peer: NodeId) => boolean;
   /** Returns the current generation of the store. */
@@ -59,10 +61,17 @@ export class SnapshotReceiver {
     if (this.#stopped) return;
     if (this.#completing !== undefined) {
       this.#replyWhileCompleting(rpc, this.#completing.incoming);
-    } else if (this.#waiting.length < WAITING_MAX) {
+    } else if (this.#mayQueue(rpc)) {
       this.#waiting.push(rpc);
       this.#working ??= this.#work();
     }
+  }
+
+  #mayQueue({ data }: InstallSnapshot): boolean {
+    if (this.#waiting.length < WAITING_MAX) return true;
+    const { windowBytes = 0 } = this.#options;
+    const waitingBytes = this.#waiting.reduce((sum, rpc) => sum + rpc.data.length, 0);
+    return data.length > 0 && waitingBytes < windowBytes;
   }
 
   /** Replies to the last chunk after the snapshot has been installed. */

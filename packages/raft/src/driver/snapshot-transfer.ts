@@ -3,7 +3,7 @@ import type { LogIndex } from '../core/numbers.ts';
 import type { Chunk, InstallReply, SnapshotMetadata } from '../core/rpc.ts';
 import type { MachineSnapshot, Timers } from '../ports.ts';
 
-/** Maximum number of chunks in flight. Two chunks of 256 KiB keep a fast link busy without overloading a slow one. */
+/** Default number of chunks in flight. Two chunks of 256 KiB keep a local link busy without overloading a slow one. */
 const WINDOW_CHUNKS = 2;
 
 const NO_DATA = Buffer.alloc(0);
@@ -15,6 +15,8 @@ interface SnapshotTransferOptions {
   readonly timers: Timers;
   readonly timeoutMs: number;
   readonly askAgainMs: number;
+  /** If set, more than `WINDOW_CHUNKS` chunks may be in flight until they reach this size. */
+  readonly windowBytes?: number | undefined;
   /**
    * Returns whether a chunk is still in transit to the peer. If so, a missing reply does not mean that the chunk was
    * lost.
@@ -123,7 +125,7 @@ export class SnapshotTransfer {
     if (this.#reading) return;
     this.#reading = true;
     try {
-      while (!this.#ended && !this.#allRead && this.#window.length < WINDOW_CHUNKS) {
+      while (!this.#ended && !this.#allRead && this.#hasRoom()) {
         await this.#readOne();
       }
     } catch (error) {
@@ -131,6 +133,12 @@ export class SnapshotTransfer {
     } finally {
       this.#reading = false;
     }
+  }
+
+  #hasRoom(): boolean {
+    if (this.#window.length < WINDOW_CHUNKS) return true;
+    const { windowBytes = 0 } = this.#options;
+    return this.#window.reduce((sum, { data }) => sum + data.length, 0) < windowBytes;
   }
 
   async #readOne(): Promise<void> {

@@ -18,6 +18,9 @@ const TRANSFER_TIMEOUT_MS = 10_000;
  */
 const TRANSFERS_MAX = 2;
 
+/** A transfer counts as a repeated attempt if the previous transfer to the same peer ended less than this long ago. */
+const REPEAT_WITHIN_MS = 600_000;
+
 interface SnapshotsContext extends NodeContext {
   readonly transport: Transport;
   readonly diskSpace: DiskSpaceWatch;
@@ -31,6 +34,8 @@ export class Snapshots {
   readonly #receiver: SnapshotReceiver;
   readonly #transfers = new Map<NodeId, SnapshotTransfer>();
   readonly #views = new Set<MachineSnapshot>();
+  /** The latest transfer to each peer that received one recently. */
+  readonly #attempts = new Map<NodeId, { readonly attempt: number; readonly endedAtMs: number }>();
   #lastId = 0;
   #generation: number;
   #adopting: Promise<void> | undefined;
@@ -41,6 +46,7 @@ export class Snapshots {
     this.#receiver = new SnapshotReceiver({
       ...node,
       timeoutMs: TRANSFER_TIMEOUT_MS,
+      windowBytes: node.settings.learnerWindow?.inflightBytesMax,
       isTransferring: (peer) => node.transport.isTransferring(peer),
       generation: () => this.#generation,
       hasRoom: () => node.diskSpace.isReserveFree,
@@ -123,14 +129,30 @@ export class Snapshots {
       core.snapshotEnded(peer, { kind: 'failed' });
       return;
     }
-    const transfer = this.#newTransfer(peer, this.openView());
+    const attempt = this.#nextAttempt(peer);
+    const transfer = this.#newTransfer(peer, this.openView(), attempt);
     this.#transfers.set(peer, transfer);
-    emit({ kind: 'snapshot-sending', peer, index: transfer.index });
+    emit({ kind: 'snapshot-sending', peer, index: transfer.index, attempt });
     transfer.start();
   }
 
-  #newTransfer(peer: NodeId, view: MachineSnapshot): SnapshotTransfer {
-    const { core, timers, settings, transport, schedule, emit } = this.#node;
+  #nextAttempt(peer: NodeId): number {
+    const nowMs = this.#node.clock.monotonicMs();
+    for (const [id, { endedAtMs }] of this.#attempts)
+      if (nowMs - endedAtMs >= REPEAT_WITHIN_MS) this.#attempts.delete(id);
+    return (this.#attempts.get(peer)?.attempt ?? 0) + 1;
+  }
+
+  /** Returns a learner's larger window. A peer on an older release gets none, because it would drop the extra chunks. */
+  #windowBytesOf(peer: NodeId): number | undefined {
+    const { core, settings, transport } = this.#node;
+    const isCurrent = (transport.offerOf(peer)?.supported ?? 0) >= settings.offer.supported;
+    const isLearner = core.configuration.learners.includes(peer);
+    return isCurrent && isLearner ? settings.learnerWindow?.inflightBytesMax : undefined;
+  }
+
+  #newTransfer(peer: NodeId, view: MachineSnapshot, attempt: number): SnapshotTransfer {
+    const { core, clock, timers, settings, transport, schedule, emit } = this.#node;
     const { index } = view;
     const transfer = new SnapshotTransfer({
       name: this.#metadataOf(view),
@@ -138,6 +160,7 @@ export class Snapshots {
       timers,
       timeoutMs: TRANSFER_TIMEOUT_MS,
       askAgainMs: 2 * settings.electionTimeoutMaxMs,
+      windowBytes: this.#windowBytesOf(peer),
       isArriving: () => transport.isTransferring(peer),
       send: (chunk) => {
         const sent = core.sendChunk(peer, chunk);
@@ -146,6 +169,7 @@ export class Snapshots {
       },
       onEnded: (installed, why) => {
         emit({ kind: 'snapshot-sent', peer, index, installed, why });
+        this.#attempts.set(peer, { attempt, endedAtMs: clock.monotonicMs() });
         if (this.#transfers.get(peer) !== transfer) return;
         this.#transfers.delete(peer);
         core.snapshotEnded(peer, installed ? { kind: 'installed', index } : { kind: 'failed' });

@@ -15,6 +15,7 @@ export interface MemoryLimits extends Pick<
   | 'appendBytesMax'
   | 'appendsInFlightMax'
   | 'inflightBytesMax'
+  | 'learnerWindow'
   | 'uncommittedBytesMax'
   | 'windowBytes'
 > {
@@ -122,7 +123,9 @@ export class MemoryBounds {
   }
 
   #requireInflights({ to, batches }: Rpc & { kind: 'append-entries' }, core: Raft): void {
-    const { appendBytesMax, appendsInFlightMax, inflightBytesMax } = this.#limits;
+    const { appendBytesMax, learnerWindow = this.#limits } = this.#limits;
+    const isLearner = core.configuration.learners.includes(to);
+    const { appendsInFlightMax, inflightBytesMax } = isLearner ? learnerWindow : this.#limits;
     const [first] = batches;
     const last = batches.at(-1);
     const bytes = batches.reduce((sum, { byteLength }) => sum + byteLength, 0);

@@ -15,6 +15,19 @@ function lagMsOf(stage: Stage, id: NodeId): number | undefined {
   return stage.leader.node.admin.gauges().peers.find((peer) => peer.id === id)?.lagMs;
 }
 
+/** Small appends and chunks, so that the default window of two would need dozens of round trips. */
+const WIDE = {
+  appendBytesMax: 1_100,
+  windowBytes: 2_000,
+  learnerWindow: { appendsInFlightMax: 64, inflightBytesMax: 40_000 },
+};
+
+/** Ends an outage over links with a round-trip time of 100 ms. */
+function healSlowly(stage: Stage): void {
+  Object.assign(stage.cluster.network.faults, { minMs: 50, maxMs: 50 });
+  stage.heal();
+}
+
 describe('a standby in a simulated cluster', () => {
   scenario('lags by the age of the oldest entry that it lacks', async (seed) => {
     const [stage, standby] = await withLearner(seed, { node: COMPACTING });
@@ -38,4 +51,40 @@ describe('a standby in a simulated cluster', () => {
     stage.heal();
     await stage.until('the lag is 0', () => lagMsOf(stage, standby) === 0, 5_000);
   });
+
+  scenario(
+    'catches up from the disk in a few round trips, and can then be promoted',
+    async (seed) => {
+      const [stage, standby] = await withLearner(seed, { size: 1, node: { limits: WIDE } });
+      stage.cutOff(standby);
+      await stage.commit(100, 1_000);
+      healSlowly(stage);
+      await stage.until('the lag is 0', () => lagMsOf(stage, standby) === 0, 2_500);
+      const load = stage.load(2);
+      await stage.run(300);
+      expect(await stage.change({ kind: 'promote', ids: [standby] })).toMatchObject({
+        kind: 'done',
+      });
+      load.stop();
+      await stage.converge();
+    },
+  );
+
+  scenario(
+    'receives a snapshot in a few round trips, and repeated snapshots are counted',
+    async (seed) => {
+      const node = { ...COMPACTING, limits: WIDE };
+      const [stage, standby] = await withLearner(seed, { size: 1, node });
+      await stage.commit(50, 1_000);
+      for (const attempt of [1, 2]) {
+        stage.cutOff(standby);
+        await stage.run(350);
+        await stage.compactBeyond(stage.node(standby).core.last);
+        healSlowly(stage);
+        await stage.until('the lag is 0', () => lagMsOf(stage, standby) === 0, 2_500);
+        expect(stage.seen('snapshot-sending').at(-1)).toMatchObject({ peer: standby, attempt });
+      }
+      await stage.converge();
+    },
+  );
 });
