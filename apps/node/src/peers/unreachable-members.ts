@@ -63,12 +63,13 @@ export class UnreachableMembers {
   }
 
   /**
-   * Returns whether the member may be removed. Members listed in `--peers` are kept, and the number of voters never
-   * drops below the initial cluster size.
+   * Returns whether the member may be removed. Members listed in `--peers` are kept, and so are learners that do not
+   * await promotion, such as a standby. The number of voters never drops below the initial cluster size.
    */
   #isRemovable({ id, address }: Member): boolean {
     const { node, first } = this.#options;
-    const { voters } = node.status().configuration;
+    const { voters, learners, promoting } = node.status().configuration;
+    if (learners.includes(id) && !promoting.some((each) => each.id === id)) return false;
     const count = typeof first === 'number' ? first : first.length;
     const isListed =
       typeof first !== 'number' && first.some((each) => isSameAddress(each, address));
