@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { SECRET_BYTES, VERSION_6, encodeCommand } from '@rrmq/queue';
-import { DirectoryLocked, NodeDisk, NodeRandom, forceNewCluster } from '@rrmq/raft';
-import { holdsLog } from './data-directory.ts';
+import { NodeDisk, NodeRandom, forceNewCluster } from '@rrmq/raft';
 import { ExitCode, NodeFailure, explainFailure } from './node-failure.ts';
 import { exitWith } from './run-node.ts';
 
@@ -19,12 +18,11 @@ export async function forceNewClusterCommand(
   { confirm }: { confirm: string | undefined },
 ): Promise<ExitCode> {
   try {
-    if (holdsLog(directory)) await requireStopped(directory);
-    requireConfirmation(confirm);
     const forced = await forceNewCluster({
       disk: new NodeDisk(),
       random: new NodeRandom(),
       directory,
+      confirm: confirm === CONFIRMATION ? undefined : askForConfirmation,
       // The new cluster reuses the IDs of lost messages, so the lease tokens of those messages must become invalid.
       commands: [
         encodeCommand({ kind: 'raise-version', version: VERSION_6 }),
@@ -36,6 +34,7 @@ export async function forceNewClusterCommand(
         `node        ${forced.nodeId} is now the only member`,
         `epoch       ${forced.clusterEpoch} (nodes from earlier epochs will be rejected)`,
         `entries     ${forced.last} kept, including any that may not have been acknowledged`,
+        `last entry  ${timeText(forced.lastAt)}`,
         `removed     ${forced.removed.length === 0 ? 'none' : `nodes ${forced.removed.join(', ')} (never restart them with their old data)`}`,
         'next step   Start this node as usual, then add empty nodes with: rrmq-node --join <url>',
       ].join('\n')}\n`,
@@ -46,19 +45,20 @@ export async function forceNewClusterCommand(
   }
 }
 
-/**
- * Throws if the node is running. This check precedes the confirmation, because an operator who learns that the node is
- * alive may not want to continue.
- */
-async function requireStopped(directory: string): Promise<void> {
-  const lock = await new NodeDisk().lock(directory);
-  if (lock === undefined) throw new DirectoryLocked(directory);
-  await lock.release();
+/** Formats an entry's log time and its age. The first entry of a cluster has no time. */
+function timeText(atMs: number): string {
+  if (atMs === 0) return 'unknown';
+  const seconds = Math.max(0, Math.round((Date.now() - atMs) / 1000));
+  return `${new Date(atMs).toISOString()} (${seconds} s ago)`;
 }
 
-function requireConfirmation(confirm: string | undefined): void {
-  if (confirm === CONFIRMATION) return;
+function askForConfirmation({ last, lastAt }: { last: number; lastAt: number }): never {
+  const end =
+    lastAt === 0
+      ? 'This node has not received any data. The new cluster would be empty.'
+      : `This node's last entry is ${last}, written at ${timeText(lastAt)}.\nAnything that the cluster accepted after that entry will be lost.`;
   const message = [
+    end,
     'This command makes this node the only member of the cluster. Continue only if a majority of nodes',
     'are permanently lost. Acknowledged messages that exist only on the lost nodes will be lost, and',
     'the other nodes of the old cluster will be rejected if they come back. All current lease tokens',

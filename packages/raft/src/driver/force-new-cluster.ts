@@ -3,15 +3,28 @@ import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../core/assert.ts';
 import {
   type Configuration,
+  type Member,
   type NodeAddress,
   allVoters,
   decodeConfiguration,
   encodeConfiguration,
 } from '../core/configuration.ts';
 import { EntryBatch, EntryType } from '../core/entries.ts';
-import { type LogIndex, NO_NODE, type NodeId, logIndex, term } from '../core/numbers.ts';
+import {
+  type LogIndex,
+  type LogTime,
+  NO_NODE,
+  type NodeId,
+  logIndex,
+  term,
+} from '../core/numbers.ts';
 import { EMPTY_WRITE } from '../core/ready.ts';
+import { LogDirectory } from '../log/directory.ts';
+import { DirectoryLocked, NoLog, codeOf } from '../log/errors.ts';
 import { DurableLog } from '../log/log.ts';
+import { readRuns } from '../log/log-reader.ts';
+import { lockUsingBallast } from '../log/open-log.ts';
+import { Recovery } from '../log/recovery.ts';
 import type { FoundLog, LogOptions } from '../log/log-options.ts';
 import type { Disk, Random } from '../ports.ts';
 import { GROUP_ID } from './startup.ts';
@@ -30,9 +43,13 @@ export interface ForcedCluster {
   readonly clusterEpoch: number;
   /** Index of the last entry kept from the old cluster. */
   readonly last: LogIndex;
+  /** Log time of that entry, or 0 if the log holds no entry with a time. */
+  readonly lastAt: LogTime;
   /** The members that were removed. */
   readonly removed: readonly NodeId[];
 }
+
+type LogEnd = Pick<ForcedCluster, 'last' | 'lastAt'>;
 
 /**
  * Makes a stopped node the only member of a new cluster, after a majority of the old cluster is permanently lost. All
@@ -46,13 +63,23 @@ export async function forceNewCluster(
   options: ForceOptions & {
     /** Commands that the new cluster applies after the old entries and before any new proposal. */
     readonly commands?: readonly Buffer[];
+    /** Called with the end of the log before anything is changed. Throw to abort. */
+    readonly confirm?: ((end: LogEnd) => void) | undefined;
   },
 ): Promise<ForcedCluster> {
-  return withLog(options, { raisesEpoch: true }, async (log) => {
-    const { identity, last } = log.recovered;
+  if (options.confirm !== undefined) options.confirm(await readLogEnd(options));
+  const ownMember = (found: FoundLog): Member => {
+    const { nodeId } = found.identity;
+    const { members, nextId } = newestConfiguration(found);
+    const self = members.find(({ id }) => id === nodeId);
+    if (self === undefined) throw new NotMember(options.directory, nodeId, nodeId >= nextId);
+    return self;
+  };
+  // Inspect the log first, so that a rejected node keeps its epoch and can still follow the old cluster.
+  return withLog(options, { raisesEpoch: true, inspect: ownMember }, async (log) => {
+    const { identity, last, lastAt } = log.recovered;
     const old = newestConfiguration(log.recovered);
-    const self = old.members.find(({ id }) => id === identity.nodeId);
-    if (self === undefined) throw new NotMember(options.directory, identity.nodeId);
+    const self = ownMember(log.recovered);
     await appendConfiguration(
       log,
       {
@@ -66,9 +93,32 @@ export async function forceNewCluster(
       nodeId: self.id,
       clusterEpoch: identity.clusterEpoch,
       last,
+      lastAt,
       removed: old.members.map(({ id }) => id).filter((id) => id !== self.id),
     };
   });
+}
+
+/** Reads the index and time of the last entry without modifying the log. */
+async function readLogEnd({ disk, directory }: ForceOptions): Promise<LogEnd> {
+  const files = new LogDirectory(disk, directory);
+  // Check for a log before locking, so that no lock file is created in an unrelated directory.
+  const { segments } = await files.contents().catch((error: unknown) => {
+    throw ['ENOENT', 'ENOTDIR'].includes(String(codeOf(error))) ? new NoLog(directory) : error;
+  });
+  if (segments.length === 0) throw new NoLog(directory);
+  const lock = await lockUsingBallast(disk, directory);
+  if (lock === undefined) throw new DirectoryLocked(directory);
+  try {
+    const found = await new Recovery(files, 0).run();
+    if (found === undefined) throw new NoLog(directory);
+    const { index, last, compacted } = found.image;
+    if (last === compacted.index) return { last, lastAt: compacted.at };
+    const [batch] = await readRuns(files, index.runs(last, last, 1), 1);
+    return { last, lastAt: batch?.atOf(last) ?? compacted.at };
+  } finally {
+    await lock.release();
+  }
 }
 
 /**
