@@ -96,6 +96,9 @@ const FIRST_LEADERSHIP_MS_MAX = 1_000;
  */
 const WARM_UP_AFTER_MS = 2_000;
 
+/** Lets a standby receive up to 80 MiB per second over a link with a round-trip time of 200 ms. */
+const LEARNER_WINDOW = { appendsInFlightMax: 64, inflightBytesMax: 16_777_216 };
+
 /**
  * Amount of log that Raft retains in addition to its `keepLogBytes`, because the latest flush is in the previous
  * segment. Lagging nodes can catch up from those entries too, so they count toward `--keep-log-bytes`.
@@ -208,6 +211,7 @@ function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResul
       electionTimeoutMinMs: settings.electionTimeoutMs,
       electionTimeoutMaxMs: 2 * settings.electionTimeoutMs,
     },
+    limits: { learnerWindow: LEARNER_WINDOW },
     heldVersion: settings.holdVersion,
     keepLogBytes: Math.max(settings.keepLogBytes - UNFLUSHED_LOG_BYTES, 0),
     reserveBytes: settings.reserveBytes,
