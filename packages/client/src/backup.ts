@@ -90,7 +90,7 @@ export class BackupClient {
     const url = await this.#parts.api.pending.run(options, (scope) => this.#leader(scope));
     const headers = {
       // Allow forwarding, because a proxy may route the upload to a node other than the leader.
-      ...this.#parts.api.credentialsFor('restoreBackup'),
+      ...this.#parts.caller.withEpoch(this.#parts.api.credentialsFor('restoreBackup')),
       'content-type': BACKUP_MEDIA_TYPE,
       // Ask the node for progress reports. The OS buffers megabytes of a slow upload, so the client cannot otherwise
       // tell that data is flowing.
@@ -115,7 +115,7 @@ export class BackupClient {
       try {
         // The timeout applies only until the transfer starts.
         const signal = anyOf(scope.signal, options.signal);
-        const headers = api.headersFor('saveBackup');
+        const headers = caller.withEpoch(api.headersFor('saveBackup'));
         const sent = { method: 'GET', path: PATH, headers, signal } as const;
         const response = await scope.race(streams.download(url, sent));
         if (response.status === 200) return { kind: 'success', value: { response, url } };

@@ -53,6 +53,11 @@ export const headers = {
    * index.
    */
   index: 'RRMQ-Index',
+  /**
+   * A cluster's identity and epoch, as `<id>/<epoch>`. Nodes send the header after `force-new-cluster`, and clients send
+   * it back. A node of the same cluster with a lower epoch then rejects the request with `no-leader`.
+   */
+  cluster: 'RRMQ-Cluster',
   /** Names the worker in receive, stream and settle requests, in percent-encoded UTF-8. */
   worker: 'RRMQ-Worker',
   /** IP address of the client whose request a node is forwarding. It is only displayed and grants no access. */

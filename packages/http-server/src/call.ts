@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { type Access, type Endpoint, type V1Endpoint, headers } from '@rrmq/contract';
 import { NO_ACCESS } from './access/tokens.ts';
+import { withEpoch } from './cluster-epoch.ts';
 import { Deadlines, type DeadlineEntry } from './deadlines.ts';
 import type { Content } from './json/content.ts';
 import { ErrorReply, type Reply } from './reply.ts';
@@ -148,8 +149,9 @@ export class Call implements DeadlineEntry {
   }
 
   /** Sends the reply, unless one has already been sent. */
-  respond(reply: MaybeReply): void {
-    if (reply === undefined) return;
+  respond(given: MaybeReply): void {
+    if (given === undefined) return;
+    const reply = withEpoch(this.node, this.request, given);
     if (reply instanceof ErrorReply && reply.cause === 'leadership' && this.#tryReforward()) return;
     // After a 5xx error the request may still be applied at a later index, so omit the index header.
     if (!this.route.showsIndex || reply.status >= 500) return this.relay(reply);

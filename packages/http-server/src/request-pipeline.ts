@@ -2,6 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { type AccessRequest, UNKNOWN_TOKEN, UNIDENTIFIED, type Verdict } from './access/guard.ts';
 import { NO_ACCESS } from './access/tokens.ts';
 import { Call, type PathParams, type Route } from './call.ts';
+import { checkEpoch } from './cluster-epoch.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';
 import { allowsForwarding } from './forwarding/hop-headers.ts';
 import type { Content } from './json/content.ts';
@@ -30,6 +31,8 @@ export class RequestPipeline {
     const { counts, guard } = this.#node;
     counts.begin(route.name, response);
     const call = new Call(this.#node, route, response, params);
+    const superseded = checkEpoch(this.#node, call.request);
+    if (superseded !== undefined) return call.respond(superseded);
     const verdict = guard.authorize(accessRequestOf(call));
     if (verdict !== UNIDENTIFIED) this.#chooseNode(call, verdict);
     else

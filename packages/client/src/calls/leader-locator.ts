@@ -58,6 +58,8 @@ export class LeaderLocator {
   #leader: string | undefined;
   /** The highest term seen. A node that claims leadership in an earlier term is a stale leader. */
   #term = 0;
+  /** Number of takeovers seen, which tells whether a probe was sent before the latest one. */
+  #takeovers = 0;
   #search: Promise<string> | undefined;
   #successorSearch: Promise<string | undefined> | undefined;
   #livenessProbe: { url: string; atMs: number; isSilent: Promise<boolean> } | undefined;
@@ -144,6 +146,13 @@ export class LeaderLocator {
   /** Stops treating `url` as the leader. */
   forget(url: string): void {
     if (this.#leader === url) this.#leader = undefined;
+  }
+
+  /** Forgets the leader and its term after a takeover, because both may belong to the replaced cluster. */
+  startOver(): void {
+    this.#leader = undefined;
+    this.#term = 0;
+    this.#takeovers += 1;
   }
 
   /** Records that a connection to `url` could not be opened. */
@@ -245,7 +254,9 @@ export class LeaderLocator {
   }
 
   async #probeRole(url: string): Promise<ProbeResult> {
+    const takeovers = this.#takeovers;
     const { role, term } = await this.#probe(url, PROBE_MS);
+    if (takeovers !== this.#takeovers) return { url, isLeader: false };
     const isLeader = role === 'Leader' && term >= this.#term;
     this.#term = Math.max(this.#term, term);
     return { url, isLeader };
@@ -264,7 +275,7 @@ export class LeaderLocator {
     const reasons = probes.flatMap((a) => (a.status === 'rejected' ? [a.reason as unknown] : []));
     const url = this.#next(reasons.flatMap(slowNode));
     if (url !== undefined) return url;
-    const failed = reasons.find((reason) => isHandshakeFailure(reason));
+    const failed = reasons.find((reason) => isHandshakeFailure(reason) || isReplaced(reason));
     throw failed ?? noneReachable(reasons);
   }
 }
@@ -287,6 +298,10 @@ function isInternal(hint: URL, from: URL): boolean {
   if (from.pathname !== '/' && hint.pathname === '/') return true;
   return LOOPBACK.test(hint.hostname) && !LOOPBACK.test(from.hostname);
 }
+
+/** A status probe fails with `no-leader` only on a node that a takeover has left behind. */
+const isReplaced = (reason: unknown): boolean =>
+  reason instanceof RrmqError && reason.code === 'no-leader';
 
 function slowNode(reason: unknown): string[] {
   const isSlow = reason instanceof RrmqError && reason.code === 'timeout';

@@ -1,9 +1,11 @@
+import { headers } from '@rrmq/contract';
 import { asSentence, RrmqError, plainCause } from '../error.ts';
 import { exchangeRawJson } from '../messages/raw-json.ts';
 import type { Retry, Settings } from '../options.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import { untraced } from '../tracing.ts';
 import type { CallScope } from './call-scope.ts';
+import { ClusterEpoch } from './cluster-epoch.ts';
 import type { LeaderLocator } from './leader-locator.ts';
 import { type Failure, type RawReply, type AttemptResult, failed } from './reply.ts';
 import { isHandshakeFailure } from './tls-errors.ts';
@@ -66,6 +68,7 @@ export class RetryingCaller {
   readonly #transport: Transport;
   readonly #leaders: LeaderLocator;
   readonly #settings: RetrySettings;
+  readonly #epoch = new ClusterEpoch();
 
   constructor(transport: Transport, leaders: LeaderLocator, settings: RetrySettings) {
     this.#transport = transport;
@@ -81,8 +84,16 @@ export class RetryingCaller {
     return !this.#leaders.isHidden;
   }
 
+  /** Adds the highest known cluster epoch to a request's headers, if the client has seen a takeover. */
+  withEpoch(fields: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+    const { header } = this.#epoch;
+    return header === undefined ? fields : { ...fields, [headers.cluster]: header };
+  }
+
   /** Sends one request to one node. Any HTTP response counts as a success. Never rejects. */
-  async ask(url: string, request: RawRequest, scope: CallScope): Promise<AttemptResult<RawReply>> {
+  async ask(url: string, given: RawRequest, scope: CallScope): Promise<AttemptResult<RawReply>> {
+    const fields = this.withEpoch(given.headers);
+    const request = fields === given.headers ? given : { ...given, headers: fields };
     const { rawJson, onRequest } = this.#settings;
     const exchange = (sent: RawRequest): Promise<RawReply | RrmqError> =>
       untraced(() => this.#transport.exchange(url, sent, scope));
@@ -95,7 +106,9 @@ export class RetryingCaller {
       error: reply instanceof RrmqError ? reply : undefined,
       tookMs: performance.now() - startedMs,
     });
-    return reply instanceof RrmqError ? failed(reply) : { kind: 'success', value: reply };
+    if (reply instanceof RrmqError) return failed(reply);
+    if (this.#epoch.observe(reply)) this.#leaders.startOver();
+    return { kind: 'success', value: reply };
   }
 
   /**

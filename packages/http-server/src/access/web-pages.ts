@@ -9,7 +9,7 @@ import { isOwnHostName } from './local-client.ts';
  */
 const HARMLESS: ReadonlySet<Access> = new Set(['open', 'any-token']);
 
-const { error, leader, duplicate, index, preferenceApplied } = headerNames;
+const { error, leader, duplicate, index, cluster, preferenceApplied } = headerNames;
 /** Response headers that cross-origin scripts may read, in addition to the CORS-safelisted headers. */
 const exposed = [
   'ETag',
@@ -19,6 +19,7 @@ const exposed = [
   leader,
   duplicate,
   index,
+  cluster,
   preferenceApplied,
   'x-amzn-query-error',
   'x-amzn-RequestId',
