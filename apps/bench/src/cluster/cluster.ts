@@ -133,12 +133,14 @@ export class Cluster {
     this.#upgraded.add(name);
   }
 
-  /** Starts an additional node with `--join`. */
-  async join(): Promise<ServerProcess> {
+  /** Starts an additional node with `--join`. With `standbyDelayMs`, the node is a learner behind delayed links. */
+  async join(standbyDelayMs?: number): Promise<ServerProcess> {
     const [{ port, peerPort } = { port: 0, peerPort: 0 }] = await findFreePorts(1);
     const { url } = await this.leader();
     const args = `--join ${url} --ip 127.0.0.1 --port ${port} --internal-port ${peerPort}`;
-    const node = await this.#add(port, peerPort, args.split(' '));
+    const role = standbyDelayMs === undefined ? [] : ['--as', 'learner'];
+    const node = await this.#add(port, peerPort, [...args.split(' '), ...role]);
+    this.#options.links?.delay(node.name, standbyDelayMs ?? 0);
     await node.start();
     return node;
   }

@@ -3,6 +3,7 @@ import http from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { Transform } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 import type { Run } from '../run.ts';
 import { listen } from './server-process.ts';
@@ -16,12 +17,14 @@ interface LinkedNode {
   readonly proxyPorts: ProxyPorts;
 }
 
-/** Proxies the traffic between the nodes of a cluster through this process, so that a node can be partitioned. */
+/** Proxies the traffic between the nodes of a cluster through this process, so that a node can be partitioned or delayed. */
 export class Links {
   readonly #run: Run;
   readonly #nodes: LinkedNode[] = [];
   /** Maps each open connection to the names of the two nodes that it connects. */
   readonly #relays = new Map<Relay, readonly string[]>();
+  /** One-way delay of each distant node's links. */
+  readonly #delaysMs = new Map<string, number>();
   #isolated = '';
 
   constructor(run: Run) {
@@ -48,6 +51,11 @@ export class Links {
     return [process.argv[1] ?? '', 'proxied-node', this.#fileOf(name)];
   }
 
+  /** Delays the traffic in each direction on the connections that this node and the others open from now on. */
+  delay(name: string, delayMs: number): void {
+    this.#delaysMs.set(name, delayMs);
+  }
+
   /** Blocks all traffic between this node and the others without closing any connections. */
   isolate(name: string): void {
     this.#isolated = name;
@@ -64,7 +72,8 @@ export class Links {
     const ends = [from.name, to.name];
     for (const port of to.ports) {
       const server = createServer({ pauseOnConnect: true }, (socket) => {
-        const relay = new Relay(socket, port, () => this.#relays.delete(relay));
+        const delayMs = Math.max(...ends.map((name) => this.#delaysMs.get(name) ?? 0));
+        const relay = new Relay(socket, { port, delayMs }, () => this.#relays.delete(relay));
         this.#relays.set(relay, ends);
         if (!ends.includes(this.#isolated)) relay.unblock();
       });
@@ -86,14 +95,21 @@ class Relay {
   readonly #client: Socket;
   readonly #port: number;
   readonly #onEnd: () => void;
+  /** Delay lines toward the upstream socket and toward the client. */
+  readonly #lines: readonly [Transform, Transform] | undefined;
   #upstream: Socket | undefined;
   #isBlocked = true;
 
   /** The `client` socket must be paused. */
-  constructor(client: Socket, port: number, onEnd: () => void) {
+  constructor(
+    client: Socket,
+    { port, delayMs }: { port: number; delayMs: number },
+    onEnd: () => void,
+  ) {
     this.#client = client;
     this.#port = port;
     this.#onEnd = onEnd;
+    this.#lines = delayMs === 0 ? undefined : [delayLine(delayMs), delayLine(delayMs)];
     this.#watch(client);
   }
 
@@ -105,13 +121,20 @@ class Relay {
       return;
     }
     this.#upstream ??= this.#watch(connect({ port: this.#port, host: '127.0.0.1', noDelay: true }));
-    this.#client.pipe(this.#upstream).pipe(this.#client);
+    if (this.#lines === undefined) this.#client.pipe(this.#upstream).pipe(this.#client);
+    else
+      this.#client
+        .pipe(this.#lines[0])
+        .pipe(this.#upstream)
+        .pipe(this.#lines[1])
+        .pipe(this.#client);
   }
 
   block(): void {
     if (this.#isBlocked) return;
     this.#isBlocked = true;
-    for (const socket of [this.#client, this.#upstream]) socket?.unpipe().pause();
+    for (const stream of [this.#client, this.#upstream, ...(this.#lines ?? [])])
+      stream?.unpipe().pause();
   }
 
   end(): void {
@@ -128,6 +151,17 @@ class Relay {
     });
     return socket;
   }
+}
+
+/** Returns a stream that passes each chunk on after a delay, without limiting the bandwidth. */
+function delayLine(delayMs: number): Transform {
+  return new Transform({
+    transform(chunk, _, done) {
+      setTimeout(() => this.push(chunk), delayMs).unref();
+      done();
+    },
+    flush: (done) => void setTimeout(done, delayMs).unref(),
+  });
 }
 
 /**

@@ -19,6 +19,8 @@ export const VIOLATIONS = [
   'slow catch-up',
   'backup differs',
   'missing in backup',
+  'not a prefix',
+  'lost before the lag',
   'keeps growing',
 ] as const;
 export type Violation = (typeof VIOLATIONS)[number];

@@ -21,6 +21,7 @@ import {
   terminateLeader,
 } from './faults/nodes.ts';
 import { soak } from './faults/soak.ts';
+import { takeOverOnStandby } from './faults/standby.ts';
 import { Ledger, VIOLATIONS } from './ledger.ts';
 import { startFlood } from './loads/flood.ts';
 import { startMixed } from './loads/mixed.ts';
@@ -53,6 +54,7 @@ const FAULTS = {
   members: changeMembers,
   snapshot: catchUpBySnapshot,
   backup: backUpAndRestore,
+  standby: takeOverOnStandby,
   soak,
 } satisfies Record<string, (trial: Trial) => Promise<void>>;
 type FaultName = keyof typeof FAULTS;

@@ -28,7 +28,7 @@ export const TRIAL_FLAGS = {
     .or(100_000),
   publishers: flag
     .count(
-      'Number of publishing connections (flood workload and snapshot, backup and soak faults)',
+      'Number of publishing connections (flood workload and snapshot, backup, standby and soak faults)',
       1000,
     )
     .or(32),
@@ -46,7 +46,7 @@ export const TRIAL_FLAGS = {
     .or(10_000),
   messageBytes: flag
     .count(
-      'Message size, in bytes (flood workload and snapshot, backup, soak and kill-all faults)',
+      'Message size, in bytes (flood workload and snapshot, backup, standby, soak and kill-all faults)',
       MIB,
     )
     .or(100),
@@ -59,6 +59,9 @@ export const TRIAL_FLAGS = {
   steadySeconds: flag
     .duration('Time to measure baseline throughput, in seconds (snapshot and backup faults)', 600)
     .or(15),
+  delayMs: flag
+    .count("Delay of the standby's link in each direction, in milliseconds (standby fault)", 1000)
+    .or(100),
   minutes: flag.duration('Duration, in minutes (soak fault)', 24 * 60).or(10),
   sampleSeconds: flag.duration('Interval between samples, in seconds (soak fault)', 600).or(15),
 };
