@@ -262,7 +262,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   }
 
   /**
-   * Updates a ready or delayed message, which keeps its ID. Rejects with `not-waiting` if the message is leased or
+   * Updates a ready, delayed or waiting message, which keeps its ID. Rejects with `not-waiting` if it is leased or
    * dead, and with `unknown-message` if the message is not in the topic.
    */
   async change(id: string, change: MessageChange<Input>, options: CallOptions = {}): Promise<void> {

@@ -34,7 +34,7 @@ const parseTtl = (text: string): number | 'never' =>
 export function addChangeCommand(program: RrmqCommand): void {
   const command = program
     .command('change <topic> <id>')
-    .description('Edit a ready or delayed message')
+    .description('Edit a ready, delayed or waiting message')
     .argument('[message]', 'New message body, or - to read standard input');
   addBodyOptions(command)
     .option(
