@@ -65,7 +65,7 @@ describe('/metrics', () => {
     await using node = await startNode();
     node.group.gaugeOverrides = { freeBytes: 1 };
     const file = new URL('../../../docs/operate/monitoring.md', import.meta.url);
-    const rows = (await readFile(file, 'utf8')).matchAll(/^\| `(rrmq_\w+)`/gm);
+    const rows = (await readFile(file, 'utf8')).matchAll(/^\| `(rrmq_\w+)/gm);
     const own = [...(await scrape(node)).keys()].filter((name) => name.startsWith('rrmq_'));
     expect(new Set(own)).toEqual(new Set(Array.from(rows, ([, name]) => name)));
   });

@@ -251,9 +251,9 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     return found && statsOf(found);
   }
 
-  activity(topic: string, now: number): View.TopicActivity | undefined {
+  activity(topic: string, now: number, withOldestReady = false): View.TopicActivity | undefined {
     const found = this.#state().topics.get(topic);
-    return found && this.#read(() => activityOf(found, Math.max(now, this.time), this.#state()));
+    return found && this.#read(() => activityOf(found, now, this.#state(), withOldestReady));
   }
 
   moves(topic: string): readonly View.MoveTask[] | undefined {

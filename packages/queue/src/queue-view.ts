@@ -37,6 +37,8 @@ export interface QueueView {
   /** Returns the names of all topics in creation order. */
   topics(): string[];
   readonly topicCount: number;
+  /** Free space inside the store's file, in bytes. */
+  readonly reusableBytes: number;
   /** Returns the topics whose number is greater than `number`. Finish iterating before another entry is applied. */
   topicsAfter(number: number): Iterable<TopicView>;
   /**
@@ -54,9 +56,9 @@ export interface QueueView {
   stats(topic: string): TopicStats | undefined;
   /**
    * Returns a topic's recent activity as observed by this process, or `undefined` if the topic does not exist. `now` is
-   * the current log time, in ms since the Unix epoch.
+   * the current log time, in ms since the Unix epoch. `withOldestReady` adds `oldestReadyAt`, which can take a few ms.
    */
-  activity(topic: string, now: number): TopicActivity | undefined;
+  activity(topic: string, now: number, withOldestReady?: boolean): TopicActivity | undefined;
   /** Returns the recent move tasks of a topic, newest first, or `undefined` if the topic does not exist. */
   moves(topic: string): readonly MoveTask[] | undefined;
   /** Returns the purge and redrive that are running in a topic, or `undefined` if the topic does not exist. */
@@ -261,6 +263,11 @@ export interface TopicActivity {
    * none.
    */
   readonly oldestPublishedAt: number | undefined;
+  /**
+   * Log time at which the longest-waiting ready message became ready, or `undefined` if there is none. If keyed messages
+   * are behind thousands of delayed ones, it takes several calls until they are included.
+   */
+  readonly oldestReadyAt?: number | undefined;
   /** Completion time of the oldest retained message, or `undefined` if there is none. */
   readonly oldestCompletedAt?: number | undefined;
   readonly rates: TopicRates;

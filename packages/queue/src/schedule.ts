@@ -77,6 +77,8 @@ export interface SchedulesView {
   readonly counts: ScheduleCounts & { readonly paused: number };
   /** Runs handled since this process loaded the state, including those of deleted schedules. */
   readonly handled: ScheduleCounts;
+  /** The missed and refused runs among those, by outcome. Only the leader counts them, so a replay adds nothing. */
+  readonly failed: Readonly<Partial<Record<ScheduleRun['outcome'], number>>>;
   /** The earliest `nextAt` of any schedule that is not paused. */
   readonly nextAt: number | undefined;
   find(name: string): Schedule | undefined;

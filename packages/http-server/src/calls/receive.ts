@@ -214,7 +214,8 @@ function receivedReply(call: Call, request: Receive, received: Received): Reply 
   text.add(`${limit}${settingsText(request, settings)}"messages":[`);
   let separator = '';
   const list = isMinimal ? leased.list(prefersRaw) : received.deliveries;
-  call.node.workers.delivered(call, topic, list);
+  // A stored result has no `leased`, and its deliveries were already counted.
+  if (leased !== undefined) call.node.workers.delivered(call, topic, list);
   for (const each of list) {
     text.add(separator);
     separator = ',';

@@ -137,6 +137,8 @@ function pop(call: Call, topic: string): MaybeReply {
     );
   }
   return propose(call, { kind: 'pop', topic }, (result) => {
+    if (result.ok && result.kind === 'popped')
+      call.node.workers.popped(topic, result.topicNumber, result.head?.waitedMs);
     // A pop command skips only a limited number of expired messages. Try again if more messages remain.
     const isNone = !result.ok && result.code === 'no-message';
     if (isNone && !call.isDone && queue.poppable(topic)) return pop(call, topic);

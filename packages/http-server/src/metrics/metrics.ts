@@ -60,8 +60,9 @@ export class Metrics {
         if (name.startsWith('nodejs_eventloop_lag')) this.#process.removeSingleMetric(name);
       }
     }
-    const topics = await this.#topics.read();
     const { group, admin, queue, counts, receives, info, workers, timings } = this.#node;
+    const now = Math.max(queue.time, Date.now() + queue.aheadMs);
+    const topics = await this.#topics.read(now);
     const { tokens } = queue;
     const [status, gauges] = [group.status(), admin.gauges()];
     const labels = { version: info.version, node: status.id };
@@ -70,7 +71,8 @@ export class Metrics {
         { labels, value: 1 },
       ]),
       ...raftMetrics(status, gauges, this.#leaderChanges),
-      ...diskMetrics(gauges),
+      ...peerMetrics(status, gauges),
+      ...diskMetrics(gauges, queue.reusableBytes),
       gauge(
         'rrmq_receives_waiting',
         'Receive requests waiting for messages on this node.',
@@ -96,7 +98,7 @@ export class Metrics {
       gauge('rrmq_topics', 'Number of topics.', queue.topicCount),
       ...scheduleMetrics(queue.schedules, Math.max(queue.time - queue.aheadMs, Date.now())),
       flowMetric(queue.flows),
-      ...topicMetrics(topics, Math.max(queue.time, Date.now() + queue.aheadMs)),
+      ...topicMetrics(topics, now),
       ...timings.metrics(queue),
       counts.histogram(),
       this.#eventLoop.histogram(),
@@ -118,9 +120,7 @@ function versionMetrics({ versions }: GroupGauges): string[] {
 }
 
 function raftMetrics(status: GroupStatus, gauges: GroupGauges, leaderChanges: number): string[] {
-  const { committed, applied, last, durable, peers } = gauges;
-  const ofPeers = (valueOf: (peer: PeerGauges) => number): Sample[] =>
-    peers.map((peer) => ({ labels: { peer: peer.id }, value: valueOf(peer) }));
+  const { committed, applied, last, durable } = gauges;
   return [
     gauge(
       'rrmq_raft_leader',
@@ -163,10 +163,22 @@ function raftMetrics(status: GroupStatus, gauges: GroupGauges, leaderChanges: nu
       'Bytes appended by this leader that are not yet committed or not yet synced to its disk.',
       gauges.pendingBytes,
     ),
+  ];
+}
+
+function peerMetrics({ configuration }: GroupStatus, gauges: GroupGauges): string[] {
+  const ofPeers = (valueOf: (peer: PeerGauges) => number): Sample[] =>
+    gauges.peers.map((peer) => ({ labels: { peer: peer.id }, value: valueOf(peer) }));
+  return [
     gauge(
       'rrmq_raft_peer_lag_entries',
       'Log entries that a peer has not acknowledged. Reported by the leader only.',
       ofPeers(({ lagEntries }) => lagEntries),
+    ),
+    gauge(
+      'rrmq_raft_peer_learner',
+      '1 if a peer is a learner, otherwise 0. Reported by the leader only.',
+      ofPeers(({ id }) => Number(configuration.learners.includes(id))),
     ),
     gauge(
       'rrmq_raft_peer_live',
@@ -186,10 +198,11 @@ function raftMetrics(status: GroupStatus, gauges: GroupGauges, leaderChanges: nu
 
 /** Returns the schedule metrics. `now` is the wall-clock time. */
 function scheduleMetrics(
-  { size, counts, handled, nextAt = Infinity }: SchedulesView,
+  { size, counts, handled, failed, nextAt = Infinity }: SchedulesView,
   now: number,
 ): string[] {
   const outcomes = ['published', 'missed', 'skipped', 'refused'] as const;
+  const reasons = ['missed', 'unknown-topic', 'paused', 'topic-full', 'message-too-large'] as const;
   return [
     gauge('rrmq_schedules', 'Number of schedules.', size),
     gauge('rrmq_schedules_paused', 'Number of paused schedules.', counts.paused),
@@ -208,6 +221,11 @@ function scheduleMetrics(
       'Schedule runs that this node has applied, by outcome.',
       outcomes.map((outcome) => ({ labels: { outcome }, value: handled[outcome] ?? 0 })),
     ),
+    counter(
+      'rrmq_schedule_runs_failed_total',
+      'Schedule runs that were missed or refused while this node was the leader, by reason.',
+      reasons.map((reason) => ({ labels: { reason }, value: failed[reason] ?? 0 })),
+    ),
   ];
 }
 
@@ -216,7 +234,7 @@ function flowMetric({ counts }: FlowsView): string {
   return gauge('rrmq_flows', 'Number of flows, by state.', samples);
 }
 
-function diskMetrics(gauges: GroupGauges): string[] {
+function diskMetrics(gauges: GroupGauges, reusableBytes: number): string[] {
   return [
     gauge('rrmq_log_bytes', 'Total size of the log files.', gauges.logBytes),
     gauge('rrmq_log_sync_seconds', 'Duration of the most recent log sync.', gauges.syncMs / 1000),
@@ -235,6 +253,7 @@ function diskMetrics(gauges: GroupGauges): string[] {
       'Size of the applied changes not yet flushed to the store.',
       gauges.dirtyBytes,
     ),
+    gauge('rrmq_store_reusable_bytes', 'Free space inside the state file.', reusableBytes),
     gauge(
       'rrmq_disk_free_bytes',
       'Free space on the disk that holds the data directory.',

@@ -1,8 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
+import { hasDeliveryLimits } from '@rrmq/contract';
 import type { QueueView, TopicStats } from '@rrmq/queue';
 import { type Sample, counter, gauge } from './exposition.ts';
 
-/** Maximum number of topics that get their own `topic` label in the metrics. Each such topic produces up to 20 samples. */
+/** Maximum number of topics that get their own `topic` label in the metrics. Each such topic produces about 20 samples. */
 export const LABELS_MAX = 100;
 
 /** The label shared by all topics that do not have their own. */
@@ -15,6 +16,9 @@ type Counts = Record<Count, number>;
 
 /** Number of topics read per event loop iteration. Reading this many takes about 0.5 ms. */
 const BATCH_TOPICS = 500;
+
+/** The search for a topic's oldest ready message can take a few ms, so a scrape yields after this much work. */
+const SLICE_MS = 5;
 
 type Count = Exclude<keyof TopicStats, 'discarded'> | keyof TopicStats['discarded'];
 
@@ -31,6 +35,13 @@ interface TopicSum {
    * `other` label.
    */
   readonly heldBack?: number | undefined;
+  readonly available?: number | undefined;
+  /** Time in seconds since the longest-waiting ready message became ready. */
+  readonly readyAge?: number | undefined;
+  /** 1 if another topic sends its dead letters to this one, otherwise 0. */
+  readonly deadLetterTarget?: number | undefined;
+  /** 1 if the topic or its keys have a rate or concurrency limit, otherwise 0. */
+  readonly limited?: number | undefined;
   readonly copied?: number | undefined;
   readonly copiesMade?: number | undefined;
 }
@@ -81,30 +92,46 @@ export class TopicSums {
   readonly #others = new Map<number, Counts>();
   /** The totals for the `other` label. The counters still include topics that have been deleted. */
   readonly #otherTotals = emptyCounts();
+  /** The `deadLetterTo` topic of each topic that has one, by topic number. */
+  readonly #targets = new Map<number, string>();
   #updating: Promise<void> | undefined;
 
   constructor(queue: QueueView) {
     this.#queue = queue;
   }
 
-  async read(): Promise<TopicSum[]> {
+  /** Returns the sums. `now` is the log time. */
+  async read(now: number): Promise<TopicSum[]> {
     await this.#update();
     const sums: TopicSum[] = [];
+    const targets = new Set(this.#targets.values());
+    let yieldedAt = performance.now();
     for (const [number, topic] of this.#labeled) {
+      if (performance.now() - yieldedAt > SLICE_MS) {
+        await setImmediate();
+        yieldedAt = performance.now();
+      }
       const stats = this.#statsOf(number, topic);
       if (stats === undefined) continue; // deleted since the update
       const {
         oldestPublishedAt,
+        oldestReadyAt = stats.ready === 0 ? now : undefined,
         heldBack,
+        available,
         copiesMade = 0,
-      } = this.#queue.activity(topic, this.#queue.time) ?? {};
+      } = this.#queue.activity(topic, now, true) ?? {};
       const { subscribers = [] } = this.#queue.subscriptions(topic) ?? {};
+      const settings = this.#queue.topic(topic)?.settings;
       const hasSubscribers = subscribers.length > 0;
       sums.push({
         topic,
         counts: countsOf(stats),
         oldestPublishedAt,
         heldBack,
+        available,
+        readyAge: oldestReadyAt === undefined ? undefined : Math.max(0, now - oldestReadyAt) / 1000,
+        deadLetterTarget: Number(targets.has(topic)),
+        limited: settings && Number(hasDeliveryLimits(settings)),
         copied: hasSubscribers
           ? subscribers.reduce((sum, each) => sum + each.copied, 0)
           : undefined,
@@ -177,6 +204,9 @@ export class TopicSums {
   }
 
   #record(number: number, name: string, stats: TopicStats): void {
+    const target = this.#queue.topic(name)?.settings.deadLetterTo;
+    if (target === undefined) this.#targets.delete(number);
+    else this.#targets.set(number, target.topic);
     if (this.#labeled.has(number)) return;
     const before = this.#others.get(number);
     const isLabelAvailable = number > this.#lastOther && this.#labeled.size < LABELS_MAX;
@@ -192,6 +222,7 @@ export class TopicSums {
 
   #remove(number: number): void {
     this.#labeled.delete(number);
+    this.#targets.delete(number);
     const before = this.#others.get(number);
     if (before === undefined) return;
     this.#others.delete(number);
@@ -231,10 +262,6 @@ export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
     if (oldestPublishedAt === undefined) return [];
     return [{ labels: { topic }, value: Math.max(0, now - oldestPublishedAt) / 1000 }];
   });
-  const known = (count: 'heldBack' | 'copied' | 'copiesMade'): Sample[] =>
-    sums.flatMap(({ topic, [count]: value }) =>
-      value === undefined ? [] : { labels: { topic }, value },
-    );
   return [
     gauge('rrmq_topic_messages', 'Messages in a topic, by state.', by('state', STATES)),
     gauge(
@@ -253,6 +280,38 @@ export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
       'Age of the oldest message, excluding dead letters.',
       ages,
     ),
+    ...labeledMetrics(sums),
+    ...counterMetrics(of, by),
+  ];
+}
+
+/** Returns the metrics that have no sample for the `other` label. */
+function labeledMetrics(sums: readonly TopicSum[]): string[] {
+  const known = (field: Exclude<keyof TopicSum, 'topic' | 'counts'>): Sample[] =>
+    sums.flatMap(({ topic, [field]: value }) =>
+      value === undefined ? [] : { labels: { topic }, value },
+    );
+  return [
+    gauge(
+      'rrmq_topic_oldest_ready_age_seconds',
+      'Time since the longest-waiting ready message became ready, or 0 if no message is ready.',
+      known('readyAge'),
+    ),
+    gauge(
+      'rrmq_topic_available_messages',
+      'Ready messages that a consumer could receive now, given pauses, limits and key order.',
+      known('available'),
+    ),
+    gauge(
+      'rrmq_topic_dead_letter_target',
+      '1 if another topic sends its dead letters to this topic, otherwise 0.',
+      known('deadLetterTarget'),
+    ),
+    gauge(
+      'rrmq_topic_limited',
+      '1 if the topic or its keys have a rate or concurrency limit, otherwise 0.',
+      known('limited'),
+    ),
     gauge(
       'rrmq_topic_held_back_messages',
       'Ready messages held back by a rate or concurrency limit.',
@@ -264,7 +323,6 @@ export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
       known('copied'),
     ),
     counter('rrmq_topic_copied_total', 'Copies that this node has made.', known('copiesMade')),
-    ...counterMetrics(of, by),
   ];
 }
 

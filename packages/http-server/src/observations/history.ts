@@ -29,8 +29,6 @@ const NO_COUNTS: Readonly<Counts> = {
 /** The last sample of a topic that has had a message. */
 interface Sampled extends Counts {
   readonly name: string;
-  /** Log time since which every sample has found ready messages. */
-  readySince: number;
   /** The last step that is missing from the topic's series because of `SERIES_MAX`, or -1. */
   missedStep: number;
 }
@@ -59,8 +57,6 @@ export class History {
   #sampledIndex = 0;
   /** Log time of the first entries that no sample has started to read. */
   #unsampledSince: number | undefined;
-  /** The same time for the sample in progress. */
-  #samplingSince: number | undefined;
   #timer: NodeJS.Timeout | undefined;
   #sampling: Promise<void>;
   #isStopped = false;
@@ -82,16 +78,6 @@ export class History {
     this.#isStopped = true;
     this.#endWatch();
     clearTimeout(this.#timer);
-  }
-
-  /**
-   * Returns a log time before which none of the topic's ready messages can have become ready. A message does not record
-   * when its delay ended, so this keeps the delay out of the wait time unless the topic has a backlog.
-   */
-  readySince(topicNumber: number): number {
-    const sampled = this.#topics.get(topicNumber);
-    if (sampled !== undefined && sampled.ready > 0) return sampled.readySince;
-    return this.#samplingSince ?? this.#unsampledSince ?? this.#options.queue.time;
   }
 
   /** Records the total wait or run time of `count` messages. */
@@ -178,7 +164,7 @@ export class History {
     clearTimeout(this.#timer);
     // A node that is catching up applies old entries, so use the log time instead of the clock.
     const since = this.#unsampledSince ?? queue.time;
-    [this.#samplingSince, this.#unsampledSince] = [since, undefined];
+    this.#unsampledSince = undefined;
     this.#sampledIndex = queue.appliedIndex;
     const changed = queue.takeChangedTopics(this);
     const kind = wanted === 'changes' && changed === undefined ? 'reloaded' : wanted;
@@ -190,7 +176,6 @@ export class History {
       if (scanned % BATCH_TOPICS === 0) await setImmediate();
       if (this.#isStopped) return;
     }
-    this.#samplingSince = undefined;
   }
 
   /** Yields the topics of the last sample, which may have been deleted, and then all other topics. */
@@ -217,7 +202,6 @@ export class History {
     if (GAUGES.some(isChanged) || COUNTERS.some(isChanged)) {
       const sampled = known ?? newSampled(name);
       if (known === undefined) this.#topics.set(number, sampled);
-      if (sampled.ready === 0) sampled.readySince = kind === 'changes' ? since : 0;
       const step = stepOf(since);
       const series = kind === 'first' ? undefined : this.#seriesOf(number, step);
       for (const field of RECORDED[kind]) {
@@ -263,7 +247,6 @@ const RECORDED = { first: [], reloaded: GAUGES, changes: ALL_COUNTS } as const;
 
 const newSampled = (name: string): Sampled => ({
   name,
-  readySince: 0,
   missedStep: -1,
   published: 0,
   acked: 0,

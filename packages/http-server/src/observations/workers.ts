@@ -116,7 +116,7 @@ export class Workers {
     const { queue, history, timings } = this.#options;
     const deliveredAt = queue.time;
     const activity = this.#seen(call, work, deliveredAt);
-    const [readySince, { wait }] = [history.readySince(work.number), timings.of(topic)];
+    const { wait } = timings.of(topic);
     let [totalMs, timed] = [0, 0];
     for (const each of list) {
       const isRun = 'bodies' in each;
@@ -124,14 +124,23 @@ export class Workers {
       const count = isRun ? each.bodies.length : 1;
       const delivery = isRun ? 1 : each.deliveries;
       this.#hold(work, { sequence, count, delivery, activity, deliveredAt, unsettled: count });
-      // The queue does not record when a retry became ready.
       if (delivery > 1) continue;
-      const waitMs = Math.max(deliveredAt - Math.max(publishedAt, readySince), 0);
+      const waitMs = Math.max(
+        deliveredAt - (isRun ? publishedAt : (each.readyAt ?? publishedAt)),
+        0,
+      );
       wait.add(waitMs / 1000, count);
       totalMs += waitMs * count;
       timed += count;
     }
     if (timed > 0) history.addTime(work.number, 'wait', totalMs, timed);
+  }
+
+  /** Records the wait time of a message that the root API has popped. A redelivery has none. */
+  popped(topic: string, topicNumber: number, waitedMs: number | undefined): void {
+    if (waitedMs === undefined) return;
+    this.#options.timings.of(topic).wait.add(waitedMs / 1000);
+    this.#options.history.addTime(topicNumber, 'wait', waitedMs, 1);
   }
 
   /** Records applied settlements. `results` has one item per delivery. */

@@ -4,7 +4,7 @@ import { nextDeliverable } from '../lifecycle/lease.ts';
 import { removeMessage, unwatchExpiry } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
 import { NEVER_DELIVERED, delivered } from '../message/delivery-history.ts';
-import type { Message, MessageMeta } from '../message/message.ts';
+import type { Message } from '../message/message.ts';
 import { type Popped, type QueueResult, refused } from '../results/result.ts';
 import { deliverableIn, spendKeyRate, spendTopicRate } from '../state/limits/delivery-limits.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -43,6 +43,9 @@ function pop(state: QueueState, topic: Topic): QueueResult {
     if (found === 'nothing') break;
     const [message, { meta }] = [found.run(), found];
     const history = topic.jobs === undefined ? NEVER_DELIVERED : delivered(found.history);
+    const { sequence, bytes } = meta;
+    const readyAt = Math.max(message.publishedAt, topic.ready.since(sequence));
+    const waitedMs = found.history.deliveries === 0 ? state.at - readyAt : undefined;
     spendTopicRate(state, topic, 1);
     spendKeyRate(state, topic, meta);
     topic.ready.serve(meta, false);
@@ -56,13 +59,13 @@ function pop(state: QueueState, topic: Topic): QueueResult {
     removeMessage(state, topic, meta, 'acked');
     reviewKeys(state, topic, 1);
     afterSettling(state, topic);
-    return popped(topic, message, meta);
+    return popped(topic, message, { sequence, bytes, waitedMs });
   }
   return refused('no-message');
 }
 
 /** Builds the result. The message is read lazily, so only the node that responds to the client reads the message. */
-function popped({ number: topicNumber }: Topic, run: MessageRun, head: MessageMeta): Popped {
+function popped({ number: topicNumber }: Topic, run: MessageRun, head: Popped['head']): Popped {
   let message: Message | undefined;
   const result = {
     ok: true,

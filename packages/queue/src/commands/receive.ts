@@ -178,10 +178,12 @@ class Deliveries {
     return run.split().map((one) => this.#delivery(one.read(), leased));
   }
 
-  #delivery(message: Message, { history, deadline: leaseExpiresAt }: Leased): Delivery {
+  #delivery(message: Message, { history, deadline: leaseExpiresAt, readySince }: Leased): Delivery {
     const { deliveries, failures } = history;
     const token = this.#tokenOf(message.sequence, deliveries);
-    return { message, token, deliveries, failures, leaseExpiresAt };
+    const delivery = { message, token, deliveries, failures, leaseExpiresAt };
+    if (readySince <= message.publishedAt) return delivery;
+    return Object.defineProperty(delivery, 'readyAt', { value: readySince });
   }
 
   #tokenOf(sequence: number, delivery: number): Buffer {

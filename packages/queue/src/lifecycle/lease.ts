@@ -34,6 +34,8 @@ export interface Leased {
   readonly history: DeliveryHistory;
   /** Log time at which the leases expire. */
   readonly deadline: number;
+  /** See `Ready.since`. A batch has been ready since its publish, and has 0. */
+  readonly readySince: number;
 }
 
 /** Leases up to `max` ready messages, within the topic's limits and the command's budget. */
@@ -134,6 +136,7 @@ function leaseRun(state: QueueState, topic: Topic, grant: Grant, run: MessageRun
     needsOwnToken: !run.isPlain,
     history: DELIVERED_ONCE,
     deadline,
+    readySince: 0,
   };
   for (let i = 0; i < sizes.length; i += 1) {
     hashLease(state.hash, sequence + i, sizes[i] ?? 0, leased);
@@ -147,6 +150,7 @@ function leaseOne(state: QueueState, topic: Topic, grant: Grant, found: ReadyMes
   // Read the message now if a response needs it, because a later entry may remove the message first.
   if (state.isAwaited) found.run();
   const history = delivered(found.history);
+  const readySince = topic.ready.since(meta.sequence);
   spendKeyRate(state, topic, meta);
   topic.ready.serve(meta, true);
   unwatchExpiry(state, topic, meta);
@@ -160,6 +164,7 @@ function leaseOne(state: QueueState, topic: Topic, grant: Grant, found: ReadyMes
     needsOwnToken: true,
     history,
     deadline: deadline + state.steppedMs,
+    readySince,
   };
   hashLease(state.hash, sequence, meta.bytes, leased);
   return leased;

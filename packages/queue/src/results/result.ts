@@ -95,7 +95,12 @@ export interface Popped extends DoneInTopic<'popped'> {
    * The message's sequence and body size, which are available without reading the message. This property is not
    * enumerable, and is absent from results that are replayed under an idempotency key.
    */
-  readonly head?: { readonly sequence: number; readonly bytes: number };
+  readonly head?: {
+    readonly sequence: number;
+    readonly bytes: number;
+    /** For a first delivery, how long the message was ready. This value is for metrics, and can differ between nodes. */
+    readonly waitedMs?: number | undefined;
+  };
 }
 
 export interface Received extends DoneInTopic<'received'> {
@@ -181,6 +186,8 @@ export interface Delivery {
   readonly failures: number;
   /** Log time at which the lease expires, in ms since the Unix epoch. */
   readonly leaseExpiresAt: number;
+  /** Log time at which the message became ready, if later than its publish. This is neither enumerable nor stored. */
+  readonly readyAt?: number;
 }
 
 export interface Redriven extends DoneInTopic<'redriven'> {

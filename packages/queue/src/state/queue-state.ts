@@ -17,6 +17,7 @@ import { KeyCache } from './keys/key-table.ts';
 import { AllLeases } from './leases/leases.ts';
 import { StoredMessages, costOfMessages } from './messages/live-messages.ts';
 import type { RestoreProgress } from './persistence/meta-record.ts';
+import { ReturnTimes } from './messages/ready-times.ts';
 import { Producers } from './dedup/producers.ts';
 import { noteRefill } from './limits/delivery-limits.ts';
 import { Refills } from './limits/rate.ts';
@@ -110,6 +111,7 @@ export interface QueueState {
   readonly rows: Rows;
   readonly keyCache: KeyCache;
   readonly stored: StoredMessages;
+  readonly returnTimes: ReturnTimes;
 }
 
 /** Makes a topic visible by adding it to the state's indexes. */
@@ -132,6 +134,7 @@ export function topicByNumber({ numbers }: QueueState, number: number): Topic | 
 /** Hides the data in a slot, and lets the `Sweeper` remove it. */
 export function abandonSlot(state: QueueState, slot: number): void {
   state.deletedTopics.set(slot, state.index);
+  state.returnTimes.forget(slot);
   state.rows.put(slotPrefix(RowKind.deletedTopic, slot), Buffer.alloc(0));
 }
 
@@ -200,7 +203,7 @@ export function emptyState(
     dueByClock: new DueItems(rows, RowKind.dueByClock),
     allLeases: new AllLeases(),
     tokens: new ClientTokens(rows),
-    schedules: new Schedules(rows),
+    schedules: new Schedules(rows, () => state.isAwaited),
     sources: new Sources(),
     refills: new Refills(),
     attempts: new Attempts(rows),
@@ -215,6 +218,7 @@ export function emptyState(
     rows,
     keyCache: new KeyCache(rows, () => state.version >= VERSION_7, keyCacheBytes),
     stored: new StoredMessages(store),
+    returnTimes: new ReturnTimes(() => state.at),
   };
   return state;
 }

@@ -132,6 +132,17 @@ export class PriorityQueue {
     return row && new ReadMessage(this.#live.get(sequence), fromBytes(HISTORY, row.value));
   }
 
+  /** Returns the sequences of the first fresh and the first returned message. Unlike `first`, this changes no range. */
+  firstSequences(): number[] {
+    const returned = this.#returned.first;
+    const sequences = returned === undefined ? [] : [lastU64Of(returned.key)];
+    if (this.#freshCount === 0) return sequences;
+    const firstIn = ({ from, to }: Range) => this.#live.first(from, to)?.sequence;
+    const middle = this.#middle.first;
+    const fresh = firstIn(this.#head) ?? (middle ? lastU64Of(middle.key) : firstIn(this.#tail));
+    return fresh === undefined ? sequences : [fresh, ...sequences];
+  }
+
   /**
    * Removes and returns the first batch, if its messages have never been delivered and can share a lease. The batch has
    * at most `countMax` messages, and ends as soon as its total body size reaches `bytesMax`. The batch may be shorter

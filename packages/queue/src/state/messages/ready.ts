@@ -16,6 +16,7 @@ import {
   type PriorityQueueRecord,
 } from './priority-queue.ts';
 import { type ReadyMessage, keyedMessageOf } from './ready-message.ts';
+import { ReadyTimes, type ReturnTimes, type SearchedTopic } from './ready-times.ts';
 
 /** The part of a topic's ready state that is stored in the topic record. */
 export interface ReadyRecord {
@@ -30,7 +31,7 @@ export interface ReadyRecord {
 
 export const NOTHING_READY: ReadyRecord = { turns: 0, bytes: 0, queues: [], keys: NO_KEYS };
 
-type ReadyOrigin = PriorityQueueOrigin & KeysOrigin;
+type ReadyOrigin = PriorityQueueOrigin & KeysOrigin & { readonly returnTimes: ReturnTimes };
 
 /**
  * The ready messages of a topic. The highest priority is served first. Within a priority, keys are served round-robin,
@@ -39,6 +40,7 @@ type ReadyOrigin = PriorityQueueOrigin & KeysOrigin;
 export class Ready {
   readonly keys: KeyedMessages;
   readonly #origin: ReadyOrigin;
+  readonly #times: ReadyTimes;
   /** The ready messages without a key, by priority. */
   readonly #queues: (PriorityQueue | undefined)[] = [];
   #turns: number;
@@ -47,6 +49,7 @@ export class Ready {
 
   constructor(origin: ReadyOrigin, record: ReadyRecord) {
     this.#origin = origin;
+    this.#times = new ReadyTimes(origin.returnTimes, origin.slot);
     this.#turns = record.turns;
     this.#bytes = record.bytes;
     this.keys = new KeyedMessages(origin, record.keys, () => this.#nextTurn());
@@ -69,6 +72,23 @@ export class Ready {
     return this.#keyless + Math.min(waiting * perKey, count - blockedCount);
   }
 
+  /** Returns when a ready message became ready, for metrics. If it was published later, the publish time applies. */
+  since(sequence: number): number {
+    return this.#times.since(sequence);
+  }
+
+  /** Returns when the longest-waiting message became ready, for metrics. See `TopicActivity.oldestReadyAt`. */
+  oldestAt(topic: SearchedTopic): number | undefined {
+    const sequences = this.#queues.flatMap((queue) => queue?.firstSequences() ?? []);
+    const keyed = this.keys.counts.count > 0 ? this.#times.search(topic) : undefined;
+    if (keyed !== undefined) sequences.push(keyed);
+    const oldest = Math.min(
+      this.#times.firstReturn() ?? Infinity,
+      ...sequences.map((each) => Math.max(topic.live.get(each).publishedAt, this.since(each))),
+    );
+    return oldest === Infinity ? undefined : oldest;
+  }
+
   record(): ReadyRecord {
     const queues = this.#queues.flatMap((queue) => queue?.record() ?? []);
     return { turns: this.#turns, bytes: this.#bytes, queues, keys: { ...this.keys.counts } };
@@ -79,6 +99,8 @@ export class Ready {
     const { key, sequence, priority, bytes } = message;
     if (key === undefined) this.appendRun(sequence, 1, priority, bytes);
     else {
+      if (this.count === 0) this.#times.startBacklog();
+      if (this.keys.counts.count === 0) this.#times.startKeys(sequence);
       this.#bytes += bytes;
       this.keys.append(key, message, attributeCost);
     }
@@ -86,12 +108,15 @@ export class Ready {
 
   /** Adds `count` newly published messages that have no key. `bytes` is their total body size. */
   appendRun(sequence: number, count: number, priority: number, bytes: number): void {
+    if (this.count === 0) this.#times.startBacklog();
     this.#bytes += bytes;
     this.#join(priority, count).append(sequence, sequence + count - 1);
   }
 
   /** Makes a leased or delayed message ready again. This does not unblock its key. */
   putBack(meta: MessageMeta, history: DeliveryHistory): void {
+    if (this.count === 0) this.#times.startBacklog();
+    this.#times.returned(meta.sequence);
     this.#bytes += meta.bytes;
     if (meta.key === undefined) this.#join(meta.priority, 1).putBack(meta.sequence, history);
     else this.keys.putBack(meta.key, meta, history);
@@ -149,6 +174,7 @@ export class Ready {
   serve(meta: MessageMeta, blocks: boolean): void {
     const { key, sequence, priority, bytes } = meta;
     this.#bytes -= bytes;
+    this.#times.removed(sequence);
     if (key !== undefined) return this.keys.serve(key, meta, blocks);
     const queue = this.#queues[priority];
     assert(queue !== undefined, 'a served message must be in a priority queue');
@@ -160,6 +186,7 @@ export class Ready {
   remove(meta: MessageMeta): void {
     const { key, sequence, priority, bytes } = meta;
     this.#bytes -= bytes;
+    this.#times.removed(sequence);
     if (key !== undefined) return this.keys.remove(key, meta);
     this.#queues[priority]?.remove(sequence);
     this.#keyless -= 1;

@@ -44,6 +44,8 @@ import { StoreCorrupt } from '../../store/store-map.ts';
 import type { Rows } from '../persistence/rows.ts';
 import { TOPIC_NAME } from '../topics/topic-settings.ts';
 
+const failuresOf = ({ counts }: Schedule): number => counts.missed + counts.refused;
+
 /** All schedules. The schedules are kept in memory, but their messages are read from rows on demand. */
 export class Schedules implements SchedulesView {
   readonly #rows: Rows;
@@ -61,11 +63,15 @@ export class Schedules implements SchedulesView {
   readonly #handled = { published: 0, missed: 0, refused: 0, skipped: 0 };
   /** Caches ETags, because computing one reads and hashes the schedule's message. */
   readonly #etags = new Map<string, string>();
+  readonly #isAwaited: () => boolean;
+  readonly failed: Partial<Record<ScheduleRun['outcome'], number>> = {};
   #lastRunAt = 0;
   #outageEndedAt = 0;
 
-  constructor(rows: Rows) {
+  /** `isAwaited` returns whether a caller on this node awaits the entry that is being applied. */
+  constructor(rows: Rows, isAwaited: () => boolean) {
     this.#rows = rows;
+    this.#isAwaited = isAwaited;
   }
 
   get size(): number {
@@ -135,6 +141,9 @@ export class Schedules implements SchedulesView {
     const before = this.#byName.get(schedule.name) ?? schedule;
     for (const outcome of OUTCOMES)
       this.#handled[outcome] += (schedule.counts[outcome] ?? 0) - (before.counts[outcome] ?? 0);
+    const run = schedule.runs.at(-1);
+    if (run !== undefined && failuresOf(schedule) > failuresOf(before) && this.#isAwaited())
+      this.failed[run.outcome] = (this.failed[run.outcome] ?? 0) + 1;
     this.load(schedule);
   }
 

@@ -13,6 +13,7 @@ import {
 } from '../limits/delivery-limits.ts';
 import { type AllLeases, Leases } from '../leases/leases.ts';
 import { LiveMessages, type StoredMessages } from '../messages/live-messages.ts';
+import type { ReturnTimes } from '../messages/ready-times.ts';
 import { Ready } from '../messages/ready.ts';
 import type { Rows } from '../persistence/rows.ts';
 import { Settlements } from '../leases/settlements.ts';
@@ -45,6 +46,7 @@ interface SharedState {
   readonly keyCache: KeyCache;
   readonly stored: StoredMessages;
   readonly allLeases: AllLeases;
+  readonly returnTimes: ReturnTimes;
 }
 
 /**
@@ -56,7 +58,7 @@ export function topicOf(
   shared: SharedState,
   storedThrough = record.lastSequence,
 ): Topic {
-  const { rows, keyCache, stored, allLeases } = shared;
+  const { rows, keyCache, stored, allLeases, returnTimes } = shared;
   const { slot } = record;
   const live = new LiveMessages(slot, storedThrough, stored);
   const blocks = (key: string, holders: number) => isKeyAtLimit(topic, key, holders);
@@ -65,7 +67,7 @@ export function topicOf(
     counters: { ...record.counters },
     jobs: record.jobs && { ...record.jobs },
     live,
-    ready: new Ready({ rows, keyCache, live, slot, blocks }, record.ready),
+    ready: new Ready({ rows, keyCache, live, slot, blocks, returnTimes }, record.ready),
     leases: new Leases(allLeases, slot),
     delayed: new Delayed(rows, slot, record.delayed),
     dead: new DeadLetters(rows, slot, record.dead),
@@ -145,14 +147,21 @@ export function statsOf(topic: Topic): TopicStats {
  * Returns a topic's recent activity. `applied` describes the last applied entry, and is used to count the
  * messages that are held back.
  */
-export function activityOf(topic: Topic, now: number, applied: Moment): TopicActivity {
+export function activityOf(
+  topic: Topic,
+  at: number,
+  applied: Moment,
+  withOldestReady: boolean,
+): TopicActivity {
   const { live, rates, counters, ready } = topic;
+  const now = Math.max(at, applied.at);
   return {
     heldBack: leasableIn(topic, applied) > 0 ? ready.keys.counts.blockedCount : ready.count,
     available: availableIn(topic, { at: now, version: applied.version }),
     copiesMade: topic.copiesMade,
     oldestCompletedAt: topic.jobs?.oldestAt || undefined,
     oldestPublishedAt: live.oldest()?.publishedAt,
+    oldestReadyAt: withOldestReady ? ready.oldestAt(topic) : undefined,
     rates: rates.at(now, counters),
   };
 }
