@@ -1,5 +1,6 @@
 import { describe, expect } from '@jest/globals';
 import type { NodeId } from '../../src/core/numbers.ts';
+import { forceNewCluster } from '../../src/driver/force-new-cluster.ts';
 import { scenario } from './scenario.ts';
 import { COMPACTING, Stage, type StageOptions } from './stage.ts';
 
@@ -29,6 +30,28 @@ function healSlowly(stage: Stage): void {
 }
 
 describe('a standby in a simulated cluster', () => {
+  scenario(
+    'cannot take over before it has caught up, and keeps following afterward',
+    async (seed) => {
+      const stage = new Stage(seed, { size: 1, node: { limits: { appendBytesMax: 100 } } });
+      await stage.begin();
+      await stage.commit(40, 100);
+      const standby = await stage.join('learner');
+      await stage.until(
+        'it has some entries',
+        () => (stage.cluster.bootOf(standby)?.core.durable ?? 0) > 2,
+      );
+      stage.cluster.kill(standby);
+      const disk = stage.cluster.diskOf(standby).mount();
+      const forcing = forceNewCluster({ disk, random: stage.random, directory: '/data' });
+      expect(await stage.settled('the command ends', forcing.catch(String))).toContain(
+        'has not caught up',
+      );
+      stage.cluster.start(standby);
+      await stage.converge();
+    },
+  );
+
   scenario('lags by the age of the oldest entry that it lacks', async (seed) => {
     const [stage, standby] = await withLearner(seed, { node: COMPACTING });
     await stage.run(1_000);
