@@ -176,6 +176,11 @@ function peerMetrics({ configuration }: GroupStatus, gauges: GroupGauges): strin
       ofPeers(({ lagEntries }) => lagEntries),
     ),
     gauge(
+      'rrmq_raft_peer_lag_seconds',
+      'Age of the oldest log entry that a peer has not acknowledged. Reported by the leader only.',
+      ofPeers(({ lagMs = 0 }) => lagMs / 1000),
+    ),
+    gauge(
       'rrmq_raft_peer_learner',
       '1 if a peer is a learner, otherwise 0. Reported by the leader only.',
       ofPeers(({ id }) => Number(configuration.learners.includes(id))),

@@ -1,0 +1,165 @@
+# Prometheus rules for RRMQ. Scrape each cluster in its own job, because the rules group nodes by the `job` label.
+# After a change, run `promtool test rules rules.test.yaml`. See docs/operate/monitoring.md.
+groups:
+  - name: rrmq-cluster
+    rules:
+      # A target that has reported `rrmq_info` in the last week is a node, whatever its job is called.
+      - alert: RRMQNodeDown
+        expr: up == 0 and on (job, instance) last_over_time(rrmq_info[7d])
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Prometheus cannot scrape {{ $labels.instance }}.
+          description: Check the node's log and exit code, then restart it. If the node was removed, remove its scrape target.
+
+      - alert: RRMQNoLeader
+        expr: |
+          count by (job) (up and on (job, instance) last_over_time(rrmq_info[7d]))
+          unless on (job) rrmq_raft_leader * rrmq_raft_ready == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Cluster {{ $labels.job }} has no leader that Prometheus can reach.
+          description: Start the missing nodes, and check that a majority can reach each other's peer ports. `/readyz?verbose` on any node gives the reason.
+
+      # A rolling restart can move the leadership once per voter.
+      - alert: RRMQFrequentElections
+        expr: max by (job) (increase(rrmq_raft_leader_changes_total[15m]) > rrmq_raft_voters + 1)
+        labels: { severity: warning }
+        annotations:
+          summary: The leader of {{ $labels.job }} changed {{ printf "%.0f" $value }} times in 15 minutes.
+          description: Search the logs for `stalled`, `slow-disk` and `stream-lost` events, which point to a lack of CPU time, a slow disk or an unreliable network.
+
+      # Only the leader reports peers. Dropping `instance` keeps these alerts active across a leader change.
+      - alert: RRMQVoterUnreachable
+        expr: max by (job, peer) (rrmq_raft_peer_live == 0 and rrmq_raft_peer_learner == 0)
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.peer }} of {{ $labels.job }} is not responding to the leader.
+          description: Run `rrmq cluster status`. Restart the node, repair its network connection or replace it before another voter fails.
+
+      - alert: RRMQVoterLagging
+        expr: |
+          max by (job, peer) (
+            rrmq_raft_peer_lag_seconds > 30 and rrmq_raft_peer_learner == 0 and rrmq_raft_peer_live == 1
+          )
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.peer }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind the leader.
+          description: Check the node's disk, CPU and network bandwidth. Do not restart another node until this one has caught up.
+
+      - alert: RRMQStandbyUnreachable
+        expr: max by (job, peer) (rrmq_raft_peer_live == 0 and rrmq_raft_peer_learner == 1)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Learner {{ $labels.peer }} of {{ $labels.job }} is not responding to the leader.
+          description: Restart the learner or repair the link to its site. Until then, it receives no new messages.
+
+      - alert: RRMQStandbyLagging
+        expr: max by (job, peer) (rrmq_raft_peer_lag_seconds > 60 and rrmq_raft_peer_learner == 1)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Learner {{ $labels.peer }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind the leader.
+          description: Check the learner's disk and the bandwidth between the sites. A takeover would lose the writes of this period.
+
+      - alert: RRMQClockSkew
+        expr: max by (job, peer) (abs(rrmq_clock_ahead_seconds)) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The clock of node {{ $labels.peer }} of {{ $labels.job }} is off by {{ $value | humanizeDuration }}.
+          description: Fix NTP on that machine. Correcting the clock does not expire leases.
+
+      - alert: RRMQDiskFull
+        expr: rrmq_disk_has_room == 0
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of {{ $labels.instance }} is full.
+          description: Enlarge the disk, or find the largest topics with `rrmq topic ls` and purge messages. Never delete files from the data directory.
+
+      - alert: RRMQDiskSpaceLow
+        expr: rrmq_disk_free_bytes < 1e9 and rrmq_disk_has_room == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The disk of {{ $labels.instance }} has {{ $value | humanize }}B left.
+          description: Enlarge the disk, or use `rrmq topic ls` to find a backlog or dead letters that you can purge.
+
+      - alert: RRMQDiskSlow
+        expr: rrmq_log_sync_max_seconds > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Disk syncs on {{ $labels.instance }} take up to {{ $value | humanizeDuration }}.
+          description: Move the data directory to a faster or dedicated disk. Slow syncs delay writes and can cause elections.
+
+      - alert: RRMQAuthFailures
+        expr: sum by (job) (rate(rrmq_http_requests_total{status=~"401|403"}[5m])) > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} keeps rejecting requests with status 401 or 403.
+          description: Run `rrmq token ls`, and look for a client whose token has expired or lacks a scope.
+
+  # Every node reports every topic. Taking the minimum over the ready nodes ignores a node that has just restarted or is
+  # cut off, and keeps an alert active across a leader change.
+  - name: rrmq-topics
+    rules:
+      # The age of the oldest ready message, for topics in which a consumer could receive a message now. Dead-letter
+      # topics and topics that only fan out are not expected to have consumers.
+      - record: job_topic:rrmq_topic_backlog_age_seconds:min
+        expr: |
+          min by (job, topic) (rrmq_topic_oldest_ready_age_seconds and on (job, instance) rrmq_raft_ready == 1)
+          and min by (job, topic) (rrmq_topic_available_messages and on (job, instance) rrmq_raft_ready == 1) > 0
+          unless on (job, topic) rrmq_topic_dead_letter_target == 1
+          unless on (job, topic) (rrmq_topic_copies and on (job, topic) max by (job, topic) (rrmq_topic_delivered_total) == 0)
+
+      # Positive if a topic has had a lease or a delivery in the last 5 minutes.
+      - record: job_topic:rrmq_topic_consumer_activity:max
+        expr: |
+          max by (job, topic) (
+            max_over_time(rrmq_topic_messages{state="leased"}[5m]) + ignoring (state) changes(rrmq_topic_delivered_total[5m])
+            and on (job, instance) rrmq_raft_ready == 1
+          )
+
+      - alert: RRMQNoConsumers
+        expr: job_topic:rrmq_topic_backlog_age_seconds:min > 300 and job_topic:rrmq_topic_consumer_activity:max == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: No consumer is receiving from topic {{ $labels.topic }}, where a message has been ready for {{ $value | humanizeDuration }}.
+          description: Run `rrmq workers` and start the topic's workers. If the wait is intended, run `rrmq topic pause --only receiving` for the topic.
+
+      - alert: RRMQBacklogOld
+        expr: |
+          job_topic:rrmq_topic_backlog_age_seconds:min > 900 and job_topic:rrmq_topic_consumer_activity:max > 0
+          unless on (job, topic) rrmq_topic_limited == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The consumers of topic {{ $labels.topic }} are {{ $value | humanizeDuration }} behind.
+          description: Add workers or raise their concurrency. Use `rrmq workers` to find a worker that is stuck on a message.
+
+      # This counter is replicated, so it dips while a restarted node catches up. `increase` would take that for a reset.
+      - alert: RRMQDeadLetters
+        expr: min by (job, topic) (delta(rrmq_topic_dead_lettered_total[15m]) and on (job, instance) rrmq_raft_ready == 1) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Messages of topic {{ $labels.topic }} were dead-lettered in the last 15 minutes.
+          description: Read the failure reasons with `rrmq dead ls`, or in the `deadLetterTo` topic. Fix the cause, then redrive the messages.
+
+      # Runs are missed after an outage, so a node may count them before its first scrape.
+      - alert: RRMQScheduleRunsFailed
+        expr: |
+          sum by (job, reason) (
+            increase(rrmq_schedule_runs_failed_total[15m]) > 0
+            or rrmq_schedule_runs_failed_total > 0 and on (job, instance) time() - process_start_time_seconds < 900
+          )
+        labels: { severity: warning }
+        annotations:
+          summary: Schedule runs of {{ $labels.job }} failed with the reason {{ $labels.reason }}.
+          description: Find the schedule with `rrmq schedule ls`. Create, resume or drain its topic if necessary, then repeat the run with `rrmq schedule run`.
