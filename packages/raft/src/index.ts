@@ -1,12 +1,18 @@
-export {
-  AssertionFailed,
-  /** @deprecated Use {@link AssertionFailed}. */
-  AssertionFailed as FalseClaim,
-  LogRolledBack,
-  /** @deprecated Use {@link LogRolledBack}. */
-  LogRolledBack as WentBack,
-  assert,
-} from './core/assert.ts';
+// Supported API.
+
+// Replicate a state machine that keeps its state in memory.
+export type {
+  ApplyContext,
+  Machine,
+  Replica,
+  ReplicaStatus,
+  StartRaftOptions,
+} from './replica/api.ts';
+export { startRaft } from './replica/node-start.ts';
+export { RaftError, type RaftErrorCode } from './replica/raft-error.ts';
+
+// Replicate a state machine that keeps its state on disk.
+export { AssertionFailed, LogRolledBack } from './core/assert.ts';
 export type { Configuration, Member, NodeAddress, Promotion } from './core/configuration.ts';
 export type { ClockStep } from './core/entries.ts';
 export type { CommandEffect } from './core/leader.ts';
@@ -20,27 +26,14 @@ export {
   logIndex,
   logTime,
   nodeId,
-  term,
 } from './core/numbers.ts';
-export { isQuorum } from './core/quorum.ts';
-export type {
-  DifferingClock,
-  /** @deprecated Use {@link DifferingClock}. */
-  DifferingClock as OddClock,
-} from './core/ready.ts';
 export type { RoleName } from './core/role.ts';
-export type {
-  AppliedState,
-  /** @deprecated Use {@link AppliedState}. */
-  AppliedState as StateReached,
-} from './core/rpc.ts';
+export type { AppliedState } from './core/rpc.ts';
 export type { TransferRefusal } from './core/transfer.ts';
 export { type ForcedCluster, forceNewCluster, moveSoleMember } from './driver/force-new-cluster.ts';
 export type {
   Command,
   FinalOutcome,
-  /** @deprecated Use {@link FinalOutcome}. */
-  FinalOutcome as Fate,
   Group,
   GroupAdmin,
   GroupGauges,
@@ -55,13 +48,6 @@ export type {
   SnapshotEvent,
   TransferOutcome,
 } from './driver/group.ts';
-export { clusterIdOf, newInstanceId } from './driver/startup.ts';
-export {
-  type GroupVersions,
-  type MemberVersions,
-  type VersionOffer,
-  acceptedVersion,
-} from './core/versions.ts';
 export {
   BackupRefused,
   type FlushLimits,
@@ -75,25 +61,9 @@ export {
 } from './driver/options.ts';
 export { COMMAND_BYTES_MAX } from './driver/proposals.ts';
 export { RaftNode } from './driver/raft-node.ts';
-export { ClusterSuperseded, SUPERSEDED_FILE } from './founding/guard.ts';
-export {
-  type Newcomer,
-  type PeerProbe,
-  type StartupStep,
-  hasHadLeader,
-  isSameAddress,
-  membersOf,
-  nextStep,
-} from './founding/next-step.ts';
-export {
-  DirectoryLocked,
-  LogCorrupt,
-  NoLog,
-  NotInLog,
-  isDiskFull,
-  /** @deprecated Use {@link isDiskFull}. */
-  isDiskFull as isFull,
-} from './log/errors.ts';
+export { clusterIdOf, newInstanceId } from './driver/startup.ts';
+export { ClusterSuperseded } from './founding/guard.ts';
+export { DirectoryLocked, LogCorrupt, NoLog, NotInLog, isDiskFull } from './log/errors.ts';
 export { NodeDisk } from './log/node-disk.ts';
 export { verifyDirectory } from './log/verify.ts';
 export { NodeClock, NodePeerAuth, NodeRandom, NodeTimers } from './node-ports.ts';
@@ -106,9 +76,52 @@ export type {
   SnapshotSink,
   StateMachine,
 } from './ports.ts';
+export { NodeNetwork, type PeerTls, type UpgradeSource } from './transport/node-network.ts';
+
+// Internal: only other RRMQ packages use these names, and they may change.
+
+export { /** @internal */ assert } from './core/assert.ts';
+export { /** @internal */ term } from './core/numbers.ts';
+export { /** @internal */ isQuorum } from './core/quorum.ts';
 export {
-  NodeNetwork,
-  PEER_PROTOCOL,
-  type PeerTls,
-  type UpgradeSource,
-} from './transport/node-network.ts';
+  /** @internal */ type GroupVersions,
+  /** @internal */ type MemberVersions,
+  /** @internal */ type VersionOffer,
+  /** @internal */ acceptedVersion,
+} from './core/versions.ts';
+export { /** @internal */ SUPERSEDED_FILE } from './founding/guard.ts';
+export {
+  /** @internal */ type Newcomer,
+  /** @internal */ type PeerProbe,
+  /** @internal */ type StartupStep,
+  /** @internal */ hasHadLeader,
+  /** @internal */ isSameAddress,
+  /** @internal */ membersOf,
+  /** @internal */ nextStep,
+} from './founding/next-step.ts';
+export { /** @internal */ PEER_PROTOCOL } from './transport/node-network.ts';
+
+// Deprecated: these names remain only for compatibility with earlier releases.
+
+export {
+  /** @deprecated Use {@link AssertionFailed}. */
+  AssertionFailed as FalseClaim,
+  /** @deprecated Use {@link LogRolledBack}. */
+  LogRolledBack as WentBack,
+} from './core/assert.ts';
+export type {
+  /** @deprecated Use `GroupGauges['differingClocks'][number]`. */
+  DifferingClock as OddClock,
+} from './core/ready.ts';
+export type {
+  /** @deprecated Use {@link AppliedState}. */
+  AppliedState as StateReached,
+} from './core/rpc.ts';
+export type {
+  /** @deprecated Use {@link FinalOutcome}. */
+  FinalOutcome as Fate,
+} from './driver/group.ts';
+export {
+  /** @deprecated Use {@link isDiskFull}. */
+  isDiskFull as isFull,
+} from './log/errors.ts';

@@ -172,6 +172,17 @@ export interface LoggedCommands {
  *
  * Each stored state has a generation number, which starts at 1 and increases by 1 with every installed snapshot. The
  * log records the current generation. Any other generation on disk is obsolete or incomplete, and can be deleted.
+ *
+ * This interface is for a state that is larger than memory. For any other state, use `startRaft`. An application that
+ * passes a `StateMachine` to `RaftNode.open` has these duties:
+ * 1. Save the state in `flush` and implement the snapshot methods. Otherwise the node keeps its whole log forever.
+ * 2. Attach a `NodeNetwork` to an HTTP or HTTPS server that listens at the node's peer address.
+ * 3. Send proposals to the leader, which `status().leader` identifies. Retry those that are refused.
+ * 4. Exit the process after `onFailure` or an uncaught exception. A restart recovers all acknowledged entries, except
+ *    after `LogRolledBack`, which means that the node must be replaced.
+ * 5. To add a member, call `admin.changeMembers` on the leader. Start the new node with a `JoiningNode` that combines
+ *    the outcome with the leader's `identity`.
+ * 6. To shut down, call `handOver` and then `stop`.
  */
 export interface StateMachine<Result> {
   /**

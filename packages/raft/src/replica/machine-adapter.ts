@@ -1,0 +1,255 @@
+// Adapts a three-method `Machine` to the `StateMachine` interface of the driver.
+import { type LogIndex, type LogTime, logIndex, logTime } from '../core/numbers.ts';
+import type { MachineSnapshot, SnapshotSink, StateMachine } from '../ports.ts';
+import type { Machine } from './api.ts';
+import { fromJson, toJson } from './json.ts';
+import { RaftError, messageOf } from './raft-error.ts';
+import { type SnapshotFiles, seal, unseal } from './snapshot-files.ts';
+
+const CHUNK_BYTES = 262_144;
+
+/** Approximate size of an entry in the log, in addition to its command. */
+const ENTRY_BYTES = 64;
+
+export const REPLACE_NODE =
+  'Remove this node from the cluster, and join a new node with an empty directory.';
+
+/** Identifies a batch of commands. `sender` is the instance ID of the proposing node's data directory. */
+export type BatchId = readonly [sender: string, boot: number, sequence: number];
+
+/** Encodes a log entry. Each command must already be JSON. */
+export const encodeBatch = (id: BatchId, commands: readonly string[]): string =>
+  `[${JSON.stringify(id)},[${commands.join()}]]`;
+
+function decodeBatch(entry: Buffer): { id: BatchId; commands: readonly unknown[] } | undefined {
+  const parsed = fromJson(entry.toString());
+  const [id, commands] = Array.isArray(parsed) ? (parsed as unknown[]) : [];
+  if (!Array.isArray(id) || !Array.isArray(commands)) return undefined;
+  const [sender, boot, sequence] = id as unknown[];
+  const isId = typeof sender === 'string' && typeof boot === 'number';
+  return isId && typeof sequence === 'number'
+    ? { id: [sender, boot, sequence], commands }
+    : undefined;
+}
+
+/** Receives the progress of the machine. */
+export interface BatchListener {
+  applied(id: BatchId, results: readonly PromiseSettledResult<unknown>[]): void;
+  /** Called when a snapshot has replaced the state, which may skip batches. */
+  restored(): void;
+}
+
+interface Position {
+  readonly index: LogIndex;
+  readonly at: LogTime;
+}
+
+/** The first line of a snapshot's body. The second line is the machine's state. */
+interface Metadata extends Position {
+  readonly batches: readonly BatchId[];
+}
+
+const START: Position = { index: logIndex(0), at: logTime(0) };
+
+export class MachineAdapter implements StateMachine<void> {
+  /** Opts out of the comparison of state hashes. */
+  readonly reached = { index: logIndex(0), hash: 0 };
+  readonly reusableBytes = 0;
+  listener: BatchListener | undefined;
+  readonly #machine: Machine;
+  readonly #files: SnapshotFiles;
+  readonly #onFailure: (error: RaftError) => void;
+  /** The last applied batch of each sender. A sender may submit a batch repeatedly, and only the first copy counts. */
+  #batches = new Map<string, BatchId>();
+  #applied = START;
+  #generation = 1;
+  /** The current snapshot file. It stays in memory so that a transfer does not depend on a file that gets replaced. */
+  #stored: Position & { readonly bytes: Buffer } = { ...START, bytes: Buffer.alloc(0) };
+  #bytesSinceSnapshot = 0;
+  #flushing: Promise<unknown> = Promise.resolve();
+  #hasFailed = false;
+
+  /** `onFailure` is called once if the machine breaks its contract. The adapter then applies and saves nothing more. */
+  constructor(machine: Machine, files: SnapshotFiles, onFailure: (error: RaftError) => void) {
+    this.#machine = machine;
+    this.#files = files;
+    this.#onFailure = onFailure;
+  }
+
+  get flushedIndex(): LogIndex {
+    return this.#stored.index;
+  }
+
+  /**
+   * The number of bytes by which the unsaved commands exceed the snapshot. A snapshot takes time in proportion to the
+   * state, so a large state must be saved less often.
+   */
+  get dirtyBytes(): number {
+    return Math.max(0, this.#bytesSinceSnapshot - this.#stored.bytes.length);
+  }
+
+  /** Checks whether the batch, or a later batch of the same sender, has been applied. */
+  hasPassed([sender, boot, sequence]: BatchId): boolean {
+    const [, lastBoot = 0, lastSequence = 0] = this.#batches.get(sender) ?? [];
+    return boot === lastBoot ? sequence <= lastSequence : boot < lastBoot;
+  }
+
+  async open(generation: number): Promise<void> {
+    const found = await this.#files.select(generation);
+    if (found !== undefined || generation > 1) return this.#load(generation, found);
+    // Saving and restoring the initial state reveals most mistakes in the machine on its first start.
+    const bytes = this.#serialize();
+    this.#load(generation, bytes);
+    await this.#files.write(generation, bytes);
+  }
+
+  apply(entry: Buffer, at: LogTime, index: LogIndex): void {
+    this.#applied = { index, at };
+    this.#bytesSinceSnapshot += ENTRY_BYTES + entry.length;
+    const batch = decodeBatch(entry);
+    if (this.#hasFailed || batch === undefined || this.hasPassed(batch.id)) return;
+    this.#batches.set(batch.id[0], batch.id);
+    const results: PromiseSettledResult<unknown>[] = [];
+    for (const command of batch.commands) {
+      const result = this.#applyOne(command, at);
+      if (result.status === 'fulfilled' && isPromise(result.value))
+        return this.#fail(asyncMethod('apply', result.value));
+      results.push(result);
+    }
+    this.listener?.applied(batch.id, results);
+  }
+
+  termStart(at: LogTime, _gapMs: number, index: LogIndex): void {
+    this.#applied = { index, at };
+    this.#bytesSinceSnapshot += ENTRY_BYTES;
+  }
+
+  async flush(logged: Promise<void>): Promise<LogIndex> {
+    const flushing = this.#flush(logged);
+    this.#flushing = flushing.catch(() => undefined);
+    await flushing;
+    return this.flushedIndex;
+  }
+
+  openSnapshot(): MachineSnapshot {
+    const { index, at, bytes } = this.#stored;
+    async function* chunks(): AsyncIterable<Buffer> {
+      for (let from = 0; from < bytes.length; from += CHUNK_BYTES) {
+        yield bytes.subarray(from, from + CHUNK_BYTES);
+      }
+    }
+    return { index, at, chunks, close: () => undefined };
+  }
+
+  async receive(generation: number): Promise<SnapshotSink> {
+    const chunks: Buffer[] = [];
+    return {
+      write: async (chunk) => void chunks.push(Buffer.from(chunk)),
+      finish: async () => {
+        const bytes = Buffer.concat(chunks.splice(0));
+        const body = unseal(bytes);
+        if (body === undefined) throw new Error('The received snapshot has a wrong checksum.');
+        await this.#files.write(generation, bytes);
+        return split(body).metadata;
+      },
+      abort: async () => this.#files.discard(generation),
+    };
+  }
+
+  async adopt(generation: number): Promise<void> {
+    await this.#flushing;
+    this.#load(generation, await this.#files.select(generation));
+    this.listener?.restored();
+  }
+
+  async close(): Promise<void> {
+    await this.#flushing;
+  }
+
+  #applyOne(command: unknown, timeMs: number): PromiseSettledResult<unknown> {
+    try {
+      return { status: 'fulfilled', value: this.#machine.apply(command, { timeMs }) };
+    } catch (reason) {
+      // The command is committed. If it stopped the node, it would stop every node again after each restart.
+      return { status: 'rejected', reason };
+    }
+  }
+
+  async #flush(logged: Promise<void>): Promise<void> {
+    if (this.#hasFailed) return;
+    const [position, savedBytes] = [this.#applied, this.#bytesSinceSnapshot];
+    let bytes: Buffer;
+    try {
+      bytes = this.#serialize();
+    } catch (error) {
+      return this.#fail(error as RaftError);
+    }
+    await logged;
+    await this.#files.write(this.#generation, bytes);
+    this.#stored = { ...position, bytes };
+    this.#bytesSinceSnapshot -= savedBytes;
+  }
+
+  #serialize(): Buffer {
+    const metadata: Metadata = { ...this.#applied, batches: [...this.#batches.values()] };
+    const state = callMachine('snapshot', () => this.#machine.snapshot());
+    return callMachine('snapshot', () =>
+      seal(`${JSON.stringify(metadata)}\n${toJson(state, 'snapshot')}`),
+    );
+  }
+
+  #load(generation: number, bytes: Buffer | undefined): void {
+    const body = bytes && unseal(bytes);
+    if (bytes === undefined || body === undefined) {
+      const problem = bytes === undefined ? 'is missing' : 'is corrupt';
+      const path = this.#files.pathOf(generation);
+      throw new RaftError('corrupt-data', `Snapshot file ${path} ${problem}. ${REPLACE_NODE}`);
+    }
+    const { metadata, state } = split(body);
+    callMachine('restore', () => this.#machine.restore(JSON.parse(state.toString())));
+    const { index, at, batches } = metadata;
+    this.#batches = new Map(batches.map((id) => [id[0], id]));
+    this.#applied = { index, at };
+    this.#stored = { index, at, bytes };
+    this.#generation = generation;
+    this.#bytesSinceSnapshot = 0;
+  }
+
+  #fail(error: RaftError): void {
+    this.#hasFailed = true;
+    this.#onFailure(error);
+  }
+}
+
+/** Splits a snapshot's body. The body is trusted because its checksum has been verified. */
+function split(body: Buffer): { metadata: Metadata; state: Buffer } {
+  const end = body.indexOf('\n');
+  const metadata = JSON.parse(body.toString('utf8', 0, end)) as Metadata;
+  return { metadata, state: body.subarray(end + 1) };
+}
+
+/** Runs a method of the machine, and throws `machine-failed` if the method throws or returns a promise. */
+function callMachine<Value>(method: keyof Machine, call: () => Value): Value {
+  let value: Value;
+  try {
+    value = call();
+  } catch (cause) {
+    const message = `machine.${method}() failed: ${messageOf(cause)}. Fix the machine and restart the node.`;
+    throw new RaftError('machine-failed', message, { cause });
+  }
+  if (isPromise(value)) throw asyncMethod(method, value);
+  return value;
+}
+
+const isPromise = (value: unknown): value is PromiseLike<unknown> =>
+  typeof value === 'object' &&
+  value !== null &&
+  'then' in value &&
+  typeof value.then === 'function';
+
+function asyncMethod(method: keyof Machine, returned: PromiseLike<unknown>): RaftError {
+  // An unhandled rejection would hide the error that explains the mistake.
+  returned.then(undefined, () => undefined);
+  const message = `machine.${method}() returned a promise. Make it synchronous and restart the node.`;
+  return new RaftError('machine-failed', message);
+}
