@@ -1,16 +1,36 @@
+// Supported API.
+
+export { SimRandom } from './sim-world.ts';
+export {
+  type SimulateOptions,
+  SimulationFailed,
+  type SimulationReport,
+  simulate,
+} from './simulate.ts';
+
+// Internal: only other RRMQ packages use these names, and they may change.
+
 export type {
-  ClocksSet,
-  AppliedCommand,
-  /** @deprecated Use {@link AppliedCommand}. */
-  AppliedCommand as ExecutedEntry,
-  TermStart,
+  /** @internal */ AppliedCommand,
+  /** @internal */ ClocksSet,
+  /** @internal */ TermStart,
 } from './observed-machine.ts';
-export { Safety } from './safety.ts';
-export { SafetyViolated } from './safety-violated.ts';
-export { DIRECTORY, SimCluster } from './sim-cluster.ts';
-export type { SimBoot, SimClusterOptions, SimMachineHost } from './sim-cluster-options.ts';
-export { SimDisk, type SimDiskImage, lastFrame } from './sim-disk.ts';
-export { SimNetwork, SimPeerAuth } from './sim-network.ts';
-export { SimProcess } from './sim-process.ts';
-export type { SimNetworkFaults } from './sim-stream.ts';
-export { type ClockFault, SimClock, SimRandom, SimWorld } from './sim-world.ts';
+export { /** @internal */ DIRECTORY, /** @internal */ SimCluster } from './sim-cluster.ts';
+export type {
+  /** @internal */ SimBoot,
+  /** @internal */ SimClusterOptions,
+  /** @internal */ SimMachineHost,
+} from './sim-cluster-options.ts';
+export { /** @internal */ SimDisk, /** @internal */ lastFrame } from './sim-disk.ts';
+export { /** @internal */ SimNetwork, /** @internal */ SimPeerAuth } from './sim-network.ts';
+export { /** @internal */ SimProcess } from './sim-process.ts';
+export { /** @internal */ SimClock, /** @internal */ SimWorld } from './sim-world.ts';
+
+// Deprecated: these names remain only for compatibility with earlier releases.
+
+export type { /** @deprecated */ AppliedCommand as ExecutedEntry } from './observed-machine.ts';
+export { /** @deprecated */ Safety } from './safety.ts';
+export { /** @deprecated */ SafetyViolated } from './safety-violated.ts';
+export type { /** @deprecated */ SimDiskImage } from './sim-disk.ts';
+export type { /** @deprecated */ SimNetworkFaults } from './sim-stream.ts';
+export type { /** @deprecated */ ClockFault } from './sim-world.ts';
