@@ -85,7 +85,10 @@ export interface RaftNodeOptions<Result> {
    * nodes.
    */
   readonly timing?: Partial<
-    Pick<Settings, 'heartbeatMs' | 'electionTimeoutMinMs' | 'electionTimeoutMaxMs'>
+    Pick<
+      Settings,
+      'heartbeatMs' | 'electionTimeoutMinMs' | 'electionTimeoutMaxMs' | 'commitNoticeMs'
+    >
   >;
   /** Flow control and memory limits for replication. */
   readonly limits?: Partial<

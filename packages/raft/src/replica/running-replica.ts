@@ -27,10 +27,12 @@ export function driverOptions(
   snapshotAfterBytes: number,
 ): Pick<
   RaftNodeOptions<void>,
-  'flush' | 'segmentBytes' | 'keepLogBytes' | 'ballastBytes' | 'guardsFounding'
+  'timing' | 'flush' | 'segmentBytes' | 'keepLogBytes' | 'ballastBytes' | 'guardsFounding'
 > {
   const sectors = Math.ceil(Math.min(snapshotAfterBytes, SEGMENT_BYTES_MAX) / SECTOR_BYTES);
   return {
+    // A follower resolves its proposals only when it learns that they are committed.
+    timing: { commitNoticeMs: 0 },
     flush: {
       flushBytes: snapshotAfterBytes,
       flushEntries: Infinity,
