@@ -143,12 +143,14 @@ export function assemble(each, target, release) {
  * Packs every public package and returns the tarballs in dependency order.
  * @param {string} destination
  * @param {Release} [release]
+ * @param {readonly string[]} [only] Restricts the tarballs to these packages.
  */
-export function packAll(destination, release) {
+export function packAll(destination, release, only) {
   const rank = (/** @type {Package} */ { manifest }) =>
     PEERS.includes(manifest.name) ? PEERS.indexOf(manifest.name) : PEERS.length;
   const published = packages
     .filter(({ manifest }) => manifest.publishConfig?.access === 'public')
+    .filter(({ manifest }) => only?.includes(manifest.name) ?? true)
     .toSorted((a, b) => rank(a) - rank(b));
   const stage = mkdtempSync(join(tmpdir(), 'rrmq-pack-'));
   try {

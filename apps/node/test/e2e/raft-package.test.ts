@@ -32,7 +32,10 @@ const isCompacted = (id: number): boolean =>
   !readdirSync(project.folder.file(`data/${id}`)).includes('000000000001.log');
 
 beforeAll(async () => {
-  execFileSync(process.execPath, ['scripts/pack.mjs', project.folder.path], { cwd: repository });
+  const script = `import { packAll } from './scripts/packing/tarballs.mjs';
+    packAll(process.argv[1], undefined, ['@rrmq/raft']);`;
+  const args = ['--input-type=module', '--eval', script, project.folder.path];
+  execFileSync(process.execPath, args, { cwd: repository });
   await project.install(project.folder.file(`rrmq-raft-${readManifest().version}.tgz`));
 });
 
