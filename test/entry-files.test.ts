@@ -51,7 +51,6 @@ const imports = files
 const entries = files.flatMap((file) => {
   const [, folder, subpath = ''] = /^packages\/([^/]+)\/src(\/[^/]+)?\/index\.ts$/.exec(file) ?? [];
   if (folder === undefined) return [];
-  if (folder === 'raft' && !sections.some(({ heading }) => read(file).includes(heading))) return [];
   const entry = `@rrmq/${folder}${subpath}`;
   const outside = imports.filter(
     (each) => each.from === entry && !each.file.startsWith(`packages/${folder}/`),
