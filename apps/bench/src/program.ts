@@ -8,6 +8,7 @@ import { LEADER_FLAGS, runLeader } from './leader/leader.ts';
 import { PUT_FLAGS, runPut } from './put/put.ts';
 import { ENTRIES_FLAGS, runEntries } from './queue/entries.ts';
 import { QUEUE_FLAGS, runQueue } from './queue/queue.ts';
+import { RECLAIM_FLAGS, runReclaim } from './reclaim.ts';
 import { type Run, RUN_FLAGS, runAndExit, type RunOptions } from './run.ts';
 import { runSdk, SDK_FLAGS } from './sdk/sdk.ts';
 import { runTraffic, TRAFFIC_FLAGS } from './sdk/traffic.ts';
@@ -66,6 +67,7 @@ export function createProgram(): Command {
     LEADER_FLAGS,
     runLeader,
   );
+  add('reclaim', 'Check that disk space comes back after a backlog', RECLAIM_FLAGS, runReclaim);
   add(
     'smoke',
     'Check that throughput is at least half of the recorded baseline',

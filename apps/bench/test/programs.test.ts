@@ -194,7 +194,7 @@ describe('the bench command', () => {
     expect(code).toBe(0);
     const named = [...output.matchAll(/^ {2}(\w+) \[options\]/gm)].map(([, name]) => name);
     expect(named.join(' ')).toBe(
-      'put sdk traffic compare sqs growth idle queue entries leader smoke torture',
+      'put sdk traffic compare sqs growth idle queue entries leader reclaim smoke torture',
     );
   });
 

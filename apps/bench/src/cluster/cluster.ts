@@ -17,6 +17,8 @@ interface ClusterOptions {
   /** Routes traffic between the nodes through proxies, so that the network can be partitioned. */
   readonly links?: Links | undefined;
   readonly adminToken?: string;
+  /** Additional command-line arguments for every node. */
+  readonly nodeArgs?: readonly string[];
 }
 
 const require = createRequire(import.meta.url);
@@ -243,7 +245,7 @@ export class Cluster {
   }
 
   async #add(port: number, peerPort: number, args: readonly string[]): Promise<ServerProcess> {
-    const { cpuProf, from, links, adminToken } = this.#options;
+    const { cpuProf, from, links, adminToken, nodeArgs = [] } = this.#options;
     const name = `node-${this.#created++}`;
     const profiling = cpuProf === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProf}`];
     const proxyArgs = (await links?.add(name, [port, peerPort])) ?? [];
@@ -251,7 +253,8 @@ export class Cluster {
     const command = () => {
       const isOld = from !== undefined && !this.#upgraded.has(name);
       const program = isOld ? join(from, 'apps/node/bin/rrmq-node.js') : NODE_PROGRAM;
-      return [...runtime, program, ...args, '--data-dir', this.dataDirectory({ name })];
+      const dataArgs = ['--data-dir', this.dataDirectory({ name })];
+      return [...runtime, program, ...args, ...nodeArgs, ...dataArgs];
     };
     const env = { ...NODE_ENV, RRMQ_ADMIN_TOKEN: adminToken };
     const settings = { name, command, directory: this.#directory, env, port };

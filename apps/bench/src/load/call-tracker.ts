@@ -20,12 +20,17 @@ export class CallTracker {
       if (kind === 'publish') this.#onAck?.(calledMs);
       return result;
     } catch (error) {
-      this.#calls.failures.push(`${kind}: ${String(error)}`);
+      this.failed(kind, error);
       throw error;
     } finally {
       this.pending--;
       this.#calls.tookMs[kind].push(performance.now() - calledMs);
     }
+  }
+
+  /** Records a failure. Call this directly for errors that the SDK passes to a callback. */
+  failed(kind: string, error: unknown): void {
+    this.#calls.failures.push(`${kind}: ${String(error)}`);
   }
 
   /** Waits until a publish that starts after this call succeeds, and returns the elapsed time in milliseconds. */
