@@ -150,6 +150,9 @@ catalogs:
     vitest:
       specifier: 4.1.12
       version: 4.1.12
+    yaml:
+      specifier: 2.9.1
+      version: 2.9.1
     zod:
       specifier: ^4.6.7
       version: 4.6.7
@@ -281,6 +284,9 @@ importers:
       '@rrmq/contract':
         specifier: workspace:*
         version: link:../../packages/contract
+      ajv:
+        specifier: 'catalog:'
+        version: 8.20.0
       commander:
         specifier: 'catalog:'
         version: 14.0.3
@@ -296,6 +302,9 @@ importers:
       standardwebhooks:
         specifier: 'catalog:'
         version: 1.4.2
+      yaml:
+        specifier: 'catalog:'
+        version: 2.9.1
 
   apps/dashboard:
     devDependencies:

@@ -59,6 +59,7 @@ catalog:
   uplot: 1.6.32
   valibot: 1.6.0
   vitest: 4.1.12
+  yaml: 2.9.1
   zod: ^4.6.7
 
 # No install script of a dependency is needed: esbuild, lmdb, swc and turbo ship their

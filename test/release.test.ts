@@ -46,7 +46,7 @@ beforeEach(() => {
     '.gitignore',
     'apps/node/bin',
     'apps/cli/bin',
-    'deploy/systemd',
+    'deploy',
   ];
   for (const path of [...MANIFESTS, ...others]) {
     cpSync(join(root, path), join(copy, path), { recursive: true });
@@ -80,6 +80,11 @@ describe('a release', () => {
       peerDependencies: { '@rrmq/raft': '90.0.0' },
     });
     expect(packedManifest('rrmq')).not.toHaveProperty('private');
+    expect(
+      execFileSync('tar', ['-tzf', join(copy, 'out/release/rrmq-90.0.0.tgz')], {
+        encoding: 'utf8',
+      }),
+    ).toContain('package/deploy/config.schema.json');
     expect(packedManifest('rrmq', 'dist/node_modules/rrmq-node')).toHaveProperty(
       'version',
       '90.0.0',

@@ -20,7 +20,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     '@rrmq/sqs',
     '@rrmq/dashboard',
   ],
-  '@rrmq/cli': ['@rrmq/client', '@rrmq/contract'],
+  '@rrmq/cli': ['@rrmq/client', '@rrmq/contract', '@rrmq/contract/openapi'],
   '@rrmq/bench': ['@rrmq/client', '@rrmq/contract', '@rrmq/raft', '@rrmq/queue'],
   '@rrmq/simulator': ['@rrmq/raft', '@rrmq/raft/testing', '@rrmq/queue', '@rrmq/queue/testing'],
 };

@@ -10,9 +10,6 @@ import { join, resolve } from 'node:path';
 import { run } from './commands.mjs';
 import { catalogRange, readPackages, root } from './workspace.mjs';
 
-/** `docs/operate/systemd.md` has users copy these unit files from the installed package. */
-const UNITS = 'deploy/systemd';
-
 /** @import { Package } from './workspace.mjs' */
 
 /**
@@ -159,7 +156,10 @@ export function packAll(destination, release, only) {
       assemble(each, folder, release);
       writeManifest(folder, manifestOf(each, release));
       cpSync(join(root, 'LICENSE'), join(folder, 'LICENSE'));
-      if (each.folder === '.') cpSync(join(root, UNITS), join(folder, UNITS), { recursive: true });
+      // The manual has users copy these files from the installed package.
+      for (const name of each.manifest.files?.filter((path) => path.startsWith('deploy/')) ?? []) {
+        cpSync(join(root, name), join(folder, name), { recursive: true });
+      }
       const readme = join(root, each.folder, 'README.md');
       if (existsSync(readme)) cpSync(readme, join(folder, 'README.md'));
       return folder;

@@ -7,6 +7,7 @@ import { addCancelCommand } from './commands/cancel.ts';
 import { addChangeCommand } from './commands/change.ts';
 import { addClusterCommands } from './commands/cluster.ts';
 import { addCompletionCommands } from './commands/completion.ts';
+import { addConfigCommands } from './commands/config/config.ts';
 import { addConsumeCommand, addPopCommand } from './commands/consume.ts';
 import { addDeadCommands } from './commands/dead.ts';
 import { addDevCommand } from './commands/dev.ts';
@@ -132,6 +133,7 @@ function addCommands(program: RrmqCommand): void {
   program.commandsGroup('Topics and schedules:');
   addTopicCommands(program);
   addScheduleCommands(program);
+  addConfigCommands(program);
   program.commandsGroup('Publish and consume:');
   addPublishCommand(program);
   addWorkCommand(program);

@@ -50,7 +50,7 @@ beforeAll(async () => {
 describe('help', () => {
   it('groups the top-level commands under headings', () => {
     expect(commandGroups(pages.get('') ?? '')).toEqual({
-      'Topics and schedules': ['topic', 'schedule'],
+      'Topics and schedules': ['topic', 'schedule', 'export', 'apply'],
       'Publish and consume': ['publish', 'work', 'forward', 'consume', 'pop'],
       'Jobs and flows': ['wait', 'replay', 'flow', 'workers'],
       'Lease and settle manually': [
@@ -92,7 +92,7 @@ describe('help', () => {
     // These options select what the command does or add to a list, so they have no default.
     const withoutDefault = [
       /^--(at|attribute|cron|every|filter|for-key|id|remove-exception|remove-tag|tag) /,
-      /^--file .* (change|schedule put)$/,
+      /^--file .* (apply|change|schedule put)$/,
       /^--key .* cancel$/,
     ];
     const wrong = options.filter(({ command, flag, text }) => {

@@ -24,9 +24,9 @@ export class RealNodes {
   }
 
   /** Starts `count` nodes and resolves once they have elected a leader. */
-  static async start(count = 1): Promise<RealNodes> {
+  static async start(count = 1, flags: readonly string[] = []): Promise<RealNodes> {
     for (;;) {
-      const started = new RealNodes(new LocalNodes(count, await freeBase(count)));
+      const started = new RealNodes(new LocalNodes(count, await freeBase(count), flags));
       try {
         await started.#haveLeader();
         return started;

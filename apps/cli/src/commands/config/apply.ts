@@ -1,0 +1,119 @@
+import { type ExitCode, Failure, exitCodes } from '../../failure.ts';
+import { tryWrite } from '../../io.ts';
+import { EXACT_BODIES } from '../../message-content.ts';
+import type { Context, Session } from '../../session.ts';
+import { Progress, countingTo } from '../../terminal/progress.ts';
+import { capitalize, onOneLine, warn } from '../../terminal/text.ts';
+import { formatInteger, formatQuantity } from '../../units.ts';
+import { confirm } from '../purge.ts';
+import { checked } from './checks.ts';
+import { readCluster } from './cluster-state.ts';
+import { ConfigFile } from './config-file.ts';
+import { type Change, actionOf, differences, ordered } from './plan.ts';
+import { type Status, describe, writeDiff, writeRecords } from './report.ts';
+import { type ApplyOptions, labelOf, ofKind } from './resources.ts';
+import { InvalidFile, readSourceFile } from './source-file.ts';
+import { Writer } from './writer.ts';
+
+export async function applyConfig({ io, connect }: Context, options: ApplyOptions): Promise<void> {
+  const prune = options.prune === true;
+  const config = new ConfigFile(await readSourceFile(io, options.file));
+  if (prune) checkPrunable(config);
+  const session = connect(EXACT_BODIES);
+  const { output } = session;
+  const current = await readCluster(
+    session,
+    (each) => prune || config.resources.has(labelOf(each)),
+  );
+  const version = (await session.client.cluster.status(session.call)).clusterVersion?.current;
+  const unchecked = differences(config.resources, current, prune);
+  const changes = ordered(await checked(session, config, { current, version }, unchecked), current);
+  for (const warning of changes.flatMap(warningsOf)) warn(io, warning);
+  const count = formatQuantity(changes.length, 'change');
+  if (changes.length === 0 && output.isInteractive)
+    return output.note('The cluster already matches the file.');
+  if (options.dryRun) {
+    if (output.isJson) return writeRecords(session, changes, () => 'planned');
+    await writeDiff(session, changes);
+    return output.note(`Dry run: ${count} planned, and nothing was changed.`);
+  }
+  if (!options.yes) await confirmDeletions(session, changes);
+  await execute(session, config, changes, new Writer(session, version));
+  if (!output.isInteractive) return writeRecords(session, changes, () => 'applied');
+  await writeDiff(session, changes);
+  return output.note(`Applied ${count}.`);
+}
+
+/** Rejects a file that may have lost content, because `--prune` would delete whatever is missing. */
+function checkPrunable({ file, resources, isComplete }: ConfigFile): void {
+  if (ofKind(resources, 'topic').length === 0) {
+    const text =
+      'The file has no topics, so --prune would delete everything. Use `rrmq topic delete` instead.';
+    throw new InvalidFile(file, [{ offset: 0, text }]);
+  }
+  if (isComplete) return;
+  const text =
+    'The file may be truncated. To use --prune, end the file with a line that contains only "...".';
+  throw new InvalidFile(file, [{ offset: file.text.trimEnd().length, text }]);
+}
+
+function warningsOf(change: Change): string[] {
+  const { before, after } = change;
+  const subject = capitalize(labelOf(change));
+  if (after === undefined) return [];
+  if (before?.fields['retention'] !== undefined && after['retention'] === undefined)
+    return [`${subject} loses its retention, which deletes its completed messages.`];
+  const { at } = after;
+  const isOverdue =
+    typeof at === 'string' && at !== before?.fields['at'] && Date.parse(at) < Date.now();
+  return isOverdue ? [`${subject} is set to a time in the past, so it is due immediately.`] : [];
+}
+
+/** Like `rrmq topic delete`, asks before deleting even an empty topic, because messages may arrive at any time. */
+async function confirmDeletions({ io }: Session, changes: readonly Change[]): Promise<void> {
+  const deletions = changes.filter((each) => actionOf(each) === 'delete');
+  const topics = deletions.filter(({ kind }) => kind === 'topic');
+  if (topics.length === 0) return;
+  await tryWrite(io.stderr, deletions.map((each) => `- ${onOneLine(describe(each))}\n`).join(''));
+  const messages = topics.reduce((sum, each) => sum + (each.messages ?? 0), 0);
+  const what = `${formatQuantity(topics.length, 'topic')} and ${formatQuantity(messages, 'message')}`;
+  await confirm(io, `Delete ${what}?`);
+}
+
+/** Makes the changes in order. At the first failure, reports the status of every change and throws. */
+async function execute(
+  session: Session,
+  config: ConfigFile,
+  changes: readonly Change[],
+  writer: Writer,
+): Promise<void> {
+  using progress = new Progress(session.io, countingTo('applied', changes.length));
+  for (const [done, change] of changes.entries()) {
+    const cause = session.io.stop.aborted
+      ? new Failure('The command was interrupted.', '', exitCodes.interrupted)
+      : await writer.send(change);
+    if (cause === undefined) {
+      progress.step();
+      continue;
+    }
+    progress.end();
+    const status = STATUSES[cause.exitCode] ?? 'failed';
+    const statusOf = (at: number): Status =>
+      at < done ? 'applied' : at > done ? 'skipped' : status;
+    // An unwritable output must not hide the failure.
+    await writeRecords(session, changes, statusOf).catch(() => undefined);
+    const place = change.after ? ` (${config.file.placeOf(config.offsetOf(change))})` : '';
+    const tally = `Applied ${formatInteger(done)} of ${formatQuantity(changes.length, 'change')}`;
+    const stop = status === 'unknown' ? 'and got no confirmation of the request to' : 'but did not';
+    const message = onOneLine(`${tally}, ${stop} ${describe(change)}${place}. ${cause.message}`);
+    const hint = `${cause.hint} Run the command again with --dry-run to see the remaining changes.`;
+    // Exit code 4 promises that nothing was changed.
+    const isPartial = done > 0 && cause.exitCode === exitCodes.unavailable;
+    throw new Failure(message, hint.trim(), isPartial ? exitCodes.failure : cause.exitCode);
+  }
+}
+
+const STATUSES: Partial<Record<ExitCode, Status>> = {
+  [exitCodes.unknown]: 'unknown',
+  [exitCodes.interrupted]: 'skipped',
+};

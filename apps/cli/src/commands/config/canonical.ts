@@ -1,0 +1,141 @@
+// Converts settings from a file or a response to one form, in which they are compared, sent and exported.
+import { isUtf8 } from 'node:buffer';
+import type { NewSchedule } from '@rrmq/client';
+import { type RateBody, defaultBurst } from '@rrmq/contract';
+import type { JsonSchema } from '@rrmq/contract/openapi';
+import { propertyOf, resourceSchemas, variantOf } from './file-schema.ts';
+import { type Fields, type Kind, isFields } from './resources.ts';
+
+export const JSON_TYPE = 'application/json';
+const BINARY_TYPE = 'application/octet-stream';
+
+/** The server's defaults. A setting that is missing here is still exported and applied, even with its default value. */
+const DEFAULTS: Readonly<Record<Kind, Fields>> = {
+  topic: {
+    ordering: 'fifo',
+    leaseMs: 30_000,
+    maxFailures: 10,
+    ttlMs: null,
+    onExpiry: 'dead-letter',
+    dedupMs: 300_000,
+    backoff: { initialMs: 1000, maxMs: 60_000, jitter: 0 },
+    limits: {
+      maxMessages: null,
+      maxBytes: null,
+      maxMessageBytes: null,
+      maxInFlight: 20_000,
+      overflow: 'reject',
+    },
+    concurrency: null,
+    rate: null,
+    keys: { concurrency: 1, rate: null, exceptions: {} },
+    onCopied: 'keep',
+    retention: { completedMs: null, maxMessages: null, maxBytes: null },
+    deadLetterTo: { restartTtl: false },
+    lateAcks: false,
+    dedupStrict: false,
+    delayMs: 0,
+    tags: {},
+  },
+  subscription: { filter: {}, whenFull: 'refuse' },
+  schedule: {
+    timeZone: 'UTC',
+    catchUp: true,
+    overlap: 'allow',
+    message: { priority: 4, attributes: {}, typedAttributes: {}, backoff: {} },
+  },
+};
+
+/** Orders names by code unit, which does not depend on the locale. */
+export const byCodeUnit = (a: string, b: string): number => Number(a > b) - Number(a < b);
+
+/** Keeps the fields that the schema lists, in the schema's order, and omits those that have their default values. */
+function reduce(value: unknown, given: JsonSchema, defaults: unknown): unknown {
+  const schema = variantOf(given, 'object');
+  if (schema === undefined || !isFields(value)) return value;
+  const { properties } = schema;
+  const names = properties ? Object.keys(properties) : Object.keys(value).toSorted(byCodeUnit);
+  const presets = new Map(Object.entries(defaults ?? {}));
+  if (properties?.['burst']) presets.set('burst', defaultBurst(value as RateBody));
+  const entries = names.flatMap((name) => {
+    const preset: unknown = presets.get(name);
+    const field = reduce(value[name], propertyOf(schema, name) ?? {}, preset);
+    const isOff = isFields(preset) && Object.keys(field ?? {}).length === 0;
+    if (field === undefined || field === preset || isOff) return [];
+    const isUnlimited = name === 'maxFailures' && field === null;
+    return [[name, isUnlimited ? 'unlimited' : field] as const];
+  });
+  return Object.fromEntries(entries);
+}
+
+const reduced = (kind: Kind, value: object): Fields =>
+  reduce(value, resourceSchemas[kind], DEFAULTS[kind]) as Fields;
+
+export const topicFields = (settings: object): Fields => reduced('topic', settings);
+
+export function subscriptionFields(subscription: {
+  readonly filter?: Readonly<Record<string, string | readonly string[]>>;
+}): Fields {
+  const entries = Object.entries(subscription.filter ?? {});
+  const filter = Object.fromEntries(entries.map(([name, values]) => [name, [values].flat()]));
+  const {
+    source: _from,
+    topic: _to,
+    ...fields
+  } = reduced('subscription', { ...subscription, filter });
+  return fields;
+}
+
+/** Converts a schedule whose message body is `bytes`. Any body fields in `schedule.message` are ignored. */
+export function scheduleFields(
+  schedule: { readonly at?: string; readonly message: { readonly contentType?: string } },
+  bytes: Buffer,
+): Fields {
+  const { at, message } = schedule;
+  const unset = { body: undefined, bodyBase64: undefined, contentType: undefined };
+  return reduced('schedule', {
+    ...schedule,
+    at: at === undefined ? undefined : new Date(at).toISOString(),
+    message: { ...message, ...unset, ...bodyFields(bytes, message.contentType ?? BINARY_TYPE) },
+  });
+}
+
+/** Picks the most readable form of a body that preserves every byte. */
+function bodyFields(bytes: Buffer, contentType: string): Fields {
+  const text = bytes.toString();
+  if (contentType === JSON_TYPE && isUtf8(bytes)) return plainJson(text) ?? { bodyText: text };
+  if (isUtf8(bytes) && !/[^\P{Cc}\t\r\n]/u.test(text)) return { bodyText: text, contentType };
+  return {
+    bodyBase64: bytes.toString('base64'),
+    ...(contentType !== BINARY_TYPE && { contentType }),
+  };
+}
+
+/** Bodies that are nested more deeply are exported as text, because indentation would dominate the file. */
+const BODY_DEPTH_MAX = 16;
+
+/** Parses a JSON body, unless parsing would change its numbers, whitespace, escapes or keys. */
+function plainJson(text: string): { readonly body: unknown } | undefined {
+  const isPlain = (value: unknown, depth: number): boolean => {
+    if (typeof value === 'number') return !String(value).includes('e');
+    if (typeof value !== 'object' || value === null) return true;
+    return depth > 0 && Object.values(value).every((each) => isPlain(each, depth - 1));
+  };
+  try {
+    const body: unknown = JSON.parse(text);
+    return isPlain(body, BODY_DEPTH_MAX) && JSON.stringify(body) === text ? { body } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Converts a canonical schedule to the argument of `schedules.put`. The SDK sends a binary body byte for byte. */
+export function scheduleToSend(schedule: Fields): NewSchedule {
+  const { body, bodyText, bodyBase64, ...fields } = schedule['message'] as Fields;
+  const text = typeof bodyText === 'string' ? bodyText : JSON.stringify(body);
+  const content =
+    typeof bodyBase64 === 'string'
+      ? { contentType: BINARY_TYPE, body: Buffer.from(bodyBase64, 'base64') }
+      : { contentType: JSON_TYPE, body: Buffer.from(text) };
+  return { ...schedule, message: { ...content, ...fields } } as NewSchedule;
+}

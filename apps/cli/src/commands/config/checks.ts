@@ -1,0 +1,189 @@
+// Finds, before the first write, the reasons why the cluster would reject a change.
+import { RrmqError, type RrmqErrorCode } from '@rrmq/client';
+import { SCHEDULES_MAX } from '@rrmq/contract';
+import type { Session } from '../../session.ts';
+import { asSentence } from '../../terminal/text.ts';
+import { formatInteger } from '../../units.ts';
+import { scheduleToSend } from './canonical.ts';
+import { mapConcurrently, scheduleResource, topicResource } from './cluster-state.ts';
+import type { ConfigFile } from './config-file.ts';
+import { type Change, actionOf } from './plan.ts';
+import {
+  type Identity,
+  type Kind,
+  type Resources,
+  fieldAt,
+  isSame,
+  labelOf,
+  ofKind,
+  referencesOf,
+  topicLabel,
+} from './resources.ts';
+import { InvalidFile } from './source-file.ts';
+import { SubscriptionGraph } from './subscription-graph.ts';
+
+/** The reason why the cluster would reject a resource, with the path of the responsible field. */
+type Objection = readonly [resource: Identity, path: string, text: string];
+
+/**
+ * Validates the changes. Returns them without those that the cluster considers no change at all.
+ * @throws {InvalidFile} if the cluster would reject any change.
+ */
+export async function checked(
+  session: Session,
+  config: ConfigFile,
+  { current, version }: { readonly current: Resources; readonly version: number | undefined },
+  changes: readonly Change[],
+): Promise<Change[]> {
+  const kept = new Map(current);
+  for (const each of changes) if (actionOf(each) === 'delete') kept.delete(labelOf(each));
+  const creations = changes.filter((each) => actionOf(each) === 'create');
+  const outdated = changes.flatMap((each) => checkVersion(each, version));
+  const objections = [
+    ...outdated,
+    ...checkReferences(config.resources, current, kept),
+    ...checkSubscriptions(kept, creations),
+    ...checkScheduleCount(kept, creations),
+  ];
+  const unsupported = new Set(outdated.map(([change]) => change));
+  const previews = await mapConcurrently(changes, async (change) => {
+    try {
+      return unsupported.has(change) ? change : await preview(session, change);
+    } catch (error) {
+      if (!(error instanceof RrmqError)) throw error;
+      // The cluster checks these last, and `checkReferences` knows which topics are about to be created.
+      if (change.after && MISSING_TOPIC.has(error.code)) return change;
+      if (!change.after || !REJECTIONS.has(error.code)) throw error;
+      objections.push([change, pathIn(error.reason), asSentence(error.reason)]);
+      return change;
+    }
+  });
+  if (objections.length === 0) return previews.filter((each) => each !== undefined);
+  const problems = objections.map(([change, path, text]) => ({
+    offset: config.offsetOf(change, path),
+    text,
+  }));
+  throw new InvalidFile(config.file, problems);
+}
+
+const MISSING_TOPIC = new Set<RrmqErrorCode>(['unknown-topic', 'unknown-target']);
+
+/** The errors of a dry run that are caused by one resource in the file. */
+const REJECTIONS = new Set<RrmqErrorCode>([
+  'invalid-body',
+  'invalid-parameter',
+  'body-too-large',
+  'member-outdated',
+  'forbidden',
+]);
+
+/** Returns the path of the field that a node's error message starts with. */
+function pathIn(reason: string): string {
+  if (/^(?:the )?time ?zone/i.test(reason)) return 'timeZone';
+  return /^(?:the )?([\w.]+)/i.exec(reason)?.[1] ?? '';
+}
+
+/** Sends a change as a dry run. Resolves to `undefined` if the change only spells the current settings differently. */
+async function preview({ client, call }: Session, change: Change): Promise<Change | undefined> {
+  const { kind, name, before, after } = change;
+  const options = { ...call, dryRun: true };
+  if (kind === 'subscription') return change;
+  if (after === undefined) {
+    if (kind === 'schedule') return change;
+    const { messages } = await client.topics.delete(name, { ...options, ifMatch: before?.version });
+    return { ...change, messages };
+  }
+  const result =
+    kind === 'topic'
+      ? topicResource(await client.topics.put(name, after, options))
+      : scheduleResource(await client.schedules.put(name, scheduleToSend(after), options));
+  return isSame(result.fields, before?.fields) ? undefined : change;
+}
+
+/** The cluster version that each field needs, optionally only for one value. A dry run does not check these. */
+const VERSIONS: Readonly<
+  Record<Kind, readonly (readonly [number, path: string, value?: string])[]>
+> = {
+  topic: [
+    [9, 'deadLetterTo'],
+    [9, 'lateAcks'],
+    [9, 'dedupStrict'],
+    [9, 'delayMs'],
+    [9, 'tags'],
+    [9, 'onCopied', 'remove-all'],
+    [8, 'retention'],
+    [8, 'backoff.jitter'],
+    [8, 'maxFailures', 'unlimited'],
+    [5, 'onCopied', 'remove'],
+    [5, 'concurrency'],
+    [5, 'rate'],
+    [5, 'keys'],
+  ],
+  subscription: [],
+  schedule: [
+    [9, 'message.typedAttributes'],
+    [8, 'overlap'],
+    [8, 'message.maxFailures'],
+    [8, 'message.backoff'],
+  ],
+};
+
+/** The version that adds schedules and subscriptions. It is also the newest one whose nodes do not report a version. */
+const WORKFLOW_VERSION = 5;
+
+function checkVersion(change: Change, reported: number | undefined): Objection[] {
+  const { kind, after } = change;
+  if (after === undefined) return [];
+  const version = reported ?? WORKFLOW_VERSION;
+  const actual = reported === undefined ? 'runs an earlier release' : `is at version ${version}`;
+  const objection = (needed: number, path: string, what: string): Objection => [
+    change,
+    path,
+    `${what} needs cluster version ${needed}, but the cluster ${actual}. Upgrade all nodes first.`,
+  ];
+  if (kind !== 'topic' && version < WORKFLOW_VERSION)
+    return [objection(WORKFLOW_VERSION, '', `A ${kind}`)];
+  return VERSIONS[kind]
+    .filter(([needed, path, value]) => {
+      const given = fieldAt(after, path);
+      return needed > version && given !== undefined && given === (value ?? given);
+    })
+    .map(([needed, path, value]) => objection(needed, path, value ? `${path}: ${value}` : path));
+}
+
+function checkReferences(wanted: Resources, current: Resources, kept: Resources): Objection[] {
+  return [...wanted].flatMap(([label, resource]) =>
+    referencesOf(resource).flatMap(([path, topic]): Objection[] => {
+      const target = topicLabel(topic);
+      if (wanted.has(target) || kept.has(target)) return [];
+      const object = (problem: string): Objection[] => [
+        [resource, path, `The ${target} ${problem}. Add it to the "topics" section.`],
+      ];
+      if (current.has(target)) return object('would be deleted by --prune');
+      // The cluster keeps references to a deleted topic, and an export of such a cluster must still apply to it.
+      const before = current.get(label)?.fields ?? {};
+      const isKept =
+        resource.kind === 'topic'
+          ? fieldAt(before, path) === topic
+          : isSame(before, resource.fields);
+      return isKept && current.has(label) ? [] : object('does not exist');
+    }),
+  );
+}
+
+function checkSubscriptions(kept: Resources, creations: readonly Change[]): Objection[] {
+  const graph = new SubscriptionGraph();
+  for (const each of ofKind(kept, 'subscription')) graph.add(each);
+  return creations.flatMap((change): Objection[] => {
+    const problem = change.kind === 'subscription' ? graph.add(change) : undefined;
+    return problem === undefined ? [] : [[change, '', `The ${labelOf(change)} ${problem}.`]];
+  });
+}
+
+function checkScheduleCount(kept: Resources, creations: readonly Change[]): Objection[] {
+  // A finished schedule gives up its place to a new one.
+  const active = ofKind(kept, 'schedule').filter(({ isFinished }) => isFinished !== true);
+  const excess = creations.filter(({ kind }) => kind === 'schedule')[SCHEDULES_MAX - active.length];
+  const text = `A cluster can have at most ${formatInteger(SCHEDULES_MAX)} schedules.`;
+  return excess === undefined ? [] : [[excess, '', text]];
+}

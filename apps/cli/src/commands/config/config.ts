@@ -1,0 +1,58 @@
+// The implementations load on demand, so that the YAML library does not slow down the startup of other commands.
+import type { RrmqCommand } from '../../command.ts';
+import { type ApplyOptions, FILE_MIB_MAX } from './resources.ts';
+
+/** Adds `rrmq export` and `rrmq apply`. */
+export function addConfigCommands(program: RrmqCommand): void {
+  addExport(program);
+  addApply(program);
+}
+
+function addExport(program: RrmqCommand): void {
+  program
+    .command('export')
+    .description('Print all topics, subscriptions and schedules as YAML')
+    .option('--schema', 'Print the JSON Schema of the file format instead, for editors')
+    .details(`
+The output is a configuration file for \`rrmq apply\`. It omits settings that have
+their default values, and one-off schedules that have already run. It contains
+no messages, pauses or tokens. To print JSON, pass -o json.
+
+Examples:
+  $ rrmq export > rrmq.yaml
+  $ rrmq export -o json | jq '.topics | keys'
+  $ rrmq export --schema > rrmq.schema.json`)
+    .run(async (context, options: { readonly schema?: true }) => {
+      const { exportConfig, printSchema } = await import('./export.ts');
+      await (options.schema ? printSchema(context) : exportConfig(context));
+    });
+}
+
+function addApply(program: RrmqCommand): void {
+  program
+    .command('apply')
+    .description('Make the cluster match a YAML or JSON configuration file')
+    .requiredOption(
+      '-f, --file <file>',
+      `Configuration file of at most ${FILE_MIB_MAX} MiB, or - for standard input`,
+    )
+    .option('--dry-run', 'Validate the file and print a diff without changing anything')
+    .option('--prune', 'Delete the topics, subscriptions and schedules that are not in the file')
+    .option('--yes', 'Skip the confirmation prompt before deleting topics')
+    .details(`
+The file has the format that \`rrmq export\` prints. Settings that it omits return
+to their defaults. Paused topics and schedules stay paused. If the file is
+invalid, nothing is changed.
+
+With --prune, a YAML file must end with the line "...", which shows that the
+file is not truncated. Deleting a topic also deletes its messages.
+
+Examples:
+  $ rrmq apply -f rrmq.yaml --dry-run
+  $ rrmq apply -f rrmq.yaml --prune --yes
+  $ rrmq export | rrmq --url http://10.0.0.1:7001 apply -f -`)
+    .run(async (context, options: ApplyOptions) => {
+      const { applyConfig } = await import('./apply.ts');
+      await applyConfig(context, options);
+    });
+}

@@ -1,0 +1,94 @@
+import { byCodeUnit } from './canonical.ts';
+import {
+  type Fields,
+  type Identity,
+  type Kind,
+  type Resource,
+  type Resources,
+  isSame,
+  labelOf,
+  ofKind,
+  referencesOf,
+  topicLabel,
+} from './resources.ts';
+import { SubscriptionGraph } from './subscription-graph.ts';
+
+/** One write. A creation has no `before`, and a deletion has no `after`. */
+export type Change = Identity & {
+  readonly before: Resource | undefined;
+  readonly after: Fields | undefined;
+  /** Number of messages in a topic that is to be deleted. */
+  readonly messages?: number;
+};
+
+export type Action = 'create' | 'update' | 'delete';
+
+export function actionOf({ before, after }: Change): Action {
+  if (before === undefined) return 'create';
+  return after === undefined ? 'delete' : 'update';
+}
+
+/** Lists the differences between a file and a cluster. The order of the file does not affect the result. */
+export function differences(wanted: Resources, current: Resources, prune: boolean): Change[] {
+  const changes: Change[] = [];
+  for (const [label, { fields: after, ...identity }] of wanted) {
+    const before = current.get(label);
+    if (!isSame(before?.fields, after)) changes.push({ ...identity, before, after });
+  }
+  for (const [label, before] of prune ? current : []) {
+    // An export omits finished schedules, so their absence from a file means nothing.
+    if (wanted.has(label) || before.isFinished) continue;
+    changes.push({ ...before, before, after: undefined });
+  }
+  return changes.toSorted((a, b) => byCodeUnit(labelOf(a), labelOf(b)));
+}
+
+/**
+ * Orders changes so that the cluster accepts each one, and so that no message misses its copies in between. New
+ * subscriptions therefore come before a change of `onCopied`, and before the deletion of the subscriptions they replace.
+ */
+export function ordered(changes: readonly Change[], current: Resources): Change[] {
+  const select = (kind: Kind, ...actions: Action[]): Change[] =>
+    changes.filter((each) => each.kind === kind && actions.includes(actionOf(each)));
+  const graph = new SubscriptionGraph();
+  const oldAndNew = [...ofKind(current, 'subscription'), ...select('subscription', 'create')];
+  const canCoexist = oldAndNew.every((each) => graph.add(each) === undefined);
+  const unsubscribes = select('subscription', 'delete');
+  return [
+    ...topicCreations(select('topic', 'create')),
+    ...(canCoexist ? [] : unsubscribes),
+    ...select('subscription', 'create', 'update'),
+    ...select('topic', 'update'),
+    ...(canCoexist ? unsubscribes : []),
+    // A renamed schedule must not run under both names.
+    ...select('schedule', 'delete'),
+    ...select('schedule', 'create', 'update'),
+    ...select('topic', 'delete'),
+  ];
+}
+
+/** Puts each new topic after its dead-letter topic. In a cycle, one topic gets its `deadLetterTo` in a second step. */
+function topicCreations(creations: readonly Change[]): Change[] {
+  const pending = new Map(creations.map((each) => [labelOf(each), each]));
+  const targetOf = (change: Change): Change | undefined => {
+    const [reference] = referencesOf({ ...change, fields: change.after ?? {} });
+    return reference && pending.get(topicLabel(reference[1]));
+  };
+  const steps: Change[] = [];
+  const secondSteps: Change[] = [];
+  for (const first of pending.values()) {
+    const chain = new Set<Change>();
+    let next: Change | undefined = first;
+    for (; next !== undefined && !chain.has(next); next = targetOf(next)) chain.add(next);
+    for (const each of [...chain].toReversed()) {
+      if (targetOf(each) === undefined) steps.push(each);
+      else {
+        const { deadLetterTo: _, ...fields } = each.after ?? {};
+        steps.push({ ...each, after: fields });
+        secondSteps.push({ ...each, before: { ...each, fields } });
+      }
+      pending.delete(labelOf(each));
+    }
+  }
+  return [...steps, ...secondSteps];
+}

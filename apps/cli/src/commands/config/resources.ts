@@ -1,0 +1,69 @@
+import type { TopicVersion } from '@rrmq/client';
+
+/** Size limit of a configuration file. It fits the largest number of schedules that a cluster can have, if they are small. */
+export const FILE_MIB_MAX = 4;
+export const FILE_BYTES_MAX = FILE_MIB_MAX * 1024 * 1024;
+
+export interface ApplyOptions {
+  readonly file: string;
+  readonly dryRun?: true;
+  readonly prune?: true;
+  readonly yes?: true;
+}
+
+/** The settings of a resource in canonical form. Equal settings serialize to the same JSON. */
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** Identifies a resource. The `name` of a subscription is the topic that receives the copies. */
+export type Identity =
+  | { readonly kind: 'topic' | 'schedule'; readonly name: string; readonly source?: undefined }
+  | { readonly kind: 'subscription'; readonly name: string; readonly source: string };
+
+export type Kind = Identity['kind'];
+
+/** A topic, subscription or schedule, from either a file or a cluster. */
+export type Resource = Identity & {
+  readonly fields: Fields;
+  /** The version of a topic in the cluster. */
+  readonly version?: TopicVersion;
+  /** The ETag of a schedule or subscription, if the cluster reports one. */
+  readonly etag?: string | undefined;
+  /** Whether this is a one-off schedule that has already run. */
+  readonly isFinished?: boolean;
+};
+
+/** Resources by the result of `labelOf`. */
+export type Resources = ReadonlyMap<string, Resource>;
+
+/** Names a resource for the user. No two resources have the same label. */
+export function labelOf({ kind, name, source }: Identity): string {
+  const from = source === undefined ? '' : ` from ${JSON.stringify(source)} to`;
+  return `${kind}${from} ${JSON.stringify(name)}`;
+}
+
+export const topicLabel = (name: string): string => labelOf({ kind: 'topic', name });
+
+export const ofKind = (resources: Resources, kind: Kind): Resource[] =>
+  [...resources.values()].filter((each) => each.kind === kind);
+
+export const isFields = (value: unknown): value is Fields =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+export const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
+
+/** Returns the value at a path such as `backoff.jitter`. */
+export const fieldAt = (fields: Fields, path: string): unknown =>
+  path.split('.').reduce<unknown>((at, name) => (isFields(at) ? at[name] : undefined), fields);
+
+/** Returns the topics that a resource needs, each with the path of the field that names it. */
+export function referencesOf(resource: Resource): (readonly [path: string, topic: string])[] {
+  if (resource.kind === 'subscription') {
+    return [
+      ['topic', resource.name],
+      ['source', resource.source],
+    ];
+  }
+  const path = resource.kind === 'topic' ? 'deadLetterTo.topic' : 'topic';
+  const topic = fieldAt(resource.fields, path);
+  return typeof topic === 'string' ? [[path, topic]] : [];
+}

@@ -1,0 +1,94 @@
+import { createReadStream } from 'node:fs';
+import { readFileText } from '@rrmq/contract';
+import { Failure, usageFailure } from '../../failure.ts';
+import { type Io, reasonOf, toBytes } from '../../io.ts';
+import { asSentence, capitalize, onOneLine } from '../../terminal/text.ts';
+import { formatQuantity } from '../../units.ts';
+import { inputName } from '../publish/input.ts';
+import { FILE_BYTES_MAX, FILE_MIB_MAX } from './resources.ts';
+
+/** An error in a configuration file. */
+export interface Problem {
+  readonly offset: number;
+  readonly text: string;
+}
+
+/** The text of a configuration file. All line endings are `\n`. */
+export class SourceFile {
+  readonly name: string;
+  readonly text: string;
+  readonly #lineStarts = [0];
+
+  constructor(name: string, text: string) {
+    this.name = name;
+    this.text = text.replaceAll(/\r\n?/g, '\n');
+    for (const { index } of this.text.matchAll(/\n/g)) this.#lineStarts.push(index + 1);
+  }
+
+  positionOf(offset: number): { readonly line: number; readonly column: number } {
+    let [low, high] = [0, this.#lineStarts.length];
+    while (high - low > 1) {
+      const middle = (low + high) >> 1;
+      if ((this.#lineStarts[middle] ?? 0) <= offset) low = middle;
+      else high = middle;
+    }
+    return { line: low + 1, column: offset - (this.#lineStarts[low] ?? 0) + 1 };
+  }
+
+  offsetOf(line: number, column: number): number {
+    return (this.#lineStarts[line - 1] ?? 0) + column - 1;
+  }
+
+  /** Formats an offset as `file:line:column`, which editors and terminals turn into a link. */
+  placeOf(offset: number): string {
+    const { line, column } = this.positionOf(offset);
+    return `${this.name}:${line}:${column}`;
+  }
+}
+
+/** Further errors are only counted, so that the first ones do not scroll out of view. */
+const PROBLEMS_SHOWN_MAX = 20;
+
+/** Reports the errors in a file, one per line. */
+export class InvalidFile extends Failure {
+  constructor(file: SourceFile, problems: readonly Problem[]) {
+    const lines = problems
+      .toSorted((a, b) => a.offset - b.offset)
+      .slice(0, PROBLEMS_SHOWN_MAX)
+      .map(({ offset, text }) => onOneLine(`${file.placeOf(offset)}: ${text}`));
+    const shown = lines.length < problems.length ? ` These are the first ${lines.length}.` : '';
+    const summary = `The configuration has ${formatQuantity(problems.length, 'error')}, so nothing was changed.${shown}`;
+    super([summary, ...lines].join('\n'), 'Correct the file, and run the command again.');
+  }
+}
+
+/** Shortens text from the file for use in a message. */
+export const excerpt = (text: string, lengthMax = 60): string =>
+  text.length > lengthMax ? `${text.slice(0, lengthMax)}…` : text;
+
+/** Reads a file, or standard input if `path` is `-`. */
+export async function readSourceFile(io: Io, path: string): Promise<SourceFile> {
+  const file = path === '-' ? undefined : path;
+  const subject = capitalize(inputName(file));
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of file === undefined ? io.stdin : createReadStream(file)) {
+      const part = toBytes(chunk);
+      parts.push(part);
+      bytes += part.length;
+      if (bytes > FILE_BYTES_MAX) break;
+    }
+  } catch (error) {
+    if (io.stop.aborted) throw error;
+    const what = `Cannot read ${inputName(file)}: ${reasonOf(error)}.`;
+    throw usageFailure(what, 'Check the path and the permissions of the file.');
+  }
+  if (bytes > FILE_BYTES_MAX) {
+    const hint = 'Split the configuration into several files, and apply each without --prune.';
+    throw new Failure(`${subject} is larger than ${FILE_MIB_MAX} MiB.`, hint);
+  }
+  const read = readFileText(Buffer.concat(parts));
+  if (!read.ok) throw new Failure(`${subject} ${read.problem}.`, asSentence(read.next));
+  return new SourceFile(file ?? '<stdin>', read.text);
+}

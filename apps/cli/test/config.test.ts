@@ -1,0 +1,394 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { Readable } from 'node:stream';
+import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import type { NewSchedule } from '@rrmq/client';
+import type { JsonSchema } from '@rrmq/contract/openapi';
+import { Ajv } from 'ajv';
+import { parse } from 'yaml';
+import { fileSchema, resourceSchemas, variantOf } from '../src/commands/config/file-schema.ts';
+import { type Fields, fieldAt } from '../src/commands/config/resources.ts';
+import { sample } from './config-sample.ts';
+import { RealNodes, until } from './real-nodes.ts';
+import type { RunResult } from './shell.ts';
+
+const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
+const folder = mkdtempSync(join(tmpdir(), 'rrmq-config-'));
+
+let real: RealNodes;
+/** A cluster without conditional requests for schedules and subscriptions. */
+let version9: RealNodes;
+
+beforeAll(async () => {
+  real = await RealNodes.start(3);
+  version9 = await RealNodes.start(1, ['--hold-version', '9']);
+});
+
+afterAll(async () => {
+  await Promise.all([real, version9].map((each) => each[Symbol.asyncDispose]()));
+  rmSync(folder, { recursive: true });
+});
+
+beforeEach(async () => {
+  for (const { client } of [real, version9]) {
+    for await (const { name } of client.schedules.list()) await client.schedules.delete(name);
+    for await (const { name } of client.topics.list()) await client.topics.delete(name);
+  }
+});
+
+function applyTo(on: RealNodes, file: string | object, ...flags: string[]): Promise<RunResult> {
+  const content = typeof file === 'string' || Buffer.isBuffer(file) ? file : JSON.stringify(file);
+  return on.run(['apply', '-f', '-', ...flags], { stdin: [content] });
+}
+
+const apply = (file: string | object, ...flags: string[]) => applyTo(real, file, ...flags);
+
+const exported = async (on = real): Promise<unknown> =>
+  JSON.parse((await on.run(['export', '-o', 'json'])).out);
+
+/** Returns the index of the last entry in the log of a cluster with one node. */
+const lastIndex = async (on: RealNodes): Promise<number> =>
+  (await on.client.cluster.status()).indexes.last;
+
+const unchanged = { code: 0, out: '', err: '' };
+const daily = { everyMs: 86_400_000, message: { body: 1 } };
+
+/** Lists the paths of all settings in a schema. */
+const pathsOf = (schema: JsonSchema): string[] =>
+  Object.entries(variantOf(schema, 'object')?.properties ?? {}).flatMap(([name, inner]) => [
+    name,
+    ...pathsOf(inner).map((path) => `${name}.${path}`),
+  ]);
+
+describe('export and apply', () => {
+  it('copy a configuration to another cluster, whose export is identical', async () => {
+    expect(await applyTo(version9, sample)).toMatchObject({ code: 0, err: '' });
+    expect(await exported(version9)).toEqual(sample);
+    const first = await version9.run(['export']);
+    expect(parse(first.out, { version: '1.1' })).toEqual(sample);
+    expect(await apply(first.out, '--prune')).toMatchObject({ code: 0, err: '' });
+    expect(await real.run(['export'])).toEqual(first);
+    const { out } = await real.run(['schedule', 'show', 'exact', '-o', 'json']);
+    expect(JSON.parse(out)).toMatchObject({ message: sample.schedules.exact.message });
+    expect((await real.client.schedules.get('binary')).message.body).toEqual(
+      Buffer.of(0, 255, 254),
+    );
+  });
+
+  it('are tested with every setting of the HTTP API', () => {
+    const missing = (schema: JsonSchema, all: readonly Fields[]): string[] =>
+      pathsOf(schema).filter((path) => all.every((each) => fieldAt(each, path) === undefined));
+    // `ordering` has no value other than its default.
+    expect(missing(resourceSchemas.topic, Object.values(sample.topics))).toEqual(['ordering']);
+    expect(missing(resourceSchemas.subscription, sample.subscriptions)).toEqual([]);
+    expect(missing(resourceSchemas.schedule, Object.values(sample.schedules))).toEqual([]);
+  });
+
+  it('use a format that the JSON Schema describes', () => {
+    const isValid = new Ajv({ allowUnionTypes: true, validateFormats: false }).compile(fileSchema);
+    expect([sample, { topics: { a: { leaseMs: 1 } } }].map((each) => isValid(each))).toEqual([
+      true,
+      false,
+    ]);
+  });
+
+  it('know the defaults of the server', async () => {
+    await real.client.topics.create('a');
+    await real.client.topics.create('b', { rate: { limit: 100, periodMs: 1000 } });
+    await real.client.topics.subscribe('b', 'a');
+    await real.client.schedules.put('s', { topic: 'a', cron: '@yearly', message: { body: 1 } });
+    expect(await exported()).toEqual({
+      topics: { a: {}, b: { rate: { limit: 100, periodMs: 1000 } } },
+      subscriptions: [{ source: 'a', topic: 'b' }],
+      schedules: { s: { topic: 'a', cron: '@yearly', message: { body: 1 } } },
+    });
+  });
+
+  it('leave out a one-off schedule that has run', async () => {
+    const once = { topic: 'a', at: '2020-01-01 01:00:00+01:00', message: { body: 1 } };
+    const file = { topics: { a: {} }, schedules: { once } };
+    expect((await apply(file)).err).toContain('Schedule "once" is set to a time in the past');
+    await until('the run', async () => (await real.bodies('a'))[0]);
+    expect(await apply(file)).toEqual(unchanged);
+    const { out, err } = await real.run(['export']);
+    expect([out, err]).toEqual([
+      'topics:\n  a: {}\nsubscriptions: []\nschedules: {}\n...\n',
+      'warning: The export omits 1 finished one-off schedule.\n',
+    ]);
+    expect(await apply(out, '--prune')).toEqual(unchanged);
+  });
+
+  it('accept references to a topic that was deleted earlier', async () => {
+    const topics = { a: { deadLetterTo: { topic: 'b' } }, b: {} };
+    await apply({ topics, schedules: { s: { topic: 'b', ...daily } } });
+    await real.client.topics.delete('b');
+    const { out, err } = await real.run(['export']);
+    expect(err).toContain('Schedule "s" refers to topic "b", which is not in the export.');
+    expect(await apply(out.replace('  a:\n', '  a:\n    ttlMs: 5\n'))).toMatchObject({ code: 0 });
+  });
+
+  it('work as the manual shows', async () => {
+    const page = readFileSync(pathOf('../../../docs/operate/configuration.md'), 'utf8');
+    const [file = '', ...scripts] = Array.from(
+      page.matchAll(/^```\w+\n(.*?)^```$/gms),
+      ([, code]) => code,
+    );
+    writeFileSync(join(folder, 'rrmq.yaml'), file);
+    const launcher = `#!/bin/sh\nexec "${process.execPath}" "${pathOf('../bin/rrmq.js')}" "$@"\n`;
+    writeFileSync(join(folder, 'rrmq'), launcher, { mode: 0o755 });
+    execFileSync('bash', ['--norc', '-euo', 'pipefail', '-c', scripts.join('')], {
+      cwd: folder,
+      env: { PATH: `${folder}${delimiter}${process.env['PATH'] ?? ''}`, RRMQ_URL: real.url },
+    });
+    expect(parse(readFileSync(join(folder, 'exported.yaml'), 'utf8'))).toEqual(parse(file));
+    expect(await apply(readFileSync(join(folder, 'annotated.yaml')), '--prune')).toEqual(unchanged);
+  });
+});
+
+describe('apply', () => {
+  it('writes nothing the second time, even from a file that was saved on Windows', async () => {
+    await applyTo(version9, sample);
+    const before = await lastIndex(version9);
+    for (const flags of [[], ['-o', 'json']]) {
+      const text = `\ufeff${(await version9.run(['export', ...flags])).out.replaceAll('\n', '\r\n')}`;
+      for (const encoding of ['utf8', 'utf16le'] as const)
+        expect(await applyTo(version9, Buffer.from(text, encoding), '--prune')).toEqual(unchanged);
+    }
+    expect(await lastIndex(version9)).toBe(before);
+  });
+
+  it('recognizes other spellings of the current settings', async () => {
+    const typedAttributes = { a: { type: 'String', valueBase64: 'aGk=' } };
+    const file = {
+      topics: { a: { leaseMs: 30_000, maxFailures: null, retention: null, tags: {} }, b: null },
+      subscriptions: [{ source: 'a', topic: 'b', filter: { z: '1', y: '2' } }],
+      schedules: { s: { ...daily, topic: 'a', message: { bodyBase64: 'aGk=', typedAttributes } } },
+    };
+    expect(await apply(file)).toMatchObject({ code: 0 });
+    expect(await apply(file)).toEqual(unchanged);
+  });
+
+  it('prints a diff for a dry run, and resets omitted settings', async () => {
+    await apply({ topics: { a: { leaseMs: 5000, limits: { maxMessages: 5 } }, old: {} } });
+    await real.client.topic('old').publish('hello');
+    const before = await exported();
+    const file = { topics: { a: { limits: { maxMessages: 6 } }, b: { ttlMs: 1 } } };
+    expect((await apply(file, '--dry-run', '--prune')).out.split('\n')).toEqual([
+      '+ create topic "b"',
+      '+     ttlMs: 1',
+      '~ update topic "a"',
+      '-     leaseMs: 5000',
+      '-     limits.maxMessages: 5',
+      '+     limits.maxMessages: 6',
+      '- delete topic "old" and its 1 message',
+      '',
+    ]);
+    expect(JSON.parse((await apply(file, '--dry-run', '-o', 'json')).out)).toMatchObject([
+      { status: 'planned', action: 'create', kind: 'topic', name: 'b', after: { ttlMs: 1 } },
+      { action: 'update', name: 'a', before: { leaseMs: 5000 } },
+    ]);
+    expect(await exported()).toEqual(before);
+    expect((await apply(file)).out).toBe(
+      'applied\tcreate\ttopic\tb\t-\napplied\tupdate\ttopic\ta\t-\n',
+    );
+    expect(await exported()).toEqual({
+      topics: { ...file.topics, old: {} },
+      subscriptions: [],
+      schedules: {},
+    });
+  });
+
+  it('keeps pauses', async () => {
+    await apply({ topics: { a: {} }, schedules: { s: { topic: 'a', ...daily } } });
+    await real.client.topics.pause('a');
+    await real.client.schedules.pause('s');
+    const s = { topic: 'a', cron: '@daily', message: { body: 2 } };
+    expect(await apply({ topics: { a: { ttlMs: 5 } }, schedules: { s } })).toMatchObject({
+      code: 0,
+    });
+    expect((await real.client.topics.get('a')).paused).toEqual({
+      publishing: true,
+      receiving: true,
+    });
+    expect(await real.client.schedules.get('s')).toMatchObject({ paused: true, cron: '@daily' });
+  });
+
+  it('finds what the cluster would reject before the first write', async () => {
+    await applyTo(version9, {
+      topics: { a: {}, b: {} },
+      subscriptions: [{ source: 'a', topic: 'b' }],
+    });
+    const before = await lastIndex(version9);
+    const schedule = (name: string, timing: string, body = '1'): string =>
+      `  ${name}:\n    topic: new\n    ${timing}\n    message: {body: ${body}}\n`;
+    const file = `topics:
+  new:
+    deadLetterTo: {topic: nowhere}
+  slow:
+    backoff: {initialMs: 70000}
+  self:
+    deadLetterTo: {topic: self}
+subscriptions:
+  - {source: b, topic: a}
+  - {source: gone, topic: a}
+schedules:
+${schedule('cron', 'cron: 61 * * * *')}${schedule('zone', 'cron: 1 * * * *\n    timeZone: Mars/Base')}${schedule('big', 'everyMs: 1000', 'x'.repeat(70_000))}`;
+    const { code, err } = await applyTo(version9, file);
+    expect(code).toBe(1);
+    expect(err.split('\n').slice(1, -2)).toEqual(
+      [
+        '3:20: The topic "nowhere" does not exist.',
+        '5:15: backoff.initialMs (70000) must not exceed',
+        '7:20: deadLetterTo.topic must not be the topic itself.',
+        '9:5: The subscription from "b" to "a" would create a cycle',
+        '10:6: The topic "gone" does not exist.',
+        '14:5: The cron expression "61 * * * *"',
+        '19:5: The time zone "Mars/Base" is unknown.',
+        '24:15: message.body must be at most 65536 bytes.',
+      ].map((text) => expect.stringContaining(`<stdin>:${text}`)),
+    );
+    expect(await lastIndex(version9)).toBe(before);
+  });
+
+  it('rejects more subscribers than the cluster allows', async () => {
+    const names = Array.from({ length: 102 }, (_, index) => `t${index}`);
+    const topics = Object.fromEntries(names.map((name) => [name, {}]));
+    const subscriptions = names.slice(1).map((topic) => ({ source: 't0', topic }));
+    const { err } = await apply({ topics, subscriptions });
+    expect(err).toMatch(/has 1 error.*\n.*from "t0" to "t99" would give a topic more than 100/);
+  });
+
+  it.each([4, 7, 8])('knows which settings cluster version %i accepts', async (version) => {
+    await using old = await RealNodes.start(1, ['--hold-version', String(version)]);
+    await old.client.topics.create('parked');
+    const { message, ...timing } = sample.schedules.nightly;
+    const each = (fields: Fields): object[] =>
+      Object.entries(fields).map(([name, value]) => ({ [name]: value }));
+    const topics = [...each(sample.topics.orders), ...each(sample.topics.audit)];
+    const schedules = [
+      ...each(message).map((one) => ({ ...daily, topic: 'parked', message: { body: 1, ...one } })),
+      { ...timing, topic: 'parked', message: { body: 1 } },
+    ];
+    const attempts = [
+      ...topics.map((a) => [{ topics: { a } }, () => old.client.topics.put('a', a)] as const),
+      ...schedules.map(
+        (s) =>
+          [
+            { topics: {}, schedules: { s } },
+            () => old.client.schedules.put('s', s as NewSchedule),
+          ] as const,
+      ),
+    ];
+    for (const [file, put] of attempts) {
+      const { err } = await applyTo(old, file, '--dry-run');
+      const isAccepted = await put().then(
+        () => true,
+        () => false,
+      );
+      const expected = isAccepted ? /^(?!error)/ : /<stdin>:1:\d+: .* needs cluster version/;
+      expect({ file, err }).toEqual({ file, err: expect.stringMatching(expected) });
+    }
+  });
+});
+
+describe('apply --prune', () => {
+  const existing = {
+    topics: { a: {}, b: {}, old: {} },
+    subscriptions: [{ source: 'a', topic: 'b' }],
+    schedules: { s: { topic: 'old', ...daily } },
+  };
+
+  it('deletes topics only after confirmation, and can reverse a subscription', async () => {
+    await apply(existing);
+    await real.client.topic('old').publish('hello');
+    const file = {
+      topics: { a: {}, b: {} },
+      subscriptions: [{ source: 'b', topic: 'a' }],
+      schedules: {},
+    };
+    const refused = await apply(file, '--prune');
+    expect(refused).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('Delete 1 topic and 1 message?'),
+    });
+    expect(await exported()).toEqual(existing);
+    expect(await apply(file, '--prune', '--yes')).toMatchObject({ code: 0 });
+    expect(await exported()).toEqual(file);
+  });
+
+  it('refuses a truncated export, a file without topics, and a topic that is still needed', async () => {
+    await apply(existing);
+    const { out } = await real.run(['export']);
+    const prefixes = Array.from({ length: out.length - 1 }, (_, length) => out.slice(0, length));
+    const needed = { topics: { a: { deadLetterTo: { topic: 'old' } } } };
+    for (const file of [
+      ...prefixes.filter((_, at) => at % 3 === 0),
+      out.slice(0, -4),
+      { topics: {} },
+      needed,
+    ])
+      expect({ file, ...(await apply(file, '--prune', '--yes')) }).toMatchObject({ file, code: 1 });
+    expect(await exported()).toEqual(existing);
+  });
+
+  const races: [string, (on: RealNodes) => Promise<unknown>, string][] = [
+    [
+      'subscription',
+      ({ client }) => client.topics.subscribe('b', 'a', { filter: { by: 'other' } }),
+      'applied failed skipped skipped skipped',
+    ],
+    [
+      'topic',
+      ({ client }) => client.topics.update('a', { tags: { by: 'other' } }),
+      'applied applied failed skipped skipped',
+    ],
+    [
+      'schedule',
+      ({ client }) =>
+        client.schedules.put('s', { ...daily, topic: 'a', message: { body: { by: 'other' } } }),
+      'applied applied applied failed skipped',
+    ],
+  ];
+
+  describe.each(['the newest version', 'version 9'])('on %s', (version) => {
+    it.each(races)(
+      'reports a concurrent change to a %s instead of overwriting it',
+      async (kind, race, statuses) => {
+        const on = version === 'version 9' ? version9 : real;
+        await applyTo(on, existing);
+        const file = join(folder, 'race.json');
+        const subscriptions = [{ source: 'a', topic: 'b', whenFull: 'dead-letter' }];
+        const schedules = { s: { topic: 'b', ...daily } };
+        writeFileSync(
+          file,
+          JSON.stringify({ topics: { a: { ttlMs: 5 }, b: {}, c: {} }, subscriptions, schedules }),
+        );
+        // The other client acts while the command waits at its prompt.
+        async function* answer(): AsyncGenerator<string> {
+          await race(on);
+          yield 'y\n';
+        }
+        const terminal = {
+          stdin: Readable.from(answer()),
+          isTerminal: true,
+          isStdinTerminal: true,
+        };
+        const { code, out, err } = await on.run(
+          ['apply', '-f', file, '--prune', '-o', 'json'],
+          terminal,
+        );
+        const records = JSON.parse(out) as { status: string }[];
+        expect([code, records.map(({ status }) => status).join(' ')]).toEqual([1, statuses]);
+        expect(err).toMatch(
+          new RegExp(
+            `Applied \\d of 5 changes, but did not update ${kind} .*race.json:1:\\d+\\). Another client`,
+          ),
+        );
+        expect(JSON.stringify(await exported(on))).toContain('other');
+      },
+    );
+  });
+});
