@@ -222,6 +222,7 @@ async function testBackupAndRecovery(startCommand) {
   await destroyCluster();
   await startCluster(startCommand);
   await execute(page.next('backup restore'));
+  await execute(page.next('backup resume'));
 
   await stop();
   await execute(page.next('rrmq-node verify'));

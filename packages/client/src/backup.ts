@@ -5,12 +5,14 @@ import {
   type BackupHeader,
   BackupMalformed,
   type Restored,
+  type V1ReplyOf,
   headers as headerNames,
   parseBody,
   restoredSchema,
 } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
 import type { CallScope } from './calls/call-scope.ts';
+import { requestWith, requireJobs } from './calls/job-support.ts';
 import {
   type Failure,
   type AttemptResult,
@@ -23,9 +25,10 @@ import {
 import type { RetryingCaller } from './calls/retrying-caller.ts';
 import type { ByteSource, StreamResponse, StreamTransport } from './calls/stream-transport.ts';
 import { handshakeFailure } from './calls/tls-errors.ts';
-import { asSentence, RrmqError, plainCause, reasonOf } from './error.ts';
+import { asSentence, RrmqError, invalidCall, plainCause, reasonOf } from './error.ts';
 import { checkOptions } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
+import type { CallOptions } from './options.ts';
 
 const PATH = '/v1/backup';
 
@@ -38,6 +41,14 @@ export interface BackupOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface RestoreOptions extends BackupOptions {
+  /** Pauses all schedules, and receiving from all topics, until you call `resume`. Needs cluster version 10. Default: `false`. */
+  readonly paused?: boolean | undefined;
+}
+
+/** What `backup.resume` has resumed. */
+export type Resumed = V1ReplyOf<'resumeRestored'>;
+
 interface BackupParts {
   readonly api: ApiCaller;
   readonly caller: RetryingCaller;
@@ -47,7 +58,7 @@ interface BackupParts {
 /**
  * Saves and restores all topics and messages of a cluster. Available as `client.backup`.
  *
- * Both methods require admin access. If the nodes have no admin token, the client can use these methods only with a
+ * All methods require admin access. If the nodes have no admin token, the client can use these methods only with a
  * node on the same machine.
  */
 export class BackupClient {
@@ -85,9 +96,15 @@ export class BackupClient {
    * On failure, the error's `outcome` is `none` if the cluster is still empty, or `unknown` if the restore may have
    * completed. If reading `source` fails, the promise rejects with that error.
    */
-  async restore(source: ByteSource, options: BackupOptions = {}): Promise<Restored> {
-    checkOptions('backup.restore()', options, OPTIONS.write);
+  async restore(source: ByteSource, options: RestoreOptions = {}): Promise<Restored> {
+    checkOptions('backup.restore()', options, OPTIONS.restore);
+    const { paused = false } = options;
+    if (typeof paused !== 'boolean')
+      throw invalidCall('invalid-parameter', 'The option paused must be true or false.');
     const url = await this.#parts.api.pending.run(options, (scope) => this.#leader(scope));
+    // An older node might ignore the option.
+    if (paused) await requireJobs(this.#parts.api, ['a paused restore', 10], options);
+    const path = paused ? `${PATH}?paused=true` : PATH;
     const headers = {
       // Allow forwarding, because a proxy may route the upload to a node other than the leader.
       ...this.#parts.caller.withEpoch(this.#parts.api.credentialsFor('restoreBackup')),
@@ -96,7 +113,7 @@ export class BackupClient {
       // tell that data is flowing.
       [headerNames.progress]: 'yes',
     };
-    const sent = { method: 'POST', path: PATH, headers, signal: options.signal } as const;
+    const sent = { method: 'POST', path, headers, signal: options.signal } as const;
     const reading = new TrackedSource(source);
     const reply = await this.#parts.streams.upload(url, sent, reading).catch((error: unknown) => {
       throw reading.hasFailed ? error : transferError(error, { ...options, url }, 'unknown');
@@ -105,6 +122,16 @@ export class BackupClient {
     const parsed = parseBody(restoredSchema, parseJson(reply.body));
     if (!parsed.ok) throw unexpected(reply, 'unknown');
     return parsed.value;
+  }
+
+  /**
+   * Resumes the topics and schedules that a paused restore has paused. Schedule runs that fell due in the meantime are
+   * skipped. Anything that was already paused in the backup, or that you have paused since, stays paused.
+   */
+  async resume(options: CallOptions = {}): Promise<Resumed> {
+    checkOptions('backup.resume()', options, OPTIONS.write);
+    const feature = ['resuming a paused restore', 10] as const;
+    return requestWith(this.#parts.api, feature, { name: 'resumeRestored' }, options);
   }
 
   /** Requests a backup, retrying until a node starts to send the backup. */

@@ -18,6 +18,10 @@ export class BackupClient {
   restore(): Promise<never> {
     return Promise.reject(unsupported());
   }
+
+  resume(): Promise<never> {
+    return Promise.reject(unsupported());
+  }
 }
 
 export class BackupVerifier {

@@ -89,6 +89,8 @@ export { type CreatedToken, type NewToken, type TokenInfo, type TokensClient } f
 export {
   type BackupClient,
   type BackupOptions,
+  type RestoreOptions,
+  type Resumed,
   type BackupSummary,
   BackupVerifier,
 } from './backup.ts';

@@ -16,7 +16,7 @@ export interface OptionRules {
 /** The options that must not be dropped. */
 const SIGNIFICANT: ReadonlySet<string> = new Set(
   `key priority delayMs deliverAt ttlMs dedupId attributes typedAttributes contentType leaseMs jobTimeoutMs ordered schema
-   dryRun ifMatch ifNoneMatch only to maxFailures backoff after runAnyway result publish freeDedupId idempotencyKey`.split(
+   dryRun ifMatch ifNoneMatch paused only to maxFailures backoff after runAnyway result publish freeDedupId idempotencyKey`.split(
     /\s+/,
   ),
 );

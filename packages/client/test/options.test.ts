@@ -154,6 +154,7 @@ interface OptionTypes {
   changeTopic: sdk.ChangeTopicOptions;
   pause: sdk.PauseOptions;
   putSchedule: sdk.PutScheduleOptions;
+  restore: sdk.RestoreOptions & sdk.CallOptions;
   listSchedules: sdk.ListSchedulesOptions;
   clusterStatus: sdk.ClusterStatusOptions;
   transfer: sdk.TransferOptions;

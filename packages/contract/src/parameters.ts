@@ -219,6 +219,13 @@ export const v1Parameters = {
     schema: trueOrFalse,
     summary: 'If `true`, return what the request would do without changing anything.',
   },
+  restorePaused: {
+    in: 'query',
+    name: 'paused',
+    schema: trueOrFalse,
+    summary:
+      'If `true`, all schedules and receiving from all topics start paused. Needs cluster version 10.',
+  },
   credit: {
     in: 'query',
     name: 'credit',

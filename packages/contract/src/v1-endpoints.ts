@@ -15,16 +15,29 @@ import { topicEndpoints } from './calls/topics.ts';
 import { monitoringEndpoints } from './calls/monitoring.ts';
 import { observationEndpoints } from './calls/observations.ts';
 import type { V1Endpoint } from './endpoint.ts';
-import { integer, object } from './fields.ts';
+import { anyString, integer, object } from './fields.ts';
 import { type ProblemCode, problemCodes } from './problems.ts';
 
 /** The response to a successful restore. */
 export const restoredSchema = object({
   topics: [integer, 'Number of topics in the cluster after the restore.'],
   messages: [integer, 'Total number of messages in those topics.'],
+  paused: [
+    object({ topics: integer, schedules: integer }).exactOptional(),
+    'Number of topics and schedules that `POST /v1/backup/resume` would resume. Omitted if there are none and the restore was not paused.',
+  ],
 });
 
 export type Restored = z.infer<typeof restoredSchema>;
+
+const resumedSchema = object({
+  topics: [integer, 'Number of topics that this request resumed.'],
+  schedules: [integer, 'Number of schedules that this request resumed.'],
+  skipped: [
+    z.array(anyString),
+    'Names of the one-time schedules among them whose time has passed. They run only if you run them manually.',
+  ],
+});
 
 /** This schema is minimal, because the OpenAPI specification already defines the document's structure. */
 const openApiSchema = z.looseObject({ openapi: z.string() });
@@ -72,6 +85,7 @@ export const v1Endpoints = {
       'The cluster must have no topics or schedules. Other writes are rejected until the restore finishes. If the restore fails, the partly restored data is discarded.',
     access: 'admin',
     answeredBy: 'leader',
+    parameters: ['restorePaused'],
     body: 'backup',
     replies: { 200: restoredSchema },
     errors: [
@@ -91,6 +105,21 @@ export const v1Endpoints = {
         answer: { topics: 1, messages: 3 },
       },
     ],
+  },
+  resumeRestored: {
+    method: 'POST',
+    path: '/v1/backup/resume',
+    title: 'Resume after a paused restore',
+    summary: 'Resumes the topics and schedules that a restore with `paused=true` has paused.',
+    notes:
+      'Topics and schedules stay paused if they were already paused in the backup, or if you have paused them explicitly since the restore. Schedule runs that fell due before this request are skipped. If the request fails, part of the work may be done, and you can safely repeat the request.',
+    access: 'admin',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: undefined,
+    replies: { 200: resumedSchema },
+    errors: [],
+    examples: [{ answer: { topics: 0, schedules: 0, skipped: [] } }],
   },
   getOpenApi: {
     method: 'GET',

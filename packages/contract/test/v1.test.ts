@@ -89,6 +89,7 @@ describe('the /v1 endpoint table', () => {
       'listDeadReasons: GET /v1/topics/:topic/dead/reasons (receive, any-node)',
       'saveBackup: GET /v1/backup (admin, any-node)',
       'restoreBackup: POST /v1/backup (admin, leader)',
+      'resumeRestored: POST /v1/backup/resume (admin, leader)',
       'getOpenApi: GET /v1/openapi.json (any-token, any-node)',
     ]);
   });

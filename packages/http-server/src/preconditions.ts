@@ -1,7 +1,6 @@
 // The `If-Match` and `If-None-Match` headers of topics, schedules and subscriptions (RFC 9110, §13.1).
 import { VERSION_10 } from '@rrmq/queue';
 import type { Call } from './call.ts';
-import { checkVersion } from './cluster-version.ts';
 import { matchesEtag, readParameter } from './parameters.ts';
 import { ErrorReply, invalidParameter } from './reply.ts';
 
@@ -29,12 +28,6 @@ export function isMet(precondition: Precondition, etag: string | undefined): boo
   const { header, value } = precondition;
   const isListed = etag !== undefined && matchesEtag(value, etag, header);
   return isListed === (header === 'If-Match');
-}
-
-/** Rejects a conditional request for a schedule or a subscription if the cluster cannot check the condition. */
-export function checkPreconditionVersion({ node, headers }: Call): ErrorReply | undefined {
-  const isConditional = (headers['if-match'] ?? headers['if-none-match']) !== undefined;
-  return isConditional ? checkVersion(node, VERSION_10) : undefined;
 }
 
 /** Formats the ETag of a schedule or a subscription. Clients get none until they can use it. */

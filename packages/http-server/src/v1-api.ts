@@ -30,10 +30,10 @@ import type { HttpLimits } from './limits.ts';
 import { workerOf } from './observations/worker-name.ts';
 import { accepts, readParameter, parseTopic, queryOf } from './parameters.ts';
 import { NOT_COMMITTED_IN_TIME } from './errors.ts';
-import { checkPreconditionVersion } from './preconditions.ts';
 import { ErrorReply, invalidBody, invalidParameter } from './reply.ts';
 import { isArriving } from './request-body.ts';
 import { respondEarly, send } from './send.ts';
+import { supportChecks } from './supported-options.ts';
 
 /**
  * The `/v1` API. Errors are problem details (RFC 9457), any node accepts any request, and the client chooses the
@@ -106,8 +106,6 @@ function v1Route<Name extends V1EndpointName>(
   const namesWorker = parameters.includes('worker');
   // Endpoints that operate on the queue reject a malformed idempotency key even if they do not use the key.
   const checksKey = supportsTimeout && !path.startsWith('/v1/cluster');
-  const hasNewerEtags =
-    parameters.includes('ifMatch') && /\/(?:schedules|subscriptions)\//.test(path);
   return {
     name,
     row,
@@ -118,7 +116,7 @@ function v1Route<Name extends V1EndpointName>(
     showsIndex: /^\/v1\/(?:topics|schedules|flows)/.test(path),
     bodyBytesMax: access === 'admin' ? V1_BODY_BYTES_MAX : limits.bodyBytesMax,
     isStreamed: (request) => body === 'backup' || hasLines(row, request),
-    checkSupport: hasNewerEtags ? checkPreconditionVersion : undefined,
+    checkSupport: supportChecks[name],
     checkHead: (request) =>
       checkAccept(row, request) ?? checkQuery(inQuery, request) ?? checkContent(row, request),
     decode: (request, bytes) => decodeContent(row, parse, request, bytes),

@@ -130,6 +130,7 @@ export const sampleRequests: Readonly<Partial<Record<V1EndpointName, Trial>>> = 
     // An empty backup, downloaded from a fresh node.
     body: await backupAfter(() => undefined),
   },
+  resumeRestored: {},
   getOpenApi: {},
 };
 

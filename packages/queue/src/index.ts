@@ -126,6 +126,7 @@ export {
   /** @internal */ PRIORITY_DEFAULT,
   /** @internal */ RECEIVE_BYTES_MAX,
   /** @internal */ REQUEST_MS,
+  /** @internal */ RESUMED_MAX,
   /** @internal */ MOVES_KEPT_MAX,
   /** @internal */ TAGS_BYTES_MAX,
   /** @internal */ TAGS_MAX,

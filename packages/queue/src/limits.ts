@@ -118,6 +118,9 @@ export const DEAD_COPIES_BYTES_MAX = 134_217_728;
 
 /** Maximum number of schedules. Schedules and their recent runs are kept in memory, and use about 30 MB at this limit. */
 export const SCHEDULES_MAX = 20_000;
+
+/** Maximum numbers resumed by one `resume-restored` command. Resuming a schedule rewrites up to 80 KiB. */
+export const RESUMED_MAX = { topics: 1000, schedules: 100 } as const;
 /** Maximum body size of a scheduled message. The body is rewritten to the store on every schedule run. */
 export const SCHEDULED_BYTES_MAX = 65_536;
 /** Minimum schedule interval. Every schedule run adds a log entry. */

@@ -161,7 +161,12 @@ export interface TopicView {
   /** Version of the settings. It starts at 1 and increases with each change. */
   readonly version: number;
   readonly settings: TopicSettings;
-  readonly paused: { readonly publishing: boolean; readonly receiving: boolean };
+  readonly paused: {
+    readonly publishing: boolean;
+    readonly receiving: boolean;
+    /** Set if receiving was paused by a restore and has not been paused or resumed since. */
+    readonly byRestore?: true;
+  };
   /** Creation time in ms since the Unix epoch, or 0 if the topic was created by a release that did not record this time. */
   readonly createdAt: number;
 }

@@ -35,6 +35,8 @@ export interface Schedule {
    */
   readonly version: number;
   readonly paused: boolean;
+  /** Set if the schedule was paused by a restore and has not been paused or resumed since. */
+  readonly pausedByRestore?: true;
   /**
    * Time of the next run, or `undefined` if there are no more runs. A paused schedule does not run at this time, but
    * keeps it so that resuming does not shift an interval. Before cluster version 6, pausing discards the time.

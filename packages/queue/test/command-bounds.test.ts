@@ -257,7 +257,7 @@ const u32 = (value: number): Buffer => {
 const around = (inner: Buffer): Buffer =>
   Buffer.concat([bytesOf('01 0f 0000 01000000 6b'), u32(inner.length), inner]);
 
-const isRestore = ({ kind }: Command): boolean => kind.startsWith('restore-');
+const isRestore = ({ kind }: Command): boolean => kind.includes('restore');
 /** Returns whether a command changes access control. Token secrets must not be stored under an idempotency key. */
 const isAccess = ({ kind }: Command): boolean => /-tokens?$/.test(kind);
 
@@ -279,7 +279,12 @@ const KNOWN_FLAGS: Partial<Record<Command['kind'], number>> = {
   purge: 1,
   remove: 3,
   replay: 1,
-  'put-schedule': 1,
+  'put-schedule': 3,
+  'delete-schedule': 1,
+  'pause-schedule': 1,
+  subscribe: 1,
+  unsubscribe: 1,
+  'restore-chunk': 1,
   'change-message': 63,
   'create-token': 1,
   once: 1,

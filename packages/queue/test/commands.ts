@@ -73,9 +73,14 @@ export async function install(
 }
 
 /** Returns the commands that restore a backup. */
-export const restoreOf = (chunks: readonly Buffer[]): Command[] => [
+export const restoreOf = (chunks: readonly Buffer[], isPaused = false): Command[] => [
   { kind: 'restore-begin', backupId: 'b', text: '' },
-  ...chunks.map((chunk, number) => ({ kind: 'restore-chunk' as const, number, chunk })),
+  ...chunks.map((chunk, number) => ({
+    kind: 'restore-chunk' as const,
+    number,
+    chunk,
+    ...(isPaused && { paused: true as const }),
+  })),
   { kind: 'restore-end' },
 ];
 

@@ -7,7 +7,11 @@ import {
   type TopicSettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
-import { goldenJobCommands, goldenMoveCommands } from './golden-job-commands.ts';
+import {
+  goldenJobCommands,
+  goldenMoveCommands,
+  goldenVersion10Commands,
+} from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
   leaseMs: 1000,
@@ -537,6 +541,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ['not require-tokens', '01 14 0000 00', { kind: 'require-tokens', required: false }],
   ...goldenJobCommands,
   ...goldenMoveCommands,
+  ...goldenVersion10Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

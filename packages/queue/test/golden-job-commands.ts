@@ -177,3 +177,55 @@ export const goldenMoveCommands: Row[] = [
     { kind: 'cancel-move', topic: 't', number: 2 },
   ],
 ];
+
+const etag = 'a'.repeat(22);
+const [expected, EXPECTED] = [{ etag }, `01 16000000 ${'61'.repeat(22)}`];
+const subscription = { topic: 't', source: 's' };
+
+/** The commands and fields of cluster version 10. Add rows but never change one. */
+export const goldenVersion10Commands: Row[] = [
+  [
+    'put-schedule of a new schedule',
+    '01 19 0200 01000000 73 01000000 74 02 0700000000000000 01 00000000 01000000 61 01000000 62 0700000000000000 00',
+    {
+      kind: 'put-schedule',
+      name: 's',
+      topic: 't',
+      timing: { at: 7 },
+      catchUp: true,
+      message,
+      nextAt: 7,
+      expected: { etag: undefined },
+    },
+  ],
+  [
+    'delete-schedule with an ETag',
+    `01 1a 0100 01000000 73 ${EXPECTED}`,
+    { kind: 'delete-schedule', name: 's', expected },
+  ],
+  [
+    'pause-schedule with an ETag',
+    `01 1b 0100 01000000 73 00 0700000000000000 0200000000000000 ${EXPECTED}`,
+    { kind: 'pause-schedule', name: 's', paused: false, nextAt: 7, version: 2, expected },
+  ],
+  [
+    'subscribe with an ETag',
+    `01 17 0100 01000000 74 01000000 73 00000000 00 ${EXPECTED}`,
+    { kind: 'subscribe', ...subscription, filter: [], whenFull: 'refuse', expected },
+  ],
+  [
+    'unsubscribe with an ETag',
+    `01 18 0100 01000000 74 01000000 73 ${EXPECTED}`,
+    { kind: 'unsubscribe', ...subscription, expected },
+  ],
+  [
+    'a paused restore-chunk',
+    '01 05 0100 07000000 01000000 ff 00',
+    { kind: 'restore-chunk', number: 7, chunk: Buffer.of(255), paused: true },
+  ],
+  [
+    'resume-restored',
+    '01 26 0000 01000000 01000000 74 01000000 01000000 73 0200000000000000 0700000000000000',
+    { kind: 'resume-restored', topics: ['t'], schedules: [{ name: 's', version: 2, nextAt: 7 }] },
+  ],
+];

@@ -34,6 +34,12 @@ export type Act =
       readonly laterMs: number | undefined;
       readonly isMissed: boolean;
     }
+  /** Resumes the listed topics, and all schedules if `nextAt` is given, after a paused restore. */
+  | {
+      readonly kind: 'resume-restored';
+      readonly topics: readonly string[];
+      readonly nextAt: number | undefined;
+    }
   | { readonly kind: 'term-start'; readonly gapMs: number }
   | ({ readonly kind: 'clocks-set' } & ClockStep);
 
@@ -106,7 +112,8 @@ export function runStep(target: Target, step: Step, memory: Memory): QueueResult
     target.clocksSet(memory.at, act);
     return undefined;
   }
-  const command = act.kind === 'run-schedules' ? planOf(target, act) : commandOf(act, memory);
+  const isPlanned = act.kind === 'run-schedules' || act.kind === 'resume-restored';
+  const command = isPlanned ? planOf(target, act) : commandOf(act, memory);
   if (command === undefined) return undefined;
   const result = target.run(command, memory.at);
   memory.commands.unshift(command);
@@ -122,8 +129,14 @@ export function runStep(target: Target, step: Step, memory: Memory): QueueResult
 
 function planOf(
   target: Target,
-  { laterMs, isMissed }: Extract<Act, { kind: 'run-schedules' }>,
+  act: Extract<Act, { kind: 'run-schedules' | 'resume-restored' }>,
 ): Command | undefined {
+  if (act.kind === 'resume-restored') {
+    const { kind, topics, nextAt } = act;
+    const all = target.schedules().map(({ name, version }) => ({ name, version, nextAt }));
+    return { kind, topics, schedules: nextAt === undefined ? [] : all };
+  }
+  const { laterMs, isMissed } = act;
   const due = target.schedules().flatMap(({ name, version, nextAt: dueAt }) => {
     if (dueAt === undefined) return [];
     return { name, version, dueAt, isMissed, nextAt: laterMs && dueAt + laterMs };
@@ -142,7 +155,7 @@ function runTokenOf({ topicNumber, deliveries }: Received): Uint8Array {
 }
 
 function commandOf(
-  act: Exclude<Act, { kind: 'term-start' | 'clocks-set' | 'run-schedules' }>,
+  act: Exclude<Act, { kind: 'term-start' | 'clocks-set' | 'run-schedules' | 'resume-restored' }>,
   memory: Memory,
 ): Command | undefined {
   switch (act.kind) {

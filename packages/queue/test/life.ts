@@ -63,10 +63,10 @@ export class Life {
   }
 
   /** Switches to a new cluster that has restored a backup of the machine. */
-  async restore(): Promise<void> {
+  async restore(isPaused = false): Promise<void> {
     const { time, version, aheadMs } = this.target.machine;
     const chunks = await this.#leave();
-    this.target.restore(await this.#open(), chunks, { time, version, aheadMs });
+    this.target.restore(await this.#open(), chunks, { time, version, aheadMs }, isPaused);
   }
 
   async #perform(event: LifeEvent): Promise<void> {

@@ -8,12 +8,13 @@ import {
   numbersOf,
   replay,
 } from '../src/testing/recorded-logs.ts';
-import { VERSION_9 } from '../src/versions.ts';
-import { openMachine } from './commands.ts';
+import { VERSION_10, VERSION_9 } from '../src/versions.ts';
+import { chunksOf, openMachine, restoreOf } from './commands.ts';
 import { type Step, newMemory, runStep } from './history.ts';
 import { LARGE_JOB_LOGS } from './large-job-logs.ts';
 import { MachineTarget } from './machine-target.ts';
 import { type Settings, Script, publishOf, receiveOf } from './semantics/script.ts';
+import { someConditionalSteps } from './some-conditions.ts';
 import { someJobSteps } from './some-jobs.ts';
 import { someMovingSteps } from './some-moves.ts';
 import { someSteps } from './some-steps.ts';
@@ -132,6 +133,27 @@ const LARGE_LOGS: Record<string, (script: Script) => void> = {
   },
 };
 
+const RESTORE_LOGS = 30;
+
+/** Returns logs that restore the backup of a random history paused, and then continue with another history. */
+async function pausedRestores(version: number): Promise<((recorder: Recorder) => void)[]> {
+  const pairs = fc.tuple(someConditionalSteps, someConditionalSteps);
+  const samples = fc.sample(pairs, { seed: version, numRuns: RESTORE_LOGS, unbiased: true });
+  return Promise.all(
+    samples.map(async ([before, after]) => {
+      const [source, memory] = [new MachineTarget(await openMachine()), newMemory()];
+      source.run({ kind: 'raise-version', version }, 0);
+      for (const step of before) runStep(source, step, memory);
+      await source.machine.flush();
+      const commands = restoreOf(await chunksOf(source.machine), true);
+      return (recorder: Recorder) => {
+        for (const command of commands) recorder.run(command, memory.at);
+        for (const step of after) runStep(recorder, step, memory);
+      };
+    }),
+  );
+}
+
 /** Records logs, with the outcomes that `release` computes for them. */
 export async function record(release: Release, version: number): Promise<Recording> {
   const logs: Recording['logs'][number][] = [];
@@ -155,10 +177,11 @@ export async function record(release: Release, version: number): Promise<Recordi
   const jobs = hasJobs ? [someJobSteps, withSmallBudget(someJobSteps, version)] : [];
   const moving = [someMovingSteps, someMovingSteps, withSmallBudget(someMovingSteps, version)];
   const moves = version < VERSION_9 ? [] : moving;
+  const conditions = version < VERSION_10 ? [] : [someConditionalSteps, someConditionalSteps];
   const histories =
     version < current.VERSION_5
       ? someSteps
-      : fc.oneof(someSteps, someWorkflowSteps, ...rechecks, ...jobs, ...moves);
+      : fc.oneof(someSteps, someWorkflowSteps, ...rechecks, ...jobs, ...moves, ...conditions);
   const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });
   for (const [number, steps] of samples.entries()) {
     const memory = newMemory();
@@ -166,6 +189,8 @@ export async function record(release: Release, version: number): Promise<Recordi
       steps.forEach((step) => runStep(recorder, step, memory)),
     );
   }
+  const restores = version < VERSION_10 ? [] : await pausedRestores(version);
+  for (const [number, play] of restores.entries()) await add(`paused restore ${number}`, play);
   const constants = Object.entries(release === current ? limits : release).filter(
     ([name]) => name in limits,
   );

@@ -50,13 +50,15 @@ export class MachineTarget implements Target {
     machine: QueueMachine,
     chunks: readonly Buffer[],
     { time, version, aheadMs }: Moment,
+    isPaused = false,
   ): void {
     this.machine = machine;
     this.#log.length = 0;
     if (version >= VERSION_6) this.run({ kind: 'raise-version', version }, time);
     if (this.#budget !== undefined) this.run(this.#budget, time);
     this.clocksSet(time, { steppedMs: 0, aheadMs });
-    for (const command of restoreOf(chunks)) assert(this.run(command, time).ok, command.kind);
+    for (const command of restoreOf(chunks, isPaused))
+      assert(this.run(command, time).ok, command.kind);
   }
 
   run(command: Command, at: number): QueueResult {

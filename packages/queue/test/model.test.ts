@@ -5,6 +5,7 @@ import { type Step, newMemory, runStep } from './history.ts';
 import { brokenPromises } from './job-rules.ts';
 import { Life, type LifeEvent } from './life.ts';
 import { someLongHistories } from './some-completions.ts';
+import { someConditionalSteps } from './some-conditions.ts';
 import { someJobSteps } from './some-jobs.ts';
 import { someMovingSteps } from './some-moves.ts';
 import { someSteps } from './some-steps.ts';
@@ -54,7 +55,11 @@ function expectSame(actual: unknown, expected: unknown): void {
   if (!isSame(actual, expected)) expect(actual).toEqual(expected);
 }
 
-async function compare(steps: readonly Step[], events: readonly Event[]): Promise<void> {
+async function compare(
+  steps: readonly Step[],
+  events: readonly Event[],
+  isPaused = false,
+): Promise<void> {
   const life = await Life.begin(steps.length % 2 === 0 ? { keyCacheBytes: 0 } : {});
   const model = new ReferenceModel();
   const [ofMachine, ofModel] = [newMemory(), newMemory()];
@@ -64,8 +69,8 @@ async function compare(steps: readonly Step[], events: readonly Event[]): Promis
     expectSame(portraitOf(life.target), portraitOf(model));
     expectSame(brokenPromises(life.target.machine), []);
     const event = events[i] ?? 'nothing';
-    if (event === 'restore') model.restoreOwnBackup();
-    await (event === 'restore' ? life.restore() : life.meet(event));
+    if (event === 'restore') model.restoreOwnBackup(isPaused);
+    await (event === 'restore' ? life.restore(isPaused) : life.meet(event));
     if (event === 'nothing') continue;
     expectSame(portraitOf(life.target), portraitOf(model));
   }
@@ -100,6 +105,16 @@ describe('the machine', () => {
       );
     },
   );
+
+  it('matches the model for conditional changes and paused restores', async () => {
+    const histories = someLife(someConditionalSteps);
+    await fc.assert(
+      fc.asyncProperty(histories, async ([steps, events]) =>
+        compare([RAISE, ...steps], events, true),
+      ),
+      { numRuns: Math.ceil(RUNS / 2) },
+    );
+  });
 
   it('matches the model for completed messages that span several pages', async () => {
     const histories = someLongHistories.map((steps) => [RAISE, ...steps]);

@@ -6,9 +6,9 @@ import * as current from '@rrmq/queue';
 import { type Recording, differencesFrom } from '@rrmq/queue/testing';
 import { type Release, record } from './log-recorder.ts';
 
-/** Version 4 was never released. The logs of version 5 contain its command. The rules of version 10 are not final. */
+/** Version 4 was never released. The logs of version 5 contain its command. */
 const VERSIONS = Array.from({ length: current.VERSION_MAX - 2 }, (_, at) => at + 3).filter(
-  (version) => version !== 4 && version !== 10,
+  (version) => version !== 4,
 );
 
 /** See "Recorded logs" in docs/internals/testing.md. */

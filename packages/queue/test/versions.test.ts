@@ -10,7 +10,11 @@ import {
 } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
 import { chunksOf, create, install, machineAfter, openMachine, run } from './commands.ts';
-import { goldenJobCommands, goldenMoveCommands } from './golden-job-commands.ts';
+import {
+  goldenJobCommands,
+  goldenMoveCommands,
+  goldenVersion10Commands,
+} from './golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
 const limited = { ...create('t'), settings: { ...defaultTopicSettings, concurrency: 2 } };
@@ -70,6 +74,12 @@ describe('the cluster version', () => {
   it.each(goldenMoveCommands)('that %s needs is 9', async (_, _hex, command) => {
     expect(commandVersion(command)).toBe(9);
     const machine = await machineAfter([raise(8), create('t')]);
+    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
+  });
+
+  it.each(goldenVersion10Commands)('that %s needs is 10', async (_, _hex, command) => {
+    expect(commandVersion(command)).toBe(10);
+    const machine = await machineAfter([raise(9), create('t')]);
     expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
   });
 

@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { type BackupSummary, BackupVerifier, RrmqError } from '@rrmq/client';
+import { type BackupSummary, BackupVerifier, type Restored, RrmqError } from '@rrmq/client';
 import { AtomicFile } from '../atomic-file.ts';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, exitCodes, usageFailure } from '../failure.ts';
@@ -8,7 +8,8 @@ import { type Io, reasonOf, toBytes, write } from '../io.ts';
 import type { Context } from '../session.ts';
 import { type Column, field } from '../terminal/drawing.ts';
 import { Progress, countingBytes } from '../terminal/progress.ts';
-import { formatBytes } from '../units.ts';
+import { warn } from '../terminal/text.ts';
+import { formatBytes, formatQuantity } from '../units.ts';
 import { inputName } from './publish/input.ts';
 import { describeError } from '../hints.ts';
 
@@ -51,10 +52,16 @@ Examples:
       await output.note('The backup is valid.');
     });
 
+  addRestore(backup);
+  addResume(backup);
+}
+
+function addRestore(backup: RrmqCommand): void {
   backup
     .command('restore')
     .description('Restore a backup into an empty cluster')
     .argument('<file>', 'Backup file, or - for standard input')
+    .option('--paused', 'Keep schedules and deliveries paused until `rrmq backup resume`')
     .details(`
 A file is verified before it is uploaded. Standard input is verified by the
 cluster during the upload. The cluster rejects other writes until the restore
@@ -62,12 +69,44 @@ finishes. A restore is atomic: if it is interrupted, the cluster stays empty.
 
 Examples:
   $ rrmq backup restore orders.backup
+  $ rrmq backup restore orders.backup --paused
   $ zstd -dc orders.backup.zst | rrmq backup restore -`)
-    .run(async ({ io, output, connect }, file: string) => {
+    .run(async ({ io, output, connect }, file: string, { paused = false }) => {
       if (file !== STREAM) await verify(io, file);
       const { client, call } = connect();
-      const restored = await client.backup.restore(readBackup(io, file, 'restored'), call);
+      const source = readBackup(io, file, 'restored');
+      const restored = await client.backup.restore(source, { ...call, paused });
       await output.record(restored, [field('topics'), field('messages')]);
+      if (restored.paused !== undefined) warn(io, pausedText(restored.paused));
+    });
+}
+
+const pausedText = ({ topics, schedules }: NonNullable<Restored['paused']>): string =>
+  `Paused ${formatQuantity(schedules, 'schedule')} and receiving from ${formatQuantity(topics, 'topic')}. ` +
+  'Run `rrmq backup resume` to resume them all, or resume one with ' +
+  '`rrmq topic resume TOPIC --only receiving` or `rrmq schedule resume SCHEDULE`.';
+
+function addResume(backup: RrmqCommand): void {
+  backup
+    .command('resume')
+    .description('Resume the topics and schedules that `restore --paused` paused')
+    .details(`
+Topics and schedules stay paused if they were already paused in the backup, or
+if you have paused them since the restore. Schedule runs that fell due in the
+meantime are skipped. Running the command again changes nothing.
+
+Examples:
+  $ rrmq backup resume`)
+    .run(async ({ io, output, connect }) => {
+      const { client, call } = connect();
+      const resumed = await client.backup.resume(call);
+      await output.record(resumed, [field('topics'), field('schedules')]);
+      for (const name of resumed.skipped) {
+        warn(
+          io,
+          `The time of the one-time schedule ${JSON.stringify(name)} has passed. If it is still needed, run it with \`rrmq schedule run\`.`,
+        );
+      }
     });
 }
 

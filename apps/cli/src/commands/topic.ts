@@ -177,7 +177,7 @@ function countFacts(info: TopicInfo, output: Output): Facts {
       `${stats.published} published, ${stats.acked} acked, ${stats.failed} failures`,
     ],
     ['discarded', discardCounts.join(', ')],
-    ['paused', pausedText(paused) ?? 'no'],
+    ['paused', `${pausedText(paused) ?? 'no'}${paused.byRestore ? ' (by a restore)' : ''}`],
     ['purge', purging],
     [
       'redrive',

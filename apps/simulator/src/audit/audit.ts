@@ -118,6 +118,7 @@ export class Audit {
       case 'restore-begin':
       case 'restore-chunk':
       case 'restore-end':
+      case 'resume-restored':
         return this.#fail('the log contains a restore command, which no simulated client sends');
       default:
         this.#executed(machine, decoded, result);

@@ -109,6 +109,7 @@ function plainOf(command: Command): PlainCommand | undefined {
     case 'restore-begin':
     case 'restore-chunk':
     case 'restore-end':
+    case 'resume-restored':
       return undefined;
     default:
       return command;

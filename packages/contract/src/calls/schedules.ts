@@ -118,6 +118,10 @@ const summaryFields = {
     'Identifies the definition, for `If-Match`. Runs and pauses do not change it. Omitted below cluster version 10.',
   ],
   paused: anyBoolean,
+  pausedByRestore: [
+    anyBoolean.exactOptional(),
+    'Present and `true` while the schedule is paused by a restore.',
+  ],
   createdAt: timeSchema,
   nextAt: [
     timeSchema.nullable(),

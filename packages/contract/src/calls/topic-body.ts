@@ -186,7 +186,14 @@ export type PutTopicBody = z.infer<typeof putTopicBodySchema>;
  */
 export const patchTopicBodySchema = z.looseObject({}, 'must be an object');
 
-export const pausedSchema = object({ publishing: anyBoolean, receiving: anyBoolean });
+export const pausedSchema = object({
+  publishing: anyBoolean,
+  receiving: anyBoolean,
+  byRestore: [
+    anyBoolean.exactOptional(),
+    'Present and `true` while receiving is paused by a restore.',
+  ],
+});
 
 /** Message counts and rates for one topic. */
 export const topicStatsSchema = object({

@@ -140,6 +140,7 @@ const sequence: readonly (string | Step)[] = [
   'saveBackup',
   'deleteTopic',
   'restoreBackup',
+  'resumeRestored',
   'getCluster',
   'addMember',
   'promoteMembers',

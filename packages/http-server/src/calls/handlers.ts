@@ -23,6 +23,7 @@ import { receiveMessages } from './receive.ts';
 import { cancelRedrive, redriveDead } from './redrive.ts';
 import { replayMessage } from './replay.ts';
 import { backupRestorer } from './restore.ts';
+import { resumeRestored } from './resume-restored.ts';
 import { scheduleCalls } from './schedules.ts';
 import { settleCalls } from './settle.ts';
 import { streamMessages } from './stream.ts';
@@ -67,6 +68,7 @@ export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
   watchCluster: (call) => watch.open(call),
   saveBackup: backupSaver(),
   restoreBackup: backupRestorer(),
+  resumeRestored,
   getOpenApi: openApiSender(),
 });
 

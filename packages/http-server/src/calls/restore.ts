@@ -7,6 +7,7 @@ import {
   BackupMalformed,
   type BackupPart,
   type ProblemCode,
+  type Restored,
 } from '@rrmq/contract';
 import {
   type QueueResult,
@@ -24,6 +25,7 @@ import { groupErrors } from '../errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../reply.ts';
 import type { ServingNode } from '../serving-node.ts';
 import type { Handlers } from '../v1-api.ts';
+import { schedulesToResume, topicsToResume } from './resume-restored.ts';
 import { messagesIn } from './topic-body.ts';
 
 const NOT_A_BACKUP = new ErrorReply(
@@ -69,13 +71,14 @@ const CLOCK_OFFSET_WAIT_MS_MAX = 5_000;
 /** Creates the restore handler for one node. It allows one restore at a time. */
 export function backupRestorer(): Handlers['restoreBackup'] {
   let isRunning = false;
-  return async ({ node, request }) => {
+  return async ({ node, request }, { query }) => {
     const type = request.headers['content-type']?.split(';')[0]?.trim().toLowerCase();
     if (type !== BACKUP_MEDIA_TYPE) return NOT_A_BACKUP;
     if (isRunning) return CONFLICT;
     isRunning = true;
     try {
-      return await new Restore(node).run(request.iterator({ destroyOnReturn: false }));
+      const restore = new Restore(node, query.restorePaused === 'true');
+      return await restore.run(request.iterator({ destroyOnReturn: false }));
     } catch (error) {
       if (!request.destroyed) throw error;
       node.log.warn({ err: error }, 'backup upload was interrupted, so nothing was restored');
@@ -90,13 +93,15 @@ export function backupRestorer(): Handlers['restoreBackup'] {
 class Restore {
   readonly #node: ServingNode;
   readonly #term: Term;
+  readonly #isPaused: boolean;
   readonly #hash: Hash = createHash('sha256');
   /** Whether the queue has started the restore and is rejecting other commands. */
   #hasStarted = false;
   #chunks = 0;
 
-  constructor(node: ServingNode) {
+  constructor(node: ServingNode, isPaused: boolean) {
     this.#node = node;
+    this.#isPaused = isPaused;
     this.#term = node.group.status().term;
   }
 
@@ -143,7 +148,8 @@ class Restore {
     const outdated = number === 0 && checkVersion(this.#node, protocolOfBackup(part.bytes));
     if (outdated) return outdated;
     if (number === 0) await this.#adoptClockOffset(aheadMsOf(part.bytes));
-    const failure = await this.#propose({ kind: 'restore-chunk', number, chunk: part.bytes });
+    const command = { kind: 'restore-chunk', number, chunk: part.bytes } as const;
+    const failure = await this.#propose(this.#isPaused ? { ...command, paused: true } : command);
     if (failure === undefined) this.#chunks++;
     return failure;
   }
@@ -215,11 +221,17 @@ class Restore {
     }
   }
 
-  #restored(): { topics: number; messages: number } {
+  #restored(): Restored {
     const { queue } = this.#node;
     const topics = queue.topics();
     const messages = topics.reduce((sum, topic) => sum + messagesIn(queue, topic), 0);
-    return { topics: topics.length, messages };
+    const paused = {
+      topics: topicsToResume(queue).length,
+      schedules: schedulesToResume(queue).length,
+    };
+    // A backup that was saved after a paused restore is still paused.
+    const hasPaused = this.#isPaused || paused.topics + paused.schedules > 0;
+    return { topics: topics.length, messages, ...(hasPaused && { paused }) };
   }
 }
 

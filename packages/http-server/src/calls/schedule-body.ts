@@ -41,6 +41,7 @@ export function summaryOf(
     ...(overlap && { overlap }),
     ...(etag !== undefined && { etag }),
     paused,
+    ...(schedule.pausedByRestore && { pausedByRestore: true }),
     createdAt: textOf(createdAt),
     nextAt: nextAt === undefined ? null : textOf(nextAt),
     counts,

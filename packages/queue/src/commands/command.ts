@@ -10,6 +10,7 @@ import { ONCE, hasLargeResult } from './once.ts';
 import { PLAIN_DEFINITIONS } from './plain-commands.ts';
 import { RAISE_VERSION } from './raise-version.ts';
 import { RESTORE_BEGIN, RESTORE_CHUNK, RESTORE_END } from './restore.ts';
+import { RESUME_RESTORED } from './resume-restored.ts';
 
 const DEFINITIONS = [
   ...PLAIN_DEFINITIONS,
@@ -22,6 +23,7 @@ const DEFINITIONS = [
   RESTORE_BEGIN,
   RESTORE_CHUNK,
   RESTORE_END,
+  RESUME_RESTORED,
 ] as const;
 
 type Definition = (typeof DEFINITIONS)[number];

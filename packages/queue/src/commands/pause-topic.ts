@@ -38,7 +38,9 @@ export const PAUSE_TOPIC: CommandDefinition<PauseTopic> = {
   },
   apply: onTopic((state, topic, command) => {
     const { publishing = topic.paused.publishing, receiving = topic.paused.receiving } = command;
-    topic.paused = { publishing, receiving };
+    // An explicit pause or resume of receiving replaces the pause of a restore.
+    topic.paused =
+      command.receiving === undefined ? { ...topic.paused, publishing } : { publishing, receiving };
     state.dirty.touched(topic);
     return { ok: true, kind: 'topic-paused', topicNumber: topic.number };
   }),

@@ -1,4 +1,4 @@
-import { FIELD, TEXT, U32 } from '../bytes/layout.ts';
+import { FIELD, TEXT, U32, oneOf, optional } from '../bytes/layout.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { RestoreLedger } from '../snapshot/restore-ledger.ts';
 import { restoreRecords } from '../snapshot/restore-records.ts';
@@ -9,10 +9,11 @@ import {
   decodeChunk,
   readRecords,
 } from '../store/snapshot-format.ts';
+import { NO_FLOWS } from '../state/jobs/flow-rows.ts';
 import { Flows } from '../state/jobs/flows.ts';
 import { type QueueState, type Restore, abandonSlot, registerTopic } from '../state/queue-state.ts';
 import { liveCount } from '../state/topics/topic.ts';
-import { VERSION_6 } from '../versions.ts';
+import { VERSION_3, VERSION_6, VERSION_10 } from '../versions.ts';
 import { type CommandDefinition, defineCommand } from './definition.ts';
 
 /*
@@ -48,7 +49,7 @@ function beginRestore(state: QueueState, { backupId, text }: RestoreBegin): Queu
   discardRestore(state);
   // Flows can outlive their topics, and the flows of the backup replace them.
   if (state.flows.record.slot > 0) abandonSlot(state, state.flows.record.slot);
-  state.flows = new Flows(state.rows);
+  clearFlows(state);
   const counters = { topicsCreated: 0, slotsUsed: 0, publishes: 0, gapMs: 0 };
   const source = { ...counters, tokensRequired: false };
   const progress = {
@@ -75,6 +76,11 @@ export interface RestoreChunk {
   readonly number: number;
   /** At most `CHUNK_BYTES_MAX` bytes. */
   readonly chunk: Uint8Array;
+  /**
+   * Pauses the schedules in the chunk, and receiving from its topics, until `resume-restored`. Pausing everything in
+   * `restore-end` instead would take unbounded time.
+   */
+  readonly paused?: true;
 }
 
 export interface DecodedChunk extends RestoreChunk {
@@ -85,20 +91,21 @@ export const RESTORE_CHUNK: CommandDefinition<RestoreChunk, DecodedChunk> =
   defineCommand<DecodedChunk>({
     kind: 'restore-chunk',
     number: 5,
+    minVersion: ({ paused }) => (paused ? VERSION_10 : VERSION_3),
     effect: 'grows',
     worksDuringRestore: true,
-    fields: { number: U32, chunk: FIELD },
+    fields: { number: U32, chunk: FIELD, paused: optional(1, oneOf([true])) },
     apply: restoreChunk,
   });
 
-function restoreChunk(state: QueueState, { number, chunk }: DecodedChunk): QueueResult {
+function restoreChunk(state: QueueState, { number, chunk, paused }: DecodedChunk): QueueResult {
   const { restore } = state;
   if (restore === undefined) return refused('no-restore');
   const { nextChunk } = restore.progress;
   if (number < nextChunk) return { ok: true, kind: 'restore-chunk-taken', next: nextChunk };
   if (number > nextChunk) return refused('restore-incomplete');
   const step = readChunk(restore, number, chunk);
-  if (step === undefined || !restoreRecords(state, restore, step.entries)) {
+  if (step === undefined || !restoreRecords(state, restore, step.entries, paused === true)) {
     discardRestore(state);
     return refused('backup-rejected');
   }
@@ -168,11 +175,17 @@ function discardRestore(state: QueueState): void {
   for (const { topic } of state.restore.topics.values()) topic.leases.end();
   state.tokens.dropRestored();
   state.schedules.clear();
-  state.flows = new Flows(state.rows);
+  clearFlows(state);
   state.restore = undefined;
   state.discardedThrough = state.slotsUsed;
   state.producers.clear();
   state.dirty.clear();
   state.dirty.discardedBy = state.index;
   state.dirty.restore = true;
+}
+
+/** Forgets all flows. From version 10 on, their IDs are not used again. */
+function clearFlows(state: QueueState): void {
+  const created = state.version >= VERSION_10 ? state.flows.record.created : 0;
+  state.flows = new Flows(state.rows, { ...NO_FLOWS, created });
 }

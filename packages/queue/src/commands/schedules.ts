@@ -175,7 +175,10 @@ export const DELETE_SCHEDULE = defineCommand<DeleteSchedule>({
   }),
 });
 
-/** Pauses or resumes a schedule. Does nothing if the schedule is already in that state. */
+/**
+ * Pauses or resumes a schedule. Does nothing if the schedule is already in that state, except that an explicit pause
+ * replaces the pause of a restore.
+ */
 export interface PauseSchedule extends Conditional {
   readonly kind: 'pause-schedule';
   readonly name: string;
@@ -198,8 +201,8 @@ export const PAUSE_SCHEDULE = defineCommand<PauseSchedule>({
     version: U64,
     expected: expectedField(1),
   },
-  apply: onSchedule((state, schedule, { paused, nextAt, version }) => {
-    if (paused === schedule.paused) return CHANGED;
+  apply: onSchedule((state, { pausedByRestore, ...schedule }, { paused, nextAt, version }) => {
+    if (paused === schedule.paused && !pausedByRestore) return CHANGED;
     if (!paused && version !== schedule.version) return refused('version-mismatch');
     const changes = { paused, nextAt: paused ? whilePaused(state, schedule.nextAt) : nextAt };
     state.schedules.put({ ...schedule, ...changes, version: schedule.version + 1 });

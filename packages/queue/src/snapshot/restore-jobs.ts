@@ -49,7 +49,9 @@ export class JobRestorer {
     const isBounded = Math.max(...Object.values(flows)) <= COUNTER_MAX;
     ensure(isBounded && flows.slot <= slotsUsed, 'a flow counter is out of range');
     const slot = flows.slot === 0 ? 0 : this.#restore.progress.base + flows.slot;
-    this.#state.flows = new Flows(this.#state.rows, { ...flows, slot });
+    // A backup must not lower the counter, because the restore can still be rejected.
+    const created = Math.max(flows.created, this.#state.flows.record.created);
+    this.#state.flows = new Flows(this.#state.rows, { ...flows, slot, created });
     this.checker.begin();
   }
 

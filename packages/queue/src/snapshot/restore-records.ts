@@ -6,6 +6,7 @@ import { TokenPart } from '../state/client-tokens.ts';
 import type { DedupRecord } from '../state/dedup/dedup.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
 import { type DueItem, type DueItems, DueKind } from '../state/schedules/due-items.ts';
+import type { ScheduleRow } from '../state/schedules/schedules.ts';
 import { type StoredLeases, leaseEnd } from '../state/leases/leases.ts';
 import { type StoreMeta, snapshotMeta } from '../state/persistence/meta-record.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
@@ -23,7 +24,7 @@ import {
   findRecordProblem,
   findTopicProblem,
 } from '../verify/rules.ts';
-import { VERSION_5, VERSION_6, useVersion5 } from '../versions.ts';
+import { VERSION_5, VERSION_6, VERSION_10, useVersion5 } from '../versions.ts';
 import { versionOfRecord } from './record-version.ts';
 import { JobRestorer } from './restore-jobs.ts';
 import { KeyRestorer } from './restore-keys.ts';
@@ -31,7 +32,7 @@ import { Balance, COUNTER_MAX, RestoreLedger } from './restore-ledger.ts';
 
 /**
  * Adds backup records to the hidden topics of a restore. Returns false if a record violates a rule in `verify/rules.ts`
- * or contradicts an earlier record.
+ * or contradicts an earlier record. With `isPaused`, the topics and schedules among the records are paused.
  *
  * Records are checked as they arrive. Running `walkStore` at the end of the restore could not replace these checks:
  *
@@ -46,8 +47,9 @@ export function restoreRecords(
   state: QueueState,
   restore: Restore,
   entries: readonly StoreEntry[],
+  isPaused: boolean,
 ): boolean {
-  const restorer = new RecordRestorer(state, restore);
+  const restorer = new RecordRestorer(state, restore, isPaused);
   try {
     for (const entry of entries) restorer.take(entry);
     return true;
@@ -60,11 +62,13 @@ export function restoreRecords(
 class RecordRestorer {
   readonly #state: QueueState;
   readonly #restore: Restore;
+  readonly #isPaused: boolean;
   readonly #ledger: RestoreLedger;
   readonly #keys: KeyRestorer;
   readonly #jobs: JobRestorer;
 
-  constructor(state: QueueState, restore: Restore) {
+  constructor(state: QueueState, restore: Restore, isPaused: boolean) {
+    this.#isPaused = isPaused;
     this.#state = state;
     this.#restore = restore;
     this.#ledger = new RestoreLedger(state.rows, restore);
@@ -107,8 +111,7 @@ class RecordRestorer {
       case 'flowTask':
         return this.#jobs.flowRow(record, (slot) => this.#copy(entry, slot));
       case 'schedule':
-        this.#state.schedules.put(record.value.schedule, record.value.message);
-        return this.#ledger.expect(-1);
+        return this.#schedule(record.value);
       case 'request':
       case 'requestOrder':
         return; // idempotency keys of the old cluster do not apply to this one
@@ -228,7 +231,8 @@ class RecordRestorer {
       ...ready.keys,
       keyNumbers: ready.keys.keyNumbers + given.leases + given.delayed,
     };
-    const record = { ...given, slot: base + given.slot, ready: { ...ready, keys } };
+    const paused = this.#pausedOf(given);
+    const record = { ...given, paused, slot: base + given.slot, ready: { ...ready, keys } };
     this.#jobs.checker.takeTopic(record);
     this.#ledger.open(record);
     const topic = topicOf(record, this.#state, 0);
@@ -236,6 +240,19 @@ class RecordRestorer {
     names.add(name);
     progress.lastNumber = number;
     this.#state.dirty.touched(topic);
+  }
+
+  #pausedOf({ paused }: TopicRecord): TopicRecord['paused'] {
+    const { publishing, receiving } = paused;
+    // Older releases ignore the stored bit of `byRestore`.
+    if (this.#state.version < VERSION_10) return { publishing, receiving };
+    return this.#isPaused && !receiving ? { publishing, receiving: true, byRestore: true } : paused;
+  }
+
+  #schedule({ schedule, message }: ScheduleRow): void {
+    const paused = { ...schedule, paused: true, pausedByRestore: true } as const;
+    this.#state.schedules.put(this.#isPaused && !schedule.paused ? paused : schedule, message);
+    this.#ledger.expect(-1);
   }
 
   #producer({ slot, lastSequence }: Topic, producer: ProducerRecord): void {

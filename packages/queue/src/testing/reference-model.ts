@@ -37,7 +37,7 @@ import { publish } from './publishing.ts';
 import { pop, receive, settleAll } from './receiving.ts';
 import { remove } from './removing.ts';
 import { once } from './requests.ts';
-import { restoreOwnBackup } from './restoring.ts';
+import { restoreOwnBackup, resumeRestored } from './restoring.ts';
 import { advanceSchedules, onSchedule, putSchedule } from './schedules.ts';
 import type { ReferenceState } from './state.ts';
 import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
@@ -97,6 +97,8 @@ export class ReferenceModel {
       case 'restore-chunk':
       case 'restore-end':
         throw new Error('the reference model does not support restores');
+      case 'resume-restored':
+        return resumeRestored(this.#state, command);
       case 'once':
         return once(this.#state, command, () => this.#apply(command.command));
       default:
@@ -118,8 +120,8 @@ export class ReferenceModel {
   }
 
   /** Continues as a cluster with the same version, budget and clocks that has restored a backup of the current state. */
-  restoreOwnBackup(): void {
-    restoreOwnBackup(this.#state);
+  restoreOwnBackup(isPaused = false): void {
+    restoreOwnBackup(this.#state, isPaused);
   }
 
   topics(): string[] {
@@ -327,7 +329,7 @@ function configure(state: ReferenceState, command: SetBudget | RenewSecret): Que
 
 function pause(topic: ReferenceTopic, { publishing, receiving }: PauseTopic): QueueResult {
   if (publishing !== undefined) topic.paused = { ...topic.paused, publishing };
-  if (receiving !== undefined) topic.paused = { ...topic.paused, receiving };
+  if (receiving !== undefined) topic.paused = { publishing: topic.paused.publishing, receiving };
   return { ok: true, kind: 'topic-paused', topicNumber: topic.number };
 }
 

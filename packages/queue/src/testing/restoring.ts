@@ -1,10 +1,13 @@
+import type { ResumeRestored } from '../commands/resume-restored.ts';
+import type { QueueResult } from '../results/result.ts';
 import { VERSION_6 } from '../versions.ts';
 import { leaseEnd } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 /** Drops or rebuilds the state that a restore does not preserve. */
-export function restoreOwnBackup(state: ReferenceState): void {
+export function restoreOwnBackup(state: ReferenceState, isPaused: boolean): void {
+  if (isPaused) pauseAll(state);
   state.requests = [];
   state.leftovers = [];
   state.tokens = state.tokens.map((token, at) => ({ ...token, order: at + 1 }));
@@ -21,6 +24,37 @@ export function restoreOwnBackup(state: ReferenceState): void {
       };
     }
   }
+}
+
+function pauseAll({ topics, schedules }: ReferenceState): void {
+  for (const topic of topics.filter(({ paused }) => !paused.receiving))
+    topic.paused = { ...topic.paused, receiving: true, byRestore: true };
+  for (const known of [...schedules.values()].filter(({ schedule }) => !schedule.paused))
+    known.schedule = { ...known.schedule, paused: true, pausedByRestore: true };
+}
+
+export function resumeRestored(state: ReferenceState, command: ResumeRestored): QueueResult {
+  const topics = state.topics.filter(
+    ({ name, paused }) => paused.byRestore && command.topics.includes(name),
+  );
+  for (const topic of topics)
+    topic.paused = { publishing: topic.paused.publishing, receiving: false };
+  let steps = topics.length;
+  for (const known of state.schedules.values()) {
+    const { pausedByRestore, ...schedule } = known.schedule;
+    const listed = command.schedules.find(
+      ({ name, version }) => name === schedule.name && version === schedule.version,
+    );
+    if (!pausedByRestore || listed === undefined) continue;
+    known.schedule = {
+      ...schedule,
+      paused: false,
+      nextAt: listed.nextAt,
+      version: schedule.version + 1,
+    };
+    steps += 1;
+  }
+  return { ok: true, kind: 'advanced', steps };
 }
 
 /** Gives each stored dedup ID one timer entry. */

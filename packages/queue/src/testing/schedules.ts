@@ -74,11 +74,12 @@ export function onSchedule(
   }
   if (hasOtherEtag(known, command)) return refused('version-mismatch');
   if (command.kind === 'delete-schedule') state.schedules.delete(command.name);
-  else if (command.paused !== known.schedule.paused) {
+  else if (command.paused !== known.schedule.paused || known.schedule.pausedByRestore) {
     const { paused, nextAt } = command;
     const { version } = known.schedule;
     if (!paused && command.version !== version) return refused('version-mismatch');
-    change(known, { paused, version: version + 1 });
+    const { pausedByRestore: _, ...before } = known.schedule;
+    known.schedule = { ...before, paused, version: version + 1 };
     if (!paused) change(known, { nextAt });
     else if (state.version < VERSION_6) change(known, { nextAt: undefined });
   }

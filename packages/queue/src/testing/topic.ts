@@ -2,7 +2,7 @@ import type { Purge } from '../commands/purge.ts';
 import type { Settlement } from '../commands/settlement.ts';
 import { IN_FLIGHT_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
-import type { MoveTask, PeekedMessage, TopicStats } from '../queue-view.ts';
+import type { MoveTask, PeekedMessage, TopicStats, TopicView } from '../queue-view.ts';
 import { type TopicSettings, hasJobSettings } from '../state/topics/topic-settings.ts';
 import { VERSION_7 } from '../versions.ts';
 import {
@@ -90,7 +90,7 @@ export class ReferenceTopic {
   readonly number: number;
   settings: TopicSettings;
   version = 1;
-  paused = { publishing: false, receiving: false };
+  paused: TopicView['paused'] = { publishing: false, receiving: false };
   held: ModelMessage[] = [];
   /** The retained messages in the order of their completion. */
   completed: CompletedMessage[] = [];

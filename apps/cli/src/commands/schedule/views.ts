@@ -50,7 +50,7 @@ export function showSchedule(output: Output, schedule: ScheduleInfo): Promise<vo
       ['when', whenText(schedule)],
       ['catch up', schedule.catchUp ? 'yes' : 'no'],
       ['overlap', schedule.overlap],
-      ['paused', paused ? 'yes' : 'no'],
+      ['paused', `${paused ? 'yes' : 'no'}${schedule.pausedByRestore ? ' (by a restore)' : ''}`],
       ['created', schedule.createdAt],
       ...messageFacts(schedule.message),
       [

@@ -286,15 +286,19 @@ export interface ScheduleRow {
   readonly message: DecodedMessage;
 }
 
-const ROW = struct<ScheduleRow>({
-  schedule: struct<Omit<Schedule, 'overlap'>>({
+type StoredSchedule = Omit<Schedule, 'overlap' | 'paused' | 'pausedByRestore'> & {
+  readonly paused: boolean | 'by-restore';
+};
+
+const ROW = struct({
+  schedule: struct<StoredSchedule>({
     name: SCHEDULE_NAME,
     topic: TOPIC_NAME,
     timing: TIMING,
     catchUp: BOOLEAN,
     createdAt: U64,
     version: U64,
-    paused: BOOLEAN,
+    paused: oneOf<StoredSchedule['paused']>([false, true, 'by-restore']),
     nextAt: TIME_OR_NONE,
     doneThrough: u64Within(0, TIME_MS_MAX),
     counts: struct({ published: U64, missed: U64, refused: U64 }),
@@ -315,12 +319,17 @@ const skipsRuns = ({ overlap, counts }: Schedule): boolean =>
 /** Encoded as `| ROW |`, followed by `| u8 skips | u64 skipped runs |` if the schedule skips runs or has done so. */
 export const SCHEDULE_ROW: Layout<ScheduleRow> = {
   write(to, row) {
-    const { overlap, counts } = row.schedule;
-    ROW.write(to, row);
+    const { overlap, counts, pausedByRestore } = row.schedule;
+    const paused = pausedByRestore ? 'by-restore' : row.schedule.paused;
+    ROW.write(to, { ...row, schedule: { ...row.schedule, paused } });
     if (skipsRuns(row.schedule)) to.u8(Number(overlap === 'skip')).u64(counts.skipped ?? 0);
   },
   read(from) {
-    const { schedule, message } = ROW.read(from);
+    const { schedule: stored, message } = ROW.read(from);
+    const schedule: Schedule =
+      stored.paused === 'by-restore'
+        ? { ...stored, paused: true, pausedByRestore: true }
+        : { ...stored, paused: stored.paused };
     if (from.left === 0) return { schedule, message };
     const [skips, skipped] = [BOOLEAN.read(from), from.u64()];
     if (!skips && skipped === 0) from.fail();

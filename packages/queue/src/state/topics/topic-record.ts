@@ -220,10 +220,12 @@ const TOPIC = struct<
   version: U64,
   settings: SETTINGS,
   paused: {
-    write: (to, { publishing, receiving }) => to.u8((publishing ? 1 : 0) | (receiving ? 2 : 0)),
+    write: (to, { publishing, receiving, byRestore }) =>
+      to.u8((publishing ? 1 : 0) | (receiving ? 2 : 0) | (byRestore ? 4 : 0)),
     read(from) {
       const bits = from.u8();
-      return { publishing: (bits & 1) !== 0, receiving: (bits & 2) !== 0 };
+      const paused = { publishing: (bits & 1) !== 0, receiving: (bits & 2) !== 0 };
+      return (bits & 6) === 6 ? { ...paused, byRestore: true } : paused;
     },
   },
   lastSequence: U64,

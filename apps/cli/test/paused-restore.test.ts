@@ -1,0 +1,68 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { RealNodes } from './real-nodes.ts';
+
+let real: RealNodes;
+let folder: string;
+
+beforeAll(async () => {
+  [real, folder] = await Promise.all([RealNodes.start(), mkdtemp(join(tmpdir(), 'rrmq-cli-'))]);
+});
+
+afterAll(async () => {
+  await real[Symbol.asyncDispose]();
+  await rm(folder, { recursive: true });
+});
+
+const message = { body: 'tick' };
+
+describe('rrmq backup restore --paused', () => {
+  it('holds back deliveries and schedules until rrmq backup resume', async () => {
+    const { topics, schedules } = real.client;
+    const file = join(folder, 'a.backup');
+    // More schedules than one log entry resumes.
+    const names = Array.from({ length: 102 }, (_, n) => `s${n}`);
+    const daily = { topic: 't', everyMs: 86_400_000, message };
+    await Promise.all([topics.create('t'), topics.create('off')]);
+    await Promise.all(names.map((name) => schedules.put(name, daily)));
+    await Promise.all([
+      topics.pause('off'),
+      schedules.pause('s0'),
+      real.client.topic('t').publish('a'),
+    ]);
+    await real.run(['backup', 'save', file]);
+    await Promise.all([
+      topics.delete('t'),
+      topics.delete('off'),
+      ...names.map((name) => schedules.delete(name)),
+    ]);
+
+    expect(await real.run(['backup', 'restore', file, '--paused'])).toEqual({
+      code: 0,
+      out: '2\t1\n',
+      err: expect.stringMatching(
+        /Paused 101 schedules and receiving from 1 topic.*rrmq backup resume/,
+      ),
+    });
+    await schedules.put('s1', { topic: 't', at: new Date(1000), message });
+    expect(await schedules.get('s1')).toMatchObject({ paused: true, pausedByRestore: true });
+    expect((await topics.get('t')).paused).toEqual({
+      publishing: false,
+      receiving: true,
+      byRestore: true,
+    });
+    expect((await fetch(`${real.url}/message/t`)).status).toBe(404);
+
+    expect(await real.run(['backup', 'resume'])).toEqual({
+      code: 0,
+      out: '1\t101\n',
+      err: expect.stringContaining('one-time schedule "s1" has passed'),
+    });
+    expect(await real.client.topic('t').receive({ max: 9 })).toMatchObject([{ body: 'a' }]);
+    expect((await topics.get('off')).paused).toEqual({ publishing: true, receiving: true });
+    expect((await schedules.get('s0')).paused).toBe(true);
+    expect(await real.client.backup.resume()).toEqual({ topics: 0, schedules: 0, skipped: [] });
+  });
+});

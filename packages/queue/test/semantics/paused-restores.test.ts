@@ -1,0 +1,200 @@
+import { describe, expect, it } from '@jest/globals';
+import { type Command, VERSION_10, VERSION_5, VERSION_9 } from '@rrmq/queue';
+import { ReferenceModel } from '@rrmq/queue/testing';
+import { chunkOf, recordsOf } from '../chunk-records.ts';
+import { chunksOf, machineAfter, restoreOf, run } from '../commands.ts';
+import { openMachineTarget } from '../machine-target.ts';
+import type { Target } from '../target.ts';
+import { Script, receiveOf } from './script.ts';
+
+const PAUSED = { ok: false, code: 'paused' };
+const [FIRST, LATER] = [1_001_000, 2_000_000];
+const message = { contentType: 'text/plain', body: 'tick' };
+
+const raise = (version: number): Command => ({ kind: 'raise-version', version });
+
+const pauseSchedule = (name: string, paused = true): Command => ({
+  kind: 'pause-schedule',
+  name,
+  paused,
+  nextAt: LATER,
+  version: 1,
+});
+
+/** Fills a queue in which topic `t` and schedule `s` are active, and the ones named `off` are paused. */
+function fill(target: Target, version = VERSION_10): Script {
+  const t = new Script(target);
+  if (version > VERSION_5) t.run(raise(version));
+  for (const topic of ['t', 'off']) t.create(topic);
+  t.publish('a', 'b');
+  for (const name of ['s', 'off']) {
+    const timing = { everyMs: 1000 };
+    t.run({
+      kind: 'put-schedule',
+      name,
+      topic: 't',
+      timing,
+      catchUp: true,
+      message,
+      nextAt: FIRST,
+    });
+  }
+  t.run({ kind: 'pause-topic', topic: 'off', receiving: true });
+  t.run(pauseSchedule('off'));
+  return t;
+}
+
+const resumeAll = (t: Script) =>
+  t.run({
+    kind: 'resume-restored',
+    topics: t.topics(),
+    schedules: t.schedules().map(({ name, version }) => ({ name, version, nextAt: LATER })),
+  });
+
+const pausedSchedules = (t: Script) =>
+  t.schedules().flatMap(({ name, paused }) => (paused ? name : []));
+
+async function inModel() {
+  const target = new ReferenceModel();
+  return { target, restore: async (isPaused: boolean) => target.restoreOwnBackup(isPaused) };
+}
+
+async function inMachine() {
+  const target = await openMachineTarget();
+  const backup = async () => {
+    await target.machine.flush();
+    return chunksOf(target.machine);
+  };
+  const restore = async (isPaused: boolean) => {
+    const moment = { time: target.machine.time, version: VERSION_10, aheadMs: 0 };
+    target.restore(await machineAfter([]), await backup(), moment, isPaused);
+  };
+  return { target, restore, backup };
+}
+
+describe.each([
+  ['the model', inModel],
+  ['the machine', inMachine],
+])('a paused restore, in %s', (_, open) => {
+  async function start(prepare?: (t: Script) => unknown) {
+    const { target, restore } = await open();
+    const t = fill(target);
+    prepare?.(t);
+    await restore(true);
+    return { t, target, restore };
+  }
+
+  it('delivers nothing and runs no schedule, but accepts messages', async () => {
+    const { t } = await start();
+    const due = [{ name: 's', version: 1, dueAt: FIRST, isMissed: false, nextAt: LATER }];
+    expect(t.pass(1000).run({ kind: 'advance-schedules', due })).toMatchObject({ steps: 0 });
+    expect([t.run(receiveOf()), t.pop()]).toEqual([PAUSED, 'paused']);
+    expect(t.publish('c').ok).toBe(true);
+  });
+
+  it('is resumed without resuming what the backup had paused', async () => {
+    const { t, target } = await start((s) =>
+      s.run({ kind: 'pause-topic', topic: 't', publishing: true }),
+    );
+    expect(resumeAll(t)).toMatchObject({ steps: 2 });
+    expect(t.receive(5)).toEqual(['a', 'b']);
+    expect(target.topic('t')?.paused).toEqual({ publishing: true, receiving: false });
+    expect(target.topic('off')?.paused).toEqual({ publishing: false, receiving: true });
+    expect(t.schedules()).toMatchObject([{ paused: true }, { paused: false, nextAt: LATER }]);
+    expect(resumeAll(t)).toMatchObject({ steps: 0 });
+  });
+
+  it('lets one topic or schedule be resumed', async () => {
+    const { t } = await start();
+    t.run({ kind: 'pause-topic', topic: 't', receiving: false });
+    t.run(pauseSchedule('s', false));
+    expect([t.receive(), pausedSchedules(t)]).toEqual([['a'], ['off']]);
+    expect(resumeAll(t)).toMatchObject({ steps: 0 });
+  });
+
+  it('gives way to an explicit pause', async () => {
+    const { t } = await start();
+    t.run({ kind: 'pause-topic', topic: 't', receiving: true });
+    t.run(pauseSchedule('s'));
+    expect(resumeAll(t)).toMatchObject({ steps: 0 });
+    expect([t.pop(), pausedSchedules(t)]).toEqual(['paused', ['off', 's']]);
+  });
+
+  it('outlasts redeclared settings and schedules, and a pause of publishing', async () => {
+    const { t } = await start();
+    t.update({ leaseMs: 5000 });
+    t.run({ kind: 'pause-topic', topic: 't', publishing: true });
+    t.run({
+      kind: 'put-schedule',
+      name: 's',
+      topic: 't',
+      timing: { at: 5 },
+      catchUp: true,
+      message,
+      nextAt: 5,
+    });
+    expect([t.pop(), pausedSchedules(t)]).toEqual(['paused', ['off', 's']]);
+    const outdated = [{ name: 's', version: 1, nextAt: LATER }];
+    expect(t.run({ kind: 'resume-restored', topics: [], schedules: outdated })).toMatchObject({
+      steps: 0,
+    });
+    expect(resumeAll(t)).toMatchObject({ steps: 2 });
+  });
+
+  it('is kept by another backup', async () => {
+    const { t, restore } = await start();
+    await restore(false);
+    expect(t.pop()).toBe('paused');
+    expect(resumeAll(t)).toMatchObject({ steps: 2 });
+  });
+
+  it('lets leases and messages expire', async () => {
+    const { t } = await start((s) => [s.receive(), s.publish({ text: 'c', ttlMs: 1000 })]);
+    t.pass(30_000).advance();
+    expect(t.states()).toEqual({ a: 'ready', b: 'ready', c: 'dead' });
+    expect(t.message('a').failures).toBe(1);
+  });
+});
+
+describe('the backup', () => {
+  it.each([VERSION_5, VERSION_9])('of version %i can be restored paused', async (version) => {
+    const { target, restore } = await inMachine();
+    const t = fill(target, version);
+    await restore(true);
+    expect([t.pop(), pausedSchedules(t)]).toEqual(['paused', ['off', 's']]);
+    expect(resumeAll(t)).toMatchObject({ steps: 2 });
+  });
+
+  it('of a paused restore is rejected at version 9, even if it claims that version', async () => {
+    const { target, restore, backup } = await inMachine();
+    fill(target);
+    await restore(true);
+    const records = recordsOf(Buffer.concat(await backup()));
+    records[0]?.fields.writeUInt16LE(VERSION_9, 1);
+    const machine = await machineAfter([raise(VERSION_9)]);
+    const results = restoreOf([chunkOf(records)]).map((command) => run(machine, command));
+    expect(results[1]).toEqual({ ok: false, code: 'backup-rejected' });
+  });
+});
+
+describe('a rejected restore', () => {
+  it.each([
+    [VERSION_9, 1],
+    [VERSION_10, 2],
+  ])('at version %i is followed by flow %i', async (version, flow) => {
+    const step = { name: 'a', topic: 't', after: [], runAnyway: false, message };
+    const publishFlow = { kind: 'publish-flow', steps: [step], retentionMs: 60_000 } as const;
+    const empty = await machineAfter([raise(version)]);
+    await empty.flush();
+    const machine = await machineAfter([
+      raise(version),
+      { kind: 'create-topic', topic: 't' },
+      publishFlow,
+      { kind: 'delete-topic', topic: 't' },
+      ...restoreOf([...(await chunksOf(empty)), Buffer.alloc(0)]),
+      { kind: 'create-topic', topic: 't' },
+    ]);
+    expect(machine.violations()).toEqual([]);
+    expect(run(machine, publishFlow)).toMatchObject({ flow });
+  });
+});
