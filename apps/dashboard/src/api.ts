@@ -25,7 +25,10 @@ export const credentials = {
 /** Replacement messages for errors whose text mentions request headers, which mean nothing to a dashboard user. */
 const MESSAGES: Readonly<Record<string, string>> = {
   'topic-exists': 'A topic with this name already exists. Choose another name.',
-  'version-mismatch': 'The topic was changed in the meantime. Close this dialog and try again.',
+  'schedule-exists': 'A schedule with this name already exists. Edit it, or choose another name.',
+  'subscription-exists': 'This subscription already exists. Edit it instead.',
+  'version-mismatch':
+    'Another user or program has made a change in the meantime. Close this dialog and try again.',
 };
 
 /** Matches a final sentence that tells API clients which endpoint or header to use. */
@@ -147,6 +150,31 @@ export const idempotent = (method: 'POST' | 'PATCH' = 'POST'): CallOptions => ({
   isRepeatable: true,
   headers: { 'Idempotency-Key': crypto.getRandomValues(new Uint32Array(4)).join('-') },
 });
+
+interface Versioned {
+  /** Missing below cluster version 10. */
+  readonly etag?: string;
+}
+
+/** Returns the header that protects a schedule or a subscription from overwriting a concurrent change. */
+export const ifMatch = ({ etag }: Versioned): Record<string, string> =>
+  etag === undefined ? {} : { 'If-Match': etag };
+
+/** Replaces the `existing` schedule or subscription, or creates one, without overwriting a concurrent change. */
+export async function saveDefinition(
+  path: string,
+  body: object | string,
+  existing: Versioned | undefined,
+): Promise<void> {
+  const headers = existing === undefined ? { 'If-None-Match': '*' } : ifMatch(existing);
+  try {
+    await request(path, { method: 'PUT', body, headers });
+  } catch (error) {
+    // Below cluster version 10, the caller's own check that the name is free has to be enough.
+    if (existing !== undefined || !hasCode(error, 'member-outdated')) throw error;
+    await request(path, { method: 'PUT', body });
+  }
+}
 
 /**
  * Sends a request and resolves to the successful response, whose body may still be streaming. Throws `ApiError` on

@@ -1,6 +1,6 @@
 import type { ScheduleBody } from '@rrmq/contract';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { call, request, schedulePath } from '../api.ts';
+import { call, request, saveDefinition, schedulePath } from '../api.ts';
 import {
   MessageFields,
   TimingFields,
@@ -58,12 +58,11 @@ export function ScheduleDialog(props: Props) {
       catchUp: form.has('catchUp'),
       overlap: form.has('skipsOverlap') ? 'skip' : undefined,
     });
-    const put = (dryRun: boolean) =>
-      request(schedulePath(name), { method: 'PUT', query: { dryRun }, body, isRepeatable: true });
+    const trial = { method: 'PUT', query: { dryRun: true }, body, isRepeatable: true } as const;
     // PUT would replace an existing schedule, so check with a dry run first.
-    if (existing === undefined && (await put(true)).status !== 201)
+    if (existing === undefined && (await request(schedulePath(name), trial)).status !== 201)
       throw new RangeError(`Schedule “${name}” already exists. Edit it, or choose another name.`);
-    await put(false);
+    await saveDefinition(schedulePath(name), body, existing);
     go(scheduleHref(name));
     return `Schedule “${name}” ${existing ? 'updated' : 'created'}.`;
   };

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { call, hasCode, idempotent, schedulePath } from '../api.ts';
+import { call, hasCode, idempotent, ifMatch, schedulePath } from '../api.ts';
 import { formatCount, formatExactDuration } from '../format.ts';
 import { BodyView } from '../messages/body-view.tsx';
 import { Moment } from '../messages/moment.tsx';
@@ -115,9 +115,10 @@ function RunDialog({ name, topic, onClose }: DialogProps & Schedule) {
   );
 }
 
-function DeleteDialog({ name, onClose }: DialogProps & Schedule) {
+function DeleteDialog(props: DialogProps & Schedule) {
+  const { name, onClose } = props;
   const submit = async () => {
-    await call(schedulePath(name), { method: 'DELETE' });
+    await call(schedulePath(name), { method: 'DELETE', headers: ifMatch(props) });
     go(schedulesHref());
     return `Schedule “${name}” deleted.`;
   };

@@ -1,6 +1,6 @@
 import type { SubscriptionBody, SubscriptionsBody, TopicBody } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
-import { call, freshnessOf, subscriptionPath, topicPath } from '../api.ts';
+import { call, freshnessOf, ifMatch, saveDefinition, subscriptionPath, topicPath } from '../api.ts';
 import { formatCount } from '../format.ts';
 import { Choice } from '../components/fields.tsx';
 import {
@@ -172,11 +172,7 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
     const source = existing?.source ?? textOf(form, 'source');
     const filter = parseJson('The filter is', textOf(form, 'filter').trim() || '{}');
     if (existing === undefined) await assertNotSubscribed(topic, source);
-    await call(subscriptionPath(topic, source), {
-      method: 'PUT',
-      body: { filter, whenFull },
-      isRepeatable: true,
-    });
+    await saveDefinition(subscriptionPath(topic, source), { filter, whenFull }, existing);
     return existing ? 'Subscription updated.' : `Subscribed “${topic}” to “${source}”.`;
   };
   return (
@@ -226,9 +222,10 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
   );
 }
 
-function RemoveDialog({ topic, source, onClose }: DialogProps & SubscriptionBody) {
+function RemoveDialog(props: DialogProps & SubscriptionBody) {
+  const { topic, source, onClose } = props;
   const submit = async () => {
-    await call(subscriptionPath(topic, source), { method: 'DELETE' });
+    await call(subscriptionPath(topic, source), { method: 'DELETE', headers: ifMatch(props) });
     return 'Subscription removed.';
   };
   return (

@@ -84,17 +84,22 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
         at,
         message: { ...fields, ...content },
       });
-      const before = await textAt(`schedules/${name}`);
+      const definition = async () =>
+        (await textAt(`schedules/${name}`)).replace(/"etag":[^,]*/, '');
+      const before = await definition();
       await tab.page.goto(`${url}/ui/#/schedules/${name}`);
       await tab.sees(content.contentType);
       await tab.press('Edit');
       await tab.page.getByLabel('Run once to catch up').uncheck();
       await tab.confirm('Save');
       await tab.sees(`Schedule “${name}” updated.`);
-      expect(await textAt(`schedules/${name}`)).toBe(
-        before.replace('"catchUp":true', '"catchUp":false'),
-      );
+      expect(await definition()).toBe(before.replace('"catchUp":true', '"catchUp":false'));
     }
+    await tab.press('Edit');
+    await v1(url, 'PUT', 'schedules/bytes', { topic: 'kept', at, message: { body: 'newer' } });
+    await tab.confirm('Save');
+    await tab.sees('has made a change in the meantime');
+    await tab.page.keyboard.press('Escape');
     await tab.follow('Schedules');
     await tab.press('Create schedule');
     await tab.enter({ Name: 'json', Topic: 'kept', Cron: '@daily', Body: '1' });
