@@ -22,14 +22,14 @@ const OUTAGE_MS = [200, 2000] as const;
 const SAMPLE_MS = 20;
 
 /** A publish or pop. `confirmedMs` is infinite if the outcome is unknown. */
-export interface Write {
+interface Write {
   readonly name: string;
   readonly sentMs: number;
   confirmedMs: number;
 }
 
 /** A lag that the leader reported in response to a request sent at `askedMs`. */
-export interface LagReport {
+interface LagReport {
   readonly askedMs: number;
   readonly lagMs: number;
 }
