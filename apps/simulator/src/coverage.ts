@@ -95,6 +95,8 @@ export const WORKFLOW_PATHS = [
   'run-refused',
   /** The leader planned a schedule run that had already happened, or whose schedule had since changed. */
   'plan-void',
+  'condition-met',
+  'condition-failed',
   'schedule-replaced',
   'schedule-resumed',
   'copied',

@@ -1,4 +1,5 @@
 import { BUDGET_MUTANTS } from './mutants/budget.ts';
+import { CONDITION_MUTANTS } from './mutants/conditions.ts';
 import { DEDUP_MUTANTS } from './mutants/dedup.ts';
 import { ELECTION_MUTANTS } from './mutants/election.ts';
 import { FLOW_MUTANTS } from './mutants/flows.ts';
@@ -31,6 +32,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LEASING_MUTANTS,
   ...DEDUP_MUTANTS,
   ...WORKFLOW_MUTANTS,
+  ...CONDITION_MUTANTS,
   ...BUDGET_MUTANTS,
   ...JOB_MUTANTS,
   ...FLOW_MUTANTS,

@@ -1,4 +1,9 @@
-import type { DecodedMessage, Subscribe, Unsubscribe } from '@rrmq/queue';
+import {
+  type DecodedMessage,
+  type Subscribe,
+  type Unsubscribe,
+  subscriptionEtag,
+} from '@rrmq/queue';
 import type { Coverage } from '../coverage.ts';
 import { InvariantViolated } from '../report.ts';
 import type { Step } from './rules.ts';
@@ -17,6 +22,7 @@ export class CopyAudit {
 
   subscribed(command: Subscribe, now: Step): void {
     const { topic, source } = command;
+    this.#checkCondition(command);
     if (reachableFrom(this.#subscriptions, topic).has(source)) {
       throw new InvariantViolated(
         `entry ${now.index}: subscribing ${topic} to ${source} created a loop`,
@@ -26,6 +32,7 @@ export class CopyAudit {
   }
 
   unsubscribed(command: Unsubscribe): void {
+    this.#checkCondition(command);
     this.#subscriptions = this.#others(command);
     this.#coverage.add('unsubscribed');
   }
@@ -75,6 +82,17 @@ export class CopyAudit {
     tracked.end = 'rejected';
     this.#coverage.add('copy-dead-lettered');
     return tracked;
+  }
+
+  /** Checks that a successful change found the ETag that it expected. */
+  #checkCondition({ topic, source, expected }: Subscribe | Unsubscribe): void {
+    const known = this.#subscriptions.find(
+      (each) => each.topic === topic && each.source === source,
+    );
+    if (expected === undefined || expected.etag === (known && subscriptionEtag(known))) return;
+    throw new InvariantViolated(
+      `the subscription of ${topic} to ${source} was changed although it had another ETag`,
+    );
   }
 
   #others({ topic, source }: Subscribe | Unsubscribe): Subscribe[] {

@@ -7,12 +7,14 @@ import {
   type ScheduleRun,
   type ScheduleTiming,
   VERSION_6,
+  scheduleEtag,
 } from '@rrmq/queue';
 import type { Coverage } from '../coverage.ts';
 import { InvariantViolated } from '../report.ts';
 import type { Step } from './rules.ts';
 
 type ScheduleCommand = Extract<DecodedPlainCommand, { name: string } | { due: unknown }>;
+type Conditional = Exclude<ScheduleCommand, { kind: 'advance-schedules' | 'run-schedule' }>;
 type Put = Extract<ScheduleCommand, { kind: 'put-schedule' }>;
 
 /**
@@ -65,6 +67,7 @@ export class ScheduleAudit {
   }
 
   applied(command: ScheduleCommand, result: QueueResult, now: Step): void {
+    if ('expected' in command) this.#checkCondition(command, result, now);
     if (command.kind === 'advance-schedules') {
       const idleMs = now.at - this.#lastRunAt;
       for (const { name } of command.due) this.#advanced(name, now, idleMs);
@@ -77,6 +80,17 @@ export class ScheduleAudit {
       const has = `has ${runsOf(schedule)} runs and is due at ${schedule.nextAt}`;
       fail(now, name, `${has}, but the log implies ${runs} runs and a due time of ${nextAt}`);
     }
+  }
+
+  #checkCondition({ kind, name, expected }: Conditional, result: QueueResult, now: Step): void {
+    const put = this.#known.get(name)?.put;
+    const isMet = expected?.etag === (put && scheduleEtag(put, put.message));
+    if (result.ok && !isMet) fail(now, name, 'was changed although it had another ETag');
+    // A resume also fails if it was planned for another version of the schedule.
+    const isRejected =
+      !result.ok && result.code === 'version-mismatch' && kind !== 'pause-schedule';
+    if (isRejected && isMet) fail(now, name, 'was not changed although it had the expected ETag');
+    this.#coverage.add(isMet ? 'condition-met' : 'condition-failed');
   }
 
   #changed(command: Exclude<ScheduleCommand, { due: unknown }>, now: Step): void {

@@ -2,8 +2,10 @@ import {
   type PlainCommand,
   type QueueView,
   type ScheduleTiming,
+  VERSION_10,
   firstTime,
   resumeTime,
+  subscriptionEtag,
 } from '@rrmq/queue';
 import type { SimRandom } from '@rrmq/raft/testing';
 import { maybePick, pick, pickWeighted } from '../random.ts';
@@ -124,6 +126,20 @@ const ACTIONS = [
 /** Actions that are sent together at startup, so that even a short simulation has subscriptions and schedules. */
 const INITIAL_ACTIONS = [subscribe, subscribe, subscribe, subscribe, putSchedule, putSchedule];
 
+/** Makes some changes conditional on the ETag in a view that may be stale, or on the absence of the resource. */
+function withCondition(command: PlainCommand, view: QueueView): PlainCommand {
+  const choice = view.appliedIndex % 8;
+  if (view.version < VERSION_10 || choice > 3) return command;
+  const expecting = (etag: string | undefined) => ({ etag: choice === 0 ? undefined : etag });
+  if ('name' in command && command.kind !== 'run-schedule')
+    return { ...command, expected: expecting(view.schedules.etagOf(command.name)) };
+  if (command.kind !== 'subscribe' && command.kind !== 'unsubscribe') return command;
+  const known = view
+    .subscriptions(command.topic)
+    ?.sources.find(({ source }) => source === command.source);
+  return { ...command, expected: expecting(known && subscriptionEtag(known)) };
+}
+
 const EXPECTED_ERRORS = [
   'unknown-topic',
   'topic-exists',
@@ -164,7 +180,7 @@ export class WorkflowAdmin {
     const topic = WORKFLOW_TOPICS.find((each) => !view.has(each));
     const command: PlainCommand =
       topic === undefined
-        ? pickWeighted(random, ACTIONS).act(random, view)
+        ? withCondition(pickWeighted(random, ACTIONS).act(random, view), view)
         : { kind: 'create-topic', topic, settings: workflowSettings(random) };
     return this.#send(command, () => this.#think());
   }
