@@ -112,6 +112,7 @@ const masked = (text: string): string =>
     .replaceAll(/\b[lf]-[a-z]+-\d+\b/gi, '<topic>')
     .replaceAll(/"token":"[\w-]{38}"/g, '<token>')
     .replaceAll(/"\d+-(\d+)\\?"/g, '"<number>-$1"')
+    .replaceAll(/(?<=etag.{1,5})[\w-]{22}/g, '<etag>')
     .replaceAll(/"number":\d+/g, '<number>')
     .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, '<time>')
     .replaceAll(/"rates":\{[^}]*\}/g, '<rates>')
