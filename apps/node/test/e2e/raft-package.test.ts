@@ -50,7 +50,7 @@ class Store {
   constructor(basePort: number) {
     const [source = ''] = blocksOf(installed('README.md'), 'js');
     const moved = source
-      .replaceAll(/:700(\d)/g, (_, id) => `:${basePort + 100 + Number(id)}`)
+      .replaceAll(/:900(\d)/g, (_, id) => `:${basePort + 100 + Number(id)}`)
       .replace('8000', String(basePort));
     writeFileSync(project.folder.file('kv.mjs'), moved);
     this.#basePort = basePort;
