@@ -100,8 +100,7 @@ describe('commands', () => {
 });
 
 describe('the table of where each queue rule is tested', () => {
-  const [, section = ''] = read('docs/internals/testing.md').split('## Where each rule is tested');
-  const [table = ''] = section.split(/^## /m);
+  const table = read('packages/queue/test/README.md');
 
   it('has a row for each section of the semantics', () => {
     const headings = read('docs/reference/semantics.md').matchAll(/^## (.*)$/gm);
