@@ -10,9 +10,10 @@ const UNIT = [
 const SLOW = [
   'apps/node/test/{chaos,e2e}/*',
   'apps/bench/test/programs',
-  'apps/cli/test/{many-subscribers,reference,work}',
+  'apps/cli/test/{config,many-subscribers,reference,work}',
   'apps/simulator/test/{campaign,mutants,simulator}',
   'packages/http-server/test/{fuzz,slow-clients}',
+  'packages/queue/test/{key-histories,model}',
 ];
 
 /** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters. */

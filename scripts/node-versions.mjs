@@ -25,7 +25,7 @@ const USUAL = [
   'apps/cli/test/tls.test.ts',
 ];
 
-/** The subset for `npm test`: TLS with the SDK and the CLI, and leader changes under load. */
+/** The subset for `npm run test:slow`: TLS with the SDK and the CLI, and leader changes under load. */
 const SHORT = [
   ...e2e('leadership', 'locks'),
   '--testNamePattern=a rolling restart|TLS is spoken by nodes',

@@ -1,7 +1,8 @@
 /**
- * Runs the steps of `npm test`: the build, static checks, a short benchmark, a short run on the recommended Node.js
- * version, and all Jest suites except the slow one. A failed step fails the run but does not stop later steps. Arguments
- * are passed to Jest, can select tests of any suite, and skip the two short runs.
+ * Runs the steps of `npm test`: the build, static checks, and all Jest suites except the slow one. With `--slow`, runs the
+ * steps of `npm run test:slow` instead: the build, a short benchmark, a short run on the recommended Node.js version, and
+ * the slow suite. A failed step fails the run but does not stop later steps. Other arguments are passed to Jest, can
+ * select tests of any suite, and skip the two short runs.
  */
 import { spawnSync } from 'node:child_process';
 
@@ -10,7 +11,8 @@ const shell = process.platform === 'win32'; // On Windows, pnpm is a .cmd file.
 const failedSteps = [];
 /** Number of passed steps that count as one test each. */
 let passedTests = 0;
-const jestArguments = process.argv.slice(2);
+const isSlow = process.argv.includes('--slow');
+const jestArguments = process.argv.slice(2).filter((argument) => argument !== '--slow');
 
 /**
  * @param {string} step
@@ -36,10 +38,11 @@ function tryRecommendedNode() {
 }
 
 const isBuilt = run('build', ['build']);
-run('check', ['check']);
-if (isBuilt && jestArguments.length === 0) {
+if (!isSlow) run('check', ['check']);
+else if (isBuilt && jestArguments.length === 0) {
   if (run('smoke', ['bench', 'smoke'])) passedTests += 1;
   tryRecommendedNode();
 }
-run('tests', ['jest', ...(jestArguments.length > 0 ? jestArguments : ['--ignoreProjects=slow'])]);
+const suites = isSlow ? '--selectProjects=slow' : '--ignoreProjects=slow';
+run('tests', ['jest', ...(jestArguments.length > 0 ? jestArguments : [suites])]);
 process.exitCode = failedSteps.length === 0 ? 0 : 1;
