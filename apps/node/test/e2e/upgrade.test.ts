@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { VERSION_MAX } from '@rrmq/queue';
 import { freePorts } from '../processes/free-ports.ts';
 import { IDS, MixedCluster } from '../processes/mixed-cluster.ts';
 import { THIS_RELEASE, buildRelease, hasCommit } from '../processes/release.ts';
@@ -91,7 +92,7 @@ describeRelease('bef936b2', 'RRMQ_TEST_UPGRADE', (earlier) => {
     await run.lead(2);
     await run.install(2, THIS_RELEASE, [], 'kill');
     await run.install(3, THIS_RELEASE);
-    await cluster.reaches(9, 'complete');
+    await cluster.reaches(VERSION_MAX, 'complete');
 
     await cluster.stop(1);
     expect(await cluster.start(1, earlier()).exited).toBe(5);
@@ -117,7 +118,7 @@ describeRelease('bef936b2', 'RRMQ_TEST_UPGRADE', (earlier) => {
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
     expect(await cluster.client.cluster.finalizeUpgrade()).toMatchObject({ current: 10 });
     await run.install(3, THIS_RELEASE, HOLD, 'kill');
-    await cluster.reaches(9, 'complete');
+    await cluster.reaches(VERSION_MAX, 'complete');
     await run.expectNoLoss();
   });
 });
