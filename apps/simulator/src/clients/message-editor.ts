@@ -85,7 +85,8 @@ export class MessageEditor {
     const { random } = this.#client;
     if (random.chance(0.75)) this.#last = this.#maybeFind(view);
     if (this.#last === undefined) return undefined;
-    const deliverAt = view.time - view.aheadMs + random.between(-500, 2_000);
+    // The time is 0 on a node that has not applied any entry yet.
+    const deliverAt = Math.max(0, view.time - view.aheadMs + random.between(-500, 2_000));
     const timing = random.pick([{ delayMs: 0 }, { delayMs: 900 }, { deliverAt }]);
     return {
       kind: 'change-message',

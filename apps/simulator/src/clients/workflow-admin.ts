@@ -30,6 +30,7 @@ const SCHEDULES = ['report', 'reminder', 'sweep'] as const;
 /** Builds a command from one node's view of the queue. */
 type Action = (random: SimRandom, view: QueueView) => PlainCommand;
 
+/** Returns the wall-clock time of a node's state, which is 0 until the node has applied an entry. */
 const wallTimeOf = (view: QueueView): number => view.time - view.aheadMs;
 
 const subscribe: Action = (random) => {
@@ -52,7 +53,7 @@ const unsubscribe: Action = (random, view) => {
 function timingOf(random: SimRandom, now: number): ScheduleTiming {
   const choice = random.next();
   if (choice < 0.55) return { everyMs: random.pick([1_000, 1_300, 2_500]) };
-  if (choice < 0.75) return { at: now + random.between(-1_000, 3_000) };
+  if (choice < 0.75) return { at: Math.max(0, now + random.between(-1_000, 3_000)) };
   const timeZone = random.pick(['UTC', 'Europe/Berlin']);
   return { cron: `*/${random.between(1, 2)} * * * *`, timeZone };
 }
@@ -74,7 +75,11 @@ const putSchedule: Action = (random, view) => {
       ...(random.chance(0.5) && { key: pick(random, KEYS) }),
       ...(random.chance(0.5) && { attributes: [['color', pick(random, COLORS)]] }),
     },
-    nextAt: firstTime(timing, random.chance(0.2) ? now - OVERDUE_MS : now, known?.doneThrough),
+    nextAt: firstTime(
+      timing,
+      random.chance(0.2) ? Math.max(0, now - OVERDUE_MS) : now,
+      known?.doneThrough,
+    ),
   };
 };
 
