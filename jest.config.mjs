@@ -6,14 +6,14 @@ const UNIT = [
   'apps/dashboard/test/*',
 ];
 
-/** Tests of real clusters, and random campaigns. `npm run test:slow` runs them, and `npm test` runs all other tests. */
+/** Real clusters, random campaigns and exhaustive sweeps. `npm run test:slow` runs them, and `npm test` runs the others. */
 const SLOW = [
   'apps/node/test/{chaos,e2e}/*',
   'apps/bench/test/programs',
   'apps/cli/test/{config,many-subscribers,reference,work}',
   'apps/simulator/test/{campaign,mutants,simulator}',
-  'packages/http-server/test/{fuzz,slow-clients}',
-  'packages/queue/test/{key-histories,model}',
+  'packages/http-server/test/{fuzz,slow-clients,v1-backup,v1-errors}',
+  'packages/queue/test/{every-row,job-records,key-histories,model}',
 ];
 
 /** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters. */
