@@ -79,7 +79,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   apply(command: Buffer, at: LogTime, index: LogIndex, isAwaited = true): QueueResult {
     const state = this.#advance(at, index);
-    state.isAwaited = isAwaited;
+    state.isAwaited = state.isResultRead = isAwaited;
     const result = applyCommand(state, command);
     hashResult(state.hash, index, result);
     state.recentHashes.note(index, state.hash.value);

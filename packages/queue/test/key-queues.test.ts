@@ -8,6 +8,8 @@ import {
   type Store,
   VERSION_6,
   VERSION_7,
+  VERSION_10,
+  defaultTopicSettings,
   encodeCommand,
 } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
@@ -135,6 +137,44 @@ describe('a receive whose result no caller awaits', () => {
     expect(read).toHaveBeenCalledTimes(reads);
     expect(follower.machine.stateHash).toBe(leader.machine.stateHash);
   });
+
+  // The hashes are those of the responding node in release 1c222295, whose followers stopped at these entries.
+  it.each([
+    ['a dead letter', {}, 7559372950743866],
+    [
+      'a message of its dead-letter topic',
+      { deadLetterTo: { topic: 'failed', restartTtl: false } },
+      1203945953143885,
+    ],
+  ] as const)(
+    'stores its result if the message becomes %s in the same entry',
+    async (_, more, hash) => {
+      const settings = { ...defaultTopicSettings, maxFailures: 1, ...more };
+      const history = [
+        create('failed'),
+        { kind: 'update-topic', topic: 't', settings },
+        publishOf(2, 2),
+      ] as const;
+      const [leader, follower] = [
+        await flushedAfter(history, { version: VERSION_10 }),
+        await flushedAfter(history, { version: VERSION_10 }),
+      ];
+      const command = {
+        kind: 'receive',
+        topic: 't',
+        max: 2,
+        settle: [],
+        secret: Buffer.alloc(16, 1),
+        leaseMs: 0,
+      } as const;
+      const once = { kind: 'once', key: 'first-look', command } as const;
+      const result = run(leader.machine, once);
+      applyUnawaited(follower.machine, once);
+      expect([leader.machine.stateHash, follower.machine.stateHash]).toEqual([hash, hash]);
+      expect(follower.machine.stats('t')).toMatchObject({ ready: 0, deadLettered: 2 });
+      expect(run(follower.machine, once)).toEqual(result);
+    },
+  );
 
   it('differs from an awaited one, which keeps its messages after they are removed', async () => {
     const { machine } = await flushedAfter([publishOf(2, 2)]);

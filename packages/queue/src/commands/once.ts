@@ -67,6 +67,7 @@ function applyOnce(state: QueueState, once: DecodedOnce): QueueResult {
       throw new StoreCorrupt(`the stored result of the request "${key}" is malformed`);
     return result;
   }
+  state.isResultRead = true;
   const result = PLAIN_COMMANDS.get(command.kind).apply(state, command);
   if (!result.ok) return result;
   const stored = encodeResult(result);

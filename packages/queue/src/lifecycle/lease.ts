@@ -147,8 +147,8 @@ function leaseRun(state: QueueState, topic: Topic, grant: Grant, run: MessageRun
 
 function leaseOne(state: QueueState, topic: Topic, grant: Grant, found: ReadyMessage): Leased {
   const { meta } = found;
-  // Read the message now if a response needs it, because a later entry may remove the message first.
-  if (state.isAwaited) found.run();
+  // Read the message now if the result needs it, because this entry or a later one may remove the message first.
+  if (state.isResultRead) found.run();
   const history = delivered(found.history);
   const readySince = topic.ready.since(meta.sequence);
   spendKeyRate(state, topic, meta);

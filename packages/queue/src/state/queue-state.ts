@@ -41,8 +41,13 @@ export interface QueueState {
   at: number;
   /** The encoded command that is currently being applied. */
   command: Buffer;
-  /** Whether a caller on this node may read the result of that command. This value is not replicated. */
+  /** Whether a caller on this node awaits that command. This value is not replicated, so only metrics may read it. */
   isAwaited: boolean;
+  /**
+   * Whether anything reads the messages in the command's result: a caller on this node, or `once`, which stores the
+   * result on every node. This value is not replicated, so it may decide only when a message is read.
+   */
+  isResultRead: boolean;
   hash: RunningHash;
   /** The state hash after each of the entries that this process has recently applied. */
   readonly recentHashes: RecentHashes;
@@ -180,6 +185,7 @@ export function emptyState(
     at: 0,
     command: Buffer.alloc(0),
     isAwaited: true,
+    isResultRead: true,
     budget: newBudget(),
     budgetLimits: INITIAL_BUDGET,
     hash: new RunningHash(),

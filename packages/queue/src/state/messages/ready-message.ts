@@ -37,7 +37,7 @@ export class ReadMessage implements ReadyMessage {
 
 /**
  * A ready message that the queue of its key describes well enough to lease it. Keyed deliveries jump between pages,
- * which makes reads expensive, so only the node that responds to the consumer reads the page.
+ * which makes reads expensive, so a node reads the page only if it uses the result. See `QueueState.isResultRead`.
  */
 class DescribedMessage implements ReadyMessage {
   readonly meta: MessageMeta;
