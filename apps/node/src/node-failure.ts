@@ -1,5 +1,12 @@
-import { StateDiverged, StoreCorrupt, VersionUnsupported } from '@rrmq/queue';
 import {
+  StateDiverged,
+  StoreCorrupt,
+  StoreDamaged,
+  VersionUnsupported,
+  decodeCommand,
+} from '@rrmq/queue';
+import {
+  ApplyFailed,
   DirectoryLocked,
   AssertionFailed,
   ClusterSuperseded,
@@ -70,6 +77,7 @@ interface FailureContext {
 /** Converts any fatal error to a `NodeFailure`. */
 export function explainFailure(error: unknown, context: FailureContext): NodeFailure {
   if (error instanceof NodeFailure) return error;
+  if (error instanceof ApplyFailed) return applyFailure(error, context);
   if (error instanceof DirectoryLocked) return lockedFailure(error, context);
   if (error instanceof ClusterSuperseded) return supersededFailure(error);
   if (error instanceof WrongDirectory) return wrongDirectoryFailure(error);
@@ -99,6 +107,38 @@ export function explainFailure(error: unknown, context: FailureContext): NodeFai
   }
   if (code !== undefined) return diskFailure(error, code, context);
   return unexpectedFailure(error);
+}
+
+/**
+ * Explains a crash in `apply`. Every node applies the same entry, so a bug can stop all of them, and replacing those
+ * nodes would destroy the cluster's data. The hint therefore blames this node only if the cause proves a local fault.
+ */
+function applyFailure(
+  { index, command, cause }: ApplyFailed,
+  context: FailureContext,
+): NodeFailure {
+  const entry = `log entry ${index} (${describeCommand(command)})`;
+  const isLocal =
+    [LogCorrupt, StoreDamaged, StateDiverged, VersionUnsupported].some(
+      (kind) => cause instanceof kind,
+    ) || systemErrorCode(cause) !== undefined;
+  if (isLocal) {
+    const { message, exitCode, hint } = explainFailure(cause, context);
+    return new NodeFailure(`${message} The node stopped at ${entry}.`, exitCode, hint, cause);
+  }
+  const message = `Cannot apply ${entry}: ${messageOf(cause)}.`;
+  const hint = `This is probably a bug in RRMQ, and other nodes may stop at the same entry. Acknowledged data is still in the log, so keep ${context.directory} and the data directories of the other nodes. Restart the node. If it stops again, see "A node cannot apply a log entry" in docs/operate/troubleshooting.md.`;
+  return new NodeFailure(message, ExitCode.failure, hint, cause);
+}
+
+/** Names a command and its topic. The description omits messages, keys and tokens, because it is written to the log. */
+function describeCommand(bytes: Buffer): string {
+  const decoded = decodeCommand(bytes);
+  if (decoded === undefined) return 'an unknown command';
+  const command = decoded.kind === 'once' ? decoded.command : decoded;
+  const topic = 'topic' in command ? ` for topic ${JSON.stringify(command.topic)}` : '';
+  const key = decoded.kind === 'once' ? ', with an idempotency key' : '';
+  return `command "${command.kind}"${topic}${key}`;
 }
 
 function lockedFailure(

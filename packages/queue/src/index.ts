@@ -25,7 +25,7 @@ export { SnapshotRejected } from './snapshot/snapshot-transfer.ts';
 export { type TopicSettings, defaultTopicSettings } from './state/topics/topic-settings.ts';
 export { MemoryStoreHost, type MemoryStoreOptions } from './store/memory-store.ts';
 export { NodeStoreHost } from './store/node-store-host.ts';
-export { StoreCorrupt } from './store/store-map.ts';
+export { StoreCorrupt, StoreDamaged } from './store/store-map.ts';
 export type { StoreHost } from './store/store.ts';
 export { verifyStore } from './verify/node-verify-store.ts';
 export type { StoreReport } from './verify/store-walk.ts';

@@ -30,6 +30,7 @@ export {
 export type { RoleName } from './core/role.ts';
 export type { AppliedState } from './core/rpc.ts';
 export type { TransferRefusal } from './core/transfer.ts';
+export { ApplyFailed } from './driver/applier.ts';
 export { type ForcedCluster, forceNewCluster, moveSoleMember } from './driver/force-new-cluster.ts';
 export type {
   Command,

@@ -219,9 +219,9 @@ export const REPLICATION_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'raft/src/driver/applier.ts',
-        find: 'onResult(entry, machine.apply(',
+        find: 'return machine.apply(',
         replace:
-          'Reflect.set(globalThis, "localMs", this.#options.clock.wallMs());\n        onResult(entry, machine.apply(',
+          'Reflect.set(globalThis, "localMs", this.#options.clock.wallMs());\n      return machine.apply(',
       },
       USE_LOCAL_CLOCK,
     ],

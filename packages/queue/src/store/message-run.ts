@@ -26,7 +26,7 @@ import {
   openValue,
   seal,
 } from './sealing.ts';
-import { StoreCorrupt, type StoreEntry } from './store-map.ts';
+import { StoreDamaged, type StoreEntry } from './store-map.ts';
 
 /** Version of a record whose bodies are in the log. */
 const LOGGED_VERSION = 4;
@@ -338,7 +338,7 @@ export class MessageRun {
     if (!this.#hasChecksum) return { bytes: command.read(logIndex(entry)), offset };
     const body = command.read(logIndex(entry), { from: offset, to: offset + this.bodyBytes });
     if (checksumOf(body, 0, body.length) !== u32At(bytes, start + CHECKSUM_AT)) {
-      throw new StoreCorrupt(`a message body in log entry ${entry} has the wrong checksum`);
+      throw new StoreDamaged(`a message body in log entry ${entry} has the wrong checksum`);
     }
     return { bytes: body, offset: 0 };
   }

@@ -9,6 +9,7 @@ import {
   type Change,
   type RangeLimit,
   StoreCorrupt,
+  StoreDamaged,
   type StoreEntry,
   type StoreReader,
   type StoreView,
@@ -200,7 +201,7 @@ function reading<T>(read: () => T): T {
   } catch (error) {
     if (typeof codeOf(error) !== 'number') throw error;
     if (isPanic(error)) throw failure(MDB_PANIC, 'the store', error);
-    throw new StoreCorrupt('the pages of the LMDB file cannot be read', { cause: error });
+    throw new StoreDamaged('the pages of the LMDB file cannot be read', { cause: error });
   }
 }
 

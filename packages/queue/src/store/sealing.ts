@@ -1,7 +1,7 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteCounter, type ByteSink, ByteWriter } from '../bytes/byte-writer.ts';
 import { checksumOf } from '../bytes/checksum.ts';
-import { type Change, StoreCorrupt, type StoreEntry } from './store-map.ts';
+import { type Change, StoreCorrupt, StoreDamaged, type StoreEntry } from './store-map.ts';
 
 /** Every store value has the envelope `| u8 version | fields | u32 crc32 of the key and the preceding bytes |`. */
 export const VERSION_BYTES = 1;
@@ -40,7 +40,7 @@ export function openValue({ key, value }: StoreEntry, versions: readonly number[
   const isIntact =
     end >= VERSION_BYTES &&
     value.readUInt32LE(end) === checksumOf(value, 0, end, checksumOf(key, 0, key.length));
-  if (!isIntact) throw new StoreCorrupt(`${describeRecord(key)} has the wrong checksum`);
+  if (!isIntact) throw new StoreDamaged(`${describeRecord(key)} has the wrong checksum`);
   const version = value.readUInt8(0);
   if (!versions.includes(version)) {
     const known = versions.join(' and ');

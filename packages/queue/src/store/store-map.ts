@@ -87,6 +87,9 @@ export class StoreCorrupt extends Error {
   override readonly name: string = 'StoreCorrupt';
 }
 
+/** Thrown when stored bytes fail a checksum or cannot be read. Other inconsistencies can also be caused by a bug. */
+export class StoreDamaged extends StoreCorrupt {}
+
 /** Throws `StoreCorrupt` with the message `problem` unless the condition holds. */
 export function ensure(holds: boolean, problem: string): asserts holds {
   if (!holds) throw new StoreCorrupt(problem);

@@ -14,6 +14,25 @@ const BUDGET_MS = 2;
 /** Amount of log data to fetch at a time. */
 const FETCH_BYTES = 1_048_576;
 
+/** Thrown when the state machine throws while it applies a command. The node must exit. The original error is the `cause`. */
+export class ApplyFailed extends Error {
+  override readonly name = 'ApplyFailed';
+  readonly index: LogIndex;
+  readonly #command: Buffer;
+
+  constructor(index: LogIndex, command: Buffer, cause: unknown) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    super(`Cannot apply log entry ${index}: ${reason}`, { cause });
+    this.index = index;
+    this.#command = command;
+  }
+
+  /** The encoded command. It is not an own property, because loggers print those and the command contains user data. */
+  get command(): Buffer {
+    return this.#command;
+  }
+}
+
 interface ApplierOptions<Result> extends Pick<NodeContext, 'clock' | 'timers' | 'fail'> {
   readonly core: Pick<
     Raft,
@@ -178,11 +197,11 @@ export class Applier<Result> {
   }
 
   #applyOne(entry: Entry): void {
-    const { machine, onResult, isAwaited } = this.#options;
+    const { machine, onResult } = this.#options;
     const { payload, at, index } = entry;
     switch (entry.type) {
       case EntryType.command:
-        onResult(entry, machine.apply(payload, at, index, isAwaited()));
+        onResult(entry, this.#applyCommand(entry));
         this.#lastApplied = { index, at };
         return;
       case EntryType.noOp: {
@@ -198,6 +217,15 @@ export class Applier<Result> {
         return;
       default:
         entry.type satisfies never;
+    }
+  }
+
+  #applyCommand({ payload, at, index }: Entry): Result {
+    const { machine, isAwaited } = this.#options;
+    try {
+      return machine.apply(payload, at, index, isAwaited());
+    } catch (error) {
+      throw new ApplyFailed(index, payload, error);
     }
   }
 }

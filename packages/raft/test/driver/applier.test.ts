@@ -38,7 +38,10 @@ function bench(inMemory?: readonly EntryBatch[]) {
   const applier = new Applier<void>({
     core,
     machine: {
-      apply: (command) => void applied.push(command.toString()),
+      apply: (command) => {
+        if (command.toString() === '9:2') throw new RangeError('The machine has a bug.');
+        applied.push(command.toString());
+      },
       termStart: () => undefined,
       clocksSet: () => undefined,
     },
@@ -76,6 +79,20 @@ function bench(inMemory?: readonly EntryBatch[]) {
 }
 
 describe('the applier', () => {
+  it('names the entry and its command if the machine throws, and applies nothing after it', () => {
+    const { core, applied, applier } = bench([batchOf(1, 3, 9)]);
+    core.committed = logIndex(3);
+    expect(() => applier.poke()).toThrow(
+      expect.objectContaining({
+        message: 'Cannot apply log entry 2: The machine has a bug.',
+        index: 2,
+        command: Buffer.from('9:2'),
+        cause: expect.any(RangeError),
+      }),
+    );
+    expect(applied).toEqual(['9:1']);
+  });
+
   it('applies each entry once when it starts in the middle of a batch and takes several turns', () => {
     const { core, applied, applier, turn } = bench([batchOf(1, 600, 1), batchOf(601, 650, 1)]);
     core.applied = logIndex(10);
