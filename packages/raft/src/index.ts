@@ -5,6 +5,7 @@ export type {
   ApplyContext,
   Machine,
   Replica,
+  ReplicaEvent,
   ReplicaStatus,
   StartRaftOptions,
 } from './replica/api.ts';

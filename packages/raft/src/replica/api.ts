@@ -16,7 +16,8 @@ export interface Machine<Command = unknown, Result = unknown, Snapshot = unknown
    * the commands after its last snapshot again.
    *
    * `propose` resolves to the return value, which is not copied. If this method throws, `propose` rejects with
-   * `apply-failed` and the node continues. Changes made before the throw are kept, so validate the command first.
+   * `apply-failed`, every node emits an `apply-failed` event, and the cluster continues. Changes made before the throw
+   * are kept, so validate the command first.
    */
   apply(command: Command, context: ApplyContext): Synchronous<Result>;
   /** Returns the whole state as a JSON value. The value is serialized at once, so it need not be a copy. */
@@ -29,6 +30,22 @@ export interface ApplyContext {
   /** The leader's time when it accepted the command, in milliseconds since the Unix epoch. It never decreases. */
   readonly timeMs: number;
 }
+
+/** An event that `startRaft` passes to `onEvent`. */
+export type ReplicaEvent = NodeEvent | ApplyFailedEvent;
+
+/** `apply` threw on this node. A restarted node reports the commands that it replays again. */
+export interface ApplyFailedEvent {
+  readonly kind: 'apply-failed';
+  /** The index of the log entry that holds the command. An entry can hold several commands. */
+  readonly index: number;
+  readonly error: unknown;
+  /** Whether a `propose` call on this node rejects with the same error as its `cause`. */
+  readonly isAwaited: boolean;
+}
+
+/** A method's parameter is bivariant, so a listener that is declared for `NodeEvent` is accepted too. */
+type EventListener = { listen(event: ReplicaEvent): void }['listen'];
 
 export interface StartRaftOptions<Command = unknown, Result = unknown, Snapshot = unknown> {
   /** This node's ID, which is a key of `peers`. */
@@ -59,8 +76,11 @@ export interface StartRaftOptions<Command = unknown, Result = unknown, Snapshot 
    * It also keeps this much older log for slow followers. Defaults to 4 MiB, and must be at least 16 KiB.
    */
   readonly snapshotAfterBytes?: number | undefined;
-  /** Receives events for logs and metrics, such as `role-changed`. */
-  readonly onEvent?: ((event: NodeEvent) => void) | undefined;
+  /**
+   * Receives events for logs and metrics, such as `role-changed` and `apply-failed`. Without this listener, an exception
+   * from `apply` that no `propose` call on this node receives is printed as a process warning.
+   */
+  readonly onEvent?: EventListener | undefined;
   /**
    * Called after the node has stopped because of a fatal error. Restart the process to recover. By default, the error
    * is thrown as an uncaught exception.

@@ -1,7 +1,7 @@
 // Adapts a three-method `Machine` to the `StateMachine` interface of the driver.
 import { type LogIndex, type LogTime, logIndex, logTime } from '../core/numbers.ts';
 import type { MachineSnapshot, SnapshotSink, StateMachine } from '../ports.ts';
-import type { Machine } from './api.ts';
+import type { ApplyFailedEvent, Machine } from './api.ts';
 import { fromJson, toJson } from './json.ts';
 import { RaftError, messageOf } from './raft-error.ts';
 import { type SnapshotFiles, seal, unseal } from './snapshot-files.ts';
@@ -34,9 +34,19 @@ function decodeBatch(entry: Buffer): { id: BatchId; commands: readonly unknown[]
 
 /** Receives the progress of the machine. */
 export interface BatchListener {
+  /** Checks whether a caller is waiting for the command at `position` in the batch. */
+  isAwaited(id: BatchId, position: number): boolean;
   applied(id: BatchId, results: readonly PromiseSettledResult<unknown>[]): void;
   /** Called when a snapshot has replaced the state, which may skip batches. */
   restored(): void;
+}
+
+interface AdapterOptions {
+  readonly machine: Machine;
+  readonly files: SnapshotFiles;
+  readonly onEvent: (event: ApplyFailedEvent) => void;
+  /** Called if the machine breaks its contract. The adapter then applies and saves nothing more. */
+  readonly onFailure: (error: RaftError) => void;
 }
 
 interface Position {
@@ -58,7 +68,7 @@ export class MachineAdapter implements StateMachine<void> {
   listener: BatchListener | undefined;
   readonly #machine: Machine;
   readonly #files: SnapshotFiles;
-  readonly #onFailure: (error: RaftError) => void;
+  readonly #options: AdapterOptions;
   /** The last applied batch of each sender. A sender may submit a batch repeatedly, and only the first copy counts. */
   #batches = new Map<string, BatchId>();
   #applied = START;
@@ -69,11 +79,10 @@ export class MachineAdapter implements StateMachine<void> {
   #flushing: Promise<unknown> = Promise.resolve();
   #hasFailed = false;
 
-  /** `onFailure` is called once if the machine breaks its contract. The adapter then applies and saves nothing more. */
-  constructor(machine: Machine, files: SnapshotFiles, onFailure: (error: RaftError) => void) {
-    this.#machine = machine;
-    this.#files = files;
-    this.#onFailure = onFailure;
+  constructor(options: AdapterOptions) {
+    this.#machine = options.machine;
+    this.#files = options.files;
+    this.#options = options;
   }
 
   get flushedIndex(): LogIndex {
@@ -112,8 +121,15 @@ export class MachineAdapter implements StateMachine<void> {
     const results: PromiseSettledResult<unknown>[] = [];
     for (const command of batch.commands) {
       const result = this.#applyOne(command, at);
-      if (result.status === 'fulfilled' && isPromise(result.value))
+      if (result.status === 'rejected') {
+        const isAwaited = this.listener?.isAwaited(batch.id, results.length) ?? false;
+        this.#options.onEvent({ kind: 'apply-failed', index, error: result.reason, isAwaited });
+      } else if (isPromise(result.value)) {
+        result.value.then(undefined, (error: unknown) => {
+          this.#options.onEvent({ kind: 'apply-failed', index, error, isAwaited: false });
+        });
         return this.#fail(asyncMethod('apply', result.value));
+      }
       results.push(result);
     }
     this.listener?.applied(batch.id, results);
@@ -217,7 +233,7 @@ export class MachineAdapter implements StateMachine<void> {
 
   #fail(error: RaftError): void {
     this.#hasFailed = true;
-    this.#onFailure(error);
+    this.#options.onFailure(error);
   }
 }
 
@@ -229,7 +245,7 @@ function split(body: Buffer): { metadata: Metadata; state: Buffer } {
 }
 
 /** Runs a method of the machine, and throws `machine-failed` if the method throws or returns a promise. */
-function callMachine<Value>(method: keyof Machine, call: () => Value): Value {
+export function callMachine<Value>(method: keyof Machine, call: () => Value): Value {
   let value: Value;
   try {
     value = call();
@@ -248,8 +264,9 @@ const isPromise = (value: unknown): value is PromiseLike<unknown> =>
   typeof value.then === 'function';
 
 function asyncMethod(method: keyof Machine, returned: PromiseLike<unknown>): RaftError {
-  // An unhandled rejection would hide the error that explains the mistake.
-  returned.then(undefined, () => undefined);
   const message = `machine.${method}() returned a promise. Make it synchronous and restart the node.`;
-  return new RaftError('machine-failed', message);
+  const error = new RaftError('machine-failed', message);
+  // An unhandled rejection would hide the error that explains the mistake, so the rejection becomes its cause.
+  returned.then(undefined, (cause: unknown) => (error.cause = cause));
+  return error;
 }

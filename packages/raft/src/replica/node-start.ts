@@ -1,5 +1,6 @@
 // The entry point for in-memory state machines. It assembles a node from the Node.js ports.
-import { setTimeout } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import type { NodeAddress } from '../core/configuration.ts';
 import { nodeId } from '../core/numbers.ts';
 import {
@@ -14,11 +15,12 @@ import { ClusterSuperseded } from '../founding/guard.ts';
 import { DirectoryLocked, LogCorrupt, NoLog } from '../log/errors.ts';
 import { NodeDisk } from '../log/node-disk.ts';
 import { NodeClock, NodeRandom, NodeTimers } from '../node-ports.ts';
-import type { Replica, StartRaftOptions } from './api.ts';
+import type { Replica, ReplicaEvent, StartRaftOptions } from './api.ts';
 import { RETRY_MS, formatAddress, serve } from './calls.ts';
 import { MachineAdapter, REPLACE_NODE } from './machine-adapter.ts';
 import { NodeEndpoint } from './node-endpoint.ts';
 import { type CheckedOptions, checkOptions } from './node-options.ts';
+import { warn } from './node-warning.ts';
 import { RaftError, abandoned, messageOf } from './raft-error.ts';
 import { RunningReplica, driverOptions } from './running-replica.ts';
 import { SnapshotFiles } from './snapshot-files.ts';
@@ -61,9 +63,9 @@ export async function startRaft<Command, Result, Snapshot>(
 async function startReplica<Command, Result>(
   options: CheckedOptions,
   endpoint: NodeEndpoint,
-  close: () => void,
+  release: () => void,
 ): Promise<Replica<Command, Result>> {
-  const { directory, address, timeoutMs, onEvent, onFailure = rethrow } = options;
+  const { machine, directory, address, timeoutMs, onEvent, onFailure = rethrow } = options;
   const [disk, timers] = [new NodeDisk(), new NodeTimers()];
   const { network, auth } = endpoint;
   let replica: RunningReplica<Command, Result> | undefined = undefined;
@@ -71,10 +73,27 @@ async function startReplica<Command, Result>(
   let boot = 0;
   const fail = (cause: Error): void => {
     if (failure !== undefined) return;
-    const error = (failure = explain(cause, directory));
-    void replica?.fail(error).then(() => timers.afterIo(() => onFailure(error)));
+    failure = explain(cause, directory);
+    replica?.fail(failure);
   };
-  const adapter = new MachineAdapter(options.machine, new SnapshotFiles(disk, directory), fail);
+  const close = async (): Promise<void> => {
+    release();
+    const error = failure;
+    if (error !== undefined) timers.afterIo(() => onFailure(error));
+    // The application may exit as soon as `stop` resolves, so its listeners must run first.
+    await setImmediate();
+  };
+  const emit = (event: ReplicaEvent): void => {
+    if (event.kind === 'opened') boot = event.incarnation;
+    if (event.kind === 'apply-failed' && !event.isAwaited && onEvent === undefined) {
+      const text = `machine.apply() threw on node ${options.id} at log entry ${event.index}. Pass "onEvent" to handle these exceptions yourself.`;
+      warn(text, inspect(event.error));
+    }
+    // A listener that throws must not interrupt the driver, and the first event must not precede `startRaft`'s result.
+    if (onEvent !== undefined) timers.afterIo(() => onEvent(event));
+  };
+  const files = new SnapshotFiles(disk, directory);
+  const adapter = new MachineAdapter({ machine, files, onEvent: emit, onFailure: fail });
   const nodeOptions: Omit<RaftNodeOptions<void>, 'create'> = {
     ...driverOptions(options.snapshotAfterBytes),
     directory,
@@ -83,11 +102,7 @@ async function startReplica<Command, Result>(
     machine: adapter,
     ports: { disk, network, timers, clock: new NodeClock(), random: new NodeRandom() },
     onFailure: fail,
-    onEvent: (event) => {
-      if (event.kind === 'opened') boot = event.incarnation;
-      // A listener that throws must not interrupt the driver, and the first event must not precede `startRaft`'s result.
-      if (onEvent !== undefined) timers.afterIo(() => onEvent(event));
-    },
+    onEvent: emit,
   };
   let node = await RaftNode.open({ ...nodeOptions, create: undefined }).catch((error: unknown) => {
     if (!(error instanceof NoLog)) throw error;

@@ -85,9 +85,14 @@ export class Proposer implements BatchListener {
     });
   }
 
+  isAwaited(id: BatchId, position: number): boolean {
+    const proposal = this.#batchWith(id)?.proposals[position];
+    return proposal !== undefined && this.#pending.has(proposal);
+  }
+
   applied(id: BatchId, results: readonly PromiseSettledResult<unknown>[]): void {
-    const batch = this.#batch;
-    if (batch === undefined || !batch.id.every((part, index) => part === id[index])) return;
+    const batch = this.#batchWith(id);
+    if (batch === undefined) return;
     for (const [index, result] of results.entries()) {
       const proposal = batch.proposals[index];
       if (proposal === undefined || !this.#remove(proposal)) continue;
@@ -130,6 +135,10 @@ export class Proposer implements BatchListener {
     for (const proposal of this.#pending) this.#abandon(proposal, reason);
     this.#cancelRetry?.();
     this.#batch = undefined;
+  }
+
+  #batchWith(id: BatchId): Batch | undefined {
+    return this.#batch?.id.every((part, index) => part === id[index]) ? this.#batch : undefined;
   }
 
   /** Drops the current batch, and starts another one if proposals are pending. */

@@ -1,3 +1,5 @@
+import { inspect } from 'node:util';
+
 export type RaftErrorCode =
   /** An option or argument is invalid. */
   | 'invalid-options'
@@ -66,5 +68,7 @@ export function abandoned({ code, text }: Reason, isInDoubt: boolean): RaftError
 /** Returns the message of a thrown value, without a final period. */
 export function messageOf(error: unknown): string {
   const isError = typeof error === 'object' && error !== null && 'message' in error;
-  return String(isError ? error.message : error).replace(/\.$/, '');
+  const message = isError ? error.message : error;
+  // A machine can throw any value, and `String` throws for an object without a prototype.
+  return (typeof message === 'string' ? message : inspect(message)).replace(/\.$/, '');
 }

@@ -55,8 +55,8 @@ interface ReplicaParts {
   readonly timers: Timers;
   readonly timeoutMs: number;
   readonly send: SendCall;
-  /** Releases the host's resources after the node has stopped. */
-  readonly close: () => void;
+  /** Releases the host's resources after the node has stopped, and resolves when the host has reported any failure. */
+  readonly close: () => Promise<void>;
 }
 
 export class RunningReplica<Command, Result> implements Replica<Command, Result> {
@@ -138,11 +138,11 @@ export class RunningReplica<Command, Result> implements Replica<Command, Result>
   }
 
   /** Rejects all requests at once, because the state can no longer be trusted, and stops the node. */
-  async fail({ message }: RaftError): Promise<void> {
+  fail({ message }: RaftError): void {
     this.#stopReason = { code: 'stopped', text: `This node has failed. ${message}` };
     this.#abandonAll(this.#stopReason);
     // A second error during the shutdown would only hide the first one.
-    await this.stop().catch(() => undefined);
+    this.stop().catch(() => undefined);
   }
 
   async #stop(): Promise<void> {
@@ -156,7 +156,7 @@ export class RunningReplica<Command, Result> implements Replica<Command, Result>
       const message = `The node did not stop cleanly: ${messageOf(cause)}. Its next start recovers from the log.`;
       throw new RaftError('disk-failed', message, { cause });
     } finally {
-      close();
+      await close();
     }
   }
 

@@ -1,9 +1,8 @@
 // Runs the replicas of `startRaft` on a `SimCluster`. Only the ports and the delivery of calls are simulated.
 import type { NodeAddress } from '../core/configuration.ts';
 import type { NodeId } from '../core/numbers.ts';
-import type { NodeEvent } from '../driver/group.ts';
 import { codeOf } from '../log/errors.ts';
-import type { Machine, Replica } from '../replica/api.ts';
+import type { Machine, Replica, ReplicaEvent } from '../replica/api.ts';
 import { type Call, type Reply, serve } from '../replica/calls.ts';
 import { MachineAdapter } from '../replica/machine-adapter.ts';
 import { RunningReplica, driverOptions } from '../replica/running-replica.ts';
@@ -24,7 +23,7 @@ interface SimReplicasOptions<M extends Machine> {
   readonly seed: number;
   readonly size: number;
   readonly machine: (id: NodeId) => M;
-  readonly onEvent: (event: NodeEvent) => void;
+  readonly onEvent: (event: ReplicaEvent) => void;
 }
 
 export class SimReplicas<M extends Machine> {
@@ -76,7 +75,12 @@ export class SimReplicas<M extends Machine> {
   #newAdapter(id: NodeId): MachineAdapter {
     const machine = this.#options.machine(id);
     const files = new SnapshotFiles(this.cluster.diskOf(id).mount(), DIRECTORY);
-    const adapter = new MachineAdapter(machine, files, (error) => this.cluster.fail(error));
+    const adapter = new MachineAdapter({
+      machine,
+      files,
+      onEvent: this.#options.onEvent,
+      onFailure: (error) => this.cluster.fail(error),
+    });
     this.#machines.set(adapter, machine);
     return adapter;
   }
@@ -90,7 +94,7 @@ export class SimReplicas<M extends Machine> {
       timers: process.timers,
       timeoutMs: TIMEOUT_MS,
       send: (to, call) => this.#send(from, to, call),
-      close: () => undefined,
+      close: async () => undefined,
     });
     this.#replicas.set(adapter, replica);
   }

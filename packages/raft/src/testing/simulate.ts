@@ -3,8 +3,9 @@ import type { NodeId } from '../core/numbers.ts';
 import type { Machine } from '../replica/api.ts';
 import { toJson } from '../replica/json.ts';
 import { checkMachine } from '../replica/node-options.ts';
+import { warn } from '../replica/node-warning.ts';
 import { RaftError, messageOf } from '../replica/raft-error.ts';
-import { CheckedMachine, History } from './checked-machine.ts';
+import { type ApplyErrors, CheckedMachine, History } from './checked-machine.ts';
 import { SimReplicas } from './sim-replicas.ts';
 import type { SimRandom } from './sim-world.ts';
 
@@ -35,6 +36,8 @@ export interface SimulationReport {
   readonly compactions: number;
   /** Number of times that a node caught up from the leader's snapshot. */
   readonly snapshotsInstalled: number;
+  /** The exceptions that `apply` threw on all nodes alike, grouped by message. Check that each of them is intended. */
+  readonly applyErrors: readonly ApplyErrors[];
 }
 
 /** Thrown when a simulation finds a problem. */
@@ -51,9 +54,13 @@ export class SimulationFailed extends Error {
 /** Simulated time that the cluster gets to recover after the last fault. It normally needs about a second. */
 const RECOVERY_MS_MAX = 60_000;
 
+/** A message can include data from its command, so there may be as many messages as commands. */
+const WARNING_LINES_MAX = 10;
+
 /**
  * Runs a machine on three simulated nodes, with the same code as `startRaft`, while it injects crashes, power failures,
  * partitions and disk errors. Rejects with `SimulationFailed` if the replicas diverge or the machine breaks its contract.
+ * Exceptions from `apply` are listed in the report, and summarized in a process warning.
  */
 export async function simulate<M extends Machine>(
   options: SimulateOptions<M>,
@@ -68,10 +75,22 @@ export async function simulate<M extends Machine>(
     invalid('Option "durationMs" must be a positive integer.');
   checkMachine(machine());
   try {
-    return await new Simulation(options).run(durationMs);
+    const report = await new Simulation(options).run(durationMs);
+    if (report.applyErrors.length > 0) warnOfApplyErrors(seed, report);
+    return report;
   } catch (error) {
     throw new SimulationFailed(seed, error);
   }
+}
+
+/** Prints the exceptions, because a test that ignores the report would pass even if every command threw. */
+function warnOfApplyErrors(seed: number, { commands, applyErrors }: SimulationReport): void {
+  const total = applyErrors.reduce((sum, { count }) => sum + count, 0);
+  const text = `machine.apply() threw for ${total} of ${commands} commands with seed ${seed}. See "applyErrors" in the report.`;
+  const lines = applyErrors
+    .slice(0, WARNING_LINES_MAX)
+    .map(({ count, message }) => `  ${count} × ${message}`);
+  warn(text, lines.join('\n'));
 }
 
 function invalid(message: string): never {
@@ -146,11 +165,11 @@ class Simulation<M extends Machine> {
       ))
     )
       throw new Error('The cluster did not recover after the last fault.');
-    const { positions } = this.#history;
+    const { positions, applyErrors } = this.#history;
     const applied = this.#refused.find((number) => positions.has(number));
     if (applied !== undefined)
       throw new Error(`Command ${applied} was applied despite the outcome "none".`);
-    return { commands: positions.size, ...this.#counts };
+    return { commands: positions.size, ...this.#counts, applyErrors: [...applyErrors.values()] };
   }
 
   /** Sends proposals and reads to random nodes for `ms`. */

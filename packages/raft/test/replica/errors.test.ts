@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { RaftError, type StartRaftOptions } from '../../src/index.ts';
 import { ListMachine, LocalCluster, until } from './local-cluster.ts';
 
@@ -166,7 +166,7 @@ describe('a running node', () => {
   it('stops when apply returns a promise, and keeps the command for a fixed machine', async () => {
     await using cluster = await LocalCluster.plan(1);
     const machine = machineWith({ apply: () => Promise.reject(new Error('late')) });
-    const { raft, failures } = await cluster.start(1, { machine });
+    const { raft, failures, events } = await cluster.start(1, { machine });
     await expect(raft.propose('a')).rejects.toMatchObject(
       failure('stopped', 'returned a promise', 'unknown'),
     );
@@ -174,8 +174,57 @@ describe('a running node', () => {
     expect(failures).toMatchObject([
       failure('machine-failed', 'machine.apply() returned a promise'),
     ]);
+    expect(failures).toMatchObject([{ cause: { message: 'late' } }]);
+    expect(events.filter(({ kind }) => kind === 'apply-failed')).toMatchObject([
+      { error: { message: 'late' } },
+    ]);
     await cluster.start(1);
     expect(await cluster.itemsOf(1)).toEqual(['a']);
+  });
+
+  it('reports an exception from apply on every node', async () => {
+    await using cluster = await LocalCluster.start(3);
+    await expect(cluster.node(2).raft.propose('invalid')).rejects.toThrow('The item is invalid');
+    for (const id of [1, 2, 3]) await cluster.itemsOf(id);
+    for (const id of [1, 2, 3]) {
+      const { raft, events } = cluster.node(id);
+      await raft.stop();
+      expect(events.filter(({ kind }) => kind === 'apply-failed')).toMatchObject([
+        { error: expect.any(RangeError), isAwaited: id === 2 },
+      ]);
+    }
+  });
+
+  it('reports a failed final snapshot before stop resolves, and exceptions during the replay', async () => {
+    await using cluster = await LocalCluster.plan(1);
+    const machine = new ListMachine();
+    const { raft, failures } = await cluster.start(1, { machine });
+    await expect(raft.propose('invalid')).rejects.toThrow('The item is invalid');
+    machine.snapshot = () => JSON.parse('') as string[];
+    await raft.stop();
+    expect(failures).toMatchObject([failure('machine-failed', 'machine.snapshot() failed')]);
+
+    using warnings = jest.spyOn(process, 'emitWarning').mockReturnValue();
+    const restarted = await cluster.start(1, { onEvent: undefined });
+    await expect(restarted.raft.propose('invalid')).rejects.toThrow('The item is invalid');
+    // Only the replayed command causes a warning, because the caller has received the other exception.
+    expect(warnings.mock.calls).toEqual([
+      [
+        expect.stringContaining('machine.apply() threw on node 1 at log entry'),
+        { type: 'RaftWarning', detail: expect.stringContaining('The item is invalid.') },
+      ],
+    ]);
+  });
+
+  it('survives an apply that throws an object without a prototype', async () => {
+    const cause = Object.assign(Object.create(null) as object, { status: 409 });
+    const apply = (): never => {
+      throw cause;
+    };
+    await using cluster = await LocalCluster.start(1, { machine: machineWith({ apply }) });
+    await expect(cluster.node(1).raft.propose('a')).rejects.toMatchObject(
+      failure('apply-failed', 'status: 409', 'unknown'),
+    );
   });
 
   it('stops when it cannot write a snapshot', async () => {

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import {
   type Machine,
-  type NodeEvent,
   type RaftError,
   type Replica,
+  type ReplicaEvent,
   type StartRaftOptions,
   startRaft,
 } from '../../src/index.ts';
@@ -34,7 +34,7 @@ export class ListMachine implements Machine<string, number, string[]> {
 export interface LocalNode {
   readonly raft: Replica<string, number>;
   readonly machine: ListMachine;
-  readonly events: NodeEvent[];
+  readonly events: ReplicaEvent[];
   readonly failures: RaftError[];
 }
 

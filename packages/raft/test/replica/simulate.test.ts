@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { ApplyContext } from '../../src/index.ts';
 import { type SimRandom, SimulationFailed, simulate } from '../../src/testing/index.ts';
 
@@ -44,15 +44,21 @@ const bankWith = (change: (bank: Bank) => object) => (): Bank => {
   return Object.assign(bank, change(bank));
 };
 
+function fail(): never {
+  throw new Error('Broken.');
+}
+
 describe('simulate', () => {
+  const warnings = jest.spyOn(process, 'emitWarning').mockReturnValue();
+  beforeEach(() => void warnings.mockClear());
+
   it('passes a correct machine through every kind of fault, and replays a seed exactly', async () => {
     const run = async () => {
       const times: number[] = [];
       const observe = ({ lastMs }: Bank): void => void times.push(lastMs);
-      return {
-        report: await simulate({ seed: 1, machine: () => new Bank(), command, observe }),
-        times,
-      };
+      const machine = (): Bank => new Bank();
+      const { applyErrors, ...report } = await simulate({ seed: 1, machine, command, observe });
+      return { report, times, errors: applyErrors.map(({ count }) => count) };
     };
     const first = await run();
     expect(Object.entries(first.report).filter(([, count]) => count === 0)).toEqual([]);
@@ -81,6 +87,19 @@ describe('simulate', () => {
       /^machine.apply\(\) returned a promise/,
     ],
     [
+      'throws from its snapshot in some states',
+      (bank) => ({
+        snapshot: () => (bank.receipts === 3 ? fail() : Bank.prototype.snapshot.call(bank)),
+      }),
+      /^machine.snapshot\(\) failed: Broken\. Fix/,
+    ],
+    ['throws from restore', () => ({ restore: fail }), /^machine.restore\(\) failed: Broken\. Fix/],
+    [
+      'returns a rejected promise from its snapshot',
+      () => ({ snapshot: () => Promise.reject(new Error('Broken.')) }),
+      /^machine.snapshot\(\) returned a promise/,
+    ],
+    [
       'puts a Map in its snapshot',
       () => ({ snapshot: () => ({ balances: new Map() }) }),
       /snapshot.balances is an instance of Map/,
@@ -93,6 +112,31 @@ describe('simulate', () => {
     expect(error).toMatchObject({ seed: 7, message: expect.stringMatching(message) });
     expect(error.message).toMatch(/\nReplay this failure with seed 7\.$/);
     expect(replayed.message.split('\n')[0]).toBe(error.message.split('\n')[0]);
+  });
+
+  it('reports each exception from apply once, with its command and stack', async () => {
+    const machine = bankWith(() => ({ apply: fail }));
+    const { commands, applyErrors } = await simulate({ seed: 3, machine, command, durationMs: 1 });
+    expect(applyErrors).toEqual([
+      {
+        message: 'Broken',
+        count: commands,
+        command: { account: expect.any(String), amount: expect.any(Number) },
+        stack: expect.stringContaining('simulate.test.ts'),
+      },
+    ]);
+    expect(warnings.mock.calls).toEqual([
+      [
+        expect.stringContaining(`threw for ${commands} of ${commands} commands with seed 3`),
+        { type: 'RaftWarning', detail: `  ${commands} × Broken` },
+      ],
+    ]);
+  });
+
+  it('fails if observe throws after a command', async () => {
+    const observe = ({ receipts }: Bank): unknown => receipts === 3 && fail();
+    const run = simulate({ seed: 3, machine: () => new Bank(), command, observe });
+    await expect(run).rejects.toThrow('observe() failed: Broken');
   });
 
   it('finds omitted state that only reads use, through observe', async () => {
