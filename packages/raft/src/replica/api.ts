@@ -18,6 +18,8 @@ export interface Machine<Command = unknown, Result = unknown, Snapshot = unknown
    * `propose` resolves to the return value, which is not copied. If this method throws, `propose` rejects with
    * `apply-failed`, every node emits an `apply-failed` event, and the cluster continues. Changes made before the throw
    * are kept, so validate the command first.
+   *
+   * The nodes compare their results, and whether they threw. A node that differs from a majority stops with `diverged`.
    */
   apply(command: Command, context: ApplyContext): Synchronous<Result>;
   /** Returns the whole state as a JSON value. The value is serialized at once, so it need not be a copy. */
@@ -32,7 +34,7 @@ export interface ApplyContext {
 }
 
 /** An event that `startRaft` passes to `onEvent`. */
-export type ReplicaEvent = NodeEvent | ApplyFailedEvent;
+export type ReplicaEvent = NodeEvent | ApplyFailedEvent | DivergedEvent;
 
 /** `apply` threw on this node. A restarted node reports the commands that it replays again. */
 export interface ApplyFailedEvent {
@@ -42,6 +44,17 @@ export interface ApplyFailedEvent {
   readonly error: unknown;
   /** Whether a `propose` call on this node rejects with the same error as its `cause`. */
   readonly isAwaited: boolean;
+}
+
+/** `apply` has thrown on some nodes only, or has returned different results. The node also prints a process warning. */
+export interface DivergedEvent {
+  readonly kind: 'replicas-diverged';
+  /** The outcomes differed at or before the log entry with this index. */
+  readonly index: number;
+  /** The IDs of the nodes that differ from a majority. Without a majority, the IDs of the nodes that disagree. */
+  readonly nodes: readonly number[];
+  /** If true, `nodes` stop with the error `diverged`. If false, all nodes keep running. */
+  readonly hasMajority: boolean;
 }
 
 /** A method's parameter is bivariant, so a listener that is declared for `NodeEvent` is accepted too. */

@@ -1,17 +1,26 @@
-// The requests that a node forwards to the leader, and how the leader serves them.
+// The requests that nodes send to each other, and how the leader serves them.
 import { type NodeAddress, isVoter } from '../core/configuration.ts';
 import type { MembershipChange, MembershipRefusal } from '../core/membership.ts';
 import { nodeId } from '../core/numbers.ts';
+import type { AppliedState } from '../core/rpc.ts';
 import type { MembershipOutcome, Outcome } from '../driver/group.ts';
 import type { JoiningNode } from '../driver/options.ts';
 import type { RaftNode } from '../driver/raft-node.ts';
+import type { DivergedEvent } from './api.ts';
 import type { Reason } from './raft-error.ts';
 
 /** Every call is idempotent, so the caller can repeat a call whose reply was lost. */
 export type Call =
+  | ({ readonly kind: 'diverged'; readonly clusterId: string } & Divergence)
   | { readonly kind: 'propose'; readonly clusterId: string; readonly batch: string }
   | { readonly kind: 'remove'; readonly clusterId: string; readonly id: number }
   | { readonly kind: 'join'; readonly id: number; readonly address: string };
+
+/** The leader's finding that replicas have diverged. */
+export interface Divergence extends Omit<DivergedEvent, 'kind'> {
+  /** The receiver's hash on which the finding is based. */
+  readonly state: AppliedState;
+}
 
 export type Reply =
   | { readonly kind: 'done'; readonly joined?: Omit<JoiningNode, 'nodeId' | 'instanceId'> }
@@ -45,7 +54,15 @@ export function isCall(value: unknown): value is Call {
   const { kind, clusterId, batch, id, address } = Object(value) as Record<string, unknown>;
   if (kind === 'join') return Number.isInteger(id) && typeof address === 'string';
   if (typeof clusterId !== 'string') return false;
+  if (kind === 'diverged') return isDivergence(value);
   return kind === 'propose' ? typeof batch === 'string' : kind === 'remove' && Number.isInteger(id);
+}
+
+function isDivergence(value: unknown): boolean {
+  const { index, nodes, hasMajority, state } = Object(value) as Record<string, unknown>;
+  const { index: stateIndex, hash } = Object(state) as Record<string, unknown>;
+  if (!Array.isArray(nodes) || typeof hasMajority !== 'boolean') return false;
+  return [index, stateIndex, hash, ...(nodes as unknown[])].every(Number.isInteger);
 }
 
 export function isReply(value: unknown): value is Reply {
@@ -54,15 +71,26 @@ export function isReply(value: unknown): value is Reply {
   return kind === 'done' || (isFailure && typeof text === 'string');
 }
 
-export async function serve(node: RaftNode<void>, call: Call): Promise<Reply> {
+/** The part of `ReplicaComparer` that calls need. */
+interface Comparer {
+  receive(divergence: Divergence): void;
+  restartIfNeeded(): void;
+}
+
+export async function serve(node: RaftNode<void>, comparer: Comparer, call: Call): Promise<Reply> {
   const { id, role, leader } = node.status();
   if (call.kind !== 'join' && call.clusterId !== node.identity.clusterId)
     return { kind: 'retry', text: "The node at the leader's address belongs to another cluster." };
+  if (call.kind === 'diverged') {
+    comparer.receive(call);
+    return { kind: 'done' };
+  }
   if (role !== 'leader')
     return { kind: 'retry', text: `Node ${id} is not the leader.`, leader: leader?.address };
   if (call.kind === 'join') return admit(node, call);
   if (call.kind === 'remove')
     return changeMembers(node, { kind: 'remove', ids: [nodeId(call.id)] });
+  comparer.restartIfNeeded();
   const outcome = await new Promise<Outcome<void>>((resolve) => {
     node.propose(Buffer.from(call.batch), resolve);
   });

@@ -1,8 +1,11 @@
 // Adapts a three-method `Machine` to the `StateMachine` interface of the driver.
 import { type LogIndex, type LogTime, logIndex, logTime } from '../core/numbers.ts';
+import type { AppliedState } from '../core/rpc.ts';
 import type { MachineSnapshot, SnapshotSink, StateMachine } from '../ports.ts';
 import type { ApplyFailedEvent, Machine } from './api.ts';
 import { fromJson, toJson } from './json.ts';
+import { type OutcomeHash, startHash } from './outcome-hash.ts';
+import { OutcomeHistory } from './outcome-history.ts';
 import { RaftError, messageOf } from './raft-error.ts';
 import { type SnapshotFiles, seal, unseal } from './snapshot-files.ts';
 
@@ -21,8 +24,11 @@ export type BatchId = readonly [sender: string, boot: number, sequence: number];
 export const encodeBatch = (id: BatchId, commands: readonly string[]): string =>
   `[${JSON.stringify(id)},[${commands.join()}]]`;
 
-function decodeBatch(entry: Buffer): { id: BatchId; commands: readonly unknown[] } | undefined {
-  const parsed = fromJson(entry.toString());
+/** The entry at which all nodes restart their outcome hashes. Older releases skip it, like any entry that is no batch. */
+export const RESTART_ENTRY = '"restart-outcome-hash"';
+
+function decodeBatch(text: string): { id: BatchId; commands: readonly unknown[] } | undefined {
+  const parsed = fromJson(text);
   const [id, commands] = Array.isArray(parsed) ? (parsed as unknown[]) : [];
   if (!Array.isArray(id) || !Array.isArray(commands)) return undefined;
   const [sender, boot, sequence] = id as unknown[];
@@ -45,7 +51,7 @@ interface AdapterOptions {
   readonly machine: Machine;
   readonly files: SnapshotFiles;
   readonly onEvent: (event: ApplyFailedEvent) => void;
-  /** Called if the machine breaks its contract. The adapter then applies and saves nothing more. */
+  /** Called if the machine breaks its contract or diverges. The adapter then applies and saves nothing more. */
   readonly onFailure: (error: RaftError) => void;
 }
 
@@ -57,13 +63,14 @@ interface Position {
 /** The first line of a snapshot's body. The second line is the machine's state. */
 interface Metadata extends Position {
   readonly batches: readonly BatchId[];
+  /** Older releases neither write nor read this field. */
+  readonly outcomes?: OutcomeHash | undefined;
 }
 
 const START: Position = { index: logIndex(0), at: logTime(0) };
 
 export class MachineAdapter implements StateMachine<void> {
-  /** Opts out of the comparison of state hashes. */
-  readonly reached = { index: logIndex(0), hash: 0 };
+  readonly outcomes = new OutcomeHistory();
   readonly reusableBytes = 0;
   listener: BatchListener | undefined;
   readonly #machine: Machine;
@@ -83,6 +90,10 @@ export class MachineAdapter implements StateMachine<void> {
     this.#machine = options.machine;
     this.#files = options.files;
     this.#options = options;
+  }
+
+  get reached(): AppliedState {
+    return this.outcomes.reached;
   }
 
   get flushedIndex(): LogIndex {
@@ -115,8 +126,11 @@ export class MachineAdapter implements StateMachine<void> {
   apply(entry: Buffer, at: LogTime, index: LogIndex): void {
     this.#applied = { index, at };
     this.#bytesSinceSnapshot += ENTRY_BYTES + entry.length;
-    const batch = decodeBatch(entry);
-    if (this.#hasFailed || batch === undefined || this.hasPassed(batch.id)) return;
+    if (this.#hasFailed) return;
+    const text = entry.toString();
+    if (text === RESTART_ENTRY) return this.outcomes.restart(index, startHash(index));
+    const batch = decodeBatch(text);
+    if (batch === undefined || this.hasPassed(batch.id)) return this.outcomes.record(index);
     this.#batches.set(batch.id[0], batch.id);
     const results: PromiseSettledResult<unknown>[] = [];
     for (const command of batch.commands) {
@@ -128,16 +142,19 @@ export class MachineAdapter implements StateMachine<void> {
         result.value.then(undefined, (error: unknown) => {
           this.#options.onEvent({ kind: 'apply-failed', index, error, isAwaited: false });
         });
-        return this.#fail(asyncMethod('apply', result.value));
+        return this.fail(asyncMethod('apply', result.value));
       }
+      this.outcomes.add(result);
       results.push(result);
     }
+    this.outcomes.record(index);
     this.listener?.applied(batch.id, results);
   }
 
   termStart(at: LogTime, _gapMs: number, index: LogIndex): void {
     this.#applied = { index, at };
     this.#bytesSinceSnapshot += ENTRY_BYTES;
+    if (!this.#hasFailed) this.outcomes.record(index);
   }
 
   async flush(logged: Promise<void>): Promise<LogIndex> {
@@ -182,6 +199,12 @@ export class MachineAdapter implements StateMachine<void> {
     await this.#flushing;
   }
 
+  /** Stops applying and saving. The next start replays the log from the last snapshot. */
+  fail(error: RaftError): void {
+    this.#hasFailed = true;
+    this.#options.onFailure(error);
+  }
+
   #applyOne(command: unknown, timeMs: number): PromiseSettledResult<unknown> {
     try {
       return { status: 'fulfilled', value: this.#machine.apply(command, { timeMs }) };
@@ -198,7 +221,7 @@ export class MachineAdapter implements StateMachine<void> {
     try {
       bytes = this.#serialize();
     } catch (error) {
-      return this.#fail(error as RaftError);
+      return this.fail(error as RaftError);
     }
     await logged;
     await this.#files.write(this.#generation, bytes);
@@ -207,7 +230,11 @@ export class MachineAdapter implements StateMachine<void> {
   }
 
   #serialize(): Buffer {
-    const metadata: Metadata = { ...this.#applied, batches: [...this.#batches.values()] };
+    const metadata: Metadata = {
+      ...this.#applied,
+      batches: [...this.#batches.values()],
+      outcomes: this.outcomes.current,
+    };
     const state = callMachine('snapshot', () => this.#machine.snapshot());
     return callMachine('snapshot', () =>
       seal(`${JSON.stringify(metadata)}\n${toJson(state, 'snapshot')}`),
@@ -223,17 +250,14 @@ export class MachineAdapter implements StateMachine<void> {
     }
     const { metadata, state } = split(body);
     callMachine('restore', () => this.#machine.restore(JSON.parse(state.toString())));
-    const { index, at, batches } = metadata;
+    // The initial state needs no stored hash, whichever release has saved it.
+    const { index, at, batches, outcomes = index === 0 ? startHash(0) : undefined } = metadata;
+    this.outcomes.restart(index, outcomes);
     this.#batches = new Map(batches.map((id) => [id[0], id]));
     this.#applied = { index, at };
     this.#stored = { index, at, bytes };
     this.#generation = generation;
     this.#bytesSinceSnapshot = 0;
-  }
-
-  #fail(error: RaftError): void {
-    this.#hasFailed = true;
-    this.#options.onFailure(error);
   }
 }
 

@@ -1,4 +1,4 @@
-// A replica's port. It carries Raft's streams as HTTP upgrades, and calls to the leader as POST requests.
+// A replica's port. It carries Raft's streams as HTTP upgrades, and calls as POST requests.
 import { once } from 'node:events';
 import * as http from 'node:http';
 import * as https from 'node:https';

@@ -16,7 +16,7 @@ import { DirectoryLocked, LogCorrupt, NoLog } from '../log/errors.ts';
 import { NodeDisk } from '../log/node-disk.ts';
 import { NodeClock, NodeRandom, NodeTimers } from '../node-ports.ts';
 import type { Replica, ReplicaEvent, StartRaftOptions } from './api.ts';
-import { RETRY_MS, formatAddress, serve } from './calls.ts';
+import { RETRY_MS, formatAddress } from './calls.ts';
 import { MachineAdapter, REPLACE_NODE } from './machine-adapter.ts';
 import { NodeEndpoint } from './node-endpoint.ts';
 import { type CheckedOptions, checkOptions } from './node-options.ts';
@@ -85,10 +85,7 @@ async function startReplica<Command, Result>(
   };
   const emit = (event: ReplicaEvent): void => {
     if (event.kind === 'opened') boot = event.incarnation;
-    if (event.kind === 'apply-failed' && !event.isAwaited && onEvent === undefined) {
-      const text = `machine.apply() threw on node ${options.id} at log entry ${event.index}. Pass "onEvent" to handle these exceptions yourself.`;
-      warn(text, inspect(event.error));
-    }
+    warnIfNeeded(event, options);
     // A listener that throws must not interrupt the driver, and the first event must not precede `startRaft`'s result.
     if (onEvent !== undefined) timers.afterIo(() => onEvent(event));
   };
@@ -118,9 +115,35 @@ async function startReplica<Command, Result>(
     throw error;
   }
   const send = endpoint.send.bind(endpoint);
-  endpoint.serve = serve.bind(undefined, node);
-  replica = new RunningReplica({ node, adapter, boot, timers, timeoutMs, send, close });
+  replica = new RunningReplica({
+    node,
+    adapter,
+    boot,
+    timers,
+    timeoutMs,
+    send,
+    close,
+    onEvent: emit,
+  });
+  endpoint.serve = replica.serve.bind(replica);
   return replica;
+}
+
+function warnIfNeeded(event: ReplicaEvent, { id, onEvent }: CheckedOptions): void {
+  if (event.kind === 'apply-failed' && !event.isAwaited && onEvent === undefined) {
+    const text = `machine.apply() threw on node ${id} at log entry ${event.index}. Pass "onEvent" to handle these exceptions yourself.`;
+    warn(text, inspect(event.error));
+  }
+  // A listener may ignore this event, and the cluster may keep serving different states.
+  if (event.kind === 'replicas-diverged') {
+    const nodes = `${event.nodes.length === 1 ? 'node' : 'nodes'} ${event.nodes.join(', ')}`;
+    const advice = event.hasMajority
+      ? `A majority disagrees with ${nodes}, which will stop.`
+      : `No majority can decide between ${nodes}, so they keep running with different states. Start any stopped nodes, or replace the node whose state is wrong.`;
+    warn(
+      `The replicas have diverged: machine.apply() had different outcomes at or before log entry ${event.index}. ${advice}`,
+    );
+  }
 }
 
 function rethrow(error: Error): never {

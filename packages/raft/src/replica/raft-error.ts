@@ -29,6 +29,8 @@ export type RaftErrorCode =
   | 'corrupt-data'
   /** The machine returned a promise or an invalid snapshot, or threw in `snapshot` or `restore`. */
   | 'machine-failed'
+  /** `apply` had a different outcome on this node than on a majority of nodes. */
+  | 'diverged'
   /** A disk operation failed with the error in `cause`. */
   | 'disk-failed';
 

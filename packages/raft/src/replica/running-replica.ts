@@ -2,13 +2,11 @@
 import { isVoter } from '../core/configuration.ts';
 import type { NodeEvent, ReadOutcome } from '../driver/group.ts';
 import type { RaftNodeOptions } from '../driver/options.ts';
-import type { RaftNode } from '../driver/raft-node.ts';
-import type { Timers } from '../ports.ts';
 import type { Replica, ReplicaStatus } from './api.ts';
-import { type Call, RETRY_MS, type Reply, type SendCall, formatAddress, serve } from './calls.ts';
-import type { MachineAdapter } from './machine-adapter.ts';
+import { type Call, RETRY_MS, type Reply, formatAddress, serve } from './calls.ts';
 import { Proposer } from './proposer.ts';
 import { RaftError, type Reason, abandoned, messageOf } from './raft-error.ts';
+import { type ComparerOptions, ReplicaComparer } from './replica-comparer.ts';
 
 /** Maximum time that `stop` waits for pending proposals. It covers one election. */
 const DRAIN_MS_MAX = 1_000;
@@ -47,14 +45,10 @@ export function driverOptions(
   };
 }
 
-interface ReplicaParts {
-  readonly node: RaftNode<void>;
-  readonly adapter: MachineAdapter;
+interface ReplicaParts extends ComparerOptions {
   /** The incarnation from the node's `opened` event. */
   readonly boot: number;
-  readonly timers: Timers;
   readonly timeoutMs: number;
-  readonly send: SendCall;
   /** Releases the host's resources after the node has stopped, and resolves when the host has reported any failure. */
   readonly close: () => Promise<void>;
 }
@@ -62,6 +56,7 @@ interface ReplicaParts {
 export class RunningReplica<Command, Result> implements Replica<Command, Result> {
   readonly #parts: ReplicaParts;
   readonly #proposer: Proposer;
+  readonly #comparer: ReplicaComparer;
   /** Functions that abandon the pending reads and membership changes. */
   readonly #requests = new Set<(reason: Reason) => void>();
   #stopReason: Reason | undefined;
@@ -82,6 +77,7 @@ export class RunningReplica<Command, Result> implements Replica<Command, Result>
       hasPassed: (id) => adapter.hasPassed(id),
       timedOut: (lastText) => this.#timedOut(lastText),
     });
+    this.#comparer = new ReplicaComparer(parts);
     adapter.listener = this.#proposer;
     node.admin.watch((event) => this.#handle(event));
   }
@@ -137,6 +133,11 @@ export class RunningReplica<Command, Result> implements Replica<Command, Result>
     return this.stop();
   }
 
+  /** Serves a call from any node, including this one. */
+  serve(call: Call): Promise<Reply> {
+    return serve(this.#parts.node, this.#comparer, call);
+  }
+
   /** Rejects all requests at once, because the state can no longer be trusted, and stops the node. */
   fail({ message }: RaftError): void {
     this.#stopReason = { code: 'stopped', text: `This node has failed. ${message}` };
@@ -147,6 +148,7 @@ export class RunningReplica<Command, Result> implements Replica<Command, Result>
 
   async #stop(): Promise<void> {
     const { node, close } = this.#parts;
+    const informed = this.#comparer.stop();
     await this.#proposer.drain(DRAIN_MS_MAX);
     this.#abandonAll(STOPPED);
     try {
@@ -156,6 +158,7 @@ export class RunningReplica<Command, Result> implements Replica<Command, Result>
       const message = `The node did not stop cleanly: ${messageOf(cause)}. Its next start recovers from the log.`;
       throw new RaftError('disk-failed', message, { cause });
     } finally {
+      await informed;
       await close();
     }
   }
@@ -174,7 +177,7 @@ export class RunningReplica<Command, Result> implements Replica<Command, Result>
     const { node, send } = this.#parts;
     const { id, leader } = node.status();
     if (leader === undefined) return { kind: 'retry', text: 'No leader is known.' };
-    return leader.id === id ? serve(node, call) : send(leader.address, call);
+    return leader.id === id ? this.serve(call) : send(leader.address, call);
   }
 
   /** Repeats `attempt` until it succeeds, is rejected or times out. */

@@ -3,7 +3,7 @@ import type { NodeAddress } from '../core/configuration.ts';
 import type { NodeId } from '../core/numbers.ts';
 import { codeOf } from '../log/errors.ts';
 import type { Machine, Replica, ReplicaEvent } from '../replica/api.ts';
-import { type Call, type Reply, serve } from '../replica/calls.ts';
+import type { Call, Reply } from '../replica/calls.ts';
 import { MachineAdapter } from '../replica/machine-adapter.ts';
 import { RunningReplica, driverOptions } from '../replica/running-replica.ts';
 import { SnapshotFiles } from '../replica/snapshot-files.ts';
@@ -30,7 +30,7 @@ export class SimReplicas<M extends Machine> {
   readonly cluster: SimCluster<void, MachineAdapter>;
   readonly #options: SimReplicasOptions<M>;
   readonly #machines = new WeakMap<MachineAdapter, M>();
-  readonly #replicas = new WeakMap<MachineAdapter, Replica>();
+  readonly #replicas = new WeakMap<MachineAdapter, RunningReplica<unknown, unknown>>();
   readonly #boots = new Map<NodeId, number>();
   #isolated: readonly NodeId[] = [];
 
@@ -94,6 +94,7 @@ export class SimReplicas<M extends Machine> {
       timers: process.timers,
       timeoutMs: TIMEOUT_MS,
       send: (to, call) => this.#send(from, to, call),
+      onEvent: this.#options.onEvent,
       close: async () => undefined,
     });
     this.#replicas.set(adapter, replica);
@@ -116,7 +117,10 @@ export class SimReplicas<M extends Machine> {
         if (!isCut && !random.chance(CALL_LOSS)) world.after(delayMs, () => process.run(receive));
       };
       deliver(target, () => {
-        void serve(target.node, call).then((reply) => deliver(from, () => resolve(reply)));
+        void this.#replicas
+          .get(target.machine)
+          ?.serve(call)
+          .then((reply) => deliver(from, () => resolve(reply)));
       });
     });
   }
