@@ -85,8 +85,9 @@ export interface StartRaftOptions<Command = unknown, Result = unknown, Snapshot 
   /** Timeout for proposals, reads and membership changes, including the wait for a leader. Defaults to 10,000. */
   readonly timeoutMs?: number | undefined;
   /**
-   * The node takes a snapshot when the commands since its last snapshot exceed that snapshot's size by this many bytes.
-   * It also keeps this much older log for slow followers. Defaults to 4 MiB, and must be at least 16 KiB.
+   * The node takes a snapshot when the commands since its last snapshot exceed that snapshot's size by about this many
+   * bytes. Nodes with the same value take turns. The node also keeps this much older log for slow followers. Defaults to
+   * 4 MiB, and must be at least 16 KiB.
    */
   readonly snapshotAfterBytes?: number | undefined;
   /**

@@ -8,6 +8,7 @@ import { type OutcomeHash, startHash } from './outcome-hash.ts';
 import { OutcomeHistory } from './outcome-history.ts';
 import { RaftError, messageOf } from './raft-error.ts';
 import { type SnapshotFiles, seal, unseal } from './snapshot-files.ts';
+import { type Turn, nextSnapshotAt } from './snapshot-schedule.ts';
 
 const CHUNK_BYTES = 262_144;
 
@@ -24,7 +25,7 @@ export type BatchId = readonly [sender: string, boot: number, sequence: number];
 export const encodeBatch = (id: BatchId, commands: readonly string[]): string =>
   `[${JSON.stringify(id)},[${commands.join()}]]`;
 
-/** The entry at which all nodes restart their outcome hashes. Older releases skip it, like any entry that is no batch. */
+/** The entry at which all nodes restart their outcome hashes and `logBytes`. Older releases skip the entry. */
 export const RESTART_ENTRY = '"restart-outcome-hash"';
 
 function decodeBatch(text: string): { id: BatchId; commands: readonly unknown[] } | undefined {
@@ -50,6 +51,7 @@ export interface BatchListener {
 interface AdapterOptions {
   readonly machine: Machine;
   readonly files: SnapshotFiles;
+  readonly snapshotAfterBytes: number;
   readonly onEvent: (event: ApplyFailedEvent) => void;
   /** Called if the machine breaks its contract or diverges. The adapter then applies and saves nothing more. */
   readonly onFailure: (error: RaftError) => void;
@@ -63,8 +65,9 @@ interface Position {
 /** The first line of a snapshot's body. The second line is the machine's state. */
 interface Metadata extends Position {
   readonly batches: readonly BatchId[];
-  /** Older releases neither write nor read this field. */
+  // Older releases neither write nor read these fields.
   readonly outcomes?: OutcomeHash | undefined;
+  readonly logBytes?: number;
 }
 
 const START: Position = { index: logIndex(0), at: logTime(0) };
@@ -73,6 +76,7 @@ export class MachineAdapter implements StateMachine<void> {
   readonly outcomes = new OutcomeHistory();
   readonly reusableBytes = 0;
   listener: BatchListener | undefined;
+  turn: Turn = { rank: 0, members: 1 };
   readonly #machine: Machine;
   readonly #files: SnapshotFiles;
   readonly #options: AdapterOptions;
@@ -83,6 +87,8 @@ export class MachineAdapter implements StateMachine<void> {
   /** The current snapshot file. It stays in memory so that a transfer does not depend on a file that gets replaced. */
   #stored: Position & { readonly bytes: Buffer } = { ...START, bytes: Buffer.alloc(0) };
   #bytesSinceSnapshot = 0;
+  /** The size of all applied entries. It is the same on all nodes, which use it to take snapshots in turn. */
+  #logBytes = 0;
   #flushing: Promise<unknown> = Promise.resolve();
   #hasFailed = false;
 
@@ -100,12 +106,14 @@ export class MachineAdapter implements StateMachine<void> {
     return this.#stored.index;
   }
 
-  /**
-   * The number of bytes by which the unsaved commands exceed the snapshot. A snapshot takes time in proportion to the
-   * state, so a large state must be saved less often.
-   */
+  /** The size of the unsaved entries if a snapshot is due, and otherwise 0. */
   get dirtyBytes(): number {
-    return Math.max(0, this.#bytesSinceSnapshot - this.#stored.bytes.length);
+    const last = {
+      savedAt: this.#logBytes - this.#bytesSinceSnapshot,
+      snapshotBytes: this.#stored.bytes.length,
+      snapshotAfterBytes: this.#options.snapshotAfterBytes,
+    };
+    return this.#logBytes >= nextSnapshotAt(last, this.turn) ? this.#bytesSinceSnapshot : 0;
   }
 
   /** Checks whether the batch, or a later batch of the same sender, has been applied. */
@@ -124,11 +132,13 @@ export class MachineAdapter implements StateMachine<void> {
   }
 
   apply(entry: Buffer, at: LogTime, index: LogIndex): void {
-    this.#applied = { index, at };
-    this.#bytesSinceSnapshot += ENTRY_BYTES + entry.length;
+    this.#advance({ index, at }, entry.length);
     if (this.#hasFailed) return;
     const text = entry.toString();
-    if (text === RESTART_ENTRY) return this.outcomes.restart(index, startHash(index));
+    if (text === RESTART_ENTRY) {
+      this.#logBytes = 0;
+      return this.outcomes.restart(index, startHash(index));
+    }
     const batch = decodeBatch(text);
     if (batch === undefined || this.hasPassed(batch.id)) return this.outcomes.record(index);
     this.#batches.set(batch.id[0], batch.id);
@@ -152,8 +162,7 @@ export class MachineAdapter implements StateMachine<void> {
   }
 
   termStart(at: LogTime, _gapMs: number, index: LogIndex): void {
-    this.#applied = { index, at };
-    this.#bytesSinceSnapshot += ENTRY_BYTES;
+    this.#advance({ index, at }, 0);
     if (!this.#hasFailed) this.outcomes.record(index);
   }
 
@@ -205,6 +214,12 @@ export class MachineAdapter implements StateMachine<void> {
     this.#options.onFailure(error);
   }
 
+  #advance(position: Position, commandBytes: number): void {
+    this.#applied = position;
+    this.#bytesSinceSnapshot += ENTRY_BYTES + commandBytes;
+    this.#logBytes += ENTRY_BYTES + commandBytes;
+  }
+
   #applyOne(command: unknown, timeMs: number): PromiseSettledResult<unknown> {
     try {
       return { status: 'fulfilled', value: this.#machine.apply(command, { timeMs }) };
@@ -234,6 +249,7 @@ export class MachineAdapter implements StateMachine<void> {
       ...this.#applied,
       batches: [...this.#batches.values()],
       outcomes: this.outcomes.current,
+      logBytes: this.#logBytes,
     };
     const state = callMachine('snapshot', () => this.#machine.snapshot());
     return callMachine('snapshot', () =>
@@ -258,6 +274,7 @@ export class MachineAdapter implements StateMachine<void> {
     this.#stored = { index, at, bytes };
     this.#generation = generation;
     this.#bytesSinceSnapshot = 0;
+    this.#logBytes = metadata.logBytes ?? 0;
   }
 }
 

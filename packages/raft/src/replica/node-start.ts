@@ -65,7 +65,15 @@ async function startReplica<Command, Result>(
   endpoint: NodeEndpoint,
   release: () => void,
 ): Promise<Replica<Command, Result>> {
-  const { machine, directory, address, timeoutMs, onEvent, onFailure = rethrow } = options;
+  const {
+    machine,
+    directory,
+    address,
+    timeoutMs,
+    snapshotAfterBytes,
+    onEvent,
+    onFailure = rethrow,
+  } = options;
   const [disk, timers] = [new NodeDisk(), new NodeTimers()];
   const { network, auth } = endpoint;
   let replica: RunningReplica<Command, Result> | undefined = undefined;
@@ -90,9 +98,15 @@ async function startReplica<Command, Result>(
     if (onEvent !== undefined) timers.afterIo(() => onEvent(event));
   };
   const files = new SnapshotFiles(disk, directory);
-  const adapter = new MachineAdapter({ machine, files, onEvent: emit, onFailure: fail });
+  const adapter = new MachineAdapter({
+    machine,
+    files,
+    snapshotAfterBytes,
+    onEvent: emit,
+    onFailure: fail,
+  });
   const nodeOptions: Omit<RaftNodeOptions<void>, 'create'> = {
-    ...driverOptions(options.snapshotAfterBytes),
+    ...driverOptions(snapshotAfterBytes),
     directory,
     address,
     auth,
@@ -101,6 +115,24 @@ async function startReplica<Command, Result>(
     onFailure: fail,
     onEvent: emit,
   };
+  const node = await openNode(options, nodeOptions, endpoint);
+  if (failure !== undefined) {
+    await node.stop().catch(() => undefined);
+    throw failure;
+  }
+  const send = endpoint.send.bind(endpoint);
+  const host = { timers, timeoutMs, send, close, onEvent: emit };
+  replica = new RunningReplica({ node, adapter, boot, ...host });
+  endpoint.serve = replica.serve.bind(replica);
+  return replica;
+}
+
+/** Opens or creates the data directory, and starts listening. */
+async function openNode(
+  options: CheckedOptions,
+  nodeOptions: Omit<RaftNodeOptions<void>, 'create'>,
+  endpoint: NodeEndpoint,
+): Promise<RaftNode<void>> {
   let node = await RaftNode.open({ ...nodeOptions, create: undefined }).catch((error: unknown) => {
     if (!(error instanceof NoLog)) throw error;
   });
@@ -109,24 +141,11 @@ async function startReplica<Command, Result>(
     // Listen before creating the log, because the log records the address permanently.
     await endpoint.listen();
     node ??= await RaftNode.open({ ...nodeOptions, create: await firstStart(options, endpoint) });
-    if (failure !== undefined) throw failure;
+    return node;
   } catch (error) {
     await node?.stop().catch(() => undefined);
     throw error;
   }
-  const send = endpoint.send.bind(endpoint);
-  replica = new RunningReplica({
-    node,
-    adapter,
-    boot,
-    timers,
-    timeoutMs,
-    send,
-    close,
-    onEvent: emit,
-  });
-  endpoint.serve = replica.serve.bind(replica);
-  return replica;
 }
 
 function warnIfNeeded(event: ReplicaEvent, { id, onEvent }: CheckedOptions): void {

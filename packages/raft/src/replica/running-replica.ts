@@ -32,7 +32,7 @@ export function driverOptions(
     // A follower resolves its proposals only when it learns that they are committed.
     timing: { commitNoticeMs: 0 },
     flush: {
-      flushBytes: snapshotAfterBytes,
+      flushBytes: 1,
       flushEntries: Infinity,
       flushLogBytes: Infinity,
       flushAfterMs: Infinity,
@@ -79,6 +79,7 @@ export class RunningReplica<Command, Result> implements Replica<Command, Result>
     });
     this.#comparer = new ReplicaComparer(parts);
     adapter.listener = this.#proposer;
+    this.#updateTurn();
     node.admin.watch((event) => this.#handle(event));
   }
 
@@ -222,10 +223,21 @@ export class RunningReplica<Command, Result> implements Replica<Command, Result>
     return { code: 'timeout', text: [lead, cause, ...this.#problems.values()].join(' ') };
   }
 
+  #updateTurn(): void {
+    const { node, adapter } = this.#parts;
+    const { id, members } = node.status();
+    const others = members.filter((member) => member.id !== id);
+    const rank = others.filter((member) => member.id < id).length;
+    adapter.turn = { rank, members: others.length + 1 };
+  }
+
   #handle(event: NodeEvent): void {
     if (event.kind === 'role-changed') this.#proposer.leaderChanged();
     if (event.kind === 'stream-opened') this.#problems.delete(event.peer);
-    if (event.kind === 'configuration-changed') this.#problems.clear();
+    if (event.kind === 'configuration-changed') {
+      this.#problems.clear();
+      this.#updateTurn();
+    }
     if (event.kind === 'no-node-there')
       this.#problems.set(event.peer, `Another program has the address of node ${event.peer}.`);
     if (event.kind === 'no-trusted-tls')

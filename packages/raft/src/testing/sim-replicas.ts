@@ -78,6 +78,7 @@ export class SimReplicas<M extends Machine> {
     const adapter = new MachineAdapter({
       machine,
       files,
+      snapshotAfterBytes: SNAPSHOT_AFTER_BYTES,
       onEvent: this.#options.onEvent,
       onFailure: (error) => this.cluster.fail(error),
     });

@@ -1,7 +1,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { Authority } from '../transport/certificates.ts';
-import { LocalCluster, type LocalNode, until } from './local-cluster.ts';
+import { ListMachine, LocalCluster, type LocalNode, until } from './local-cluster.ts';
 
 const SECRET = 'a secret for these tests';
 const SMALL_LOG = { snapshotAfterBytes: 16_384 };
@@ -67,6 +67,31 @@ describe('a cluster started with startRaft', () => {
     expect((await cluster.start(behind)).machine.items).toEqual(expected);
     await cluster.start(leader);
     expect(await cluster.node(behind).raft.propose('last')).toBe(expected.length + 1);
+  });
+
+  it('takes snapshots in turn, also after all nodes have saved the same state', async () => {
+    await using cluster = await LocalCluster.plan(3);
+    /** The length of the list at each snapshot, on any node. */
+    const takenAt: number[] = [];
+    class Recording extends ListMachine {
+      override snapshot(): string[] {
+        takenAt.push(this.items.length);
+        return this.items;
+      }
+    }
+    for (const count of [25, 75]) {
+      const nodes = await Promise.all(
+        [1, 2, 3].map((id) => cluster.start(id, { ...SMALL_LOG, machine: new Recording() })),
+      );
+      takenAt.length = 0;
+      for (let sent = 0; sent < count; sent += 1) {
+        await cluster.node(1).raft.propose('x'.repeat(1_000));
+        await Promise.all(nodes.map(({ raft }) => raft.read()));
+      }
+      expect(takenAt.length).toBeGreaterThanOrEqual(3);
+      expect(takenAt).toEqual([...new Set(takenAt)]);
+      for (const { raft } of nodes) await raft.stop();
+    }
   });
 
   it('replaces its only founder with two empty nodes', async () => {
