@@ -22,7 +22,10 @@ export interface Machine<Command = unknown, Result = unknown, Snapshot = unknown
    * The nodes compare their results, and whether they threw. A node that differs from a majority stops with `diverged`.
    */
   apply(command: Command, context: ApplyContext): Synchronous<Result>;
-  /** Returns the whole state as a JSON value. The value is serialized at once, so it need not be a copy. */
+  /**
+   * Returns the whole state as a JSON value of less than 512 MiB. The value is serialized at once, so it need not be a
+   * copy.
+   */
   snapshot(): Synchronous<Snapshot>;
   /** Replaces the whole state. Called at startup, and whenever the node catches up from the leader's snapshot. */
   restore(snapshot: Snapshot): void;

@@ -1,4 +1,5 @@
 // Adapts a three-method `Machine` to the `StateMachine` interface of the driver.
+import { constants } from 'node:buffer';
 import { type LogIndex, type LogTime, logIndex, logTime } from '../core/numbers.ts';
 import type { AppliedState } from '../core/rpc.ts';
 import type { MachineSnapshot, SnapshotSink, StateMachine } from '../ports.ts';
@@ -14,6 +15,9 @@ const CHUNK_BYTES = 262_144;
 
 /** Approximate size of an entry in the log, in addition to its command. */
 const ENTRY_BYTES = 64;
+
+/** `restore` needs the snapshot as one string. Node.js decodes at most this many bytes, which is about 512 MiB. */
+const SNAPSHOT_BYTES_MAX = constants.MAX_STRING_LENGTH;
 
 export const REPLACE_NODE =
   'Remove this node from the cluster, and join a new node with an empty directory.';
@@ -252,9 +256,10 @@ export class MachineAdapter implements StateMachine<void> {
       logBytes: this.#logBytes,
     };
     const state = callMachine('snapshot', () => this.#machine.snapshot());
-    return callMachine('snapshot', () =>
-      seal(`${JSON.stringify(metadata)}\n${toJson(state, 'snapshot')}`),
-    );
+    const json = callMachine('snapshot', () => toJsonIfItFits(state));
+    if (json !== undefined) return seal(`${JSON.stringify(metadata)}\n`, json);
+    const message = `The snapshot exceeds the limit of ${Math.round(SNAPSHOT_BYTES_MAX / 2 ** 20)} MiB of JSON. No commands are lost. Restart the node with a higher "snapshotAfterBytes" to postpone the next snapshot, and then propose commands that shrink the state.`;
+    throw new RaftError('machine-failed', message);
   }
 
   #load(generation: number, bytes: Buffer | undefined): void {
@@ -275,6 +280,17 @@ export class MachineAdapter implements StateMachine<void> {
     this.#generation = generation;
     this.#bytesSinceSnapshot = 0;
     this.#logBytes = metadata.logBytes ?? 0;
+  }
+}
+
+/** Serializes a state. Returns `undefined` if the result could not be read back because of its size. */
+function toJsonIfItFits(state: unknown): string | undefined {
+  try {
+    const json = toJson(state, 'snapshot');
+    return Buffer.byteLength(json) <= SNAPSHOT_BYTES_MAX ? json : undefined;
+  } catch (error) {
+    if (messageOf(error) === 'Invalid string length') return undefined;
+    throw error;
   }
 }
 

@@ -27,7 +27,7 @@ export type RaftErrorCode =
   | 'wrong-directory'
   /** The log or the snapshot is damaged or missing. */
   | 'corrupt-data'
-  /** The machine returned a promise or an invalid snapshot, or threw in `snapshot` or `restore`. */
+  /** The machine returned a promise or an invalid or oversized snapshot, or threw in `snapshot` or `restore`. */
   | 'machine-failed'
   /** `apply` had a different outcome on this node than on a majority of nodes. */
   | 'diverged'

@@ -11,8 +11,9 @@ const headerOf = (body: Buffer): string =>
 
 const HEADER_BYTES = headerOf(Buffer.alloc(0)).length;
 
-export function seal(text: string): Buffer {
-  const body = Buffer.from(text);
+/** Adds the header. The parts are not joined as text, because one of them may be as long as a string can be. */
+export function seal(...parts: string[]): Buffer {
+  const body = Buffer.concat(parts.map((part) => Buffer.from(part)));
   return Buffer.concat([Buffer.from(headerOf(body)), body]);
 }
 

@@ -227,6 +227,19 @@ describe('a running node', () => {
     );
   });
 
+  it('stops without losing commands when a snapshot has too many bytes to be read back', async () => {
+    await using cluster = await LocalCluster.plan(1);
+    const machine = new ListMachine();
+    const { raft, failures } = await cluster.start(1, { machine });
+    await raft.propose('a');
+    // Each character takes three bytes, so the JSON fits in a string, but its encoding does not.
+    machine.snapshot = () => ['€'.repeat(2 ** 29 / 3)];
+    await raft.stop();
+    expect(failures).toMatchObject([failure('machine-failed', 'exceeds the limit of 512 MiB')]);
+    await cluster.start(1);
+    expect(await cluster.itemsOf(1)).toEqual(['a']);
+  });
+
   it('stops when it cannot write a snapshot', async () => {
     await using cluster = await LocalCluster.start(1, { snapshotAfterBytes: 16_384 });
     const { raft, failures } = cluster.node(1);
