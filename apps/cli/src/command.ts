@@ -1,11 +1,13 @@
 import { type ConnectOptions, RrmqError, type RrmqErrorCode } from '@rrmq/client';
-import { Command, Option } from 'commander';
+import { Command, Option, type ParseOptionsResult } from 'commander';
 import { Failure, exitCodes } from './failure.ts';
 import { type Invocation, hintFor } from './hints.ts';
 import type { Io } from './io.ts';
 import { EXACT_BODIES } from './message-content.ts';
+import { RepeatableOption, ineffectiveOptions, passedFlags, refuseRepeats } from './options.ts';
 import { Output } from './output.ts';
 import { type Context, type GlobalOptions, type Session, openSession } from './session.ts';
+import { warn } from './terminal/text.ts';
 
 /** A command's implementation. Commander supplies `args`: the positional arguments, followed by the options. */
 type Action<On, Args extends unknown[]> = (on: On, ...args: Args) => Promise<void>;
@@ -24,6 +26,30 @@ export class RrmqCommand extends Command {
 
   override createCommand(name?: string): RrmqCommand {
     return new RrmqCommand(this.#io, name);
+  }
+
+  /** Adds an option. Unless it is a `RepeatableOption`, repeating it with a different value is a usage error. */
+  override addOption(option: Option): this {
+    refuseRepeats(this, option);
+    return super.addOption(option);
+  }
+
+  /** Treats `help topic create` like `topic create --help`. Commander would read only the first name after `help`. */
+  override parseOptions(args: string[]): ParseOptionsResult {
+    const { operands, unknown } = super.parseOptions(args);
+    const isNestedHelp = this.parent === null && operands[0] === 'help' && operands.length > 2;
+    return isNestedHelp
+      ? { operands: operands.slice(1), unknown: [...unknown, '--help'] }
+      : { operands, unknown };
+  }
+
+  /** Adds an option that can be passed several times. `collect` adds one value to those collected so far. */
+  repeatable<Collected>(
+    flags: string,
+    description: string,
+    collect: (text: string, before?: Collected) => Collected,
+  ): this {
+    return this.addOption(new RepeatableOption(flags, description, collect));
   }
 
   /** Adds an option whose value must be one of `choices`. */
@@ -47,8 +73,10 @@ export class RrmqCommand extends Command {
       let session: Session | undefined;
       const connect = (options?: ConnectOptions): Session =>
         (session ??= openSession(io, globals(), options));
+      for (const warning of ineffectiveOptions(this)) warn(io, warning);
       try {
         await action({ io, output: new Output(io, globals().output), connect }, ...(args as Args));
+        if (session === undefined && !io.stop.aborted) warnOfConnectionOptions(io, this);
       } catch (error) {
         throw withResourceName(this, error);
       } finally {
@@ -61,6 +89,25 @@ export class RrmqCommand extends Command {
   runConnected<Args extends unknown[]>(action: Action<Session, Args>): this {
     return this.run(({ connect }, ...args: Args) => action(connect(EXACT_BODIES), ...args));
   }
+}
+
+/** The global options that only describe the connection to a cluster. */
+const CONNECTION_FLAGS: ReadonlySet<string> = new Set([
+  '--url',
+  '--timeout',
+  '--token-file',
+  '--ca',
+]);
+
+/** Warns about the connection options that were passed to a command that does not use them. */
+export function warnOfConnectionOptions(io: Io, command: Command): void {
+  let program = command;
+  while (program.parent !== null) program = program.parent;
+  for (const flag of passedFlags(program).filter((each) => CONNECTION_FLAGS.has(each)))
+    warn(
+      io,
+      `${flag} has no effect, because \`${pathOf(command)}\` does not use an existing cluster.`,
+    );
 }
 
 /** For each "not found" error code, the argument that names the missing resource and the noun to use in the message. */
@@ -90,9 +137,6 @@ function pathOf(command: Command): string {
 
 /** Collects the parts of a parsed command line that error hints can mention. */
 export function invocationOf(command: Command): Invocation {
-  const passed = command.options.filter(
-    (option) => command.getOptionValueSource(option.attributeName()) === 'cli',
-  );
   const values: [string, unknown][] = [
     ...Object.entries(command.opts()),
     ...command.registeredArguments.map((argument, index): [string, unknown] => {
@@ -103,7 +147,7 @@ export function invocationOf(command: Command): Invocation {
   const names = values.filter((entry): entry is [string, string] => typeof entry[1] === 'string');
   return {
     command: pathOf(command),
-    flags: passed.flatMap(({ long }) => long ?? []),
+    flags: passedFlags(command),
     names: Object.fromEntries(names),
   };
 }

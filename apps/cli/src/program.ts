@@ -42,7 +42,7 @@ import { parseDuration } from './units.ts';
  * @param version Text that `--version` prints.
  */
 export async function run(args: readonly string[], io: Io, version: string): Promise<ExitCode> {
-  const help: HelpText = { out: '', err: '', command: 'rrmq' };
+  const help = noHelp();
   try {
     const program = buildProgram(io, version, help);
     await program.parseAsync([...args], { from: 'user' });
@@ -71,7 +71,10 @@ const HELP_COLUMNS_MAX = 80;
  */
 const WRAP_COLUMNS_MIN = 20;
 
-function buildProgram(io: Io, version: string, help: HelpText): Command {
+const noHelp = (): HelpText => ({ out: '', err: '', command: 'rrmq' });
+
+/** Builds the command tree. A tree can parse only one command line. */
+export function buildProgram(io: Io, version: string, help = noHelp()): Command {
   const program = new RrmqCommand(io, 'rrmq')
     .description('Publish and process RRMQ messages, and manage topics and clusters')
     .version(version, '-V, --version', 'Show the version')

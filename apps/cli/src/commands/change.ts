@@ -60,7 +60,7 @@ export function addChangeCommand(program: RrmqCommand): void {
       'New time to live, counted from now, e.g. 1d, or "never" to disable expiry (default: unchanged)',
       parseTtl,
     )
-    .option(
+    .repeatable(
       '-a, --attribute <name=value>',
       'Replace all attributes with the given ones (repeatable)',
       collectAttributes,

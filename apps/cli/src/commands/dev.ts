@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { RrmqCommand } from '../command.ts';
+import type { Command } from 'commander';
+import { type RrmqCommand, warnOfConnectionOptions } from '../command.ts';
 import { Failure } from '../failure.ts';
 import { reasonOf } from '../io.ts';
 import { exitsOnHangUp } from '../standard-streams.ts';
@@ -39,8 +40,10 @@ The cluster runs until you press Ctrl-C.
 Examples:
   $ rrmq dev                         # three nodes on ports 7001 to 7003
   $ rrmq dev --nodes 5 --base-port 9001 --data-dir ./data`)
-    .run(async ({ io }, options: DevOptions) => {
+    .run(async ({ io }, options: DevOptions, command: Command) => {
       if (io.stop.aborted) return;
+      // The cluster runs until it is interrupted, so a warning at the end would never appear.
+      warnOfConnectionOptions(io, command);
       await waitForExit(
         spawn(process.execPath, [...nodeProgram(), ...argumentsOf(options)], DETACHED),
       );

@@ -15,6 +15,7 @@ import {
   recordOf,
   recordText,
 } from '../message-content.ts';
+import { DependentOption } from '../options.ts';
 import { Output } from '../output.ts';
 import type { Session } from '../session.ts';
 import { field } from '../terminal/drawing.ts';
@@ -43,11 +44,14 @@ export function addPeekCommand(program: RrmqCommand): void {
   const command = program
     .command('peek <topic>')
     .description('Show, search or export messages without removing them')
-    .choice(
-      '--state <state>',
-      'Show messages in this state; "all" omits completed messages',
-      [...allMessageStates, 'all'],
-      'ready',
+    .addOption(
+      new DependentOption(
+        '--state <state>',
+        'Show messages in this state; "all" omits completed messages',
+      )
+        .yieldsTo('--id')
+        .choices([...allMessageStates, 'all'])
+        .default('ready'),
     );
   addListOptions(command, 'messages', LISTED_DEFAULT)
     .addOption(
@@ -102,10 +106,13 @@ export function addSearchPart(command: RrmqCommand): RrmqCommand {
 
 export function addListOptions(command: RrmqCommand, noun: string, listed: number): RrmqCommand {
   command
-    .option(
-      '-n, --number <n>',
-      `Maximum number of ${noun} (default: ${listed}, or all with --export)`,
-      parseInteger(1, 1e12),
+    .addOption(
+      new DependentOption(
+        '-n, --number <n>',
+        `Maximum number of ${noun} (default: ${listed}, or all with --export)`,
+      )
+        .yieldsTo('--id')
+        .argParser(parseInteger(1, 1e12)),
     )
     .option(
       '--search <text>',
@@ -118,7 +125,9 @@ export function addListOptions(command: RrmqCommand, noun: string, listed: numbe
       '--export <file>',
       `Save the ${noun} with their metadata as JSON Lines; - means standard output (default: no export)`,
     )
-    .option('--force', 'Overwrite the --export file if it exists');
+    .addOption(
+      new DependentOption('--force', 'Overwrite the --export file if it exists').needs('--export'),
+    );
 }
 
 export function parseSearch(text: string): string {

@@ -102,7 +102,9 @@ async function ackRequest(
   if (options.publish === undefined) return { ack: [{ token, result }] };
   const { messages: publish } = await readMessageFile<FollowUp>(io, options.publish, {
     noun: 'Message',
-    problemOf: ({ messages = null }) => {
+    problemOf: ({ messages = null, ...others }) => {
+      const [unknown] = Object.keys(others);
+      if (unknown !== undefined) return `has the unknown field "${unknown}"`;
       const parsed = parseBody(settleBodySchema, { ack: [{ token, publish: messages }] });
       return parsed.ok ? undefined : parsed.text.replace(/^ack\.0\.publish/, 'messages');
     },

@@ -3,6 +3,7 @@ import { Option } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, exitCodes } from '../failure.ts';
 import { reasonOf, repeatedly } from '../io.ts';
+import { DependentOption } from '../options.ts';
 import { matchesProtocol, reportsByNode } from '../reports.ts';
 import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
@@ -36,7 +37,11 @@ export interface WatchOptions {
 }
 
 export const watchOption = new Option('--watch', 'Refresh continuously until you press Ctrl-C');
-export const intervalOption = new Option('--interval <duration>', 'Refresh interval for --watch')
+export const intervalOption = new DependentOption(
+  '--interval <duration>',
+  'Refresh interval for --watch',
+)
+  .needs('--watch')
   .argParser(parseDuration)
   .default(1000, '1s');
 

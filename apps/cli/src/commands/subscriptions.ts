@@ -33,7 +33,7 @@ function addSubscribe(topic: RrmqCommand): void {
     .description('Copy new messages from a source topic into a topic (fan-out)')
     .argument('<topic>', 'Topic that receives the copies')
     .argument('<source>', 'Topic to copy messages from')
-    .option(
+    .repeatable(
       '--filter <name=value>',
       'Only copy messages with this attribute (repeatable)',
       collectFilter,

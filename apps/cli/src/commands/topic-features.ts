@@ -48,15 +48,24 @@ export function addFeatureOptions(command: RrmqCommand): RrmqCommand {
       'Delay for new messages that set none, e.g. 30s (default: none)',
       (text) => (text === 'none' || text === 'default' ? 0 : parseLongDuration(text)),
     )
-    .option('--tag <name=value>', 'Add a tag or change its value (repeatable)', collectAttributes);
+    .repeatable(
+      '--tag <name=value>',
+      'Add a tag or change its value (repeatable)',
+      collectAttributes,
+    );
 }
 
 /**
  * Converts the options to a patch. A setting that is off becomes `null`, which earlier releases also accept.
- * @throws {Failure} if `--restart-ttl on` has no dead-letter topic to apply to.
+ * @throws {Failure} if the options conflict, or if `--restart-ttl on` has no dead-letter topic to apply to.
  */
 export function featurePatchOf(options: FeatureOptions, before?: Settings): TopicPatch {
   const flagOf = (given: Switch | undefined) => given && (given === 'on' || null);
+  const both = options.removeTag?.find((name) => Object.hasOwn(options.tag ?? {}, name));
+  if (both !== undefined) {
+    const what = `Tag "${both}" was passed to both --tag and --remove-tag.`;
+    throw usageFailure(what, 'Remove one of the two options.');
+  }
   const removed = (options.removeTag ?? []).map((name) => [name, null] as const);
   const tags = { ...Object.fromEntries(removed), ...options.tag };
   return defined({

@@ -81,7 +81,7 @@ export function addLimitOptions(command: RrmqCommand): RrmqCommand {
       'Number of back-to-back deliveries that --key-rate allows. A value above the default can exceed the rate (default: the number that the rate allows in 100ms, rounded up, at most the limit)',
       burst,
     )
-    .option(
+    .repeatable(
       '--for-key <key>',
       'Apply the --key-* options to this key only, as an exception to the limits for other keys (repeatable)',
       collectKeys,

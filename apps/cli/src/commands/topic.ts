@@ -260,8 +260,8 @@ function addSet(topic: RrmqCommand): void {
     .option('--dry-run', 'Show what would change without changing it')
     .option('--yes', 'Skip the confirmation prompt for turning retention off');
   addSettings(set)
-    .option('--remove-tag <name>', 'Remove a tag (repeatable)', collectKeys)
-    .option(
+    .repeatable('--remove-tag <name>', 'Remove a tag (repeatable)', collectKeys)
+    .repeatable(
       '--remove-exception <key>',
       "Remove this key's exception, so that the key has the same limits as other keys (repeatable)",
       collectKeys,

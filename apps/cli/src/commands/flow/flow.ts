@@ -43,6 +43,7 @@ Examples:
     .command('cancel <flow>')
     .description('Delete the unfinished steps and dead letters of a flow')
     .option('--yes', 'Skip the confirmation prompt')
+    .option('--dry-run', 'Count the steps without canceling them')
     .details(`
 Examples:
   $ rrmq flow cancel flow-12 --yes`)
@@ -164,14 +165,21 @@ async function waitForFlow(session: Session, id: string, options: WaitOptions): 
   );
 }
 
-async function cancel(session: Session, id: string, { yes }: DestroyOptions): Promise<void> {
+async function cancel(
+  session: Session,
+  id: string,
+  { yes, dryRun }: DestroyOptions,
+): Promise<void> {
   const { io, client, output, call } = session;
-  if (!yes) {
+  const countOpen = async (): Promise<number> => {
     const { steps } = await client.flows.get(id, call);
-    const open = steps.filter(({ state }) => state !== 'completed' && state !== 'removed');
-    await confirm(io, `Cancel ${formatQuantity(open.length, 'step')} of ${id}?`);
-  }
-  const result = await client.flows.cancel(id, call);
+    return steps.filter(({ state }) => state !== 'completed' && state !== 'removed').length;
+  };
+  if (!yes && !dryRun)
+    await confirm(io, `Cancel ${formatQuantity(await countOpen(), 'step')} of ${id}?`);
+  const result = dryRun ? { cancelled: await countOpen() } : await client.flows.cancel(id, call);
   if (!output.isInteractive) return output.record(result, [field('cancelled')]);
-  return output.note(`Canceled ${formatQuantity(result.cancelled, 'step')} of ${id}.`);
+  return output.note(
+    `${dryRun ? 'Would cancel' : 'Canceled'} ${formatQuantity(result.cancelled, 'step')} of ${id}.`,
+  );
 }

@@ -4,6 +4,7 @@ import { unescape } from 'node:querystring';
 import { usageFailure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
 import { readOptionText } from '../../session.ts';
+import { warn } from '../../terminal/text.ts';
 
 export const SECRET_VARIABLE = 'RRMQ_WEBHOOK_SECRET';
 
@@ -41,10 +42,14 @@ export function readTarget(io: Io, address: string, options: CredentialOptions):
   const secrets = readSecrets(io, options.secretFile);
   const password = unescape(url.password);
   const login = Buffer.from(`${unescape(url.username)}:${password}`).toString('base64');
-  const headers = {
-    ...(url.username + password !== '' && { authorization: `Basic ${login}` }),
-    ...readHeaders(options.headerFile),
-  };
+  const hasLogin = url.username + password !== '';
+  const given = readHeaders(options.headerFile);
+  if (hasLogin && 'authorization' in given)
+    warn(
+      io,
+      'The user name and password in the URL have no effect, because --header-file sets "authorization".',
+    );
+  const headers = { ...(hasLogin && { authorization: `Basic ${login}` }), ...given };
   const redact = redactor([
     ...secrets.map((secret) => secret.toString('base64').replace(/=+$/, '')),
     ...Object.values(headers).flatMap((value) => value.split(/[\s;,]+/)),

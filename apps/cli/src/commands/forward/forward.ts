@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from 'commander';
 import type { RrmqCommand } from '../../command.ts';
 import { EXACT_BODIES } from '../../message-content.ts';
+import { RepeatableOption } from '../../options.ts';
 import { parseDuration } from '../../units.ts';
 import { type WorkerOptions, addWorkerOptions, runWorker, workerNameOf } from '../../worker.ts';
 import { type CredentialOptions, SECRET_VARIABLE, readTarget } from './credentials.ts';
@@ -32,11 +33,12 @@ export function addForwardCommand(program: RrmqCommand): void {
       parseDuration,
       15_000,
     )
-    .option(
-      '--reject-status <list>',
-      `Statuses that dead-letter a message without a retry, or "none" (default: ${REJECTED_DEFAULT.join(',')})`,
-      parseStatuses,
-      REJECTED_DEFAULT,
+    .addOption(
+      new RepeatableOption(
+        '--reject-status <list>',
+        `Statuses that dead-letter a message without a retry, or "none"; repeatable (default: ${REJECTED_DEFAULT.join(',')})`,
+        collectStatuses,
+      ).default(REJECTED_DEFAULT),
     );
   addWorkerOptions(command, 'requests')
     .details(help)
@@ -50,6 +52,13 @@ export function addForwardCommand(program: RrmqCommand): void {
         start: (delivery, control) => endpoint.start(delivery, control),
       });
     });
+}
+
+function collectStatuses(text: string, before?: readonly number[]): number[] {
+  const statuses = parseStatuses(text);
+  if (before !== undefined && (before.length === 0) !== (statuses.length === 0))
+    throw new InvalidArgumentError('"none" cannot be combined with other statuses.');
+  return [...(before ?? []), ...statuses];
 }
 
 function parseStatuses(text: string): number[] {

@@ -42,7 +42,9 @@ export async function publishAll(
     if (publishedTotal === 0) throw error;
     const invocation = { command: 'rrmq publish', flags: [], names: { topic } };
     const { message, hint, exitCode } = toFailure(error, invocation);
-    throw new Failure(message, `${hint} ${resume}`, exitCode);
+    // Exit code 2 promises that nothing was sent.
+    const isPartial = progress.count > 0 && exitCode === exitCodes.usage;
+    throw new Failure(message, `${hint} ${resume}`, isPartial ? exitCodes.failure : exitCode);
   }
   if (io.stop.aborted) {
     const hint = publishedTotal === 0 ? 'Run the command again.' : resume;

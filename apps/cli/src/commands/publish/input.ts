@@ -1,4 +1,10 @@
-import { BODY_BYTES_MAX, findForeignFormat, readFileText, utf16Decoder } from '@rrmq/contract';
+import {
+  BODY_BYTES_MAX,
+  findForeignFormat,
+  jsonMembers,
+  readFileText,
+  utf16Decoder,
+} from '@rrmq/contract';
 import { Failure } from '../../failure.ts';
 import { toBytes } from '../../io.ts';
 import { asSentence, capitalize } from '../../terminal/text.ts';
@@ -12,6 +18,28 @@ export const ONE_PER_LINE_HINT =
 /** Returns the phrase that error messages use for an input file or for standard input. */
 export function inputName(file: string | undefined): string {
   return file === undefined ? 'standard input' : `file "${file}"`;
+}
+
+/** The fields whose content belongs to the user, and is passed on without being parsed. */
+const OPAQUE_FIELDS: ReadonlySet<string> = new Set(['body', 'result', 'progress']);
+
+/** No field of a message is nested more deeply than `messages.0.typedAttributes.NAME.type`. */
+const FIELD_DEPTH_MAX = 5;
+
+/**
+ * Returns the path of the first field that occurs twice in valid JSON, such as `attributes.source`. `JSON.parse` would
+ * keep only the last value.
+ */
+export function findDuplicateField(json: string, depth = FIELD_DEPTH_MAX): string | undefined {
+  if (depth === 0 || !/^\s*[[{]/.test(json)) return undefined;
+  const names = new Set<string>();
+  for (const { name, source } of jsonMembers(json)) {
+    if (names.has(name)) return name;
+    names.add(name);
+    const inner = OPAQUE_FIELDS.has(name) ? undefined : findDuplicateField(source, depth - 1);
+    if (inner !== undefined) return `${name}.${inner}`;
+  }
+  return undefined;
 }
 
 /**

@@ -11,7 +11,7 @@ import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
 import { isJson, jsonOf } from '../../message-content.ts';
 import { asSentence, capitalize } from '../../terminal/text.ts';
-import { inputName, readBytes } from './input.ts';
+import { findDuplicateField, inputName, readBytes } from './input.ts';
 import { openInput } from './source.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -44,7 +44,8 @@ export async function readMessageFile<Message extends NewMessage>(
   const text = await readText(io, file);
   const source = documentOf(text, name, hint);
   const document = JSON.parse(source) as Fields;
-  const problem = problemOf(document);
+  const duplicate = findDuplicateField(source);
+  const problem = duplicate === undefined ? problemOf(document) : `${duplicate} appears twice`;
   if (problem !== undefined) {
     const [, index, rest = problem] = /^messages\.(\d+)[. ](.*)$/s.exec(problem) ?? [];
     const where =

@@ -59,7 +59,7 @@ export function addFieldOptions(command: RrmqCommand): RrmqCommand {
       "Time to live, e.g. 1d (default: the topic's TTL)",
       parseLongDuration,
     )
-    .option(
+    .repeatable(
       '-a, --attribute <name=value>',
       'Add a message attribute (repeatable)',
       collectAttributes,
@@ -104,6 +104,10 @@ export function collectAttributes(
   before: Readonly<Record<string, string>> = {},
 ): Record<string, string> {
   const [name, value] = parseAttribute(text);
+  if (Object.hasOwn(before, name) && before[name] !== value)
+    throw new InvalidArgumentError(
+      `"${name}" is already set to "${before[name]}". Pass each name only once.`,
+    );
   return { ...before, [name]: value };
 }
 
@@ -114,6 +118,11 @@ export function parseAttribute(text: string): [name: string, value: string] {
   return [text.slice(0, at), text.slice(at + 1)];
 }
 
+export const STDIN_AND_FILE = 'The argument "-" (standard input) cannot be combined with --file.';
+
+const ONE_WAY_HINT =
+  'Pass the body in only one way: as an argument, with --file or on standard input.';
+
 /** Reads one message body from `text`, or from a file or standard input if `text` is omitted or `-`. */
 export async function readBody(
   io: Io,
@@ -121,11 +130,11 @@ export async function readBody(
   { file, contentType }: BodyOptions,
 ): Promise<Pick<NewMessage, 'body' | 'contentType'>> {
   const isInput = text === undefined || text === '-';
+  if (text === '-' && file !== undefined) throw usageFailure(STDIN_AND_FILE, ONE_WAY_HINT);
   if (!isInput && (file !== undefined || contentType !== undefined)) {
-    const hint = 'Pass the body in only one way: as an argument, with --file or on standard input.';
     throw usageFailure(
       'A message argument cannot be combined with --file or --content-type.',
-      hint,
+      ONE_WAY_HINT,
     );
   }
   const format = contentType === undefined ? 'whole' : 'bytes';

@@ -4,16 +4,20 @@ import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import { topicArgument } from '../../hints.ts';
 import type { Io } from '../../io.ts';
 import { EXACT_BODIES } from '../../message-content.ts';
+import { collectTexts } from '../../options.ts';
 import type { Session } from '../../session.ts';
+import { warn } from '../../terminal/text.ts';
 import { parseInteger } from '../../units.ts';
 import { type WaitOptions, addWaitTimeout, waitForResult } from '../wait.ts';
 import { publishAll } from './batches.ts';
-import { type BodyOptions, type FieldOptions, addFieldOptions, fieldsOf } from './one-message.ts';
-import { type Format, type Source, fromArguments, fromInput } from './source.ts';
+import { type FieldOptions, STDIN_AND_FILE, addFieldOptions, fieldsOf } from './one-message.ts';
+import { type Format, type Source, fromArguments, fromFiles, fromInput } from './source.ts';
 
 const seeHelp = 'Run `rrmq publish --help` for usage.';
 
-interface PublishOptions extends BodyOptions, FieldOptions, WaitOptions {
+interface PublishOptions extends FieldOptions, WaitOptions {
+  readonly file?: readonly string[];
+  readonly contentType?: string;
   readonly wait?: true;
   readonly printIds?: true;
   readonly lines?: true;
@@ -31,7 +35,11 @@ export function addPublishCommand(program: RrmqCommand): void {
       '[message...]',
       'Message bodies; to read standard input, omit this argument or pass -',
     )
-    .option('-f, --file <file>', 'Read from this file (default: standard input)')
+    .repeatable(
+      '-f, --file <file>',
+      'Read from this file; repeat the option to publish several files in order (default: standard input)',
+      collectTexts,
+    )
     .option('--lines', 'Publish each input line as a message')
     .option('--jsonl', 'Parse each input line as JSON and publish it as a message')
     .option(
@@ -40,7 +48,7 @@ export function addPublishCommand(program: RrmqCommand): void {
     )
     .option(
       '--content-type <type>',
-      'Publish the input as one message of this media type, e.g. image/png (default: text or JSON)',
+      'Publish each input as one message of this media type, e.g. image/png (default: text or JSON)',
     )
     .option(
       '--skip <n>',
@@ -98,7 +106,7 @@ async function publishAndWait(
 
 const help = `
 A JSON object or array is published as JSON, and any other text as a string. By
-default the whole input is one message, including its final newline, and must
+default each whole input is one message, including its final newline, and must
 not be empty. With --lines, the line ending (\\n or \\r\\n) is removed. Text must
 be UTF-8, or UTF-16 with a byte order mark. A .json file must hold valid JSON.
 Windows shells strip quotes, so on Windows write "{\\"id\\":1}" or use a file.
@@ -116,7 +124,7 @@ Examples:
   $ rrmq publish orders --key customer-7 --delay 5m -a source=shop '{"id":3}'
   $ rrmq publish orders < order.json
   $ rrmq publish invoices '{"order":4711}' --max-failures 3 --wait
-  $ rrmq publish orders --jsonl -f orders.jsonl
+  $ rrmq publish orders --jsonl -f monday.jsonl -f tuesday.jsonl
   $ rrmq publish pictures --content-type image/png -f cat.png
   $ rrmq peek orders --export - | rrmq publish copies --messages
   $ rrmq publish orders -- -1        # a message that starts with a dash`;
@@ -127,18 +135,24 @@ async function sourceOf(
   messages: readonly string[],
   options: PublishOptions,
 ): Promise<Source> {
-  const { file, contentType, dedupId } = options;
+  const { file: listed = [], contentType, dedupId } = options;
+  const files = [...new Set(listed)];
+  if (files.length < listed.length)
+    warn(io, 'A file that --file names twice is published only once.');
   const format = formatOf(options);
   const isInput = messages.length === 0 || (messages.length === 1 && messages[0] === '-');
-  const isOne = isInput ? format === 'whole' || format === 'bytes' : messages.length === 1;
+  const isWhole = format === 'whole' || format === 'bytes';
+  const isOne = isInput ? isWhole && files.length <= 1 : messages.length === 1;
   if ((dedupId !== undefined || waits(options)) && !isOne) {
     const flag = dedupId === undefined ? '--wait' : '--dedup-id';
     throw usageFailure(`${flag} can only be used with a single message.`, seeHelp);
   }
   if (waits(options) && options.skip > 0)
     throw usageFailure('--wait cannot be combined with --skip.', seeHelp);
-  if (isInput) return fromInput(io, { format, file, contentType });
-  if (file !== undefined || format !== 'whole') {
+  if (isInput && files.length === 0) return fromInput(io, { format, contentType });
+  if (messages.length === 0) return fromFiles(io, files, { format, contentType });
+  if (isInput) throw usageFailure(STDIN_AND_FILE, seeHelp);
+  if (files.length > 0 || format !== 'whole') {
     throw usageFailure(
       'Message arguments cannot be combined with --file, --lines, --jsonl, --messages or --content-type.',
       seeHelp,

@@ -13,7 +13,7 @@ import type { Io } from '../../io.ts';
 import { jsonOf } from '../../message-content.ts';
 import { warn } from '../../terminal/text.ts';
 import { parseTime } from '../../units.ts';
-import { ONE_PER_LINE_HINT } from './input.ts';
+import { ONE_PER_LINE_HINT, findDuplicateField } from './input.ts';
 
 /** Maximum size of a line. A line can hold the largest body twice, once with escapes, along with its failure history. */
 export const RECORD_BYTES_MAX = 4 * BODY_BYTES_MAX;
@@ -39,6 +39,8 @@ const EXPORTED: ReadonlySet<string> = new Set([
   'bodyText',
 ]);
 
+const JSON_TYPE = 'application/json';
+
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
@@ -52,6 +54,9 @@ export function recordParser(io: Io): (line: string, what: string) => NewMessage
       if (!warned.has(problem)) warn(io, `${what} ${problem}`);
       warned.add(problem);
     };
+    const duplicate = findDuplicateField(line);
+    if (duplicate !== undefined)
+      throw new Failure(`${what} has the field "${duplicate}" twice.`, 'Remove one of the two.');
     const record = (JSON.parse(line) ?? {}) as Fields;
     const content = bytesOf(record, what) ?? jsonContentOf(record, line, warnOnce);
     const copied = Object.fromEntries(
@@ -108,7 +113,7 @@ function bytesOf(record: Fields, what: string): NewMessage | undefined {
 
 /** Returns the JSON body with its original bytes. `bodyText` is ignored if either field was edited after the export. */
 function jsonContentOf(
-  { body, bodyText }: Fields,
+  { body, bodyText, contentType }: Fields,
   line: string,
   warnOnce: (problem: string) => void,
 ): NewMessage {
@@ -116,6 +121,10 @@ function jsonContentOf(
   const isIntact = typeof bodyText === 'string' && compactJson(bodyText) === compactJson(source);
   if (bodyText !== undefined && !isIntact)
     warnOnce('has a "bodyText" that differs from "body", so "body" is published.');
+  if ((contentType ?? JSON_TYPE) !== JSON_TYPE)
+    warnOnce(
+      'has a "contentType" that has no effect, because "body" is always JSON. Use "bodyBase64" for other content.',
+    );
   const text = isIntact ? bodyText : source;
   // Bytes count as base64 toward the request limit, so send a large body as a value if that gives the same text.
   const isLarge = Buffer.byteLength(text) > BODY_BYTES_MAX / 2;

@@ -63,6 +63,25 @@ export async function fromInput(io: Io, options: SourceOptions): Promise<Source>
   };
 }
 
+/** Creates a source that reads the files in order. */
+export async function fromFiles(
+  io: Io,
+  files: readonly string[],
+  options: Omit<SourceOptions, 'file'>,
+): Promise<Source> {
+  // Opening all files first reports a mistyped path before any message is published.
+  const sources: Source[] = [];
+  for (const file of files) sources.push(await fromInput(io, { ...options, file }));
+  const messages = (async function* messagesOf() {
+    for (const source of sources) yield* source.messages;
+  })();
+  const share = (): number | undefined => {
+    const shares = sources.flatMap((source) => source.share() ?? []);
+    return shares.length === 0 ? undefined : shares.reduce((a, b) => a + b) / shares.length;
+  };
+  return { messages, share, isImport: options.format === 'messages' };
+}
+
 /** Opens a file or standard input. If standard input is a terminal, prompts the user to type `what`. */
 export async function openInput(
   io: Io,

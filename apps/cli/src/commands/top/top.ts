@@ -3,7 +3,7 @@ import type { RrmqCommand } from '../../command.ts';
 import { toFailure } from '../../failure.ts';
 import { type Io, pause, write } from '../../io.ts';
 import type { Session } from '../../session.ts';
-import { colorsOf } from '../../terminal/text.ts';
+import { colorsOf, warn } from '../../terminal/text.ts';
 import { parseDuration } from '../../units.ts';
 import { type History, noHistory, takeSample, withSample } from './samples.ts';
 import { type Frame, topScreen, topicOrders } from './screen.ts';
@@ -24,9 +24,15 @@ Examples:
   $ rrmq top
   $ rrmq top --interval 5s
   $ rrmq top | head -8`)
-    .runConnected(async (session, { interval }: { interval: number }) =>
-      session.io.isTerminal.stdout ? watch(session, interval) : showOnce(session, interval),
-    );
+    .runConnected(async (session, { interval }: { interval: number }) => {
+      const { io, output } = session;
+      if (output.isJson)
+        warn(
+          io,
+          '--output has no effect on `rrmq top`. For JSON, use `rrmq topic ls` or `rrmq status`.',
+        );
+      await (io.isTerminal.stdout ? watch(session, interval) : showOnce(session, interval));
+    });
 }
 
 /** Prints the screen once. Takes two samples first, because rates are computed from the difference between samples. */
