@@ -16,6 +16,11 @@ export function countIn(stats: TopicInfo['stats'], state: MessageState): number 
 export const formatMessages = (count: number, state?: MessageState | 'all'): string =>
   formatQuantity(count, nounOf(state));
 
+/** Formats what deleting topics destroys: `3 messages`, or `3 messages plus 20 completed messages`. */
+export const formatContents = (messages: number, completed = 0): string =>
+  formatMessages(messages) +
+  (completed > 0 ? ` plus ${formatMessages(completed, 'completed')}` : '');
+
 export function nounOf(state: MessageState | 'all' = 'all'): string {
   if (state === 'all') return 'message';
   return state === 'dead' ? 'dead letter' : `${state} message`;

@@ -65,7 +65,7 @@ describe('topic settings', () => {
     await complete('a');
     expect(await run('topic set T --retention none')).toMatchObject({
       code: 2,
-      err: expect.stringContaining('delete 1 completed message'),
+      err: expect.stringContaining('deletes 1 completed message'),
     });
     expect((await info()).stats.completed).toBe(1);
     await run('topic set T --retention none --yes');

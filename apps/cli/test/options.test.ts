@@ -23,10 +23,9 @@ const walk = (command: Command, path: readonly string[] = []): Place[] => [
 // Building the tree does not use the streams.
 const places = walk(buildProgram({} as Io, '1.2.3'));
 
-const SAMPLES = [
-  ...['3', '4', '0', '1', '3s', '4s', '3/s', '4/s', '400', '401', 'a=1', 'b=2'],
-  ...['2030-01-01T00:00Z', '2031-01-01T00:00Z'],
-];
+const SAMPLES = '3 4 0 1 3s 4s 3/s 4/s 400 401 a=1 b=2 2030-01-01T00:00Z 2031-01-01T00:00Z'.split(
+  ' ',
+);
 
 /** Returns the sample values that an option or an argument accepts. */
 function samplesFor({ argChoices, parseArg }: Pick<Option, 'argChoices' | 'parseArg'>): string[] {
@@ -63,7 +62,7 @@ describe('every command', () => {
   it('keeps every value of an option that its help calls repeatable', () => {
     const repeatable = valueOptions.filter(({ option }) => option instanceof RepeatableOption);
     const described = valueOptions.filter(({ option }) =>
-      /\brepeat(able| the option)/.test(option.description),
+      option.description.includes('repeatable'),
     );
     expect(described.map(({ name }) => name)).toEqual(repeatable.map(({ name }) => name));
     for (const { option, name } of repeatable) {

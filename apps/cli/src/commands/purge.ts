@@ -115,6 +115,10 @@ export async function confirm(io: Io, question: string): Promise<void> {
       'Pass --yes to confirm.',
     );
   }
+  if (io.stdin.readableEnded) {
+    const what = `Cannot ask for confirmation, because standard input has ended: ${onOneLine(question)}`;
+    throw usageFailure(what, 'Pass --yes to confirm.');
+  }
   const lines = createInterface({ input: io.stdin, output: io.stderr, terminal: false });
   try {
     const answer = await lines.question(`${onOneLine(question)} [y/N] `, { signal: io.stop });

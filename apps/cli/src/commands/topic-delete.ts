@@ -1,6 +1,7 @@
 import type { Subscription, TopicInfo } from '@rrmq/client';
 import type { RrmqCommand } from '../command.ts';
 import { tryWrite } from '../io.ts';
+import { formatContents } from '../message-content.ts';
 import type { Session } from '../session.ts';
 import { field } from '../terminal/drawing.ts';
 import { onOneLine } from '../terminal/text.ts';
@@ -38,7 +39,7 @@ async function deleteOne(session: Session, name: string, options: DestroyOptions
   for (const line of dependentLines(name, dependents))
     await tryWrite(io.stderr, `${onOneLine(line)}\n`);
   const what = (count: number): string =>
-    `topic "${name}" and its ${formatQuantity(count, 'message')}`;
+    `topic "${name}" and its ${formatContents(count, found.stats.completed)}`;
   if (!dryRun && !yes) await confirm(io, `Delete ${what(preview.messages)}?`);
   // `ifMatch` makes the delete fail if the topic has been recreated or reconfigured since the request above.
   const deleted = dryRun ? preview : await client.topics.delete(name, { ...call, ifMatch: found });

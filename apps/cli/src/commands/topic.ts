@@ -1,9 +1,10 @@
 import type { PauseOptions, TopicInfo, TopicSummary } from '@rrmq/client';
 import type { RrmqCommand } from '../command.ts';
 import { usageFailure } from '../failure.ts';
-import { type MessageState, countIn, formatMessages } from '../message-content.ts';
+import { type MessageState, countIn } from '../message-content.ts';
 import type { Facts, Output } from '../output.ts';
 import { type Column, field } from '../terminal/drawing.ts';
+import { warn } from '../terminal/text.ts';
 import { formatAge, formatBytes, formatCount } from '../units.ts';
 import { type DestroyOptions, addPurge, confirm } from './purge.ts';
 import { addSubscriptionCommands, subscriptionFacts, subscriptionsOf } from './subscriptions.ts';
@@ -28,6 +29,7 @@ import {
   limitFacts,
   limitPatchOf,
 } from './topic-limits.ts';
+import { LOSSES_QUESTION, findLosses } from './topic-losses.ts';
 import {
   type SettingOptions,
   addSettingOptions,
@@ -258,7 +260,7 @@ function addSet(topic: RrmqCommand): void {
     .command('set <topic>')
     .description("Change a topic's settings")
     .option('--dry-run', 'Show what would change without changing it')
-    .option('--yes', 'Skip the confirmation prompt for turning retention off');
+    .option('--yes', 'Skip the confirmation prompt for settings that delete messages');
   addSettings(set)
     .repeatable('--remove-tag <name>', 'Remove a tag (repeatable)', collectKeys)
     .repeatable(
@@ -269,7 +271,8 @@ function addSet(topic: RrmqCommand): void {
     .details(`
 Settings that you omit keep their current values. Pass "default" to reset a
 numeric setting to the default shown above, or "none" to remove a limit.
-Removing the last --retention limit deletes the topic's completed messages.
+The command asks for confirmation if the new settings delete stored messages,
+for example because retention is lowered or turned off.
 
 Examples:
   $ rrmq topic set orders --lease 1m --max-failures 5
@@ -284,7 +287,8 @@ Examples:
           `No settings were specified for topic "${name}".`,
           'Run `rrmq topic set --help` to list the settings.',
         );
-      const { io, client, output, call } = connect();
+      const session = connect();
+      const { io, client, output, call } = session;
       const before = await client.topics.get(name, call);
       const patch = {
         ...patchOf(options),
@@ -292,13 +296,12 @@ Examples:
         ...limitPatchOf(options, before.settings),
         ...featurePatchOf(options, before.settings),
       };
-      const lost = patch.retention === null ? countIn(before.stats, 'completed') : 0;
-      if (lost > 0 && !dryRun && !yes)
-        await confirm(
-          io,
-          `Turn retention off and delete ${formatMessages(lost, 'completed')} from "${name}"?`,
-        );
-      const after = await client.topics.update(name, patch, { ...call, ifMatch: before, dryRun });
+      const request = { ...call, ifMatch: before };
+      const preview = await client.topics.update(name, patch, { ...request, dryRun: true });
+      const losses = await findLosses(session, before, preview.settings);
+      for (const loss of losses) warn(io, loss);
+      if (losses.length > 0 && !dryRun && !yes) await confirm(io, LOSSES_QUESTION);
+      const after = dryRun ? preview : await client.topics.update(name, patch, request);
       const changed = changes(before, after, output);
       if (changed.length > 0 || !output.isTable) {
         await output.facts(after, ['topic', name], changed);

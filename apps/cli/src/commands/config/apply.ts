@@ -1,23 +1,24 @@
 import { type ExitCode, Failure, exitCodes } from '../../failure.ts';
 import { tryWrite } from '../../io.ts';
-import { EXACT_BODIES } from '../../message-content.ts';
+import { EXACT_BODIES, formatContents } from '../../message-content.ts';
 import type { Context, Session } from '../../session.ts';
 import { Progress, countingTo } from '../../terminal/progress.ts';
 import { capitalize, onOneLine, warn } from '../../terminal/text.ts';
 import { formatInteger, formatQuantity } from '../../units.ts';
 import { confirm } from '../purge.ts';
+import { LOSSES_QUESTION, findLosses } from '../topic-losses.ts';
 import { checked } from './checks.ts';
-import { readCluster } from './cluster-state.ts';
-import { ConfigFile } from './config-file.ts';
+import { mapConcurrently, readCluster } from './cluster-state.ts';
+import { Configuration } from './configuration.ts';
 import { type Change, actionOf, differences, ordered } from './plan.ts';
 import { type Status, describe, writeDiff, writeRecords } from './report.ts';
 import { type ApplyOptions, labelOf, ofKind } from './resources.ts';
-import { InvalidFile, readSourceFile } from './source-file.ts';
+import { InvalidFiles } from './source-file.ts';
 import { Writer } from './writer.ts';
 
 export async function applyConfig({ io, connect }: Context, options: ApplyOptions): Promise<void> {
   const prune = options.prune === true;
-  const config = new ConfigFile(await readSourceFile(io, options.file));
+  const config = await Configuration.read(io, options.file);
   if (prune) checkPrunable(config);
   const session = connect(EXACT_BODIES);
   const { output } = session;
@@ -28,16 +29,17 @@ export async function applyConfig({ io, connect }: Context, options: ApplyOption
   const version = (await session.client.cluster.status(session.call)).clusterVersion?.current;
   const unchecked = differences(config.resources, current, prune);
   const changes = ordered(await checked(session, config, { current, version }, unchecked), current);
-  for (const warning of changes.flatMap(warningsOf)) warn(io, warning);
+  const losses = (await mapConcurrently(changes, (each) => lossesOf(session, each))).flat();
+  for (const warning of [...changes.flatMap(warningsOf), ...losses]) warn(io, warning);
   const count = formatQuantity(changes.length, 'change');
   if (changes.length === 0 && output.isInteractive)
-    return output.note('The cluster already matches the file.');
+    return output.note('The cluster already matches the configuration.');
   if (options.dryRun) {
     if (output.isJson) return writeRecords(session, changes, () => 'planned');
     await writeDiff(session, changes);
     return output.note(`Dry run: ${count} planned, and nothing was changed.`);
   }
-  if (!options.yes) await confirmDeletions(session, changes);
+  if (!options.yes) await confirmDeletions(session, changes, losses.length > 0);
   await execute(session, config, changes, new Writer(session, version));
   if (!output.isInteractive) return writeRecords(session, changes, () => 'applied');
   await writeDiff(session, changes);
@@ -45,45 +47,69 @@ export async function applyConfig({ io, connect }: Context, options: ApplyOption
 }
 
 /** Rejects a file that may have lost content, because `--prune` would delete whatever is missing. */
-function checkPrunable({ file, resources, isComplete }: ConfigFile): void {
+function checkPrunable({ files, resources }: Configuration): void {
   if (ofKind(resources, 'topic').length === 0) {
     const text =
       'The file has no topics, so --prune would delete everything. Use `rrmq topic delete` instead.';
-    throw new InvalidFile(file, [{ offset: 0, text }]);
+    throw new InvalidFiles(files.map(({ file }) => ({ file, offset: 0, text })));
   }
-  if (isComplete) return;
+  const incomplete = files.filter(({ isComplete }) => !isComplete);
+  if (incomplete.length === 0) return;
   const text =
     'The file may be truncated. To use --prune, end the file with a line that contains only "...".';
-  throw new InvalidFile(file, [{ offset: file.text.trimEnd().length, text }]);
+  throw new InvalidFiles(
+    incomplete.map(({ file }) => ({ file, offset: file.text.trimEnd().length, text })),
+  );
+}
+
+async function lossesOf(session: Session, { before, after }: Change): Promise<string[]> {
+  return before?.info && after ? findLosses(session, before.info, after) : [];
 }
 
 function warningsOf(change: Change): string[] {
   const { before, after } = change;
   const subject = capitalize(labelOf(change));
   if (after === undefined) return [];
-  if (before?.fields['retention'] !== undefined && after['retention'] === undefined)
-    return [`${subject} loses its retention, which deletes its completed messages.`];
+  // If the topic has completed messages, `findLosses` reports this change.
+  const hasEmptyHistory =
+    before?.fields['retention'] !== undefined && !before.info?.stats.completed;
+  if (hasEmptyHistory && after['retention'] === undefined)
+    return [`${subject} loses its retention, so it will no longer keep completed messages.`];
   const { at } = after;
   const isOverdue =
     typeof at === 'string' && at !== before?.fields['at'] && Date.parse(at) < Date.now();
   return isOverdue ? [`${subject} is set to a time in the past, so it is due immediately.`] : [];
 }
 
-/** Like `rrmq topic delete`, asks before deleting even an empty topic, because messages may arrive at any time. */
-async function confirmDeletions({ io }: Session, changes: readonly Change[]): Promise<void> {
+/**
+ * Asks one question that covers all deletions. Like `rrmq topic delete`, asks before deleting even an empty topic,
+ * because messages may arrive at any time.
+ */
+async function confirmDeletions(
+  { io }: Session,
+  changes: readonly Change[],
+  hasLosses: boolean,
+): Promise<void> {
   const deletions = changes.filter((each) => actionOf(each) === 'delete');
   const topics = deletions.filter(({ kind }) => kind === 'topic');
-  if (topics.length === 0) return;
+  if (topics.length === 0) return hasLosses ? confirm(io, LOSSES_QUESTION) : undefined;
   await tryWrite(io.stderr, deletions.map((each) => `- ${onOneLine(describe(each))}\n`).join(''));
   const messages = topics.reduce((sum, each) => sum + (each.messages ?? 0), 0);
-  const what = `${formatQuantity(topics.length, 'topic')} and ${formatQuantity(messages, 'message')}`;
-  await confirm(io, `Delete ${what}?`);
+  const completed = topics.reduce(
+    (sum, { before }) => sum + (before?.info?.stats.completed ?? 0),
+    0,
+  );
+  const what = `${formatQuantity(topics.length, 'topic')} and ${formatContents(messages, completed)}`;
+  await confirm(
+    io,
+    `Delete ${what}${hasLosses ? ', as well as the messages in the warnings above' : ''}?`,
+  );
 }
 
 /** Makes the changes in order. At the first failure, reports the status of every change and throws. */
 async function execute(
   session: Session,
-  config: ConfigFile,
+  config: Configuration,
   changes: readonly Change[],
   writer: Writer,
 ): Promise<void> {
@@ -102,7 +128,8 @@ async function execute(
       at < done ? 'applied' : at > done ? 'skipped' : status;
     // An unwritable output must not hide the failure.
     await writeRecords(session, changes, statusOf).catch(() => undefined);
-    const place = change.after ? ` (${config.file.placeOf(config.offsetOf(change))})` : '';
+    const origin = change.after && config.locate(change);
+    const place = origin ? ` (${origin.file.placeOf(origin.offset)})` : '';
     const tally = `Applied ${formatInteger(done)} of ${formatQuantity(changes.length, 'change')}`;
     const stop = status === 'unknown' ? 'and got no confirmation of the request to' : 'but did not';
     const message = onOneLine(`${tally}, ${stop} ${describe(change)}${place}. ${cause.message}`);

@@ -6,7 +6,7 @@ import { asSentence } from '../../terminal/text.ts';
 import { formatInteger } from '../../units.ts';
 import { scheduleToSend } from './canonical.ts';
 import { mapConcurrently, scheduleResource, topicResource } from './cluster-state.ts';
-import type { ConfigFile } from './config-file.ts';
+import type { Configuration } from './configuration.ts';
 import { type Change, actionOf } from './plan.ts';
 import {
   type Identity,
@@ -19,7 +19,7 @@ import {
   referencesOf,
   topicLabel,
 } from './resources.ts';
-import { InvalidFile } from './source-file.ts';
+import { InvalidFiles } from './source-file.ts';
 import { SubscriptionGraph } from './subscription-graph.ts';
 
 /** The reason why the cluster would reject a resource, with the path of the responsible field. */
@@ -27,11 +27,11 @@ type Objection = readonly [resource: Identity, path: string, text: string];
 
 /**
  * Validates the changes. Returns them without those that the cluster considers no change at all.
- * @throws {InvalidFile} if the cluster would reject any change.
+ * @throws {InvalidFiles} if the cluster would reject any change.
  */
 export async function checked(
   session: Session,
-  config: ConfigFile,
+  config: Configuration,
   { current, version }: { readonly current: Resources; readonly version: number | undefined },
   changes: readonly Change[],
 ): Promise<Change[]> {
@@ -60,10 +60,10 @@ export async function checked(
   });
   if (objections.length === 0) return previews.filter((each) => each !== undefined);
   const problems = objections.map(([change, path, text]) => ({
-    offset: config.offsetOf(change, path),
+    ...config.locate(change, path),
     text,
   }));
-  throw new InvalidFile(config.file, problems);
+  throw new InvalidFiles(problems);
 }
 
 const MISSING_TOPIC = new Set<RrmqErrorCode>(['unknown-topic', 'unknown-target']);
@@ -90,7 +90,7 @@ async function preview({ client, call }: Session, change: Change): Promise<Chang
   if (kind === 'subscription') return change;
   if (after === undefined) {
     if (kind === 'schedule') return change;
-    const { messages } = await client.topics.delete(name, { ...options, ifMatch: before?.version });
+    const { messages } = await client.topics.delete(name, { ...options, ifMatch: before?.info });
     return { ...change, messages };
   }
   const result =

@@ -32,8 +32,8 @@ export async function mapConcurrently<Item, Result>(
   return results;
 }
 
-export function topicResource({ name, number, version, settings }: TopicInfo): Resource {
-  return { kind: 'topic', name, fields: topicFields(settings), version: { number, version } };
+export function topicResource(info: TopicInfo): Resource {
+  return { kind: 'topic', name: info.name, fields: topicFields(info.settings), info };
 }
 
 function subscriptionResource(subscription: Subscription): Resource {

@@ -1,5 +1,6 @@
 // The implementations load on demand, so that the YAML library does not slow down the startup of other commands.
 import type { RrmqCommand } from '../../command.ts';
+import { RepeatableOption, collectTexts } from '../../options.ts';
 import { type ApplyOptions, FILE_MIB_MAX } from './resources.ts';
 
 /** Adds `rrmq export` and `rrmq apply`. */
@@ -31,25 +32,31 @@ Examples:
 function addApply(program: RrmqCommand): void {
   program
     .command('apply')
-    .description('Make the cluster match a YAML or JSON configuration file')
-    .requiredOption(
-      '-f, --file <file>',
-      `Configuration file of at most ${FILE_MIB_MAX} MiB, or - for standard input`,
+    .description('Make the cluster match YAML or JSON configuration files')
+    .addOption(
+      new RepeatableOption(
+        '-f, --file <file>',
+        `Configuration file of at most ${FILE_MIB_MAX} MiB, or - for standard input (repeatable)`,
+        collectTexts,
+      ).makeOptionMandatory(),
     )
-    .option('--dry-run', 'Validate the file and print a diff without changing anything')
-    .option('--prune', 'Delete the topics, subscriptions and schedules that are not in the file')
-    .option('--yes', 'Skip the confirmation prompt before deleting topics')
+    .option('--dry-run', 'Validate the files and print a diff without changing anything')
+    .option('--prune', 'Delete the topics, subscriptions and schedules that are not in any file')
+    .option('--yes', 'Skip the confirmation prompt before deleting topics or messages')
     .details(`
-The file has the format that \`rrmq export\` prints. Settings that it omits return
-to their defaults. Paused topics and schedules stay paused. If the file is
+A file has the format that \`rrmq export\` prints. Settings that it omits return
+to their defaults. Several files form one configuration, in which each resource
+is defined once. Paused topics and schedules stay paused. If any file is
 invalid, nothing is changed.
 
-With --prune, a YAML file must end with the line "...", which shows that the
-file is not truncated. Deleting a topic also deletes its messages.
+The command asks for confirmation before it deletes a topic, or changes a
+setting that deletes stored messages, such as a lower retention. With --prune,
+each YAML file must end with the line "...", which shows that the file is not
+truncated.
 
 Examples:
   $ rrmq apply -f rrmq.yaml --dry-run
-  $ rrmq apply -f rrmq.yaml --prune --yes
+  $ rrmq apply -f orders.yaml -f emails.yaml --prune --yes
   $ rrmq export | rrmq --url http://10.0.0.1:7001 apply -f -`)
     .run(async (context, options: ApplyOptions) => {
       const { applyConfig } = await import('./apply.ts');

@@ -80,7 +80,8 @@ export function parseFile(file: SourceFile): ParsedFile {
   const [document, second] = documents.filter((each) => !isBlank(each));
   if (!document?.contents) throw fail(0, 'The file is empty. It must have a "topics" section.');
   if (second !== undefined) {
-    const why = 'A second YAML document starts here. Remove the "---" or "..." line before it.';
+    const why =
+      'A second YAML document starts here. Remove the "---" or "..." line before it, or pass each document as its own file.';
     throw fail(second.contents?.range[0] ?? 0, why);
   }
   const converter = new Converter(file);
@@ -106,7 +107,7 @@ export function findExcess(text: string): Problem | undefined {
     if (++tokens > TOKENS_MAX)
       return {
         offset,
-        text: 'The file has more than a million YAML tokens. Split it, and apply each part without --prune.',
+        text: 'The file has more than a million YAML tokens. Split it, and pass each part with -f.',
       };
     offset += token.length;
   }

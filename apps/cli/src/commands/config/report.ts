@@ -1,7 +1,7 @@
+import { formatContents } from '../../message-content.ts';
 import type { Session } from '../../session.ts';
 import { type Column, field } from '../../terminal/drawing.ts';
 import { type Colors, colorsOf, onOneLine } from '../../terminal/text.ts';
-import { formatQuantity } from '../../units.ts';
 import { type Action, type Change, actionOf } from './plan.ts';
 import { type Fields, type Kind, isFields, isSame, labelOf } from './resources.ts';
 
@@ -44,8 +44,11 @@ export function writeRecords(
 
 /** Describes a change in a few words, such as `delete topic "orders" and its 3 messages`. */
 export function describe(change: Change): string {
-  const { messages } = change;
-  const loss = messages === undefined ? '' : ` and its ${formatQuantity(messages, 'message')}`;
+  const { messages, before } = change;
+  const loss =
+    messages === undefined
+      ? ''
+      : ` and its ${formatContents(messages, before?.info?.stats.completed)}`;
   return `${actionOf(change)} ${labelOf(change)}${loss}`;
 }
 

@@ -1,11 +1,11 @@
-import type { TopicVersion } from '@rrmq/client';
+import type { TopicInfo } from '@rrmq/client';
 
 /** Size limit of a configuration file. It fits the largest number of schedules that a cluster can have, if they are small. */
 export const FILE_MIB_MAX = 4;
 export const FILE_BYTES_MAX = FILE_MIB_MAX * 1024 * 1024;
 
 export interface ApplyOptions {
-  readonly file: string;
+  readonly file: readonly string[];
   readonly dryRun?: true;
   readonly prune?: true;
   readonly yes?: true;
@@ -24,8 +24,8 @@ export type Kind = Identity['kind'];
 /** A topic, subscription or schedule, from either a file or a cluster. */
 export type Resource = Identity & {
   readonly fields: Fields;
-  /** The version of a topic in the cluster. */
-  readonly version?: TopicVersion;
+  /** A topic as the cluster reported it, with its version and statistics. */
+  readonly info?: TopicInfo;
   /** The ETag of a schedule or subscription, if the cluster reports one. */
   readonly etag?: string | undefined;
   /** Whether this is a one-off schedule that has already run. */

@@ -15,6 +15,8 @@ interface Place {
   readonly offset: number;
 }
 
+const OTHER_SECTIONS = ['subscriptions', 'schedules'];
+
 /** Checks the keys and value types of a file against its JSON Schema. */
 export function checkShape({ root, isJson }: ParsedFile): Problem[] {
   const problems: Problem[] = [];
@@ -38,7 +40,10 @@ export function checkShape({ root, isJson }: ParsedFile): Problem[] {
       // A misspelled key would otherwise be reported twice.
       if (problems.length > before) return;
       for (const name of object.required ?? []) {
-        if (value.entries.has(name)) continue;
+        // A file may leave the topics to another file.
+        const isElsewhere =
+          value === root && OTHER_SECTIONS.some((each) => value.entries.has(each));
+        if (value.entries.has(name) || isElsewhere) continue;
         problems.push({ offset, text: `${key} must have the key "${name}".` });
       }
     }

@@ -13,6 +13,14 @@ export interface Problem {
   readonly text: string;
 }
 
+/** A position in a configuration file. */
+export interface Place {
+  readonly file: SourceFile;
+  readonly offset: number;
+}
+
+export type PlacedProblem = Place & Problem;
+
 /** The text of a configuration file. All line endings are `\n`. */
 export class SourceFile {
   readonly name: string;
@@ -49,16 +57,28 @@ export class SourceFile {
 /** Further errors are only counted, so that the first ones do not scroll out of view. */
 const PROBLEMS_SHOWN_MAX = 20;
 
-/** Reports the errors in a file, one per line. */
-export class InvalidFile extends Failure {
-  constructor(file: SourceFile, problems: readonly Problem[]) {
+/** Reports the errors in one or more files, one per line. */
+export class InvalidFiles extends Failure {
+  readonly problems: readonly PlacedProblem[];
+
+  constructor(problems: readonly PlacedProblem[]) {
+    const files = [...new Set(problems.map(({ file }) => file))];
     const lines = problems
-      .toSorted((a, b) => a.offset - b.offset)
+      .toSorted((a, b) => files.indexOf(a.file) - files.indexOf(b.file) || a.offset - b.offset)
       .slice(0, PROBLEMS_SHOWN_MAX)
-      .map(({ offset, text }) => onOneLine(`${file.placeOf(offset)}: ${text}`));
+      .map(({ file, offset, text }) => onOneLine(`${file.placeOf(offset)}: ${text}`));
     const shown = lines.length < problems.length ? ` These are the first ${lines.length}.` : '';
     const summary = `The configuration has ${formatQuantity(problems.length, 'error')}, so nothing was changed.${shown}`;
-    super([summary, ...lines].join('\n'), 'Correct the file, and run the command again.');
+    const hint = `Correct the ${files.length === 1 ? 'file' : 'files'}, and run the command again.`;
+    super([summary, ...lines].join('\n'), hint);
+    this.problems = problems;
+  }
+}
+
+/** Reports the errors in one file. */
+export class InvalidFile extends InvalidFiles {
+  constructor(file: SourceFile, problems: readonly Problem[]) {
+    super(problems.map((problem) => ({ ...problem, file })));
   }
 }
 
@@ -85,7 +105,7 @@ export async function readSourceFile(io: Io, path: string): Promise<SourceFile> 
     throw usageFailure(what, 'Check the path and the permissions of the file.');
   }
   if (bytes > FILE_BYTES_MAX) {
-    const hint = 'Split the configuration into several files, and apply each without --prune.';
+    const hint = 'Split the configuration into several files, and pass each with -f.';
     throw new Failure(`${subject} is larger than ${FILE_MIB_MAX} MiB.`, hint);
   }
   const read = readFileText(Buffer.concat(parts));

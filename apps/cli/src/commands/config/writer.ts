@@ -56,7 +56,7 @@ export class Writer {
 
   async #sendTopic({ name, before, after }: Change): Promise<void> {
     const { client, gracefulCall: call } = this.#session;
-    const options = { ...call, ifMatch: before?.version ?? this.#created.get(name) };
+    const options = { ...call, ifMatch: before?.info ?? this.#created.get(name) };
     if (after === undefined) await client.topics.delete(name, options);
     else if (before !== undefined) await client.topics.put(name, after, options);
     else this.#created.set(name, await client.topics.create(name, after, call));

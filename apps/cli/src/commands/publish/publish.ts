@@ -37,7 +37,7 @@ export function addPublishCommand(program: RrmqCommand): void {
     )
     .repeatable(
       '-f, --file <file>',
-      'Read from this file; repeat the option to publish several files in order (default: standard input)',
+      'Read from this file; repeatable, and the files are published in order (default: standard input)',
       collectTexts,
     )
     .option('--lines', 'Publish each input line as a message')

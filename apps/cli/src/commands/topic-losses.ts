@@ -1,0 +1,148 @@
+// Finds the stored messages that a change of a topic's settings deletes. `rrmq topic set` and `rrmq apply` ask first.
+//
+// Other settings delete nothing that is already stored. A TTL and `onCopied` apply only to new messages, and a lower
+// `maxFailures` leads to dead letters, which have no limit.
+import { RrmqError, type TopicInfo } from '@rrmq/client';
+import { countIn, formatMessages } from '../message-content.ts';
+import type { Session } from '../session.ts';
+import { formatBytes, formatDuration, formatInteger } from '../units.ts';
+
+type Bound = number | null | undefined;
+
+/** The settings that can delete messages. An omitted setting has its default. */
+export interface DeletingSettings {
+  readonly retention?: Bounds & { readonly completedMs?: Bound };
+  readonly limits?: Bounds & { readonly overflow?: string };
+  readonly onExpiry?: string;
+}
+
+interface Bounds {
+  readonly maxMessages?: Bound;
+  readonly maxBytes?: Bound;
+}
+
+/** A deletion within this time counts as caused by the change, because the user may not notice it in time to undo it. */
+const SOON_MS = 3_600_000;
+
+/** The question to ask after printing the results of `findLosses` as warnings. */
+export const LOSSES_QUESTION = 'Change the settings and delete the messages in the warnings above?';
+
+const isLower = (after: Bound, before: Bound): after is number =>
+  (after ?? Infinity) < (before ?? Infinity);
+
+/** Returns one sentence for each way in which the settings `after` delete messages that `topic` holds now. */
+export async function findLosses(
+  session: Session,
+  topic: TopicInfo,
+  after: DeletingSettings,
+): Promise<string[]> {
+  const losses = [
+    ...historyLosses(topic, after),
+    await ageLoss(session, topic, after),
+    ...overflowLosses(topic, after),
+    await expiryLoss(session, topic, after),
+  ];
+  return losses.flatMap((loss) => (loss === undefined ? [] : `Topic "${topic.name}" ${loss}.`));
+}
+
+function historyLosses({ settings, stats }: TopicInfo, { retention }: DeletingSettings): string[] {
+  const { completed = 0, completedBytes = 0 } = stats;
+  if (settings.retention === undefined || completed === 0) return [];
+  if (retention === undefined)
+    return [`loses its retention, which deletes ${formatMessages(completed, 'completed')}`];
+  const { maxMessages, maxBytes } = retention;
+  const losses: string[] = [];
+  if (isLower(maxMessages, settings.retention.maxMessages) && maxMessages < completed) {
+    const lost = formatMessages(completed - maxMessages, 'completed');
+    losses.push(`gets a retention limit of ${formatMessages(maxMessages)}, which deletes ${lost}`);
+  }
+  if (isLower(maxBytes, settings.retention.maxBytes) && maxBytes < completedBytes) {
+    const lost = `at least ${formatBytes(completedBytes - maxBytes)} of completed messages`;
+    losses.push(`gets a retention limit of ${formatBytes(maxBytes)}, which deletes ${lost}`);
+  }
+  return losses;
+}
+
+async function ageLoss(
+  { client, call }: Session,
+  { name, settings, stats }: TopicInfo,
+  after: DeletingSettings,
+): Promise<string | undefined> {
+  const completedMs = after.retention?.completedMs;
+  const completed = countIn(stats, 'completed');
+  if (completed === 0 || settings.retention === undefined) return undefined;
+  if (!isLower(completedMs, settings.retention.completedMs)) return undefined;
+  const olderThanMs = Math.max(completedMs - SOON_MS, 0);
+  const { purged, goesOn } = await client.topics
+    .purge(name, { ...call, state: 'completed', olderThanMs, dryRun: true })
+    .catch((error: unknown) => {
+      // A node cannot count while a purge is running.
+      if (error instanceof RrmqError && error.code === 'in-progress')
+        return { purged: completed, goesOn: true };
+      throw error;
+    });
+  if (purged === 0) return undefined;
+  const lost = `${goesOn ? 'up to ' : ''}${formatMessages(purged, 'completed')}`;
+  return `gets a retention of ${formatDuration(completedMs)}, which deletes ${lost} now or within an hour`;
+}
+
+const liveCount = ({ stats }: TopicInfo): number =>
+  stats.ready + stats.leased + stats.delayed + countIn(stats, 'waiting');
+
+function overflowLosses(topic: TopicInfo, { limits }: DeletingSettings): string[] {
+  if (limits?.overflow !== 'drop-oldest') return [];
+  const { settings, stats } = topic;
+  // With any other overflow setting, the earlier limits deleted nothing.
+  const before: Bounds = settings.limits.overflow === 'drop-oldest' ? settings.limits : {};
+  const { maxMessages, maxBytes } = limits;
+  const loss = (limit: string, held: string): string =>
+    `holds ${held} but is limited to ${limit} with drop-oldest, so the next publish deletes the excess`;
+  const live = liveCount(topic);
+  const losses: string[] = [];
+  if (isLower(maxMessages, before.maxMessages) && maxMessages < live)
+    losses.push(loss(formatInteger(maxMessages), formatMessages(live)));
+  if (isLower(maxBytes, before.maxBytes) && maxBytes < stats.bytes)
+    losses.push(loss(formatBytes(maxBytes), formatBytes(stats.bytes)));
+  return losses;
+}
+
+async function expiryLoss(
+  session: Session,
+  topic: TopicInfo,
+  { onExpiry }: DeletingSettings,
+): Promise<string | undefined> {
+  const live = liveCount(topic);
+  if (onExpiry !== 'discard' || topic.settings.onExpiry === 'discard' || live === 0)
+    return undefined;
+  const expiring = await countExpiring(session, topic);
+  if (expiring === 0) return undefined;
+  const lost = expiring === undefined ? `up to ${formatMessages(live)}` : formatMessages(expiring);
+  return `stops dead-lettering expired messages, which deletes ${lost} on expiry`;
+}
+
+/** Topics up to this size are read in a few requests. Statistics do not show which messages have a TTL. */
+const SCAN_MESSAGES_MAX = 10_000;
+const SCAN_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Counts the live messages that have a TTL. Resolves to `undefined` if the topic is too large or cannot be read. */
+async function countExpiring(
+  { client, call }: Session,
+  topic: TopicInfo,
+): Promise<number | undefined> {
+  const { name, stats } = topic;
+  const isSmall =
+    liveCount(topic) + stats.dead <= SCAN_MESSAGES_MAX &&
+    stats.bytes + stats.deadBytes <= SCAN_BYTES_MAX;
+  if (!isSmall) return undefined;
+  let count = 0;
+  try {
+    for await (const message of client.topic(name).peek({ ...call, state: 'all' })) {
+      if (message.sequence > stats.published) break;
+      if (message.state !== 'dead' && message.expiresAt) count += 1;
+    }
+  } catch (error) {
+    if (error instanceof RrmqError && error.code === 'forbidden') return undefined;
+    throw error;
+  }
+  return count;
+}

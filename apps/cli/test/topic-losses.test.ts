@@ -1,0 +1,184 @@
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { TopicSettings } from '@rrmq/client';
+import { RealNodes, until } from './real-nodes.ts';
+
+let real: RealNodes;
+let count = 0;
+
+beforeAll(async () => {
+  real = await RealNodes.start();
+});
+
+afterAll(() => real[Symbol.asyncDispose]());
+
+const DAY_MS = 86_400_000;
+const retention = { completedMs: 30 * DAY_MS };
+
+/** Creates a topic with 5 completed and 5 ready messages of 10 bytes each. */
+async function filled(settings: TopicSettings): Promise<string> {
+  const name = `t${++count}`;
+  await real.client.topics.create(name, { retention, ...settings });
+  const topic = real.client.topic(name);
+  await topic.publishMany(Array.from({ length: 5 }, () => ({ body: '12345678' })));
+  await Promise.all((await topic.receive({ max: 5 })).map((job) => job.ack()));
+  await topic.publishMany(Array.from({ length: 5 }, () => ({ body: '12345678' })));
+  return name;
+}
+
+/** A change: the flags of `topic set`, the settings before, and the settings that a file changes. */
+type Row = readonly [flags: string, before: TopicSettings, change: object];
+
+const dropOldest = { overflow: 'drop-oldest' } as const;
+
+const destructive: readonly (readonly [...Row, warning: string])[] = [
+  ['--retention none', {}, { retention: null }, 'deletes 5 completed messages'],
+  [
+    '--retention 10m',
+    {},
+    { retention: { completedMs: 600_000 } },
+    'deletes 5 completed messages now or within an hour',
+  ],
+  [
+    '--retention 1m',
+    { retention: { maxMessages: 9 } },
+    { retention: { maxMessages: 9, completedMs: 60_000 } },
+    'deletes 5 completed messages',
+  ],
+  [
+    '--retention-messages 2',
+    {},
+    { retention: { ...retention, maxMessages: 2 } },
+    'deletes 3 completed messages',
+  ],
+  [
+    '--retention-bytes 20',
+    {},
+    { retention: { ...retention, maxBytes: 20 } },
+    'deletes at least 30 B',
+  ],
+  [
+    '--max-messages 4',
+    { limits: dropOldest },
+    { limits: { ...dropOldest, maxMessages: 4 } },
+    'holds 5 messages but is limited to 4',
+  ],
+  [
+    '--max-bytes 20 --overflow drop-oldest',
+    {},
+    { limits: { ...dropOldest, maxBytes: 20 } },
+    'holds 50 B but is limited to 20 B',
+  ],
+  [
+    '--on-expiry discard',
+    { ttlMs: DAY_MS },
+    { onExpiry: 'discard' },
+    'deletes 5 messages on expiry',
+  ],
+];
+
+const harmless: readonly Row[] = [
+  ['--retention 60d', {}, { retention: { completedMs: 60 * DAY_MS } }],
+  ['--retention 7d', {}, { retention: { completedMs: 7 * DAY_MS } }],
+  ['--retention-messages 5', {}, { retention: { ...retention, maxMessages: 5 } }],
+  ['--retention-bytes 50', {}, { retention: { ...retention, maxBytes: 50 } }],
+  ['--max-messages 1', {}, { limits: { maxMessages: 1 } }],
+  [
+    '--max-messages 1 --overflow dead-letter',
+    {},
+    { limits: { maxMessages: 1, overflow: 'dead-letter' } },
+  ],
+  ['--max-messages 5', { limits: dropOldest }, { limits: { ...dropOldest, maxMessages: 5 } }],
+  ['--ttl 1ms --on-expiry discard', {}, { ttlMs: 1, onExpiry: 'discard' }],
+  [
+    '--max-failures 1 --max-message-bytes 1',
+    {},
+    { maxFailures: 1, limits: { maxMessageBytes: 1 } },
+  ],
+];
+
+describe.each(['topic set', 'apply'])('rrmq %s', (command) => {
+  function change(name: string, [flags, before, after]: Row, ...more: string[]) {
+    if (command === 'topic set')
+      return real.run(['topic', 'set', name, ...flags.split(' '), ...more]);
+    const file = { topics: { [name]: { retention, ...before, ...after } } };
+    return real.run(['apply', '-f', '-', ...more], { stdin: [JSON.stringify(file)] });
+  }
+
+  const versionOf = async (name: string): Promise<number> =>
+    (await real.client.topics.get(name)).version;
+
+  it.each(destructive)('asks before %s deletes messages', async (flags, before, after, warning) => {
+    const row = [flags, before, after] as const;
+    const name = await filled(before);
+    const version = await versionOf(name);
+    const err = expect.stringContaining(warning);
+    expect(await change(name, row)).toMatchObject({ code: 2, err });
+    expect(await change(name, row, '--dry-run')).toMatchObject({ code: 0, err });
+    expect(await versionOf(name)).toBe(version);
+    expect(await change(name, row, '--yes')).toMatchObject({ code: 0 });
+    expect(await versionOf(name)).toBe(version + 1);
+  });
+
+  it.each(harmless)('does not ask before %s, which deletes nothing', async (...row) => {
+    const name = await filled(row[1]);
+    expect(await change(name, row)).toMatchObject({ code: 0, err: '' });
+    expect((await real.client.topics.get(name)).stats).toMatchObject({ completed: 5, ready: 5 });
+  });
+
+  it('asks before drop-oldest starts to enforce a limit that the topic already exceeds', async () => {
+    const name = await filled({});
+    await real.client.topics.update(name, { limits: { maxMessages: 2 } });
+    const limits = { ...dropOldest, maxMessages: 2 };
+    expect(await change(name, ['--overflow drop-oldest', {}, { limits }])).toMatchObject({
+      code: 2,
+    });
+  });
+});
+
+describe('the confirmation', () => {
+  const answering = (answer: string) => ({
+    stdin: [answer],
+    isTerminal: true,
+    isStdinTerminal: true,
+  });
+
+  it('changes the settings only after "y"', async () => {
+    const name = await filled({});
+    const args = ['topic', 'set', name, '--retention-messages', '2'];
+    const completed = async () => (await real.client.topics.get(name)).stats.completed;
+    expect(await real.run(args, answering('n\n'))).toMatchObject({ code: 1 });
+    expect(await completed()).toBe(5);
+    expect(await real.run(args, answering('y\n'))).toMatchObject({ code: 0 });
+    await until('the deletion', async () => (await completed()) === 2 || undefined);
+  });
+
+  it('fails if the configuration has used up standard input', async () => {
+    const file = `topics:\n  ${await filled({})}: {}\n`;
+    expect(await real.run(['apply', '-f', '-'], answering(file))).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('standard input has ended'),
+    });
+  });
+
+  it('counts the completed messages of a topic that is to be deleted', async () => {
+    const name = await filled({});
+    const what = `topic "${name}" and its 5 messages plus 5 completed messages`;
+    expect((await real.run(['topic', 'delete', name])).err).toContain(what);
+    const pruned = await real.run(['apply', '-f', '-', '--prune'], {
+      stdin: ['{"topics":{"a":{}}}'],
+    });
+    expect(pruned).toMatchObject({ code: 2, err: expect.stringContaining(what) });
+  });
+
+  it('is needed if the token cannot read which messages have a TTL', async () => {
+    const name = await filled({});
+    const { token } = await real.client.tokens.create({ name, scopes: [`manage:${name}`] });
+    const set = (...flags: string[]) =>
+      real.run(['topic', 'set', name, ...flags], { env: { RRMQ_TOKEN: token } });
+    expect(await set('--retention', '7d')).toMatchObject({ code: 0 });
+    expect(await set('--on-expiry', 'discard')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('up to 5 messages'),
+    });
+  });
+});
