@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
-import { findJsonError, readFileText } from '@rrmq/contract';
+import { findJsonError, jsonMembers, propertySource, readFileText } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
 import { ExitCode, NodeFailure, systemErrorCode } from './node-failure.ts';
+import { unknownKeys } from './settings.ts';
 
 export interface ConfigFile {
   /** The distinct addresses of all nodes, in node index order. */
@@ -49,6 +50,7 @@ export function parseConfig(text: string, file: string): ConfigFile {
   const parsed = fileSchema.safeParse(parseJson(text, file));
   if (!parsed.success) throw invalidConfig(file, parsed.error.issues.map(describeIssue).join('; '));
   const { addresses, ...settings } = parsed.data;
+  requireUniqueKeys(text, file);
   const listed = addresses.map(({ ip, port, internal_port: internalPort = port }) => ({
     ip,
     port,
@@ -56,6 +58,22 @@ export function parseConfig(text: string, file: string): ConfigFile {
   }));
   requireDistinct(listed, file);
   return { addresses: listed, settings, unknown: unknownIn(addresses) };
+}
+
+/** Throws if a known key has two different values, because `JSON.parse` keeps only the last one. */
+function requireUniqueKeys(text: string, file: string): void {
+  const check = (json: string, path: string, isKnown: (key: string) => boolean): void => {
+    const values = new Map<string, string>();
+    for (const { name, source } of jsonMembers(json).filter((each) => isKnown(each.name))) {
+      const value = JSON.stringify(JSON.parse(source));
+      if ((values.get(name) ?? value) !== value)
+        throw invalidConfig(file, `${path}${name} appears twice with different values`);
+      values.set(name, value);
+    }
+  };
+  check(text, '', (key) => key === 'addresses' || unknownKeys({ [key]: true }).length === 0);
+  for (const { name, source } of jsonMembers(propertySource(text, 'addresses') ?? ''))
+    check(source, `addresses[${name}].`, (key) => ADDRESS_KEYS.includes(key));
 }
 
 function unknownIn(addresses: readonly object[]): string[] {

@@ -1,5 +1,6 @@
 import { Command, CommanderError } from 'commander';
 import { HELP_FOOTER, nodeOptions, optionDescription } from './help.ts';
+import { refuseIgnoredOptions } from './ignored-options.ts';
 import { readManifest } from './manifest.ts';
 import { ExitCode } from './node-failure.ts';
 
@@ -8,7 +9,7 @@ interface ProgramOptions {
   readonly saveCodeCache: () => Promise<void>;
 }
 
-function buildProgram({ version, saveCodeCache }: ProgramOptions): Command {
+export function buildProgram({ version, saveCodeCache }: ProgramOptions): Command {
   const program = new Command('rrmq-node')
     .description('Run one node of an RRMQ cluster.')
     .version(version, '-V, --version', 'Print the version number')
@@ -35,6 +36,7 @@ function buildProgram({ version, saveCodeCache }: ProgramOptions): Command {
   for (const option of nodeOptions()) program.addOption(option);
   addDev(program);
   addOffline(program);
+  refuseIgnoredOptions(program);
   return program;
 }
 

@@ -51,12 +51,8 @@ class PeerNodes {
     const { ports, indexes, folder } = this.#cluster;
     const addressOf = (each: number) => `127.0.0.1:${ports[2 * each]}:${ports[2 * each + 1]}`;
     const peers = indexes.slice(0, this.#listed).map(addressOf).join();
-    const place = [
-      '--advertise',
-      addressOf(index),
-      '--data-dir',
-      this.#cluster.dataDirectory(index),
-    ];
+    const place = ['--advertise', addressOf(index)];
+    if (!flags.includes('--data-dir')) place.push('--data-dir', this.#cluster.dataDirectory(index));
     const program = new Program(['--peers', peers, ...place, ...flags], { cwd: folder.path });
     this.#programs.push(program);
     return program;

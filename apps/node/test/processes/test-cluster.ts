@@ -73,8 +73,9 @@ export class TestCluster {
 
   /** Starts or restarts a node without waiting for it to listen. */
   spawn(index: number, flags: readonly string[] = []): Program {
-    const all = ['--data-dir', this.dataDirectory(index), '--log-format', 'json', ...this.#flags];
-    const args = [this.configFile, String(index), ...all, ...flags];
+    const all = ['--log-format', 'json', ...this.#flags, ...flags];
+    if (!all.includes('--data-dir')) all.push('--data-dir', this.dataDirectory(index));
+    const args = [this.configFile, String(index), ...all];
     const node = new Program(args, { cwd: this.folder.path });
     this.#nodes[index] = node;
     return node;
