@@ -4,7 +4,13 @@ import { Failure, exitCodes } from './failure.ts';
 import { type Invocation, hintFor } from './hints.ts';
 import type { Io } from './io.ts';
 import { EXACT_BODIES } from './message-content.ts';
-import { RepeatableOption, ineffectiveOptions, passedFlags, refuseRepeats } from './options.ts';
+import {
+  RepeatableOption,
+  ineffectiveOptions,
+  passedFlags,
+  refuseRepeats,
+  refuseSwallowedDryRun,
+} from './options.ts';
 import { Output } from './output.ts';
 import { type Context, type GlobalOptions, type Session, openSession } from './session.ts';
 import { warn } from './terminal/text.ts';
@@ -34,9 +40,10 @@ export class RrmqCommand extends Command {
     return super.addOption(option);
   }
 
-  /** Treats `help topic create` like `topic create --help`. Commander would read only the first name after `help`. */
   override parseOptions(args: string[]): ParseOptionsResult {
     const { operands, unknown } = super.parseOptions(args);
+    refuseSwallowedDryRun(this, args);
+    // Commander would read only the first name in `help topic create`.
     const isNestedHelp = this.parent === null && operands[0] === 'help' && operands.length > 2;
     return isNestedHelp
       ? { operands: operands.slice(1), unknown: [...unknown, '--help'] }

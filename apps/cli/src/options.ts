@@ -61,6 +61,18 @@ export function refuseRepeats(command: Command, option: Option): void {
   });
 }
 
+/**
+ * Fails if `--dry-run` was read as the value of the option before it. An empty shell variable causes this, as in
+ * `--key $KEY --dry-run`, and the command would then make its changes. Call this after `command` has parsed `args`.
+ */
+export function refuseSwallowedDryRun(command: Command, args: readonly string[]): void {
+  const end = args.indexOf('--');
+  const at = (end === -1 ? args : args.slice(0, end)).indexOf('--dry-run');
+  const hasDryRun = command.options.some(({ long }) => long === '--dry-run');
+  if (at !== -1 && hasDryRun && !passedFlags(command).includes('--dry-run'))
+    command.error(`Option '${args[at - 1]}' needs a value before --dry-run.`);
+}
+
 /** Returns the long flags of the command's own options that appear on the command line. */
 export function passedFlags(command: Command): string[] {
   return command.options

@@ -33,6 +33,15 @@ const LAST = '{ "name": "last", "topic": "T", "bodyBase64": "AA==", "after": ["f
 
 const publishPair = async () => (await publish(`[${FIRST}, ${LAST}]`)).out.trim();
 
+it('rrmq flow cancel --dry-run counts the steps and keeps them', async () => {
+  const id = await publishPair();
+  expect(await run('flow', 'cancel', id, '--dry-run', '--yes')).toMatchObject({
+    code: 0,
+    out: '2\n',
+  });
+  expect((await run('flow', 'cancel', id, '--yes')).out).toBe('2\n');
+});
+
 describe('rrmq flow publish', () => {
   it.each([
     ['an array', `[${FIRST},\n${LAST}]`],

@@ -122,6 +122,7 @@ describe('input that cannot take effect', () => {
   it.each([
     ['-o json topic ls -o jsonl', '', 2, "Option '-o, --output <format>' was repeated"],
     ['cancel t --key a --key b --yes', '', 2, "Option '--key <key>' was repeated"],
+    ['cancel t --yes --key --dry-run', '', 2, "Option '--key' needs a value before --dry-run."],
     ['publish t x -a k=1 -a k=2', '', 2, '"k" is already set to "1"'],
     ['topic set t --tag k=1 --tag k=2', '', 2, '"k" is already set to "1"'],
     ['topic set t --tag k=1 --remove-tag k', '', 2, 'both --tag and --remove-tag'],
