@@ -147,6 +147,7 @@ describe('the confirmation', () => {
     const args = ['topic', 'set', name, '--retention-messages', '2'];
     const completed = async () => (await real.client.topics.get(name)).stats.completed;
     expect(await real.run(args, answering('n\n'))).toMatchObject({ code: 1 });
+    expect(await real.run(args, answering(''))).toMatchObject({ code: 1 });
     expect(await completed()).toBe(5);
     expect(await real.run(args, answering('y\n'))).toMatchObject({ code: 0 });
     await until('the deletion', async () => (await completed()) === 2 || undefined);

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { createInterface } from 'node:readline/promises';
 import type { TopicInfo } from '@rrmq/client';
 import { allMessageStates } from '@rrmq/contract';
@@ -121,7 +122,11 @@ export async function confirm(io: Io, question: string): Promise<void> {
   }
   const lines = createInterface({ input: io.stdin, output: io.stderr, terminal: false });
   try {
-    const answer = await lines.question(`${onOneLine(question)} [y/N] `, { signal: io.stop });
+    const answer = await Promise.race([
+      lines.question(`${onOneLine(question)} [y/N] `, { signal: io.stop }),
+      // The question never settles if the input ends first.
+      once(lines, 'close').then(() => ''),
+    ]);
     if (/^y(es)?$/i.test(answer.trim())) return;
   } catch {
     // Treat Ctrl-C and Ctrl-D as "no".
