@@ -1,17 +1,15 @@
-import { join } from 'node:path';
 import { isatty } from 'node:tty';
 import { type Member, type NodeAddress, clusterIdOf, membersOf, nodeId } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import { type NodePlan, type RunningNode, startNode } from './compose.ts';
 import { parseIndex, readConfigFile } from './config-file.ts';
+import { warnOfRemoteDisk } from './data-directory.ts';
 import {
-  DATA_ROOT,
-  type DataOwner,
-  defaultDirectory,
-  findEarlierData,
-  recordAddresses,
-  warnOfRemoteDisk,
-} from './data-directory.ts';
+  type DirectoryChoice,
+  directoryForConfigFile,
+  directoryForJoin,
+  directoryForPeers,
+} from './default-directory.ts';
 import { type Endpoint, withDefaultPorts, endpointText, listenAddresses } from './endpoints.ts';
 import type { WantedAddress } from './join/join-flags.ts';
 import { Lifetime } from './lifetime.ts';
@@ -24,13 +22,8 @@ import { UnreachableMembers } from './peers/unreachable-members.ts';
 import { warnOfAnyAddress } from './ports.ts';
 import { readRemembered, rememberFiles, checkRemembered } from './secret-files.ts';
 import { SecretReloader, type Secrets, readSecrets } from './secrets.ts';
-import {
-  type SettingSources,
-  type Settings,
-  findSetting,
-  resolveSettings,
-  unknownKeys,
-} from './settings.ts';
+import { type SettingSources, findSetting, resolveSettings, unknownKeys } from './settings.ts';
+import { recordAddresses } from './stored-nodes.ts';
 import { Systemd } from './systemd.ts';
 import { logSettingsChanges } from './settings-changes.ts';
 
@@ -68,10 +61,9 @@ export async function runNode(command: NodeCommand): Promise<void> {
   const { addresses, settings: file, unknown } = readConfigFile(configPath);
   const sources = sourcesOf(command, file, configPath);
   const index = await indexOf(command, addresses, findSetting('advertise', sources));
-  const owner = { clusterId: clusterIdOf(membersOf(addresses)), addresses, index };
-  const directory = findSetting('dataDir', sources) ?? defaultDirectory(owner, process.cwd());
-  const setup = setUp(sources, directory, { node: index + 1 });
-  const { settings, logger } = setup;
+  const choice = givenDirectory(sources) ?? directoryForConfigFile(process.cwd(), addresses, index);
+  const setup = setUp(sources, choice, { node: index + 1 });
+  const { settings, logger, directory } = setup;
   if (settings.peers !== undefined)
     throw usageError('A config file cannot be combined with --peers.');
   for (const key of [...unknown, ...unknownKeys(file)]) {
@@ -84,7 +76,9 @@ export async function runNode(command: NodeCommand): Promise<void> {
   const first = firstMember(addresses, index, settings.dataDir !== undefined);
   await run(command, setup, async (options) => {
     const plan: NodePlan = { ...first, origin: 'config-file', ...options };
-    const running = await startNode(plan, () => prepareDirectory(owner, settings, logger));
+    const running = await startNode(plan, () => {
+      if (settings.dataDir === undefined) recordAddresses(directory, addresses);
+    });
     warnOfStoredMembership(logger, membersOf(addresses), running.node.status().members);
     return running;
   });
@@ -140,8 +134,12 @@ export async function runJoinedNode(command: JoinCommand): Promise<void> {
       `${command.typed.join(', ')} cannot be combined with --peers, which joins the cluster automatically.`,
     );
   }
-  const folder = peers === undefined ? 'joined' : 'node';
-  const setup = setUp(sources, dataDir ?? join(process.cwd(), DATA_ROOT, folder), {});
+  const choice =
+    givenDirectory(sources) ??
+    (peers === undefined
+      ? directoryForJoin(process.cwd())
+      : directoryForPeers(process.cwd(), peers, findSetting('advertise', sources)));
+  const setup = setUp(sources, choice, {});
   await run(command, setup, async (options, lifetime) => {
     const [one, ...more] = peers ?? [];
     if (one === undefined) return startJoined(command, options, lifetime);
@@ -206,16 +204,30 @@ function sourcesOf(
   return { flags, environment: process.env, file, filePath, isTerminal: isatty(1) };
 }
 
+function givenDirectory(sources: SettingSources): DirectoryChoice | undefined {
+  const directory = findSetting('dataDir', sources);
+  return directory === undefined ? undefined : { directory, unused: [] };
+}
+
 interface Setup extends Pick<NodePlan, 'logger' | 'directory' | 'settings' | 'secrets'> {
   /** Saves the paths of the secret and TLS files for later runs. */
   readonly remember: () => Promise<void>;
 }
 
 /** Resolves the settings, creates the logger, reads the secrets and warns about insecure configurations. */
-function setUp(sources: SettingSources, directory: string, logFields: object): Setup {
+function setUp(
+  sources: SettingSources,
+  { directory, unused }: DirectoryChoice,
+  logFields: object,
+): Setup {
   const remembered = readRemembered(directory);
   const settings = resolveSettings({ ...sources, remembered });
   const logger = openLog(settings, logFields);
+  for (const earlier of unused) {
+    const text = `${earlier} also contains data for this node's address, but the node uses ${directory}. Delete the unused directory when you no longer need its data.`;
+    const fields = { event: 'earlier-data', directory: earlier };
+    warnOperator(logger, fields, text);
+  }
   checkRemembered(remembered, settings, logger);
   const secrets = readSecrets(settings, (text) =>
     warnOperator(logger, { event: 'open-secret' }, text),
@@ -301,18 +313,6 @@ function warnOfStoredMembership(
 export function exitWith({ message, hint, exitCode }: NodeFailure): never {
   standardError.write(`rrmq-node: ${message}\n${hint}\n`);
   exitProcess(exitCode);
-}
-
-/** Prepares the default data directory. Does nothing if `--data-dir` is set. */
-function prepareDirectory(owner: DataOwner, { dataDir }: Settings, logger: Logger): void {
-  if (dataDir !== undefined) return;
-  const workingDirectory = process.cwd();
-  recordAddresses(defaultDirectory(owner, workingDirectory), owner);
-  for (const earlier of findEarlierData(owner, workingDirectory)) {
-    const text = `${earlier} contains data for this node's address. That directory was created with a different address list and will not be used. Editing the list creates a new cluster. Restore the original list to recover the old messages, or delete that directory.`;
-    const fields = { event: 'earlier-data', directory: earlier };
-    warnOperator(logger, fields, text);
-  }
 }
 
 function warnOfUnknownKey(logger: Logger, key: string, file: string): void {

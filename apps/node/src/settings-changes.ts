@@ -3,7 +3,7 @@ import type { NodeAddress } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import * as z from 'zod';
 import { readJsonFile, writeJsonAtomically } from './data-directory.ts';
-import { endpointText } from './endpoints.ts';
+import { endpointSchema, endpointText, withDefaultPorts } from './endpoints.ts';
 import { type Settings, flagName } from './settings.ts';
 
 /** File in the data directory that records the previous run's settings. The file contains no secrets. */
@@ -25,7 +25,7 @@ interface Start {
  */
 export async function logSettingsChanges(start: Start): Promise<void> {
   const file = join(start.directory, PREVIOUS_SETTINGS_FILE);
-  const before = readJsonFile(file, recordedSchema);
+  const before = readPrevious(start.directory);
   const current = describeSettings(start);
   const changes = [...new Set(Object.keys({ ...before, ...current }))]
     .filter((name) => before?.[name] !== current[name])
@@ -38,6 +38,15 @@ export async function logSettingsChanges(start: Start): Promise<void> {
   }
   // Ignore write errors, because a node with a full disk should still start.
   await writeJsonAtomically(file, current).catch(() => undefined);
+}
+
+const readPrevious = (directory: string): Record<string, string> | undefined =>
+  readJsonFile(join(directory, PREVIOUS_SETTINGS_FILE), recordedSchema);
+
+/** Returns the address that the previous run advertised, if that run recorded its settings. */
+export function readPreviousAddress(directory: string): NodeAddress | undefined {
+  const { data } = endpointSchema.safeParse(readPrevious(directory)?.['--advertise']);
+  return data && withDefaultPorts(data);
 }
 
 /** Settings that are recorded without special formatting. */

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { configurationSchema, nodeAddressSchema } from '@rrmq/contract';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
-import { writeJsonAtomically } from '../data-directory.ts';
+import { readJsonFile, writeJsonAtomically } from '../data-directory.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../node-failure.ts';
 
 /**
@@ -47,6 +47,11 @@ export function readJoined(directory: string): Joined | undefined {
     throw error;
   }
   return parseJoined(text, file);
+}
+
+/** Returns the address of the node that joined from a directory. Unlike `readJoined`, this function never throws. */
+export function readJoinedAddress(directory: string): NodeAddress | undefined {
+  return readJsonFile(join(directory, JOINED_FILE), fileSchema)?.address;
 }
 
 /** Saves the join state atomically and durably. */

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { nodeAddressSchema } from '@rrmq/contract';
 import {
@@ -12,7 +11,7 @@ import {
 } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import * as z from 'zod';
-import { holdsLog, readJsonFile, writeJsonAtomically } from '../data-directory.ts';
+import { holdsLog } from '../data-directory.ts';
 import { type Endpoint, withDefaultPorts, listenAddresses } from '../endpoints.ts';
 import { readJoined } from '../join/joined-file.ts';
 import { warnOperator } from '../logger.ts';
@@ -20,21 +19,14 @@ import { listenForRemotePeers } from '../loopback-name.ts';
 import { ExitCode, NodeFailure } from '../node-failure.ts';
 import type { Secrets } from '../secrets.ts';
 import type { Settings } from '../settings.ts';
+import { type Founded, readFounded, writeFounded } from './founded-file.ts';
 import { type PeerTarget, queryPeer, urlOf } from './peer-query.ts';
 import { addressesOf, advertised, isOfThisMachine, ownEntry } from './own-address.ts';
 import { isMarkedRejected, markRejected, setAside } from './rejected-member.ts';
 import { readRejoin, readSuperseded, writeRejoin } from './superseded.ts';
 import { WAITING_PATH, DiscoveryServer, waitingSchema } from './discovery-server.ts';
 
-/**
- * File in an initial member's data directory that records the list of initial members and this node's index in that
- * list.
- */
-const FOUNDED_FILE = 'founded.json';
-
 const POLL_MS = 250;
-
-const foundedSchema = z.object({ first: z.array(nodeAddressSchema), index: z.int().min(0) });
 
 /** The fields of `GET /v1/cluster` that discovery needs. The response may come from an older or newer release. */
 const viewSchema = z.object({
@@ -59,7 +51,7 @@ interface DiscoveryOptions {
 }
 
 export type Discovery =
-  | ({ readonly kind: 'first' } & z.infer<typeof foundedSchema>)
+  | ({ readonly kind: 'first' } & Founded)
   | (Extract<StartupStep, { kind: 'join' }> & { readonly address: NodeAddress })
   /** The node has already joined, and the membership is stored in its data directory. */
   | { readonly kind: 'joined' };
@@ -77,7 +69,7 @@ export async function discoverCluster(options: DiscoveryOptions): Promise<Discov
   }
   const wasRejected = isMarkedRejected(directory);
   const joined = readJoined(directory);
-  const founded = readJsonFile(join(directory, FOUNDED_FILE), foundedSchema);
+  const founded = readFounded(directory);
   const hasLog = holdsLog(directory);
   if (settings.forceBootstrap && hasLog) warnOfForcedBootstrap(options.logger);
   const hasJoined = joined !== undefined && joined.membership !== null;
@@ -100,7 +92,7 @@ export async function discoverCluster(options: DiscoveryOptions): Promise<Discov
     return { ...step, address };
   }
   const place = { first: [...step.first], index: indexIn(step.first, address) };
-  await writeJsonAtomically(join(directory, FOUNDED_FILE), place);
+  await writeFounded(directory, place);
   return { kind: 'first', ...place };
 }
 

@@ -109,22 +109,25 @@ class Machines {
   }
 }
 
+const blockWith = (text: string): string[] =>
+  [...blocksOf('deploy.md'), ...blocksOf('security.md')].find((lines) =>
+    lines.join().includes(text),
+  ) ?? [];
+
+/** Starts the voters with the command that their supervisor runs. */
+const bootVoters = (machines: Machines): Promise<string> =>
+  // Every loopback address belongs to this host, so a node cannot find its own entry in --peers.
+  machines.runBlock(['# On each voter', `${blockWith('--tls-key')[0]} --advertise <address>`]);
+
 /** Starts the secured cluster that the runbook assumes, with the commands of the pages that describe it. */
 async function startFirstSite(machines: Machines): Promise<void> {
-  const blocks = [...blocksOf('deploy.md'), ...blocksOf('security.md')];
-  const blockWith = (text: string): string[] =>
-    blocks.find((lines) => lines.join().includes(text)) ?? [];
   await machines.runBlock([
     `# On ${WORKSTATION}`,
     ...blockWith('openssl rand'),
     ...blockWith('openssl req'),
   ]);
   machines.copy(['cluster.secret', 'admin.token', 'ca.crt', 'node.key', 'node.crt'], VOTERS);
-  // Every loopback address belongs to this host, so a node cannot find its own entry in --peers.
-  await machines.runBlock([
-    '# On each voter',
-    `${blockWith('--tls-key')[0]} --advertise <address>`,
-  ]);
+  await bootVoters(machines);
 }
 
 /** Waits until the cluster has this many learners and all of them have caught up. */
@@ -138,7 +141,7 @@ const learnersCatchUp = (client: RrmqClient, count: number): Promise<true> =>
 const canRun = process.platform === 'linux' && Authority.isPossible;
 
 (canRun ? describe : describe.skip)('the standby runbook', () => {
-  it('sets up a standby, takes over and goes back, while one client keeps working', async () => {
+  it('sets up a standby, takes over, goes back and reboots, while one client keeps working', async () => {
     const [certify, start, watch, stopVoters, check, takeOver, rejoin, moveVotes, ...unused] =
       blocksOf('standby.md');
     expect(unused).toEqual([]);
@@ -171,6 +174,8 @@ const canRun = process.platform === 'linux' && Authority.isPossible;
     await machines.run(STANDBY, 'kill -TERM <pid>');
     rmSync(machines.path(STANDBY, 'rrmq-data'), { recursive: true });
     await machines.runBlock(start);
+    await machines.runBlock(stopVoters);
+    await bootVoters(machines);
     await orders.publish('after');
     await learnersCatchUp(client, 1);
 

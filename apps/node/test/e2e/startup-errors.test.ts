@@ -142,7 +142,7 @@ describe('a data directory', () => {
     expect(first).toMatchObject({ body: { role: 'Leader' } });
   });
 
-  it('defaults to a new location after the address list is edited, with a warning', async () => {
+  it('is not abandoned after the address list is edited, and the error names a command that uses it', async () => {
     using folder = new TempFolder();
     await using cluster = await TestCluster.plan(2);
     const [port, internal, more] = cluster.ports;
@@ -156,11 +156,13 @@ describe('a data directory', () => {
     const second = { ip: '127.0.0.1', port: more };
     writeFileSync(config, JSON.stringify({ addresses: [first, second] }));
     await using after = new Program([config, '0'], { cwd: folder.path });
-    const warning = await after.logged('earlier-data');
-    await after.logged('listening');
-    expect(warning.level).toBe('warn');
-    expect(after.stderr).toContain('WARNING');
-    expect(readdirSync(folder.file('rrmq-data'))).toHaveLength(2);
+    expect(await after.exited).toMatchObject({ code: ExitCode.dataDirectory });
+    expect(readdirSync(folder.file('rrmq-data'))).toHaveLength(1);
+
+    const [, args = ''] = /run: rrmq-node (.*)/.exec(after.stderr) ?? [];
+    await using advised = new Program(args.split(' '), { cwd: folder.path });
+    const { directory } = await before.logged('listening');
+    expect(await advised.logged('listening')).toMatchObject({ directory });
   });
 });
 
