@@ -97,13 +97,14 @@ async function waitForOutput(run, pattern) {
  * Starts a node, then waits until it has caught up and no membership change is in progress.
  * @param {number} machine
  * @param {string} command
+ * @param {string[]} exported Commands that set variables in the node's shell.
  */
-async function start(machine, command) {
+async function start(machine, command, exported = []) {
   console.log(`machine ${machine}$ ${command}`);
   // Every loopback address belongs to this host, so a node cannot find its own entry in --peers.
   const needsAddress = command.includes('--peers') && !command.includes('--advertise');
   const advertise = needsAddress ? `--advertise 127.0.0.${machine}` : '';
-  const run = shell(`exec ${command} ${advertise}`, machine);
+  const run = shell([...exported, `exec ${command} ${advertise}`].join('\n'), machine);
   nodes.set(machine, run);
   const [, host, port] = await waitForOutput(
     run,
@@ -185,32 +186,33 @@ async function testScaleAndUpgrade() {
   const setup = page.next('export');
   await execute(setup);
   const exported = setup.split('\n').filter((line) => line.startsWith('export'));
-  /** @param {string} script */
+  /** Runs a command in the shell in which the first block ran. @param {string} script */
   const asAdmin = (script) => execute([...exported, script].join('\n'));
+  /** @param {number} machine @param {string} command */
+  const startHere = (machine, command) => start(machine, command, exported);
 
   const [kill = '', restart = '', wait = ''] = page.next('kill -TERM').split('\n');
-  await execute(kill.replace('<pid>', String(nodes.get(1)?.child.pid)));
-  assert.equal(await nodes.get(1)?.exited, 0);
-  await start(1, restart);
-  await execute(wait);
-  await stop([1]);
-  await start(1, page.next('--hold-version'));
+  const old = nodes.get(1);
+  await asAdmin(kill.replaceAll('<pid>', String(old?.child.pid)));
+  await startHere(1, restart);
+  assert.equal(await old?.exited, 0);
+  await asAdmin(wait);
   await asAdmin(page.next('cluster finalize'));
 
-  await start(4, page.next('--join'));
+  await startHere(4, page.next('--join'));
   await stop([4]);
-  await start(4, page.next('--data-dir'));
+  await startHere(4, page.next('--data-dir'));
   await asAdmin(page.next('cluster promote'));
   const [add = '', joinAtAddress = ''] = page.next('cluster add').split('\n');
   await asAdmin(add);
-  await start(5, joinAtAddress);
-  await start(6, page.next('--advertise'));
+  await startHere(5, joinAtAddress);
+  await startHere(6, page.next('--advertise'));
   await asAdmin(page.next('cluster remove'));
   await stop([4, 5, 6]);
   await asAdmin(page.next('cluster transfer'));
 
   await stop([3]);
-  await start(7, page.next('--replaces 3'));
+  await startHere(7, page.next('--replaces 3'));
   assert.match(await execute('rrmq cluster status | cut -f 1 | xargs'), /^1 2 7$/m);
   page.finish();
 }

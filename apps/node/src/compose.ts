@@ -53,6 +53,8 @@ export interface NodePlan extends Pick<ListenPlan, 'origin' | 'held'> {
   readonly directory: string;
   readonly settings: Settings;
   readonly secrets: Secrets;
+  /** The version that this node announces as its hold. See `resolveHeldVersion`. */
+  readonly heldVersion?: number | undefined;
   readonly version: string;
   readonly logger: Logger;
   /** Called on a fatal error. The node has stopped acknowledging writes, and the process must exit. */
@@ -212,7 +214,8 @@ function openNode(plan: NodePlan, parts: NodeParts): Promise<RaftNode<QueueResul
       electionTimeoutMaxMs: 2 * settings.electionTimeoutMs,
     },
     limits: { learnerWindow: LEARNER_WINDOW },
-    heldVersion: settings.holdVersion,
+    heldVersion: plan.heldVersion,
+    exemptsNewCluster: settings.holdVersion === 'current',
     keepLogBytes: Math.max(settings.keepLogBytes - UNFLUSHED_LOG_BYTES, 0),
     reserveBytes: settings.reserveBytes,
     guardsFounding: true,

@@ -75,7 +75,7 @@ const SETTINGS: Readonly<Record<string, readonly SettingHelp[]>> = {
     [
       'holdVersion',
       'version',
-      'Cluster version to stay at during an upgrade, so that you can roll back until you run "rrmq cluster finalize"',
+      'Cluster version to stay at during an upgrade ("current" or a number), so that you can roll back until you run "rrmq cluster finalize"',
       'none',
     ],
   ],

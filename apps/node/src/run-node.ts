@@ -11,6 +11,7 @@ import {
   directoryForPeers,
 } from './default-directory.ts';
 import { type Endpoint, withDefaultPorts, endpointText, listenAddresses } from './endpoints.ts';
+import { resolveHeldVersion } from './held-version.ts';
 import type { WantedAddress } from './join/join-flags.ts';
 import { Lifetime } from './lifetime.ts';
 import { openLog, warnOperator } from './logger.ts';
@@ -20,7 +21,12 @@ import { ownEntry, requireSameAddress } from './peers/own-address.ts';
 import { exitWhenRejected } from './peers/rejected-member.ts';
 import { UnreachableMembers } from './peers/unreachable-members.ts';
 import { warnOfAnyAddress } from './ports.ts';
-import { readRemembered, rememberFiles, checkRemembered } from './secret-files.ts';
+import {
+  checkRemembered,
+  readRemembered,
+  rememberFiles,
+  withoutRepeatedSecrets,
+} from './secret-files.ts';
 import { SecretReloader, type Secrets, readSecrets } from './secrets.ts';
 import { type SettingSources, findSetting, resolveSettings, unknownKeys } from './settings.ts';
 import { recordAddresses } from './stored-nodes.ts';
@@ -210,6 +216,7 @@ function givenDirectory(sources: SettingSources): DirectoryChoice | undefined {
 }
 
 interface Setup extends Pick<NodePlan, 'logger' | 'directory' | 'settings' | 'secrets'> {
+  readonly heldVersion: number | undefined;
   /** Saves the paths of the secret and TLS files for later runs. */
   readonly remember: () => Promise<void>;
 }
@@ -221,7 +228,7 @@ function setUp(
   logFields: object,
 ): Setup {
   const remembered = readRemembered(directory);
-  const settings = resolveSettings({ ...sources, remembered });
+  const settings = resolveSettings(withoutRepeatedSecrets({ ...sources, remembered }));
   const logger = openLog(settings, logFields);
   for (const earlier of unused) {
     const text = `${earlier} also contains data for this node's address, but the node uses ${directory}. Delete the unused directory when you no longer need its data.`;
@@ -239,7 +246,8 @@ function setUp(
   }
   const remember = (): Promise<void> =>
     rememberFiles(directory, settings, { configPath: sources.filePath, logger });
-  return { logger, directory, settings, secrets, remember };
+  const heldVersion = resolveHeldVersion(settings, directory);
+  return { logger, directory, settings, secrets, heldVersion, remember };
 }
 
 interface StartOptions extends Setup, Pick<NodePlan, 'version'> {

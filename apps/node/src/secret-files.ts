@@ -6,7 +6,14 @@ import * as z from 'zod';
 import { writeJsonAtomically } from './data-directory.ts';
 import { warnOperator } from './logger.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from './node-failure.ts';
-import { type Settings, environmentName, flagName } from './settings.ts';
+import { fileHoldsSecret } from './secrets.ts';
+import {
+  type SettingSources,
+  type Settings,
+  environmentName,
+  findSetting,
+  flagName,
+} from './settings.ts';
 
 /** File in the data directory that records the paths of the secret and TLS files. Their contents are never stored. */
 const SECRET_FILES_FILE = 'secret-files.json';
@@ -50,6 +57,21 @@ export function readRemembered(directory: string): RememberedFiles {
     const hint = 'Delete the file, then start the node with all of its secret and TLS flags.';
     throw new NodeFailure(`Cannot read ${file}.`, ExitCode.dataDirectory, hint, error);
   }
+}
+
+/**
+ * Removes the environment variable of a secret if the secret's file contains the same value. An operator's shell often
+ * exports the admin token for the CLI. The file is kept, because only a file can be reloaded and remembered.
+ */
+export function withoutRepeatedSecrets(sources: SettingSources): SettingSources {
+  const environment = { ...sources.environment };
+  for (const name of ['clusterSecret', 'adminToken'] as const) {
+    const variable = environmentName(name);
+    const [text, file] = [environment[variable], findSetting(`${name}File`, sources)];
+    if (text !== undefined && file !== undefined && fileHoldsSecret(file, text))
+      environment[variable] = undefined;
+  }
+  return { ...sources, environment };
 }
 
 /**

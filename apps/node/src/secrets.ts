@@ -72,6 +72,15 @@ export function readSecrets(settings: SecretSettings, warn: (text: string) => vo
   };
 }
 
+/** Checks whether a file can be read and contains this secret. */
+export function fileHoldsSecret(path: string, secret: string): boolean {
+  try {
+    return readSecret({ kind: 'file', path, from: path }, () => undefined) === secret.trim();
+  } catch {
+    return false;
+  }
+}
+
 /** Makes the source's path absolute, so that error messages show exactly which file was read. */
 function absolute<Source extends SecretSource | NamedFile>(source: Source): Source {
   return 'path' in source ? { ...source, path: resolve(source.path) } : source;

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { VERSION_5 } from '@rrmq/queue';
 import type { NodeAddress } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import * as z from 'zod';
@@ -16,6 +17,8 @@ interface Start {
   readonly version: string;
   readonly address: NodeAddress;
   readonly settings: Settings;
+  /** The result of `resolveHeldVersion`. */
+  readonly heldVersion: number | undefined;
   readonly logger: Logger;
 }
 
@@ -49,11 +52,22 @@ export function readPreviousAddress(directory: string): NodeAddress | undefined 
   return data && withDefaultPorts(data);
 }
 
+/** Name under which a hold below version 5 is recorded, because the log does not record such a version. */
+const OLD_HOLD = 'held version';
+
+/** Returns the previous run's hold if it was below version 5. Returns `undefined` if that run recorded no settings. */
+export function readPreviousHold(directory: string): { heldVersion?: number } | undefined {
+  const previous = readPrevious(directory);
+  const heldVersion = Number(previous?.[OLD_HOLD]);
+  return previous && (Number.isInteger(heldVersion) ? { heldVersion } : {});
+}
+
 /** Settings that are recorded without special formatting. */
 const PLAIN = [
   'expect',
   'joinOnly',
   'dropAfterMs',
+  'holdVersion',
   'pathPrefix',
   'hostNames',
   'allowOrigin',
@@ -64,7 +78,8 @@ const PLAIN = [
   'reclaimAfterMs',
 ] as const;
 
-function describeSettings({ version, address, settings }: Start): Record<string, string> {
+function describeSettings(start: Start): Record<string, string> {
+  const { version, address, settings, heldVersion = VERSION_5 } = start;
   const { listen, peers, tls, clusterSecret, adminToken } = settings;
   const all = {
     version,
@@ -72,6 +87,7 @@ function describeSettings({ version, address, settings }: Start): Record<string,
     TLS: tls && 'set',
     'cluster secret': clusterSecret && 'set',
     'admin token': adminToken && 'set',
+    [OLD_HOLD]: heldVersion < VERSION_5 ? String(heldVersion) : undefined,
     '--advertise': endpointText(address),
     '--listen': listen?.map(endpointText).join(),
     '--peers': peers?.map(endpointText).join(),

@@ -64,7 +64,7 @@ export interface Settings {
   /** Minimum time without a heartbeat before a follower starts an election. The maximum is twice this value. */
   readonly electionTimeoutMs: number;
   /** The cluster version that the leader must not exceed automatically, so that an upgrade can be rolled back. */
-  readonly holdVersion: number | undefined;
+  readonly holdVersion: number | 'current' | undefined;
   /** Bytes of log retained for lagging nodes. A node that falls further behind receives a snapshot. */
   readonly keepLogBytes: number;
   /** Free disk space that the node needs in order to accept new messages. */
@@ -101,8 +101,11 @@ export interface SettingSources {
  * Returns a schema for a bounded integer. The schema also accepts a string of digits, because flags and environment
  * variables are strings.
  */
-function integerSchema(min: number, max: number) {
-  const expected = `expected an integer from ${min} to ${max}`;
+function integerSchema(
+  min: number,
+  max: number,
+  expected = `expected an integer from ${min} to ${max}`,
+) {
   return z.preprocess(
     (value) => (typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value),
     z.int(expected).min(min, expected).max(max, expected),
@@ -161,13 +164,19 @@ const pathSchema = z.string('expected a path').min(1, 'expected a path');
 
 const switchSchema = z.union([z.boolean(), z.stringbool()], 'expected true or false');
 
+const HOLD_EXPECTED = `expected "current" or a version from ${VERSION_3} to ${VERSION_MAX}`;
+const holdSchema = z.union(
+  [z.literal('current'), integerSchema(VERSION_3, VERSION_MAX, HOLD_EXPECTED)],
+  HOLD_EXPECTED,
+);
+
 const schemas = {
   dataDir: pathSchema,
   logLevel: z.enum(logLevels, `expected one of ${logLevels.join(', ')}`),
   logFormat: z.enum(logFormats, `expected one of ${logFormats.join(', ')}`),
   heartbeatMs: integerSchema(HEARTBEAT_MS.min, HEARTBEAT_MS.max),
   electionTimeoutMs: integerSchema(ELECTION_TIMEOUT_MS.min, ELECTION_TIMEOUT_MS.max),
-  holdVersion: integerSchema(VERSION_3, VERSION_MAX),
+  holdVersion: holdSchema,
   keepLogBytes: integerSchema(KEEP_LOG_BYTES.min, KEEP_LOG_BYTES.max),
   reserveBytes: integerSchema(RESERVE_BYTES.min, RESERVE_BYTES.max),
   reclaimAfterMs: integerSchema(RECLAIM_AFTER_MS.min, RECLAIM_AFTER_MS.max),
@@ -350,8 +359,8 @@ function findSecret(name: SecretName, sources: SettingSources): SecretSource | u
     throw new NodeFailure(message, ExitCode.usage, hint);
   }
   if (text !== undefined && file !== undefined) {
-    const message = `${text.source} and ${file.from} cannot both be set.`;
-    throw new NodeFailure(message, ExitCode.usage, 'Remove one of them.');
+    const message = `${text.source} and ${file.from} cannot both be set, unless the file contains the same secret.`;
+    throw new NodeFailure(message, ExitCode.usage, `Unset ${variable}, or remove ${file.from}.`);
   }
   if (text !== undefined) return { kind: 'text', text: String(text.value), from: text.source };
   return file && { kind: 'file', ...file };

@@ -3,7 +3,9 @@ import { resolve } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { generate } from 'selfsigned';
 import { NodeFailure } from '../src/node-failure.ts';
+import { withoutRepeatedSecrets } from '../src/secret-files.ts';
 import { type SecretSettings, readSecrets } from '../src/secrets.ts';
+import { resolveSettings } from '../src/settings.ts';
 import { TempFolder } from './processes/temp-folder.ts';
 
 const SECRET = 'a secret of sixteen and more';
@@ -200,5 +202,26 @@ describe('TLS files', () => {
     const path = folder.file('nowhere');
     const { message } = failureOf({ tls: tlsOf(write('key', KEY), write('cert', CERT), path) });
     expect(message).toBe(`The file ${path} (--tls) does not exist.`);
+  });
+});
+
+describe.each([
+  ['adminToken', 'RRMQ_ADMIN_TOKEN'],
+  ['clusterSecret', 'RRMQ_CLUSTER_SECRET'],
+] as const)('%s in both a file and a variable', (name, variable) => {
+  function resolveWith(value: string, place: 'flag' | 'previous run') {
+    const files = { [`${name}File`]: write('secret', `${SECRET}\n`) };
+    const given = place === 'flag' ? { flags: files } : { remembered: { file: 'f', files } };
+    const rest = { flags: {}, file: {}, filePath: 'c.json', isTerminal: false };
+    const sources = { ...rest, ...given, environment: { [variable]: value } };
+    return resolveSettings(withoutRepeatedSecrets(sources))[name];
+  }
+
+  it.each(['flag', 'previous run'] as const)('uses the file of a %s if both agree', (place) => {
+    expect(resolveWith(SECRET, place)).toMatchObject({ kind: 'file' });
+  });
+
+  it('is rejected if the two differ', () => {
+    expect(() => resolveWith(`${SECRET}!`, 'flag')).toThrow('cannot both be set, unless');
   });
 });

@@ -36,6 +36,19 @@ describe('settings', () => {
     });
   });
 
+  it.each<Partial<SettingSources>>([
+    { flags: { holdVersion: 'current' } },
+    { environment: { RRMQ_HOLD_VERSION: 'current' } },
+    { file: { holdVersion: 'current' } },
+  ])('the current version can be held with %j', (sources) => {
+    expect(resolve(sources).holdVersion).toBe('current');
+  });
+
+  it.each(['latest', '2', '999'])('the held version %s is rejected', (holdVersion) => {
+    const { message } = failureOf({ flags: { holdVersion } });
+    expect(message).toMatch(/--hold-version: expected "current" or a version from 3 to \d+\.$/);
+  });
+
   it('the log format defaults to pretty on a terminal', () => {
     expect(resolve({ isTerminal: true }).logFormat).toBe('pretty');
   });

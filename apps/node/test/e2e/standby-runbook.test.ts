@@ -74,7 +74,7 @@ class Machines {
   /** Runs one line and checks its exit code. A line that starts a node ends when the node is listening. */
   async run(machine: string, line: string): Promise<string> {
     const node = this.#nodes.get(machine);
-    const filled = line.replace('<pid>', String(node?.child.pid)).replace('<address>', machine);
+    const filled = line.replaceAll('<pid>', String(node?.child.pid)).replace('<address>', machine);
     const startsNode = line.startsWith('rrmq-node --');
     const command = this.#spawn(machine, startsNode ? `exec ${filled}` : filled);
     if (startsNode) {

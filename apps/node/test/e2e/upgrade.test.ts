@@ -76,9 +76,26 @@ async function startUnderLoad(earlier: string) {
   };
 }
 
-describeRelease('bef936b2', 'RRMQ_TEST_UPGRADE', (earlier) => {
-  const HOLD = ['--hold-version', '5'];
+const HOLD = ['--hold-version', 'current'];
 
+describeRelease('1c222295', 'RRMQ_TEST_LONG', (earlier) => {
+  it('a held upgrade survives a restart, can be rolled back in place, and can be finalized', async () => {
+    await using run = await startUnderLoad(earlier());
+    const { cluster } = run;
+    for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
+    await run.install(1, THIS_RELEASE, HOLD, 'kill');
+    expect((await cluster.client.cluster.status()).clusterVersion?.current).toBe(10);
+    for (const id of IDS) await run.install(id, earlier());
+    await cluster.reaches(10, 'complete');
+
+    for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
+    await cluster.client.cluster.finalizeUpgrade();
+    await cluster.reaches(VERSION_MAX, 'complete');
+    await run.expectNoLoss();
+  });
+});
+
+describeRelease('bef936b2', 'RRMQ_TEST_UPGRADE', (earlier) => {
   it('a rolling upgrade with kill -9 raises the version, loses nothing and fails no call', async () => {
     await using run = await startUnderLoad(earlier());
     const { cluster } = run;
@@ -116,7 +133,7 @@ describeRelease('bef936b2', 'RRMQ_TEST_UPGRADE', (earlier) => {
     expect((await cluster.client.cluster.status()).clusterVersion).toBeUndefined();
 
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
-    expect(await cluster.client.cluster.finalizeUpgrade()).toMatchObject({ current: 10 });
+    expect(await cluster.client.cluster.finalizeUpgrade()).toMatchObject({ current: VERSION_MAX });
     await run.install(3, THIS_RELEASE, HOLD, 'kill');
     await cluster.reaches(VERSION_MAX, 'complete');
     await run.expectNoLoss();
@@ -127,7 +144,7 @@ describeRelease('2769256', 'RRMQ_TEST_LONG', (earlier) => {
   it('a held upgrade can be rolled back by replacing each node', async () => {
     await using run = await startUnderLoad(earlier());
     const { cluster } = run;
-    for (const id of IDS) await run.install(id, THIS_RELEASE, ['--hold-version', '3']);
+    for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
     await cluster.reaches(3, 'held');
     const limited = cluster.client.topics.create('limited', { concurrency: 1 });
     await expect(limited).rejects.toMatchObject({ code: 'member-outdated' });

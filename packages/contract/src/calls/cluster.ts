@@ -101,7 +101,10 @@ export const memberViewSchema = object({
     integer.exactOptional(),
     'The newest cluster version that the member supports. Absent if the responding node has not connected to the member.',
   ],
-  heldVersion: [integer.exactOptional(), "The member's `--hold-version` setting, if any."],
+  heldVersion: [
+    integer.exactOptional(),
+    'The version at which the member holds the cluster, if it has `--hold-version`.',
+  ],
   state: [
     z.enum(['probe', 'replicate', 'snapshot']).exactOptional(),
     'Replication state. In the `probe` state, the leader is finding out which log entries the member has. In the `snapshot` state, the leader is sending the member a snapshot. Only the leader reports this field and the fields that follow.',

@@ -168,7 +168,7 @@ export function memberViews({ group, admin, scheme }: ServingNode): MemberView[]
       role: roleOf(member, configuration),
       isLeader: member.id === leader?.id,
       ...promotionOf(member, configuration),
-      ...versionsOf(offers.get(member.id)),
+      ...versionsOf(offers.get(member.id), gauges.versions.current),
       ...progressOf(peers.get(member.id)),
     }));
 }
@@ -212,10 +212,12 @@ function promotionOf({ id }: Member, { promoting }: Configuration): Partial<Memb
   return replaces === undefined ? { promoting: true } : { promoting: true, replaces };
 }
 
-function versionsOf(offer: VersionOffer | undefined): Partial<MemberView> {
+/** Describes a member's offer. The version never decreases, so a hold below `current` holds the cluster at `current`. */
+function versionsOf(offer: VersionOffer | undefined, current: number): Partial<MemberView> {
   if (offer === undefined) return {};
-  const { supported: supportedVersion, held: heldVersion } = offer;
-  return heldVersion === undefined ? { supportedVersion } : { supportedVersion, heldVersion };
+  const { supported: supportedVersion, held } = offer;
+  if (held === undefined) return { supportedVersion };
+  return { supportedVersion, heldVersion: Math.max(held, current) };
 }
 
 function progressOf(peer: PeerGauges | undefined): Partial<MemberView> {

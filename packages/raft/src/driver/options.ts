@@ -124,6 +124,8 @@ export interface RaftNodeOptions<Result> {
   readonly reserveBytes?: number;
   /** Asks the leader not to raise the cluster version above this value, so that an upgrade can be rolled back. */
   readonly heldVersion?: number | undefined;
+  /** Ignores `heldVersion` on an initial member that has never had a leader, because there is nothing to roll back to. */
+  readonly exemptsNewCluster?: boolean;
   /**
    * Whether a new cluster records a random identity, and stops when an older cluster turns up at its addresses. The
    * node then calls `onFailure` with `ClusterSuperseded`, and its directory no longer opens. Defaults to `false`.

@@ -61,6 +61,8 @@ export async function openLogAndStore<Result>(
 
 /** Builds the core's settings from the node options and the defaults. */
 export function settingsOf(options: RaftNodeOptions<unknown>, log: DurableLog): Settings {
+  // Entry 1 lists the initial members, and only a leader appends further entries.
+  const isNewCluster = log.recovered.last <= 1 && 'members' in (options.create ?? {});
   return {
     ...DEFAULT_SETTINGS,
     ...options.timing,
@@ -68,7 +70,7 @@ export function settingsOf(options: RaftNodeOptions<unknown>, log: DurableLog): 
     knowsClockSteps: options.machine.aheadMs !== undefined,
     offer: {
       supported: options.machine.supportedVersion ?? DEFAULT_SETTINGS.offer.supported,
-      held: options.heldVersion,
+      held: options.exemptsNewCluster && isNewCluster ? undefined : options.heldVersion,
     },
     foundingId: options.guardsFounding ? newInstanceId(options.ports.random) : undefined,
     id: log.recovered.identity.nodeId,
