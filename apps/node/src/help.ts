@@ -196,7 +196,7 @@ function joinOptions(): Option[] {
     ]),
     new Option(
       '--replaces <id>',
-      'ID of a member to remove when this node becomes a voter (default: none)',
+      'ID of a dead member to remove when this node becomes a voter (default: none)',
     ),
   ];
 }

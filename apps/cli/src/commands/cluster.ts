@@ -65,7 +65,7 @@ function addAdd(cluster: RrmqCommand): void {
     )
     .option(
       '--replaces <id>',
-      'Member to remove when the new member becomes a voter (default: none)',
+      'Dead member to remove when the new member becomes a voter (default: none)',
       parseId,
     )
     .details(`

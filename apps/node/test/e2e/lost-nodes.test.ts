@@ -1,5 +1,6 @@
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
+import { connect } from '@rrmq/client';
 import { ExitCode } from '../../src/node-failure.ts';
 import { accountFor } from '../processes/accounting.ts';
 import { JoinedNode } from '../processes/joined-node.ts';
@@ -42,6 +43,40 @@ describe('a node that lost its disk', () => {
     await load.stop();
     const accounts = await accountFor(load.client, load.sent);
     expect(accounts.flatMap(({ faults }) => faults)).toEqual([]);
+  });
+});
+
+describe('--replaces', () => {
+  it('is refused for a responding leader or follower, and accepted once the member hangs', async () => {
+    await using cluster = await TestCluster.start(3);
+    await using client = connect(cluster.urls);
+    const { node: leader } = await settledWith(client, [1, 2, 3]);
+    const follower = (leader % 3) + 1;
+    await using node = new JoinedNode(cluster.folder, 'replacement');
+    for (const id of [leader, follower]) {
+      await expect(node.join(cluster.url(0), ['--replaces', String(id)])).rejects.toThrow(
+        `"rrmq cluster remove ${id}"`,
+      );
+      expect(node.program.exit?.code).toBe(ExitCode.notJoined);
+    }
+    // A new leader has not heard from every member yet.
+    await client.cluster.transferLeadership({ to: follower });
+    const address = { ip: '127.0.0.1', port: 1 };
+    await expect(client.cluster.addMember({ address, replaces: leader })).rejects.toMatchObject({
+      code: 'invalid-change',
+    });
+    await settledWith(client, [1, 2, 3]);
+
+    cluster.node(leader - 1).signal('SIGSTOP');
+    await until('the member is silent', async () => {
+      const { members } = await client.cluster.status({ from: cluster.url(follower - 1) });
+      return members.some(({ id, live }) => id === leader && live === false) || undefined;
+    });
+    await node.join(cluster.url(follower - 1), ['--replaces', String(leader)]);
+    await settledWith(
+      client,
+      [1, 2, 3, 4].filter((id) => id !== leader),
+    );
   });
 });
 

@@ -62,7 +62,7 @@ export const addMemberBodySchema = object(
     ],
     replaces: [
       memberIdSchema.exactOptional(),
-      'ID of a member to remove when the new member becomes a voter.',
+      'ID of a member to remove when the new member becomes a voter. The request fails with `invalid-change` if that member is responding.',
     ],
   },
   'must be an object',

@@ -25,6 +25,7 @@ import { ErrorReply, type Reply, invalidParameter, jsonReply } from '../reply.ts
 import { type ServingNode, baseUrl } from '../serving-node.ts';
 import type { Handlers, Input } from '../v1-api.ts';
 import { finalizeUpgrade } from './finalize-upgrade.ts';
+import { checkReplaceable } from './replaced-member.ts';
 
 const OUTCOME_UNKNOWN = new ErrorReply(
   'not-committed-in-time',
@@ -58,12 +59,14 @@ export const clusterCalls = {
   },
 } satisfies Partial<Handlers>;
 
-function addMember(call: Call, { body, waitMs }: Input<'addMember'>): MaybeReply {
+async function addMember(call: Call, { body, waitMs }: Input<'addMember'>): Promise<MaybeReply> {
   const { node } = call;
   const { instanceId, as = 'voter' } = body;
   const { ip, port, internalPort = port } = body.address;
   const address = { ip, port, internalPort };
   const replaces = body.replaces === undefined ? undefined : nodeId(body.replaces);
+  const refusal = replaces === undefined ? undefined : await checkReplaceable(node, replaces);
+  if (refusal !== undefined || call.isDone) return refusal;
   const known = memberAt(address, node.group.status().configuration);
   return changeMembers(call, { kind: 'add', address, instanceId, as, replaces }, waitMs, (done) => {
     const id = done.id ?? memberAt(address, done.configuration);
