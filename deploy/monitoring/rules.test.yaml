@@ -422,6 +422,18 @@ tests:
           - labels: '{alertname="RRMQStandbyLagging",job="q",peer="4"}'
             value: 1
 
+  - name: the lag of a responding member stays unknown
+    interval: 1m
+    input_series:
+      - series: rrmq_raft_peer_live{job="q",instance="a",peer="4"}
+        values: 1x30
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - labels: '{alertname="RRMQLagUnknown",job="q",peer="4"}'
+            value: 1
+
   - name: the standby of an idle cluster is unreachable
     interval: 1m
     input_series:

@@ -66,6 +66,14 @@ groups:
           summary: Learner {{ $labels.peer }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind the leader.
           description: Check the learner's disk and the bandwidth between the sites. A takeover would lose the writes of this period.
 
+      - alert: RRMQLagUnknown
+        expr: max by (job, peer) (rrmq_raft_peer_live == 1 unless rrmq_raft_peer_lag_seconds)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.peer }} of {{ $labels.job }} is responding, but is too far behind for the leader to determine its lag.
+          description: The node may be receiving a snapshot. Check its disk and network bandwidth. Do not restart another node until this one has caught up.
+
       - alert: RRMQClockSkew
         expr: max by (job, peer) (abs(rrmq_clock_ahead_seconds)) > 0
         for: 5m

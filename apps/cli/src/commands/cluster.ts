@@ -201,8 +201,10 @@ async function watch(session: Session, intervalMs: number): Promise<void> {
 async function show({ output }: Session, view: ClusterView): Promise<void> {
   for (const line of summaryOf(view)) await output.note(line);
   for (const line of versionLines(view)) await output.note(line);
+  // Only a leader reports the lag, and releases without a cluster version never do.
+  const reportsLag = view.role === 'leader' && view.clusterVersion !== undefined;
   const hasLearner = view.members.some(
-    ({ role, lagMs }) => role === 'learner' && lagMs !== undefined,
+    ({ role, lagMs }) => role === 'learner' && (reportsLag || lagMs !== undefined),
   );
   const columns = [...memberColumns(output), ...(hasLearner ? [LAG_SECONDS] : [])];
   await output.object(view, memberRows(view), columns);

@@ -116,7 +116,7 @@ export const memberViewSchema = object({
   ],
   lagMs: [
     integer.exactOptional(),
-    'Age of the oldest log entry that the member lacks, in milliseconds, or 0 if it has every entry. This is an upper bound: a new or restarted leader that cannot tell the age reports the age of the cluster. Older releases omit this field.',
+    'Age of the oldest log entry that the member lacks, in milliseconds, or 0 if it has every entry. This is an upper bound. It is omitted if the age is unknown, because the member has not acknowledged an entry to this leader yet, or because the leader restarted after the entry was written. Older releases always omit this field.',
   ],
   live: [anyBoolean.exactOptional(), 'Whether the member responds to heartbeats.'],
   room: [

@@ -14,6 +14,7 @@ import type {
   GroupGauges,
   MembershipOutcome,
   NodeEvent,
+  PeerGauges,
   ReadOutcome,
   TransferOutcome,
 } from './group.ts';
@@ -103,7 +104,7 @@ export class Admin implements GroupAdmin {
       proposalsWaiting: completions.waiting,
       peers: core.peers().map((peer) => ({
         ...peer,
-        lagMs: this.#lagMs(peer.match),
+        ...this.#lagOf(peer.match),
         connected: streams.get(peer.id)?.connected ?? false,
         queuedBytes: streams.get(peer.id)?.queuedBytes ?? 0,
         protocol: streams.get(peer.id)?.offer?.supported,
@@ -166,18 +167,19 @@ export class Admin implements GroupAdmin {
     this.#changes.unknownAll();
   }
 
-  /** Returns an upper bound on the age of the first entry after `match`. See `PeerGauges.lagMs`. */
-  #lagMs(match: LogIndex): number {
+  /** Returns an upper bound on the age of the first entry after `match`, if that age is known. See `PeerGauges.lagMs`. */
+  #lagOf(match: LogIndex): Pick<PeerGauges, 'lagMs'> {
     const { core, clock, machine } = this.#node;
-    if (match >= core.last) return 0;
-    const sinceMs =
-      this.#entryTimes.earliestAt(logIndex(match + 1)) ?? core.configuration.founding?.atMs ?? 0;
+    if (match >= core.last) return { lagMs: 0 };
+    // A match of 0 only means that the peer has not acknowledged an entry in this term.
+    const sinceMs = match === 0 ? undefined : this.#entryTimes.earliestAt(logIndex(match + 1));
+    if (sinceMs === undefined) return {};
     // The leader has no log time while it waits for a quorum.
     const nowMs =
       core.logTimeAt({ monotonicMs: clock.monotonicMs() }) ??
       clock.wallMs() + (machine.aheadMs ?? 0);
     // Log time is rounded down, and only a peer that has every entry reports 0.
-    return Math.max(0, Math.ceil(nowMs - sinceMs)) + 1;
+    return { lagMs: Math.max(0, Math.ceil(nowMs - sinceMs)) + 1 };
   }
 
   #transfer(target: NodeId | undefined, done: (outcome: TransferOutcome) => void): void {

@@ -38,7 +38,7 @@ export class EntryTimes {
   record({ install, truncateAfter, batches }: LogWrite): void {
     if (install?.keepsSuffix === false) {
       const { index, at } = install.mark;
-      this.#samples = [{ index, at }];
+      this.#samples = at === 0 ? [] : [{ index, at }];
     }
     if (truncateAfter !== undefined)
       this.#samples.length = this.#samples.findLastIndex(({ index }) => index <= truncateAfter) + 1;

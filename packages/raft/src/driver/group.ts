@@ -199,8 +199,8 @@ export interface PeerGauges extends Omit<PeerView, 'answeredRound'> {
   readonly connected: boolean;
   /**
    * Age of the oldest entry that the peer has not acknowledged, in milliseconds, or 0 if the peer has every entry. The
-   * value is never too low. If the leader has not reached the peer yet, or restarted after that entry was written, the
-   * value is the age of the cluster.
+   * value is never too low. It is omitted if the peer has not acknowledged an entry to this leader yet, or if the leader
+   * restarted after that entry was written.
    */
   readonly lagMs?: number;
   /** Bytes queued on both streams to the peer that the operating system has not accepted yet. */

@@ -52,6 +52,19 @@ describe('a standby in a simulated cluster', () => {
     },
   );
 
+  scenario('never lags by more than the age of the cluster while it joins', async (seed) => {
+    const stage = new Stage(seed, { size: 1, node: { limits: { appendBytesMax: 100 } } });
+    const startedMs = stage.nowMs;
+    await stage.begin();
+    await stage.commit(40, 100);
+    const standby = await stage.join('learner');
+    await stage.until('it has caught up', () => {
+      const lagMs = lagMsOf(stage, standby);
+      expect(lagMs ?? 0).toBeLessThanOrEqual(stage.nowMs - startedMs + 2);
+      return lagMs === 0;
+    });
+  });
+
   scenario('lags by the age of the oldest entry that it lacks', async (seed) => {
     const [stage, standby] = await withLearner(seed, { node: COMPACTING });
     await stage.run(1_000);
@@ -69,7 +82,7 @@ describe('a standby in a simulated cluster', () => {
     const old = stage.leaderId;
     await stage.settled('the transfer', stage.leader.node.handOver());
     await stage.elect(stage.others(old));
-    expect(lagMsOf(stage, standby)).toBeGreaterThanOrEqual(stage.nowMs - firstWriteMs - 1);
+    expect(lagMsOf(stage, standby)).toBeUndefined();
 
     stage.heal();
     await stage.until('the lag is 0', () => lagMsOf(stage, standby) === 0, 5_000);
