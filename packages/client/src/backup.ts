@@ -1,34 +1,24 @@
 import { createHash } from 'node:crypto';
 import {
-  BACKUP_MEDIA_TYPE,
   BackupDecoder,
   type BackupHeader,
   BackupMalformed,
   type Restored,
   type V1ReplyOf,
-  headers as headerNames,
-  parseBody,
-  restoredSchema,
 } from '@rrmq/contract';
-import type { ApiCaller } from './calls/api-caller.ts';
 import type { CallScope } from './calls/call-scope.ts';
-import { requestWith, requireJobs } from './calls/job-support.ts';
-import {
-  type Failure,
-  type AttemptResult,
-  failed,
-  parseJson,
-  readText,
-  unexpected,
-  v1Failure,
-} from './calls/reply.ts';
-import type { RetryingCaller } from './calls/retrying-caller.ts';
-import type { ByteSource, StreamResponse, StreamTransport } from './calls/stream-transport.ts';
+import { requestWith } from './calls/job-support.ts';
+import { toReplayable } from './calls/replayable-source.ts';
+import { type Failure, type AttemptResult, failed, readText, v1Failure } from './calls/reply.ts';
+import type { ByteSource, StreamResponse } from './calls/stream-transport.ts';
 import { handshakeFailure } from './calls/tls-errors.ts';
+import { transferError } from './calls/transfer-error.ts';
 import { asSentence, RrmqError, invalidCall, plainCause, reasonOf } from './error.ts';
 import { checkOptions } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
+import { emitWarning } from './platform/runtime.ts';
+import { type BackupParts, restoreBackup } from './restore.ts';
 
 const PATH = '/v1/backup';
 
@@ -44,16 +34,17 @@ export interface BackupOptions {
 export interface RestoreOptions extends BackupOptions {
   /** Pauses all schedules, and receiving from all topics, until you call `resume`. Needs cluster version 10. Default: `false`. */
   readonly paused?: boolean | undefined;
+  /**
+   * Called if the restore has made tokens valid or has started to require tokens. By default, the client emits the
+   * process warning `RRMQ_TOKENS_RESTORED`.
+   */
+  readonly onTokensRestored?: ((tokens: RestoredTokens) => void) | undefined;
 }
+
+type RestoredTokens = NonNullable<Restored['tokens']>;
 
 /** What `backup.resume` has resumed. */
 export type Resumed = V1ReplyOf<'resumeRestored'>;
-
-interface BackupParts {
-  readonly api: ApiCaller;
-  readonly caller: RetryingCaller;
-  readonly streams: StreamTransport;
-}
 
 /**
  * Saves and restores all topics and messages of a cluster. Available as `client.backup`.
@@ -91,37 +82,33 @@ export class BackupClient {
   }
 
   /**
-   * Restores a backup produced by `save` into an empty cluster. The upload is never retried.
+   * Restores a backup produced by `save` into an empty cluster. The backup's tokens become valid, even if they were
+   * revoked later, and the result lists them in `tokens`.
+   *
+   * If the leader changes, the client sends the backup again and the restore continues. For that purpose, a stream is
+   * copied to a temporary file. To avoid the copy, pass a function that opens the backup.
    *
    * On failure, the error's `outcome` is `none` if the cluster is still empty, or `unknown` if the restore may have
    * completed. If reading `source` fails, the promise rejects with that error.
    */
-  async restore(source: ByteSource, options: RestoreOptions = {}): Promise<Restored> {
+  async restore(
+    source: ByteSource | (() => ByteSource),
+    options: RestoreOptions = {},
+  ): Promise<Restored> {
     checkOptions('backup.restore()', options, OPTIONS.restore);
-    const { paused = false } = options;
+    const { paused = false, signal, onTokensRestored = warnOfTokens } = options;
     if (typeof paused !== 'boolean')
       throw invalidCall('invalid-parameter', 'The option paused must be true or false.');
-    const url = await this.#parts.api.pending.run(options, (scope) => this.#leader(scope));
-    // An older node might ignore the option.
-    if (paused) await requireJobs(this.#parts.api, ['a paused restore', 10], options);
-    const path = paused ? `${PATH}?paused=true` : PATH;
-    const headers = {
-      // Allow forwarding, because a proxy may route the upload to a node other than the leader.
-      ...this.#parts.caller.withEpoch(this.#parts.api.credentialsFor('restoreBackup')),
-      'content-type': BACKUP_MEDIA_TYPE,
-      // Ask the node for progress reports. The OS buffers megabytes of a slow upload, so the client cannot otherwise
-      // tell that data is flowing.
-      [headerNames.progress]: 'yes',
-    };
-    const sent = { method: 'POST', path, headers, signal: options.signal } as const;
-    const reading = new TrackedSource(source);
-    const reply = await this.#parts.streams.upload(url, sent, reading).catch((error: unknown) => {
-      throw reading.hasFailed ? error : transferError(error, { ...options, url }, 'unknown');
-    });
-    if (reply.status !== 200) throw v1Failure(reply).error;
-    const parsed = parseBody(restoredSchema, parseJson(reply.body));
-    if (!parsed.ok) throw unexpected(reply, 'unknown');
-    return parsed.value;
+    if (typeof onTokensRestored !== 'function')
+      throw invalidCall('invalid-parameter', 'The option onTokensRestored must be a function.');
+    const replayable = toReplayable(source);
+    const restored = await restoreBackup(this.#parts, replayable, {
+      ...options,
+      paused,
+      signal,
+    }).finally(() => replayable.close());
+    if (restored.tokens !== undefined) onTokensRestored(restored.tokens);
+    return restored;
   }
 
   /**
@@ -174,25 +161,6 @@ export class BackupClient {
     leaderless.set(url, error);
     return { ...failure, error };
   }
-
-  /**
-   * Returns the URL of the leader, or of a follower if the client cannot reach the leader directly. An upload cannot be
-   * retried, so this method first confirms that the node is ready for the upload.
-   */
-  #leader(scope: CallScope): Promise<string> {
-    const { caller, api } = this.#parts;
-    const attempt = async (url: string): Promise<AttemptResult<string>> => {
-      const result = await api.ask(url, { name: 'getCluster' }, scope);
-      if (result.kind === 'failure') return result;
-      const { role, members, ready } = result.value.body;
-      if (role === 'leader' || (ready && !caller.isDirect)) return { kind: 'success', value: url };
-      const text = 'The node is not the leader.';
-      const details = { code: 'not-leader', outcome: 'none', retryable: true, url } as const;
-      const leaderHint = members.find(({ isLeader }) => isLeader)?.url;
-      return failed(new RrmqError(text, details), leaderHint);
-    };
-    return caller.run({ name: 'restoreBackup', attempt, needsLeader: true }, scope);
-  }
 }
 
 interface ExplainContext {
@@ -208,23 +176,21 @@ interface Download {
   readonly url: string;
 }
 
-/** Wraps a byte source and records whether reading it failed, to distinguish source errors from network errors. */
-class TrackedSource {
-  readonly #source: ByteSource;
-  hasFailed = false;
+/** Number of tokens that the warning names. A backup can contain thousands. */
+const NAMED_TOKENS_MAX = 20;
 
-  constructor(source: ByteSource) {
-    this.#source = source;
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array, void, undefined> {
-    try {
-      for await (const bytes of this.#source) yield bytes;
-    } catch (error) {
-      this.hasFailed = true;
-      throw error;
-    }
-  }
+function warnOfTokens({ restored, nowRequired }: RestoredTokens): void {
+  const names = restored
+    .slice(0, NAMED_TOKENS_MAX)
+    .map(({ id, name }) => `${id} (${JSON.stringify(name)})`);
+  if (restored.length > names.length) names.push(`and ${restored.length - names.length} more`);
+  const sentences = [
+    restored.length > 0 &&
+      `The restore made these tokens valid, even if they were revoked after the backup was saved: ${names.join(', ')}. Revoke a token with client.tokens.delete(id).`,
+    nowRequired &&
+      'The cluster now requires a token for every request. Change this with client.tokens.require(false).',
+  ];
+  emitWarning(sentences.filter(Boolean).join(' '), 'RRMQ_TOKENS_RESTORED');
 }
 
 function anyOf(signal: AbortSignal, other: AbortSignal | undefined): AbortSignal {
@@ -235,20 +201,6 @@ function unreachable(cause: unknown, url: string): RrmqError {
   const text = `Cannot connect to ${url}: ${asSentence(reasonOf(cause))}`;
   const details = { code: 'unreachable', outcome: 'none', retryable: true, url } as const;
   return new RrmqError(text, { ...details, cause: plainCause(cause) });
-}
-
-function transferError(
-  error: unknown,
-  { signal, url }: BackupOptions & { readonly url: string },
-  outcome: RrmqError['outcome'] = 'none',
-): RrmqError {
-  const cause = plainCause(error);
-  if (signal?.aborted === true) {
-    const text = 'The request was aborted.';
-    return new RrmqError(text, { code: 'aborted', outcome, retryable: false, url, cause });
-  }
-  const text = `Lost the connection to ${url} during the transfer: ${asSentence(reasonOf(error))}`;
-  return new RrmqError(text, { code: 'connection-lost', outcome, retryable: true, url, cause });
 }
 
 /** The header and totals of a verified backup. */

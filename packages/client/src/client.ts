@@ -99,7 +99,7 @@ export class RrmqClient {
     this.tokens = new TokensClient(api);
     const streams = new StreamTransport(settings);
     this.cluster = new ClusterClient({ api, leaders, streams });
-    this.backup = new BackupClient({ api, caller, streams });
+    this.backup = new BackupClient({ api, caller, leaders, streams });
   }
 
   /**

@@ -161,7 +161,7 @@ export const OPTIONS = {
       ['catchUp overlap timeZone tz', 'Set this on the schedule, in the second argument.'],
     ],
   },
-  restore: { known: { ...CALL, paused: true }, unsupported: [NO_DRY_RUN] },
+  restore: { known: { ...CALL, paused: true, onTokensRestored: true }, unsupported: [NO_DRY_RUN] },
   listSchedules: { known: { ...CALL, topic: true } },
   clusterStatus: { known: { ...CALL, from: true } },
   transfer: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },

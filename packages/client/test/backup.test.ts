@@ -1,9 +1,12 @@
 import { createHash } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
-import { describe, expect, it } from '@jest/globals';
+import os from 'node:os';
+import { Readable } from 'node:stream';
+import { describe, expect, it, jest } from '@jest/globals';
 import { BackupVerifier, connect, type RrmqClient } from '@rrmq/client';
 import {
   BACKUP_MEDIA_TYPE,
+  type ProblemCode,
   encodeBackupChunkHead,
   encodeBackupStart,
   encodeBackupTrailer,
@@ -169,7 +172,7 @@ describe('restoring a backup', () => {
   it.each([
     ['not-empty', 'none'],
     ['backup-malformed', 'none'],
-    ['not-committed-in-time', 'unknown'],
+    ['restore-conflict', 'none'],
   ] as const)('is not retried after %s', async (code, outcome) => {
     await using node: V1Node = await V1Node.start(
       leading(
@@ -180,6 +183,68 @@ describe('restoring a backup', () => {
     await using client = connect(node.url, quick);
     expect(await errorOf(client.backup.restore([backup]))).toMatchObject({ code, outcome });
     expect(node.seen.filter(({ call }) => call.startsWith('POST'))).toHaveLength(1);
+  });
+
+  const pieces = [backup.subarray(0, 1000), backup.subarray(1000, 70_000), backup.subarray(70_000)];
+
+  /** Starts a leader that fails one upload with each of the codes, and accepts the next one. */
+  async function failingWith(...codes: ProblemCode[]): Promise<V1Node> {
+    const node: V1Node = await V1Node.start(
+      leading(
+        () => node,
+        (_, response) => {
+          const code = codes.shift();
+          if (code === undefined) json(response, 200, { topics: 1, messages: 0 });
+          else problem(response, code);
+        },
+      ),
+    );
+    return node;
+  }
+
+  const uploadsTo = ({ seen }: V1Node) => seen.filter(({ call }) => call.startsWith('POST'));
+
+  it.each([
+    ['an array', () => pieces],
+    ['a function', () => () => Readable.from(pieces)],
+    ['a stream', () => Readable.from(pieces)],
+  ])('sends %s again after each leader change', async (_, source) => {
+    await using node = await failingWith('no-leader', 'restore-conflict', 'not-committed-in-time');
+    await using client = connect(node.url, quick);
+    expect(await client.backup.restore(source())).toEqual({ topics: 1, messages: 0 });
+    const isWhole = uploadsTo(node).map(({ body }) => body === backup.toString('latin1'));
+    expect(isWhole).toEqual([true, true, true, true]);
+  });
+
+  it('sends a stream once if no temporary file can be created', async () => {
+    await using node = await failingWith('no-leader');
+    await using client = connect(node.url, quick);
+    const noDirectory = jest.spyOn(os, 'tmpdir').mockReturnValue('/nonexistent');
+    try {
+      const error = await errorOf(client.backup.restore(Readable.from(pieces)));
+      expect(error).toMatchObject({ code: 'no-leader', outcome: 'none' });
+      expect(uploadsTo(node)).toHaveLength(1);
+      await client.backup.restore(Readable.from(pieces));
+      expect(uploadsTo(node)[1]?.body).toBe(backup.toString('latin1'));
+    } finally {
+      noDirectory.mockRestore();
+    }
+  });
+
+  it('gives up when the uploads make no progress', async () => {
+    await using node = await failingWith(...Array.from({ length: 50 }, () => 'no-leader' as const));
+    await using client = connect(node.url, quick);
+    const error = await errorOf(client.backup.restore(pieces));
+    expect(error).toMatchObject({ code: 'no-leader', outcome: 'none' });
+    expect(uploadsTo(node)).toHaveLength(13);
+  });
+
+  it('does not report a failure if a lost response may have been a success', async () => {
+    await using node = await failingWith('not-committed-in-time', 'not-empty');
+    await using client = connect(node.url, quick);
+    const error = await errorOf(client.backup.restore(pieces));
+    expect(error).toMatchObject({ outcome: 'unknown', retryable: false });
+    expect(error.message).toContain('has probably completed');
   });
 
   it('has an unknown outcome when the connection is lost after the upload', async () => {

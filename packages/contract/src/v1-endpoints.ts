@@ -15,7 +15,7 @@ import { topicEndpoints } from './calls/topics.ts';
 import { monitoringEndpoints } from './calls/monitoring.ts';
 import { observationEndpoints } from './calls/observations.ts';
 import type { V1Endpoint } from './endpoint.ts';
-import { anyString, integer, object } from './fields.ts';
+import { anyBoolean, anyString, integer, object } from './fields.ts';
 import { type ProblemCode, problemCodes } from './problems.ts';
 
 /** The response to a successful restore. */
@@ -25,6 +25,17 @@ export const restoredSchema = object({
   paused: [
     object({ topics: integer, schedules: integer }).exactOptional(),
     'Number of topics and schedules that `POST /v1/backup/resume` would resume. Omitted if there are none and the restore was not paused.',
+  ],
+  tokens: [
+    object({
+      restored: [
+        z.array(object({ id: anyString, name: anyString, scopes: z.array(anyString) })),
+        'Tokens that the restore made valid. They include tokens that were revoked after the backup was saved.',
+      ],
+      nowRequired: [anyBoolean, 'Whether the restore made the cluster require tokens.'],
+      warning: [anyString, 'Describes these changes and how to undo them.'],
+    }).exactOptional(),
+    'How the restore changed access to the cluster. Omitted if it changed nothing.',
   ],
 });
 
@@ -82,7 +93,7 @@ export const v1Endpoints = {
     title: 'Restore a backup',
     summary: 'Restores a backup into an empty cluster.',
     notes:
-      'The cluster must have no topics or schedules. Other writes are rejected until the restore finishes. If the restore fails, the partly restored data is discarded.',
+      'The cluster must have no topics or schedules. Other writes are rejected until the restore finishes. If the leader changes, the request can fail with a retryable error. Send the same backup again, and the restore continues where it stopped. After other failures, the partly restored data is discarded. The tokens in the backup become valid, even if they were revoked later, and the response lists them in `tokens`.',
     access: 'admin',
     answeredBy: 'leader',
     parameters: ['restorePaused'],

@@ -254,7 +254,7 @@ describe('POST /v1/backup', () => {
     expect(node.group.effects.at(-1)).toBe('shrinks');
   });
 
-  it('is limited to one term', async () => {
+  it('stops in a new term if the queue is no longer restoring this backup', async () => {
     await using node = await startNode();
     const backup = await backupOf(node);
     node.group.behaviour = 'hang';

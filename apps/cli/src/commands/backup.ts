@@ -67,6 +67,12 @@ A file is verified before it is uploaded. Standard input is verified by the
 cluster during the upload. The cluster rejects other writes until the restore
 finishes. A restore is atomic: if it is interrupted, the cluster stays empty.
 
+If the leader changes, the restore continues by itself. For that purpose,
+standard input is copied to a temporary file.
+
+The tokens in the backup become valid, even if they were revoked later. The
+command lists them, so that you can revoke them again with \`rrmq token rm\`.
+
 Examples:
   $ rrmq backup restore orders.backup
   $ rrmq backup restore orders.backup --paused
@@ -74,11 +80,32 @@ Examples:
     .run(async ({ io, output, connect }, file: string, { paused = false }) => {
       if (file !== STREAM) await verify(io, file);
       const { client, call } = connect();
-      const source = readBackup(io, file, 'restored');
-      const restored = await client.backup.restore(source, { ...call, paused });
+      const read = (): AsyncGenerator<Uint8Array> => readBackup(io, file, 'restored');
+      const restored = await client.backup.restore(file === STREAM ? read() : read, {
+        ...call,
+        paused,
+        onTokensRestored: (tokens) => warnOfTokens(io, tokens),
+      });
       await output.record(restored, [field('topics'), field('messages')]);
       if (restored.paused !== undefined) warn(io, pausedText(restored.paused));
     });
+}
+
+function warnOfTokens(io: Io, { restored, nowRequired }: NonNullable<Restored['tokens']>): void {
+  for (const { id, name, scopes } of restored)
+    warn(io, `Token ${id} (${JSON.stringify(name)}, ${scopes.join(' ')}) is now valid.`);
+  if (restored.length > 0) {
+    warn(
+      io,
+      'A restore also brings back tokens that were revoked after the backup was saved. Revoke them again with `rrmq token rm ID`.',
+    );
+  }
+  if (nowRequired) {
+    warn(
+      io,
+      'The cluster now requires a token for every request, as it did when the backup was saved. Change this with `rrmq token require off`.',
+    );
+  }
 }
 
 const pausedText = ({ topics, schedules }: NonNullable<Restored['paused']>): string =>

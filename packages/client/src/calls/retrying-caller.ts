@@ -2,6 +2,7 @@ import { headers } from '@rrmq/contract';
 import { asSentence, RrmqError, plainCause } from '../error.ts';
 import { exchangeRawJson } from '../messages/raw-json.ts';
 import type { Retry, Settings } from '../options.ts';
+import { delay } from '../platform/delay.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import { untraced } from '../tracing.ts';
 import type { CallScope } from './call-scope.ts';
@@ -174,6 +175,14 @@ export class RetryingCaller {
       if (!failures.mayHaveWorked) scope.endIfLate(LAST_TRY_MS_MIN);
       if (scope.end !== undefined) throw failures.toError();
     }
+  }
+
+  /** Prepares the retry of a transfer, which has no deadline and therefore cannot use `run`. */
+  async backOff(retry: Omit<Retry, 'delayMs'>, signal: AbortSignal | undefined): Promise<void> {
+    if (retry.error.url !== undefined) this.#leaders.forget(retry.error.url);
+    const delayMs = this.#delayMs(retry.tries);
+    this.#settings.onRetry({ ...retry, delayMs });
+    await delay(delayMs, signal === undefined ? {} : { signal });
   }
 
   async #attempt<Value>(

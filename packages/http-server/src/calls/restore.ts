@@ -1,4 +1,4 @@
-import { type Hash, createHash, randomUUID } from 'node:crypto';
+import { type Hash, createHash } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import {
   BACKUP_MEDIA_TYPE,
@@ -7,7 +7,6 @@ import {
   BackupMalformed,
   type BackupPart,
   type ProblemCode,
-  type Restored,
 } from '@rrmq/contract';
 import {
   type QueueResult,
@@ -18,15 +17,14 @@ import {
   encodeCommand,
   protocolOfBackup,
 } from '@rrmq/queue';
-import type { CommandEffect, Outcome, Term } from '@rrmq/raft';
+import type { CommandEffect, Outcome, ReadOutcome, Term } from '@rrmq/raft';
 import { withPeriod } from '../error-text.ts';
 import { checkVersion } from '../cluster-version.ts';
 import { groupErrors } from '../errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../reply.ts';
 import type { ServingNode } from '../serving-node.ts';
 import type { Handlers } from '../v1-api.ts';
-import { schedulesToResume, topicsToResume } from './resume-restored.ts';
-import { messagesIn } from './topic-body.ts';
+import { type TokensBefore, captureTokens, restoredBody } from './restored-body.ts';
 
 const NOT_A_BACKUP = new ErrorReply(
   'unsupported-media-type',
@@ -38,11 +36,11 @@ const CONFLICT = new ErrorReply(
 );
 const OUTCOME_UNKNOWN = new ErrorReply(
   'not-committed-in-time',
-  'Leadership was lost during the restore, so the outcome of the restore is unknown. Check GET /v1/topics, and upload the backup again if there are no topics.',
+  'The cluster lost its leader during the restore, so the outcome of the restore is unknown. Upload the backup again, which fails with "not-empty" if the restore has completed.',
 );
 const LEADERSHIP_LOST = new ErrorReply(
   'no-leader',
-  'This node lost leadership during the restore. Upload the backup again. Until then, the cluster accepts no other writes.',
+  'The leader changed during the restore, and the cluster accepts no other writes until the restore has finished. Upload the same backup again to continue it.',
 );
 const CHUNK_TOO_LARGE = new ErrorReply(
   'backup-malformed',
@@ -68,6 +66,9 @@ const AHEAD_MS_MAX = 366 * 86_400_000;
  */
 const CLOCK_OFFSET_WAIT_MS_MAX = 5_000;
 
+/** Maximum time to wait for an election during a restore. This is ten times its duration on a busy machine. */
+const ELECTION_WAIT_MS_MAX = 10_000;
+
 /** Creates the restore handler for one node. It allows one restore at a time. */
 export function backupRestorer(): Handlers['restoreBackup'] {
   let isRunning = false;
@@ -89,32 +90,41 @@ export function backupRestorer(): Handlers['restoreBackup'] {
   };
 }
 
-/** One backup upload. It is tied to a single leader term, so that chunks from different uploads cannot be mixed. */
+/**
+ * One backup upload. The queue keeps an unfinished restore across leader changes, together with the ID of its backup.
+ * In each term, an upload checks that ID before it adds a chunk, so that chunks of different backups cannot be mixed.
+ */
 class Restore {
   readonly #node: ServingNode;
-  readonly #term: Term;
+  #term: Term;
   readonly #isPaused: boolean;
   readonly #hash: Hash = createHash('sha256');
+  #backupId = '';
+  #tokensBefore: TokensBefore;
   /** Whether the queue has started the restore and is rejecting other commands. */
   #hasStarted = false;
-  #chunks = 0;
+  #chunksRead = 0;
+  /** Number of chunks that the queue has restored, including those of an earlier upload. */
+  #chunksRestored = 0;
 
   constructor(node: ServingNode, isPaused: boolean) {
     this.#node = node;
     this.#isPaused = isPaused;
     this.#term = node.group.status().term;
+    this.#tokensBefore = captureTokens(node.queue);
   }
 
   /**
    * Proposes the backup chunk by chunk, and reads the next chunk only after the previous chunk is committed. Resolves
-   * to the reply, or rejects if the upload is interrupted. After a failure, the partly restored data is discarded if
-   * this node is still the leader.
+   * to the reply, or rejects if the upload is interrupted. After a failure, the partly restored data is discarded,
+   * unless the leader has changed.
    */
   async run(upload: AsyncIterable<Buffer>): Promise<Reply> {
     try {
       return await this.#read(upload);
     } finally {
-      if (this.#hasStarted) await this.#propose(abortCommand(this.#chunks), 'shrinks');
+      if (this.#hasStarted)
+        await this.#proposeInTerm(abortCommand(this.#chunksRestored), 'shrinks');
     }
   }
 
@@ -144,22 +154,50 @@ class Restore {
     if (part.kind === 'trailer') return undefined;
     this.#hash.update(part.raw);
     if (part.kind === 'header') return this.#begin(part.header);
-    const number = this.#chunks;
+    const number = this.#chunksRead++;
+    if (number < this.#chunksRestored) return undefined;
     const outdated = number === 0 && checkVersion(this.#node, protocolOfBackup(part.bytes));
     if (outdated) return outdated;
     if (number === 0) await this.#adoptClockOffset(aheadMsOf(part.bytes));
     const command = { kind: 'restore-chunk', number, chunk: part.bytes } as const;
     const failure = await this.#propose(this.#isPaused ? { ...command, paused: true } : command);
-    if (failure === undefined) this.#chunks++;
+    if (failure === undefined) this.#chunksRestored++;
     return failure;
   }
 
   async #begin({ clusterId, index, createdAt }: BackupHeader): Promise<Reply | undefined> {
     const text = `cluster ${clusterId}, index ${index}, saved at ${createdAt}`;
-    const begin = { kind: 'restore-begin', backupId: randomUUID(), text } as const;
-    const failure = await this.#propose(begin);
+    // The ID depends only on the request, so a client continues a restore by repeating the request.
+    this.#backupId = createHash('sha256')
+      .update(`${text}, paused ${this.#isPaused}`)
+      .digest('hex')
+      .slice(0, 32);
+    const continues = this.#ownProgress() !== undefined && (await this.#catchUp());
+    const progress = continues ? this.#ownProgress() : undefined;
+    const begin = { kind: 'restore-begin', backupId: this.#backupId, text } as const;
+    const failure = progress === undefined ? await this.#propose(begin) : undefined;
+    this.#chunksRestored = progress ?? 0;
     this.#hasStarted = failure === undefined;
+    this.#tokensBefore = captureTokens(this.#node.queue);
     return failure;
+  }
+
+  /** Returns the number of restored chunks if the queue is restoring this backup. */
+  #ownProgress(): number | undefined {
+    const restoring = this.#node.queue.restoring();
+    return restoring?.backupId === this.#backupId ? restoring.nextChunk : undefined;
+  }
+
+  /** Waits until this node has applied every committed entry. Resolves to false if no leader confirms that in time. */
+  async #catchUp(): Promise<boolean> {
+    const { group, limits } = this.#node;
+    const giveUpAtMs = performance.now() + Math.min(ELECTION_WAIT_MS_MAX, limits.streamIdleMs / 2);
+    for (;;) {
+      const outcome = await new Promise<ReadOutcome>((resolve) => group.read(resolve));
+      if (outcome.kind === 'ready') return true;
+      if (outcome.reason === 'stopping' || performance.now() > giveUpAtMs) return false;
+      await setTimeout(limits.retryMs);
+    }
   }
 
   /**
@@ -188,14 +226,37 @@ class Restore {
     const failure = await this.#propose({ kind: 'restore-end' });
     if (failure !== undefined) return failure;
     this.#hasStarted = false;
-    return jsonReply(200, this.#restored());
+    return jsonReply(200, restoredBody(this.#node.queue, this.#isPaused, this.#tokensBefore));
   }
 
   /**
-   * Proposes a command and retries transient errors. Resolves to `undefined` once the command is applied, or to an
-   * error reply.
+   * Proposes a command, and proposes it again if this node loses leadership and wins the next election. Resolves to
+   * `undefined` once the command is applied, or to an error reply.
    */
-  async #propose(
+  async #propose(command: RestoreCommand): Promise<Reply | undefined> {
+    const { group, queue } = this.#node;
+    for (;;) {
+      const failure = await this.#proposeInTerm(command);
+      const isInterrupted = failure === LEADERSHIP_LOST || failure === OUTCOME_UNKNOWN;
+      if (!isInterrupted || this.#isLeader() || !(await this.#catchUp())) return failure;
+      // The entry is now either applied or lost. Only a finished restore can have added topics.
+      const isOwn = this.#ownProgress() !== undefined;
+      const mayHaveEnded = command.kind === 'restore-end' && failure === OUTCOME_UNKNOWN && !isOwn;
+      if (mayHaveEnded) return queue.topics().length > 0 ? undefined : failure;
+      const { role, term } = group.status();
+      if (role !== 'leader' || !(isOwn || command.kind === 'restore-begin')) return LEADERSHIP_LOST;
+      this.#term = term;
+    }
+  }
+
+  /** Checks whether this node is still the leader of the term in which the upload last checked the backup ID. */
+  #isLeader(): boolean {
+    const { role, term } = this.#node.group.status();
+    return role === 'leader' && term === this.#term;
+  }
+
+  /** Proposes a command and retries transient errors, as long as the term does not change. */
+  async #proposeInTerm(
     command: RestoreCommand,
     effect: CommandEffect = 'grows',
   ): Promise<Reply | undefined> {
@@ -219,19 +280,6 @@ class Restore {
       }
       await setTimeout(limits.retryMs);
     }
-  }
-
-  #restored(): Restored {
-    const { queue } = this.#node;
-    const topics = queue.topics();
-    const messages = topics.reduce((sum, topic) => sum + messagesIn(queue, topic), 0);
-    const paused = {
-      topics: topicsToResume(queue).length,
-      schedules: schedulesToResume(queue).length,
-    };
-    // A backup that was saved after a paused restore is still paused.
-    const hasPaused = this.#isPaused || paused.topics + paused.schedules > 0;
-    return { topics: topics.length, messages, ...(hasPaused && { paused }) };
   }
 }
 
