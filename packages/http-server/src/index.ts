@@ -13,6 +13,11 @@ export type { NodeInfo } from './serving-node.ts';
 // Internal: only other RRMQ packages use these names, and they may change.
 
 export type { /** @internal */ Grant } from './access/tokens.ts';
+export {
+  /** @internal */ ANY_TOPIC,
+  /** @internal */ findMissingScope,
+  /** @internal */ type Transfer,
+} from './access/transfers.ts';
 export type {
   /** @internal */ Applied,
   /** @internal */ AwsCall,

@@ -108,16 +108,6 @@ describe('a client token', () => {
     );
   });
 
-  it('redrives dead letters to another topic only if it may publish there', async () => {
-    await using node = await startWithTopics();
-    const { headers } = await create(node, ['manage:orders.eu']);
-    const path = '/v1/topics/orders.eu/dead/redrive';
-    expect(seen(await node.call('POST', path, { to: 'mail' }, headers))).toBe('403 forbidden');
-    expect((await node.call('POST', path, {}, headers)).status).toBe(200);
-    const both = await create(node, ['manage:orders.eu', 'publish:mail']);
-    expect((await node.call('POST', path, { to: 'mail' }, both.headers)).status).toBe(200);
-  });
-
   it('with the admin scope can do everything the admin token can, including cluster changes', async () => {
     await using node = await startNode({}, options);
     const { headers } = await create(node, ['admin']);

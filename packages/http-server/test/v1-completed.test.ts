@@ -118,7 +118,7 @@ describe('a replay', () => {
     expect((await t.message('1-1')).state).toBe('completed');
   });
 
-  it('needs the publish scope on another topic, and names that topic in errors', async () => {
+  it('needs more than the manage scope for another topic, and names that topic in errors', async () => {
     await using t = await start();
     await t.node.call('PUT', '/v1/topics/mails', { limits: { maxMessages: 1 } });
     const replay = (head = {}) => t.post('messages/1-1/replay', { to: 'mails' }, head);

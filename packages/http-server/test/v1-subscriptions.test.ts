@@ -105,7 +105,7 @@ describe('subscriptions', () => {
     await using _ = node;
     const own = await bearerOf(node, 'manage:a/b');
     expect(await refusal(node.call('PUT', PATH, {}, own))).toEqual([403, 'forbidden']);
-    const both = await bearerOf(node, 'manage:a/b', 'receive:orders');
+    const both = await bearerOf(node, 'manage:a/b', 'publish:a/b', 'receive:orders');
     expect((await node.call('PUT', PATH, {}, both)).status).toBe(201);
     const { text } = await node.call('GET', '/v1/topics/a%2Fb/subscriptions', undefined, own);
     expect(json(text)).toEqual({ sources: [], subscribers: [] });

@@ -1,4 +1,12 @@
-import type { Applied, AwsCall, Grant, LeasedBatch } from '@rrmq/http-server';
+import {
+  ANY_TOPIC,
+  type Applied,
+  type AwsCall,
+  type Grant,
+  type LeasedBatch,
+  type Transfer,
+  findMissingScope,
+} from '@rrmq/http-server';
 import type {
   Command,
   QueueResult,
@@ -87,6 +95,16 @@ export class Context {
     const scope = access === 'any-token' ? 'has no scope' : `lacks the "${access}" scope`;
     throw this.errors.denied(
       `Access to the resource is denied. The token ${scope} for ${JSON.stringify(topic.slice(0, 300))}.`,
+    );
+  }
+
+  /** Throws unless the caller may carry messages from one topic to another. */
+  requireTransfer(transfer: Transfer): void {
+    const missing = findMissingScope(this.caller.grant, transfer);
+    if (missing === undefined) return;
+    if (missing.topic !== ANY_TOPIC) return this.require(missing.kind, missing.topic);
+    throw this.errors.denied(
+      'Returning messages to their source queues requires the scope "publish:*". Set DestinationArn, or use a token that has this scope.',
     );
   }
 

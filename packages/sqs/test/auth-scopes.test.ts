@@ -133,15 +133,18 @@ describe('token scopes in SNS', () => {
   }
 
   it('keep a token from reading or changing topics and queues through a subscription', async () => {
-    const both = ['receive:sns:events', 'manage:a'];
+    const subscriber = ['receive:sns:events', 'manage:a', 'publish:a'];
     await needs(['manage:sns:events'], 'CreateTopic', { Name: 'events' });
-    const subscribed = await needs(both, 'Subscribe', { Protocol: 'sqs', Endpoint: arn('a') });
+    const subscribed = await needs(subscriber, 'Subscribe', {
+      Protocol: 'sqs',
+      Endpoint: arn('a'),
+    });
     const [SubscriptionArn = ''] = elements(subscribed, 'SubscriptionArn');
     const filter = { SubscriptionArn, AttributeName: 'FilterPolicy', AttributeValue: '{}' };
-    await needs(both, 'SetSubscriptionAttributes', filter);
+    await needs(subscriber, 'SetSubscriptionAttributes', filter);
     await needs(['publish:sns:events'], 'Publish', { Message: 'x' });
     for (const action of ['ListTopics', 'ListSubscriptions']) {
-      expect((await callSns(both, action, {})).text).toContain(TopicArn);
+      expect((await callSns(subscriber, action, {})).text).toContain(TopicArn);
       expect((await callSns(['manage:a'], action, {})).text).not.toContain(TopicArn);
     }
     const listed = await callSns(['manage:sns:events'], 'ListSubscriptionsByTopic', {});

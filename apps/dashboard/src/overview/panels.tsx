@@ -6,6 +6,7 @@ import { Name } from '../components/name.tsx';
 import { formatAge, formatCount, plural } from '../format.ts';
 import { firstLineOf } from '../messages/reason.tsx';
 import { scheduleHref, schedulesHref, topicHref, topicsHref } from '../route.ts';
+import { mayOpenSchedule } from '../schedules/schedule.tsx';
 import { may } from '../session.ts';
 import { hasNoConsumers } from '../topics/warnings.ts';
 import { type DeadGroup, type DeadSummary, PANEL_ITEMS } from './overview.ts';
@@ -124,7 +125,7 @@ export function FailingSchedules({ schedules, nextCursor }: SchedulePage) {
         <li key={name}>
           <div>
             <a
-              href={may('manage', topic) ? scheduleHref(name) : schedulesHref({ topic })}
+              href={mayOpenSchedule(topic) ? scheduleHref(name) : schedulesHref({ topic })}
               class="headline"
             >
               <Name text={name} />

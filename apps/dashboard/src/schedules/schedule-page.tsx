@@ -62,17 +62,8 @@ export function SchedulePage({ name }: { name: string }) {
   );
 }
 
-/**
- * Renders the schedule's buttons. Pause and Delete need no permission check, because viewing a schedule already
- * requires the `manage` scope.
- */
 function Actions(schedule: Schedule) {
-  const { name, topic, paused } = schedule;
-  const toggle = async () => {
-    const path = `${schedulePath(name)}/${paused ? 'resume' : 'pause'}`;
-    await call(path, { method: 'POST', isRepeatable: true });
-    return paused ? 'Schedule resumed.' : 'Schedule paused.';
-  };
+  const { topic } = schedule;
   return (
     <div class="actions">
       {maySchedule(topic) && (
@@ -90,12 +81,29 @@ function Actions(schedule: Schedule) {
           />
         </>
       )}
+      <ManageButtons {...schedule} />
+    </div>
+  );
+}
+
+type Managed = Pick<Schedule, 'name' | 'paused' | 'etag'>;
+
+/** Renders the buttons that need only the `manage` scope. */
+export function ManageButtons(schedule: Managed) {
+  const { name, paused } = schedule;
+  const toggle = async () => {
+    const path = `${schedulePath(name)}/${paused ? 'resume' : 'pause'}`;
+    await call(path, { method: 'POST', isRepeatable: true });
+    return paused ? 'Schedule resumed.' : 'Schedule paused.';
+  };
+  return (
+    <>
       <button onClick={() => act(toggle)}>{paused ? 'Resume' : 'Pause'}</button>
       <DialogButton
         label="Delete"
         dialog={(onClose) => <DeleteDialog {...schedule} onClose={onClose} />}
       />
-    </div>
+    </>
   );
 }
 
@@ -115,7 +123,7 @@ function RunDialog({ name, topic, onClose }: DialogProps & Schedule) {
   );
 }
 
-function DeleteDialog(props: DialogProps & Schedule) {
+function DeleteDialog(props: DialogProps & Managed) {
   const { name, onClose } = props;
   const submit = async () => {
     await call(schedulePath(name), { method: 'DELETE', headers: ifMatch(props) });

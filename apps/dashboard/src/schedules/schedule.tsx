@@ -27,6 +27,10 @@ export const fetchSchedule = (
 export const maySchedule = (topic?: string): boolean =>
   may('manage', topic) && may('publish', topic);
 
+/** Returns whether the user may open the schedules of `topic`, which show their messages. */
+export const mayOpenSchedule = (topic: string): boolean =>
+  maySchedule(topic) || (may('manage', topic) && may('receive', topic));
+
 export function Timing({
   cron,
   timeZone,

@@ -9,7 +9,8 @@ import { usePoll } from '../polling.ts';
 import { type Query, scheduleHref, schedulesHref, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import { ScheduleDialog } from './schedule-dialog.tsx';
-import { Outcome, Timing, maySchedule } from './schedule.tsx';
+import { ManageButtons } from './schedule-page.tsx';
+import { Outcome, Timing, mayOpenSchedule, maySchedule } from './schedule.tsx';
 
 const PAGE_SCHEDULES = 25;
 
@@ -110,8 +111,13 @@ function Row(schedule: SchedulePage['schedules'][number]) {
   return (
     <tr>
       <th scope="row" class="name">
-        {may('manage', topic) ? <a href={scheduleHref(name)}>{title}</a> : title}
+        {mayOpenSchedule(topic) ? <a href={scheduleHref(name)}>{title}</a> : title}
         {paused && <span class="pill warn">paused</span>}
+        {may('manage', topic) && !mayOpenSchedule(topic) && (
+          <div class="actions">
+            <ManageButtons {...schedule} />
+          </div>
+        )}
       </th>
       <td class="wraps" data-label="Topic">
         <a href={topicHref(topic)}>

@@ -47,7 +47,7 @@ export function Subscriptions(props: Fetched & { readonly topic: TopicBody }) {
     <section class="card" aria-labelledby="subscriptions">
       <div class="heading">
         <h2 id="subscriptions">Subscriptions</h2>
-        {may('manage', name) && may('receive') && (
+        {may('manage', name) && may('publish', name) && may('receive') && (
           <div class="actions">
             <DialogButton
               label="Subscribe to a topic"
@@ -131,7 +131,7 @@ function Row({
         {formatCount(copied)}
       </td>
       <td>
-        {may('manage', topic) && may('receive', source) && (
+        {may('manage', topic) && may('publish', topic) && may('receive', source) && (
           <DialogButton
             label="Edit"
             kind="quiet"

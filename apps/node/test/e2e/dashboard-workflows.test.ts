@@ -322,15 +322,14 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await using tab = await open('schedules', ((await created.json()) as { token: string }).token);
     const main = tab.page.getByRole('main');
     await tab.sees('Showing 2 schedules.');
-    expect(await main.locator('a, button').allTextContents()).toEqual(['of-own', 'own', 'read']);
-    await tab.follow('of-own');
-    await tab.sees('No runs yet.');
-    expect(await main.getByRole('button').allTextContents()).toEqual([
+    expect(await main.locator('a, button').allTextContents()).toEqual([
       'Pause',
       'Delete',
-      'Raw',
-      'Save body',
+      'own',
+      'read',
     ]);
+    await main.getByRole('button', { name: 'Pause' }).click();
+    await tab.sees('Schedule paused.');
     await tab.follow('own');
     await tab.sees('all messages');
     expect(await main.getByRole('table').getByRole('button').count()).toBe(0);

@@ -22,7 +22,7 @@ const bulkBodySchema = strictObject({
   in: [searchIn.schema.exactOptional(), searchIn.summary],
   to: [
     z.string('must be a topic name').min(1, 'must not be empty').exactOptional(),
-    'Target topic for `redrive` and `replay`. Default: the same topic.',
+    'Target topic for `redrive` and `replay`. Default: the same topic. A client token also needs the `receive` scope on this topic and the `publish` scope on the target.',
   ],
   reason: [
     shortText(REASON_BYTES_MAX).exactOptional(),

@@ -160,7 +160,7 @@ const summary = {
   failed: 0,
 };
 
-/** Flow endpoints. A token's scopes are checked against every topic of the flow. */
+/** Flow endpoints. A token's scopes are checked against the topics that the flow was published to and that its steps are in. */
 export const flowEndpoints = {
   publishFlow: {
     method: 'POST',
@@ -202,7 +202,7 @@ export const flowEndpoints = {
     path: '/v1/flows',
     summary: 'Lists flows, newest first.',
     notes:
-      'A flow is omitted unless your token has the `receive` scope on all of its topics. A page can be short or even empty, so keep paging until `nextCursor` is `null`.',
+      'A flow is omitted unless your token has the `receive` scope on all of its topics, including those that a step was moved to. A page can be short or even empty, so keep paging until `nextCursor` is `null`.',
     access: 'receive',
     answeredBy: 'any-node',
     parameters: ['flowState', 'limit', 'pageCursor', 'consistency', 'minIndex', 'timeoutMs'],
@@ -261,7 +261,7 @@ export const flowEndpoints = {
     title: 'Get the dependencies of a step',
     summary: 'Returns the states and results of the steps that a message depends on.',
     notes:
-      'The list is empty for a message that is not part of a flow. A client token needs the `receive` scope only on the topic of this message.',
+      'The list is empty for a message that is not part of a flow. A client token needs the `receive` scope on the topic of this message. If a dependency was moved to a topic outside the flow and has a result, the token also needs that scope on that topic.',
     access: 'receive',
     answeredBy: 'any-node',
     parameters: ['pageCursor', 'consistency', 'minIndex', 'timeoutMs'],

@@ -128,7 +128,7 @@ export const redriveBodySchema = strictObject({
   max: [wholeNumber(1).exactOptional(), 'Maximum number of dead letters to redrive.'],
   to: [
     z.string('must be a topic name').min(1, 'must not be empty').exactOptional(),
-    'Topic to publish the messages to. Default: the same topic.',
+    'Topic to publish the messages to. Default: the same topic. A client token also needs the `receive` scope on this topic and the `publish` scope on the target.',
   ],
   ratePerSecond: [
     wholeNumber(1).exactOptional(),
@@ -169,7 +169,10 @@ const { body, bodyBase64, contentType, priority, delayMs, deliverAt, attributes 
 
 /** `PATCH /v1/topics/{topic}/messages/{id}` */
 export const patchMessageBodySchema = strictObject({
-  body: [body[0], 'New message body.'],
+  body: [
+    body[0],
+    'New message body. To change the body or the attributes, a client token also needs the `publish` scope.',
+  ],
   bodyBase64,
   contentType,
   priority: [priority[0], 'Messages with a higher priority are delivered first.'],

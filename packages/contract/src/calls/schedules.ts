@@ -146,6 +146,10 @@ export const scheduleSchema = object({
   ...summaryFields,
   next: [z.array(timeSchema), 'The next ten run times.'],
   message: object({
+    hidden: [
+      anyBoolean.exactOptional(),
+      'Present and `true` if your token may not read the message. The other fields are then placeholders.',
+    ],
     contentType: anyString,
     key: anyString.exactOptional(),
     priority: integer,
@@ -243,7 +247,8 @@ export const scheduleEndpoints = {
     path: '/v1/schedules/:name',
     title: 'Get a schedule',
     summary: 'Returns a schedule with its upcoming run times and recent runs.',
-    notes: 'The `ETag` response header has the same value as the `etag` field.',
+    notes:
+      'The `ETag` response header has the same value as the `etag` field. The response contains the message, so a client token also needs the `receive` or the `publish` scope on the topic.',
     access: 'manage',
     answeredBy: 'any-node',
     parameters: ['consistency', 'minIndex', 'timeoutMs'],

@@ -78,7 +78,7 @@ export const subscriptionEndpoints = {
     title: 'Subscribe to a topic',
     summary:
       'Subscribes this topic to `source`. From then on, every message published to `source` is copied into this topic (fan-out).',
-    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nSend \`If-Match\` to replace only the subscription that you read, or \`If-None-Match: *\` to only create it. Both headers need cluster version 10.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source.`,
+    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nSend \`If-Match\` to replace only the subscription that you read, or \`If-None-Match: *\` to only create it. Both headers need cluster version 10.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source and, unless the subscription is unchanged, the \`publish\` scope on this topic.`,
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['ifMatch', 'ifNoneMatch', 'timeoutMs'],

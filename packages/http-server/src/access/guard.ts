@@ -79,10 +79,11 @@ export function forbidden(access: Access, topic?: string): ErrorReply {
       'The token lacks the "admin" scope. Use the admin token or a client token with that scope.',
     );
   const name = quote(topic ?? '');
-  const scope = access === 'any-token' ? 'has no scope' : `lacks the "${access}" scope`;
   return accessError(
     'forbidden',
-    `The token ${scope} for topic ${name}. Use a token that has access to this topic.`,
+    access === 'any-token'
+      ? `The token has no scope for topic ${name}. Use a token that has access to this topic.`
+      : `The token lacks the "${access}" scope for topic ${name}. Use a token that has the scope ${quote(`${access}:${topic ?? '*'}`)}.`,
   );
 }
 

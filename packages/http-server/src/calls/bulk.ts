@@ -1,7 +1,7 @@
 import type { BulkBody, BulkStep } from '@rrmq/contract';
 import { MESSAGES_PER_COMMAND_MAX } from '@rrmq/queue';
 import { NotInLog } from '@rrmq/raft';
-import { forbidden } from '../access/guard.ts';
+import { checkRepublish, checkTransfer } from '../access/transfers.ts';
 import type { MaybeReply, Call } from '../call.ts';
 import { quote } from '../error-text.ts';
 import { queueError, unknownTopic } from '../queue-errors.ts';
@@ -22,12 +22,12 @@ const topicDeleted = (topic: string): ErrorReply =>
 
 export const changeMessages: Handlers['changeMessages'] = (call, input) => {
   const { topic, body } = input;
-  if (body.to !== undefined && !call.grant.may('publish', body.to))
-    return forbidden('publish', body.to);
-  // Searching message contents requires the `receive` scope, because the number of matches reveals what the messages
-  // contain.
-  if (body.search !== undefined && body.in !== 'key' && !call.grant.may('receive', topic))
-    return forbidden('receive', topic);
+  // The number of matches reveals what the messages contain. An exact key only addresses messages, like an ID.
+  const readsContent = body.search !== undefined && body.in !== 'key';
+  const denied =
+    checkRepublish(call.grant, topic, body.to) ??
+    (readsContent ? checkTransfer(call.grant, { from: topic }) : undefined);
+  if (denied !== undefined) return denied;
   const invalidIndex = body.ids?.findIndex((id) => parseMessageId(id) === undefined) ?? -1;
   if (invalidIndex !== -1)
     return invalidBody(`ids.${invalidIndex} must be a message ID, such as "7-1041".`);

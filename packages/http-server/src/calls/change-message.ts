@@ -1,4 +1,5 @@
 import { type ChangeMessage, bufferOf } from '@rrmq/queue';
+import { checkTransfer } from '../access/transfers.ts';
 import { unknownMessage, unknownTopic } from '../queue-errors.ts';
 import { ErrorReply, jsonReply } from '../reply.ts';
 import type { Handlers } from '../v1-api.ts';
@@ -8,6 +9,10 @@ import { commit, confirm } from './steps.ts';
 
 export const patchMessage: Handlers['patchMessage'] = (call, { topic, body }) => {
   const { node } = call;
+  const hasContent = Object.hasOwn(body, 'body') || body.bodyBase64 !== undefined;
+  const writesContent = hasContent || body.attributes !== undefined;
+  const denied = writesContent ? checkTransfer(call.grant, { to: topic }) : undefined;
+  if (denied !== undefined) return denied;
   const { id = '' } = call.params;
   const named = parseMessageId(id);
   if (named === undefined || named.topicNumber === 0 || named.sequence === 0)
@@ -16,7 +21,6 @@ export const patchMessage: Handlers['patchMessage'] = (call, { topic, body }) =>
   const message = newMessage(fields, '');
   if (message instanceof ErrorReply) return message;
   const { contentType, body: bytes, ...rest } = message;
-  const hasContent = Object.hasOwn(body, 'body') || body.bodyBase64 !== undefined;
   const command: ChangeMessage = {
     kind: 'change-message',
     topic,

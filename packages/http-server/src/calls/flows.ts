@@ -14,6 +14,7 @@ import {
   messageId,
 } from '@rrmq/queue';
 import { forbidden } from '../access/guard.ts';
+import { ANY_TOPIC, checkTransfer } from '../access/transfers.ts';
 import type { Call, MaybeReply } from '../call.ts';
 import { quote } from '../error-text.ts';
 import { fieldsText, flowId, parseFlowId, storedText } from '../json/job-text.ts';
@@ -45,8 +46,10 @@ export const flowCalls = {
 } satisfies Partial<Handlers>;
 
 function publishFlow(call: Call, { body }: Input<'publishFlow'>): MaybeReply {
-  const denied = body.messages.find(({ topic }) => !call.grant.may('publish', topic));
-  if (denied !== undefined) return forbidden('publish', denied.topic);
+  for (const { topic } of body.messages) {
+    const denied = checkTransfer(call.grant, { to: topic });
+    if (denied !== undefined) return denied;
+  }
   const steps = parseSteps(call, body);
   if (steps instanceof ErrorReply) return steps;
   const { retentionMs = FLOW_RETENTION_MS_DEFAULT } = body;
@@ -82,11 +85,17 @@ function parseSteps(call: Call, { messages: given }: PublishFlowBody): NewStep[]
 
 type Scope = 'receive' | 'manage';
 
-/** Returns a topic of the flow for which the client lacks the scope, if there is one. */
-const deniedTopic = ({ node, grant }: Call, scope: Scope, flow: number): string | undefined =>
-  grant.hasToken
-    ? node.queue.flows.topicsOf(flow).find((topic) => !grant.may(scope, topic))
-    : undefined;
+/** Returns a topic that the flow was published to and for which the client lacks the scope, if there is one. */
+const deniedOrigin = ({ node, grant }: Call, scope: Scope, flow: Flow): string | undefined =>
+  grant.may(scope, ANY_TOPIC)
+    ? undefined
+    : node.queue.flows.topicsOf(flow.number).find((topic) => !grant.may(scope, topic));
+
+/** Returns a topic that a step is in now and for which the client lacks the scope. A redrive or a move can change it. */
+const deniedLocation = ({ node, grant }: Call, scope: Scope, flow: Flow): string | undefined =>
+  grant.may(scope, ANY_TOPIC)
+    ? undefined
+    : stepsOf(node.queue, flow).find((step) => step && !grant.may(scope, step.topic))?.topic;
 
 /** Looks up the flow in the request's path. Flows from an unfinished restore are hidden. */
 function findFlow(call: Call, scope: Scope): Flow | ErrorReply {
@@ -95,8 +104,11 @@ function findFlow(call: Call, scope: Scope): Flow | ErrorReply {
   const number = queue.restoring() === undefined ? parseFlowId(id) : undefined;
   const flow = number === undefined ? undefined : queue.flows.find(number);
   if (flow === undefined) return queueError('unknown-flow', { id });
-  const denied = deniedTopic(call, scope, flow.number);
-  if (denied === undefined) return flow;
+  const denied = deniedOrigin(call, scope, flow);
+  if (denied === undefined) {
+    const location = deniedLocation(call, scope, flow);
+    return location === undefined ? flow : forbidden(scope, location);
+  }
   if (call.grant.may('any-token', denied)) return forbidden(scope, denied);
   // The client is not allowed to see the name of this topic.
   const detail = `The token lacks the "${scope}" scope for a topic of flow ${quote(id)}. Use a token that has this scope for every topic of the flow.`;
@@ -117,20 +129,24 @@ function cancelFlow(call: Call): MaybeReply {
 
 /** Maximum number of flows that one request examines, which is the size of the largest page. */
 const SCANNED_MAX = 1000;
+/** A page also ends after this many steps were read to check scopes, which is the size of the largest flow. */
+const CHECKED_STEPS_MAX = 1000;
 
 function listFlows(call: Call, { query }: Input<'listFlows'>): Reply {
   const { queue } = call.node;
   const { flowState, pageCursor, limit = PAGE_LIMIT_DEFAULT } = query;
   const flows: FlowSummary[] = [];
-  let [scanned, last] = [0, Number(pageCursor ?? Infinity)];
+  let [scanned, checkedSteps, last] = [0, 0, Number(pageCursor ?? Infinity)];
+  const seesAll = call.grant.may('receive', ANY_TOPIC);
   const isEmpty = flowState !== undefined && queue.flows.counts[flowState] === 0;
   for (const flow of isEmpty || queue.restoring() !== undefined ? [] : queue.flows.before(last)) {
-    if (flows.length === limit || scanned === SCANNED_MAX)
+    if (flows.length === limit || scanned === SCANNED_MAX || checkedSteps >= CHECKED_STEPS_MAX)
       return jsonReply(200, { flows, nextCursor: String(last) });
     scanned += 1;
     last = flow.number;
-    if (flow.state === (flowState ?? flow.state) && !deniedTopic(call, 'receive', last))
-      flows.push(summaryOf(flow, queue));
+    if (flow.state !== (flowState ?? flow.state) || deniedOrigin(call, 'receive', flow)) continue;
+    if (!seesAll) checkedSteps += flow.size;
+    if (!deniedLocation(call, 'receive', flow)) flows.push(summaryOf(flow, queue));
   }
   return jsonReply(200, { flows, nextCursor: null });
 }
@@ -190,7 +206,10 @@ function getFlowStep(call: Call): Reply {
   return jsonTextReply(200, `${stepText(step, steps)}${result}}`);
 }
 
-/** Lists the dependencies of a message. The cursor is the number of dependencies on earlier pages. */
+/**
+ * Lists the dependencies of a message. The cursor is the number of dependencies on earlier pages. The flow's publisher
+ * chose to pass on the results from the flow's own topics, so only a result from any other topic needs a scope.
+ */
 function getDependencies(call: Call, { topic, query }: Input<'getDependencies'>): Reply {
   const { flows } = call.node.queue;
   const found = findMessage(call, topic);
@@ -202,11 +221,16 @@ function getDependencies(call: Call, { topic, query }: Input<'getDependencies'>)
   const after = flows.find(flow) && flows.step(flow, position)?.after;
   if (after === undefined) return queueError('unknown-flow', { id: flowId(flow) });
   const texts: string[] = [];
+  const ownTopics = new Set(flows.topicsOf(flow));
   let next = Number(query.pageCursor ?? 0);
   for (let bytes = 0; next < after.length && bytes < RECEIVE_BYTES_MAX; next += 1) {
     const at = after[next] ?? 0;
     const [step, result] = [flows.step(flow, at), flows.result(flow, at)];
-    if (step !== undefined) texts.push(`${identityText(step)}${storedText('result', result)}}`);
+    if (step === undefined) continue;
+    const isForeign = result !== undefined && !ownTopics.has(step.topic);
+    const denied = isForeign ? checkTransfer(call.grant, { from: step.topic }) : undefined;
+    if (denied !== undefined) return denied;
+    texts.push(`${identityText(step)}${storedText('result', result)}}`);
     bytes += result?.length ?? 0;
   }
   const cursor = next < after.length ? `"${next}"` : 'null';

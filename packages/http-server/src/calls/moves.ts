@@ -1,11 +1,11 @@
 import type { V1ReplyOf } from '@rrmq/contract';
 import type { MoveTask, QueueView } from '@rrmq/queue';
+import { ANY_TOPIC, checkTransfer } from '../access/transfers.ts';
 import type { Call } from '../call.ts';
 import { timeText } from '../json/message-text.ts';
 import { queueError, unknownTopic } from '../queue-errors.ts';
 import { type Reply, invalidBody, jsonReply } from '../reply.ts';
 import type { Handlers } from '../v1-api.ts';
-import { checkMoveAccess } from './move-access.ts';
 import { serveRead } from './reads.ts';
 import { afterPurge, commit, confirm, withTopic } from './steps.ts';
 
@@ -19,7 +19,8 @@ export const moveCalls = {
       );
     const isPurging = () => call.node.queue.isPurging(topic);
     return (
-      checkMoveAccess(call, topic, body.to) ??
+      // Without a target, each message returns to its origin, which can be any topic.
+      checkTransfer(call.grant, { from: topic, to: body.to ?? ANY_TOPIC }) ??
       withTopic(call, topic, () => afterPurge(call, isPurging, start))
     );
   },

@@ -1,5 +1,5 @@
 import { type QueueView, RECEIVE_BYTES_MAX, type Redrive } from '@rrmq/queue';
-import { forbidden } from '../access/guard.ts';
+import { checkRepublish } from '../access/transfers.ts';
 import type { MaybeReply } from '../call.ts';
 import { queueError } from '../queue-errors.ts';
 import { type Reply, invalidBody, jsonReply } from '../reply.ts';
@@ -10,8 +10,8 @@ import { countMessages, parseMessageId } from './peek.ts';
 export const redriveDead: Handlers['redrive'] = (call, { topic, query, body }) => {
   const { queue } = call.node;
   const { ids: given = [], ...rest } = body;
-  if (body.to !== undefined && !call.grant.may('publish', body.to))
-    return forbidden('publish', body.to);
+  const denied = checkRepublish(call.grant, topic, body.to);
+  if (denied !== undefined) return denied;
   const ids = given.map(parseMessageId);
   const invalidIndex = ids.indexOf(undefined);
   if (invalidIndex !== -1)

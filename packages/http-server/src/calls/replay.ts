@@ -1,5 +1,5 @@
 import { type Published, type Replay, messageId } from '@rrmq/queue';
-import { forbidden } from '../access/guard.ts';
+import { checkRepublish } from '../access/transfers.ts';
 import type { Call, MaybeReply } from '../call.ts';
 import { quote } from '../error-text.ts';
 import { queueError, unknownMessage } from '../queue-errors.ts';
@@ -10,8 +10,8 @@ import { propose, withIdempotencyKey, withTopic } from './steps.ts';
 
 export const replayMessage: Handlers['replayMessage'] = (call, { topic, body }) => {
   const { queue } = call.node;
-  if (body.to !== undefined && !call.grant.may('publish', body.to))
-    return forbidden('publish', body.to);
+  const denied = checkRepublish(call.grant, topic, body.to);
+  if (denied !== undefined) return denied;
   const { id = '' } = call.params;
   const { topicNumber = 0, sequence = 0 } = parseMessageId(id) ?? {};
   if (topicNumber === 0 || sequence === 0) return unknownMessage(topic, id);

@@ -10,7 +10,7 @@ import {
   nextTime,
   findCronProblem,
 } from '@rrmq/queue';
-import { JSON_TYPE } from '../json/content.ts';
+import { JSON_TYPE, OCTETS_TYPE } from '../json/content.ts';
 import { type ErrorReply, invalidBody } from '../reply.ts';
 import { overridesBody } from './retry-fields.ts';
 import { typedAttributesBody } from './typed-attributes.ts';
@@ -61,10 +61,22 @@ type ShownMessage = { readonly [Name in keyof NewMessage]: NewMessage[Name] | un
   'body' | 'contentType'
 >;
 
-/** Returns JSON that matches `scheduleSchema`. A JSON message body is embedded exactly as it was sent. */
+/** Replaces a message that the client may not read. Clients expect a complete message. */
+const HIDDEN_MESSAGE = {
+  hidden: true,
+  contentType: OCTETS_TYPE,
+  priority: PRIORITY_DEFAULT,
+  attributes: {},
+  bodyBase64: '',
+};
+
+/**
+ * Returns JSON that matches `scheduleSchema`. A JSON message body is embedded exactly as it was sent. Without `message`,
+ * the JSON marks the message as hidden.
+ */
 export function scheduleJson(
   schedule: Schedule,
-  message: ShownMessage,
+  message: ShownMessage | undefined,
   etag: string | undefined,
 ): string {
   const next: string[] = [];
@@ -72,6 +84,8 @@ export function scheduleJson(
     next.push(textOf(time));
     time = nextTime(schedule.timing, time);
   }
+  const shown = { ...summaryOf(schedule, Infinity, etag), next };
+  if (message === undefined) return JSON.stringify({ ...shown, message: HIDDEN_MESSAGE });
   const { contentType, key, priority = PRIORITY_DEFAULT, delayMs, ttlMs } = message;
   const attributes = Object.fromEntries(message.attributes ?? []);
   const fields = {
@@ -85,7 +99,7 @@ export function scheduleJson(
     typedAttributes:
       message.job?.typedAttributes && typedAttributesBody(message.job.typedAttributes),
   };
-  const text = JSON.stringify({ ...summaryOf(schedule, Infinity, etag), next, message: fields });
+  const text = JSON.stringify({ ...shown, message: fields });
   const body = bufferOf(message.body);
   const content =
     contentType === JSON_TYPE

@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type Access, PAGE_LIMIT_DEFAULT, scheduleNameSchema } from '@rrmq/contract';
+import { PAGE_LIMIT_DEFAULT, scheduleNameSchema } from '@rrmq/contract';
 import {
   type PutSchedule,
   SCHEDULED_BYTES_MAX,
   type Schedule,
+  VERSION_10,
   bufferOf,
   firstTime,
   messageId,
@@ -12,6 +13,7 @@ import {
   typedCostOf,
 } from '@rrmq/queue';
 import { forbidden } from '../access/guard.ts';
+import { ANY_TOPIC, checkTransfer } from '../access/transfers.ts';
 import type { MaybeReply, Call } from '../call.ts';
 import { quote } from '../error-text.ts';
 import { isFailing } from '../observations/filters.ts';
@@ -40,13 +42,15 @@ export const scheduleCalls = {
   putSchedule,
   getSchedule: (call, input) =>
     serveRead(call, input, () =>
-      withSchedule(call, ['manage'], ({ name }) => show(call, 200, name)),
+      withSchedule(call, ({ name, topic }) => checkRead(call, topic) ?? show(call, 200, name)),
     ),
   listSchedules: (call, input) => serveRead(call, input, () => listSchedules(call, input)),
   pauseSchedule: (call) => setPaused(call, true),
   resumeSchedule: (call) => setPaused(call, false),
   runSchedule: (call) =>
-    confirm(call, () => withSchedule(call, ['manage', 'publish'], (found) => run(call, found))),
+    confirm(call, () =>
+      withSchedule(call, (found) => checkWrite(call, found.topic) ?? run(call, found)),
+    ),
   deleteSchedule,
 } satisfies Partial<Handlers>;
 
@@ -54,14 +58,13 @@ export const scheduleCalls = {
 const find = ({ node: { queue } }: Call, name: string): Schedule | undefined =>
   queue.restoring() === undefined ? queue.schedules.find(name) : undefined;
 
-function checkScopes(
-  { grant }: Call,
-  needs: readonly Access[],
-  topic: string,
-): ErrorReply | undefined {
-  const lacking = needs.find((access) => !grant.may(access, topic));
-  return lacking && forbidden(lacking, topic);
-}
+/** Returns an error unless the client may define or run a schedule that publishes to the topic. */
+const checkWrite = ({ grant }: Call, topic: string): ErrorReply | undefined =>
+  grant.may('manage', topic) ? checkTransfer(grant, { to: topic }) : forbidden('manage', topic);
+
+/** Returns an error unless the client may see a schedule's message. A client that may define the message can. */
+const checkRead = (call: Call, topic: string): ErrorReply | undefined =>
+  checkWrite(call, topic) && checkTransfer(call.grant, { from: topic });
 
 /**
  * Returns the error for a schedule that the token's scopes do not cover. The error omits the topic name, because the
@@ -70,21 +73,18 @@ function checkScopes(
 const scheduleForbidden = (name: string): ErrorReply =>
   new ErrorReply(
     'forbidden',
-    `The token has no scope for the topic that schedule ${quote(name)} publishes to. Use a token that has access to that topic.`,
+    `The token lacks the "manage" scope for the topic that schedule ${quote(name)} publishes to. Use a token that has access to that topic.`,
     [],
     'access',
   );
 
-function withSchedule(
-  call: Call,
-  needs: readonly Access[],
-  then: (found: Schedule) => MaybeReply,
-): MaybeReply {
+/** Calls `then` if the schedule in the request's path exists and the client may manage its topic. */
+function withSchedule(call: Call, then: (found: Schedule) => MaybeReply): MaybeReply {
   const { name = '' } = call.params;
   const found = find(call, name);
   if (found === undefined) return queueError('unknown-schedule', { name });
   if (!call.grant.may('any-token', found.topic)) return scheduleForbidden(name);
-  return checkScopes(call, needs, found.topic) ?? then(found);
+  return call.grant.may('manage', found.topic) ? then(found) : forbidden('manage', found.topic);
 }
 
 function show(call: Call, status: number, name: string): Reply {
@@ -92,16 +92,15 @@ function show(call: Call, status: number, name: string): Reply {
   if (found === undefined) return queueError('unknown-schedule', { name });
   const { schedules } = call.node.queue;
   const etag = shownEtag(call, schedules.etagOf(name));
-  return jsonTextReply(
-    status,
-    scheduleJson(found, schedules.messageOf(name), etag),
-    etagHead(etag),
-  );
+  const message = checkRead(call, found.topic) ? undefined : schedules.messageOf(name);
+  return jsonTextReply(status, scheduleJson(found, message, etag), etagHead(etag));
 }
 
 /** Checks the request's precondition, and returns the command fields that enforce it. */
-const conditionOf = (call: Call, name: string) =>
-  checkEtag(call, find(call, name) && call.node.queue.schedules.etagOf(name), (header) =>
+function conditionOf(call: Call, name: string) {
+  const { queue } = call.node;
+  const etag = find(call, name) && queue.schedules.etagOf(name);
+  const condition = checkEtag(call, etag, (header) =>
     header === 'If-Match'
       ? new ErrorReply(
           'version-mismatch',
@@ -112,10 +111,14 @@ const conditionOf = (call: Call, name: string) =>
           `Schedule ${quote(name)} already exists. To change it anyway, omit the If-None-Match header.`,
         ),
   );
+  // The scopes were checked against this definition, and a concurrent request could point it at another topic.
+  const isScoped = !call.grant.may('manage', ANY_TOPIC) && queue.version >= VERSION_10;
+  return isScoped && !(condition instanceof ErrorReply) ? { expected: { etag } } : condition;
+}
 
 function deleteSchedule(call: Call): MaybeReply {
   return confirm(call, () =>
-    withSchedule(call, ['manage'], ({ name }) => {
+    withSchedule(call, ({ name }) => {
       const condition = conditionOf(call, name);
       if (condition instanceof ErrorReply) return condition;
       const command = { kind: 'delete-schedule', name, ...condition } as const;
@@ -181,8 +184,8 @@ function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
     return commitOrRetry(call, command, reply, () => putSchedule(call, input));
   };
   return (
-    checkScopes(call, ['manage', 'publish'], topic) ??
-    confirm(call, () => (find(call, name) ? withSchedule(call, ['manage'], put) : put()))
+    checkWrite(call, topic) ??
+    confirm(call, () => (find(call, name) ? withSchedule(call, put) : put()))
   );
 }
 
@@ -212,7 +215,7 @@ function preview(call: Call, command: PutSchedule, known: Schedule | undefined):
  */
 function setPaused(call: Call, paused: boolean): MaybeReply {
   return confirm(call, () =>
-    withSchedule(call, ['manage'], (schedule) => {
+    withSchedule(call, (schedule) => {
       const { name, version } = schedule;
       const nextAt = paused ? undefined : resumeTime(schedule, wallTimeOf(call));
       const condition = conditionOf(call, name);

@@ -1,6 +1,6 @@
 import type { SubscriptionBody } from '@rrmq/contract';
 import { type Subscription, subscriptionEtag } from '@rrmq/queue';
-import { forbidden } from '../access/guard.ts';
+import { checkTransfer } from '../access/transfers.ts';
 import type { Call, MaybeReply } from '../call.ts';
 import { quote, topicPath } from '../error-text.ts';
 import { parseTopic } from '../parameters.ts';
@@ -31,15 +31,17 @@ function subscribe(call: Call, input: Input<'subscribe'>): MaybeReply {
   const { topic, body } = input;
   const source = parseTopic(call, call.params.source);
   if (source instanceof ErrorReply) return source;
-  // A subscription exposes every message published to the source topic, so subscribing requires the `receive` scope
-  // on that topic.
-  if (!call.grant.may('receive', source)) return forbidden('receive', source);
   const filter = Object.entries(body.filter ?? {}).map(([name, given]) => ({
     name,
     values: [given].flat(),
   }));
   const wanted = { topic, source, filter, whenFull: body.whenFull ?? 'refuse' };
   return confirm(call, () => {
+    // Applications declare their subscriptions on every startup. An unchanged one sends nothing new to the topic.
+    const known = find(call, topic, source);
+    const isSame = known !== undefined && subscriptionEtag(known) === subscriptionEtag(wanted);
+    const denied = checkTransfer(call.grant, { from: source, to: isSame ? undefined : topic });
+    if (denied !== undefined) return denied;
     if (!call.node.queue.has(topic)) return unknownTopic(topic);
     const condition = conditionOf(call, topic, source);
     if (condition instanceof ErrorReply) return condition;

@@ -9,13 +9,13 @@ import {
   VERSION_9,
   commandVersion,
 } from '@rrmq/queue';
+import { checkTransfer } from '../access/transfers.ts';
 import type { MaybeReply, Call } from '../call.ts';
 import { type Precondition, isMet, parsePrecondition } from '../preconditions.ts';
 import { commandError, queueError, unknownTopic } from '../queue-errors.ts';
 import { ErrorReply, invalidBody, jsonReply } from '../reply.ts';
 import type { Handlers, Input } from '../v1-api.ts';
 import { commit, confirm, propose, withTopic } from './steps.ts';
-import { checkMoveAccess } from './move-access.ts';
 import { serveRead } from './reads.ts';
 import {
   etagOf,
@@ -114,7 +114,7 @@ function checked(
   const to = settings.deadLetterTo?.topic;
   if (to === undefined || to === queue.topic(topic)?.settings.deadLetterTo?.topic) return settings;
   if (to === topic) return invalidBody('deadLetterTo.topic must not be the topic itself.');
-  const denied = checkMoveAccess(call, topic, to);
+  const denied = checkTransfer(call.grant, { from: topic, to });
   return denied ?? (queue.has(to) ? settings : queueError('unknown-target', { to }));
 }
 

@@ -1,4 +1,5 @@
 // Moves the messages of a dead-letter queue in the background.
+import { ANY_TOPIC } from '@rrmq/http-server';
 import { MOVES_KEPT_MAX, type MoveTask, type TopicView } from '@rrmq/queue';
 import { type Action, action } from '../action.ts';
 import type { Context } from '../context.ts';
@@ -35,15 +36,6 @@ function queueAt(
   throw awsError('ResourceNotFoundException', message);
 }
 
-/** Throws unless the caller may publish to every queue, because the origin of a message can be any of them. */
-function requireAnyDestination(context: Context): void {
-  // No topic has an empty name, so only a scope for all topics matches that name.
-  if (context.may('publish', '')) return;
-  throw context.errors.denied(
-    'Returning messages to their source queues requires the scope "publish:*". Set DestinationArn, or use a token that has this scope.',
-  );
-}
-
 const taskIdOf = (context: Context, source: TopicView, { number }: MoveTask): string =>
   uuidOf(context, source.number, `move-${number}`);
 
@@ -67,16 +59,16 @@ export const startMessageMoveTask: Action = action({
     checkRange('MaxNumberOfMessagesPerSecond', rate, [1, RATE_MAX]);
     await context.confirm();
     const source = queueAt(context, 'SourceArn', SourceArn, 'manage');
-    context.require('receive', source.name);
     if (sourcesOf(context, source.name).length === 0)
       throw invalid('Source queue must be configured as a Dead Letter Queue.');
     const to =
       DestinationArn === ''
         ? undefined
         : queueAt(context, 'DestinationArn', DestinationArn, 'publish').name;
-    if (to === undefined) requireAnyDestination(context);
-    else if (to === source.name) throw invalid('Source and destination queues must be different.');
-    else if (isFifo(to) !== isFifo(source.name))
+    // Without a destination, each message returns to its origin, which can be any queue.
+    context.requireTransfer({ from: source.name, to: to ?? ANY_TOPIC });
+    if (to === source.name) throw invalid('Source and destination queues must be different.');
+    if (to !== undefined && isFifo(to) !== isFifo(source.name))
       throw invalid('Source and destination queues must be of the same type.');
     const command = {
       kind: 'start-move',

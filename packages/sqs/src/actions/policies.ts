@@ -54,8 +54,7 @@ export function withRedrivePolicy(text: string, { context, name, settings }: Que
   if (topic === undefined) throw reject('Invalid value for deadLetterTargetArn.');
   const changed = { ...rest, maxFailures, deadLetterTo: { topic, restartTtl: isFifo(name) } };
   if (topic === deadLetterTo?.topic) return changed;
-  context.require('receive', name);
-  context.require('publish', topic);
+  context.requireTransfer({ from: name, to: topic });
   const target = context.queue.topic(topic);
   if (target === undefined) throw reject('Dead letter target does not exist.');
   if (isFifo(topic) !== isFifo(name))

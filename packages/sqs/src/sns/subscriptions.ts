@@ -74,8 +74,8 @@ function withAttribute(options: Options, [name, value]: readonly [string, string
 
 /** A subscription exposes the topic's messages and writes to the queue, so it needs the same scopes as under `/v1`. */
 function requireScopes(context: Context, source: string, queue: string): void {
-  context.require('receive', source);
   context.require('manage', queue);
+  context.requireTransfer({ from: source, to: queue });
 }
 
 /** Sets the tag for raw delivery, and removes the tags of SNS topics that no longer exist. */

@@ -1,0 +1,47 @@
+// The access rule for message content: a token reads only what it may receive, and writes only where it may publish.
+// Every request that carries content beyond the scope of its endpoint describes that as a `Transfer`.
+import { ErrorReply } from '../reply.ts';
+import { forbidden } from './guard.ts';
+import type { Grant } from './tokens.ts';
+
+/** Stands for every topic. No topic has an empty name, so only a scope for all topics matches that name. */
+export const ANY_TOPIC = '';
+
+/** The path that messages, results or parts of them take. An omitted end is the client itself. */
+export interface Transfer {
+  readonly from?: string | undefined;
+  readonly to?: string | undefined;
+}
+
+interface MissingScope {
+  readonly kind: 'receive' | 'publish';
+  readonly topic: string;
+}
+
+/** Returns the first scope that the client would need to carry the content itself, but does not have. */
+export function findMissingScope(grant: Grant, { from, to }: Transfer): MissingScope | undefined {
+  if (from !== undefined && from !== to && !grant.may('receive', from))
+    return { kind: 'receive', topic: from };
+  return to === undefined || grant.may('publish', to) ? undefined : { kind: 'publish', topic: to };
+}
+
+const ANY_ORIGIN = new ErrorReply(
+  'forbidden',
+  'Returning messages to their origin requires the scope "publish:*". Name a target topic with "to", or use a token that has this scope.',
+  [],
+  'access',
+);
+
+/** Returns an error that names the missing scope, unless the client may make the transfer. */
+export function checkTransfer(grant: Grant, transfer: Transfer): ErrorReply | undefined {
+  const missing = findMissingScope(grant, transfer);
+  if (missing === undefined) return undefined;
+  return missing.topic === ANY_TOPIC ? ANY_ORIGIN : forbidden(missing.kind, missing.topic);
+}
+
+/** Checks a redrive or a replay. Without a target, the messages stay in their topic, so `manage` is enough. */
+export const checkRepublish = (
+  grant: Grant,
+  from: string,
+  to: string | undefined,
+): ErrorReply | undefined => (to === undefined ? undefined : checkTransfer(grant, { from, to }));

@@ -1,0 +1,212 @@
+import { describe, expect, it } from '@jest/globals';
+import { scheduleSchema, scopeKinds } from '@rrmq/contract';
+import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+
+const SECRET = 'confidential';
+const ORDERS = '/v1/topics/orders';
+const SCHEDULE = '/v1/schedules/tick';
+const tick = { topic: 'orders', everyMs: 60_000, message: { body: SECRET } };
+const to = 'mails';
+
+/** Starts a node whose topic `orders` has the completed message 1-1, the dead letter 1-2 and the ready message 1-3. */
+async function start(): Promise<TopicCalls> {
+  const t = await TopicCalls.start({ retention: { maxMessages: 10 } });
+  for (const topic of ['mails', 'review']) await t.node.call('PUT', `/v1/topics/${topic}`, {});
+  const [acked, rejected] = await t.lease(SECRET, SECRET);
+  await t.settle({ ack: [acked], reject: [{ token: rejected, reason: SECRET }] });
+  await t.publish({ body: SECRET });
+  await t.node.call('PUT', SCHEDULE, tick);
+  return t;
+}
+
+type Request = readonly [method: string, path: string, body?: object];
+
+/** Checks that a request needs each of the scopes and no other, and that each error names the missing scope. */
+async function expectNeeds({ node }: TopicCalls, needed: string[], [method, path, body]: Request) {
+  const all = ['orders', 'mails', 'review', 'new'].flatMap((topic) =>
+    scopeKinds.map((kind) => `${kind}:${topic}`),
+  );
+  for (const missing of needed) {
+    const head = await bearerOf(
+      node,
+      ...[...new Set([...all, ...needed])].filter((each) => each !== missing),
+    );
+    node.group.batches.length = 0;
+    const { text } = await node.call(method, path, body, head);
+    expect(json(text)).toMatchObject({
+      code: 'forbidden',
+      detail: expect.stringContaining(`"${missing}"`),
+    });
+    expect(node.group.batches).toEqual([]);
+  }
+  const answer = await node.call(method, path, body, await bearerOf(node, ...needed));
+  expect([answer.text, answer.status < 300]).toEqual([answer.text, true]);
+  const onlyManages = needed.every((scope) => scope.startsWith('manage:'));
+  expect(onlyManages && answer.text.includes(SECRET)).toBe(false);
+}
+
+const MANAGE = ['manage:orders'];
+const READ = ['receive:orders'];
+const WRITE = [...MANAGE, 'publish:orders'];
+const CARRY = [...MANAGE, ...READ, 'publish:mails'];
+const bulk = (body: object): Request => ['POST', `${ORDERS}/bulk`, body];
+const deadLetterTo = { topic: to };
+
+describe('a token reads only what it may receive and writes only where it may publish', () => {
+  it.each<[Request, string[]]>([
+    [['POST', `${ORDERS}/dead/redrive`, { to }], CARRY],
+    [['POST', `${ORDERS}/dead/redrive`, { to, ids: ['1-2'] }], CARRY],
+    [['POST', `${ORDERS}/dead/redrive?dryRun=true`, { to }], CARRY],
+    [['POST', `${ORDERS}/messages/1-1/replay`, { to }], CARRY],
+    [bulk({ action: 'redrive', state: 'dead', to }), CARRY],
+    [bulk({ action: 'replay', state: 'completed', to }), CARRY],
+    [['POST', `${ORDERS}/moves`, { to }], CARRY],
+    [
+      ['POST', `${ORDERS}/moves`, {}],
+      [...MANAGE, ...READ, 'publish:*'],
+    ],
+    [['PUT', ORDERS, { deadLetterTo }], CARRY],
+    [['PATCH', ORDERS, { deadLetterTo }], CARRY],
+    [
+      ['PUT', '/v1/topics/new', { deadLetterTo }],
+      ['manage:new', 'receive:new', 'publish:mails'],
+    ],
+    [
+      ['PUT', '/v1/topics/mails/subscriptions/orders', {}],
+      ['manage:mails', ...READ, 'publish:mails'],
+    ],
+    [['PATCH', `${ORDERS}/messages/1-3`, { body: 1 }], WRITE],
+    [['PATCH', `${ORDERS}/messages/1-3`, { bodyBase64: '' }], WRITE],
+    [['PATCH', `${ORDERS}/messages/1-3`, { attributes: {} }], WRITE],
+    [['PUT', SCHEDULE, tick], WRITE],
+    [
+      ['PUT', SCHEDULE, { ...tick, topic: to }],
+      [...MANAGE, 'manage:mails', 'publish:mails'],
+    ],
+    [['POST', `${SCHEDULE}/run`], WRITE],
+    [['POST', '/v1/flows', { messages: [{ name: 'a', topic: to, body: 1 }] }], ['publish:mails']],
+    [
+      [
+        'POST',
+        `${ORDERS}/ack`,
+        { tokens: [`${'x'.repeat(37)}A`], publish: [{ topic: to, body: 1 }] },
+      ],
+      [...READ, 'publish:mails'],
+    ],
+    [bulk({ action: 'delete', state: 'all', search: SECRET }), [...MANAGE, ...READ]],
+    [['GET', `${ORDERS}/messages?search=${SECRET}`], READ],
+    [['GET', `${ORDERS}/messages/1-1?waitMs=1000`], READ],
+    [['GET', `${ORDERS}/export`], READ],
+    [['GET', `${ORDERS}/dead/reasons`], READ],
+    // In these requests, no content leaves or enters the topic.
+    [['POST', `${ORDERS}/dead/redrive`, {}], MANAGE],
+    [['POST', `${ORDERS}/dead/redrive`, { to: 'orders' }], WRITE],
+    [['POST', `${ORDERS}/messages/1-1/replay`, {}], MANAGE],
+    [bulk({ action: 'redrive', state: 'dead' }), MANAGE],
+    [bulk({ action: 'delete', state: 'all', search: 'k', in: 'key' }), MANAGE],
+    [['PATCH', `${ORDERS}/messages/1-3`, { priority: 1, delayMs: 5, ttlMs: 1000 }], MANAGE],
+    [['DELETE', `${ORDERS}/messages/1-3`], MANAGE],
+    [['POST', `${SCHEDULE}/pause`], MANAGE],
+    [['POST', `${SCHEDULE}/resume`], MANAGE],
+    [['DELETE', SCHEDULE], MANAGE],
+  ])('%j needs exactly %j', async (request, needed) => {
+    await using t = await start();
+    await expectNeeds(t, needed, request);
+  });
+
+  it('keeps messages that a manager rejects out of the dead-letter topic', async () => {
+    await using t = await start();
+    await t.node.call('PATCH', ORDERS, { deadLetterTo });
+    const head = await bearerOf(t.node, ...MANAGE, 'receive:mails');
+    const { text } = await t.post('bulk', { action: 'reject', state: 'ready' }, head);
+    expect(json(text)['changed']).toBe(1);
+    expect((await new TopicCalls(t.node, to).peek('state=all')).messages).toEqual([]);
+  });
+
+  it('lets a consumer declare its subscription again, but not change it', async () => {
+    await using t = await start();
+    const path = '/v1/topics/mails/subscriptions/orders';
+    const body = { filter: { a: 'b' } };
+    await t.node.call('PUT', path, body);
+    await expectNeeds(t, ['manage:mails', ...READ], ['PUT', path, body]);
+    await expectNeeds(t, ['manage:mails', ...READ, 'publish:mails'], ['PUT', path, {}]);
+  });
+
+  it('shows the message of a schedule only to a token that may receive or define it', async () => {
+    await using t = await start();
+    const ask = async (method: string, path: string, scopes: string[]) =>
+      json((await t.node.call(method, path, undefined, await bearerOf(t.node, ...scopes))).text);
+    expect((await ask('GET', SCHEDULE, MANAGE))['detail']).toContain('"receive:orders"');
+    const paused = scheduleSchema.parse(await ask('POST', `${SCHEDULE}/pause`, MANAGE));
+    expect(paused).toMatchObject({ paused: true, message: { hidden: true } });
+    for (const scopes of [WRITE, [...MANAGE, ...READ]])
+      expect(await ask('GET', SCHEDULE, scopes)).toMatchObject({ message: { body: SECRET } });
+  });
+
+  it("does not return another topic's stored response for an idempotency key", async () => {
+    await using t = await start();
+    const key = { 'Idempotency-Key': 'k' };
+    expect((await t.receive({}, key)).messages).toHaveLength(1);
+    const head = { ...key, ...(await bearerOf(t.node, 'receive:mails')) };
+    const receive = (topic: string) =>
+      refusal(new TopicCalls(t.node, topic).post('receive', { waitMs: 0, max: 100 }, head));
+    expect(await receive('orders')).toEqual([403, 'forbidden']);
+    expect(await receive('mails')).toEqual([422, 'key-reused']);
+  });
+});
+
+describe('a flow whose step was moved to another topic', () => {
+  const FLOW = '/v1/flows/flow-1';
+  const messages = [
+    { name: 'check', topic: 'orders', body: 1 },
+    { name: 'ship', topic: 'orders', body: 2, after: ['check'], runAnyway: true, delayMs: 60_000 },
+  ];
+  const ways = {
+    redrive: async (t: TopicCalls) => {
+      await t.post('bulk', { action: 'reject', state: 'ready' });
+      await t.post('dead/redrive', { to: 'review' });
+    },
+    move: (t: TopicCalls) => t.post('moves', { to: 'review' }),
+  };
+
+  async function startMoved(way: keyof typeof ways): Promise<TopicCalls> {
+    const t = await TopicCalls.start();
+    await t.node.call('PUT', '/v1/topics/review', {});
+    await t.node.call('POST', '/v1/flows', { messages });
+    await ways[way](t);
+    await t.node.group.run({ kind: 'advance' });
+    const review = new TopicCalls(t.node, 'review');
+    const [delivery] = (await review.receive()).messages;
+    await review.settle({ ack: [{ token: delivery?.token, result: SECRET }] });
+    return t;
+  }
+
+  it.each(['redrive', 'move'] as const)('by a %s needs scopes on both topics', async (way) => {
+    await using t = await startMoved(way);
+    const both = [...READ, 'receive:review'];
+    const listed = async (scopes: string[]) => {
+      const head = await bearerOf(t.node, ...scopes);
+      return json((await t.node.call('GET', '/v1/flows', undefined, head)).text)['flows'];
+    };
+    expect([await listed(READ), await listed(['receive:review'])]).toEqual([[], []]);
+    expect(await listed(both)).toHaveLength(1);
+    for (const path of [FLOW, `${FLOW}/steps/check`, `${ORDERS}/messages/1-2/dependencies`])
+      await expectNeeds(t, both, ['GET', path]);
+    await expectNeeds(t, [...MANAGE, 'manage:review'], ['DELETE', FLOW]);
+  });
+
+  it('is listed in short pages, so that checking the steps takes bounded time', async () => {
+    await using t = await TopicCalls.start();
+    const steps = Array.from({ length: 500 }, (_, body) => ({
+      name: `s${body}`,
+      topic: 'orders',
+      body,
+    }));
+    for (let count = 0; count < 3; count += 1)
+      await t.node.call('POST', '/v1/flows', { messages: steps });
+    const page = async (scope: string) =>
+      json((await t.node.call('GET', '/v1/flows', undefined, await bearerOf(t.node, scope))).text);
+    expect(await page('receive:orders')).toMatchObject({ flows: [{}, {}], nextCursor: '2' });
+    expect(await page('receive:*')).toMatchObject({ flows: [{}, {}, {}], nextCursor: null });
+  });
+});
