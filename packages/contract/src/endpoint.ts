@@ -30,7 +30,7 @@ export interface V1Endpoint extends CallDocs {
   readonly answeredBy: 'leader' | 'any-node';
   /** Query and header parameters. Path parameters are derived from `path`. */
   readonly parameters?: readonly V1ParameterName[];
-  /** Schema of the JSON request body, `backup` for a backup stream, or `undefined`. An empty body is parsed as `{}`. */
+  /** Schema of the JSON request body, `backup` for a backup stream, or `undefined` to reject any body except `{}`. An empty body is parsed as `{}`. */
   readonly body: z.ZodType | 'backup' | undefined;
   /** Whether a non-JSON request body is accepted as the content of a single message. */
   readonly rawBody?: true;

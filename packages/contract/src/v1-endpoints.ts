@@ -202,13 +202,9 @@ function implied(endpoint: V1Endpoint): ProblemCode[] {
     // The leader's response to a forwarded request can be lost.
     ...when(answeredBy === 'leader' && method !== 'GET', 'not-committed-in-time'),
     ...when(body !== undefined, 'unsupported-media-type'),
-    ...when(
-      body !== undefined && body !== 'backup',
-      'malformed-json',
-      'invalid-body',
-      'body-too-large',
-      'overloaded',
-    ),
+    // An endpoint without a body rejects any body other than `{}`.
+    ...when(body !== 'backup', 'invalid-body', 'body-too-large'),
+    ...when(typeof body === 'object', 'malformed-json', 'overloaded'),
   ];
 }
 

@@ -101,14 +101,17 @@ describe('the /v1 endpoint table', () => {
 
   it('lists all error codes of an endpoint', () => {
     expect(problemCodesOf('getCluster')).toEqual([
+      'invalid-body',
       'invalid-parameter',
       'unauthorized',
       'not-acceptable',
+      'body-too-large',
       'internal-error',
       'no-leader',
     ]);
     expect(problemCodesOf('deleteTopic')).toEqual([
       'not-leader',
+      'invalid-body',
       'invalid-parameter',
       'malformed-path',
       'unauthorized',
@@ -117,10 +120,13 @@ describe('the /v1 endpoint table', () => {
       'unknown-topic',
       'not-acceptable',
       'version-mismatch',
+      'body-too-large',
+      'key-reused',
       'internal-error',
       'no-leader',
       'leader-unreachable',
       'shutting-down',
+      'restoring',
       'overloaded',
       'not-committed-in-time',
     ]);

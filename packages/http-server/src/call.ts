@@ -46,9 +46,11 @@ export interface Route {
   /** Whether responses include the applied log index in the `RRMQ-Index` header. */
   readonly showsIndex: boolean;
   readonly bodyBytesMax: number;
+  /** Returns whether the request has a body to decode. The root API ignores the body of a GET request. */
+  readsBody(request: IncomingMessage): boolean;
   /** Returns whether the handler reads the body itself. */
   isStreamed(request: IncomingMessage): boolean;
-  /** Rejects a request that the cluster version does not allow. Runs before forwarding, because the leader may run an older release. */
+  /** Rejects an option that the endpoint or the cluster version does not support. Runs before forwarding, because the leader may run an older release. */
   readonly checkSupport?: ((call: Call) => ErrorReply | undefined) | undefined;
   checkHead(request: IncomingMessage): ErrorReply | undefined;
   decode(
@@ -88,7 +90,7 @@ export class Call implements DeadlineEntry {
   readonly params: PathParams;
   /** The client's permissions. */
   grant = NO_ACCESS;
-  /** The decoded body, or `undefined` if the endpoint has no body or streams it. */
+  /** The decoded body, or `undefined` if the request has no body or streams it. */
   content: Content | undefined;
   /** The raw body, if it is small enough to keep for forwarding to a new leader. */
   bytes: Buffer | undefined;

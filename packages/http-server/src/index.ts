@@ -28,4 +28,5 @@ export type {
   /** @internal */ AwsReply,
   /** @internal */ NodeProblem,
 } from './aws/dialect.ts';
+export { /** @internal */ findDuplicateField } from './json/duplicate-fields.ts';
 export { /** @internal */ isJson } from './json/parse-json.ts';

@@ -94,10 +94,10 @@ export class RequestPipeline {
 
   #read(call: Call, buffered?: Buffer): void {
     const { route, request } = call;
-    const { row, bodyBytesMax } = route;
+    const { bodyBytesMax } = route;
     const error = route.checkHead(request);
     if (error !== undefined) call.respond(error);
-    else if (row.body === undefined || route.isStreamed(request)) handle(call);
+    else if (!route.readsBody(request) || route.isStreamed(request)) handle(call);
     else if (buffered !== undefined) this.#decode(call, limited(buffered, bodyBytesMax));
     else readBody(request, this.#node.bodyBudget, bodyBytesMax, (body) => this.#decode(call, body));
   }

@@ -93,12 +93,13 @@ export function rootRoutes(handlers: RootHandlers, limits: HttpLimits): Route[] 
       supportsHead: row.method === 'GET' && row.repeatable === 'yes',
       showsIndex: false,
       bodyBytesMax,
+      readsBody: () => row.body !== undefined,
       isStreamed: () => false,
       checkHead: (request) =>
         row.body === undefined && Number(request.headers['content-length']) > bodyBytesMax
           ? tooLarge(bodyBytesMax)
           : undefined,
-      decode: (_, bytes) => contentOf(parseJson(stripBom(bytes))),
+      decode: (_, bytes) => contentOf(parseJson(stripBom(bytes), 'last-wins')),
       handle(call) {
         const input = parseInput(call, row);
         if ('status' in input) return input;

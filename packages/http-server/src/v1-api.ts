@@ -28,12 +28,13 @@ import {
 } from './json/content.ts';
 import type { HttpLimits } from './limits.ts';
 import { workerOf } from './observations/worker-name.ts';
-import { accepts, readParameter, parseTopic, queryOf } from './parameters.ts';
+import { accepts, readParameter, parseTopic } from './parameters.ts';
 import { NOT_COMMITTED_IN_TIME } from './errors.ts';
-import { ErrorReply, invalidBody, invalidParameter } from './reply.ts';
-import { isArriving } from './request-body.ts';
+import { ErrorReply, invalidBody } from './reply.ts';
+import { hasBody, isArriving } from './request-body.ts';
 import { respondEarly, send } from './send.ts';
 import { supportChecks } from './supported-options.ts';
+import { checkQuery, decodeEmptyBody, findDroppedField, headerCheckOf } from './unused-input.ts';
 
 /**
  * The `/v1` API. Errors are problem details (RFC 9457), any node accepts any request, and the client chooses the
@@ -100,6 +101,8 @@ function v1Route<Name extends V1EndpointName>(
   const { method, path, access, parameters = [], body, replies } = row;
   const parse = parserOf(name, row);
   const validate = validatorOf(name, row);
+  const checkHeaders = headerCheckOf(name, row);
+  const checkVersion = supportChecks[name];
   const inQuery = parameters.filter((each) => v1Parameters[each].in === 'query');
   const supportsTimeout = parameters.includes('timeoutMs');
   const supportsKey = parameters.includes('idempotencyKey');
@@ -114,18 +117,21 @@ function v1Route<Name extends V1EndpointName>(
     access: /^\/v1\/(?:schedules|flows)/.test(path) ? 'any-token' : access,
     supportsHead: method === 'GET' && typeof replies[200] !== 'string',
     showsIndex: /^\/v1\/(?:topics|schedules|flows)/.test(path),
-    bodyBytesMax: access === 'admin' ? V1_BODY_BYTES_MAX : limits.bodyBytesMax,
+    bodyBytesMax:
+      access === 'admin' || body === undefined ? V1_BODY_BYTES_MAX : limits.bodyBytesMax,
+    readsBody: (request) => body !== undefined || hasBody(request),
     isStreamed: (request) => body === 'backup' || hasLines(row, request),
-    checkSupport: supportChecks[name],
+    checkSupport: (call) => checkHeaders(call.request) ?? checkVersion?.(call),
     checkHead: (request) =>
-      checkAccept(row, request) ?? checkQuery(inQuery, request) ?? checkContent(row, request),
-    decode: (request, bytes) => decodeContent(row, parse, request, bytes),
+      checkAccept(row, request) ?? checkQuery(row, request) ?? checkContent(row, request),
+    decode: (request, bytes) =>
+      body === undefined ? decodeEmptyBody(row, bytes) : decodeContent(row, parse, request, bytes),
     handle(call) {
       const topic = call.params.topic === undefined ? '' : parseTopic(call, call.params.topic);
       if (topic instanceof ErrorReply) return topic;
       const query = parseQuery(call, inQuery);
       if (query instanceof ErrorReply) return query;
-      const parsed = parseContent(validate, call.content);
+      const parsed = body === undefined ? undefined : parseContent(validate, call.content);
       if (parsed instanceof ErrorReply) return parsed;
       const timeoutMs =
         (supportsTimeout ? readParameter(call, 'timeoutMs') : undefined) ?? Infinity;
@@ -160,33 +166,6 @@ function checkAccept({ replies }: V1Endpoint, request: IncomingMessage): ErrorRe
   );
 }
 
-/**
- * Rejects duplicate and unknown query parameters. Ignoring a misspelled `state`, for example, would return the wrong
- * messages.
- */
-function checkQuery(
-  accepted: readonly V1ParameterName[],
-  request: IncomingMessage,
-): ErrorReply | undefined {
-  const query = queryOf(request);
-  if (query === undefined) return undefined;
-  const names: string[] = accepted.map((each) => v1Parameters[each].name);
-  const seen = new Set<string>();
-  for (const given of query.keys()) {
-    if (!names.includes(given)) {
-      const all = names.length === 0 ? 'no query parameters' : names.join(', ');
-      const detail = `Unknown query parameter ${quote(given)}. This endpoint accepts ${all}.`;
-      return invalidParameter(detail);
-    }
-    if (seen.has(given))
-      return invalidParameter(
-        `Query parameter ${quote(given)} appears more than once. Send it only once.`,
-      );
-    seen.add(given);
-  }
-  return undefined;
-}
-
 function parseQuery(call: Call, names: readonly V1ParameterName[]): object | ErrorReply {
   const query: Record<string, unknown> = {};
   for (const name of names) {
@@ -204,7 +183,14 @@ type Validator = (body: unknown) => ParsedBody<unknown>;
 function validatorOf(name: V1EndpointName, { body, rawBody }: V1Endpoint): Validator | undefined {
   if (name === 'receive') return parseReceiveBody;
   if (name === 'settle') return parseSettleBody;
-  return typeof body !== 'object' || rawBody ? undefined : (value) => parseBody(body, value);
+  if (typeof body !== 'object' || rawBody) return undefined;
+  return (value) => {
+    const parsed = parseBody(body, value);
+    const dropped = parsed.ok ? findDroppedField(value, parsed.value) : undefined;
+    return dropped === undefined
+      ? parsed
+      : { ok: false, text: `the body has an unknown field: ${quote(dropped)}` };
+  };
 }
 
 function parseContent(validate: Validator | undefined, content: Content | undefined): unknown {

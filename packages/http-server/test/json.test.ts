@@ -156,7 +156,6 @@ describe('A publish', () => {
     ['{"\\u0062ody":5}', { body: { text: '5' } }],
     ['{"body": "é"}', { body: { text: '"é"' } }],
     ['{"body":{"a":1,"a":2}}', { body: { text: '{"a":1,"a":2}' } }],
-    ['{"body":7,"body":0}', { body: { text: '0' } }],
     [
       '{"messages":[{"body":3},{"body":1,"key":"é"}]}',
       {

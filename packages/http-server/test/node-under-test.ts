@@ -91,8 +91,14 @@ export function send(options: RequestOptions, body: unknown): Promise<Answer> {
     });
     outgoing.on('error', reject);
     const raw = typeof body === 'string' || Buffer.isBuffer(body);
-    if (body === undefined) outgoing.end();
-    else outgoing.end(raw ? body : JSON.stringify(body));
+    if (body === undefined) return void outgoing.end();
+    const sent = raw ? body : JSON.stringify(body);
+    // Node.js does not announce the body of a GET or DELETE request by itself.
+    const isFramed =
+      outgoing.hasHeader('Content-Length') || outgoing.hasHeader('Transfer-Encoding');
+    if (!isFramed && !outgoing.useChunkedEncodingByDefault)
+      outgoing.setHeader('Content-Length', Buffer.byteLength(sent));
+    return void outgoing.end(sent);
   });
 }
 

@@ -17,7 +17,6 @@ describe('parseSettle', () => {
   it.each([
     ['ack', '{"result": 1e999 ,"publish":[{"body":[ 2 ]}]}', ['1e999', '[ 2 ]']],
     ['ack', String.raw`{"\u0072esult":null}`, ['null']],
-    ['ack', '{"result":1,"result":2.0}', ['2.0']],
     ['progress', '{"progress":[{"progress":1}]}', ['[{"progress":1}]']],
     ['settle', '{"progress":[{"progress":1.0}],"ack":["t",{"result":{}}]}', ['1.0', '{}']],
     ['receive', '{"settle":{"ack":[{"result":"a"}],"nack":[{"reason":"result"}]}}', ['"a"']],

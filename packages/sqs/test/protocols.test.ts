@@ -58,6 +58,7 @@ describe('the JSON protocol', () => {
     ['a null field', '{"QueueName":null}', 'MissingParameter'],
     ['a field in the prototype', '{"__proto__":{"QueueName":"orders"}}', 'MissingParameter'],
     ['a field of the wrong type', '{"QueueName":["orders"]}', 'MalformedInput'],
+    ['a repeated field', '{"QueueName":"other","QueueName":"orders"}', 'MalformedInput'],
     ['a list as the body', '[]', 'MalformedInput'],
     ['truncated JSON', '{"QueueName":"orders"', 'MalformedInput'],
     ['invalid UTF-8', Buffer.from('{"QueueName":"\xff"}', 'latin1'), 'MalformedInput'],

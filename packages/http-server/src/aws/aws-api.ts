@@ -155,6 +155,7 @@ function awsRoute(name: string, dialect: AwsDialect, bodyBytesMax: number): Rout
     supportsHead: false,
     showsIndex: false,
     bodyBytesMax,
+    readsBody: () => true,
     isStreamed: () => false,
     checkHead: () => undefined,
     decode: (_, bytes) => ({ kind: 'raw', bytes, contentType: '' }),

@@ -251,6 +251,12 @@ export function patchedSettings(
   settings: TopicSettings,
   patch: unknown,
 ): TopicSettings | ErrorReply {
+  // The merge drops every field that is `null`, so a misspelled one must be found first.
+  const unknown = putTopicBodySchema
+    .safeParse(patch)
+    .error?.issues.find(({ code }) => code === 'unrecognized_keys');
+  if (unknown !== undefined)
+    return invalidBody(`${unknown.path.join('.') || 'the body'} ${unknown.message}`);
   const before = { ...settingsBody(settings), ...limitsBody(settings, withoutDefaultBurst) };
   const body = parseBody(putTopicBodySchema, mergePatch(before, patch, []));
   return body.ok ? settingsOf(body.value, settings) : invalidBody(body.text);

@@ -119,15 +119,19 @@ function checked(
 }
 
 function deleteTopic(call: Call, { topic, query }: Input<'deleteTopic'>): MaybeReply {
-  return withMatchingTopic(call, topic, (found, precondition) => {
-    if (query.dryRun === 'true') {
-      return jsonReply(200, { number: found.number, messages: messagesIn(call.node.queue, topic) });
-    }
-    const command = { kind: 'delete-topic', topic, ...expectedBy(precondition, found) } as const;
-    return commit(call, command, 'topic-deleted', ({ topicNumber, messages }) =>
-      jsonReply(200, { number: topicNumber, messages }),
+  const isDryRun = query.dryRun === 'true';
+  const remove = (condition: { readonly expected?: TopicVersion }) =>
+    commit(call, { kind: 'delete-topic', topic, ...condition }, 'topic-deleted', (deleted) =>
+      jsonReply(200, { number: deleted.topicNumber, messages: deleted.messages }),
     );
-  });
+  // With an idempotency key, a stored result may exist even though the topic has been deleted.
+  if (call.idempotencyKey !== undefined && !isDryRun && parsePrecondition(call) === undefined)
+    return remove({});
+  return withMatchingTopic(call, topic, (found, precondition) =>
+    isDryRun
+      ? jsonReply(200, { number: found.number, messages: messagesIn(call.node.queue, topic) })
+      : remove(expectedBy(precondition, found)),
+  );
 }
 
 /** Pauses or resumes a topic. An empty body applies to both publishing and receiving. */

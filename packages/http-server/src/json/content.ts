@@ -97,7 +97,7 @@ type Parser = (json: Buffer, ends?: KnownEnds) => ParsedJson;
 export function parserOf(name: string, row: V1Endpoint): Parser {
   const shape = settleShapes[name];
   if (shape !== undefined) return (json, ends) => parseSettle(json, shape, ends);
-  return (row.rawBody ?? row.keepsBody) ? parsePublish : parseJson;
+  return (row.rawBody ?? row.keepsBody) ? parsePublish : (json) => parseJson(json);
 }
 
 /**

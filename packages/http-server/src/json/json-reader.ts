@@ -87,14 +87,18 @@ export class JsonReader {
     const bytes = this.#bytes;
     const start = this.#at;
     this.#moveTo(nameEnd(bytes, start));
-    if (this.#problem !== undefined || this.#at - start > NAME_BYTES_MAX) return undefined;
+    if (this.#problem !== undefined) return undefined;
+    // Any amount of whitespace can precede the colon.
+    let close = this.#at - 2;
+    while (bytes[close] !== Byte.quote) close -= 1;
+    if (close - start > NAME_BYTES_MAX) return undefined;
     let end = start + 1;
     while (bytes[end] !== Byte.quote && bytes[end] !== Byte.backslash) end += 1;
     if (bytes[end] === Byte.quote) {
       for (const name of names) if (spells(bytes, start + 1, end, name)) return name;
       return undefined;
     }
-    const text = bytes.toString('latin1', start, bytes.lastIndexOf('"', this.#at - 1) + 1);
+    const text = bytes.toString('latin1', start, close + 1);
     const unescaped: unknown = JSON.parse(text);
     return names.find((name) => name === unescaped);
   }
@@ -132,10 +136,7 @@ function spells(bytes: Buffer, start: number, end: number, text: string): boolea
   return true;
 }
 
-/**
- * Longer property names are skipped without decoding, because no known field is that long. The length includes the
- * quotes and the colon.
- */
+/** Longer property names are skipped without decoding, because no known field is that long, even with escapes. */
 const NAME_BYTES_MAX = 64;
 
 export const Byte = {

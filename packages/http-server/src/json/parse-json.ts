@@ -2,6 +2,8 @@ import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { BytePiece } from '@rrmq/queue';
+import { quote } from '../error-text.ts';
+import { findDuplicateField } from './duplicate-fields.ts';
 import { Byte, JsonReader, type KnownEnds } from './json-reader.ts';
 import { JSON_DEPTH_MAX, type KnownEnd, beginScan, scan } from './value-end.ts';
 
@@ -11,7 +13,7 @@ export type ParsedJson = { readonly kind: 'json'; readonly value: unknown } | Js
 export type JsonFailure =
   /** The input is not valid JSON or not valid UTF-8. */
   | { readonly kind: 'malformed' }
-  /** The input exceeds the limit described in `text`. It may also be malformed. */
+  /** The input exceeds the limit in `text`, such as the nesting depth or one value per field. It may also be malformed. */
   | { readonly kind: 'over-limit'; readonly text: string };
 
 /** A JSON value kept as its original bytes, which preserves large numbers, key order and whitespace. */
@@ -45,11 +47,14 @@ export function stripBom(bytes: Buffer): Buffer {
   return isMarked ? bytes.subarray(length) : bytes;
 }
 
+/** How to treat a field that appears twice in one object. Only the root API accepts that. */
+type Duplicates = 'rejected' | 'last-wins';
+
 /**
  * Parses JSON that is expected to be small. Larger input is first checked against the limits, so that parsing cannot
  * block the event loop for long.
  */
-export function parseJson(bytes: Buffer): ParsedJson {
+export function parseJson(bytes: Buffer, duplicates: Duplicates = 'rejected'): ParsedJson {
   if (!isUtf8(bytes)) return MALFORMED;
   if (bytes.length > SMALL_BYTES) {
     const reader = new JsonReader(bytes);
@@ -58,7 +63,7 @@ export function parseJson(bytes: Buffer): ParsedJson {
     const problem = problemOf(reader, reader.values);
     if (problem !== undefined) return problem;
   }
-  return parseText(bytes.toString());
+  return parseText(bytes.toString(), duplicates);
 }
 
 /**
@@ -112,12 +117,19 @@ export function problemOf({ problem }: JsonReader, values: number): JsonFailure 
   return problem === 'too-much' || values > VALUES_MAX ? TOO_MUCH : undefined;
 }
 
-function parseText(text: string): ParsedJson {
+function parseText(text: string, duplicates: Duplicates = 'rejected'): ParsedJson {
+  let value: unknown;
   try {
-    return { kind: 'json', value: JSON.parse(text) };
+    value = JSON.parse(text);
   } catch {
     return MALFORMED;
   }
+  const repeated = duplicates === 'rejected' ? findDuplicateField(text, value) : undefined;
+  if (repeated === undefined) return { kind: 'json', value };
+  return {
+    kind: 'over-limit',
+    text: `The field ${quote(repeated)} appears more than once in one JSON object. Send it only once.`,
+  };
 }
 
 /** How most publish requests start. A message that has only a `body` field can be read without calling `JSON.parse`. */

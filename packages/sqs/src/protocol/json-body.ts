@@ -1,5 +1,7 @@
 import { isUtf8 } from 'node:buffer';
+import { findDuplicateField } from '@rrmq/http-server';
 import { awsError } from '../errors.ts';
+import { shown } from '../messages/validation.ts';
 
 /**
  * Limit on the bytes outside of strings, which bounds the number of values and therefore the time to parse them. A
@@ -16,8 +18,16 @@ export function parseJsonBody(body: Buffer): unknown {
   if (!isUtf8(body)) throw awsError('MalformedInput', 'The request body is not valid UTF-8.');
   if (body.length > STRUCTURE_BYTES_MAX && structureBytesOf(body) > STRUCTURE_BYTES_MAX)
     throw awsError('MalformedInput', 'The request body contains too many values.');
+  const text = body.toString();
+  const value = parseText(text);
+  const repeated = findDuplicateField(text, value);
+  if (repeated === undefined) return value;
+  throw awsError('MalformedInput', `The parameter ${shown(repeated)} appears more than once.`);
+}
+
+function parseText(text: string): unknown {
   try {
-    return JSON.parse(body.toString());
+    return JSON.parse(text);
   } catch {
     throw awsError('MalformedInput', 'The request body is not valid JSON.');
   }

@@ -1,0 +1,130 @@
+// Rejects the parts of a `/v1` request that its endpoint would ignore. Each check follows from the endpoint table, so it
+// also covers a new endpoint.
+import type { IncomingMessage } from 'node:http';
+import {
+  type V1Endpoint,
+  type V1EndpointName,
+  type V1Parameter,
+  type V1ParameterName,
+  headers,
+  v1Parameters,
+} from '@rrmq/contract';
+import { quote } from './error-text.ts';
+import type { Content } from './json/content.ts';
+import { isObject, parseJson, stripBom } from './json/parse-json.ts';
+import { queryOf } from './parameters.ts';
+import { type ErrorReply, invalidBody, invalidParameter } from './reply.ts';
+
+const queryNamesOf = ({ parameters = [] }: V1Endpoint): string[] =>
+  parameters.flatMap((each) => (v1Parameters[each].in === 'query' ? v1Parameters[each].name : []));
+
+/**
+ * Rejects duplicate and unknown query parameters. Ignoring a misspelled `state`, for example, would return the wrong
+ * messages.
+ */
+export function checkQuery(row: V1Endpoint, request: IncomingMessage): ErrorReply | undefined {
+  const query = queryOf(request);
+  if (query === undefined) return undefined;
+  const names = queryNamesOf(row);
+  const seen = new Set<string>();
+  for (const given of query.keys()) {
+    if (!names.includes(given)) {
+      const all = names.length === 0 ? 'no query parameters' : names.join(', ');
+      const detail = `Unknown query parameter ${quote(given)}. This endpoint accepts ${all}.`;
+      return invalidParameter(detail);
+    }
+    if (seen.has(given))
+      return invalidParameter(
+        `Query parameter ${quote(given)} appears more than once. Send it only once.`,
+      );
+    seen.add(given);
+  }
+  return undefined;
+}
+
+const NO_FIELDS: Content = { kind: 'json', value: {} };
+
+/** Decodes the body of an endpoint that takes none. It must be empty or `{}`, with any content type. */
+export function decodeEmptyBody(row: V1Endpoint, bytes: Buffer): Content | ErrorReply {
+  const json = stripBom(bytes);
+  if (/^[ \t\r\n]*(?:\{[ \t\r\n]*\}[ \t\r\n]*)?$/.test(json.toString('latin1'))) return NO_FIELDS;
+  const parsed = parseJson(json);
+  const [field] = parsed.kind === 'json' && isObject(parsed.value) ? Object.keys(parsed.value) : [];
+  const advice =
+    field !== undefined && queryNamesOf(row).includes(field)
+      ? `Send ${quote(field)} as a query parameter instead.`
+      : 'Send the request without a body.';
+  const found = field === undefined ? '' : `, but the request has the field ${quote(field)}`;
+  return invalidBody(`This endpoint does not accept a request body${found}. ${advice}`);
+}
+
+/** Returns the path of a field that a schema dropped from `given` while it produced `parsed`. */
+export function findDroppedField(given: unknown, parsed: unknown): string | undefined {
+  if (given === parsed || !isObject(given) || !isObject(parsed)) return undefined;
+  for (const name of Object.keys(given)) {
+    if (!Object.hasOwn(parsed, name)) return name;
+    const inner = findDroppedField(given[name], parsed[name]);
+    if (inner !== undefined) return `${name}.${inner}`;
+  }
+  return undefined;
+}
+
+/** Headers that only describe the client or state a preference. Ignoring them cannot change what a request does. */
+const ADVISORY: readonly V1ParameterName[] = ['worker', 'traceParent', 'traceState', 'prefer'];
+
+/** The POST endpoints outside `/v1/cluster` and `/v1/backup` that are safe to repeat without an idempotency key. */
+const REPEATABLE: readonly V1EndpointName[] = [
+  'pauseTopic',
+  'resumeTopic',
+  'pauseSchedule',
+  'resumeSchedule',
+];
+
+const ATTRIBUTE_PREFIX = headers.attributePrefix.toLowerCase();
+
+/** Returns the header parameters that a write endpoint honors or can safely ignore. */
+function acceptedHeadersOf(name: V1EndpointName, row: V1Endpoint): V1ParameterName[] {
+  const { method, path, parameters = [] } = row;
+  const accepted = [...parameters, ...ADVISORY];
+  // One function evaluates both preconditions.
+  if (parameters.includes('ifMatch')) accepted.push('ifNoneMatch');
+  // Some HTTP clients add an idempotency key to every write.
+  if (method !== 'POST' || REPEATABLE.includes(name) || /^\/v1\/(?:cluster|backup)/.test(path))
+    accepted.push('idempotencyKey');
+  return accepted;
+}
+
+const unsupportedHeader = (name: string): ErrorReply =>
+  invalidParameter(
+    `This endpoint does not support the ${quote(name)} header, so the request was not executed. Send the request without that header.`,
+  );
+
+/**
+ * Creates a check that rejects a write with a precondition, an idempotency header or a message option that the endpoint
+ * would not honor. Reads are not checked, because browsers and caches add preconditions to them.
+ */
+export function headerCheckOf(
+  name: V1EndpointName,
+  row: V1Endpoint,
+): (request: IncomingMessage) => ErrorReply | undefined {
+  if (row.method === 'GET') return () => undefined;
+  const accepted = new Set<string>(
+    acceptedHeadersOf(name, row).map((each) => v1Parameters[each].name),
+  );
+  const known = Object.values<V1Parameter>(v1Parameters).flatMap((each) =>
+    each.in === 'header' ? each.name : [],
+  );
+  const rejected = new Map(
+    [...known, 'If-Unmodified-Since']
+      .filter((each) => !accepted.has(each))
+      .map((each) => [each.toLowerCase(), each]),
+  );
+  const takesAttributes = accepted.has(headers.key);
+  return (request) => {
+    for (const given in request.headers) {
+      if (rejected.has(given) || (!takesAttributes && given.startsWith(ATTRIBUTE_PREFIX)))
+        return unsupportedHeader(rejected.get(given) ?? given);
+    }
+    return undefined;
+  };
+}
