@@ -110,7 +110,6 @@ export const clusterEndpoints = {
               state: 'probe',
               match: 30,
               lagEntries: 0,
-              lagMs: 0,
               live: false,
               room: true,
             },
