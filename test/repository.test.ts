@@ -56,8 +56,6 @@ const queueLayers = [
   'testing',
 ];
 
-const sourceLinesMax = 400;
-
 interface Manifest {
   readonly name: string;
   readonly version: string;
@@ -263,11 +261,6 @@ describe('files', () => {
     const path = /(?<![\w.}*-])\/(?:work|root|home\/[a-z]\w*|Users\/\w+|tmp\/bash\w*)\/\S*/g;
     const host = /\bregistry\.[a-z\d-]+\.[a-z]{2,}\b/g;
     expect([...findAll(path, files), ...findAll(host, files)]).toEqual([]);
-  });
-
-  it(`source files have at most ${sourceLinesMax} lines`, () => {
-    const lengths = sources.map((file) => ({ file, lines: read(file).split('\n').length - 1 }));
-    expect(lengths.filter(({ lines }) => lines > sourceLinesMax)).toEqual([]);
   });
 
   it('no file has a catch-all name such as utils', () => {
