@@ -168,10 +168,13 @@ class MessageSlab {
   }
 }
 
-/** Returns the offset of a body within `command`, or -1 if the body is not part of that command. */
-function offsetIn(command: Buffer, { bytes, start }: BytePiece): number {
+/**
+ * Returns the offset of a body within `command`, or -1 if the body is not part of that command. A copied body can be
+ * the command's neighbor in Node's buffer pool.
+ */
+function offsetIn(command: Buffer, { bytes, start, length }: BytePiece): number {
   if (bytes === command) return start;
   if (bytes.buffer !== command.buffer) return -1;
   const offset = bytes.byteOffset + start - command.byteOffset;
-  return offset <= command.length ? offset : -1;
+  return offset >= 0 && offset + length <= command.length ? offset : -1;
 }
