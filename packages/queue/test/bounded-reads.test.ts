@@ -24,6 +24,18 @@ const times = <Item>(count: number, item: Item): Item[] =>
   Array.from({ length: count }, () => item);
 
 describe('a command reads a bounded part of the store', () => {
+  it('when it takes large messages one by one, and their predecessors are still stored', async () => {
+    const host = new CountingHost();
+    const machine = await openMachine({ host });
+    const attributes = [['a', 'x'.repeat(16_000)]] as const;
+    run(machine, create('t'));
+    run(machine, publish(times(60, { contentType: '', body: 'x'.repeat(200_000), attributes })));
+    await machine.flush();
+    const reads = times(60, 0).map(() => host.readsOf(() => run(machine, { kind: 'pop', topic: 't' })));
+    expect(machine.stats('t')?.acked).toBe(60);
+    expect(Math.max(...reads)).toBeLessThan(20);
+  });
+
   it('when a redrive has skipped a dead letter and moves the later ones', async () => {
     const host = new CountingHost();
     const machine = await openMachine({ host });

@@ -62,8 +62,7 @@ export class PagedReader implements StoreReader {
 
   /** See `Store.runs`. */
   runs({ place: slot, from, through }: MessageRange): MessageRun[] {
-    const [start, end] = [messageKey(slot, blockOf(from)), messageKey(slot, through + 1)];
-    for (const found of this.#scan(start, end, PORTION)) {
+    for (const found of this.#scan(this.#portionsFrom(slot, from, through))) {
       const runs = found
         .filter((item) =>
           'run' in item
@@ -84,7 +83,8 @@ export class PagedReader implements StoreReader {
     const portion = { ...limit, entries: Math.ceil(limit.entries / BLOCK_MESSAGES) + 1 };
     const entries: StoreEntry[] = [];
     let bytes = 0;
-    for (const found of this.#scan(startOf(from), isPageKey(to) ? keyAfter(to) : to, portion)) {
+    const end = isPageKey(to) ? keyAfter(to) : to;
+    for (const found of this.#scan(portionsOf(this.#inner, startOf(from), end, portion))) {
       for (const entry of entriesOf(found)) {
         if (entries.length === 0 && entry.key.compare(from) < 0) continue;
         if (entry.key.compare(to) >= 0) return entries;
@@ -98,11 +98,22 @@ export class PagedReader implements StoreReader {
     return entries;
   }
 
+  /** Reads the page of the first block and the entries from message `from` on. The messages between them can be large. */
+  *#portionsFrom(slot: number, from: number, through: number): Generator<readonly StoreEntry[]> {
+    const start = blockOf(from);
+    if (from > start) {
+      const key = pageKeyOf({ slot, start });
+      const value = this.#inner.get(key);
+      if (value !== undefined) yield [{ key, value }];
+    }
+    yield* portionsOf(this.#inner, messageKey(slot, from), messageKey(slot, through + 1), PORTION);
+  }
+
   /**
    * Yields the contents of a key range in order, one portion at a time. The batches on a page are held back until the
    * next entry has been read, because individually stored messages may sort between those batches.
    */
-  *#scan(from: Buffer, to: Buffer, portion: RangeLimit): Generator<Item[]> {
+  *#scan(portions: Iterable<readonly StoreEntry[]>): Generator<Item[]> {
     let unread: StoreEntry | undefined;
     let waiting: PagedRun[] = [];
     const runsBefore = (alone?: MessageLocation): PagedRun[] => {
@@ -114,7 +125,7 @@ export class PagedReader implements StoreReader {
       const end = alone && alone.slot === waiting[0]?.slot ? alone.start + alone.at : Infinity;
       return waiting.splice(0, waiting.findLastIndex(({ run }) => run.sequence < end) + 1);
     };
-    for (const entries of portionsOf(this.#inner, from, to, portion)) {
+    for (const entries of portions) {
       const found: Item[] = [];
       for (const entry of entries) {
         found.push(...runsBefore(messageLocationOf(entry.key)));
