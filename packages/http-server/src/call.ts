@@ -94,6 +94,8 @@ export class Call implements DeadlineEntry {
   content: Content | undefined;
   /** The raw body, if it is small enough to keep for forwarding to a new leader. */
   bytes: Buffer | undefined;
+  /** A hash of the raw body, if the request has an `Idempotency-Key` header. */
+  bodyHash: string | undefined;
   /** The `Idempotency-Key` header, if the endpoint supports it. */
   idempotencyKey: string | undefined;
   /**

@@ -120,6 +120,7 @@ export function queueError(code: QueueRefusal, subject: ErrorSubject): ErrorRepl
   switch (code) {
     case 'malformed-command':
       return MALFORMED_COMMAND;
+    case 'dependents-pending':
     case 'token-exists':
     case 'no-message':
     case 'not-empty':

@@ -9,6 +9,7 @@ import type { Content } from './json/content.ts';
 import { INTERNAL_ERROR, notLeader } from './errors.ts';
 import { ErrorReply } from './reply.ts';
 import { hasBody, limited, readBody } from './request-body.ts';
+import { bodyHashOf } from './request-hash.ts';
 import type { ServingNode } from './serving-node.ts';
 
 /** Raw bodies up to this size are kept after parsing, so that the request can be forwarded if this node loses leadership. */
@@ -105,6 +106,7 @@ export class RequestPipeline {
   #decode(call: Call, bytes: Buffer | ErrorReply): void {
     if (bytes instanceof ErrorReply) return call.respond(bytes);
     call.bytes = bytes.length <= REFORWARDED_BYTES_MAX ? bytes : undefined;
+    call.bodyHash = bodyHashOf(call, bytes);
     // Allow forwarding again. The forwarder may have handed this request back when this node became the leader, and the
     // node can still lose leadership.
     call.reforward = this.#reforward;

@@ -71,6 +71,10 @@ export type {
   /** @internal */ FlowsView,
   /** @internal */ OutcomeWatcher,
 } from './job-view.ts';
+export {
+  /** @internal */ continueOnce,
+  /** @internal */ proposeWhole,
+} from './leader/command-proposer.ts';
 export { /** @internal */ HistoryPurger } from './leader/history-purger.ts';
 export {
   /** @internal */ type ReclaimEvent,
@@ -105,6 +109,10 @@ export type {
   /** @internal */ ReceiveRequest,
 } from './leader/waiter-queue.ts';
 export { /** @internal */ WaitingReceives } from './leader/waiting-receives.ts';
+export {
+  /** @internal */ chargeMaxOf,
+  /** @internal */ sizeOf as budgetSizeOf,
+} from './lifecycle/budget.ts';
 export {
   /** @internal */ leaseTerms,
   /** @internal */ prefetchReserveMs,
@@ -174,6 +182,7 @@ export {
   /** @internal */ protocolOfBackup,
 } from './snapshot/snapshot-transfer.ts';
 export type { /** @internal */ ProducerStep } from './state/dedup/producers.ts';
+export { /** @internal */ REQUEST_HASH_BYTES } from './state/dedup/requests.ts';
 export type { /** @internal */ Retention } from './state/jobs/retention.ts';
 export {
   /** @internal */ type KeyLimits,
@@ -198,6 +207,7 @@ export {
   /** @internal */ VERSION_8,
   /** @internal */ VERSION_9,
   /** @internal */ VERSION_10,
+  /** @internal */ VERSION_11,
 } from './versions.ts';
 
 // Deprecated: these names remain only for compatibility with earlier releases.

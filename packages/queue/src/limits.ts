@@ -1,5 +1,6 @@
 // The limits of the state machine. Changing one changes the effect of committed entries, so it needs a new cluster
 // version. `@rrmq/contract` has its own copies for validating requests, and `test/limits.test.ts` compares the two.
+import { VERSION_3, VERSION_11 } from './versions.ts';
 
 /**
  * Maximum number of messages per command, which keeps a single command from delaying heartbeats. At about 1 µs per
@@ -162,7 +163,7 @@ export const MOVES_KEPT_MAX = 10;
 export interface BudgetLimits {
   /** Maximum number of steps. A step copies, evicts, expires, purges or redrives one message. */
   readonly steps: number;
-  /** Maximum size of the messages that one entry reads, and of the messages that it dead-letters. */
+  /** Maximum size of the stored messages that one entry reads or copies. The last message may exceed the limit. */
   readonly bytes: number;
   /** Maximum total size of the receive, pop and settle results that are stored under idempotency keys. */
   readonly resultBytes: number;
@@ -184,23 +185,36 @@ export const ATTRIBUTE_OVERHEAD_BYTES = 256;
 /** The minimum size of a stored result in a budget. It limits how many old results one new result can displace. */
 export const RESULT_BYTES_MIN = 1024;
 
+/** The stored messages that an entry has read or copied. Only `lifecycle/budget.ts` adds to it. */
+interface Charges {
+  bytes: number;
+  /** The sequences of the messages, by the slot of their topic. Most entries have none. */
+  messages: Map<number, Set<number>> | undefined;
+}
+
 /** The amount of work that an entry may still do. See `docs/reference/semantics.md#work-per-command`. */
 export interface Budget {
   readonly limits: BudgetLimits;
   /** Number of remaining steps. */
   left: number;
-  /** Total size of the messages that the entry has read so far. They may stay in memory until the next flush. */
+  /** What the entry has read or copied. It is `undefined` below version 11, where the next two fields apply instead. */
+  readonly charges: Charges | undefined;
+  /** Total size of the messages that the entry's timers and background jobs have read. */
   bytes: number;
-  /** Total size of the messages that the entry has dead-lettered or retained. Each is a copy that stays in memory until the next flush. */
+  /** Total size of the messages that the entry has dead-lettered or retained. */
   deadBytes: number;
   /** Estimated number of `advance` commands for the evictions that the entry has deferred. This can be a fraction. */
   deferred: number;
 }
 
-export function newBudget(limits = INITIAL_BUDGET): Budget {
-  return { limits, left: limits.steps, bytes: 0, deadBytes: 0, deferred: 0 };
+export function newBudget(limits = INITIAL_BUDGET, version = VERSION_3): Budget {
+  const charges = version >= VERSION_11 ? { bytes: 0, messages: undefined } : undefined;
+  return { limits, left: limits.steps, charges, bytes: 0, deadBytes: 0, deferred: 0 };
 }
 
-/** Returns whether the entry may take another step. Bytes are limited too, because large bodies could exhaust memory. */
-export const hasBudget = ({ limits, left, bytes, deadBytes }: Budget): boolean =>
-  left > 0 && bytes < limits.bytes && deadBytes < limits.bytes;
+/** Returns whether the entry may read or copy another message. Copies stay in memory until the next flush. */
+export const hasBytes = ({ limits, charges, bytes, deadBytes }: Budget): boolean =>
+  (charges?.bytes ?? Math.max(bytes, deadBytes)) < limits.bytes;
+
+/** Returns whether the entry may take another step. */
+export const hasBudget = (budget: Budget): boolean => budget.left > 0 && hasBytes(budget);

@@ -17,6 +17,7 @@ import { newBudget } from './limits.ts';
 import { type Opened, openState } from './open-state.ts';
 import type { QueueMachineOptions } from './queue-machine-options.ts';
 import { nextDue } from './commands/advance.ts';
+import { findRequest } from './commands/once.ts';
 import { ongoingOf } from './commands/redrive.ts';
 import { receiversOf, subscriptionsOf } from './commands/subscribe.ts';
 import { leaseEndsAt } from './lifecycle/lease.ts';
@@ -201,6 +202,14 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   get version(): number {
     return this.#state().version;
+  }
+
+  get budgetBytes(): number {
+    return this.#state().budgetLimits.bytes;
+  }
+
+  request(key: string): View.StoredRequest | undefined {
+    return this.#read(() => findRequest(this.#state(), key));
   }
 
   get protocolUsed(): number {
@@ -392,7 +401,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     assert(at >= state.at, 'log time must never decrease');
     state.index = index;
     state.at = at;
-    state.budget = newBudget(state.budgetLimits);
+    state.budget = newBudget(state.budgetLimits, state.version);
     return state;
   }
 }

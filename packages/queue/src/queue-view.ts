@@ -1,5 +1,6 @@
 import type { Completion, FlowsView, OutcomeWatcher } from './job-view.ts';
 import type { Message, MessageState } from './message/message.ts';
+import type { QueueResult } from './results/result.ts';
 import type { SchedulesView } from './schedule.ts';
 import type { Subscriber } from './state/topics/subscribers.ts';
 import type { TopicSettings } from './state/topics/topic-settings.ts';
@@ -24,6 +25,10 @@ export interface QueueView {
   readonly flows: FlowsView;
   /** Sets the watcher for the outcomes of jobs, or removes the current watcher if `watcher` is `undefined`. */
   watchOutcomes(watcher: OutcomeWatcher | undefined): void;
+  /** Returns what is stored under an idempotency key, unless the key has expired. */
+  request(key: string): StoredRequest | undefined;
+  /** The size of the messages that one entry may read or copy. */
+  readonly budgetBytes: number;
   /** The cluster version that the applied entries have recorded. See `versions.ts`. */
   readonly version: number;
   /** The newest cluster version that this node supports. */
@@ -342,6 +347,14 @@ export interface Death {
 }
 
 export type DeathReason = 'failures' | 'rejected' | 'expired' | 'overflow';
+
+/** A request that was applied under an idempotency key. */
+export interface StoredRequest {
+  /** Log time at which the request was applied. */
+  readonly at: number;
+  /** Returns the result if it is still stored and belongs to the request with this hash. See `Once.request`. */
+  resultFor(request: Buffer): QueueResult | undefined;
+}
 
 export interface RestoreStatus {
   /** The backup ID that was passed to `restore-begin`. */

@@ -23,9 +23,11 @@ export const VERSION_8 = 8;
 export const VERSION_9 = 9;
 /** Adds conditional changes to schedules and subscriptions, and paused restores. */
 export const VERSION_10 = 10;
+/** Never defers a settlement, charges an entry for every message that it reads or copies, and repeats whole responses. */
+export const VERSION_11 = 11;
 
 /** The newest version that this release supports. */
-export const VERSION_MAX: number = 10;
+export const VERSION_MAX: number = 11;
 
 /** Thrown when the log or the store needs a newer release. The node must exit, because it cannot apply the rules. */
 export class VersionUnsupported extends StoreCorrupt {

@@ -210,7 +210,7 @@ export const anyCommand: fc.Arbitrary<Command> = fc.oneof(
     weight: 4,
     arbitrary: withOptions(
       { kind: is('once'), key: name, command: somePlainCommand },
-      { resultBytes: from(0) },
+      { resultBytes: from(0), request: bytesOf(16) },
     ),
   },
   {

@@ -74,6 +74,8 @@ export const anyResult: fc.Arbitrary<Success> = fc.oneof(
   }),
   fc.record({ ok, kind: is('popped'), topicNumber, message }),
   fc.record({ ok, kind: is('received'), topicNumber, settled, deliveries }),
+  fc.record({ ok, kind: is('received'), topicNumber, settled, deliveries, retains: ok }),
+  fc.record({ ok, kind: is('response-stored'), response: bytes({ maxLength: 40 }) }),
   fc.record({ ok, kind: is('settled'), topicNumber, settled }),
   fc.record({ ok, kind: is('redriven'), topicNumber, moved: number, remaining: number }),
   fc.record({ ok, kind: is('purged'), topicNumber, purged: number, goesOn: fc.boolean() }),

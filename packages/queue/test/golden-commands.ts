@@ -11,6 +11,7 @@ import {
   goldenJobCommands,
   goldenMoveCommands,
   goldenVersion10Commands,
+  goldenVersion11Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -542,6 +543,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenJobCommands,
   ...goldenMoveCommands,
   ...goldenVersion10Commands,
+  ...goldenVersion11Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

@@ -303,4 +303,16 @@ export const goldenResults: [name: string, hex: string, hash: number, result: Su
     2740744946484559,
     { ok: true, kind: 'flow-cancelled', cancelled: 2 },
   ],
+  [
+    'received from a topic with retention',
+    '01 07 0300000001000000 00000000 00000000 01',
+    8560649006750171,
+    { ok: true, kind: 'received', topicNumber, settled: [], deliveries: [], retains: true },
+  ],
+  [
+    'response-stored',
+    '01 0f 02000000 7b7d',
+    6769622970982857,
+    { ok: true, kind: 'response-stored', response: Buffer.from('{}') },
+  ],
 ];

@@ -8,7 +8,7 @@ import {
   numbersOf,
   replay,
 } from '../src/testing/recorded-logs.ts';
-import { VERSION_10, VERSION_9 } from '../src/versions.ts';
+import { VERSION_10, VERSION_11, VERSION_9 } from '../src/versions.ts';
 import { chunksOf, openMachine, restoreOf } from './commands.ts';
 import { type Step, newMemory, runStep } from './history.ts';
 import { LARGE_JOB_LOGS } from './large-job-logs.ts';
@@ -133,6 +133,38 @@ const LARGE_LOGS: Record<string, (script: Script) => void> = {
   },
 };
 
+/** Logs for the rules of version 11 that the random logs do not reach. */
+const REPEAT_AND_CHARGE_LOGS: Record<string, (script: Script) => void> = {
+  'repeated requests'(script) {
+    const [request, other] = [Buffer.alloc(16, 1), Buffer.alloc(16, 2)];
+    for (const [hash, text] of [
+      [request, 'a'],
+      [request, 'b'],
+      [other, 'a'],
+      [other, 'b'],
+    ] as const) {
+      script.run({ kind: 'once', key: 'p', request: hash, command: publishOf('t', [text]) });
+      const command = {
+        kind: 'store-response',
+        response: Buffer.from(text.repeat(hash[0] ?? 1)),
+      } as const;
+      script.run({ kind: 'once', key: 'r', request: hash, command });
+    }
+  },
+  'listed messages with large attributes'(script) {
+    script.update({ retention: { maxMessages: 1000 } });
+    script.publish(...many(400, { attributes: [['a', 'x'.repeat(16_000)]] }));
+    const sequences = many(800).map((_, at) => at + 1);
+    const listed = { topic: 't', topicNumber: 1, sequences };
+    script.run({ kind: 'remove', ...listed, state: 'ready', rejectedFor: 'no' });
+    script.run({ kind: 'remove', ...listed, state: 'ready', rejectedFor: 'no' });
+    script.run({ kind: 'redrive', topic: 't', sequences });
+    for (let left = 300; left > 0; left -= 1) script.pop();
+    script.run({ kind: 'replay', ...listed });
+    script.run({ kind: 'remove', ...listed, state: 'completed' });
+  },
+};
+
 const RESTORE_LOGS = 30;
 
 /** Returns logs that restore the backup of a random history paused, and then continue with another history. */
@@ -165,7 +197,11 @@ export async function record(release: Release, version: number): Promise<Recordi
     logs.push({ name, ...(await replay(machine, recorder.entries)), entries: recorder.entries });
   };
   const hasJobs = version >= current.VERSION_8;
-  for (const [name, play] of Object.entries({ ...LARGE_LOGS, ...(hasJobs && LARGE_JOB_LOGS) })) {
+  for (const [name, play] of Object.entries({
+    ...LARGE_LOGS,
+    ...(hasJobs && LARGE_JOB_LOGS),
+    ...(version >= VERSION_11 && REPEAT_AND_CHARGE_LOGS),
+  })) {
     await add(name, (recorder) => {
       const script = new Script(recorder);
       script.create('t');

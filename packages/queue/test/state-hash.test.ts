@@ -47,6 +47,7 @@ const refusals: Readonly<Record<QueueRefusal, number>> = {
   'too-many-copies': 6949988693706472,
   'unknown-flow': 402570111810780,
   'no-move': 621253325154526,
+  'dependents-pending': 5819699678054794,
 };
 
 const others: [QueueResult & { ok: true }, number][] = [

@@ -14,6 +14,7 @@ import {
   goldenJobCommands,
   goldenMoveCommands,
   goldenVersion10Commands,
+  goldenVersion11Commands,
 } from './golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -74,6 +75,12 @@ describe('the cluster version', () => {
   it.each(goldenMoveCommands)('that %s needs is 9', async (_, _hex, command) => {
     expect(commandVersion(command)).toBe(9);
     const machine = await machineAfter([raise(8), create('t')]);
+    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
+  });
+
+  it.each(goldenVersion11Commands)('that %s needs is 11', async (_, _hex, command) => {
+    expect(commandVersion(command)).toBe(11);
+    const machine = await machineAfter([raise(10), create('t')]);
     expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
   });
 

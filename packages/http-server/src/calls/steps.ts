@@ -3,25 +3,31 @@ import {
   type PlainCommand,
   type Publish,
   type QueueResult,
+  VERSION_11,
   commandEffect,
   commandVersion,
-  encodeCommand,
+  proposeWhole,
 } from '@rrmq/queue';
-import { type LogTime, NotInLog, type Outcome, type RefusalReason } from '@rrmq/raft';
+import { type LogTime, NotInLog, type Outcome, type RefusalReason, logTime } from '@rrmq/raft';
 import type { MaybeReply, Call } from '../call.ts';
 import { checkVersion, isUnopposed } from '../cluster-version.ts';
 import { commandError, unknownTopic } from '../queue-errors.ts';
 import { NOT_COMMITTED_IN_TIME, groupError, leadershipMoved } from '../errors.ts';
 import type { Reply } from '../reply.ts';
+import { requestHashOf } from '../request-hash.ts';
 
 // The building blocks of handlers. Each takes a `then` callback, and any reply that `then` returns is sent to the
 // client. Callbacks are used because promises would add several microtasks to each request.
 
-type Success<Kind> = Extract<QueueResult, { readonly ok: true; readonly kind: Kind }>;
+export type Success<Kind> = Extract<QueueResult, { readonly ok: true; readonly kind: Kind }>;
 
 /** If the request has an idempotency key, wraps the command so that the command runs only once. */
-export const withIdempotencyKey = ({ idempotencyKey: key }: Call, command: PlainCommand): Command =>
-  key === undefined ? command : { kind: 'once', key, command };
+export function withIdempotencyKey(call: Call, command: PlainCommand): Command {
+  const { idempotencyKey: key, node } = call;
+  if (key === undefined) return command;
+  const request = node.queue.version >= VERSION_11 && { request: requestHashOf(call) };
+  return { kind: 'once', key, command, ...request };
+}
 
 /**
  * Proposes a command with the request's idempotency key. If the command succeeds, passes its result, which must have
@@ -61,7 +67,7 @@ export function commitOrRetry(
 
 /**
  * Proposes a command exactly as given, and calls `then` with the result and the log time at which the command was
- * applied. `then` is called even if the queue rejects the command. A command that the cluster version does not allow
+ * first applied. `then` is called even if the queue rejects the command. A command that the cluster version does not allow
  * is not proposed.
  */
 export function propose(
@@ -69,7 +75,7 @@ export function propose(
   command: Command,
   then: (result: QueueResult, at: LogTime) => MaybeReply,
 ): undefined {
-  const { group, queue, admin, publishes, receives } = call.node;
+  const { queue, admin, publishes, receives } = call.node;
   const outdated = checkVersion(call.node, commandVersion(command));
   if (outdated !== undefined) {
     // The leader of a new cluster is about to record the version, so wait for that entry.
@@ -79,8 +85,14 @@ export function propose(
     call.respond(outdated);
     return;
   }
+  const committed = (result: QueueResult, at: LogTime): MaybeReply => {
+    if (!result.ok && result.code === 'dependents-pending')
+      return call.isDone ? undefined : propose(call, command, then);
+    const first = result.ok && command.kind === 'once' ? queue.request(command.key) : undefined;
+    return then(result, first === undefined ? at : logTime(first.at));
+  };
   const end = (outcome: Outcome<QueueResult>): void => {
-    if (outcome.kind === 'committed') call.respond(then(outcome.result, outcome.at));
+    if (outcome.kind === 'committed') call.respond(committed(outcome.result, outcome.at));
     else if (outcome.kind === 'unknown') call.respond(NOT_COMMITTED_IN_TIME);
     else if (outcome.reason === 'disk-full' && isIdempotentDrain(command))
       proposeOnFullDisk(call, command, end);
@@ -88,9 +100,26 @@ export function propose(
   };
   call.waitReason = undefined;
   if (command.kind === 'publish') publishes.publish(command, end);
-  else group.propose(encodeCommand(command), publishes.afterEvictions(end), commandEffect(command));
+  else proposeWhole(call.node, command, commandEffect(command), publishes.afterEvictions(end));
   const plain = command.kind === 'once' ? command.command : command;
   if (plain.kind === 'publish') receives.publishing(plain.topic, undelayedCount(plain));
+}
+
+/**
+ * Proposes a further command for a request that has already taken effect. Unlike `propose`, this never starts the request
+ * again or reports that it had no effect.
+ */
+export function proposeAfterEffect(
+  call: Call,
+  command: Once,
+  then: (result: QueueResult) => MaybeReply,
+): undefined {
+  const end = (outcome: Outcome<QueueResult>): void => {
+    if (outcome.kind === 'refused' && outcome.reason === 'disk-full')
+      proposeOnFullDisk(call, command, end);
+    else call.respond(outcome.kind === 'committed' ? then(outcome.result) : NOT_COMMITTED_IN_TIME);
+  };
+  proposeWhole(call.node, command, commandEffect(command), end);
 }
 
 /** Total size of the results that consumers can store under idempotency keys while disk space is low. */
@@ -110,7 +139,7 @@ function proposeOnFullDisk(
 ): void {
   const limited = { ...command, resultBytes: LOW_SPACE_RESULT_BYTES };
   const isSupported = node.queue.version >= commandVersion(limited);
-  node.group.propose(encodeCommand(isSupported ? limited : command), end, 'shrinks');
+  proposeWhole(node, isSupported ? limited : command, 'shrinks', end);
 }
 
 /**

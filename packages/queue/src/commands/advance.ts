@@ -1,3 +1,4 @@
+import { readLive } from '../lifecycle/budget.ts';
 import { evictionStep } from '../lifecycle/capacity.ts';
 import { enforceRetention } from '../lifecycle/completion.ts';
 import { runFlowTasks } from '../lifecycle/flow-tasks.ts';
@@ -144,7 +145,7 @@ function applyDueItem(state: QueueState, topic: Topic, { item, note }: DueRow): 
 }
 
 function expireNow(state: QueueState, topic: Topic, { sequence }: DueItem): number {
-  const meta = topic.live.get(sequence).readHead();
+  const meta = readLive(state, topic, sequence).readHead();
   expire(state, topic, { meta, history: leaveState(state, topic, meta) });
   return meta.bytes;
 }

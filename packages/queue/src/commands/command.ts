@@ -85,7 +85,7 @@ export function applyCommand(state: QueueState, bytes: Buffer): QueueResult {
   if (state.restore !== undefined && !definition.worksDuringRestore) return refused('restoring');
   state.command = bytes;
   try {
-    return definition.apply(state, command);
+    return COMMANDS.apply(state, command);
   } catch (error) {
     if (!(error instanceof NotInLog)) throw error;
     throw new StoreCorrupt(

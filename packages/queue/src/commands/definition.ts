@@ -2,10 +2,11 @@ import { assert } from '@rrmq/raft';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteCounter, type ByteSink, ByteWriter } from '../bytes/byte-writer.ts';
 import { type Fields, struct } from '../bytes/layout.ts';
+import { finishFlowTasks } from '../lifecycle/flow-tasks.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_3 } from '../versions.ts';
+import { VERSION_3, VERSION_11 } from '../versions.ts';
 
 /**
  * Defines the encoding and behavior of one kind of command. All commands have the same little-endian header:
@@ -28,6 +29,11 @@ export interface CommandDefinition<Given extends Kinded, Decoded = Given> {
   readonly worksDuringRestore?: true;
   /** Returns the cluster version that the command needs. Omit this method if every version supports the command. */
   minVersion?(command: Given | Decoded): number;
+  /**
+   * Returns whether the command selects messages by their state. Such a command must not see a step that is still
+   * waiting, or not yet dead, only because an earlier entry ran out of budget.
+   */
+  selectsByState?(command: Decoded): boolean;
   encode(command: Given): Buffer;
   /** Decodes the fields after the header. Marks the reader as failed on malformed input. */
   read(from: ByteReader, flags: number): Decoded;
@@ -111,6 +117,14 @@ export class CommandTable<Given extends Kinded, Decoded> {
   /** Returns the cluster version that a command needs. */
   minVersion(command: Given | (Decoded & Kinded)): number {
     return this.get(command.kind).minVersion?.(command) ?? VERSION_3;
+  }
+
+  /** Applies a decoded command. */
+  apply(state: QueueState, command: Decoded & { readonly kind: Given['kind'] }): QueueResult {
+    const definition = this.get(command.kind);
+    const mustWait = state.version >= VERSION_11 && definition.selectsByState?.(command) === true;
+    if (mustWait && !finishFlowTasks(state)) return refused('dependents-pending');
+    return definition.apply(state, command);
   }
 
   /** Returns whether the header names a command format or kind that is not in this table. */

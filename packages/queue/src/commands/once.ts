@@ -1,9 +1,12 @@
+import { assert } from '@rrmq/raft';
 import { KEY_BYTES_MAX, RESULT_BYTES_MIN } from '../limits.ts';
-import { decodeResult, encodeResult } from '../results/result-encoding.ts';
+import type { StoredRequest } from '../queue-view.ts';
+import { type Success, decodeResult, encodeResult } from '../results/result-encoding.ts';
 import { type QueueResult, refused } from '../results/result.ts';
+import { REQUEST_HASH_BYTES, isSameRequest } from '../state/dedup/requests.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
-import { VERSION_3, VERSION_6 } from '../versions.ts';
+import { VERSION_3, VERSION_6, VERSION_11 } from '../versions.ts';
 import { type CommandDefinition, encodeAs } from './definition.ts';
 import { type DecodedPlainCommand, PLAIN_COMMANDS, type PlainCommand } from './plain-commands.ts';
 
@@ -18,6 +21,11 @@ export interface Once {
   readonly command: PlainCommand;
   /** Replaces `BudgetLimits.resultBytes` for this command. The leader sets a low limit while disk space is low. */
   readonly resultBytes?: number;
+  /**
+   * A hash of the client's request, `REQUEST_HASH_BYTES` long. A command with the same hash counts as a repetition even
+   * if it differs, because the leader may build another command from the same request after a topic has changed.
+   */
+  readonly request?: Buffer;
 }
 
 export interface DecodedOnce {
@@ -27,55 +35,87 @@ export interface DecodedOnce {
   /** The encoded inner command. */
   readonly bytes: Buffer;
   readonly resultBytes?: number;
+  readonly request?: Buffer;
 }
 
-const RESULT_BYTES_FLAG = 1;
+/** These numbers are stored on disk, so never reuse one. */
+const OnceFlag = { resultBytes: 1, request: 2 } as const;
 
-/** Encoded as `| field key | field command | [flag 1: u64 result bytes] |`. */
+/** Encoded as `| field key | field command | [flag 1: u64 result bytes] | [flag 2: request hash] |`. */
 export const ONCE: CommandDefinition<Once, DecodedOnce> = {
   kind: 'once',
   number: 15,
   effect: 'grows',
-  minVersion: ({ command, resultBytes }) =>
-    Math.max(PLAIN_COMMANDS.minVersion(command), resultBytes === undefined ? VERSION_3 : VERSION_6),
-  encode({ key, command, resultBytes }) {
+  minVersion({ command, resultBytes, request }) {
+    const own = resultBytes === undefined ? VERSION_3 : VERSION_6;
+    return Math.max(PLAIN_COMMANDS.minVersion(command), request === undefined ? own : VERSION_11);
+  },
+  encode({ key, command, resultBytes, request }) {
     const bytes = PLAIN_COMMANDS.get(command.kind).encode(command);
-    return encodeAs(ONCE.number, resultBytes === undefined ? 0 : RESULT_BYTES_FLAG, (to) => {
+    assert(
+      request === undefined || request.length === REQUEST_HASH_BYTES,
+      'a request hash must be REQUEST_HASH_BYTES long',
+    );
+    const flags =
+      (resultBytes === undefined ? 0 : OnceFlag.resultBytes) |
+      (request === undefined ? 0 : OnceFlag.request);
+    return encodeAs(ONCE.number, flags, (to) => {
       to.field(key).field(bytes);
       if (resultBytes !== undefined) to.u64(resultBytes);
+      if (request !== undefined) to.bytes(request);
     });
   },
   read(from, flags) {
     const [key, bytes] = [from.textWithin(1, KEY_BYTES_MAX), from.field()];
     const command = PLAIN_COMMANDS.decode(bytes);
-    if (flags > RESULT_BYTES_FLAG || command === undefined) from.fail();
-    const limit = flags === RESULT_BYTES_FLAG ? { resultBytes: from.u64() } : {};
-    return { kind: 'once', key, command: command ?? { kind: 'advance' }, bytes, ...limit };
+    if (flags >= 2 * OnceFlag.request || command === undefined) from.fail();
+    return {
+      kind: 'once',
+      key,
+      command: command ?? { kind: 'advance' },
+      bytes,
+      ...((flags & OnceFlag.resultBytes) !== 0 && { resultBytes: from.u64() }),
+      ...((flags & OnceFlag.request) !== 0 && { request: from.view(REQUEST_HASH_BYTES) }),
+    };
   },
   apply: applyOnce,
 };
 
 /** Applies the inner command unless its idempotency key has a stored result. Only successful results are stored. */
 function applyOnce(state: QueueState, once: DecodedOnce): QueueResult {
-  const { at, requests, budget } = state;
-  const { key, command, bytes, resultBytes = budget.limits.resultBytes } = once;
-  const known = requests.find(key, bytes, at);
+  const { at, requests } = state;
+  const { key, command, bytes, request, resultBytes = state.budget.limits.resultBytes } = once;
+  const known = requests.find({ key, command: bytes, request, at });
   if (known === 'key-reused') return refused(known);
-  if (known !== undefined) {
-    const result = decodeResult(known);
-    if (result === undefined)
-      throw new StoreCorrupt(`the stored result of the request "${key}" is malformed`);
-    return result;
-  }
+  if (known !== undefined) return decodeStored(key, known);
   state.isResultRead = true;
-  const result = PLAIN_COMMANDS.get(command.kind).apply(state, command);
+  const result = PLAIN_COMMANDS.apply(state, command);
   if (!result.ok) return result;
   const stored = encodeResult(result);
   const isCounted = state.version >= VERSION_6 && hasLargeResult(command);
   const size = isCounted ? Math.max(stored.length, RESULT_BYTES_MIN) : undefined;
-  requests.remember({ key, command: bytes, result: stored, at, bytes: size });
-  if (size !== undefined) requests.dropResults(resultBytes, size, budget);
+  requests.remember({ key, command: bytes, request, result: stored, at, bytes: size });
+  if (size !== undefined) requests.dropResults(resultBytes, size, state.budget);
   return result;
+}
+
+function decodeStored(key: string, stored: Buffer): Success {
+  const result = decodeResult(stored);
+  if (result === undefined)
+    throw new StoreCorrupt(`the stored result of the request "${key}" is malformed`);
+  return result;
+}
+
+/** See `QueueView.request`. */
+export function findRequest({ requests, at }: QueueState, key: string): StoredRequest | undefined {
+  const record = requests.get(key, at);
+  if (record === undefined) return undefined;
+  const { result } = record;
+  return {
+    at: record.at,
+    resultFor: (request) =>
+      result.length > 0 && isSameRequest(record, request) ? decodeStored(key, result) : undefined,
+  };
 }
 
 /**
@@ -83,4 +123,4 @@ function applyOnce(state: QueueState, once: DecodedOnce): QueueResult {
  * dropped separately, so that consumers cannot push out the idempotency keys of producers.
  */
 export const hasLargeResult = ({ kind }: Pick<PlainCommand, 'kind'>): boolean =>
-  kind === 'receive' || kind === 'pop' || kind === 'settle';
+  kind === 'receive' || kind === 'pop' || kind === 'settle' || kind === 'store-response';

@@ -24,6 +24,7 @@ import {
 } from './schedules.ts';
 import { SET_BUDGET } from './set-budget.ts';
 import { SETTLE } from './settle.ts';
+import { STORE_RESPONSE } from './store-response.ts';
 import { SUBSCRIBE, UNSUBSCRIBE } from './subscribe.ts';
 import { UPDATE_TOPIC } from './update-topic.ts';
 
@@ -57,6 +58,7 @@ export const PLAIN_DEFINITIONS = [
   ADVANCE,
   SET_BUDGET,
   RENEW_SECRET,
+  STORE_RESPONSE,
 ] as const;
 
 type Definition = (typeof PLAIN_DEFINITIONS)[number];

@@ -1,5 +1,5 @@
 import { U64, oneOf, optional } from '../bytes/layout.ts';
-import { sizeOf, sizeOfRun } from '../lifecycle/budget.ts';
+import { charge, sizeOf, sizeOfRun } from '../lifecycle/budget.ts';
 import { removeCompleted } from '../lifecycle/completion.ts';
 import { discardDeadLetter } from '../lifecycle/dead-letter.ts';
 import { leaveState, removeMessage } from '../lifecycle/transitions.ts';
@@ -30,6 +30,7 @@ export const PURGE = defineCommand<Purge>({
   number: 13,
   minVersion: ({ state }) => (isJobState(state) ? VERSION_8 : VERSION_3),
   effect: 'shrinks',
+  selectsByState: ({ state }) => state !== 'completed',
   fields: {
     topic: TOPIC_NAME,
     state: oneOf(['all', 'ready', 'leased', 'delayed', 'dead', 'waiting', 'completed']),
@@ -75,6 +76,7 @@ export function purgeStep(state: QueueState, topic: Topic, budget: Budget): void
       continue;
     }
     budget.left -= 1;
+    charge(state, topic, message);
     budget.bytes += message.size;
     job = { ...job, after: message.sequence };
     if (matches(topic, job, message)) discard(state, topic, job, message);

@@ -19,12 +19,13 @@ import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
-import { VERSION_6, VERSION_9 } from '../versions.ts';
+import { VERSION_6, VERSION_9, VERSION_11 } from '../versions.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 import { settleAll } from './settle.ts';
 import {
   type DecodedSettlement,
   type Settlement,
+  deliveriesIn,
   readSettlements,
   settlementsVersion,
   writeSettlements,
@@ -72,6 +73,8 @@ function receive(state: QueueState, topic: Topic, command: DecodedReceive): Queu
   if (topic.paused.receiving && settle.length === 0) return refused('paused');
   if (state.secret === undefined && secret !== undefined) state.secret = Buffer.from(secret);
   const settled = settleAll(state, topic, settle);
+  // The command that applies the last settlement leases the messages.
+  if (settled.length < deliveriesIn(settle)) return received(state, topic, settled, []);
   const cannotLease = topic.paused.receiving || state.secret === undefined;
   const leased = cannotLease ? [] : leaseMessages(state, topic, command.max, command);
   if (command.leaseMs === 0) endLeases(state, state.budget);
@@ -80,8 +83,8 @@ function receive(state: QueueState, topic: Topic, command: DecodedReceive): Queu
 
 /** Builds the result. Bodies are read and tokens are signed lazily, because only one node responds to the client. */
 function received(
-  { secret }: QueueState,
-  { number: topicNumber }: Topic,
+  { secret, version }: QueueState,
+  { number: topicNumber, settings }: Topic,
   settled: readonly Settled[],
   leased: readonly Leased[],
 ): Received {
@@ -101,6 +104,7 @@ function received(
     list: (batchesAnyType = false) => builder.runs(batchesAnyType),
     handles: () => builder.handles(),
   };
+  if (version >= VERSION_11 && settings.retention) Object.assign(result, { retains: true });
   return Object.defineProperty(result, 'leased', { value });
 }
 

@@ -1,8 +1,8 @@
 import { listOf, optional, u32Within, u64From } from '../bytes/layout.ts';
-import { sizeOf } from '../lifecycle/budget.ts';
+import { budgetOfList, chargeMessage, sizeOf } from '../lifecycle/budget.ts';
 import { republishDeadLetter } from '../lifecycle/dead-letter.ts';
 import { fitsWithin } from '../lifecycle/capacity.ts';
-import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget, newBudget } from '../limits.ts';
+import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget, hasBytes } from '../limits.ts';
 import type { OngoingView } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
@@ -33,6 +33,7 @@ export const REDRIVE = defineCommand<Redrive>({
   kind: 'redrive',
   number: 12,
   effect: 'grows',
+  selectsByState: () => true,
   fields: {
     topic: TOPIC_NAME,
     sequences: optional(1, listOf(u32Within(1, MESSAGES_PER_COMMAND_MAX), u64From(1))),
@@ -174,11 +175,10 @@ function moveChosen(
   target: Topic,
   sequences: readonly number[],
 ): number {
-  // The listed messages cannot be deferred, so the limit is fixed and counts only bodies.
-  const budget = newBudget();
+  const budget = budgetOfList(state);
   let moved = 0;
   for (const sequence of new Set(sequences.toSorted((a, b) => a - b))) {
-    if (!hasBudget(budget)) break;
+    if (!hasBytes(budget)) break;
     const letter = topic.dead.find(sequence);
     if (letter === undefined) continue;
     const admission = republish(state, topic, target, letter);
@@ -218,6 +218,7 @@ function admissionOf(target: Topic, bytes: number): Admission {
 /** Republishes a dead letter if the target topic can accept the message now. A step must not start before its dependencies. */
 function republish(state: QueueState, topic: Topic, target: Topic, letter: DeadLetter): Admission {
   const { message } = letter;
+  chargeMessage(state, topic, message);
   const step = message.job?.step;
   if (step !== undefined && (state.flows.step(step)?.waitingFor ?? 0) > 0) return 'never';
   const admission = admissionOf(target, message.body.length);

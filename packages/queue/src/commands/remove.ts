@@ -1,9 +1,10 @@
 import { listOf, oneOf, optional, textWithin, u32Within, u64From } from '../bytes/layout.ts';
+import { budgetOfList, chargeMessage, findLive } from '../lifecycle/budget.ts';
 import { removeCompleted } from '../lifecycle/completion.ts';
 import { addDeadLetter, discardDeadLetter } from '../lifecycle/dead-letter.ts';
 import { heldLease } from '../lifecycle/lease.ts';
 import { leaveState, removeMessage } from '../lifecycle/transitions.ts';
-import { MESSAGES_PER_COMMAND_MAX, REASON_BYTES_MAX, hasBudget, newBudget } from '../limits.ts';
+import { MESSAGES_PER_COMMAND_MAX, REASON_BYTES_MAX, hasBytes } from '../limits.ts';
 import { type MessageMeta, type MessageState, isJobState, metaOf } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
@@ -38,6 +39,7 @@ export const REMOVE = defineCommand<Remove>({
   minVersion: ({ state, freeDedupId }) =>
     freeDedupId || isJobState(state) ? VERSION_8 : VERSION_4,
   effect: 'shrinks',
+  selectsByState: ({ state }) => state !== 'all' && state !== 'completed',
   fields: {
     topic: TOPIC_NAME,
     topicNumber: u64From(1),
@@ -52,18 +54,19 @@ export const REMOVE = defineCommand<Remove>({
 });
 
 /**
- * Removes the listed messages, stopping early if their total body size exceeds the command's budget. The result counts
+ * Removes the listed messages, stopping early when they exceed the entry's budget. The result counts
  * only the messages that were discarded or dead-lettered.
  */
 function remove(state: QueueState, topic: Topic, command: Remove): QueueResult {
   if (topic.number !== command.topicNumber) return refused('unknown-topic');
-  // The listed messages cannot be deferred, so the limit is fixed and counts only bodies.
-  const budget = newBudget();
+  const budget = budgetOfList(state);
   let purged = 0;
   for (const sequence of command.sequences) {
-    if (!hasBudget(budget)) break;
+    if (!hasBytes(budget)) break;
     const found =
-      command.state === 'completed' ? findCompleted(state, topic, sequence) : find(topic, sequence);
+      command.state === 'completed'
+        ? findCompleted(state, topic, sequence)
+        : find(state, topic, sequence);
     if (found === undefined) continue;
     budget.bytes += found.meta.bytes;
     if (command.state !== 'all' && command.state !== found.state) continue;
@@ -81,11 +84,13 @@ interface Found {
   readonly state: MessageState;
 }
 
-function find(topic: Topic, sequence: number): Found | undefined {
-  const meta = topic.live.find(sequence)?.readHead();
+function find(state: QueueState, topic: Topic, sequence: number): Found | undefined {
+  const meta = findLive(state, topic, sequence)?.readHead();
   if (meta !== undefined) return { meta, state: stateOf(topic, sequence) };
   const letter = topic.dead.find(sequence);
-  return letter && { meta: metaOf(letter.message), state: 'dead' };
+  if (letter === undefined) return undefined;
+  chargeMessage(state, topic, letter.message);
+  return { meta: metaOf(letter.message), state: 'dead' };
 }
 
 function findCompleted(state: QueueState, topic: Topic, sequence: number): Found | undefined {
@@ -95,7 +100,7 @@ function findCompleted(state: QueueState, topic: Topic, sequence: number): Found
 
 /** Discards a live message or a dead letter, and returns whether it existed. */
 export function cancelMessage(state: QueueState, topic: Topic, sequence: number): boolean {
-  const found = find(topic, sequence);
+  const found = find(state, topic, sequence);
   if (found !== undefined) discard(state, topic, found);
   return found !== undefined;
 }

@@ -1,7 +1,8 @@
 import { listOf, optional, u32Within, u64From } from '../bytes/layout.ts';
+import { budgetOfList, chargeMessage } from '../lifecycle/budget.ts';
 import { fitsWithin, capacityLeftAfter, refusalOf } from '../lifecycle/capacity.ts';
 import { addMessage } from '../lifecycle/transitions.ts';
-import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
+import { MESSAGES_PER_COMMAND_MAX, hasBytes } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
 import { type JobFields, hasJobFields, typedCostOf } from '../message/job-fields.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
@@ -12,8 +13,8 @@ import { VERSION_8 } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
 /**
- * Publishes copies of completed messages. The command stops at the first message that the target cannot accept, or after
- * `RECEIVE_BYTES_MAX` of bodies. It is rejected if it publishes nothing.
+ * Publishes copies of completed messages. The command stops at the first message that the target cannot accept, or when
+ * the entry's budget is used up. It is rejected if it publishes nothing.
  */
 export interface Replay {
   readonly kind: 'replay';
@@ -46,11 +47,12 @@ function replay(state: QueueState, topic: Topic, command: Replay): QueueResult {
   if (target === undefined) return refused('unknown-target');
   const firstSequence = target.lastSequence + 1;
   let refusal: QueueRefusal | undefined;
-  let total = 0;
+  const budget = budgetOfList(state);
   for (const sequence of command.sequences) {
-    if (total >= RECEIVE_BYTES_MAX) break;
-    const { message } = state.completed.find(topic, sequence) ?? {};
+    if (!hasBytes(budget)) break;
+    const { message, completion } = state.completed.find(topic, sequence) ?? {};
     if (message === undefined) continue;
+    chargeMessage(state, topic, message, completion?.result?.length);
     const { length: bytes } = message.body;
     const load = { count: 1, bytes, largest: bytes };
     const fits = fitsWithin(target, capacityLeftAfter(target, load));
@@ -64,7 +66,7 @@ function replay(state: QueueState, topic: Topic, command: Replay): QueueResult {
       job: ownFieldsOf(message.job),
     };
     addMessage(state, target, incomingOf({ ...message, ...copy }));
-    total += bytes + typedCostOf(message.job);
+    budget.bytes += bytes + typedCostOf(message.job);
   }
   const count = target.lastSequence + 1 - firstSequence;
   if (count === 0) return refused(refusal ?? 'unknown-message');

@@ -9,12 +9,14 @@ import {
   u32Within,
 } from '../bytes/layout.ts';
 import { type Conditional, conditionVersion, expectedField } from '../etags.ts';
+import { chargeBytes, sizeOf } from '../lifecycle/budget.ts';
 import { addWithCopies, routesOf } from '../lifecycle/fan-out.ts';
 import {
   MESSAGES_PER_COMMAND_MAX,
   RUNS_KEPT_MAX,
   SCHEDULES_MAX,
   hasBudget,
+  hasBytes,
   newBudget,
 } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
@@ -276,7 +278,7 @@ function advanceSchedules(state: QueueState, { due }: AdvanceSchedules): QueueRe
   const budget = newBudget();
   let steps = 0;
   for (const { name, version, dueAt, isMissed, nextAt } of due) {
-    if (!hasBudget(budget)) break;
+    if (!hasBudget(budget) || (state.budget.charges && !hasBytes(state.budget))) break;
     const schedule = state.schedules.find(name);
     if (schedule?.version !== version || schedule.nextAt !== dueAt) continue;
     if (schedule.paused || dueAt > wallTime(state)) continue;
@@ -290,11 +292,21 @@ function advanceSchedules(state: QueueState, { due }: AdvanceSchedules): QueueRe
       budget.bytes += copies * bytes;
       after = withRun(after, run);
     }
+    chargeSchedule(state, schedule);
     state.schedules.put(after);
     state.schedules.noteRun(dueAt + state.aheadMs, state.at);
     steps += 1;
   }
   return { ok: true, kind: 'advanced', steps };
+}
+
+/** Charges the entry for rewriting a schedule's message, and for a copy in each topic that a run can reach. */
+function chargeSchedule(state: QueueState, { name, topic }: Schedule): void {
+  const copies = 1 + receiversOf(state, topic).size;
+  chargeBytes(
+    state,
+    copies * sizeOf(state, { job: undefined, ...state.schedules.messageOf(name) }),
+  );
 }
 
 interface RunAttempt {

@@ -12,6 +12,7 @@ import { TokenSigner } from '../message/lease-token.ts';
 import { heldLease } from '../lifecycle/lease.ts';
 import { requeue, retry } from '../lifecycle/retry.ts';
 import { removeBodies } from '../lifecycle/transitions.ts';
+import { hasBytes } from '../limits.ts';
 import type { Settled } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import {
@@ -27,7 +28,7 @@ import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import { type DeliveryId, SettledAs, deliveryKey } from '../state/leases/settlements.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_7 } from '../versions.ts';
+import { VERSION_7, VERSION_11 } from '../versions.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 import { FollowUps } from './follow-ups.ts';
 import {
@@ -70,6 +71,10 @@ export const SETTLE: CommandDefinition<Settle, DecodedSettle> = {
   }),
 };
 
+/**
+ * Applies settlements in order, and returns the outcome for each delivery. From version 11 on, it stops when the entry's
+ * bytes are used up, and returns fewer outcomes. The remaining leases are untouched, so no outcome is ever half applied.
+ */
 export function settleAll(
   state: QueueState,
   topic: Topic,
@@ -82,6 +87,7 @@ export function settleAll(
   let late: FindSettled | undefined;
   let followUps: FollowUps | undefined;
   for (const [i, item] of items.entries()) {
+    if (mustStop(state)) break;
     const all = ranges[i];
     if (all === undefined) {
       for (let left = deliveriesIn([item]); left > 0; left -= 1) settled.push(INVALID);
@@ -92,6 +98,7 @@ export function settleAll(
     for (let left = acked; left > 0; left -= 1) settled.push(DONE);
     if (acked === all.count) continue;
     for (const one of eachOf(all, acked)) {
+      if (mustStop(state)) break;
       const lease = heldLease(state, topic, one) ?? lateLease(state, topic, one, item);
       if (lease === undefined) {
         late ??= findLate(state, topic, ranges.slice(i));
@@ -109,6 +116,9 @@ export function settleAll(
   afterSettling(state, topic);
   return settled;
 }
+
+const mustStop = ({ version, budget }: QueueState): boolean =>
+  version >= VERSION_11 && !hasBytes(budget);
 
 /** Returns a new lease for a late ack or extension, if the topic allows that. A late ack must not publish. */
 function lateLease(
@@ -193,7 +203,7 @@ function ackRun(
   if (leaseEnd(run.grant, state.gapMs) <= leaseTime(state) || !run.holdsAll(first, wanted))
     return 0;
   let count = topic.jobs === undefined ? wanted : 0;
-  for (; count < wanted && mayComplete(state, topic); count += 1) {
+  for (; count < wanted && mayComplete(state, topic) && !mustStop(state); count += 1) {
     const lease = run.lease(first + count);
     recordCompletion(state, topic, lease, ackOf(state, topic, lease, item));
   }

@@ -285,10 +285,25 @@ function readPart(reader: ByteReader): RunPart {
 }
 
 /** Returns the total number of deliveries that the settlements cover. */
-export function deliveriesIn(settlements: readonly Pick<DecodedSettlement, 'part'>[]): number {
+export function deliveriesIn(
+  settlements: readonly { readonly part?: RunPart | undefined }[],
+): number {
   let deliveries = 0;
   for (const { part } of settlements) {
     deliveries += part === undefined ? 1 : part.last - part.first + 1;
   }
   return deliveries;
+}
+
+/** Returns the settlements for all deliveries except the first `count`. */
+export function settlementsAfter(settlements: readonly Settlement[], count: number): Settlement[] {
+  let left = count;
+  return settlements.flatMap((settlement) => {
+    const { part } = settlement;
+    const size = deliveriesIn([settlement]);
+    const skipped = Math.min(left, size);
+    left -= skipped;
+    if (skipped === size) return [];
+    return part ? { ...settlement, part: { ...part, first: part.first + skipped } } : settlement;
+  });
 }

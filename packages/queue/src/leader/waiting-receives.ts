@@ -7,12 +7,13 @@ import {
   type Term,
   assert,
 } from '@rrmq/raft';
-import { encodeCommand } from '../commands/command.ts';
+import type { Receive } from '../commands/receive.ts';
 import type { Settlement } from '../commands/settlement.ts';
 import { leaseTerms } from '../lifecycle/prefetch.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { Delivery, QueueRefusal, QueueResult } from '../results/result.ts';
+import { proposeWhole } from './command-proposer.ts';
 import {
   type Later,
   MOVED,
@@ -45,7 +46,7 @@ export interface WaitingReceivesOptions {
     QueueView,
     'available' | 'has' | 'hasSecret' | 'version' | 'isPurging' | 'restoring' | 'stats' | 'topic'
   > &
-    Partial<Pick<QueueView, 'takeChangedTopics'>>;
+    Partial<Pick<QueueView, 'request' | 'takeChangedTopics'>>;
   readonly timers: Pick<Ports['timers'], 'after'>;
   /** Returns 16 new cryptographically random bytes. */
   readonly newSecret: () => Uint8Array;
@@ -183,12 +184,12 @@ export class WaitingReceives {
   }
 
   #propose(waiter: Waiter, wanted: number): void {
-    const { group, queue, newSecret } = this.#options;
+    const { queue, newSecret } = this.#options;
     const { topic, isAhead = false } = waiter.request;
     const { leaseMs = isAhead ? queue.topic(topic)?.settings.leaseMs : undefined } = waiter.request;
     const settle = waiter.settled === undefined ? waiter.request.settle : [];
     const max = Math.min(wanted, MESSAGES_PER_COMMAND_MAX);
-    const command = encodeCommand({
+    const command: Receive = {
       kind: 'receive',
       topic,
       max,
@@ -196,9 +197,9 @@ export class WaitingReceives {
       ...leaseTerms(queue.version, leaseMs, isAhead),
       ...(waiter.request.sameKey === true && { sameKey: true }),
       ...(queue.hasSecret ? {} : { secret: newSecret() }),
-    });
+    };
     waiter.waitList.proposed(waiter, max);
-    group.propose(command, (outcome) => this.#ended(waiter, max, outcome), 'shrinks');
+    proposeWhole(this.#options, command, 'shrinks', (end) => this.#ended(waiter, max, end));
   }
 
   /**
@@ -261,8 +262,7 @@ export class WaitingReceives {
   /** Releases messages that could not be delivered, without counting a failure. If this fails, the leases expire. */
   release(topic: string, deliveries: readonly Pick<Delivery, 'token'>[]): void {
     const settle = deliveries.map(({ token }): Settlement => ({ action: 'release', token }));
-    const command = encodeCommand({ kind: 'settle', topic, settle });
-    this.#options.group.propose(command, () => undefined, 'shrinks');
+    proposeWhole(this.#options, { kind: 'settle', topic, settle }, 'shrinks', () => undefined);
   }
 
   #refused(waiter: Waiter, reason: RefusalReason): void {

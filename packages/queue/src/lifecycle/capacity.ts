@@ -6,7 +6,8 @@ import type { CapacityRefusal } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import { type QueueState, noteJobs } from '../state/queue-state.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
-import { VERSION_6 } from '../versions.ts';
+import { VERSION_6, VERSION_11 } from '../versions.ts';
+import { chargeReady } from './budget.ts';
 import { addDeadLetter, mayDeadLetter } from './dead-letter.ts';
 import { removeMessage, unwatchExpiry } from './transitions.ts';
 
@@ -62,9 +63,9 @@ export function freeCapacity(
   // Count only the growth that this publish causes, because the topic may be far over a limit that was lowered.
   const { limits } = state.budget;
   const steps = (liveCount(topic) + load.count - count) / limits.steps;
-  const isCopied = topic.settings.limits.overflow === 'dead-letter';
-  const deadBytes = isCopied ? (topic.bytes + load.bytes - bytes) / limits.bytes : 0;
-  state.budget.deferred += Math.max(0, steps, deadBytes);
+  const isCharged = state.version >= VERSION_11 || topic.settings.limits.overflow === 'dead-letter';
+  const byBytes = isCharged ? (topic.bytes + load.bytes - bytes) / limits.bytes : 0;
+  state.budget.deferred += Math.max(0, steps, byBytes);
   return undefined;
 }
 
@@ -130,6 +131,7 @@ function evictNext(state: QueueState, topic: Topic): boolean {
   const found = topic.ready.nextOfLowest();
   if (found === undefined) return false;
   const { meta } = found;
+  chargeReady(state, topic, found);
   topic.ready.serve(meta, false);
   unwatchExpiry(state, topic, meta);
   if (topic.settings.limits.overflow === 'dead-letter') {

@@ -11,7 +11,8 @@ import type { Lease } from '../state/leases/lease-run.ts';
 import { SETTLED } from '../state/leases/leases.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { mayDeadLetter } from './dead-letter.ts';
+import { charge, readLive, sizeOfHistory } from './budget.ts';
+import { defersSettlement, mayDeadLetter } from './dead-letter.ts';
 import { startOf } from './extend-lease.ts';
 import { runFlowTasks } from './flow-tasks.ts';
 import { completeStep, stepOfLive } from './job-outcomes.ts';
@@ -35,10 +36,7 @@ export function ackOf(state: QueueState, topic: Topic, lease: Lease, details: Ac
 export const mayComplete = (state: QueueState, { settings }: Topic): boolean =>
   settings.retention === undefined || mayDeadLetter(state);
 
-/**
- * Completes a message whose lease has ended with an ack. If the entry cannot copy any more messages, the next `advance`
- * command completes the message instead.
- */
+/** Completes a message whose lease has ended with an ack. */
 export function complete(
   state: QueueState,
   topic: Topic,
@@ -46,7 +44,7 @@ export function complete(
   ack: Ack | undefined,
 ): void {
   const { sequence, meta } = lease;
-  if (ack !== undefined && !mayComplete(state, topic)) {
+  if (ack !== undefined && topic.settings.retention !== undefined && defersSettlement(state)) {
     state.attempts.update(topic, sequence, { ack });
     topic.leases.set({ ...lease, deadline: SETTLED, lengthMs: 0, gapMsBefore: state.gapMs });
     return;
@@ -66,10 +64,11 @@ export function recordCompletion(
 ): void {
   const { progress } = state.attempts.take(topic, sequence) ?? {};
   state.outcomes?.message(topic.number, sequence);
-  const step = stepOfLive(topic, sequence);
+  const step = stepOfLive(state, topic, sequence);
   if (step !== undefined) completeStep(state, step, result);
   if (topic.settings.retention === undefined) return;
-  const message = topic.live.get(sequence);
+  const extraBytes = sizeOfHistory(history) + (result?.length ?? 0) + (progress?.length ?? 0);
+  const message = readLive(state, topic, sequence, extraBytes);
   const [head, body] = [message.head(), message.body()];
   const completion = { at: state.at, startedAt, worker, result };
   state.completed.add(topic, { sequence, head, body, history, completion, progress });
@@ -117,6 +116,7 @@ export function removeCompleted(
 ): CompletedMeta | undefined {
   const meta = state.completed.remove(topic, sequence);
   if (meta === undefined) return undefined;
+  charge(state, topic, meta, meta.resultBytes);
   hashEffect(state, Effect.forgotten, topic, meta);
   state.retentionTimers.update(topic);
   state.dirty.touched(topic);

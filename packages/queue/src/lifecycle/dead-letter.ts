@@ -13,7 +13,8 @@ import type { Lease } from '../state/leases/lease-run.ts';
 import { SETTLED } from '../state/leases/leases.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { sizeOfIncoming, sizeOfRun } from './budget.ts';
+import { VERSION_11 } from '../versions.ts';
+import { charge, readLive, sizeOfHistory, sizeOfIncoming, sizeOfRun } from './budget.ts';
 import { type Removal, noteDeath, removeStep, reopenStep } from './job-outcomes.ts';
 import { moveToDeadLetterTopic } from './moves.ts';
 import { addMessage, lifetimeOf, removeBodies, removeMessage } from './transitions.ts';
@@ -22,8 +23,7 @@ import { addMessage, lifetimeOf, removeBodies, removeMessage } from './transitio
 type DetachedMessage = Pick<Lease, 'meta' | 'history'>;
 
 /**
- * Dead-letters a message whose lease has ended. If the command's budget is used up, the next `advance` command
- * dead-letters the message instead.
+ * Dead-letters a message whose lease has ended.
  */
 export function deadLetter(
   state: QueueState,
@@ -31,7 +31,7 @@ export function deadLetter(
   lease: Lease,
   reason: DeathReason,
 ): void {
-  if (!mayDeadLetter(state)) {
+  if (defersSettlement(state)) {
     const { gapMs: gapMsBefore } = state;
     topic.leases.set({ ...lease, deadline: SETTLED, lengthMs: 0, gapMsBefore });
     return;
@@ -45,7 +45,11 @@ export function deadLetter(
  * the next flush, and 1,000 copies at 8 MiB each would exhaust memory.
  */
 export const mayDeadLetter = ({ budget }: QueueState): boolean =>
-  budget.deadBytes < budget.limits.bytes;
+  (budget.charges?.bytes ?? budget.deadBytes) < budget.limits.bytes;
+
+/** Returns whether a settlement must leave its copy to the next `advance` command. See `SETTLED`. */
+export const defersSettlement = (state: QueueState): boolean =>
+  state.version < VERSION_11 && !mayDeadLetter(state);
 
 /** Dead-letters a detached message. A message that fails because of a `dependency` is stored as `rejected`. */
 export function addDeadLetter(
@@ -56,7 +60,7 @@ export function addDeadLetter(
 ): void {
   const { sequence, bytes } = meta;
   if (topic.jobs !== undefined) noteDeath(state, topic, { sequence, history }, reason);
-  const message = topic.live.get(sequence);
+  const message = readLive(state, topic, sequence, sizeOfHistory(history));
   const death = { at: state.at, reason: reason === 'dependency' ? 'rejected' : reason } as const;
   storeDeadLetter(state, topic, {
     sequence,
@@ -82,7 +86,9 @@ export function addAsDeadLetter(
   topic.lastSequence += 1;
   topic.counters.published += 1;
   state.dirty.touched(topic);
-  state.budget.deadBytes += sizeOfIncoming(state, message);
+  const size = sizeOfIncoming(state, message);
+  charge(state, topic, { sequence: topic.lastSequence, size }, reason.length);
+  state.budget.deadBytes += size;
   storeDeadLetter(state, topic, {
     sequence: topic.lastSequence,
     head: encode((to) => writeHead(to, message, lifetime)),

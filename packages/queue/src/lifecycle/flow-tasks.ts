@@ -1,16 +1,24 @@
 // Runs the queued work of flows within the budget of an entry. See `docs/reference/semantics.md#flows`.
-import { hasBudget } from '../limits.ts';
+import { hasBudget, newBudget } from '../limits.ts';
 import { withEvent } from '../message/delivery-history.ts';
 import type { FlowTask, StepRow } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { sizeOf } from './budget.ts';
+import { chargeMessage, readLive, sizeOf } from './budget.ts';
 import { addDeadLetter, republishDeadLetter } from './dead-letter.ts';
 import { removeStep } from './job-outcomes.ts';
 import { delayMessage, delayOf, leaveDelay, leaveState } from './transitions.ts';
 
 type Notify = Extract<FlowTask, { kind: 'notify' }>;
+
+/** Runs the tasks that are due, and returns whether all are done. If so, the entry gets a new budget for its command. */
+export function finishFlowTasks(state: QueueState): boolean {
+  runFlowTasks(state);
+  if ((state.flows.firstTask?.at ?? Infinity) <= state.at) return false;
+  state.budget = newBudget(state.budget.limits, state.version);
+  return true;
+}
 
 /** Runs the tasks that are due. Each visited step costs one step of the budget. */
 export function runFlowTasks(state: QueueState): void {
@@ -65,6 +73,7 @@ function notify(state: QueueState, id: StepId, step: StepRow, { failure, isLate 
   if (letter === undefined) return;
   // The topic admitted the message when the flow was published, so its limits are not checked again.
   republishDeadLetter(state, topic, topic, letter.message);
+  chargeMessage(state, topic, letter.message);
   state.budget.bytes += sizeOf(state, letter.message);
 }
 
@@ -76,13 +85,14 @@ function endWait(state: QueueState, topic: Topic, sequence: number): void {
   state.dirty.touched(topic);
   const { history, until, byClock } = row;
   const delay = delayOf(state, byClock ? { deliverAt: until } : { delayMs: until });
-  if (delay === undefined) topic.ready.putBack(topic.live.get(sequence).readHead(), history);
+  if (delay === undefined)
+    topic.ready.putBack(readLive(state, topic, sequence).readHead(), history);
   else delayMessage(state, topic, sequence, { ...delay, blocks: false, history });
 }
 
 function failWaiting(state: QueueState, topic: Topic, sequence: number, reason: string): void {
   if (topic.delayed.find(sequence)?.waits !== true) return;
-  const meta = topic.live.get(sequence).readHead();
+  const meta = readLive(state, topic, sequence).readHead();
   const before = leaveState(state, topic, meta);
   const history = withEvent(before, { at: state.at, kind: 'rejected', reason }, 0);
   addDeadLetter(state, topic, { meta, history }, 'dependency');

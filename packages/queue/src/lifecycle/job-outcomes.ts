@@ -10,6 +10,7 @@ import type { StepId } from '../state/jobs/flows.ts';
 import { jobsOf } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
+import { readLive } from './budget.ts';
 
 /** These texts become part of stored reasons, so changing one needs a new cluster version. */
 const REMOVALS = {
@@ -24,14 +25,16 @@ const REMOVALS = {
 export type Removal = keyof typeof REMOVALS;
 
 /** Returns the step that a live message belongs to, if any. */
-export const stepOfLive = (topic: Topic, sequence: number): StepId | undefined =>
-  topic.jobs?.hasSteps === true ? jobFieldsIn(topic.live.get(sequence).head())?.step : undefined;
+export function stepOfLive(state: QueueState, topic: Topic, sequence: number): StepId | undefined {
+  if (topic.jobs?.hasSteps !== true) return undefined;
+  return jobFieldsIn(readLive(state, topic, sequence).head())?.step;
+}
 
 /** Records that a live message is about to be removed without completing. */
 export function noteRemoval(state: QueueState, topic: Topic, sequence: number, why: Removal): void {
   state.attempts.take(topic, sequence);
   state.outcomes?.message(topic.number, sequence);
-  const step = stepOfLive(topic, sequence);
+  const step = stepOfLive(state, topic, sequence);
   if (step !== undefined) removeStep(state, step, why);
 }
 
@@ -43,7 +46,7 @@ export function noteDeath(
   death: DeathReason | 'dependency',
 ): void {
   state.outcomes?.message(topic.number, sequence);
-  const id = stepOfLive(topic, sequence);
+  const id = stepOfLive(state, topic, sequence);
   const step = id && state.flows.step(id);
   if (id === undefined || step?.status !== 'live') return;
   const last = withShortReasons(history).events.at(-1);

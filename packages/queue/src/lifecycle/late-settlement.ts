@@ -5,6 +5,7 @@ import type { DeliveryId } from '../state/leases/settlements.ts';
 import { leasableIn } from '../state/limits/delivery-limits.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
+import { findLive } from './budget.ts';
 import { reviewEarly } from './key-review.ts';
 import { leaveDelay, unwatchExpiry } from './transitions.ts';
 
@@ -23,7 +24,7 @@ export function reviveLease(
     const isOwn = expired.history.deliveries === delivery && expired.deadline !== SETTLED;
     return isOwn ? expired : undefined;
   }
-  const meta = topic.live.find(sequence)?.readHead();
+  const meta = findLive(state, topic, sequence)?.readHead();
   if (meta === undefined) return undefined;
   const row = topic.delayed.find(sequence);
   const before = row?.history ?? topic.ready.historyOf(meta);

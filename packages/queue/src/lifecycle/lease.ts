@@ -16,7 +16,7 @@ import type { DeliveryId } from '../state/leases/settlements.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { VERSION_6 } from '../versions.ts';
-import { sizeOfReady, sizeOfRun } from './budget.ts';
+import { chargeReady, sizeOfReady, sizeOfRun } from './budget.ts';
 import { complete } from './completion.ts';
 import { deadLetter, expire, mayDeadLetter } from './dead-letter.ts';
 import { maybeExtendByGap, saveFirstDelivery } from './extend-lease.ts';
@@ -98,6 +98,7 @@ export function nextDeliverable(
     return reviewEarly(state, topic, meta.key) ? undefined : found;
   }
   if (state.version >= VERSION_6 && !mayDeadLetter(state)) return 'nothing';
+  chargeReady(state, topic, found);
   expire(state, topic, { meta, history: leaveState(state, topic, meta) });
   return undefined;
 }

@@ -7,7 +7,7 @@ import type { CapacityRefusal } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
-import { sizeOf } from './budget.ts';
+import { chargeMessage, sizeOf } from './budget.ts';
 import { reopenStep } from './job-outcomes.ts';
 import { addMessage, removeMessage } from './transitions.ts';
 
@@ -53,6 +53,7 @@ export function moveMessage(state: QueueState, topic: Topic, target: Topic, move
     incomingOf({ ...message, body, job, dedupId: undefined, delayMs: 0, ttlMs }),
   );
   if (kept.step !== undefined) reopenStep(state, kept.step, target);
+  chargeMessage(state, topic, message);
   state.budget.deadBytes += sizeOf(state, message);
 }
 

@@ -6,6 +6,7 @@ import { retryBlocksKey } from '../state/limits/delivery-limits.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
+import { readLive } from './budget.ts';
 import { deadLetter, expire, mayDeadLetter } from './dead-letter.ts';
 import { reviewEarly } from './key-review.ts';
 import { delayMessage, watchExpiry } from './transitions.ts';
@@ -16,7 +17,7 @@ import { delayMessage, watchExpiry } from './transitions.ts';
  */
 export function retry(state: QueueState, topic: Topic, lease: Lease, delayMs?: number): void {
   const { sequence, history } = lease;
-  const own = topic.jobs && jobFieldsIn(topic.live.get(sequence).head());
+  const own = topic.jobs && jobFieldsIn(readLive(state, topic, sequence).head());
   topic.counters.failed += 1;
   if (history.failures >= (own?.maxFailures ?? topic.settings.maxFailures))
     return deadLetter(state, topic, lease, 'failures');

@@ -11,6 +11,7 @@ import { jobsOf } from '../state/jobs/topic-jobs.ts';
 import { costOfMessages } from '../state/messages/live-messages.ts';
 import { type QueueState, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
+import { readLive } from './budget.ts';
 import { type Removal, noteRemoval } from './job-outcomes.ts';
 
 /** Adds a new message to a topic, in the ready or delayed state. With `waits`, the message waits for its dependencies. */
@@ -130,7 +131,7 @@ export function endDelay(state: QueueState, topic: Topic, sequence: number): num
     state.dueByClock.add({ at: row.until, slot, sequence, kind: DueKind.delay });
     return 0;
   }
-  const meta = topic.live.get(sequence).readHead();
+  const meta = readLive(state, topic, sequence).readHead();
   topic.delayed.remove(sequence);
   topic.ready.putBack(meta, row.history);
   if (row.blocks) topic.ready.unblock(meta);

@@ -1,7 +1,15 @@
 import { assert } from '@rrmq/raft';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { type ByteSink, encode } from '../bytes/byte-writer.ts';
-import { type Fields, type Layout, U64, listOf, struct, u32Within } from '../bytes/layout.ts';
+import {
+  FIELD,
+  type Fields,
+  type Layout,
+  U64,
+  listOf,
+  struct,
+  u32Within,
+} from '../bytes/layout.ts';
 import { TOKEN_BYTES } from '../message/lease-token.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import { readResultMessage, writeResultMessage } from '../message/message-encoding.ts';
@@ -31,6 +39,8 @@ const REPEATED: Layout<readonly Repeated[]> = {
   },
 };
 
+const COPIED_FIELD: Layout<Buffer> = { ...FIELD, read: (from) => Buffer.from(from.field()) };
+
 /** The results that can be stored under an idempotency key. Their numbers are stored on disk, so never reuse a number. */
 const STORABLE_RESULTS = [
   storable('topic-created', 1, { topicNumber: U64 }),
@@ -56,23 +66,30 @@ const STORABLE_RESULTS = [
     messages: listOf(COUNT, struct({ topicNumber: U64, sequence: U64 })),
   }),
   storable('flow-cancelled', 14, { cancelled: U64 }),
+  storable('response-stored', 15, { response: COPIED_FIELD }),
 ];
 
 function storable<Kind extends Success['kind']>(
   kind: Kind,
   number: number,
   fields: Fields<
-    Omit<Extract<Success, { kind: Kind }>, 'ok' | 'kind' | 'head' | 'leased' | 'advances'>
+    Omit<
+      Extract<Success, { kind: Kind }>,
+      'ok' | 'kind' | 'head' | 'leased' | 'advances' | 'retains'
+    >
   >,
 ): { kind: Kind; number: number; layout: Layout<object> } {
   return { kind, number, layout: struct(fields) };
 }
 
-/** Encodes a result for storage under an idempotency key, as `| u8 version = 1 | u8 kind number | fields |`. */
+/** Encodes a result for storage under an idempotency key, as `| u8 version = 1 | u8 kind number | fields | [u8 1, if retains] |`. */
 export function encodeResult(result: Success): Buffer {
   const found = STORABLE_RESULTS.find(({ kind }) => kind === result.kind);
   assert(found !== undefined, 'this kind of result cannot be stored under an idempotency key');
-  return encode((to) => found.layout.write(to.u8(VERSION).u8(found.number), result));
+  return encode((to) => {
+    found.layout.write(to.u8(VERSION).u8(found.number), result);
+    if ('retains' in result) to.u8(1);
+  });
 }
 
 /** Decodes the output of `encodeResult`, copying bodies and tokens. Returns `undefined` for malformed input. */
@@ -82,6 +99,10 @@ export function decodeResult(bytes: Buffer): Success | undefined {
   const found = STORABLE_RESULTS.find((each) => each.number === number);
   if (version !== VERSION || found === undefined) return undefined;
   const result = { ok: true, kind: found.kind, ...found.layout.read(from) } as Success;
+  if (result.kind === 'received' && from.left > 0) {
+    if (from.u8() !== 1) return undefined;
+    Object.assign(result, { retains: true });
+  }
   return from.complete ? result : undefined;
 }
 

@@ -17,6 +17,7 @@ export type QueueResult =
   | Purged
   | Changed
   | Advanced
+  | ResponseStored
   | StatesCompared
   | AccessChanged
   | RestoreBegun
@@ -104,9 +105,11 @@ export interface Popped extends DoneInTopic<'popped'> {
 }
 
 export interface Received extends DoneInTopic<'received'> {
-  /** The outcome for each delivery that the command settles, in command order. */
+  /** The outcome for each delivery that the entry settled, in command order. See `proposeWhole` for the others. */
   readonly settled: readonly Settled[];
   readonly deliveries: readonly Delivery[];
+  /** From version 11 on, this is set if the topic retains completed messages. */
+  readonly retains?: true;
   /**
    * A compact form of `deliveries`. It is absent from results that are replayed under an idempotency key, and is not
    * enumerable so that a replayed result equals the original.
@@ -146,7 +149,7 @@ export interface DeliveryRun {
 }
 
 export interface SettlementsDone extends DoneInTopic<'settled'> {
-  /** The outcome for each delivery that the command settles, in command order. */
+  /** The outcome for each delivery that the entry settled, in command order. See `proposeWhole` for the others. */
   readonly settled: readonly Settled[];
 }
 
@@ -215,6 +218,10 @@ export interface Advanced extends Done<'advanced'> {
   readonly steps: number;
 }
 
+interface ResponseStored extends Done<'response-stored'> {
+  readonly response: Buffer;
+}
+
 /** The result of `compare-states` if this node's hash matches, or if this node has no hash for the compared entry. */
 type StatesCompared = Done<'states-compared'>;
 
@@ -265,6 +272,8 @@ export type QueueRefusal =
   | 'unknown-target'
   /** Another redrive or purge is already running in the topic. */
   | 'in-progress'
+  /** The entry only updated the dependents that earlier entries left over. Propose the command again. */
+  | 'dependents-pending'
   /** No redrive is running in the topic. */
   | 'no-redrive'
   /** The topic has no running move task, or that task has another number. */

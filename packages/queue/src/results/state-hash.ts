@@ -90,6 +90,7 @@ const ResultCode = {
   changed: 45,
   flowPublished: 55,
   flowCancelled: 56,
+  responseStored: 60,
 } as const;
 
 const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
@@ -127,6 +128,7 @@ const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
   'too-many-copies': 54,
   'unknown-flow': 57,
   'no-move': 58,
+  'dependents-pending': 59,
 };
 
 const SettledCode = { done: 1, already: 2, extended: 6, alreadyExtended: 7 } as const;
@@ -177,6 +179,8 @@ export function hashResult(hash: RunningHash, index: number, result: QueueResult
       return addAll(hash, [ResultCode.changed, Number(result.created)]);
     case 'advanced':
       return addAll(hash, [ResultCode.advanced, result.steps]);
+    case 'response-stored':
+      return addAll(hash, [ResultCode.responseStored, result.response.length]);
     case 'published':
       return hashPublished(hash, result);
     case 'flow-published':

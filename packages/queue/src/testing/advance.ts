@@ -1,6 +1,6 @@
 import { REQUEST_MS } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';
-import { expire, hasBudget, stepsLeft } from './budget.ts';
+import { charge, expire, hasBudget, stepsLeft } from './budget.ts';
 import { isWaiting, stepOfPurge, stepOfRedrive } from './background-jobs.ts';
 import { enforceRetention, removalTime } from './completing.ts';
 import { runFlowTasks } from './flows.ts';
@@ -158,6 +158,7 @@ function delaysAndExpiries(
     const act = (): void => {
       const hasElapsed = !byClock || until + state.aheadMs <= state.at;
       topic.move(held, hasElapsed ? { state: 'ready' } : { ...status, waits: true });
+      if (hasElapsed) charge(state, topic, held);
       if (hasElapsed) state.spent.bytes += message.body.length;
     };
     const at = waits ? until + state.aheadMs : until;
@@ -165,6 +166,7 @@ function delaysAndExpiries(
   }
   if (status.state !== 'leased' && expiresAt !== undefined) {
     const act = (): void => {
+      charge(state, topic, held);
       expire(state, topic, held);
       state.spent.bytes += message.body.length;
     };

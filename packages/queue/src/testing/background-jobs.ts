@@ -4,7 +4,7 @@ import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import { isJobState } from '../message/message.ts';
 import type { OngoingView } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { discard, hasBudget, sizeOf } from './budget.ts';
+import { charge, discard, hasBudget, mustStop, sizeOf } from './budget.ts';
 import { removeOldest } from './completing.ts';
 import { setStatus, stepOf } from './flow-steps.ts';
 import { type ModelMessage, isLive } from './model-message.ts';
@@ -57,6 +57,7 @@ export function stepOfPurge(state: ReferenceState, topic: ReferenceTopic): void 
       topic.purging = undefined;
       return;
     }
+    charge(state, topic, held);
     state.spent.bytes += sizeOf(state, held);
     examined[isLive(held) ? 'live' : 'dead'] = held.message.sequence;
     if (matches(held)) discard(state, topic, held, 'purged');
@@ -182,6 +183,7 @@ interface Move {
 function moveAll(state: ReferenceState, chosen: readonly ModelMessage[], route: Move): number {
   let moved = 0;
   for (const held of chosen) {
+    if (mustStop(state)) break;
     const admission = move(state, held, route);
     if (admission === 'later') break;
     if (admission === 'now') moved += 1;
@@ -199,6 +201,7 @@ function admissionOf(topic: ReferenceTopic, bytes: number): Admission {
 }
 
 function move(state: ReferenceState, held: ModelMessage, route: Move): Admission {
+  charge(state, route.from, held);
   if ((stepOf(state, held)?.awaited.size ?? 0) > 0) return 'never';
   const admission = admissionOf(route.to, held.message.body.length);
   if (admission === 'now') republish(state, held, route);

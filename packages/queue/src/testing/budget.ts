@@ -1,7 +1,7 @@
 import { ATTRIBUTE_OVERHEAD_BYTES } from '../limits.ts';
-import type { NewMessage } from '../message/message.ts';
+import type { Message, NewMessage } from '../message/message.ts';
 import type { DeathReason } from '../queue-view.ts';
-import { VERSION_6 } from '../versions.ts';
+import { VERSION_6, VERSION_11 } from '../versions.ts';
 import { failStep, removeStep, stepOf } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
@@ -9,14 +9,39 @@ import type { ReferenceTopic } from './topic.ts';
 
 export const stepsLeft = ({ limits, spent }: ReferenceState): number => limits.steps - spent.steps;
 
-export const mayDeadLetter = ({ limits, spent }: ReferenceState): boolean =>
-  spent.deadBytes < limits.bytes;
+export const mayDeadLetter = ({ version, limits, spent }: ReferenceState): boolean =>
+  (version >= VERSION_11 ? spent.chargedBytes : spent.deadBytes) < limits.bytes;
 
 export const hasBudget = (state: ReferenceState): boolean =>
-  stepsLeft(state) > 0 && state.spent.bytes < state.limits.bytes && mayDeadLetter(state);
+  stepsLeft(state) > 0 &&
+  (state.version >= VERSION_11 || state.spent.bytes < state.limits.bytes) &&
+  mayDeadLetter(state);
+
+/** Returns whether a command must stop before the next settlement, message ID or schedule that it lists. */
+export const mustStop = (state: ReferenceState): boolean =>
+  state.version >= VERSION_11 && !mayDeadLetter(state);
+
+/** Charges a command for a message that it reads or copies. A message counts once, but `extraBytes` count every time. */
+export function charge(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  held: Pick<ModelMessage, 'message'>,
+  extraBytes = 0,
+): void {
+  const { spent } = state;
+  const id = `${topic.number}-${held.message.sequence}`;
+  spent.chargedBytes += extraBytes + (spent.charged.has(id) ? 0 : sizeOf(state, held));
+  spent.charged.add(id);
+}
+
+export const historySizeOf = ({ history }: Pick<ModelMessage, 'history'>): number =>
+  Buffer.byteLength(history.map(({ reason }) => reason).join(''));
 
 /** Returns the size of a message in a command's budget. */
-export function sizeOf({ version }: ReferenceState, { message }: ModelMessage): number {
+export function sizeOf(
+  { version }: ReferenceState,
+  { message }: { readonly message: Pick<Message, 'body' | 'attributes' | 'job'> },
+): number {
   const { body, attributes } = message;
   if (version < VERSION_6) return body.length;
   const text = attributes.flat().join('');
@@ -36,6 +61,7 @@ export function deadLetter(
   held: ModelMessage,
   reason: DeathReason,
 ): void {
+  charge(state, topic, held, historySizeOf(held));
   topic.counts.deadLettered += 1;
   topic.move(held, { state: 'dead', death: { at: state.at, reason } });
   state.spent.deadBytes += sizeOf(state, held);
@@ -63,6 +89,7 @@ export function discard(
 ): void {
   const [counter, verb] = DISCARDS[cause];
   topic.counts[counter] += 1;
+  if (topic.hasSteps) charge(state, topic, held);
   topic.remove(held);
   const step = stepOf(state, held);
   if (step !== undefined) removeStep(state, step, verb);

@@ -2,7 +2,8 @@
 import type { Replay } from '../commands/replay.ts';
 import { RECEIVE_BYTES_MAX } from '../limits.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
-import { hasBudget, typedSizeOf } from './budget.ts';
+import { VERSION_11 } from '../versions.ts';
+import { charge, hasBudget, historySizeOf, mustStop, typedSizeOf } from './budget.ts';
 import { completeStep, stepOf } from './flow-steps.ts';
 import { type Ack, type ModelMessage, completedBytesOf } from './model-message.ts';
 import { hasCapacity, refusalOf } from './publishing.ts';
@@ -17,6 +18,7 @@ export function complete(
   ack: Ack,
 ): void {
   topic.counts.acked += 1;
+  if (topic.hasSteps) charge(state, topic, held);
   topic.remove(held);
   const step = stepOf(state, held);
   if (step !== undefined) completeStep(state, step, ack.result);
@@ -24,6 +26,12 @@ export function complete(
   const { status: _, startedAt: _start, firstDeliveredAt: _first, ...kept } = held;
   const completed = { ...kept, completion: { ...ack, at: state.at } };
   topic.completed.push(completed);
+  charge(
+    state,
+    topic,
+    held,
+    historySizeOf(held) + (ack.result?.length ?? 0) + (held.progress?.length ?? 0),
+  );
   state.spent.deadBytes += completedBytesOf([completed]) + typedSizeOf(held.message);
 }
 
@@ -48,9 +56,23 @@ export function trimCompleted(state: ReferenceState, topic: ReferenceTopic): voi
   while (removalTime(topic, 1) <= state.at && hasBudget(state)) removeOldest(state, topic);
 }
 
-export function removeOldest({ spent }: ReferenceState, { completed }: ReferenceTopic): void {
-  spent.steps += 1;
-  spent.bytes += completedBytesOf(completed.splice(0, 1));
+export function removeOldest(state: ReferenceState, topic: ReferenceTopic): void {
+  const [oldest] = topic.completed;
+  if (oldest === undefined) return;
+  state.spent.steps += 1;
+  state.spent.bytes += completedBytesOf([oldest]);
+  removeCompleted(state, topic, oldest);
+}
+
+type Completed = ReferenceTopic['completed'][number];
+
+export function removeCompleted(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  completed: Completed,
+): void {
+  topic.completed = topic.completed.filter((each) => each !== completed);
+  charge(state, topic, completed, completed.completion.result?.length);
 }
 
 /** Trims the topics whose oldest completed message is due, earliest first. */
@@ -67,12 +89,15 @@ export function replay(state: ReferenceState, topic: ReferenceTopic, command: Re
   const firstSequence = target.lastSequence + 1;
   let refusal: QueueRefusal | undefined;
   let [count, total] = [0, 0];
-  for (const { message } of command.sequences.flatMap((each) => topic.findCompleted(each) ?? [])) {
+  for (const found of command.sequences.flatMap((each) => topic.findCompleted(each) ?? [])) {
+    if (mustStop(state)) break;
+    charge(state, topic, found, found.completion.result?.length);
+    const { message } = found;
     const { body, contentType, job } = message;
     const fits = hasCapacity(target, { count: 1, bytes: body.length });
     refusal = refusalOf(target, [{ contentType, body }], undefined);
     if (!fits) refusal ??= 'topic-full';
-    if (refusal !== undefined || total >= RECEIVE_BYTES_MAX) break;
+    if (refusal !== undefined || (state.version < VERSION_11 && total >= RECEIVE_BYTES_MAX)) break;
     const { step: _, origin: _origin, ...own } = job ?? {};
     target.addAgain({ ...message, job: Object.keys(own).length > 0 ? own : undefined }, state.at);
     count += 1;

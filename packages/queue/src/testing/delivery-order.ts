@@ -1,5 +1,5 @@
 import { VERSION_6 } from '../versions.ts';
-import { expire, mayDeadLetter } from './budget.ts';
+import { charge, expire, mayDeadLetter } from './budget.ts';
 import { reviewInUse } from './key-review.ts';
 import type { ModelMessage } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
@@ -45,6 +45,7 @@ export function nextToDeliver(
     return topic.first() === held ? { held } : {};
   }
   if (state.version >= VERSION_6 && !mayDeadLetter(state)) return { isEmpty: true };
+  charge(state, topic, held);
   expire(state, topic, held);
   return { expiredBytes: held.message.body.length };
 }

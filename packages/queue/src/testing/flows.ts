@@ -1,13 +1,21 @@
 import type { CancelFlow, PublishFlow } from '../commands/flows.ts';
+import type { PlainCommand } from '../commands/plain-commands.ts';
 import type { Flow, FlowState, FlowStep, FlowsView } from '../job-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
+import { VERSION_11 } from '../versions.ts';
 import { republish } from './background-jobs.ts';
-import { deadLetter, hasBudget, sizeOf } from './budget.ts';
+import { charge, deadLetter, hasBudget, sizeOf } from './budget.ts';
 import { isOpen, queueTask, removeStep } from './flow-steps.ts';
 import { addNew, delayIn, refusalOf, statusOf } from './publishing.ts';
 import { cancel } from './removing.ts';
 import { note } from './settling.ts';
-import type { FlowTask, ModelFlow, ModelStep, ReferenceState } from './state.ts';
+import {
+  type FlowTask,
+  type ModelFlow,
+  type ModelStep,
+  type ReferenceState,
+  nothingSpent,
+} from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 export function publishFlow(state: ReferenceState, command: PublishFlow): QueueResult {
@@ -74,6 +82,18 @@ export function runFlowTasks(state: ReferenceState): void {
   }
 }
 
+/** Runs the due tasks before a command that selects messages by state, and returns whether the command may follow. */
+export function finishFlowTasks(state: ReferenceState, command: PlainCommand): boolean {
+  const selects =
+    command.kind === 'redrive' ||
+    (command.kind === 'purge' && command.state !== 'completed') ||
+    (command.kind === 'remove' && command.state !== 'completed' && command.state !== 'all');
+  if (state.version < VERSION_11 || !selects) return true;
+  runFlowTasks(state);
+  state.spent = nothingSpent();
+  return state.flowTasks.every(({ at }) => at > state.at);
+}
+
 type TaskOf<Kind> = Extract<FlowTask, { kind: Kind }>;
 
 function notify(state: ReferenceState, { dependent, position, failure }: TaskOf<'notify'>): void {
@@ -90,8 +110,12 @@ function notify(state: ReferenceState, { dependent, position, failure }: TaskOf<
   }
   awaited.delete(position);
   if (awaited.size > 0) return;
-  if (isWaiting) topic.move(held, statusOf(state, status.delay));
-  else if (exists && dependent.isSkipped) {
+  if (isWaiting) {
+    const next = statusOf(state, status.delay);
+    if (next.state === 'ready') charge(state, topic, held);
+    topic.move(held, next);
+  } else if (exists && dependent.isSkipped) {
+    charge(state, topic, held);
     republish(state, held, { from: topic, to: topic });
     state.spent.bytes += sizeOf(state, held);
   }

@@ -1,5 +1,6 @@
 // Internal: only other RRMQ packages use these names, and they may change.
 
+export { /** @internal */ INITIAL_BUDGET } from '../limits.ts';
 export { /** @internal */ commandOf } from './decoded-command.ts';
 export {
   /** @internal */ type PackedRows,

@@ -5,7 +5,7 @@ import type { Origin } from '../message/job-fields.ts';
 import type { MoveTask } from '../queue-view.ts';
 import { type CapacityRefusal, type QueueResult, refused } from '../results/result.ts';
 import { paceOf } from './background-jobs.ts';
-import { hasBudget, sizeOf } from './budget.ts';
+import { charge, hasBudget, sizeOf } from './budget.ts';
 import { nextToDeliver } from './delivery-order.ts';
 import { stepOf } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
@@ -37,6 +37,7 @@ function move(state: ReferenceState, held: ModelMessage, route: Route): void {
   const job = Object.keys(fields).length > 0 ? fields : undefined;
   from.remove(held);
   from.counts.redriven += 1;
+  charge(state, from, held);
   state.spent.deadBytes += sizeOf(state, held);
   const added = to.addAgain({ ...held.message, job }, state.at, ageMs);
   const step = stepOf(state, held);

@@ -20,7 +20,7 @@ import {
 } from '../results/result.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
 import { VERSION_6 } from '../versions.ts';
-import { deadLetter, discard, hasBudget, mayDeadLetter, typedSizeOf } from './budget.ts';
+import { charge, deadLetter, discard, hasBudget, mayDeadLetter, typedSizeOf } from './budget.ts';
 import { type Delay, type ModelMessage, type MessageStatus, bytesOf } from './model-message.ts';
 import type { PublishResult, KnownProducer, ReferenceState } from './state.ts';
 import { type Arrival, arrivalsOf, passes } from './subscriptions.ts';
@@ -330,6 +330,7 @@ function evict(state: ReferenceState, topic: ReferenceTopic, wanted: Wanted): bo
 function dropOne(state: ReferenceState, topic: ReferenceTopic): void {
   const held = topic.firstOfLowestPriority();
   if (held === undefined) return;
+  charge(state, topic, held);
   topic.serve(held);
   if (topic.settings.limits.overflow === 'dead-letter') deadLetter(state, topic, held, 'overflow');
   else discard(state, topic, held, 'evicted');

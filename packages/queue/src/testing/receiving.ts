@@ -1,8 +1,9 @@
 import type { Receive } from '../commands/receive.ts';
-import type { Settlement } from '../commands/settlement.ts';
+import { type Settlement, deliveriesIn } from '../commands/settlement.ts';
 import { TokenSigner } from '../message/lease-token.ts';
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
 import { type Delivery, type QueueResult, type Settled, refused } from '../results/result.ts';
+import { VERSION_11 } from '../versions.ts';
 import { endDueLeases } from './advance.ts';
 import { sizeOf } from './budget.ts';
 import { complete, trimCompleted } from './completing.ts';
@@ -22,9 +23,12 @@ export function receive(
   if (topic.paused.receiving && command.settle.length === 0) return refused('paused');
   if (command.secret !== undefined) state.secret ??= Buffer.from(command.secret);
   const settled = settleAll(state, topic, command.settle);
-  const deliveries = topic.paused.receiving ? [] : lease(state, topic, command);
-  if (command.leaseMs === 0) endDueLeases(state);
-  return { ok: true, kind: 'received', topicNumber: topic.number, settled, deliveries };
+  const isWhole = settled.length === deliveriesIn(command.settle);
+  const deliveries = topic.paused.receiving || !isWhole ? [] : lease(state, topic, command);
+  if (command.leaseMs === 0 && isWhole) endDueLeases(state);
+  const retains =
+    state.version >= VERSION_11 && topic.settings.retention && ({ retains: true } as const);
+  return { ok: true, kind: 'received', topicNumber: topic.number, settled, deliveries, ...retains };
 }
 
 function lease(

@@ -31,7 +31,7 @@ import { stepOfReview } from './key-review.ts';
 import { changeMessage } from './changing.ts';
 import { cancelRedrive, ongoingOf, purge, redrive } from './background-jobs.ts';
 import { replay } from './completing.ts';
-import { cancelFlow, endStepsOf, flowsViewOf, publishFlow } from './flows.ts';
+import { cancelFlow, endStepsOf, finishFlowTasks, flowsViewOf, publishFlow } from './flows.ts';
 import { cancelMove, startMove } from './moving.ts';
 import { publish } from './publishing.ts';
 import { pop, receive, settleAll } from './receiving.ts';
@@ -39,7 +39,7 @@ import { remove } from './removing.ts';
 import { once } from './requests.ts';
 import { restoreOwnBackup, resumeRestored } from './restoring.ts';
 import { advanceSchedules, onSchedule, putSchedule } from './schedules.ts';
-import type { ReferenceState } from './state.ts';
+import { type ReferenceState, nothingSpent } from './state.ts';
 import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
 import { ReferenceTopic } from './topic.ts';
 
@@ -57,7 +57,7 @@ export class ReferenceModel {
       aheadMs: 0,
       steppedMs: 0,
       limits: INITIAL_BUDGET,
-      spent: { steps: 0, bytes: 0, deadBytes: 0, followUpCopies: 0 },
+      spent: nothingSpent(),
       evicting: new Map(),
       gaps: 0,
       topicsCreated: 0,
@@ -81,7 +81,7 @@ export class ReferenceModel {
   run(command: Command, at: number): QueueResult {
     const { version } = this.#state;
     this.#state.at = at;
-    this.#state.spent = { steps: 0, bytes: 0, deadBytes: 0, followUpCopies: 0 };
+    this.#state.spent = nothingSpent();
     if (commandVersion(command) > Math.max(version, VERSION_5)) return refused('malformed-command');
     switch (command.kind) {
       case 'raise-version':
@@ -205,6 +205,9 @@ export class ReferenceModel {
   }
 
   #apply(command: PlainCommand): QueueResult {
+    if (!finishFlowTasks(this.#state, command)) return refused('dependents-pending');
+    if (command.kind === 'store-response')
+      return { ok: true, kind: 'response-stored', response: command.response };
     if (command.kind === 'advance') return advance(this.#state);
     if (command.kind === 'set-budget' || command.kind === 'renew-secret')
       return configure(this.#state, command);

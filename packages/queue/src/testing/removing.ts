@@ -2,25 +2,26 @@ import type { Remove } from '../commands/remove.ts';
 import { RECEIVE_BYTES_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { deadLetter, discard } from './budget.ts';
+import { VERSION_11 } from '../versions.ts';
+import { charge, deadLetter, discard, mustStop } from './budget.ts';
+import { removeCompleted } from './completing.ts';
 import { type ModelMessage, isDead } from './model-message.ts';
 import { leaseOf, note, rememberSettlement } from './settling.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
-/**
- * Removes or dead-letters the listed messages that are in the given state. Stops when their total body size reaches
- * `RECEIVE_BYTES_MAX`.
- */
+/** Removes or dead-letters the listed messages that are in the given state, as far as the budget allows. */
 export function remove(model: ReferenceState, topic: ReferenceTopic, command: Remove): QueueResult {
   const { topicNumber, sequences, state, rejectedFor: reason } = command;
   if (topic.number !== topicNumber) return refused('unknown-topic');
   let [purged, bytes] = [0, 0];
   for (const sequence of sequences) {
     const found = state === 'completed' ? topic.findCompleted(sequence) : topic.find(sequence);
-    if (found === undefined || bytes >= RECEIVE_BYTES_MAX) continue;
+    if (model.version >= VERSION_11 ? mustStop(model) : bytes >= RECEIVE_BYTES_MAX) break;
+    if (found === undefined) continue;
+    charge(model, topic, found);
     bytes += found.message.body.length;
-    if ('completion' in found) topic.completed = topic.completed.filter((each) => each !== found);
+    if ('completion' in found) removeCompleted(model, topic, found);
     else if (state !== 'all' && state !== found.status.state) continue;
     else if (reason === undefined) cancel(model, topic, found);
     else if (isDead(found)) continue;

@@ -12,13 +12,17 @@ export function once(state: ReferenceState, given: Once, apply: () => QueueResul
   const { key, command, resultBytes = limits.resultBytes } = given;
   const text = encodeCommand(command).toString('base64');
   const known = state.requests.findLast((each) => each.key === key && at < each.at + REQUEST_MS);
-  if (known !== undefined && known.command !== text) return refused('key-reused');
+  const hash = given.request?.toString('hex');
+  const isSame = known?.command === text || (hash !== undefined && known?.request === hash);
+  if (known !== undefined && !isSame) return refused('key-reused');
   if (known?.result !== undefined) return known.result;
   const result = apply();
   if (!result.ok) return result;
-  const counts = state.version >= VERSION_6 && ['receive', 'pop', 'settle'].includes(command.kind);
+  const counts =
+    state.version >= VERSION_6 &&
+    ['receive', 'pop', 'settle', 'store-response'].includes(command.kind);
   const bytes = counts ? Math.max(encodeResult(result).length, RESULT_BYTES_MIN) : 0;
-  const request = { key, command: text, result, bytes, at };
+  const request = { key, command: text, request: hash, result, bytes, at };
   state.requests = [...state.requests, request].slice(-REQUESTS_MAX);
   if (counts) dropResults(state, resultBytes, bytes);
   return result;

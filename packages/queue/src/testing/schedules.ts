@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { bufferOf } from '../bytes/byte-writer.ts';
 import type {
   AdvanceSchedules,
   DeleteSchedule,
@@ -12,6 +13,7 @@ import { type QueueResult, refused } from '../results/result.ts';
 import { type Schedule, type ScheduleRun, dateOf } from '../schedule.ts';
 import { scheduleEtag } from '../state/schedules/schedules.ts';
 import { VERSION_6, VERSION_8 } from '../versions.ts';
+import { mustStop, sizeOf } from './budget.ts';
 import { isLive } from './model-message.ts';
 import { publish } from './publishing.ts';
 import type { KnownSchedule, ReferenceState } from './state.ts';
@@ -90,11 +92,16 @@ export function advanceSchedules(state: ReferenceState, { due }: AdvanceSchedule
   const now = state.at - state.aheadMs;
   let [steps, topicsTouched] = [0, 0];
   for (const { name, version, dueAt, isMissed, nextAt } of due) {
+    if (mustStop(state)) break;
     const known = state.schedules.get(name);
     if (known === undefined || dueAt > now || topicsTouched >= MESSAGES_PER_COMMAND_MAX) continue;
     if (known.schedule.version !== version || known.schedule.nextAt !== dueAt) continue;
     if (known.schedule.paused) continue;
     steps += 1;
+    const reach = 1 + reachOf(state.subscriptions, known.schedule.topic).size;
+    const { body, attributes = [], job } = known.message;
+    state.spent.chargedBytes +=
+      (1 + reach) * sizeOf(state, { message: { body: bufferOf(body), attributes, job } });
     change(known, { nextAt });
     if (dueAt <= known.schedule.doneThrough) continue;
     change(known, { doneThrough: dueAt });
@@ -104,7 +111,7 @@ export function advanceSchedules(state: ReferenceState, { due }: AdvanceSchedule
     else if (unfinished)
       note(known, { ...unfinished, scheduledAt: dueAt, at: now, outcome: 'skipped' });
     else note(known, publishOnce(state, known, dueAt).run);
-    topicsTouched += 1 + reachOf(state.subscriptions, known.schedule.topic).size;
+    topicsTouched += reach;
   }
   return { ok: true, kind: 'advanced', steps };
 }

@@ -5,8 +5,8 @@ import { HISTORY_MAX, SETTLEMENTS_MAX } from '../limits.ts';
 import { TOKEN_BYTES, TokenSigner, tokenWords } from '../message/lease-token.ts';
 import type { FailureEvent } from '../queue-view.ts';
 import type { Settled } from '../results/result.ts';
-import { VERSION_7, VERSION_9 } from '../versions.ts';
-import { deadLetter, expire, mayDeadLetter } from './budget.ts';
+import { VERSION_7, VERSION_9, VERSION_11 } from '../versions.ts';
+import { charge, deadLetter, expire, mayDeadLetter, mustStop } from './budget.ts';
 import { complete } from './completing.ts';
 import { reviewInUse } from './key-review.ts';
 import {
@@ -24,13 +24,15 @@ import { limitsOf } from './rate-limits.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
-/** Applies a settlement and returns the outcome for each delivery. */
+/** Applies a settlement and returns the outcome for each delivery that fits the budget. */
 export function settle(
   state: ReferenceState,
   topic: ReferenceTopic,
   settlement: Settlement,
 ): Settled[] {
-  return oneByOne(state, settlement).map((one) => settleOne(state, topic, one));
+  return oneByOne(state, settlement).flatMap((one) =>
+    mustStop(state) ? [] : settleOne(state, topic, one),
+  );
 }
 
 /** Converts a settlement that uses a batch token into equivalent settlements with one token per message. */
@@ -57,6 +59,8 @@ function settleOne(state: ReferenceState, topic: ReferenceTopic, settlement: Set
   if (parts?.topicNumber !== topic.number) return { ok: false, code: 'invalid-token' };
   const { sequence, delivery } = parts;
   const held = topic.find(sequence);
+  if (held && mayBeLate(topic, held, settlement) && held.status.state !== 'leased')
+    charge(state, topic, held);
   const isLatest = held?.deliveries === delivery;
   const lease = isLatest && (leaseOf(state, held) ?? lateLease(state, { topic, held }, settlement));
   if (held && lease) return settleLeased(state, { topic, held, lease }, settlement);
@@ -82,6 +86,12 @@ export const leaseOf = (
 ): Lease | undefined =>
   status.state === 'leased' && leaseEnd(status.lease, gaps) > at ? status.lease : undefined;
 
+const mayBeLate = (topic: ReferenceTopic, held: ModelMessage, settlement: Settlement): boolean =>
+  topic.settings.lateAcks === true &&
+  held.status.state !== 'dead' &&
+  !('publish' in settlement) &&
+  (settlement.action === 'ack' || settlement.action === 'extend');
+
 /** Returns the lease that a late ack or extension settles, if the topic accepts the settlement. */
 function lateLease(
   state: ReferenceState,
@@ -89,9 +99,7 @@ function lateLease(
   settlement: Settlement,
 ): Lease | undefined {
   const [{ action }, { status }, { key }] = [settlement, held, held.message];
-  if (!topic.settings.lateAcks || 'publish' in settlement || status.state === 'dead')
-    return undefined;
-  if (action !== 'ack' && action !== 'extend') return undefined;
+  if (!mayBeLate(topic, held, settlement)) return undefined;
   if (status.state === 'leased') return status.lease.isDeferred ? undefined : status.lease;
   const { at, gaps: gapsBefore } = state;
   if (action === 'extend') {
@@ -253,6 +261,7 @@ function fail(
   status: MessageStatus,
 ): void {
   const { topic, held } = target;
+  if (topic.usesJobs) charge(state, topic, held);
   topic.counts.failed += 1;
   held.failures += 1;
   note(held, event);
@@ -262,16 +271,18 @@ function fail(
 }
 
 function completeOrDefer(state: ReferenceState, { topic, held }: HeldInTopic, ack: Ack): void {
-  if (topic.settings.retention === undefined || mayDeadLetter(state))
-    complete(state, topic, held, ack);
+  if (topic.settings.retention === undefined || !defers(state)) complete(state, topic, held, ack);
   else defer(state, { topic, held }, ack);
 }
 
 function deadLetterOrDefer(state: ReferenceState, { topic, held }: HeldInTopic): void {
   const reason = held.history.at(-1)?.kind === 'rejected' ? 'rejected' : 'failures';
-  if (!mayDeadLetter(state)) defer(state, { topic, held }, undefined);
+  if (defers(state)) defer(state, { topic, held }, undefined);
   else if (!moveToDeadLetterTopic(state, topic, held)) deadLetter(state, topic, held, reason);
 }
+
+const defers = (state: ReferenceState): boolean =>
+  state.version < VERSION_11 && !mayDeadLetter(state);
 
 /** Gives a settled message a lease that has already ended, because the budget does not allow another copy. */
 function defer(state: ReferenceState, { topic, held }: HeldInTopic, ack: Ack | undefined): void {

@@ -18,7 +18,7 @@ export interface ReferenceState {
   steppedMs: number;
   limits: BudgetLimits;
   /** The work that the current command has done. */
-  spent: { steps: number; bytes: number; deadBytes: number; followUpCopies: number };
+  spent: Spent;
   /** The topics that have pending evictions, and the time since which the evictions have been pending. */
   readonly evicting: Map<ReferenceTopic, number>;
   /** Total time without a leader. */
@@ -51,6 +51,26 @@ export interface ReferenceState {
   /** The pending work on flows, in the order in which it runs. */
   flowTasks: FlowTask[];
 }
+
+interface Spent {
+  steps: number;
+  /** The bytes that count from version 11 on, and the messages that they include, as `<topic number>-<sequence>`. */
+  chargedBytes: number;
+  readonly charged: Set<string>;
+  /** The bytes that count below version 11. */
+  bytes: number;
+  deadBytes: number;
+  followUpCopies: number;
+}
+
+export const nothingSpent = (): Spent => ({
+  steps: 0,
+  chargedBytes: 0,
+  charged: new Set(),
+  bytes: 0,
+  deadBytes: 0,
+  followUpCopies: 0,
+});
 
 export interface ModelFlow {
   readonly number: number;
@@ -126,6 +146,7 @@ export interface PublishResult {
 interface KnownRequest {
   readonly key: string;
   readonly command: string;
+  readonly request: string | undefined;
   /** The result, or `undefined` if it was dropped to free space. */
   result: QueueResult | undefined;
   /** The size that counts toward `BudgetLimits.resultBytes`. */

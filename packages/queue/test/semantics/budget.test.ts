@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { type Command, type Overflow, type Settlement, VERSION_5 } from '@rrmq/queue';
+import { type Command, type Overflow, type Settlement, VERSION_5, VERSION_10 } from '@rrmq/queue';
 import { type Script, type Text, describeRules, publishOf, receiveOf } from './script.ts';
 
 type Limits = Extract<Command, { kind: 'set-budget' }>['limits'];
@@ -100,8 +100,8 @@ describeRules('the budget of an entry', (start) => {
     expect(t.receive(9)).toHaveLength(3);
   });
 
-  it('counts attributes in dead letters, redrives and purges', async () => {
-    const t = await start();
+  it('counts attributes in dead letters, redrives and purges below version 11', async () => {
+    const t = await start({}, VERSION_10);
     t.publish(...labeled(5));
     const settle = t
       .receive(5)
@@ -122,8 +122,8 @@ describeRules('the budget of an entry', (start) => {
     expect([t.advance(), t.advance(), t.stats().dead]).toEqual([2, 1, 5]);
   });
 
-  it('does not shorten a redrive of listed messages', async () => {
-    const t = await start();
+  it('does not shorten a redrive of listed messages below version 11', async () => {
+    const t = await start({}, VERSION_10);
     t.bury(...labeled(5));
     setBudget(t, { steps: 1, bytes: 1 });
     const sequences = [1, 2, 3, 4, 5];

@@ -35,6 +35,37 @@ describeRules('a command under an idempotency key', (start) => {
     expect(once(t, 'j', publishOf('t', ['b']))).toMatchObject({ firstSequence: 2 });
   });
 
+  it('is a repetition if either the command or the hash of its request is the same', async () => {
+    const t = await start();
+    const [one, other] = [Buffer.alloc(16, 1), Buffer.alloc(16, 2)];
+    const publishB = publishOf('t', ['b']);
+    const first = t.run({ kind: 'once', key: 'i', request: one, command: publishA });
+    expect([
+      t.run({ kind: 'once', key: 'i', request: one, command: publishB }),
+      t.run({ kind: 'once', key: 'i', request: other, command: publishA }),
+      once(t, 'i', publishA),
+      t.run({ kind: 'once', key: 'i', request: other, command: publishB }),
+    ]).toEqual([first, first, first, { ok: false, code: 'key-reused' }]);
+  });
+
+  it('keeps the first response that is stored', async () => {
+    const t = await start();
+    const store = (text: string) => {
+      const command = { kind: 'store-response', response: Buffer.from(text) } as const;
+      return t.run({ kind: 'once', key: 'i', request: Buffer.alloc(16), command });
+    };
+    const first = { ok: true, kind: 'response-stored', response: Buffer.from('first') };
+    expect([store('first'), store('second')]).toEqual([first, first]);
+  });
+
+  it('remembers whether the topic had retention', async () => {
+    const t = await start({ retention: { maxMessages: 1 } });
+    once(t, 'i', receiveOf());
+    t.update({});
+    expect(once(t, 'i', receiveOf())).toMatchObject({ retains: true });
+    expect(once(t, 'j', receiveOf())).not.toHaveProperty('retains');
+  });
+
   it('is not stored if it was rejected', async () => {
     const t = await start();
     expect(once(t, 'i', { kind: 'pop', topic: 't' })).toEqual({ ok: false, code: 'no-message' });

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { type Remove, VERSION_7 } from '@rrmq/queue';
+import { type Remove, VERSION_7, VERSION_10 } from '@rrmq/queue';
 import { type Script, describeRules, settingsWith } from './script.ts';
 
 const DAY = { retention: { completedMs: 86_400_000 } };
@@ -106,8 +106,8 @@ describeRules('retention', (start) => {
     expect(history(t)).toEqual(['c', 'b', 'a']);
   });
 
-  it('lets advance complete the acks that exceed the budget', async () => {
-    const t = await start(DAY);
+  it('lets advance complete the acks that exceed the budget below version 11', async () => {
+    const t = await start(DAY, VERSION_10);
     t.publish('aaaa', 'bbbb');
     t.receive(2);
     t.run({ kind: 'set-budget', limits: { steps: 1000, bytes: 4, resultBytes: 0 } });

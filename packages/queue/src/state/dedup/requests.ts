@@ -10,7 +10,7 @@ export interface RequestRecord {
   /** Position of the request in arrival order, starting at 1. */
   readonly order: number;
   readonly at: number;
-  /** SHA-256 of the command. */
+  /** SHA-256 of the command. If the command has a hash of its request, that hash replaces the second half. */
   readonly fingerprint: Buffer;
   /** The encoded result, or an empty buffer if the result was dropped to free space. See `result-encoding.ts`. */
   readonly result: Buffer;
@@ -24,9 +24,20 @@ export interface RequestOrder {
   readonly bytes?: number | undefined;
 }
 
+/** Half of a fingerprint. */
+export const REQUEST_HASH_BYTES = 16;
+
+/** A request as an entry describes it. */
+interface IncomingRequest {
+  readonly key: string;
+  readonly at: number;
+  readonly command: Buffer;
+  /** See `Once.request`. */
+  readonly request: Buffer | undefined;
+}
+
 /** A request to remember. */
-type NewRequest = Omit<RequestRecord, 'order' | 'fingerprint'> &
-  RequestOrder & { readonly command: Buffer };
+type NewRequest = IncomingRequest & RequestOrder & Pick<RequestRecord, 'result'>;
 
 export const REQUEST_ROW = struct<RequestRecord>({
   order: U64,
@@ -85,18 +96,27 @@ export class Requests {
     return oldest && oldest.at + REQUEST_MS;
   }
 
-  /** Returns the result stored under `key`, or `key-reused` if that result belongs to a different command. */
-  find(key: string, command: Buffer, at: number): Buffer | 'key-reused' | undefined {
+  /** Returns the record of a key that has not expired by log time `at`. */
+  get(key: string, at: number): RequestRecord | undefined {
     const record = this.#get(key);
-    if (record === undefined || record.at + REQUEST_MS <= at) return undefined;
-    if (!record.fingerprint.equals(fingerprintOf(command))) return 'key-reused';
+    return record === undefined || record.at + REQUEST_MS <= at ? undefined : record;
+  }
+
+  /** Returns the result stored under `key`, or `key-reused` if that result belongs to a different request. */
+  find({ key, command, request, at }: IncomingRequest): Buffer | 'key-reused' | undefined {
+    const record = this.get(key, at);
+    if (record === undefined) return undefined;
+    const isSame = (request && isSameRequest(record, request)) || isSameCommand(record, command);
+    if (!isSame) return 'key-reused';
     return record.result.length === 0 ? undefined : record.result;
   }
 
-  remember({ key, command, result, at, bytes }: NewRequest): void {
+  remember({ key, command, request, result, at, bytes }: NewRequest): void {
     this.#total += 1;
     const order = this.#total;
-    const record = { order, at, fingerprint: fingerprintOf(command), result };
+    const fingerprint = hashOf(command);
+    request?.copy(fingerprint, REQUEST_HASH_BYTES);
+    const record = { order, at, fingerprint, result };
     this.#rows.put(keyOf(key), toBytes(REQUEST_ROW, record));
     this.#orders.add(u64Text(order), toBytes(ORDER_ROW, { at, key, bytes }));
     this.load(order, { bytes });
@@ -171,4 +191,10 @@ const NO_RESULT = Buffer.alloc(0);
 
 const keyOf = (key: string): string => u8Text(RowKind.request) + nameText(key);
 
-const fingerprintOf = (command: Buffer): Buffer => createHash('sha256').update(command).digest();
+const hashOf = (command: Buffer): Buffer => createHash('sha256').update(command).digest();
+
+const isSameCommand = ({ fingerprint }: RequestRecord, command: Buffer): boolean =>
+  fingerprint.compare(hashOf(command), 0, REQUEST_HASH_BYTES, 0, REQUEST_HASH_BYTES) === 0;
+
+export const isSameRequest = ({ fingerprint }: RequestRecord, request: Buffer): boolean =>
+  request.equals(fingerprint.subarray(REQUEST_HASH_BYTES));

@@ -23,7 +23,7 @@ export interface Attempt {
   readonly progress: Buffer | undefined;
   /** When a delivery started. It is saved before an extension overwrites the times of the lease. */
   readonly start: { readonly delivery: number; readonly at: number } | undefined;
-  /** An accepted ack that the next `advance` command must complete. */
+  /** An accepted ack that the next `advance` command must complete. See `SETTLED`. */
   readonly ack: Ack | undefined;
   /** When the first delivery started. This field needs cluster version 9. */
   readonly firstDeliveredAt?: number;

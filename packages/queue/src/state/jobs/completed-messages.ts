@@ -8,10 +8,12 @@ import {
   type CompletedMessage,
   type CompletedMeta,
   type EncodedCompleted,
+  type MeasuredMeta,
   PAGE_RECORDS_MAX,
   type PageRecords,
   encodeCompleted,
   encodePage,
+  measureRecord,
   metaOfRecord,
   readCompleted,
   readPage,
@@ -120,7 +122,7 @@ export class CompletedMessages implements Flushable {
   }
 
   /** Removes a message. Returns `undefined` if the message is not retained. */
-  remove(topic: JobsOwner, sequence: number): CompletedMeta | undefined {
+  remove(topic: JobsOwner, sequence: number): MeasuredMeta | undefined {
     const number = this.#pageOf(topic, sequence);
     if (number === 0) return undefined;
     const jobs = jobsOf(topic);
@@ -128,7 +130,7 @@ export class CompletedMessages implements Flushable {
     const position = positionIn(page.records, sequence);
     const record = page.records[position];
     ensure(record !== undefined, `completed message ${sequence} is missing from its page`);
-    const meta = metaOfRecord(record);
+    const meta = measureRecord(record);
     page.records[position] = undefined;
     page.bytes -= record.length;
     this.#openBytes -= record.length;

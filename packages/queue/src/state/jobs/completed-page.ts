@@ -8,7 +8,7 @@ import {
   HISTORY,
   readHistory,
 } from '../../message/delivery-history.ts';
-import { readStored } from '../../message/message-encoding.ts';
+import { attributeCostIn, readStored } from '../../message/message-encoding.ts';
 import type { Message } from '../../message/message.ts';
 
 /*
@@ -50,8 +50,9 @@ export interface CompletedMeta {
 const NOTHING = Buffer.alloc(0);
 const DELIVERED_ONCE_BYTES = toBytes(HISTORY, DELIVERED_ONCE);
 
+const NUMBER_BYTES = 28;
 /** Size of a record's numbers and of the lengths of its three fields. */
-const FIXED_BYTES = 28 + 3 * LENGTH_BYTES;
+const FIXED_BYTES = NUMBER_BYTES + 3 * LENGTH_BYTES;
 
 export function encodeCompleted(completed: EncodedCompleted): Buffer {
   const { sequence, head, body, history, completion, progress = NOTHING } = completed;
@@ -77,6 +78,24 @@ export const metaOfRecord = (record: Buffer): CompletedMeta => ({
   at: u64At(record, 8),
   bytes: u32At(record, 16),
 });
+
+export interface MeasuredMeta extends CompletedMeta {
+  /** Size of the message in a budget. */
+  readonly size: number;
+  readonly resultBytes: number;
+}
+
+export function measureRecord(record: Buffer): MeasuredMeta {
+  const { sequence, at, bytes } = metaOfRecord(record);
+  const reader = new ByteReader(record, NUMBER_BYTES);
+  readHistory(reader);
+  reader.skip(reader.u32());
+  const resultBytes = reader.u32();
+  reader.skip(resultBytes);
+  reader.skip(reader.u32());
+  const attributeCost = attributeCostIn(record, record.length - reader.left, record.length);
+  return { sequence, at, bytes, resultBytes, size: bytes - resultBytes + attributeCost };
+}
 
 /** Decodes a record, whose buffers are views of the input. Marks the reader as failed on malformed input. */
 export function readCompleted(reader: ByteReader): CompletedMessage {

@@ -1,0 +1,38 @@
+// Identifies a request that has an idempotency key by what the client sent. See `Once.request` in `@rrmq/queue`.
+import { createHash } from 'node:crypto';
+import { type V1Parameter, headers, v1Parameters } from '@rrmq/contract';
+import { REQUEST_HASH_BYTES } from '@rrmq/queue';
+import type { Call } from './call.ts';
+import { queryOf } from './parameters.ts';
+
+const KEY_HEADER = headers.idempotencyKey.toLowerCase();
+const ATTRIBUTE_PREFIX = headers.attributePrefix.toLowerCase();
+
+/** The parameters that may differ between two attempts of one request. */
+const { timeoutMs, traceParent, traceState } = v1Parameters;
+const PER_ATTEMPT: readonly V1Parameter[] = [timeoutMs, traceParent, traceState];
+
+const HEADERS = new Set([
+  'content-type',
+  'content-encoding',
+  ...Object.values<V1Parameter>(v1Parameters)
+    .filter((each) => each.in === 'header' && !PER_ATTEMPT.includes(each))
+    .map(({ name }) => name.toLowerCase()),
+]);
+
+/** Hashes the body of a request that has an idempotency key. The bytes of a large body are not kept. */
+export const bodyHashOf = (call: Call, bytes: Buffer): string | undefined =>
+  bytes.length === 0 || call.headers[KEY_HEADER] === undefined
+    ? undefined
+    : createHash('sha256').update(bytes).digest('base64');
+
+/** Hashes everything in a request that can change its effect. */
+export function requestHashOf({ route, params, request, bodyHash }: Call): Buffer {
+  const query = [...(queryOf(request) ?? [])].filter(([name]) => name !== timeoutMs.name);
+  const fields = Object.entries(request.headers).filter(
+    ([name]) => HEADERS.has(name) || name.startsWith(ATTRIBUTE_PREFIX),
+  );
+  const named = [...query, ...fields].map((each) => JSON.stringify(each)).toSorted();
+  const text = JSON.stringify([route.name, params, named, bodyHash]);
+  return createHash('sha256').update(text).digest().subarray(0, REQUEST_HASH_BYTES);
+}
