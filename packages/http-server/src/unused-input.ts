@@ -3,7 +3,6 @@
 import type { IncomingMessage } from 'node:http';
 import {
   type V1Endpoint,
-  type V1EndpointName,
   type V1Parameter,
   type V1ParameterName,
   headers,
@@ -72,25 +71,15 @@ export function findDroppedField(given: unknown, parsed: unknown): string | unde
 /** Headers that only describe the client or state a preference. Ignoring them cannot change what a request does. */
 const ADVISORY: readonly V1ParameterName[] = ['worker', 'traceParent', 'traceState', 'prefer'];
 
-/** The POST endpoints outside `/v1/cluster` and `/v1/backup` that are safe to repeat without an idempotency key. */
-const REPEATABLE: readonly V1EndpointName[] = [
-  'pauseTopic',
-  'resumeTopic',
-  'pauseSchedule',
-  'resumeSchedule',
-];
-
 const ATTRIBUTE_PREFIX = headers.attributePrefix.toLowerCase();
 
 /** Returns the header parameters that a write endpoint honors or can safely ignore. */
-function acceptedHeadersOf(name: V1EndpointName, row: V1Endpoint): V1ParameterName[] {
-  const { method, path, parameters = [] } = row;
-  const accepted = [...parameters, ...ADVISORY];
+function acceptedHeadersOf({ parameters = [] }: V1Endpoint): V1ParameterName[] {
+  // Some HTTP clients add an idempotency key to every write. Each write that is not safe to repeat honors the key, except
+  // for creating a token, where a repetition only creates another token.
+  const accepted: V1ParameterName[] = [...parameters, ...ADVISORY, 'idempotencyKey'];
   // One function evaluates both preconditions.
   if (parameters.includes('ifMatch')) accepted.push('ifNoneMatch');
-  // Some HTTP clients add an idempotency key to every write.
-  if (method !== 'POST' || REPEATABLE.includes(name) || /^\/v1\/(?:cluster|backup)/.test(path))
-    accepted.push('idempotencyKey');
   return accepted;
 }
 
@@ -100,17 +89,14 @@ const unsupportedHeader = (name: string): ErrorReply =>
   );
 
 /**
- * Creates a check that rejects a write with a precondition, an idempotency header or a message option that the endpoint
+ * Creates a check that rejects a write with a precondition, a producer header or a message option that the endpoint
  * would not honor. Reads are not checked, because browsers and caches add preconditions to them.
  */
 export function headerCheckOf(
-  name: V1EndpointName,
   row: V1Endpoint,
 ): (request: IncomingMessage) => ErrorReply | undefined {
   if (row.method === 'GET') return () => undefined;
-  const accepted = new Set<string>(
-    acceptedHeadersOf(name, row).map((each) => v1Parameters[each].name),
-  );
+  const accepted = new Set<string>(acceptedHeadersOf(row).map((each) => v1Parameters[each].name));
   const known = Object.values<V1Parameter>(v1Parameters).flatMap((each) =>
     each.in === 'header' ? each.name : [],
   );

@@ -101,7 +101,7 @@ function v1Route<Name extends V1EndpointName>(
   const { method, path, access, parameters = [], body, replies } = row;
   const parse = parserOf(name, row);
   const validate = validatorOf(name, row);
-  const checkHeaders = headerCheckOf(name, row);
+  const checkHeaders = headerCheckOf(row);
   const checkVersion = supportChecks[name];
   const inQuery = parameters.filter((each) => v1Parameters[each].in === 'query');
   const supportsTimeout = parameters.includes('timeoutMs');

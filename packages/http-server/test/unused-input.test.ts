@@ -87,15 +87,6 @@ describe('every /v1 endpoint', () => {
       expect(status).toBe(200);
     },
   );
-
-  it.each(endpoints.filter(({ name }) => name === 'changeMessages' || name === 'createToken'))(
-    '$name rejects an idempotency key, because a retry would run again',
-    (endpoint) =>
-      expectRejected(endpoint, { head: { 'Idempotency-Key': 'k' } }, [
-        'invalid-parameter',
-        '"Idempotency-Key"',
-      ]),
-  );
 });
 
 describe('deleting a topic', () => {

@@ -105,7 +105,7 @@ export const bulkEndpoints = {
       'A step scans the topic for at most half a second and changes up to 1,000 messages. Repeat the request with `cursor` set to the `nextCursor` from the previous response, until `nextCursor` is `null`. To end the operation early, stop sending requests. Messages published after the first step are not affected. A step is safe to retry, except that a repeated `replay` step publishes its copies again.\n\nIf an affected message is leased, the consumer gets the code `cancelled` when trying to settle the message. Deleted messages are counted as `purged` in the topic statistics. To search any part of a message other than its key, a client token also needs the `receive` scope.',
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['dryRun', 'timeoutMs'],
+    parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],
     body: bulkBodySchema,
     replies: { 200: bulkStepSchema },
     errors: [

@@ -1,16 +1,17 @@
 import type { BulkBody, BulkStep } from '@rrmq/contract';
-import { MESSAGES_PER_COMMAND_MAX } from '@rrmq/queue';
+import { MESSAGES_PER_COMMAND_MAX, VERSION_11, chargeMaxOf } from '@rrmq/queue';
 import { NotInLog } from '@rrmq/raft';
 import { checkRepublish, checkTransfer } from '../access/transfers.ts';
 import type { MaybeReply, Call } from '../call.ts';
 import { quote } from '../error-text.ts';
 import { queueError, unknownTopic } from '../queue-errors.ts';
 import { leadershipMoved } from '../errors.ts';
-import { ErrorReply, invalidBody, jsonReply } from '../reply.ts';
+import { ErrorReply, type Reply, invalidBody, jsonReply } from '../reply.ts';
 import type { Handlers, Input } from '../v1-api.ts';
 import { afterPurge, commit, confirm } from './steps.ts';
 import { commitRemoval } from './cancel.ts';
 import { parseMessageId } from './peek.ts';
+import { findFirstResponse, findRepeated, withFirstResponse, withOnlyResponse } from './repeats.ts';
 import { commitReplay } from './replay.ts';
 import { Selection, matcherOf } from './selection.ts';
 
@@ -19,6 +20,8 @@ const topicDeleted = (topic: string): ErrorReply =>
     'unknown-topic',
     `Topic ${quote(topic)} was deleted during this bulk operation, so the cursor is no longer valid.`,
   );
+
+const reply = (step: object): Reply => jsonReply(200, step);
 
 export const changeMessages: Handlers['changeMessages'] = (call, input) => {
   const { topic, body } = input;
@@ -32,7 +35,12 @@ export const changeMessages: Handlers['changeMessages'] = (call, input) => {
   if (invalidIndex !== -1)
     return invalidBody(`ids.${invalidIndex} must be a message ID, such as "7-1041".`);
   const isPurging = (): boolean => call.node.queue.ongoing(topic)?.purge !== undefined;
-  return confirm(call, () => afterPurge(call, isPurging, () => select(call, input)));
+  // An older version cannot recognize a repeated step, because each attempt selects other messages.
+  if (call.node.queue.version < VERSION_11) call.idempotencyKey = undefined;
+  return confirm(call, () => {
+    const first = findFirstResponse(call);
+    return first ? reply(first) : afterPurge(call, isPurging, () => select(call, input));
+  });
 };
 
 /**
@@ -48,18 +56,27 @@ function select(call: Call, { topic, query, body }: Input<'changeMessages'>): Ma
   const [ofTopic = number, after = 0, through = queue.lastSequence(topic)] =
     body.cursor?.split('-').map(Number) ?? [];
   const only = body.ids && sequencesOf(body.ids, number);
-  const range = { state: body.state, after, through, only, limit: MESSAGES_PER_COMMAND_MAX };
+  // The cursor moves past the selected messages, so one entry must be able to change all of them.
+  const budget = { bytesMax: queue.budgetBytes, sizeOf: chargeMaxOf };
+  const range = {
+    state: body.state,
+    after,
+    through,
+    only,
+    limit: MESSAGES_PER_COMMAND_MAX,
+    budget,
+  };
   const matches = matcherOf({ search: body.search, searchIn: body.in }, number);
   const selection = new Selection(queue, topic, range, matches);
-  const reply = (matched: number, changed: number) => {
+  const stepOf = (matched: number, changed: number): BulkStep => {
     const { next } = selection;
-    return jsonReply(200, {
+    return {
       matched,
       changed,
       progress: progressOf(call, topic, selection, through),
       nextCursor: next === undefined ? null : `${number}-${next}-${through}`,
       ...(query.dryRun === 'true' && { firstCursor: `${number}-0-${through}` }),
-    } satisfies BulkStep);
+    };
   };
   const scan = (): MaybeReply => {
     if (queue.topic(topic)?.number !== ofTopic) return topicDeleted(topic);
@@ -73,9 +90,16 @@ function select(call: Call, { topic, query, body }: Input<'changeMessages'>): Ma
       .filter(({ state }) => state !== 'dead' || body.action !== 'reject')
       .map(({ message }) => message.sequence);
     const matched = sequences.length;
-    if (matched === 0 || query.dryRun === 'true') return reply(matched, 0);
-    return change(call, body, { topic, topicNumber: number, sequences }, (changed) =>
-      reply(matched, changed),
+    if (query.dryRun === 'true') return reply(stepOf(matched, 0));
+    // An earlier attempt changed other messages but got no response, so the next step starts at the same position.
+    const changed = findRepeated(call, 'purged')?.purged ?? findRepeated(call, 'redriven')?.moved;
+    if (changed !== undefined) {
+      const nextCursor = `${number}-${after}-${through}`;
+      return withFirstResponse(call, { matched: changed, changed, progress: 0, nextCursor }, reply);
+    }
+    if (matched === 0) return withOnlyResponse(call, stepOf(0, 0), reply);
+    return change(call, body, { topic, topicNumber: number, sequences }, (count) =>
+      (count === 0 ? withOnlyResponse : withFirstResponse)(call, stepOf(matched, count), reply),
     );
   };
   return scan();

@@ -5,6 +5,7 @@ import { unknownMessage, unknownTopic } from '../queue-errors.ts';
 import { ErrorReply, jsonReply } from '../reply.ts';
 import type { Handlers } from '../v1-api.ts';
 import { parseMessageId } from './peek.ts';
+import { findRepeated } from './repeats.ts';
 import { commit, confirm } from './steps.ts';
 
 export const cancelMessage: Handlers['cancelMessage'] = (call, { topic, query }) => {
@@ -15,6 +16,7 @@ export const cancelMessage: Handlers['cancelMessage'] = (call, { topic, query })
     return unknownMessage(topic, id);
   const { topicNumber, sequence } = named;
   return confirm(call, () => {
+    if (findRepeated(call, 'purged')?.purged === 1) return jsonReply(200, { id });
     // With an idempotency key, a stored result may exist even though the topic has been deleted.
     if (call.idempotencyKey === undefined && !queue.has(topic)) return unknownTopic(topic);
     if ((queue.topic(topic)?.number ?? topicNumber) !== topicNumber)

@@ -1,12 +1,13 @@
 import type { V1ReplyOf } from '@rrmq/contract';
 import type { MoveTask, QueueView } from '@rrmq/queue';
 import { ANY_TOPIC, checkTransfer } from '../access/transfers.ts';
-import type { Call } from '../call.ts';
+import type { Call, MaybeReply } from '../call.ts';
 import { timeText } from '../json/message-text.ts';
 import { queueError, unknownTopic } from '../queue-errors.ts';
 import { type Reply, invalidBody, jsonReply } from '../reply.ts';
 import type { Handlers } from '../v1-api.ts';
 import { serveRead } from './reads.ts';
+import { findFirstResponse, withFirstResponse } from './repeats.ts';
 import { afterPurge, commit, confirm, withTopic } from './steps.ts';
 
 export const moveCalls = {
@@ -14,8 +15,8 @@ export const moveCalls = {
     if (body.to === topic)
       return invalidBody('to must not be the topic that the messages are moved from.');
     const start = () =>
-      commit(call, { kind: 'start-move', topic, ...body }, 'redriven', () =>
-        latestReply(201, call, topic),
+      commit(call, { kind: 'start-move', topic, ...body }, 'redriven', (_, at) =>
+        startedReply(call, topic, at),
       );
     const isPurging = () => call.node.queue.isPurging(topic);
     return (
@@ -38,13 +39,24 @@ export const moveCalls = {
       if (moves === undefined) return unknownTopic(topic);
       if (moves[0]?.state !== 'running') return queueError('no-move', { topic });
       const command = { kind: 'cancel-move', topic, number: moves[0].number } as const;
-      return commit(call, command, 'redriven', () => latestReply(200, call, topic));
+      return commit(call, command, 'redriven', () => latestReply(call, topic));
     }),
 } satisfies Partial<Handlers>;
 
-function latestReply(status: number, { node: { queue } }: Call, topic: string): Reply {
+/** Describes the task that the request started at log time `at`, which is in the past for a repeated request. */
+function startedReply(call: Call, topic: string, at: number): MaybeReply {
+  const { queue } = call.node;
+  const reply = (body: object): Reply => jsonReply(201, body);
+  const first = findFirstResponse(call);
+  if (first !== undefined) return reply(first);
+  const task = queue.moves(topic)?.find(({ startedAt }) => startedAt === at);
+  if (task !== undefined) return withFirstResponse(call, bodyOf(task, queue), reply);
+  return queue.has(topic) ? queueError('no-move', { topic }) : unknownTopic(topic);
+}
+
+function latestReply({ node: { queue } }: Call, topic: string): Reply {
   const [task] = queue.moves(topic) ?? [];
-  return task === undefined ? unknownTopic(topic) : jsonReply(status, bodyOf(task, queue));
+  return task === undefined ? unknownTopic(topic) : jsonReply(200, bodyOf(task, queue));
 }
 
 function bodyOf(task: MoveTask, queue: QueueView): V1ReplyOf<'startMove'> {

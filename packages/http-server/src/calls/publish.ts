@@ -11,6 +11,7 @@ import { withBlocked } from './fan-out.ts';
 import { propose, withIdempotencyKey, withTopic } from './steps.ts';
 import { checkDeliverAt, isList, parseMessages, withTraceContext } from './new-messages.ts';
 import { publishLines } from './publish-lines.ts';
+import { withFirstResponse } from './repeats.ts';
 
 const DEDUP_CONFLICT = invalidParameter(
   'dedupId cannot be combined with Producer-* headers, which already deduplicate retries. Use one or the other.',
@@ -36,7 +37,7 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
   const { queue } = call.node;
   const command = { kind: 'publish', topic, producer, messages } as const;
   const commit = (): undefined =>
-    propose(call, withIdempotencyKey(call, command), (result, time) => {
+    propose(call, withIdempotencyKey(call, command), (result, at) => {
       if (!result.ok) {
         const error = commandError(result, { ...command, idempotencyKey: call.idempotencyKey });
         const { subscriber } = result;
@@ -44,9 +45,11 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
       }
       if (result.kind !== 'published')
         throw new TypeError(`Unexpected result "${result.kind}" for a publish.`);
-      // With an idempotency key, the result may come from an earlier request, so `time` may not be the publish time.
-      const at = call.idempotencyKey === undefined ? time : undefined;
-      return publishedReply(call, result, { topic, queue, count: messages.length, at });
+      const ranges = rangesOf(result, { topic, queue, count: messages.length, at });
+      const reply = (first: readonly Range[]) => publishedReply(call, result.topicNumber, first);
+      // The time of a duplicate comes from its original, which may be gone when the request is repeated.
+      const hasDuplicates = ranges.some(({ duplicate }) => duplicate);
+      return hasDuplicates ? withFirstResponse(call, ranges, reply) : reply(ranges);
     });
   return withTopic(call, topic, () => {
     if (producer === undefined) return commit();
@@ -71,8 +74,8 @@ interface PublishDetails {
   readonly queue: QueueView;
   /** Number of messages in the command, including duplicates. */
   readonly count: number;
-  /** When the command was applied, if known. */
-  readonly at: LogTime | undefined;
+  /** When the command was first applied. */
+  readonly at: LogTime;
 }
 
 /** Consecutive messages whose results differ only in their sequence numbers. */
@@ -87,28 +90,30 @@ interface Range {
  * Builds a response matching `publishedSchema` or `publishedRangesSchema`. The status is 201, or 200 if all messages
  * were duplicates.
  */
-function publishedReply(call: Call, result: Published, details: PublishDetails): Reply {
-  const { topicNumber } = result;
-  const ranges = rangesOf(result, details);
+function publishedReply(call: Call, topicNumber: number, ranges: readonly Range[]): Reply {
+  const { queue } = call.node;
   const status = ranges.every(({ duplicate }) => duplicate) ? 200 : 201;
   // If the client accepts `BYTES_CODING` in responses, tell the client that this node also accepts that encoding in
   // requests (RFC 9110, §12.5.3).
   const { 'accept-encoding': codings } = call.headers;
   const coding = listsBytesCoding(codings) ? [headers.acceptEncoding, BYTES_CODING] : [];
   if (!wantsMinimal(call)) {
-    const texts = ranges.map((range) => messagesText(topicNumber, range, details.queue));
+    const texts = ranges.map((range) => messagesText(topicNumber, range, queue));
     return jsonTextReply(status, `{"messages":[${texts.join(',')}]}`, coding);
   }
-  const texts = ranges.map((range) => rangeText(topicNumber, range, details.queue));
+  const texts = ranges.map((range) => rangeText(topicNumber, range, queue));
   return jsonTextReply(status, `{"ranges":[${texts.join(',')}]}`, [...MINIMAL_APPLIED, ...coding]);
 }
 
 function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails): Range[] {
   const { firstSequence, duplicate: isRepeated } = result;
-  if (!isRepeated && result.repeated.length === 0 && at !== undefined) {
+  if (!isRepeated && result.repeated.length === 0) {
     return [{ sequence: firstSequence, count, publishedAt: at, duplicate: false }];
   }
   const repeated = new Map(result.repeated.map(({ position, sequence }) => [position, sequence]));
+  const isSameTopic = queue.topic(topic)?.number === result.topicNumber;
+  const findOriginal = (sequence: number) =>
+    isSameTopic ? queue.message(topic, sequence) : undefined;
   const ranges: Range[] = [];
   let next = firstSequence;
   for (let position = 0; position < count; position += 1) {
@@ -116,8 +121,7 @@ function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails
     const sequence = first ?? next;
     if (first === undefined) next += 1;
     const duplicate = isRepeated || first !== undefined;
-    const publishedAt =
-      (duplicate ? undefined : at) ?? queue.message(topic, sequence)?.message.publishedAt;
+    const publishedAt = duplicate ? findOriginal(sequence)?.message.publishedAt : at;
     const last = ranges.at(-1);
     if (
       last !== undefined &&

@@ -5,6 +5,7 @@ import { type Reply, jsonReply } from '../reply.ts';
 import type { ServingNode } from '../serving-node.ts';
 import type { Handlers } from '../v1-api.ts';
 import { serveDryRun, commit, propose, withTopic } from './steps.ts';
+import { findFirstResponse, findRepeated, withFirstResponse } from './repeats.ts';
 import { countMessages } from './peek.ts';
 import { UNFINISHED_STATES, logTimeOf, messagesIn } from './topic-body.ts';
 
@@ -25,6 +26,10 @@ export const purgeTopic: Handlers['purgeTopic'] = (call, { topic, query, body, w
         ? respondWhenPurged(call, topic, { topicNumber, purged, untilMs })
         : jsonReply(200, { purged, goesOn }),
     );
+  const first = findFirstResponse(call);
+  if (first !== undefined) return jsonReply(200, first);
+  // A repeated request must not cancel a redrive that has started since.
+  if (findRepeated(call, 'purged') !== undefined) return purge();
   return withTopic(call, topic, () => withoutRedrive(call, command, purge));
 };
 
@@ -52,11 +57,18 @@ function respondWhenPurged(
 ): undefined {
   const { queue, group } = call.node;
   let { purged } = first;
+  let hasEnded = false;
   const check = (isTimeUp: boolean): void => {
     const exists = queue.topic(topic)?.number === first.topicNumber;
     if (exists) purged = queue.purged(topic) ?? purged;
     const goesOn = exists && queue.ongoing(topic)?.purge !== undefined;
-    if (isTimeUp || !goesOn) call.respond(jsonReply(200, { purged, goesOn }));
+    if (hasEnded || (goesOn && !isTimeUp)) return;
+    hasEnded = true;
+    const reply = (body: object): Reply => jsonReply(200, body);
+    // A client waits for a running purge by repeating its request, so only the final response is stored.
+    call.respond(
+      goesOn ? reply({ purged, goesOn }) : withFirstResponse(call, { purged, goesOn }, reply),
+    );
   };
   const endWatch = group.watchProgress(() => check(false));
   const timer = setTimeout(() => check(true), first.untilMs - performance.now());

@@ -14,6 +14,7 @@ import {
   type Settled,
   type TopicSettings,
   VERSION_9,
+  VERSION_11,
   commandVersion,
   leaseTerms,
   prefetchReserveMs,
@@ -109,8 +110,12 @@ function isLimited({ node }: Call, topic: string): boolean {
 }
 
 /** Returns the response's `retains` and `limited` fields, where they apply, each with a trailing comma. */
-function settingsText({ slots }: Receive, settings: TopicSettings | undefined): string {
-  const retains = settings?.retention === undefined ? '' : '"retains":true,';
+function settingsText(
+  { slots }: Receive,
+  settings: TopicSettings | undefined,
+  hasRetention = settings?.retention !== undefined,
+): string {
+  const retains = hasRetention ? '"retains":true,' : '';
   if (slots === undefined) return retains;
   return `${retains}"limited":${settings !== undefined && hasDeliveryLimits(settings)},`;
 }
@@ -177,6 +182,7 @@ interface Received {
   readonly settled: readonly Settled[];
   readonly deliveries: readonly Delivery[];
   readonly leased?: LeasedNow | undefined;
+  readonly retains?: true;
 }
 
 /** Sends the received messages, and renews their leases until the response reaches the client. */
@@ -211,7 +217,10 @@ function receivedReply(call: Call, request: Receive, received: Received): Reply 
   const limit = maxFailures === undefined ? '' : `"maxFailures":${maxFailuresBody(maxFailures)},`;
   const text = new JsonText(queue, { reserveMs, usesBytesCoding, prefersRaw });
   text.add(`{"settled":${settledText(tokens, settled, queue)},`);
-  text.add(`${limit}${settingsText(request, settings)}"messages":[`);
+  // A stored result knows whether the topic had retention at the time.
+  const isStored = call.idempotencyKey !== undefined && queue.version >= VERSION_11;
+  const retains = isStored ? received.retains === true : undefined;
+  text.add(`${limit}${settingsText(request, settings, retains)}"messages":[`);
   let separator = '';
   const list = isMinimal ? leased.list(prefersRaw) : received.deliveries;
   // A stored result has no `leased`, and its deliveries were already counted.

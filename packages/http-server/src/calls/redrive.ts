@@ -1,10 +1,11 @@
-import { type QueueView, RECEIVE_BYTES_MAX, type Redrive } from '@rrmq/queue';
+import { type QueueView, type Redrive, VERSION_11, budgetSizeOf } from '@rrmq/queue';
 import { checkRepublish } from '../access/transfers.ts';
 import type { MaybeReply } from '../call.ts';
 import { queueError } from '../queue-errors.ts';
 import { type Reply, invalidBody, jsonReply } from '../reply.ts';
 import type { Handlers } from '../v1-api.ts';
-import { afterPurge, serveDryRun, commit, withTopic } from './steps.ts';
+import { findRepeated } from './repeats.ts';
+import { afterPurge, serveDryRun, commit, confirm, withTopic } from './steps.ts';
 import { countMessages, parseMessageId } from './peek.ts';
 
 export const redriveDead: Handlers['redrive'] = (call, { topic, query, body }) => {
@@ -31,9 +32,8 @@ export const redriveDead: Handlers['redrive'] = (call, { topic, query, body }) =
   };
   const start = (): MaybeReply => {
     const command = commandNow();
-    return command.sequences?.length === 0
-      ? finished(0)
-      : commit(call, command, 'redriven', progress);
+    if (command.sequences?.length !== 0) return commit(call, command, 'redriven', progress);
+    return confirm(call, () => finished(findRepeated(call, 'redriven')?.moved ?? 0));
   };
   return withTopic(call, topic, () => afterPurge(call, isPurging, start));
 };
@@ -67,8 +67,8 @@ async function previewRedrive(queue: QueueView, command: Redrive): Promise<Reply
 }
 
 /**
- * Counts the dead letters that a redrive by ID would move. Like the redrive command, counting stops after 4 MiB of
- * message bodies.
+ * Counts the dead letters that a redrive by ID would move. Like the redrive command, counting stops when the
+ * messages fill the budget of an entry.
  */
 function countByIds(
   queue: QueueView,
@@ -78,11 +78,12 @@ function countByIds(
   let count = 0;
   let bytes = 0;
   for (const sequence of new Set(sequences.toSorted((a, b) => a - b))) {
-    if (bytes >= RECEIVE_BYTES_MAX) break;
+    if (bytes >= queue.budgetBytes) break;
     const peeked = queue.message(topic, sequence);
     if (peeked?.state !== 'dead') continue;
-    const { length } = peeked.message.body;
-    bytes += length;
+    const { message } = peeked;
+    const { length } = message.body;
+    bytes += queue.version >= VERSION_11 ? budgetSizeOf(queue, message) : length;
     if (length <= bytesMax) count += 1;
   }
   return count;

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { PAGE_LIMIT_DEFAULT, scheduleNameSchema } from '@rrmq/contract';
 import {
+  type Published,
   type PutSchedule,
   SCHEDULED_BYTES_MAX,
   type Schedule,
@@ -30,6 +31,7 @@ import {
 import type { Handlers, Input } from '../v1-api.ts';
 import { newMessage } from './new-messages.ts';
 import { serveRead } from './reads.ts';
+import { findRepeated } from './repeats.ts';
 import { scheduleJson, summaryOf, timingOf } from './schedule-body.ts';
 import { commitOrRetry, confirm, propose, withIdempotencyKey } from './steps.ts';
 import { logTimeOf } from './topic-body.ts';
@@ -48,9 +50,13 @@ export const scheduleCalls = {
   pauseSchedule: (call) => setPaused(call, true),
   resumeSchedule: (call) => setPaused(call, false),
   runSchedule: (call) =>
-    confirm(call, () =>
-      withSchedule(call, (found) => checkWrite(call, found.topic) ?? run(call, found)),
-    ),
+    confirm(call, () => {
+      const repeated = find(call, call.params.name ?? '')
+        ? undefined
+        : findRepeated(call, 'published');
+      if (repeated !== undefined) return ranReply(repeated);
+      return withSchedule(call, (found) => checkWrite(call, found.topic) ?? run(call, found));
+    }),
   deleteSchedule,
 } satisfies Partial<Handlers>;
 
@@ -141,9 +147,12 @@ function run(call: Call, { name, topic }: Schedule): MaybeReply {
       return commandError(result, { name, topic, idempotencyKey: call.idempotencyKey });
     if (result.kind !== 'published')
       throw new TypeError(`Unexpected result "${result.kind}" for a schedule run.`);
-    return jsonReply(200, { id: messageId(result.topicNumber, result.firstSequence) });
+    return ranReply(result);
   });
 }
+
+const ranReply = ({ topicNumber, firstSequence }: Published): Reply =>
+  jsonReply(200, { id: messageId(topicNumber, firstSequence) });
 
 function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
   const { query, body } = input;

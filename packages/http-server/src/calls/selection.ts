@@ -85,6 +85,8 @@ interface SelectionRange extends PeekRange {
   readonly through?: number;
   /** If set, only messages with these sequence numbers are included. The numbers must be in ascending order. */
   readonly only?: readonly number[] | undefined;
+  /** How to measure messages, and the total size at which the page ends. Defaults to a limit on memory. */
+  readonly budget?: { readonly bytesMax: number; sizeOf(peeked: PeekedMessage): number };
 }
 
 const sizeOf = ({ message, completion }: PeekedMessage): number =>
@@ -136,17 +138,18 @@ export class Selection {
     this.#endsMs ??= performance.now() + SEARCH_MS_MAX;
     // Completed messages are listed by completion, so their sequences do not mark the end of the range.
     const end = state === 'completed' && only === undefined ? Infinity : through;
+    const { budget = { bytesMax: RECEIVE_BYTES_MAX, sizeOf } } = this.#range;
     const page = this.#read(this.next ?? end);
     for (const peeked of page.messages) {
       const { sequence } = peeked.message;
       if (sequence > end) break;
-      if (this.messages.length === limit || this.#bytes >= RECEIVE_BYTES_MAX) return true;
+      if (this.messages.length === limit || this.#bytes >= budget.bytesMax) return true;
       this.next = peeked.cursor ?? sequence;
       this.completedAt = peeked.completion?.at;
       const isInState = state === 'all' ? peeked.state !== 'completed' : peeked.state === state;
       if (!isInState || sequence > through || this.#matches?.(peeked) === false) continue;
       this.messages.push(copyOf(peeked));
-      this.#bytes += sizeOf(peeked);
+      this.#bytes += budget.sizeOf(peeked);
     }
     this.next = page.next === undefined || page.next >= end ? undefined : page.next;
     // If there is no search term, finish after the first batch that has results, so that the page reflects a single

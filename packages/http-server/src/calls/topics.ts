@@ -15,8 +15,9 @@ import { type Precondition, isMet, parsePrecondition } from '../preconditions.ts
 import { commandError, queueError, unknownTopic } from '../queue-errors.ts';
 import { ErrorReply, invalidBody, jsonReply } from '../reply.ts';
 import type { Handlers, Input } from '../v1-api.ts';
-import { commit, confirm, propose, withTopic } from './steps.ts';
+import { type Success, commit, confirm, propose, withTopic } from './steps.ts';
 import { serveRead } from './reads.ts';
+import { findRepeated } from './repeats.ts';
 import {
   etagOf,
   messagesIn,
@@ -120,18 +121,23 @@ function checked(
 
 function deleteTopic(call: Call, { topic, query }: Input<'deleteTopic'>): MaybeReply {
   const isDryRun = query.dryRun === 'true';
+  const reply = ({ topicNumber, messages }: Success<'topic-deleted'>) =>
+    jsonReply(200, { number: topicNumber, messages });
   const remove = (condition: { readonly expected?: TopicVersion }) =>
-    commit(call, { kind: 'delete-topic', topic, ...condition }, 'topic-deleted', (deleted) =>
-      jsonReply(200, { number: deleted.topicNumber, messages: deleted.messages }),
+    commit(call, { kind: 'delete-topic', topic, ...condition }, 'topic-deleted', reply);
+  const removeIfMatching = () =>
+    withMatchingTopic(call, topic, (found, precondition) =>
+      isDryRun
+        ? jsonReply(200, { number: found.number, messages: messagesIn(call.node.queue, topic) })
+        : remove(expectedBy(precondition, found)),
     );
+  if (call.idempotencyKey === undefined || isDryRun) return removeIfMatching();
   // With an idempotency key, a stored result may exist even though the topic has been deleted.
-  if (call.idempotencyKey !== undefined && !isDryRun && parsePrecondition(call) === undefined)
-    return remove({});
-  return withMatchingTopic(call, topic, (found, precondition) =>
-    isDryRun
-      ? jsonReply(200, { number: found.number, messages: messagesIn(call.node.queue, topic) })
-      : remove(expectedBy(precondition, found)),
-  );
+  if (parsePrecondition(call) === undefined) return remove({});
+  return confirm(call, () => {
+    const repeated = findRepeated(call, 'topic-deleted');
+    return repeated === undefined ? removeIfMatching() : reply(repeated);
+  });
 }
 
 /** Pauses or resumes a topic. An empty body applies to both publishing and receiving. */
