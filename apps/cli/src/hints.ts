@@ -24,9 +24,10 @@ export function topicArgument(name: string | undefined): string {
 
 /**
  * Matches the space between two sentences. Also matches quoted names, so that a period inside a name is not mistaken
- * for the end of a sentence.
+ * for the end of a sentence. A sentence that refers to the previous one stays attached to it.
  */
-const SENTENCE_GAP = /"(?:[^"\\]|\\.)*"|(?<=\.) (?=[A-Z])/g;
+const SENTENCE_GAP =
+  /"(?:[^"\\]|\\.)*"|(?<=\.) (?=[A-Z])(?!Until then|Then\b|Otherwise|Alternatively|After that)/g;
 const ENDPOINT = /\b(?:GET|PUT|POST|PATCH|DELETE) \//;
 const ADVICE =
   /^(?:Ask|Change|Check|Choose|Connect|Consume|Create|Delete|If (?:the error|that port)|Lower|Remove|Resume|Retry|Run|Send|Split|Start|To|Upgrade|Upload|Use|Wait)\b/;

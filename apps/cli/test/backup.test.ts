@@ -4,7 +4,9 @@ import { mkdtemp, readFile, readdir, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { RrmqError } from '@rrmq/client';
 import { encodeBackupChunkHead, encodeBackupStart, encodeBackupTrailer } from '@rrmq/contract';
+import { describeError } from '../src/hints.ts';
 import { countingBytes } from '../src/terminal/progress.ts';
 import { noColors } from '../src/terminal/text.ts';
 import { formatBytes } from '../src/units.ts';
@@ -203,6 +205,13 @@ describe('rrmq backup restore', () => {
     const ran = await onNode(['backup', 'restore', '-'], { stdin: [backup] });
     expect(ran.code).toBe(code);
     expect(ran.err).toContain(next);
+  });
+
+  it('drops a sentence of an error together with the advice that it refers to', () => {
+    const text =
+      'This node lost leadership during the restore. Upload the backup again. Until then, the cluster accepts no other writes.';
+    const error = new RrmqError(text, { code: 'no-leader', outcome: 'none', retryable: true });
+    expect(describeError(error)).toBe('This node lost leadership during the restore.');
   });
 
   it('exits with 130 or 5 when interrupted', async () => {
