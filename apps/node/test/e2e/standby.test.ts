@@ -5,8 +5,10 @@ import { type RrmqClient, type RrmqError, connect } from '@rrmq/client';
 import { ExitCode } from '../../src/node-failure.ts';
 import { Authority } from '../processes/authority.ts';
 import { DistantAddress } from '../processes/distant-address.ts';
+import { freePorts } from '../processes/free-ports.ts';
 import { JoinedNode } from '../processes/joined-node.ts';
 import { Program } from '../processes/program.ts';
+import { rrmq } from '../processes/rrmq.ts';
 import { TempFolder } from '../processes/temp-folder.ts';
 import { TestCluster } from '../processes/test-cluster.ts';
 import { until } from '../processes/until.ts';
@@ -69,6 +71,24 @@ const segmentsOf = (directory: string): string[] =>
 });
 
 describe('a standby', () => {
+  it('has no lag in the API or the metrics while the leader has not reached it', async () => {
+    await using cluster = await TestCluster.start(1);
+    await using client = connect(cluster.urls);
+    const [port = 0] = await freePorts(1);
+    await client.cluster.addMember({ address: { ip: '127.0.0.1', port }, as: 'learner' });
+    expect(await lagMs(client)).toBeUndefined();
+    const metrics = await (await fetch(`${cluster.url(0)}/metrics`)).text();
+    expect(metrics).toContain('rrmq_raft_peer_lag_entries{peer="2"}');
+    expect(metrics).not.toContain('rrmq_raft_peer_lag_seconds{');
+    const { stdout } = await rrmq(cluster.urls, ['cluster', 'status']);
+    expect(
+      stdout
+        .trim()
+        .split('\n')
+        .map((line) => line.split('\t')[7]),
+    ).toEqual(['0.0', '-']);
+  });
+
   it('takes over, and its clients refuse the old cluster but accept a recreated one', async () => {
     await using old = await TestCluster.start(1);
     await using standby = new JoinedNode(old.folder, 'standby');

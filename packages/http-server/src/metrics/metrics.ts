@@ -167,8 +167,11 @@ function raftMetrics(status: GroupStatus, gauges: GroupGauges, leaderChanges: nu
 }
 
 function peerMetrics({ configuration }: GroupStatus, gauges: GroupGauges): string[] {
-  const ofPeers = (valueOf: (peer: PeerGauges) => number): Sample[] =>
-    gauges.peers.map((peer) => ({ labels: { peer: peer.id }, value: valueOf(peer) }));
+  const ofPeers = (valueOf: (peer: PeerGauges) => number | undefined): Sample[] =>
+    gauges.peers.flatMap((peer) => {
+      const value = valueOf(peer);
+      return value === undefined ? [] : [{ labels: { peer: peer.id }, value }];
+    });
   return [
     gauge(
       'rrmq_raft_peer_lag_entries',
@@ -177,8 +180,8 @@ function peerMetrics({ configuration }: GroupStatus, gauges: GroupGauges): strin
     ),
     gauge(
       'rrmq_raft_peer_lag_seconds',
-      'Age of the oldest log entry that a peer has not acknowledged. Reported by the leader only.',
-      ofPeers(({ lagMs = 0 }) => lagMs / 1000),
+      'Age of the oldest log entry that a peer has not acknowledged, if known. Reported by the leader only.',
+      ofPeers(({ lagMs }) => (lagMs === undefined ? undefined : lagMs / 1000)),
     ),
     gauge(
       'rrmq_raft_peer_learner',
