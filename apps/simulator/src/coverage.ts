@@ -113,6 +113,8 @@ export const WORKFLOW_PATHS = [
   'attributes-filled-receive',
   /** A repeated request was executed again, because its stored result had been dropped. */
   'stored-result-dropped',
+  /** A repeated request had another command, and was recognized by its hash. */
+  'repeated-by-hash',
   'secret-renewed',
 ] as const;
 
@@ -121,8 +123,10 @@ export const JOB_PATHS = [
   'completed',
   /** A message that was delivered more than once kept its progress when it completed. */
   'completed-with-progress',
-  /** An ack exceeded the entry's budget, so a later entry completed the message. */
-  'completion-deferred',
+  /** An entry used up its budget before it had applied all of its settlements. */
+  'settlements-left-over',
+  /** A command that selects messages by state had to wait for the dependents of a step. */
+  'dependents-pending',
   'trimmed-by-count',
   'trimmed-by-size',
   'trimmed-by-age',
@@ -234,6 +238,7 @@ export class Coverage {
       if (result.code === 'paused' || result.code === 'topic-full') this.add(result.code);
       if (result.code === 'not-waiting' || result.code === 'subscription-loop')
         this.add(result.code);
+      if (result.code === 'dependents-pending') this.add(result.code);
       if (result.subscriber !== undefined) this.add('refused-by-subscriber');
       return;
     }

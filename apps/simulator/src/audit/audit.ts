@@ -39,6 +39,7 @@ type Entry = AppliedCommand<QueueResult>;
 
 /** A request with an idempotency key. */
 interface Request {
+  readonly hash: string | undefined;
   readonly command: Buffer;
   readonly result: QueueResult;
   readonly at: number;
@@ -212,22 +213,27 @@ export class Audit {
   /** Returns true if a command with an idempotency key should be executed, or false if the key is already in use. */
   #isNew(once: Extract<DecodedCommand, { kind: 'once' }>, result: QueueResult): boolean {
     const { key, bytes: command } = once;
+    const hash = once.request?.toString('hex');
     const { at } = this.#now;
     const before = this.#requests.get(key);
     if (before === undefined || at >= before.at + REQUEST_MS) {
-      if (result.ok) this.#requests.set(key, { command, result, at });
+      if (result.ok) this.#requests.set(key, { command, hash, result, at });
       return true;
     }
-    if (!before.command.equals(command)) {
+    const isSameCommand = before.command.equals(command);
+    if (!isSameCommand && hash !== undefined && hash === before.hash)
+      this.#coverage.add('repeated-by-hash');
+    else if (!isSameCommand) {
       if (!result.ok && result.code === 'key-reused') return false;
       this.#fail(`a different command was executed with the idempotency key ${key}`);
     }
     this.#coverage.add('once-repeated');
     if (isDeepStrictEqual(before.result, result)) return false;
-    const mayBeDropped = this.#budget.isSmall && once.command.kind === 'receive';
+    const mayBeDropped =
+      this.#budget.isSmall && ['receive', 'store-response'].includes(once.command.kind);
     if (!mayBeDropped) this.#fail(`the request with the idempotency key ${key} was executed twice`);
     this.#coverage.add('stored-result-dropped');
-    if (result.ok) this.#requests.set(key, { command, result, at });
+    if (result.ok) this.#requests.set(key, { command, hash, result, at });
     return true;
   }
 
@@ -333,7 +339,7 @@ export class Audit {
         if (command.kind !== 'settle') return this.#mismatch(command, result);
         return topic.settled(command.settle, result.settled, now);
       case 'purged':
-        if (command.kind === 'remove') return topic.removed(command, now);
+        if (command.kind === 'remove') return topic.removed(command, now, this.#budget.isSmall);
         topic.isPurged = true;
         return;
       case 'topic-updated':

@@ -1,5 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { DecodedPlainCommand, KeySettings, QueueResult } from '@rrmq/queue';
+import {
+  type DecodedPlainCommand,
+  type KeySettings,
+  type QueueResult,
+  VERSION_11,
+} from '@rrmq/queue';
 import { InvariantViolated } from '../report.ts';
 import type { Step } from './rules.ts';
 import type { Shared } from './topic-audit.ts';
@@ -34,6 +39,8 @@ export class BudgetAudit {
     if (result.kind === 'published' && result.advances !== undefined) {
       this.#shared.coverage.add('evictions-deferred');
     }
+    if ('settle' in command && 'settled' in result)
+      this.#checkStop(command.settle.length, result.settled.length, now);
     if (result.kind === 'received') this.#checkReceive(result, now);
     this.#trackRechecks(command, result, now);
   }
@@ -74,6 +81,14 @@ export class BudgetAudit {
     throw new InvariantViolated(
       `entry ${index} evicted ${evicted} messages, but has only ${steps} steps`,
     );
+  }
+
+  /** Checks that an entry leaves settlements over only if it may have used up its budget, and always makes progress. */
+  #checkStop(listed: number, settled: number, { index, view }: Step): void {
+    if (settled >= listed) return;
+    if (settled === 0 || !this.isSmall || view.version < VERSION_11)
+      throw new InvariantViolated(`entry ${index} applied ${settled} of ${listed} settlements`);
+    this.#shared.coverage.add('settlements-left-over');
   }
 
   /** Checks that only the last message of a receive reaches the byte limit. */

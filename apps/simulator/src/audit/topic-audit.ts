@@ -264,10 +264,11 @@ export class TopicAudit {
   }
 
   /** Checks that removed messages are gone or dead-lettered, and marks their active leases as canceled. */
-  removed({ sequences, rejectedFor }: Remove, now: Step): void {
+  removed({ sequences, rejectedFor }: Remove, now: Step, mayStopEarly: boolean): void {
     for (const sequence of sequences) {
       const state = now.view.message(this.name, sequence)?.state;
       if (state !== undefined && (rejectedFor === undefined || state !== 'dead')) {
+        if (mayStopEarly && sequence !== sequences[0]) return;
         this.#fail(now, `message ${sequence} was removed but is still ${state}`);
       }
       const tracked = this.messages.get(sequence);
@@ -337,7 +338,7 @@ export class TopicAudit {
     results: readonly Settled[],
     now: LogPosition,
   ): void {
-    if (items.length !== results.length) this.#fail(now, 'expected one result per settlement');
+    if (results.length > items.length) this.#fail(now, 'there are more results than settlements');
     for (const [index, item] of items.entries()) {
       const result = results[index];
       if (result !== undefined) this.#settle(item, result, now);

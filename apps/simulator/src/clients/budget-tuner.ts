@@ -1,8 +1,10 @@
 import {
   type Command,
+  REQUEST_HASH_BYTES,
   SECRET_BYTES,
   type TopicSettings,
   VERSION_6,
+  VERSION_11,
   defaultKeySettings,
 } from '@rrmq/queue';
 import { pick } from '../random.ts';
@@ -19,6 +21,8 @@ const SET_BUDGET_CHANCE = 0.2;
 
 const RECHECK_CHANCE = 0.4;
 
+const REPEAT_EVERY = 5;
+
 /**
  * A client that sets budgets so small that the other clients exhaust them. It also repeats idempotent receive requests,
  * whose results may have been dropped, and replaces the secret for lease tokens, and receives while keys are rechecked.
@@ -27,6 +31,7 @@ export class BudgetTuner {
   readonly #client: Client;
   #hasSetBudget = false;
   #published = 0;
+  #repeated = 0;
   #lastReceive: Command | undefined;
 
   constructor(client: Client) {
@@ -43,6 +48,8 @@ export class BudgetTuner {
     const machine = client.target()?.machine;
     if (machine === undefined || machine.version < VERSION_6) return this.start();
     client.propose(this.#command(), () => this.start());
+    if (machine.version >= VERSION_11 && client.calls % REPEAT_EVERY === 0)
+      this.#repeatWithOtherCommand();
     const topic = pick(client.random, WORKFLOW_TOPICS);
     const settings = machine.topic(topic)?.settings;
     if (settings !== undefined && client.random.chance(RECHECK_CHANCE))
@@ -70,6 +77,21 @@ export class BudgetTuner {
       receive,
     ];
     for (const command of commands) client.propose(command, () => undefined);
+  }
+
+  /** Sends a request twice, with a command that differs each time, as a server does whose state has changed. */
+  #repeatWithOtherCommand(): void {
+    const client = this.#client;
+    this.#repeated += 1;
+    const once = {
+      kind: 'once',
+      key: `repeated:${this.#repeated}`,
+      request: Buffer.alloc(REQUEST_HASH_BYTES),
+    } as const;
+    for (const text of ['first', 'second']) {
+      const command = { kind: 'store-response', response: Buffer.from(text) } as const;
+      client.propose({ ...once, command }, () => undefined);
+    }
   }
 
   #command(): Command {

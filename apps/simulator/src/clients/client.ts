@@ -60,11 +60,11 @@ export class Client {
     return { kind: 'once', key: `${this.name}:${this.#requests}`, command };
   }
 
-  /** Retries a command until it is committed or the client stops. */
+  /** Retries a command until it is applied or the client stops. */
   retry(command: Command, done: (result: QueueResult) => void): void {
     if (this.isStopped) return;
     this.propose(command, (outcome) => {
-      if (outcome.kind === 'committed') done(outcome.result);
+      if (outcome.kind === 'committed' && !mustRepeat(outcome.result)) done(outcome.result);
       else this.later(() => this.retry(command, done));
     });
   }
@@ -132,6 +132,10 @@ export function withTimeout<T>(world: Cluster['world'], fallback: T, done: (resp
   return finish;
 }
 
+/** Returns whether the entry only did earlier work, so that the server would propose the command again. */
+const mustRepeat = (result: QueueResult): boolean =>
+  !result.ok && result.code === 'dependents-pending';
+
 type ErrorCode = Extract<QueueResult, { ok: false }>['code'];
 
 /** Throws unless the result is a success or one of the expected errors. */
@@ -140,6 +144,6 @@ export function requireResult(
   result: QueueResult,
   expectedErrors: readonly ErrorCode[],
 ): void {
-  if (result.ok || expectedErrors.includes(result.code)) return;
+  if (result.ok || mustRepeat(result) || expectedErrors.includes(result.code)) return;
   throw new InvariantViolated(`${what} failed with the unexpected error ${result.code}`);
 }

@@ -52,6 +52,17 @@ const BUGS: readonly Mutant[] = [
     patches: [{ file: LOADING, find: 'await loadResultSizes(state, source);', replace: '' }],
   },
   {
+    name: 'request-hash-ignored',
+    what: 'a repeated request is rejected if the leader built another command from it (decision 0047)',
+    patches: [
+      {
+        file: 'queue/src/state/dedup/requests.ts',
+        find: 'request?.copy(fingerprint, REQUEST_HASH_BYTES);',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'old-tokens-stay-valid',
     what: 'renewing the secret keeps the old secret, so earlier lease tokens still settle messages',
     patches: [

@@ -121,12 +121,51 @@ const BUGS: readonly Mutant[] = [
   },
   {
     name: 'deferred-ack-dead-lettered',
-    what: 'an ack that exceeds the budget of its entry ends as a dead letter',
+    what: 'below version 11, an ack that exceeds the budget of its entry ends as a dead letter',
+    needsRecordedLogs: true,
     patches: [
       {
         file: 'queue/src/lifecycle/lease.ts',
         find: 'if (ack !== undefined) return complete(state, topic, lease, ack);',
         replace: '',
+      },
+    ],
+  },
+  {
+    name: 'confirmed-ack-deferred',
+    what: 'an entry confirms the acks that exceed its budget, and leaves their messages leased (decision 0047)',
+    patches: [
+      {
+        file: 'queue/src/commands/settle.ts',
+        find: 'version >= VERSION_11 && !hasBytes(budget)',
+        replace: 'false',
+      },
+      {
+        file: 'queue/src/lifecycle/dead-letter.ts',
+        find: 'state.version < VERSION_11 && ',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'purge-sees-pending-dependents',
+    what: 'a purge or a redrive runs before the dependents of a finished step are updated (decision 0047)',
+    patches: [
+      {
+        file: 'queue/src/commands/definition.ts',
+        find: 'mustWait && !finishFlowTasks(state)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'copied-results-are-free',
+    what: 'the result and the failure history that are copied with a message do not count toward the budget (decision 0034)',
+    patches: [
+      {
+        file: 'queue/src/lifecycle/budget.ts',
+        find: 'charges.bytes += extraBytes + ',
+        replace: 'charges.bytes += ',
       },
     ],
   },

@@ -1,4 +1,4 @@
-import { type DecodedSettlement, messageId } from '@rrmq/queue';
+import { type DecodedSettlement, VERSION_11, messageId } from '@rrmq/queue';
 import type { Coverage } from '../../coverage.ts';
 import {
   type JobEntry,
@@ -25,7 +25,7 @@ const FOLLOW_UP_ERRORS = new Set(['unknown-target', 'paused', 'topic-full']);
 export class CompletionAudit {
   readonly #coverage: Coverage;
   readonly #acks = new Map<string, Ack>();
-  /** The acks whose messages have not completed yet, because the entry's budget was used up. */
+  /** The acks whose messages have not completed yet, because an entry below version 11 used up its budget. */
   readonly #pending = new Set<Ack>();
   readonly #progress = new Map<string, string | undefined>();
 
@@ -65,6 +65,8 @@ export class CompletionAudit {
     const ack = { ...details, seen, at: entry.now.at };
     this.#acks.set(id, ack);
     this.#pending.add(ack);
+    if (entry.now.view.version >= VERSION_11 && isUnfinished(entry.after.messages.get(id)))
+      fail(entry, `${id} is unfinished, although its ack was confirmed`);
   }
 
   /**
@@ -72,7 +74,7 @@ export class CompletionAudit {
    * shows how many of the missing messages completed. Deferred acks complete in sequence order.
    */
   #resolve(entry: JobEntry): Ack[] {
-    const { after, now } = entry;
+    const { after } = entry;
     const ended = [...this.#pending]
       .filter(({ seen }) => after.messages.get(seen.id)?.state !== 'leased')
       .toSorted((a, b) => a.seen.message.sequence - b.seen.message.sequence);
@@ -84,9 +86,7 @@ export class CompletionAudit {
       const isRemoval = mayDiscard || entry.command.kind === 'remove';
       if (count > own.length || (count < own.length && !isRemoval))
         fail(entry, `${is.name} counted ${count} acks, but ${own.length} acked messages ended`);
-      const completions = own.slice(0, count);
-      this.#coverage.add('completion-deferred', completions.filter(({ at }) => at < now.at).length);
-      return completions;
+      return own.slice(0, count);
     });
   }
 
