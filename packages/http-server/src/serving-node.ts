@@ -69,13 +69,15 @@ export type ServingNode = Readonly<ReturnType<typeof newServingNode>>;
 
 export function newServingNode(parts: NodeParts) {
   const { group, queue, limits, guard } = parts;
-  const receives = new WaitingReceives({ group, queue, timers: new NodeTimers(), newSecret });
+  const timers = new NodeTimers();
+  const receives = new WaitingReceives({ group, queue, timers, newSecret });
   const responses = new ResponseTracker(limits.streamIdleMs);
   const bodyBudget: BodyBudget = { bytes: 0, bytesMax: limits.arrivingBytesMax };
   const defaultTimeouts = [limits.commitTimeoutMs, V1_TIMEOUT_MS];
   const [history, timings] = [new History({ group, queue }), new Timings()];
   return {
     ...parts,
+    timers,
     history,
     timings,
     workers: new Workers({ group, queue, history, timings }),
@@ -84,7 +86,7 @@ export function newServingNode(parts: NodeParts) {
     bodyBudget,
     publishes: new PublishBatcher(group, queue),
     outcomeWaits: new OutcomeWaits(queue, limits.outcomeWaitsMax),
-    producerOrder: new ProducerOrder(new NodeTimers()),
+    producerOrder: new ProducerOrder(timers),
     leaderChanges: new LeaderChanges(group, limits.retryMs),
     openCalls: new OpenCalls({ guard, group, queue }),
     streams: new MessageStreams({ group, queue, receives }),

@@ -73,6 +73,7 @@ export type {
 } from './job-view.ts';
 export {
   /** @internal */ continueOnce,
+  /** @internal */ proposeLaterPart,
   /** @internal */ proposeWhole,
 } from './leader/command-proposer.ts';
 export { /** @internal */ HistoryPurger } from './leader/history-purger.ts';

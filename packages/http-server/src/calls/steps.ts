@@ -6,6 +6,7 @@ import {
   VERSION_11,
   commandEffect,
   commandVersion,
+  proposeLaterPart,
   proposeWhole,
 } from '@rrmq/queue';
 import { type LogTime, NotInLog, type Outcome, type RefusalReason, logTime } from '@rrmq/raft';
@@ -119,7 +120,7 @@ export function proposeAfterEffect(
       proposeOnFullDisk(call, command, end);
     else call.respond(outcome.kind === 'committed' ? then(outcome.result) : NOT_COMMITTED_IN_TIME);
   };
-  proposeWhole(call.node, command, commandEffect(command), end);
+  proposeLaterPart(call.node, command, commandEffect(command), end);
 }
 
 /** Total size of the results that consumers can store under idempotency keys while disk space is low. */

@@ -1,6 +1,6 @@
 // Proposes commands that may need more than one log entry. See `docs/decisions/0047-outcomes-are-never-deferred.md`.
 import { createHash } from 'node:crypto';
-import type { FinalOutcome, Group, Outcome } from '@rrmq/raft';
+import type { FinalOutcome, Group, Outcome, Ports } from '@rrmq/raft';
 import { type Command, encodeCommand } from '../commands/command.ts';
 import type { Once } from '../commands/once.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
@@ -8,6 +8,7 @@ import { deliveriesIn, settlementsAfter } from '../commands/settlement.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { QueueResult, Received, Settled, SettlementsDone } from '../results/result.ts';
 import { REQUEST_HASH_BYTES } from '../state/dedup/requests.ts';
+import { isTemporary } from './waiter-queue.ts';
 
 type Done = (outcome: Outcome<QueueResult>) => void;
 type Effect = 'grows' | 'shrinks';
@@ -18,6 +19,7 @@ type SettlingResult = SettlementsDone | Received;
 interface Leader {
   readonly group: Pick<Group<QueueResult>, 'propose'>;
   readonly queue: Partial<Pick<QueueView, 'request'>>;
+  readonly timers: Pick<Ports['timers'], 'after'>;
 }
 
 /**
@@ -42,9 +44,38 @@ export function proposeWhole(leader: Leader, command: Command, effect: Effect, d
       const isOnce = command.kind === 'once';
       return proposePart(isOnce ? continueOnce(leader.queue, command, length, rest) : rest, result);
     };
-    leader.group.propose(encodeCommand(part), ended, effect);
+    if (earlier === undefined) leader.group.propose(encodeCommand(part), ended, effect);
+    else proposeLaterPart(leader, part, effect, ended);
   };
   return proposePart(command);
+}
+
+const RETRY_MS = 20;
+/** Allows for five seconds. A leader that stays unconfirmed steps down long before that. */
+const ATTEMPTS_MAX = 250;
+
+/**
+ * Proposes a command for a request that has already had an effect, so that the client cannot simply start again. Retries
+ * while the group refuses the command for a temporary reason. For example, the previous part may have stalled the leader.
+ */
+export function proposeLaterPart(
+  leader: Leader,
+  command: Command,
+  effect: Effect,
+  done: Done,
+): void {
+  const bytes = encodeCommand(command);
+  const attempt = (left: number): void => {
+    const ended: Done = (outcome) => {
+      const mayRetry =
+        outcome.kind === 'refused' &&
+        (isTemporary(outcome.reason) || outcome.reason === 'overloaded');
+      if (mayRetry && left > 1) leader.timers.after(RETRY_MS, () => attempt(left - 1));
+      else done(outcome);
+    };
+    leader.group.propose(bytes, ended, effect);
+  };
+  attempt(ATTEMPTS_MAX);
 }
 
 /** Identifies all later parts of all requests. Their keys already prove that they belong to the same request. */

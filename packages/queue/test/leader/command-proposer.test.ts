@@ -46,7 +46,8 @@ async function leasedBatch() {
         done(fate(bytes, entries));
       },
     };
-    proposeWhole({ group, queue }, command, 'shrinks', (outcome) => outcomes.push(outcome));
+    const timers = { after: (_: number, act: () => void) => (act(), () => undefined) };
+    proposeWhole({ group, queue, timers }, command, 'shrinks', (outcome) => outcomes.push(outcome));
     assert(outcomes[0] !== undefined && outcomes.length === 1);
     return outcomes[0];
   };
@@ -66,17 +67,38 @@ describe('settlements that need several entries', () => {
     const outcome = propose({ ...receiveOf(), settle: command.settle });
     assert(outcome.kind === 'committed' && outcome.result.ok && outcome.result.kind === 'received');
     const { settled, leased, deliveries } = outcome.result;
-    expect([settled.length, leased?.count, String(deliveries[0]?.message.body)]).toEqual([4, 1, 'e']);
+    expect([settled.length, leased?.count, String(deliveries[0]?.message.body)]).toEqual([
+      4,
+      1,
+      'e',
+    ]);
   });
 
   it('have the same result when they are repeated under an idempotency key, also after an interruption', async () => {
     const { commit, propose, command } = await leasedBatch();
     const once = { kind: 'once', key: 'k'.repeat(256), command } as const;
     const moved = { kind: 'refused', reason: 'not-leader' } as const;
-    expect(propose(once, (bytes, entry) => (entry === 3 ? moved : commit(bytes)))).toEqual({ kind: 'unknown' });
+    expect(propose(once, (bytes, entry) => (entry === 3 ? moved : commit(bytes)))).toEqual({
+      kind: 'unknown',
+    });
     const whole = { result: { settled: [DONE, DONE, DONE, DONE] } };
     expect([propose(once), propose(once)]).toMatchObject([whole, whole]);
   });
+
+  it.each(['unconfirmed', 'transferring', 'overloaded'] as const)(
+    'wait while the leader is %s, but not forever',
+    async (reason) => {
+      const { commit, propose, command } = await leasedBatch();
+      const refusal = { kind: 'refused', reason } as const;
+      expect(propose(command, (bytes, entry) => (entry === 1 ? commit(bytes) : refusal))).toEqual({
+        kind: 'unknown',
+      });
+      const outcome = propose(command, (bytes, entry) =>
+        entry % 2 === 1 ? commit(bytes) : refusal,
+      );
+      expect(outcome).toMatchObject({ result: { settled: [{ already: true }, DONE, DONE, DONE] } });
+    },
+  );
 
   it('are refused only if no entry was appended', async () => {
     const { propose, command } = await leasedBatch();
@@ -97,14 +119,19 @@ describe('settlements that need several entries', () => {
   it.each([
     [1, []],
     [4, [{ result: { settled: [DONE, DONE, DONE, DONE] } }]],
-  ])('report a late outcome only if it is whole, with entry %i in doubt', async (doubted, expected) => {
-    const { commit, propose, command } = await leasedBatch();
-    const outcome = propose(command, (bytes, entry) =>
-      entry === doubted ? { kind: 'unknown', later: (notify) => notify(commit(bytes)) } : commit(bytes),
-    );
-    const late: unknown[] = [];
-    assert(outcome.kind === 'unknown');
-    outcome.later?.((final) => late.push(final));
-    expect(late).toMatchObject(expected);
-  });
+  ])(
+    'report a late outcome only if it is whole, with entry %i in doubt',
+    async (doubted, expected) => {
+      const { commit, propose, command } = await leasedBatch();
+      const outcome = propose(command, (bytes, entry) =>
+        entry === doubted
+          ? { kind: 'unknown', later: (notify) => notify(commit(bytes)) }
+          : commit(bytes),
+      );
+      const late: unknown[] = [];
+      assert(outcome.kind === 'unknown');
+      outcome.later?.((final) => late.push(final));
+      expect(late).toMatchObject(expected);
+    },
+  );
 });
