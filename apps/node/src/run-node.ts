@@ -159,9 +159,10 @@ async function startJoined(
   lifetime: Lifetime,
 ): Promise<RunningNode> {
   const { joinNode } = await import('./join/join-node.ts');
+  const { withAdvertised } = await import('./join/join-flags.ts');
   const { logger, secrets, settings } = options;
   const { advertise, listen } = settings;
-  const wanted = { ...command.wanted, ...(command.wanted.ip === undefined && advertise), listen };
+  const wanted = { ...withAdvertised(command.wanted, advertise), listen };
   const credentials = { adminToken: secrets.adminToken, ca: secrets.tls?.ca.toString() };
   const joining = { ...command, ...options, ...credentials, wanted };
   const joined = await lifetime.whileWaiting(() => joinNode(joining));

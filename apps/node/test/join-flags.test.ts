@@ -1,7 +1,17 @@
 import { describe, expect, it } from '@jest/globals';
-import { parseJoinFlags } from '../src/join/join-flags.ts';
+import { parseJoinFlags, withAdvertised } from '../src/join/join-flags.ts';
 
 describe('join flags', () => {
+  it('are combined with --advertise, unless both name a different port', () => {
+    const wanted = { ip: undefined, port: 7001, internalPort: undefined };
+    const address = { ip: 'a', port: 7001, internalPort: 7101 };
+    expect(withAdvertised(wanted, address)).toEqual(address);
+    expect(withAdvertised(wanted, { ip: 'a' })).toEqual({ ip: 'a', port: 7001 });
+    expect(() => withAdvertised(wanted, { ip: 'a', port: 7002 })).toThrow(
+      '--port is 7001, but --advertise has the port 7002',
+    );
+  });
+
   it.each([
     [{ port: '7399' }, '--port is only valid when joining a cluster'],
     [{ ip: '127.0.0.1' }, '--ip is only valid when joining a cluster'],

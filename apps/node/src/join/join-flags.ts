@@ -180,6 +180,25 @@ export function parseJoinFlags({ config, flags }: CommandLine): JoinFlags | unde
   };
 }
 
+/**
+ * Completes the address flags with `--advertise`, which applies unless `--ip` is set.
+ * @throws {NodeFailure} if both name a port and the ports differ.
+ */
+export function withAdvertised(
+  wanted: WantedAddress,
+  advertise: Endpoint | undefined,
+): WantedAddress {
+  if (wanted.ip !== undefined || advertise === undefined) return wanted;
+  const choose = (name: 'port' | 'internalPort'): number | undefined => {
+    const [own, advertised] = [wanted[name], advertise[name]];
+    if (own === undefined || (advertised ?? own) === own) return own ?? advertised;
+    throw usageError(
+      `${flagName(name)} is ${own}, but --advertise has the port ${advertised}. Set the port only once.`,
+    );
+  };
+  return { ip: advertise.ip, port: choose('port'), internalPort: choose('internalPort') };
+}
+
 function parsePort(flag: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
