@@ -1,0 +1,229 @@
+import { tokenSchema } from '@rrmq/contract';
+import type { JsonSchema } from '@rrmq/contract/openapi';
+import * as fc from 'fast-check';
+import type { Swarm } from './swarm.ts';
+
+/** The kinds of values that are known only while a scenario runs. */
+export type Pool =
+  | 'lease'
+  | 'other-topic'
+  | 'messages'
+  | 'flows'
+  | 'tokens'
+  | 'new-step'
+  | 'earlier-step'
+  | 'time'
+  | 'idempotency-key'
+  | 'producer-sequence'
+  | 'cursor'
+  | 'etag';
+
+/** Stands for a value from an earlier response. `index` selects the value, or is the offset of a time in ms. */
+export class Placeholder {
+  readonly pool: Pool;
+  readonly index: number;
+
+  constructor(pool: Pool, index: number) {
+    this.pool = pool;
+    this.index = index;
+  }
+}
+
+/** Generates placeholders. Low indexes select recent values, so that several requests act on the same message. */
+export const placeholders = (pool: Pool): fc.Arbitrary<Placeholder> =>
+  fc.constantFrom(0, 0, 0, 1, 1, 2, 3, 5, 8).map((index) => new Placeholder(pool, index));
+
+const LEASE_PATTERN = tokenSchema.toJSONSchema().pattern;
+const WORDS = ['a', 'b', 'c'];
+const LARGE_TEXT = 'x'.repeat(65_000);
+/** Text that is larger than the default budget of a log entry. */
+const HUGE_TEXT = 'x'.repeat(4_200_000);
+/** More messages than fit into one page of the store. */
+const LONG_BATCH = 70;
+const TIME_OFFSETS_MS = [-1000, 0, 1, 1000, 60_000];
+
+/** Valid values for the text fields whose format the schema does not describe. */
+const TEXTS: Readonly<Record<string, readonly string[]>> = {
+  bodyBase64: ['', '/wA=', 'e30='],
+  valueBase64: ['', '/wA='],
+  contentType: ['application/json', 'text/plain', 'image/png'],
+  cron: ['* * * * *', '@daily'],
+  timeZone: ['UTC', 'Europe/Berlin'],
+  scopes: ['admin', 'publish:*', 'receive:red', 'manage:blue'],
+  step: ['step-0', 'step-1', 'step-2'],
+  Prefer: ['return=minimal', 'fetch=ahead', 'fetch=ahead, return=minimal, slots=1'],
+  traceparent: ['00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01'],
+  'RRMQ-Worker': ['worker-1', 'w'.repeat(128)],
+  'Producer-Id': ['producer'],
+  'If-None-Match': ['*'],
+};
+
+/** The text fields that take a value from an earlier response. */
+const POOLS: Readonly<Record<string, Pool>> = {
+  to: 'other-topic',
+  source: 'other-topic',
+  ids: 'messages',
+  after: 'earlier-step',
+  cursor: 'cursor',
+  'If-Match': 'etag',
+  'Idempotency-Key': 'idempotency-key',
+};
+
+/** Groups of fields of which an object that has them all needs exactly one. */
+const ALTERNATIVES = [
+  ['body', 'bodyBase64'],
+  ['value', 'valueBase64'],
+  ['cron', 'everyMs', 'at'],
+];
+
+/** The fields that hold messages back, use up leases or narrow a request. They are set less often, so that other features get traffic. */
+const OBSTACLES =
+  /^(?:limits|rate|concurrency|keys|delayMs|deliverAt|ttlMs|backoff|dedupId|onCopied|waitMs|olderThanMs|ids|settle)$/;
+const OBSTACLE_SHARES = [0, 0, 0, 0, 0, 2, 5, 9];
+const FIELD_SHARES = [0, 5, 7, 9, 9];
+
+/** Generates the values of one phase from JSON schemas. Most values are valid, and many are at a bound. */
+export class Values {
+  readonly #swarm: Swarm;
+  readonly #schemas: Readonly<Record<string, JsonSchema>>;
+  readonly #topics: readonly string[];
+
+  constructor(swarm: Swarm, schemas: Record<string, JsonSchema>, topics: readonly string[]) {
+    this.#swarm = swarm;
+    this.#schemas = schemas;
+    this.#topics = topics;
+  }
+
+  /** Generates values for the field with this name. */
+  field(name: string, schema: JsonSchema): fc.Arbitrary<unknown> {
+    const { $ref, const: only, enum: choices, anyOf, type } = schema;
+    if ($ref !== undefined)
+      return this.field(name, this.#schemas[$ref.split('/').at(-1) ?? ''] ?? {});
+    if (only !== undefined) return fc.constant(only);
+    if (choices !== undefined) return this.#oneOf(name, choices);
+    if (anyOf !== undefined) return this.#union(name, anyOf);
+    switch (type) {
+      case 'object':
+        return schema.properties === undefined
+          ? this.#map(name, schema)
+          : this.#object(name, schema);
+      case 'array':
+        return this.#array(name, schema);
+      case 'integer':
+      case 'number':
+        return this.#oneOf(name, numbersOf(name, schema));
+      case 'string':
+        return this.#text(name, schema);
+      case 'boolean':
+        return this.#oneOf(name, [true, false]);
+      case 'null':
+        return fc.constant(null);
+      default:
+        return this.#content(name);
+    }
+  }
+
+  /** Generates a field that may be omitted. `shares` lists how often a phase may set it, in tenths. */
+  optional(name: string, schema: JsonSchema, shares: readonly number[]): fc.Arbitrary<unknown> {
+    const share = this.#swarm.pick(`share of ${name}`, shares);
+    if (share === 0) return fc.constant(undefined);
+    return mixed(this.field(name, schema), share, fc.constant(undefined), 10 - share);
+  }
+
+  /** Generates message bodies, results and progress values. */
+  #content(name: string): fc.Arbitrary<unknown> {
+    const small = this.#oneOf(name, ['a', { b: [1, 'é'] }, 'c'.repeat(300), 0, null, '']);
+    const large = this.#swarm.pick(`large ${name}`, [0, 0, 0, 0, 0, 0, 1, 4]);
+    const huge = name === 'body' && this.#swarm.pick('huge', range(256)) === 0;
+    return mixed(small, 20, fc.constant(huge ? HUGE_TEXT : LARGE_TEXT), huge ? 2 : large);
+  }
+
+  #oneOf(name: string, options: readonly unknown[]): fc.Arbitrary<unknown> {
+    return fc.constantFrom(...this.#swarm.some(`values of ${name}`, options));
+  }
+
+  /** Prefers alternatives other than `null` and constants, because those mostly turn a feature off. */
+  #union(name: string, options: readonly JsonSchema[]): fc.Arbitrary<unknown> {
+    const weighted = options.map((option) => ({
+      weight: option.type === 'null' || option.const !== undefined ? 1 : 8,
+      arbitrary: this.field(name, option),
+    }));
+    return fc.oneof(...weighted);
+  }
+
+  #object(parent: string, { properties = {}, required = [] }: JsonSchema): fc.Arbitrary<unknown> {
+    const all = Object.keys(properties);
+    const group = ALTERNATIVES.find((names) => names.every((name) => all.includes(name))) ?? [];
+    const fields = Object.entries(properties).map(([name, schema]) => {
+      if (name === 'name' && all.includes('after'))
+        return [name, placeholders('new-step')] as const;
+      if (name === 'topic' && parent === 'deadLetterTo')
+        return [name, placeholders('other-topic')] as const;
+      const shares = OBSTACLES.test(name) ? OBSTACLE_SHARES : FIELD_SHARES;
+      const isSet = required.includes(name) || group.includes(name);
+      return [
+        name,
+        isSet ? this.field(name, schema) : this.optional(name, schema, shares),
+      ] as const;
+    });
+    const record = fc.record(Object.fromEntries(fields), { noNullPrototype: true });
+    if (group.length === 0) return record;
+    return fc
+      .tuple(record, fc.constantFrom(group[0], ...group))
+      .map(([value, kept]) =>
+        Object.fromEntries(
+          Object.entries(value).filter(([name]) => name === kept || !group.includes(name)),
+        ),
+      );
+  }
+
+  #map(name: string, { additionalProperties }: JsonSchema): fc.Arbitrary<unknown> {
+    const schema = typeof additionalProperties === 'object' ? additionalProperties : {};
+    const entries = fc.tuple(fc.constantFrom(...WORDS), this.field(`entry of ${name}`, schema));
+    return fc.array(entries, { maxLength: 2 }).map((all) => Object.fromEntries(all));
+  }
+
+  #array(name: string, { items = {}, minItems = 0 }: JsonSchema): fc.Arbitrary<unknown> {
+    const maxLength = this.#swarm.pick(`length of ${name}`, [3, 5, 8]);
+    const item = this.field(name, items);
+    const short = fc.array(item, { minLength: minItems, maxLength, size: 'max' });
+    if (name !== 'messages' || this.#swarm.pick('long batches', range(32)) !== 0) return short;
+    return mixed(short, 4, fc.array(item, { minLength: LONG_BATCH, maxLength: LONG_BATCH }), 1);
+  }
+
+  #text(name: string, schema: JsonSchema): fc.Arbitrary<unknown> {
+    const { pattern, format, minLength = 0, maxLength = 300 } = schema;
+    const [texts, pool] = [TEXTS[name], POOLS[name]];
+    if (texts !== undefined) return this.#oneOf(name, texts);
+    if (pool !== undefined) return placeholders(pool);
+    if (name === 'topic') return fc.constantFrom(...this.#topics);
+    if (pattern === LEASE_PATTERN) return placeholders('lease');
+    if (pattern !== undefined) return fc.stringMatching(new RegExp(pattern));
+    if (format === 'date-time') {
+      const times = TIME_OFFSETS_MS.map((offsetMs) => new Placeholder('time', offsetMs));
+      return this.#oneOf(name, times);
+    }
+    const bounds = fc.constantFrom('n'.repeat(minLength), 'x'.repeat(maxLength));
+    return mixed(this.#oneOf(name, WORDS), 12, bounds, 1);
+  }
+}
+
+/** Returns the bounds of a number, and a few ordinary values for its unit. */
+function numbersOf(name: string, schema: JsonSchema): number[] {
+  const { type, minimum = 0, maximum = Number.MAX_SAFE_INTEGER } = schema;
+  const isDuration = name.endsWith('Ms');
+  const ordinary = isDuration ? [1000, 30_000] : name.endsWith('Bytes') ? [400, 100_000] : [2, 5];
+  // The minimum is listed three times, because the lowest limits are the ones that a short scenario reaches.
+  const all = [minimum, minimum, minimum, maximum, ...(type === 'number' ? [0.5] : ordinary)];
+  return all.filter((value) => value >= minimum && value <= maximum);
+}
+
+const mixed = (
+  first: fc.Arbitrary<unknown>,
+  firstWeight: number,
+  second: fc.Arbitrary<unknown>,
+  secondWeight: number,
+): fc.Arbitrary<unknown> =>
+  fc.oneof({ weight: firstWeight, arbitrary: first }, { weight: secondWeight, arbitrary: second });
+
+const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
