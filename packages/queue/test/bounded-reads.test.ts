@@ -31,7 +31,9 @@ describe('a command reads a bounded part of the store', () => {
     run(machine, create('t'));
     run(machine, publish(times(60, { contentType: '', body: 'x'.repeat(200_000), attributes })));
     await machine.flush();
-    const reads = times(60, 0).map(() => host.readsOf(() => run(machine, { kind: 'pop', topic: 't' })));
+    const reads = times(60, 0).map(() =>
+      host.readsOf(() => run(machine, { kind: 'pop', topic: 't' })),
+    );
     expect(machine.stats('t')?.acked).toBe(60);
     expect(Math.max(...reads)).toBeLessThan(20);
   });

@@ -232,10 +232,20 @@ export const goldenVersion10Commands: Row[] = [
 
 /** The commands and fields of cluster version 11. Add rows but never change one. */
 export const goldenVersion11Commands: Row[] = [
-  ['store-response', '01 27 0000 02000000 7b7d', { kind: 'store-response', response: Buffer.from('{}') }],
+  [
+    'store-response',
+    '01 27 0000 02000000 7b7d',
+    { kind: 'store-response', response: Buffer.from('{}') },
+  ],
   [
     'once with the hash of its request',
     `01 0f 0300 01000000 6b 04000000 010e0000 0700000000000000 ${'ab'.repeat(16)}`,
-    { kind: 'once', key: 'k', command: { kind: 'advance' }, resultBytes: 7, request: Buffer.alloc(16, 0xab) },
+    {
+      kind: 'once',
+      key: 'k',
+      command: { kind: 'advance' },
+      resultBytes: 7,
+      request: Buffer.alloc(16, 0xab),
+    },
   ],
 ];

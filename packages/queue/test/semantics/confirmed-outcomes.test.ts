@@ -43,25 +43,33 @@ const OUTCOMES: [string, 'ack' | 'nack' | 'reject', Settings, (t: Script) => num
 ];
 
 describeRules('a settlement that copies its message', (start) => {
-  it.each(OUTCOMES)('is confirmed only once it has taken effect: %s', async (_, action, settings, count) => {
-    const t = await start(settings);
-    const settle = leaseThree(t, action);
-    for (const confirmed of [1, 2, 3]) {
-      const result = t.run({ kind: 'settle', topic: 't', settle: settle.slice(confirmed - 1) });
-      expect(settledBy(result)).toEqual([{ ok: true, already: false }]);
-      expect([count(t), t.stats().leased]).toEqual([confirmed, 3 - confirmed]);
-    }
-  });
+  it.each(OUTCOMES)(
+    'is confirmed only once it has taken effect: %s',
+    async (_, action, settings, count) => {
+      const t = await start(settings);
+      const settle = leaseThree(t, action);
+      for (const confirmed of [1, 2, 3]) {
+        const result = t.run({ kind: 'settle', topic: 't', settle: settle.slice(confirmed - 1) });
+        expect(settledBy(result)).toEqual([{ ok: true, already: false }]);
+        expect([count(t), t.stats().leased]).toEqual([confirmed, 3 - confirmed]);
+      }
+    },
+  );
 
-  it.each(OUTCOMES)('is out of the reach of a purge and a cancellation: %s', async (_, action, settings, count) => {
-    const t = await start(settings);
-    const { length } = settledBy(t.run({ kind: 'settle', topic: 't', settle: leaseThree(t, action) }));
-    setBudget(t, {});
-    t.run({ kind: 'remove', topic: 't', topicNumber: 1, sequences: [1, 2], state: 'leased' });
-    t.run({ kind: 'purge', topic: 't', state: 'leased' });
-    t.advance();
-    expect([count(t), t.stats().discarded.purged]).toEqual([length, 3 - length]);
-  });
+  it.each(OUTCOMES)(
+    'is out of the reach of a purge and a cancellation: %s',
+    async (_, action, settings, count) => {
+      const t = await start(settings);
+      const { length } = settledBy(
+        t.run({ kind: 'settle', topic: 't', settle: leaseThree(t, action) }),
+      );
+      setBudget(t, {});
+      t.run({ kind: 'remove', topic: 't', topicNumber: 1, sequences: [1, 2], state: 'leased' });
+      t.run({ kind: 'purge', topic: 't', state: 'leased' });
+      t.advance();
+      expect([count(t), t.stats().discarded.purged]).toEqual([length, 3 - length]);
+    },
+  );
 
   it('stops a receive command before it leases', async () => {
     const t = await start(RETAINED);
@@ -82,7 +90,9 @@ describeRules('a settlement that copies its message', (start) => {
 
   it('is finished after an upgrade if an older version deferred it', async () => {
     const t = await start(RETAINED, VERSION_10);
-    expect(settledBy(t.run({ kind: 'settle', topic: 't', settle: leaseThree(t, 'ack') }))).toHaveLength(3);
+    expect(
+      settledBy(t.run({ kind: 'settle', topic: 't', settle: leaseThree(t, 'ack') })),
+    ).toHaveLength(3);
     t.run({ kind: 'raise-version', version: VERSION_11 });
     expect([t.advance(), t.advance(), t.completed().length]).toEqual([1, 1, 3]);
   });
@@ -105,10 +115,30 @@ const STEPS = { topic: 't', topicNumber: 1, sequences: [1, 2, 3, 4, 5, 6] };
 
 describeRules('the dependents that an entry leaves over', (start) => {
   it.each<[string, 'ack' | 'reject', Command, object]>([
-    ['a purge of waiting steps', 'ack', { kind: 'purge', topic: 't', state: 'waiting' }, { purged: 0 }],
-    ['a deletion of waiting steps', 'ack', { kind: 'remove', ...STEPS, state: 'waiting' }, { purged: 0 }],
-    ['a deletion of ready steps', 'ack', { kind: 'remove', ...STEPS, state: 'ready' }, { purged: 5 }],
-    ['a deletion of dead steps', 'reject', { kind: 'remove', ...STEPS, state: 'dead' }, { purged: 6 }],
+    [
+      'a purge of waiting steps',
+      'ack',
+      { kind: 'purge', topic: 't', state: 'waiting' },
+      { purged: 0 },
+    ],
+    [
+      'a deletion of waiting steps',
+      'ack',
+      { kind: 'remove', ...STEPS, state: 'waiting' },
+      { purged: 0 },
+    ],
+    [
+      'a deletion of ready steps',
+      'ack',
+      { kind: 'remove', ...STEPS, state: 'ready' },
+      { purged: 5 },
+    ],
+    [
+      'a deletion of dead steps',
+      'reject',
+      { kind: 'remove', ...STEPS, state: 'dead' },
+      { purged: 6 },
+    ],
     ['a redrive', 'reject', { kind: 'redrive', topic: 't', ratePerSecond: 1 }, { remaining: 5 }],
   ])('are updated before %s', async (_, action, command, expected) => {
     const t = await start();
@@ -121,7 +151,15 @@ describeRules('the dependents that an entry leaves over', (start) => {
   it('do not use up an idempotency key', async () => {
     const t = await start();
     settleRoot(t, 'ack');
-    const once = { kind: 'once', key: 'k', command: { kind: 'remove', ...STEPS, state: 'ready' } } as const;
-    expect([t.run(once), t.run(once), t.run(once)]).toMatchObject([{ ok: false }, { purged: 5 }, { purged: 5 }]);
+    const once = {
+      kind: 'once',
+      key: 'k',
+      command: { kind: 'remove', ...STEPS, state: 'ready' },
+    } as const;
+    expect([t.run(once), t.run(once), t.run(once)]).toMatchObject([
+      { ok: false },
+      { purged: 5 },
+      { purged: 5 },
+    ]);
   });
 });
