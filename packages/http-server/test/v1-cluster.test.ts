@@ -65,7 +65,7 @@ describe('GET /v1/cluster', () => {
       term: 3,
       leader: 1,
       ready: true,
-      clusterVersion: { current: 10, newest: 10, state: 'complete' },
+      clusterVersion: { current: 11, newest: 11, state: 'complete' },
       members: [
         {
           id: 1,

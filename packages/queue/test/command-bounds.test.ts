@@ -287,7 +287,7 @@ const KNOWN_FLAGS: Partial<Record<Command['kind'], number>> = {
   'restore-chunk': 1,
   'change-message': 63,
   'create-token': 1,
-  once: 1,
+  once: 3,
 };
 
 describe('command limits', () => {

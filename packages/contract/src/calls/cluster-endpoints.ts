@@ -14,7 +14,7 @@ const exampleMembers = [1, 2, 3].map((id) => ({
   address: { ip: '127.0.0.1', port: 7000 + id, internalPort: 8000 + id },
   role: 'voter',
   isLeader: id === 1,
-  supportedVersion: 10,
+  supportedVersion: 11,
   ...(id === 1
     ? {}
     : { state: 'replicate', match: 30, lagEntries: 0, lagMs: 0, live: true, room: true }),
@@ -49,7 +49,7 @@ export const clusterEndpoints = {
           ready: true,
           members: exampleMembers,
           isSettled: true,
-          clusterVersion: { current: 10, newest: 10, state: 'complete' },
+          clusterVersion: { current: 11, newest: 11, state: 'complete' },
           indexes: { committed: 30, applied: 30, last: 30, durable: 30, compacted: 0, flushed: 26 },
           disk: { freeBytes: 78363439104, logBytes: 1048576, dirtyBytes: 25941 },
           syncMs: 1.4,

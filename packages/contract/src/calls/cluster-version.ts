@@ -28,5 +28,5 @@ export const finalizeUpgrade = {
   body: strictObject({}),
   replies: { 200: clusterVersionSchema },
   errors: ['member-outdated', 'member-unreachable', 'not-committed-in-time'],
-  examples: [{ answer: { current: 10, newest: 10, state: 'complete' } }],
+  examples: [{ answer: { current: 11, newest: 11, state: 'complete' } }],
 } as const satisfies V1Endpoint;
