@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { BACKUP_MEDIA_TYPE, type V1EndpointName } from '@rrmq/contract';
+import { VERSION_MAX } from '@rrmq/queue';
 import { nodeId } from '@rrmq/raft';
 import { jobSamples } from './job-trials.ts';
 import { moveSamples } from './move-trials.ts';
@@ -122,7 +123,9 @@ export const sampleRequests: Readonly<Partial<Record<V1EndpointName, Trial>>> = 
   addMember: { body: { address }, prepare: changed },
   removeMembers: { params: { ids: '2,3' }, prepare: changed },
   promoteMembers: { params: { ids: '2' }, prepare: changed },
-  finalizeUpgrade: { prepare: ({ group }) => group.awaitUpgrade({ supported: 10, held: 5 }) },
+  finalizeUpgrade: {
+    prepare: ({ group }) => group.awaitUpgrade({ supported: VERSION_MAX, held: 5 }),
+  },
   transferLeadership: { body: {} },
   saveBackup: {},
   restoreBackup: {

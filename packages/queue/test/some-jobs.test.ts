@@ -16,7 +16,7 @@ const HARD_CASES = [
   'flow: unknown-topic',
   'flow: topic-full',
   'replayed',
-  'deferred completion',
+  'settlements left over',
   'completed with result, progress and worker',
   'history trimmed by advance',
   'history purged',
@@ -58,9 +58,11 @@ function* casesOfResult(command: Command, result: QueueResult): Generator<string
   else if (!first.already) yield 'follow-ups published';
 }
 
+const stoppedEarly = (command: Command, result: QueueResult): boolean =>
+  'settle' in command && 'settled' in result && result.settled.length < command.settle.length;
+
 function* casesOfHistory({ kind }: Command, before: Picture, after: Picture): Generator<string> {
   const growth = after.completed.length - before.completed.length;
-  if (kind === 'advance' && growth > 0) yield 'deferred completion';
   if (kind === 'advance' && growth < 0) yield 'history trimmed by advance';
   if (kind === 'purge' && growth < 0) yield 'history purged';
   if (after.skipped > before.skipped) yield 'run skipped';
@@ -110,6 +112,7 @@ it('generated histories reach the hard cases of jobs', () => {
       const after = pictureOf(model);
       const cases = [
         ...casesOfResult(command, result),
+        ...(stoppedEarly(command, result) ? ['settlements left over'] : []),
         ...casesOfHistory(command, before, after),
         ...casesOfFlows(command, before, after),
       ];

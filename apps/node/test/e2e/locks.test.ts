@@ -160,7 +160,7 @@ if (!isPossible) process.stderr.write('locks.test: there is no openssl here: TLS
     const urls = secureUrls(cluster);
     await using client = connect(urls.slice(0, 2), { ca: readFileSync(authority.caFile) });
     await client.topics.create('t');
-    const stranger = cluster.spawn(2, other.flags);
+    const stranger = cluster.spawn(2, [], other.flags);
     for (const node of [stranger, cluster.node(0)]) {
       const line = await node.logged('no-trusted-tls');
       expect(line.level).toBe('error');

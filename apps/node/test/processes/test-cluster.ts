@@ -71,9 +71,9 @@ export class TestCluster {
     return this.folder.file(`data-${index}`);
   }
 
-  /** Starts or restarts a node without waiting for it to listen. */
-  spawn(index: number, flags: readonly string[] = []): Program {
-    const all = ['--log-format', 'json', ...this.#flags, ...flags];
+  /** Starts or restarts a node without waiting for it to listen. `clusterFlags` replaces the flags of the cluster. */
+  spawn(index: number, flags: readonly string[] = [], clusterFlags = this.#flags): Program {
+    const all = ['--log-format', 'json', ...clusterFlags, ...flags];
     if (!all.includes('--data-dir')) all.push('--data-dir', this.dataDirectory(index));
     const args = [this.configFile, String(index), ...all];
     const node = new Program(args, { cwd: this.folder.path });
