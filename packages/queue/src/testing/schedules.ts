@@ -98,22 +98,31 @@ export function advanceSchedules(state: ReferenceState, { due }: AdvanceSchedule
     if (known.schedule.version !== version || known.schedule.nextAt !== dueAt) continue;
     if (known.schedule.paused) continue;
     steps += 1;
+    change(known, { nextAt });
     const reach = 1 + reachOf(state.subscriptions, known.schedule.topic).size;
+    if (dueAt > known.schedule.doneThrough) {
+      runDue(state, known, dueAt, isMissed);
+      topicsTouched += reach;
+    }
     const { body, attributes = [], job } = known.message;
     state.spent.chargedBytes +=
       (1 + reach) * sizeOf(state, { message: { body: bufferOf(body), attributes, job } });
-    change(known, { nextAt });
-    if (dueAt <= known.schedule.doneThrough) continue;
-    change(known, { doneThrough: dueAt });
-    const missed = { scheduledAt: dueAt, at: now, outcome: 'missed', ...NO_MESSAGE } as const;
-    const unfinished = known.schedule.overlap && unfinishedRun(state, known.schedule);
-    if (isMissed) note(known, missed);
-    else if (unfinished)
-      note(known, { ...unfinished, scheduledAt: dueAt, at: now, outcome: 'skipped' });
-    else note(known, publishOnce(state, known, dueAt).run);
-    topicsTouched += reach;
   }
   return { ok: true, kind: 'advanced', steps };
+}
+
+function runDue(
+  state: ReferenceState,
+  known: KnownSchedule,
+  dueAt: number,
+  isMissed: boolean,
+): void {
+  const times = { scheduledAt: dueAt, at: state.at - state.aheadMs };
+  change(known, { doneThrough: dueAt });
+  const unfinished = known.schedule.overlap && unfinishedRun(state, known.schedule);
+  if (isMissed) note(known, { ...times, outcome: 'missed', ...NO_MESSAGE });
+  else if (unfinished) note(known, { ...unfinished, ...times, outcome: 'skipped' });
+  else note(known, publishOnce(state, known, dueAt).run);
 }
 
 /** Returns the latest run that names a message, if that message is still live. */
