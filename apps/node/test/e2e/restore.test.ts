@@ -12,6 +12,7 @@ import { rrmq } from '../processes/rrmq.ts';
 import { TempFolder } from '../processes/temp-folder.ts';
 import { TestCluster } from '../processes/test-cluster.ts';
 import { until } from '../processes/until.ts';
+import { v1 } from '../processes/v1-calls.ts';
 
 const CLI = join(THIS_RELEASE, 'apps/cli/bin/rrmq.js');
 const MESSAGES = 60;
@@ -50,9 +51,10 @@ async function committedOn(url: string): Promise<number> {
 async function* interrupted(url: string, interrupt: () => Promise<unknown>) {
   const before = await committedOn(url);
   yield backup.subarray(0, backup.length >> 1);
+  // A new cluster commits up to four entries of its own, and the first half has about ten chunks.
   await until(
     'a chunk is restored',
-    async () => (await committedOn(url)) > before + 2 || undefined,
+    async () => (await committedOn(url)) > before + 6 || undefined,
   );
   await interrupt();
   yield backup.subarray(backup.length >> 1);
@@ -95,18 +97,20 @@ describe('a restore', () => {
   });
 
   it('continues within one request if the leader is elected again', async () => {
-    // Only a majority of both nodes can elect a leader, and a long timeout keeps the second node from winning.
-    await using cluster = await TestCluster.plan(2);
-    await cluster.startAll([0]);
-    const startSecond = () => cluster.spawn(1, ['--election-timeout-ms', '60000']);
-    startSecond();
-    const { term } = await cluster.leader();
-    const source = interrupted(cluster.url(0), async () => {
-      await cluster.node(1).kill();
-      await cluster.losesLead(0);
-      startSecond();
-    });
-    expect((await upload(cluster.url(0), source)).status).toBe(200);
+    await using cluster = await TestCluster.start(3);
+    const { index, term } = await cluster.leader();
+    const url = cluster.url(index);
+    // The first part ends before any large chunk, so no command is in flight while another node leads.
+    async function* source() {
+      yield backup.subarray(0, 10_000);
+      await until('the restore has started', async () => {
+        const flow = { messages: [{ name: 'probe', topic: 'nowhere', body: 1 }] };
+        return (await v1(url, 'POST', 'flows', flow)).body['code'] === 'restoring' || undefined;
+      });
+      for (const next of [index + 1, index]) await transfer(cluster, next);
+      yield backup.subarray(10_000);
+    }
+    expect((await upload(url, source())).status).toBe(200);
     expect((await cluster.leader()).term).toBeGreaterThan(term);
     await using client = connect(cluster.urls);
     await expectRestored(client);
