@@ -1,3 +1,5 @@
+import { encodeCommand } from '@rrmq/queue';
+import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import { startJobAdmin } from '../clients/job-admin.ts';
 import type { JobPace } from '../clients/job-client.ts';
 import { JobProducer } from '../clients/job-producer.ts';
@@ -22,6 +24,12 @@ export function startJobClients({ seed, addClient }: WorkloadWorld): void {
 
 /** Waits until no work is overdue, because only then can the audit check that no message is stuck. */
 export async function drainJobs({ cluster }: WorkloadWorld): Promise<void> {
+  // With a budget of one step per entry, schedules can add work almost as fast as a slow cluster finishes it.
+  const { leader } = cluster;
+  if (leader !== undefined && leader.machine.budgetBytes < INITIAL_BUDGET.bytes) {
+    const command = encodeCommand({ kind: 'set-budget', limits: INITIAL_BUDGET });
+    leader.process.run(() => leader.node.propose(command, () => undefined, 'shrinks'));
+  }
   await waitFor(cluster, 'overdue work to finish', () => {
     const view = cluster.leader?.machine;
     return view !== undefined && (view.nextDue() ?? Infinity) > view.time;
