@@ -5,6 +5,7 @@ import {
   type QueueView,
   firstTime,
 } from '@rrmq/queue';
+import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import type { SimRandom } from '@rrmq/raft/testing';
 import { maybePick, pickWeighted } from '../random.ts';
 import { type Client, requireResult } from './client.ts';
@@ -16,6 +17,8 @@ const SLOWDOWN = 3;
 
 /** Number of messages to choose from. */
 const CANDIDATES = 8;
+
+const EARLY_REDRIVE_CHANCE = 0.5;
 
 /** Builds a command from one node's view of the queue, or returns `undefined` if there is nothing to act on. */
 type Action = (random: SimRandom, view: QueueView) => PlainCommand | undefined;
@@ -166,6 +169,24 @@ const EXPECTED_ERRORS = [
   'version-mismatch',
 ] as const;
 
+/**
+ * Rejects a step and redrives its topic. The commands are sent together, because the leader would otherwise update the
+ * dependents of the step before the redrive arrives.
+ */
+function redriveWhileDependentsFail(client: Client, view: QueueView): void {
+  const startsFlow = ({ message }: PeekedMessage): boolean => {
+    const { flow = 0, position } = message.job?.step ?? {};
+    return position === 0 && view.flows.step(flow, 1)?.state === 'waiting';
+  };
+  const found = find(client.random, view, 'all', startsFlow);
+  if (found === undefined) return;
+  const commands: PlainCommand[] = [
+    { kind: 'remove', ...found, state: 'all', rejectedFor: 'by hand' },
+    { kind: 'redrive', topic: found.topic },
+  ];
+  for (const command of commands) client.propose(command, () => undefined);
+}
+
 /** Starts a client that maintains the job topics, and that redrives, replays, cancels and purges their messages. */
 export function startJobAdmin(client: Client, { thinkMs }: JobPace): void {
   const { random } = client;
@@ -181,6 +202,8 @@ export function startJobAdmin(client: Client, { thinkMs }: JobPace): void {
   repeat(client, thinkMs * SLOWDOWN, (view, done) => {
     const repairs = repairsOf(random, view);
     if (repairs.length > 0 || !supportsJobs(view)) return sendAll(repairs, done);
+    if (view.budgetBytes < INITIAL_BUDGET.bytes && random.chance(EARLY_REDRIVE_CHANCE))
+      redriveWhileDependentsFail(client, view);
     const command = pickWeighted(random, ACTIONS).act(random, view);
     return sendAll(command === undefined ? [] : [command], done);
   });
