@@ -412,6 +412,9 @@ importers:
         specifier: 'catalog:'
         version: 0.27.7
     devDependencies:
+      '@rrmq/contract':
+        specifier: workspace:*
+        version: link:../../packages/contract
       '@rrmq/queue':
         specifier: workspace:*
         version: link:../../packages/queue
@@ -509,6 +512,9 @@ importers:
 
   packages/queue:
     dependencies:
+      '@rrmq/contract':
+        specifier: workspace:*
+        version: link:../contract
       '@rrmq/raft':
         specifier: workspace:*
         version: link:../raft
@@ -537,6 +543,9 @@ importers:
       '@aws-sdk/xml-builder':
         specifier: 'catalog:'
         version: 3.972.45
+      '@rrmq/contract':
+        specifier: workspace:*
+        version: link:../contract
       '@rrmq/http-server':
         specifier: workspace:*
         version: link:../http-server

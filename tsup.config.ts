@@ -15,7 +15,12 @@ const common = {
   silent: true,
 } satisfies Options;
 
-const entries = ['src/index.ts', 'src/testing/index.ts', 'src/openapi/index.ts'];
+const entries = [
+  'src/index.ts',
+  'src/testing/index.ts',
+  'src/features/index.ts',
+  'src/openapi/index.ts',
+];
 
 /** Builds a library, leaving its dependencies as imports. */
 const library: Options = {

@@ -25,6 +25,14 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   '@rrmq/simulator': ['@rrmq/raft', '@rrmq/raft/testing', '@rrmq/queue', '@rrmq/queue/testing'],
 };
 
+/** The feature table, which every package except the Raft library may import. */
+const featuresEntry = '@rrmq/contract/features';
+
+const allowedImports = (name: string): readonly string[] => [
+  ...(mayImport[name] ?? []),
+  ...(name === '@rrmq/raft' ? [] : [featuresEntry]),
+];
+
 /** Packages that depend on the server only to start it as a process. */
 const mayRunTheNode = ['@rrmq/cli', '@rrmq/bench'];
 
@@ -125,7 +133,7 @@ describe('package layers', () => {
 
   it.each(packages)('$folder depends only on packages below it', ({ manifest: { name, ...m } }) => {
     const allowed = [
-      ...(mayImport[name] ?? []),
+      ...allowedImports(name).map(packageNamedBy),
       ...(mayRunTheNode.includes(name) ? ['rrmq-node'] : []),
       ...(mayTestWith[name] ?? []),
     ];
@@ -135,7 +143,7 @@ describe('package layers', () => {
   });
 
   it.each(packages)('$folder/src imports only packages below it, by their names', (each) => {
-    const allowed = mayImport[each.manifest.name] ?? [];
+    const allowed = allowedImports(each.manifest.name);
     const wrong = sourcesOf(each).flatMap((file) =>
       importsOf(file)
         .filter((specifier) => packageNamedBy(specifier) !== undefined)
@@ -184,7 +192,10 @@ describe('package layers', () => {
     const wrong = code.flatMap((file) =>
       importsOf(file)
         .filter((specifier) => packageNamedBy(specifier) !== undefined)
-        .filter((specifier) => ![...names, ...testingEntries, lateEntry].includes(specifier))
+        .filter(
+          (specifier) =>
+            ![...names, ...testingEntries, lateEntry, featuresEntry].includes(specifier),
+        )
         .map((specifier) => `${file}: ${specifier}`),
     );
     expect(wrong).toEqual([]);

@@ -1,0 +1,111 @@
+/**
+ * The cluster version that introduced each feature. Nodes and clients ask for a feature by name, and only this table
+ * knows the numbers. Never change a number, because it decides the effect of log entries that are already committed.
+ * See `docs/decisions/0030-cluster-version.md`.
+ */
+export const FEATURES = {
+  /** Everything that the oldest supported release can do. An empty state has this version. */
+  base: 3,
+
+  /** Messages can be cancelled or rejected without a lease. */
+  messageRemoval: 4,
+
+  messageChanges: 5,
+  /** Topics can have concurrency limits, rate limits and per-key limits. */
+  deliveryLimits: 5,
+  schedules: 5,
+  subscriptions: 5,
+
+  /** A `raise-version` command records the version in the log, and an unknown command stops the node. */
+  recordedVersion: 6,
+  /** The budget of an entry is adjustable, and it counts attributes and the messages that a receive expires. */
+  entryBudget: 6,
+  /** A publish leaves the evictions that exceed its budget to later entries. */
+  deferredEviction: 6,
+  /** The state hash covers the effects that a command's result does not describe. */
+  hashedEffects: 6,
+  /** The results that are stored for idempotency keys have a total size limit. */
+  boundedResults: 6,
+  /** A lease records whether its message is only prefetched. */
+  prefetchFlag: 6,
+  /** The reason for a failure can be as long as a stack trace. */
+  longReasons: 6,
+  /** A restore or a forced new cluster replaces the secret for lease tokens. */
+  secretRenewal: 6,
+  /** A rate limit with the default burst holds in every window of its period. */
+  strictRates: 6,
+  /** A paused schedule keeps the time of its next run. */
+  pausedScheduleTimes: 6,
+  /** Cron expressions can use `@midnight`. */
+  midnightCron: 6,
+
+  /** The store packs the messages of a key into shared rows. */
+  packedKeys: 7,
+  packedDedupIds: 7,
+  /** A topic delivers messages while its keys are rechecked against changed limits. */
+  deliveryDuringKeyReview: 7,
+  /** The history of a message keeps only its newest long reason. */
+  oneLongReason: 7,
+
+  /** Jobs have retention, results, progress and follow-up messages, and they can be awaited and replayed. */
+  jobs: 8,
+  /** Retries can have jitter or no limit, and a message can override the retry policy of its topic. */
+  retryControl: 8,
+  flows: 8,
+  /** A cancellation can free the dedup ID of its message. */
+  freeDedupId: 8,
+  /** A schedule can skip a run while its previous message is unfinished. */
+  scheduleOverlap: 8,
+  /** At the limit on schedules, a new schedule replaces a finished one-off schedule. */
+  scheduleEviction: 8,
+
+  deadLetterTopics: 9,
+  moveTasks: 9,
+  lateAcks: 9,
+  dedupStrict: 9,
+  /** A topic can delay all new messages. */
+  defaultDelay: 9,
+  tags: 9,
+  /** A topic can remove the messages that no subscriber takes (`onCopied: "remove-all"`). */
+  removeUncopied: 9,
+  typedAttributes: 9,
+  /** A receive can take several messages of one key. */
+  sameKeyReceives: 9,
+  /** A receive can ask for a lease of 0 ms. */
+  zeroLeases: 9,
+  /** A message remembers the time of its first delivery. */
+  firstDeliveryTimes: 9,
+  /** Nodes serve the SQS and SNS APIs. */
+  awsApi: 9,
+
+  /** Changes to schedules and subscriptions can depend on an ETag. */
+  etags: 10,
+  pausedRestores: 10,
+  /** A restore does not reuse the IDs of the flows that it removes. */
+  uniqueFlowIds: 10,
+
+  /** An entry never defers a settlement, and commands that select by state wait until dependent steps are updated. */
+  finalOutcomes: 11,
+  /** An entry is charged for every message that it reads or copies. */
+  chargedCopies: 11,
+  /** A request that is repeated with its idempotency key gets its whole original response. */
+  repeatedResponses: 11,
+} as const;
+
+export type Feature = keyof typeof FEATURES;
+
+/** Anything that knows the cluster version, such as the state of the queue. */
+export interface Versioned {
+  readonly version: number;
+}
+
+/** The newest version whose nodes neither record their version in the log nor report it to clients. */
+export const UNRECORDED_VERSION_MAX: number = FEATURES.recordedVersion - 1;
+
+/** Returns whether a cluster has a feature. */
+export const has = ({ version }: Versioned, feature: Feature): boolean =>
+  version >= FEATURES[feature];
+
+/** Returns the feature that needs the higher cluster version, or the first one if they need the same. */
+export const newerFeature = (first: Feature, second: Feature): Feature =>
+  FEATURES[second] > FEATURES[first] ? second : first;
