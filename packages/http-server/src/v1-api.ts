@@ -14,7 +14,7 @@ import {
   v1Parameters,
 } from '@rrmq/contract';
 import type { MaybeReply, Call, ApiStyle, Route } from './call.ts';
-import { parseReceiveBody, parseSettleBody } from './calls/ack-fast-path.ts';
+import { parseReceiveBody, parseSettleBody } from './calls/consuming/ack-fast-path.ts';
 import { quote } from './error-text.ts';
 import { EVENTS_TYPE, forEventSource } from './event-stream.ts';
 import {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseBody, receiveBodySchema, settleBodySchema } from '@rrmq/contract';
 import * as fc from 'fast-check';
-import { parseReceiveBody, parseSettleBody } from '../src/calls/ack-fast-path.ts';
+import { parseReceiveBody, parseSettleBody } from '../src/calls/consuming/ack-fast-path.ts';
 
 const BASE = `${'x-_7'.repeat(9)}xA`;
 

@@ -10,8 +10,8 @@ import type {
 } from '@rrmq/queue';
 import type { AccessGuard } from '../access/guard.ts';
 import type { Call } from '../call.ts';
-import { receiveError } from '../calls/receive.ts';
-import { confirm, propose, retrySoon } from '../calls/steps.ts';
+import { receiveError } from '../calls/consuming/receive.ts';
+import { confirm, propose, retrySoon } from '../calls/shared/proposals.ts';
 import { NOT_COMMITTED_IN_TIME, leadershipMoved } from '../errors.ts';
 import { type ErrorSubject, commandError } from '../queue-errors.ts';
 import { type ErrorReply, type Reply, lengthOf } from '../reply.ts';

@@ -10,7 +10,7 @@ import { commandError, queueError } from '../queue-errors.ts';
 import { NOT_COMMITTED_IN_TIME, groupErrors } from '../errors.ts';
 import { type Reply, jsonReply, jsonTextReply } from '../reply.ts';
 import { type RootHandlers, rootError } from '../root-api.ts';
-import { confirm, propose, retrySoon, withTopic } from './steps.ts';
+import { confirm, propose, retrySoon, withTopic } from './shared/proposals.ts';
 
 const SUCCESS = jsonReply(200, { success: true });
 const DUPLICATE = jsonReply(200, { success: true }, [headers.duplicate, 'true']);

@@ -1,8 +1,8 @@
 // Serializes the fields of jobs. Results and progress are embedded as they were sent, so that large integers survive.
 import { StringDecoder } from 'node:string_decoder';
 import type { JobFields } from '@rrmq/queue';
-import { overridesBody } from '../calls/retry-fields.ts';
-import { typedAttributesBody } from '../calls/typed-attributes.ts';
+import { overridesBody } from '../calls/shared/retry-fields.ts';
+import { typedAttributesBody } from '../calls/shared/typed-attributes.ts';
 
 export const flowId = (flow: number): string => `flow-${flow}`;
 

@@ -1,0 +1,49 @@
+// Builds the response to a successful restore.
+import type { Restored } from '@rrmq/contract';
+import type { QueueView } from '@rrmq/queue';
+import { schedulesToResume, topicsToResume } from './resume-restored.ts';
+import { messagesIn } from '../topics/topic-body.ts';
+
+/** The cluster's tokens before a restore. Only the restore can change them while it runs. */
+export interface TokensBefore {
+  readonly ids: ReadonlySet<string>;
+  readonly wereRequired: boolean;
+}
+
+export function captureTokens({ tokens }: QueueView): TokensBefore {
+  return { ids: new Set(tokens.list().map(({ id }) => id)), wereRequired: tokens.required };
+}
+
+export function restoredBody(queue: QueueView, isPaused: boolean, before: TokensBefore): Restored {
+  const topics = queue.topics();
+  const messages = topics.reduce((sum, topic) => sum + messagesIn(queue, topic), 0);
+  const paused = {
+    topics: topicsToResume(queue).length,
+    schedules: schedulesToResume(queue).length,
+  };
+  // A backup that was saved after a paused restore is still paused.
+  const hasPaused = isPaused || paused.topics + paused.schedules > 0;
+  const tokens = tokenChanges(queue, before);
+  return {
+    topics: topics.length,
+    messages,
+    ...(hasPaused && { paused }),
+    ...(tokens && { tokens }),
+  };
+}
+
+function tokenChanges(queue: QueueView, { ids, wereRequired }: TokensBefore): Restored['tokens'] {
+  const now = queue.time - queue.aheadMs;
+  const restored = queue.tokens
+    .list()
+    .filter(({ id, expiresAt = Infinity }) => !ids.has(id) && expiresAt > now)
+    .map(({ id, name, scopes }) => ({ id, name, scopes: [...scopes] }));
+  const nowRequired = queue.tokens.required && !wereRequired;
+  const warnings = [
+    restored.length > 0 &&
+      'The tokens in "restored" are now valid, even if they were revoked after the backup was saved. Revoke a token with DELETE /v1/tokens/{id}.',
+    nowRequired &&
+      'The cluster now requires a token for every request, as it did when the backup was saved. Change this with PUT /v1/access.',
+  ].filter((text) => text !== false);
+  return warnings.length === 0 ? undefined : { restored, nowRequired, warning: warnings.join(' ') };
+}

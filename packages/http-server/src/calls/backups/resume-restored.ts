@@ -1,0 +1,64 @@
+import { type QueueView, RESUMED_MAX, type Schedule, resumeTime } from '@rrmq/queue';
+import type { Call, MaybeReply } from '../../call.ts';
+import { commandError } from '../../queue-errors.ts';
+import { jsonReply } from '../../reply.ts';
+import { confirm, propose } from '../shared/proposals.ts';
+import { logTimeOf } from '../topics/topic-body.ts';
+
+/** Returns the names of the topics that are paused by a restore. */
+export const topicsToResume = (queue: QueueView): string[] =>
+  queue.topics().filter((name) => queue.topic(name)?.paused.byRestore);
+
+/** Returns up to `limit` schedules that are paused by a finished restore. */
+export function schedulesToResume(queue: QueueView, limit = Infinity): Schedule[] {
+  const found: Schedule[] = [];
+  for (const schedule of queue.restoring() === undefined ? queue.schedules.after('') : []) {
+    if (schedule.pausedByRestore && found.push(schedule) === limit) break;
+  }
+  return found;
+}
+
+interface Resumed {
+  topics: number;
+  schedules: number;
+  readonly skipped: string[];
+}
+
+/** Resumes everything that a restore has paused, in as many log entries as that takes. */
+export function resumeRestored(call: Call): MaybeReply {
+  const resumed = { topics: 0, schedules: 0, skipped: [] };
+  return confirm(call, () => resumeTopics(call, topicsToResume(call.node.queue), resumed));
+}
+
+function resumeTopics(call: Call, remaining: string[], resumed: Resumed): MaybeReply {
+  if (remaining.length === 0) return resumeSchedules(call, resumed);
+  const topics = remaining.splice(0, RESUMED_MAX.topics);
+  return propose(call, { kind: 'resume-restored', topics, schedules: [] }, (result) => {
+    if (!result.ok) return commandError(result, {});
+    if (result.kind === 'advanced') resumed.topics += result.steps;
+    return call.isDone ? undefined : resumeTopics(call, remaining, resumed);
+  });
+}
+
+/** Reads the schedules again for each entry, because the entry ignores a schedule that has changed in the meantime. */
+function resumeSchedules(call: Call, resumed: Resumed): MaybeReply {
+  const { queue } = call.node;
+  const paused = schedulesToResume(queue, RESUMED_MAX.schedules);
+  if (paused.length === 0) return jsonReply(200, resumed);
+  const now = logTimeOf(call.node) - queue.aheadMs;
+  const schedules = paused.map((schedule) => {
+    const { name, version } = schedule;
+    return { name, version, nextAt: resumeTime(schedule, now) };
+  });
+  return propose(call, { kind: 'resume-restored', topics: [], schedules }, (result) => {
+    if (!result.ok) return commandError(result, {});
+    if (result.kind === 'advanced') resumed.schedules += result.steps;
+    for (const { name, timing, nextAt } of paused) {
+      const after = queue.schedules.find(name);
+      const isOver = after?.paused === false && after.nextAt === undefined;
+      if ('at' in timing && nextAt !== undefined && nextAt <= now && isOver)
+        resumed.skipped.push(name);
+    }
+    return call.isDone ? undefined : resumeSchedules(call, resumed);
+  });
+}

@@ -1,0 +1,129 @@
+import type {
+  AccessBody,
+  Caller,
+  ClientTokenBody,
+  CreateTokenBody,
+  TokenCreated,
+} from '@rrmq/contract';
+import type { ClientToken } from '@rrmq/queue';
+import { NO_ACCESS, newToken } from '../../access/tokens.ts';
+import { commandError, queueError } from '../../queue-errors.ts';
+import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../reply.ts';
+import type { Handlers } from '../../v1-api.ts';
+import { confirm, propose } from '../shared/proposals.ts';
+import { pageOf } from '../shared/reads.ts';
+
+const EXPIRY_IN_PAST = invalidBody('expiresAt must be in the future.');
+const NO_CLUSTER_SECRET = invalidBody(
+  'Access keys are derived from the cluster secret, but this cluster has none. Start the nodes with --cluster-secret-file.',
+);
+const LOCKS_OUT = new ErrorReply(
+  'would-lock-out',
+  'Requiring tokens could lock you out. Send this request with the admin token or a client token with the "admin" scope.',
+);
+
+/** Handlers for client tokens and access settings. */
+export const tokenCalls = {
+  listTokens(call, { query }) {
+    const { after, limit } = pageOf(query);
+    return confirm(call, () => {
+      const { tokens, time, aheadMs } = call.node.queue;
+      const rest = tokens.list().filter(({ order }) => order > after);
+      const shown = rest.slice(0, limit);
+      return jsonReply(200, {
+        tokens: shown.map((token) => tokenBody(token, time - aheadMs)),
+        nextCursor: rest.length > limit ? String(shown.at(-1)?.order) : null,
+      });
+    });
+  },
+
+  /**
+   * Creates a client token. Idempotency keys are not supported, because the secret is not stored and could not be
+   * returned again.
+   */
+  createToken(call, { body }) {
+    const { group, queue, guard } = call.node;
+    const { name, scopes } = body;
+    // The log time is reliable only after a quorum has confirmed the leader.
+    return confirm(call, () => {
+      const now = (group.logTime() ?? queue.time) - queue.aheadMs;
+      const expiresAt = expiryOf(body, now);
+      if (expiresAt !== undefined && expiresAt <= now) return EXPIRY_IN_PAST;
+      const { id, text, digest } = newToken();
+      const secretAccessKey = body.accessKey === true ? guard.secretAccessKey(digest) : undefined;
+      if (body.accessKey === true && secretAccessKey === undefined) return NO_CLUSTER_SECRET;
+      const accessKey = secretAccessKey === undefined ? {} : { accessKeyId: id, secretAccessKey };
+      const until = expiresAt === undefined ? {} : { expiresAt };
+      const command = { kind: 'create-token', id, name, digest, scopes, ...until } as const;
+      return propose(call, command, (result, at) => {
+        if (!result.ok) return commandError(result, { id });
+        const createdAt = at - queue.aheadMs;
+        const shown = tokenBody({ id, name, scopes, createdAt, expiresAt }, createdAt);
+        return jsonReply(201, { ...shown, token: text, ...accessKey } satisfies TokenCreated);
+      });
+    });
+  },
+
+  deleteToken(call) {
+    const { queue } = call.node;
+    const { id = '' } = call.params;
+    return confirm(call, () => {
+      const token = queue.tokens.find(id);
+      if (token === undefined) return queueError('unknown-token', { id });
+      return propose(call, { kind: 'delete-token', id }, (result, at) => {
+        if (!result.ok) return commandError(result, { id });
+        return jsonReply(200, tokenBody(token, at - queue.aheadMs));
+      });
+    });
+  },
+
+  getAccess: (call) => confirm(call, () => accessReply(call.node.queue.tokens.required)),
+
+  /**
+   * Returns the caller's permissions. No token is required, so that the dashboard can find out whether a token is
+   * needed without triggering an error.
+   */
+  async getCaller({ node: { guard }, request }) {
+    const verdict = await guard.authorizeAnyToken(request);
+    if (verdict instanceof ErrorReply && request.headers.authorization !== undefined)
+      return verdict;
+    const { hasToken, scopes } = verdict instanceof ErrorReply ? NO_ACCESS : verdict;
+    return jsonReply(200, {
+      scopes: !hasToken && (await guard.isOperator(request)) ? ['admin'] : [...scopes],
+      hasToken,
+      adminTokenSet: guard.hasAdminToken,
+    } satisfies Caller);
+  },
+
+  putAccess(call, { body: { tokensRequired: required } }) {
+    if (required && !call.grant.hasToken) return LOCKS_OUT;
+    return propose(call, { kind: 'require-tokens', required }, (result) =>
+      result.ok ? accessReply(required) : commandError(result, {}),
+    );
+  },
+} satisfies Partial<Handlers>;
+
+function expiryOf({ ttlMs, expiresAt }: CreateTokenBody, now: number): number | undefined {
+  if (ttlMs !== undefined) return now + ttlMs;
+  return expiresAt === undefined ? undefined : Date.parse(expiresAt);
+}
+
+type Shown = Pick<ClientToken, 'id' | 'name' | 'scopes' | 'createdAt' | 'expiresAt'>;
+
+function tokenBody(
+  { id, name, scopes, createdAt, expiresAt }: Shown,
+  now: number,
+): ClientTokenBody {
+  return {
+    id,
+    name,
+    scopes: [...scopes],
+    createdAt: new Date(createdAt).toISOString(),
+    expiresAt: expiresAt === undefined ? null : new Date(expiresAt).toISOString(),
+    expired: (expiresAt ?? Infinity) <= now,
+  };
+}
+
+function accessReply(tokensRequired: boolean): Reply {
+  return jsonReply(200, { tokensRequired } satisfies AccessBody);
+}

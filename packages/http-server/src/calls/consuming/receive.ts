@@ -1,0 +1,259 @@
+import {
+  BYTES_CODING,
+  RECEIVE_WAIT_MS_DEFAULT,
+  hasDeliveryLimits,
+  headers,
+  listsBytesCoding,
+  tokensOf,
+} from '@rrmq/contract';
+import {
+  type Delivery,
+  type LeasedNow,
+  type ReceiveOutcome,
+  type ReceiveRequest,
+  type Settled,
+  type TopicSettings,
+  VERSION_9,
+  VERSION_11,
+  commandVersion,
+  leaseTerms,
+  prefetchReserveMs,
+} from '@rrmq/queue';
+import type { MaybeReply, Call } from '../../call.ts';
+import { checkVersion } from '../../cluster-version.ts';
+import { JsonText } from '../../json/message-text.ts';
+import {
+  MINIMAL_APPLIED,
+  isPrefetching,
+  slotsOf,
+  wantsMinimal,
+  wantsRawBodies,
+} from '../../parameters.ts';
+import { commandError, queueError } from '../../queue-errors.ts';
+import { NOT_COMMITTED_IN_TIME, groupError, leadershipMoved } from '../../errors.ts';
+import { ErrorReply, type Reply, jsonTextReply, lengthOf } from '../../reply.ts';
+import { newSecret } from '../../serving-node.ts';
+import type { Input } from '../../v1-api.ts';
+import { afterPurge, commit, propose } from '../shared/proposals.ts';
+import { maxFailuresBody } from '../shared/retry-fields.ts';
+import { settledText } from './settle.ts';
+import { settlementsOf } from './settlements.ts';
+
+/**
+ * Minimum time to wait for a pending command after the long poll has ended. A short wait is enough, because an outcome
+ * that does not arrive almost immediately stays unknown for a long time.
+ */
+const GRACE_MS_MIN = 1000;
+
+const TOO_MANY = new ErrorReply(
+  'overloaded',
+  'Too many consumers are waiting for messages on this node. Retry shortly, or send fewer receive requests at a time.',
+);
+
+interface Receive extends ReceiveRequest {
+  /** The lease tokens in `settle`, as the client sent them. */
+  readonly tokens: readonly string[];
+  /** Number of messages that the client can start immediately, if the client reported it. */
+  readonly slots: number | undefined;
+}
+
+/** Applies any settlements in the request, then leases messages. */
+export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply {
+  const { max = 1, waitMs = RECEIVE_WAIT_MS_DEFAULT, settle = {}, sameKey, ...lease } = input.body;
+  const { queue, workers } = call.node;
+  const { topic } = input;
+  const settlements = settlementsOf(call, { topic, body: settle, path: 'settle.' });
+  if (settlements instanceof ErrorReply) return settlements;
+  if (queue.version < VERSION_9) {
+    // A request that waits is not sent through `propose`, which checks the version of other commands.
+    const needed = commandVersion({
+      kind: 'receive',
+      topic,
+      max,
+      settle: settlements,
+      ...lease,
+      ...keyTerms(sameKey),
+    });
+    const outdated = checkVersion(call.node, needed);
+    if (outdated !== undefined) return outdated;
+  }
+  const slots = call.idempotencyKey === undefined ? slotsOf(call) : undefined;
+  const request: Receive = {
+    topic,
+    // This is a getter because a limit can be added to the topic while the request waits.
+    get max(): number {
+      const isCapped = slots !== undefined && slots < max && isLimited(call, topic);
+      return isCapped ? Math.max(slots, 1) : max;
+    },
+    slots,
+    waitMs: Math.min(waitMs, input.timeoutMs),
+    settle: settlements,
+    onSettled: (results) => workers.settled(call, topic, settlements, results),
+    tokens: tokensOf(settle),
+    isAhead: call.idempotencyKey === undefined && isPrefetching(call),
+    ...lease,
+    ...keyTerms(sameKey),
+  };
+  workers.opened(call, topic);
+  if (call.idempotencyKey !== undefined) return receiveOnce(call, request);
+  // The timeout starts when the long poll ends, so that a request that finds no messages gets an empty response instead
+  // of an error.
+  call.setDeadline(request.waitMs + Math.max(input.waitMs, GRACE_MS_MIN), NOT_COMMITTED_IN_TIME);
+  return waitForMessages(call, request);
+}
+
+const keyTerms = (sameKey: boolean | undefined) => (sameKey === true ? { sameKey } : undefined);
+
+function isLimited({ node }: Call, topic: string): boolean {
+  const settings = node.queue.topic(topic)?.settings;
+  return settings !== undefined && hasDeliveryLimits(settings);
+}
+
+/** Returns the response's `retains` and `limited` fields, where they apply, each with a trailing comma. */
+function settingsText(
+  { slots }: Receive,
+  settings: TopicSettings | undefined,
+  hasRetention = settings?.retention !== undefined,
+): string {
+  const retains = hasRetention ? '"retains":true,' : '';
+  if (slots === undefined) return retains;
+  return `${retains}"limited":${settings !== undefined && hasDeliveryLimits(settings)},`;
+}
+
+function waitForMessages(call: Call, request: Receive): undefined {
+  const { node } = call;
+  const cancelWait = node.receives.receive(request, (outcome) => {
+    if (outcome.kind === 'received') return deliver(call, request, outcome);
+    if (outcome.kind === 'empty') {
+      const settled = settledText(request.tokens, outcome.settled, node.queue);
+      const fields = settingsText(request, node.queue.topic(request.topic)?.settings);
+      return call.respond(jsonTextReply(200, `{"settled":${settled},${fields}"messages":[]}`));
+    }
+    // A receive request with `waitMs: 0` is forwarded to the next leader.
+    const shouldForward = outcome.kind === 'moved' && request.waitMs === 0;
+    call.respond(
+      shouldForward
+        ? leadershipMoved(node, 'leadership')
+        : receiveError(call, request.topic, outcome),
+    );
+  });
+  const unwatch = node.openCalls.add(call.request, (why) =>
+    // Any settlements in the request may already have been applied, so report the outcome as unknown.
+    call.respond(request.settle.length === 0 ? why : NOT_COMMITTED_IN_TIME),
+  );
+  call.onDone(() => {
+    unwatch();
+    // Cancel the wait even after a timeout. This releases any messages that are leased to the request later.
+    cancelWait();
+  });
+}
+
+/**
+ * Handles a receive request that has an idempotency key. The request never waits for messages, because the result must
+ * be stored under the key immediately, even if the result is empty.
+ */
+function receiveOnce(call: Call, request: Receive): MaybeReply {
+  const { queue } = call.node;
+  const { topic, max, settle, leaseMs, sameKey } = request;
+  const lease = leaseTerms(queue.version, leaseMs, false);
+  const command = { kind: 'receive', topic, max, settle, ...lease, ...keyTerms(sameKey) } as const;
+  const receive = () =>
+    commit(call, command, 'received', (result) => {
+      // A stored result has no `leased`, and its settlements were already counted.
+      if (result.leased !== undefined) request.onSettled?.(result.settled);
+      return deliver(call, request, result);
+    });
+  const receiveAfterPurge = () => afterPurge(call, () => queue.isPurging(topic), receive);
+  if (queue.hasSecret) return receiveAfterPurge();
+  // Every retry must produce the same command, so that command cannot contain the random secret for lease tokens.
+  // Propose the secret first, in a separate command.
+  const first = { kind: 'receive', topic, max: 0, settle: [], secret: newSecret() } as const;
+  return propose(call, first, (result) =>
+    queue.hasSecret || result.ok ? receiveAfterPurge() : commandError(result, first),
+  );
+}
+
+/**
+ * The result of a receive command. If the result is stored under an idempotency key, the messages are stored with the
+ * result. For other results, `deliveries` reads the messages lazily.
+ */
+interface Received {
+  readonly topicNumber: number;
+  readonly settled: readonly Settled[];
+  readonly deliveries: readonly Delivery[];
+  readonly leased?: LeasedNow | undefined;
+  readonly retains?: true;
+}
+
+/** Sends the received messages, and renews their leases until the response reaches the client. */
+function deliver(call: Call, request: Receive, received: Received): undefined {
+  const reply = receivedReply(call, request, received);
+  call.respond(reply);
+  call.node.leaseRenewer.sent(call.request, reply.body.length, {
+    topic: request.topic,
+    leaseMs: request.leaseMs,
+    isAhead: request.isAhead,
+    isReplayable: call.idempotencyKey !== undefined,
+    handles: () => received.leased?.handles() ?? received.deliveries,
+    endsAt: () => lengthOf(reply.body),
+  });
+}
+
+/**
+ * Builds a response matching `receivedSchema` or `receivedRunsSchema`. A request with an idempotency key always gets
+ * the full format in plain JSON.
+ */
+function receivedReply(call: Call, request: Receive, received: Received): Reply {
+  const { topic, tokens, isAhead } = request;
+  const { queue } = call.node;
+  const { topicNumber, settled, leased } = received;
+  const usesBytesCoding =
+    call.idempotencyKey === undefined && listsBytesCoding(call.headers['accept-encoding']);
+  const prefersRaw = usesBytesCoding && wantsRawBodies(call);
+  const isMinimal = call.idempotencyKey === undefined && leased !== undefined && wantsMinimal(call);
+  const settings = queue.topic(topic)?.settings;
+  const maxFailures = isAhead ? settings?.maxFailures : undefined;
+  const reserveMs = maxFailures === undefined ? 0 : prefetchReserveMs(queue.version);
+  const limit = maxFailures === undefined ? '' : `"maxFailures":${maxFailuresBody(maxFailures)},`;
+  const text = new JsonText(queue, { reserveMs, usesBytesCoding, prefersRaw });
+  text.add(`{"settled":${settledText(tokens, settled, queue)},`);
+  // A stored result knows whether the topic had retention at the time.
+  const isStored = call.idempotencyKey !== undefined && queue.version >= VERSION_11;
+  const retains = isStored ? received.retains === true : undefined;
+  text.add(`${limit}${settingsText(request, settings, retains)}"messages":[`);
+  let separator = '';
+  const list = isMinimal ? leased.list(prefersRaw) : received.deliveries;
+  // A stored result has no `leased`, and its deliveries were already counted.
+  if (leased !== undefined) call.node.workers.delivered(call, topic, list);
+  for (const each of list) {
+    text.add(separator);
+    separator = ',';
+    if ('bodies' in each) text.addRun(topicNumber, each);
+    else text.addDelivery(topicNumber, each);
+  }
+  const body = text.add(']}').finish();
+  const coding = text.hasTrailingBodies ? [headers.contentEncoding, BYTES_CODING] : [];
+  return jsonTextReply(200, body, isMinimal ? [...MINIMAL_APPLIED, ...coding] : coding);
+}
+
+/** Returns the error response for a failed receive request. */
+export function receiveError(
+  call: Call,
+  topic: string,
+  outcome: Exclude<ReceiveOutcome, { readonly kind: 'received' | 'empty' }>,
+): ErrorReply {
+  switch (outcome.kind) {
+    case 'refused':
+      return queueError(outcome.code, { kind: 'receive', topic });
+    case 'group-refused':
+      return groupError(call, outcome.reason);
+    case 'moved':
+      return leadershipMoved(call.node);
+    case 'too-many':
+      return TOO_MANY;
+    case 'unknown':
+      return NOT_COMMITTED_IN_TIME;
+    default:
+      return outcome satisfies never;
+  }
+}

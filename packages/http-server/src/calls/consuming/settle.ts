@@ -1,0 +1,78 @@
+import { type SettleBody, deliveriesOf, tokensOf } from '@rrmq/contract';
+import type { Settled } from '@rrmq/queue';
+import type { MaybeReply, Call } from '../../call.ts';
+import { type Clocks, timeText } from '../../json/message-text.ts';
+import { isPrefetching } from '../../parameters.ts';
+import { ErrorReply, invalidBody, jsonTextReply } from '../../reply.ts';
+import type { Handlers } from '../../v1-api.ts';
+import { settlementsOf } from './settlements.ts';
+import { commit, withTopic } from '../shared/proposals.ts';
+
+const NO_SETTLEMENTS = invalidBody(
+  'The request must contain at least one lease token to ack, nack, release, reject or extend.',
+);
+
+/** Handlers for `settle` and its single-action shortcuts. */
+export const settleCalls = {
+  settle: (call, { topic, body }) => settle(call, topic, body, ''),
+  ack: (call, { topic, body }) => settle(call, topic, { ack: tokensOrItems(body) }),
+  nack: (call, { topic, body }) => settle(call, topic, { nack: perToken(body) }),
+  release: (call, { topic, body }) => settle(call, topic, { release: tokensOrItems(body) }),
+  reject: (call, { topic, body }) => settle(call, topic, { reject: perToken(body) }),
+  extend: (call, { topic, body }) => settle(call, topic, { extend: perToken(body) }),
+  progress: (call, { topic, body }) => settle(call, topic, { progress: perToken(body) }),
+} satisfies Partial<Handlers>;
+
+const perToken = <Body extends { tokens: string[] }>({ tokens, ...options }: Body) =>
+  tokens.map((token) => ({ token, ...options }));
+
+const tokensOrItems = <Body extends { tokens: string[] }>(body: Body) =>
+  Object.keys(body).length === 1 ? body.tokens : perToken(body);
+
+function settle(call: Call, topic: string, body: SettleBody, path?: ''): MaybeReply {
+  const { queue, workers } = call.node;
+  const prefetchDefaultMs = isPrefetching(call) ? queue.topic(topic)?.settings.leaseMs : undefined;
+  const settlements = settlementsOf(call, { topic, body, path, prefetchDefaultMs });
+  if (settlements instanceof ErrorReply) return settlements;
+  if (settlements.length === 0) return NO_SETTLEMENTS;
+  return withTopic(call, topic, () =>
+    commit(call, { kind: 'settle', topic, settle: settlements }, 'settled', ({ settled }) => {
+      workers.settled(call, topic, settlements, settled);
+      return jsonTextReply(200, `{"settled":${settledText(tokensOf(body), settled, queue)}}`);
+    }),
+  );
+}
+
+/**
+ * Serializes settlement results to JSON. This is done by hand for speed, since there can be a thousand results.
+ * `settled` has one result per delivery. Adjacent equal results for the same token are merged.
+ */
+export function settledText(
+  tokens: readonly string[],
+  settled: readonly Settled[],
+  clocks: Clocks,
+): string {
+  let text = '';
+  let next = 0;
+  for (const token of tokens) {
+    const end = Math.min(next + deliveriesOf(token), settled.length);
+    while (next < end) {
+      const fields = resultFieldsText(settled[next], clocks);
+      const first = next;
+      do next += 1;
+      while (next < end && resultFieldsText(settled[next], clocks) === fields);
+      const count = next - first === 1 ? '' : `,"count":${next - first}`;
+      text += `${text === '' ? '' : ','}{"token":"${token}"${count}${fields}}`;
+    }
+  }
+  return `[${text}]`;
+}
+
+function resultFieldsText(settled: Settled | undefined, clocks: Clocks): string {
+  if (settled === undefined) return '';
+  if (!settled.ok) return `,"ok":false,"code":"${settled.code}"`;
+  const { already, leaseExpiresAt } = settled;
+  const until =
+    leaseExpiresAt === undefined ? '' : `,"leaseExpiresAt":"${timeText(leaseExpiresAt, clocks)}"`;
+  return already ? `,"ok":true,"already":true${until}` : `,"ok":true${until}`;
+}

@@ -1,0 +1,136 @@
+// Converts the settlements in a request to those of a command.
+import {
+  PROGRESS_BYTES_MAX,
+  RESULT_BYTES_MAX,
+  type SettleBody,
+  TOKEN_LENGTH,
+  partOfToken,
+} from '@rrmq/contract';
+import { type FollowUp, type Settlement, leaseTerms, reasonBytesMax } from '@rrmq/queue';
+import { assert } from '@rrmq/raft';
+import { forbidden } from '../../access/guard.ts';
+import type { Call } from '../../call.ts';
+import { JsonBytes } from '../../json/parse-json.ts';
+import { workerOf } from '../../observations/worker-name.ts';
+import { ErrorReply, invalidBody } from '../../reply.ts';
+import { parseMessagesAt } from '../publishing/new-messages.ts';
+
+interface SettleRequest {
+  readonly topic: string;
+  readonly body: SettleBody;
+  /** Where `body` is in the request, for use in errors. It is omitted for the shortcuts, whose fields are at the top. */
+  readonly path?: '' | 'settle.' | undefined;
+  /** The default lease duration of extensions. It is set only if the request extends prefetched messages. */
+  readonly prefetchDefaultMs?: number | undefined;
+}
+
+type AckItem = Exclude<NonNullable<SettleBody['ack']>[number], string>;
+
+/** Returns the settlements of a request in the order they are applied. */
+export function settlementsOf(call: Call, request: SettleRequest): Settlement[] | ErrorReply {
+  const { queue } = call.node;
+  const { topic, body, path } = request;
+  const { progress = [], ack = [] } = body;
+  const pathOf = (list: string, at: number): string =>
+    path === undefined ? '' : `${path}${list}.${at}.`;
+  const all: Settlement[] = [];
+  for (const [at, item] of progress.entries()) {
+    const json = storedJson(item.progress, `${pathOf('progress', at)}progress`, PROGRESS_BYTES_MAX);
+    if (json instanceof ErrorReply) return json;
+    all.push({ action: 'progress', ...parseLeaseToken(item.token), progress: json });
+  }
+  // Only a completed message stores the name, so the commands of other topics omit it.
+  const isRetained = ack.length > 0 && queue.topic(topic)?.settings.retention !== undefined;
+  const worker = isRetained ? workerOf(call) : undefined;
+  for (let at = 0; at < ack.length; at += 1) {
+    const item = ack[at] ?? '';
+    const parsed = typeof item === 'string' ? ackOf(item) : parseAck(call, item, pathOf('ack', at));
+    if (parsed instanceof ErrorReply) return parsed;
+    if (worker !== undefined) parsed.worker = worker;
+    all.push(parsed);
+  }
+  return all.concat(otherSettlements(request, queue.version));
+}
+
+type Ack = Extract<Settlement, { readonly action: 'ack' }>;
+type AckDraft = { -readonly [Field in keyof Ack]: Ack[Field] };
+
+/** Builds an ack without object spread, because a request can contain a thousand acks. */
+function ackOf(text: string): AckDraft {
+  const { token, part } = parseLeaseToken(text);
+  return part === undefined ? { action: 'ack', token } : { action: 'ack', token, part };
+}
+
+function parseAck(call: Call, item: AckItem, path: string): AckDraft | ErrorReply {
+  const { token, result, publish, runMs } = item;
+  const ack = ackOf(token);
+  if (runMs !== undefined) ack.runMs = runMs;
+  if (result !== undefined) {
+    const json = storedJson(result, `${path}result`, RESULT_BYTES_MAX);
+    if (json instanceof ErrorReply) return json;
+    ack.result = json;
+  }
+  if (publish === undefined || publish.length === 0) return ack;
+  const denied = publish.find(({ topic }) => !call.grant.may('publish', topic));
+  if (denied !== undefined) return forbidden('publish', denied.topic);
+  const fields = publish.map(({ topic: _topic, ...message }) => message);
+  const messages = parseMessagesAt(call.node, fields, `${path}publish`);
+  if (messages instanceof ErrorReply) return messages;
+  ack.publish = messages.map((message, at): FollowUp => {
+    return { topic: publish[at]?.topic ?? '', message };
+  });
+  return ack;
+}
+
+function storedJson(value: unknown, field: string, bytesMax: number): JsonBytes | ErrorReply {
+  assert(value instanceof JsonBytes, '`parseSettle` must keep results and progress as bytes');
+  if (value.length <= bytesMax) return value;
+  return invalidBody(
+    `${field} has ${value.length} bytes, but the limit is ${bytesMax}, so nothing was settled. Store large values elsewhere and send a reference.`,
+  );
+}
+
+function otherSettlements(request: SettleRequest, version: number): Settlement[] {
+  const { body, prefetchDefaultMs } = request;
+  const reasonOf = (reason: string | undefined): { readonly reason?: string } =>
+    reason === undefined ? {} : { reason: truncateReason(reason, reasonBytesMax(version)) };
+  const { nack = [], release = [], reject = [], extend = [] } = body;
+  return [
+    ...nack.map(({ token, reason, ...delay }): Settlement => ({
+      action: 'nack',
+      ...parseLeaseToken(token),
+      ...delay,
+      ...reasonOf(reason),
+    })),
+    ...release.map((item): Settlement => {
+      if (typeof item === 'string') return { action: 'release', ...parseLeaseToken(item) };
+      const { token, delayMs = 0 } = item;
+      return { action: 'release', ...parseLeaseToken(token), ...(delayMs > 0 && { delayMs }) };
+    }),
+    ...reject.map(({ token, reason }): Settlement => ({
+      action: 'reject',
+      ...parseLeaseToken(token),
+      ...reasonOf(reason),
+    })),
+    ...extend.map(({ token, leaseMs = prefetchDefaultMs }): Settlement => ({
+      action: 'extend',
+      ...parseLeaseToken(token),
+      ...leaseTerms(version, leaseMs, prefetchDefaultMs !== undefined),
+    })),
+  ];
+}
+
+function parseLeaseToken(text: string): Pick<Settlement, 'token' | 'part'> {
+  const part = partOfToken(text);
+  if (part === undefined) return { token: Buffer.from(text, 'base64url') };
+  return { token: Buffer.from(text.slice(0, TOKEN_LENGTH), 'base64url'), part };
+}
+
+/** Truncates `text` to `bytesMax` bytes of valid UTF-8 without splitting a character. */
+function truncateReason(text: string, bytesMax: number): string {
+  const bytes = Buffer.from(text);
+  let end = Math.min(bytes.length, bytesMax);
+  // Bytes of the form 10xxxxxx are UTF-8 continuation bytes.
+  while (end < bytes.length && end > 0 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
+  return bytes.toString('utf8', 0, end);
+}

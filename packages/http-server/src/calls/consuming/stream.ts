@@ -1,0 +1,133 @@
+import { STREAM_CREDIT_DEFAULT } from '@rrmq/contract';
+import type { Delivery, MessageStream, StreamEnd, StreamRequest, StreamSink } from '@rrmq/queue';
+import type { MaybeReply, Call } from '../../call.ts';
+import { quote } from '../../error-text.ts';
+import { EventStream } from '../../event-stream.ts';
+import { type Clocks, JsonText } from '../../json/message-text.ts';
+import { leadershipMoved } from '../../errors.ts';
+import { BodyPieces, ErrorReply } from '../../reply.ts';
+import type { Input } from '../../v1-api.ts';
+import { withTopic } from '../shared/proposals.ts';
+import { receiveError } from './receive.ts';
+
+const nothingSettled = ({ topic, credit }: StreamRequest): ErrorReply =>
+  new ErrorReply(
+    'nothing-settled',
+    `The stream for topic ${quote(topic)} was closed because the number of consecutive expired leases reached the stream's credit of ${credit}. Ack or nack messages before their leases expire, or extend the leases.`,
+  );
+
+export function streamMessages(call: Call, { topic, query }: Input<'streamMessages'>): MaybeReply {
+  const request = { topic, credit: STREAM_CREDIT_DEFAULT, ...query };
+  return withTopic(call, topic, () => new MessageFeed(call, request).open());
+}
+
+/**
+ * Streams messages to one client. No more messages are leased while the client is not reading, which limits the amount
+ * of buffered data.
+ */
+class MessageFeed implements StreamSink {
+  readonly #call: Call;
+  readonly #request: StreamRequest;
+  #stream: MessageStream | undefined;
+  #events: EventStream | undefined;
+  /** Whether leased messages are still being written to the client. */
+  #isBusy = false;
+  #end: StreamEnd | undefined;
+
+  constructor(call: Call, request: StreamRequest) {
+    this.#call = call;
+    this.#request = request;
+  }
+
+  open(): MaybeReply {
+    const { keepAlives, limits, streams, openCalls } = this.#call.node;
+    if (this.#call.isDone) return undefined;
+    const stream = streams.open(this.#request, this);
+    if (this.#end !== undefined) return this.#reasonOf(this.#end);
+    this.#stream = stream;
+    this.#call.node.workers.opened(this.#call, this.#request.topic);
+    this.#events = new EventStream(this.#call.response, keepAlives, limits.streamIdleMs);
+    const unwatch = openCalls.add(this.#call.request, (why) => this.#revoke(why));
+    this.#call.onDone(() => {
+      unwatch();
+      stream.close();
+    });
+    return undefined;
+  }
+
+  deliver(topicNumber: number, deliveries: readonly Delivery[]): void {
+    const events = deliveries.map((delivery) =>
+      eventOf(topicNumber, delivery, this.#call.node.queue),
+    );
+    const text = Buffer.concat(events);
+    this.#isBusy = true;
+    this.#events?.write(text, () => this.#sent());
+    const { topic, leaseMs } = this.#request;
+    this.#call.node.workers.delivered(this.#call, topic, deliveries);
+    const ends = endsOf(events, text.length);
+    const writtenBytes = this.#events?.writtenBytes ?? 0;
+    const endsAt = () => writtenBytes;
+    const handles = deliveries.map(({ message: { sequence }, deliveries: times, token }) => ({
+      message: { sequence },
+      deliveries: times,
+      token,
+    }));
+    const leased = { topic, leaseMs, handles: () => handles, endsAt, ends };
+    this.#call.node.leaseRenewer.sent(this.#call.request, text.length, leased);
+  }
+
+  end(why: StreamEnd): void {
+    this.#end = why;
+    if (!this.#isBusy) this.#events?.end(this.#reasonOf(why));
+  }
+
+  /** Ends the stream because the client lost access. Messages still in transit are released. */
+  #revoke(why: ErrorReply): void {
+    const { response } = this.#call;
+    this.#stream?.close();
+    if (response.writableEnded) return;
+    if (this.#isBusy) response.destroy();
+    else this.#events?.end(why);
+  }
+
+  /**
+   * Called when a write completes. If the stream ended during the write, the response was kept open so that the client
+   * would get its leased messages. This method then closes the response.
+   */
+  #sent(): void {
+    this.#isBusy = false;
+    if (this.#end === undefined) this.#stream?.next();
+    else this.#events?.end(this.#reasonOf(this.#end));
+  }
+
+  #reasonOf(end: StreamEnd): ErrorReply {
+    if (end.kind === 'unattended') return nothingSettled(this.#request);
+    // Any messages that were leased are redelivered when their leases expire.
+    if (end.kind === 'unknown') return leadershipMoved(this.#call.node);
+    return receiveError(this.#call, this.#request.topic, end);
+  }
+}
+
+/** Returns, for each event, the number of bytes that follow the event. `bytes` is the total size of the events. */
+function endsOf(events: readonly Buffer[], bytes: number): number[] {
+  let left = bytes;
+  return events.map((event) => (left -= event.length));
+}
+
+const EVENT_START = Buffer.from('event: message\ndata: ');
+const EVENT_END = Buffer.from('\n\n');
+
+/**
+ * Formats a delivery as a server-sent event. Line breaks are replaced by spaces, because a line break would end the
+ * `data` field. That is safe because a raw line break in JSON is always whitespace between tokens.
+ */
+function eventOf(topicNumber: number, delivery: Delivery, clocks: Clocks): Buffer {
+  const json = new JsonText(clocks).addDelivery(topicNumber, delivery).finish();
+  const pieces = json instanceof BodyPieces ? json.pieces : [json];
+  const event = Buffer.concat([EVENT_START, ...pieces, EVENT_END]);
+  const data = event.subarray(EVENT_START.length, -EVENT_END.length);
+  for (const end of ['\r', '\n']) {
+    for (let at = data.indexOf(end); at !== -1; at = data.indexOf(end, at + 1)) data.write(' ', at);
+  }
+  return event;
+}

@@ -1,0 +1,76 @@
+// Reads the subscriptions that a publish passes through. The queue's state machine makes the copies.
+import { PROBLEM_MEDIA_TYPE, type Problem, problemOf } from '@rrmq/contract';
+import type { AttributeFilter, NewMessage, QueueView } from '@rrmq/queue';
+import { type ErrorReply, RETRY_SOON, type Reply, headOf } from '../../reply.ts';
+
+interface Edge {
+  readonly source: string;
+  readonly topic: string;
+  readonly filter: AttributeFilter;
+}
+
+/** Returns the direct and indirect subscriptions to a topic, nearest first. */
+function subscriptionsTo(queue: QueueView, source: string): Edge[] {
+  const edges: Edge[] = [];
+  const topics = new Set([source]);
+  for (const topic of topics) {
+    for (const edge of queue.subscriptions(topic)?.subscribers ?? []) {
+      edges.push(edge);
+      topics.add(edge.topic);
+    }
+  }
+  return edges;
+}
+
+/** Returns the attribute names that decide which subscribers get a message published to `topic`. */
+export function filteredNames(queue: QueueView, topic: string): Set<string> {
+  const filters = subscriptionsTo(queue, topic).flatMap(({ filter }) => filter);
+  return new Set(filters.map(({ name }) => name));
+}
+
+/** Returns the positions of the messages that would be copied to `subscriber`. */
+function positionsReaching(queue: QueueView, { topic, messages }: Publish, subscriber: string) {
+  const edges = subscriptionsTo(queue, topic);
+  const known = new Map([[topic, [...messages.keys()]]]);
+  // The recursion ends because subscriptions cannot form a cycle.
+  const reaching = (target: string): number[] => {
+    let positions = known.get(target);
+    if (positions !== undefined) return positions;
+    const copied = edges
+      .filter((edge) => edge.topic === target)
+      .flatMap(({ source, filter }) =>
+        reaching(source).filter((position) => matches(filter, messages[position])),
+      );
+    positions = [...new Set(copied)].toSorted((a, b) => a - b);
+    known.set(target, positions);
+    return positions;
+  };
+  return reaching(subscriber);
+}
+
+const matches = (filter: AttributeFilter, message: NewMessage | undefined): boolean =>
+  filter.every(({ name, values }) =>
+    message?.attributes?.some(([given, value]) => given === name && values.includes(value)),
+  );
+
+interface Publish {
+  readonly topic: string;
+  readonly messages: readonly NewMessage[];
+}
+
+/**
+ * Adds the subscriber that rejected a publish to the error, along with the positions of the messages that are routed to
+ * that subscriber. A client that batches unrelated messages can then resend the others at once.
+ */
+export function withBlocked(
+  error: ErrorReply,
+  queue: QueueView,
+  publish: Publish,
+  subscriber: string,
+): Reply {
+  const blocked = positionsReaching(queue, publish, subscriber);
+  const problem: Problem = { ...problemOf(error.code, error.detail), subscriber, blocked };
+  const body = JSON.stringify(problem);
+  const retry = error.status === 429 ? RETRY_SOON : [];
+  return { status: error.status, head: headOf(PROBLEM_MEDIA_TYPE, body, retry), body };
+}

@@ -1,0 +1,160 @@
+import { BODY_BYTES_MAX, BYTES_CODING, headers, listsBytesCoding } from '@rrmq/contract';
+import { type Published, type QueueView, messageId } from '@rrmq/queue';
+import type { LogTime } from '@rrmq/raft';
+import type { Call } from '../../call.ts';
+import { type Clocks, timeText } from '../../json/message-text.ts';
+import { MINIMAL_APPLIED, parseProducer, wantsMinimal } from '../../parameters.ts';
+import { commandError } from '../../queue-errors.ts';
+import { ErrorReply, type Reply, invalidParameter, jsonTextReply } from '../../reply.ts';
+import type { Handlers } from '../../v1-api.ts';
+import { withBlocked } from './fan-out.ts';
+import { propose, withIdempotencyKey, withTopic } from '../shared/proposals.ts';
+import { checkDeliverAt, isList, parseMessages, withTraceContext } from './new-messages.ts';
+import { publishLines } from './publish-lines.ts';
+import { withFirstResponse } from '../shared/repeats.ts';
+
+const DEDUP_CONFLICT = invalidParameter(
+  'dedupId cannot be combined with Producer-* headers, which already deduplicate retries. Use one or the other.',
+);
+
+/** Handles all publish formats: one message, a list of messages, raw bytes and NDJSON. */
+export const publishMessages: Handlers['publishMessages'] = (call, input) => {
+  const { topic, body } = input;
+  if (body === undefined) return publishLines(call, input);
+  const parsed = parseMessages(call, topic, body);
+  if (parsed instanceof ErrorReply) return parsed;
+  const producer = parseProducer(call);
+  if (producer instanceof ErrorReply) return producer;
+  const messages = withTraceContext(call, parsed);
+  const deliverAtError = checkDeliverAt(
+    call.node,
+    messages,
+    body.kind === 'json' && isList(body.value) ? 'messages' : undefined,
+  );
+  if (deliverAtError !== undefined) return deliverAtError;
+  if (producer !== undefined && messages.some(({ dedupId }) => dedupId !== undefined))
+    return DEDUP_CONFLICT;
+  const { queue } = call.node;
+  const command = { kind: 'publish', topic, producer, messages } as const;
+  const commit = (): undefined =>
+    propose(call, withIdempotencyKey(call, command), (result, at) => {
+      if (!result.ok) {
+        const error = commandError(result, { ...command, idempotencyKey: call.idempotencyKey });
+        const { subscriber } = result;
+        return subscriber === undefined ? error : withBlocked(error, queue, command, subscriber);
+      }
+      if (result.kind !== 'published')
+        throw new TypeError(`Unexpected result "${result.kind}" for a publish.`);
+      const ranges = rangesOf(result, { topic, queue, count: messages.length, at });
+      const reply = (first: readonly Range[]) => publishedReply(call, result.topicNumber, first);
+      // The time of a duplicate comes from its original, which may be gone when the request is repeated.
+      const hasDuplicates = ranges.some(({ duplicate }) => duplicate);
+      return hasDuplicates ? withFirstResponse(call, ranges, reply) : reply(ranges);
+    });
+  return withTopic(call, topic, () => {
+    if (producer === undefined) return commit();
+    const waitingBytes = waitingBytesOf(call);
+    call.node.producerOrder.add({ topic, step: producer, waitingBytes, propose: commit });
+    return undefined;
+  });
+};
+
+const SEQUENCE_WAIT = /(?:^|,)\s*sequence\s*=\s*"?wait"?\s*(?:[,;]|$)/i;
+
+/** Returns the size of a request that asks to wait for its producer's earlier requests, and otherwise `undefined`. */
+function waitingBytesOf({
+  headers: { prefer = '', 'content-length': length },
+}: Call): number | undefined {
+  return SEQUENCE_WAIT.test(String(prefer)) ? Number(length ?? BODY_BYTES_MAX) : undefined;
+}
+
+/** Details of a publish request that are needed to build its response. */
+interface PublishDetails {
+  readonly topic: string;
+  readonly queue: QueueView;
+  /** Number of messages in the command, including duplicates. */
+  readonly count: number;
+  /** When the command was first applied. */
+  readonly at: LogTime;
+}
+
+/** Consecutive messages whose results differ only in their sequence numbers. */
+interface Range {
+  readonly sequence: number;
+  count: number;
+  readonly publishedAt: number | undefined;
+  readonly duplicate: boolean;
+}
+
+/**
+ * Builds a response matching `publishedSchema` or `publishedRangesSchema`. The status is 201, or 200 if all messages
+ * were duplicates.
+ */
+function publishedReply(call: Call, topicNumber: number, ranges: readonly Range[]): Reply {
+  const { queue } = call.node;
+  const status = ranges.every(({ duplicate }) => duplicate) ? 200 : 201;
+  // If the client accepts `BYTES_CODING` in responses, tell the client that this node also accepts that encoding in
+  // requests (RFC 9110, §12.5.3).
+  const { 'accept-encoding': codings } = call.headers;
+  const coding = listsBytesCoding(codings) ? [headers.acceptEncoding, BYTES_CODING] : [];
+  if (!wantsMinimal(call)) {
+    const texts = ranges.map((range) => messagesText(topicNumber, range, queue));
+    return jsonTextReply(status, `{"messages":[${texts.join(',')}]}`, coding);
+  }
+  const texts = ranges.map((range) => rangeText(topicNumber, range, queue));
+  return jsonTextReply(status, `{"ranges":[${texts.join(',')}]}`, [...MINIMAL_APPLIED, ...coding]);
+}
+
+function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails): Range[] {
+  const { firstSequence, duplicate: isRepeated } = result;
+  if (!isRepeated && result.repeated.length === 0) {
+    return [{ sequence: firstSequence, count, publishedAt: at, duplicate: false }];
+  }
+  const repeated = new Map(result.repeated.map(({ position, sequence }) => [position, sequence]));
+  const isSameTopic = queue.topic(topic)?.number === result.topicNumber;
+  const findOriginal = (sequence: number) =>
+    isSameTopic ? queue.message(topic, sequence) : undefined;
+  const ranges: Range[] = [];
+  let next = firstSequence;
+  for (let position = 0; position < count; position += 1) {
+    const first = repeated.get(position);
+    const sequence = first ?? next;
+    if (first === undefined) next += 1;
+    const duplicate = isRepeated || first !== undefined;
+    const publishedAt = duplicate ? findOriginal(sequence)?.message.publishedAt : at;
+    const last = ranges.at(-1);
+    if (
+      last !== undefined &&
+      last.sequence + last.count === sequence &&
+      last.publishedAt === publishedAt &&
+      last.duplicate === duplicate
+    ) {
+      last.count += 1;
+    } else {
+      ranges.push({ sequence, count: 1, publishedAt, duplicate });
+    }
+  }
+  return ranges;
+}
+
+function rangeText(topicNumber: number, range: Range, clocks: Clocks): string {
+  const { sequence, count } = range;
+  const id = messageId(topicNumber, sequence);
+  return `{"id":"${id}","sequence":${sequence},"count":${count}${restText(range, clocks)}`;
+}
+
+function messagesText(topicNumber: number, range: Range, clocks: Clocks): string {
+  const rest = restText(range, clocks);
+  const end = range.sequence + range.count;
+  let text = '';
+  for (let { sequence } = range; sequence < end; sequence += 1) {
+    const id = messageId(topicNumber, sequence);
+    text += `${text === '' ? '' : ','}{"id":"${id}","sequence":${sequence}${rest}`;
+  }
+  return text;
+}
+
+function restText({ publishedAt, duplicate }: Range, clocks: Clocks): string {
+  const time = publishedAt === undefined ? '' : `,"publishedAt":"${timeText(publishedAt, clocks)}"`;
+  return `${time},"duplicate":${duplicate}}`;
+}

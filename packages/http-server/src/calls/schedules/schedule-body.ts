@@ -1,0 +1,127 @@
+import type { PutScheduleBody, SchedulePage } from '@rrmq/contract';
+import {
+  type NewMessage,
+  PRIORITY_DEFAULT,
+  type Schedule,
+  type ScheduleTiming,
+  VERSION_6,
+  bufferOf,
+  messageId,
+  nextTime,
+  findCronProblem,
+} from '@rrmq/queue';
+import { JSON_TYPE, OCTETS_TYPE } from '../../json/content.ts';
+import { type ErrorReply, invalidBody } from '../../reply.ts';
+import { overridesBody } from '../shared/retry-fields.ts';
+import { typedAttributesBody } from '../shared/typed-attributes.ts';
+
+/**
+ * Formats a timestamp from a schedule. Schedules store wall-clock times rather than log times, so no clock offset is
+ * applied.
+ */
+const textOf = (time: number): string => new Date(time).toISOString();
+
+const nextRunOf = ({ paused, nextAt }: Schedule): number | undefined =>
+  paused ? undefined : nextAt;
+
+/** Converts a schedule to its JSON form, with at most `runsMax` of its latest runs. */
+export function summaryOf(
+  schedule: Schedule,
+  runsMax: number,
+  etag: string | undefined,
+): SchedulePage['schedules'][number] {
+  const { name, topic, timing, catchUp, overlap, paused, createdAt, counts } = schedule;
+  const nextAt = nextRunOf(schedule);
+  const runs = schedule.runs.toReversed().slice(0, runsMax);
+  return {
+    name,
+    topic,
+    ...('at' in timing ? { at: textOf(timing.at) } : timing),
+    catchUp,
+    ...(overlap && { overlap }),
+    ...(etag !== undefined && { etag }),
+    paused,
+    ...(schedule.pausedByRestore && { pausedByRestore: true }),
+    createdAt: textOf(createdAt),
+    nextAt: nextAt === undefined ? null : textOf(nextAt),
+    counts,
+    runs: runs.map(({ scheduledAt, at, outcome, topicNumber, sequence }) => ({
+      scheduledAt: scheduledAt === undefined ? null : textOf(scheduledAt),
+      at: textOf(at),
+      outcome,
+      messageId: sequence === 0 ? null : messageId(topicNumber, sequence),
+    })),
+  };
+}
+
+const NEXT_SHOWN = 10;
+
+type ShownMessage = { readonly [Name in keyof NewMessage]: NewMessage[Name] | undefined } & Pick<
+  NewMessage,
+  'body' | 'contentType'
+>;
+
+/** Replaces a message that the client may not read. Clients expect a complete message. */
+const HIDDEN_MESSAGE = {
+  hidden: true,
+  contentType: OCTETS_TYPE,
+  priority: PRIORITY_DEFAULT,
+  attributes: {},
+  bodyBase64: '',
+};
+
+/**
+ * Returns JSON that matches `scheduleSchema`. A JSON message body is embedded exactly as it was sent. Without `message`,
+ * the JSON marks the message as hidden.
+ */
+export function scheduleJson(
+  schedule: Schedule,
+  message: ShownMessage | undefined,
+  etag: string | undefined,
+): string {
+  const next: string[] = [];
+  for (let time = nextRunOf(schedule); time !== undefined && next.length < NEXT_SHOWN;) {
+    next.push(textOf(time));
+    time = nextTime(schedule.timing, time);
+  }
+  const shown = { ...summaryOf(schedule, Infinity, etag), next };
+  if (message === undefined) return JSON.stringify({ ...shown, message: HIDDEN_MESSAGE });
+  const { contentType, key, priority = PRIORITY_DEFAULT, delayMs, ttlMs } = message;
+  const attributes = Object.fromEntries(message.attributes ?? []);
+  const fields = {
+    contentType,
+    key,
+    priority,
+    delayMs,
+    ttlMs,
+    ...overridesBody(message.job),
+    attributes,
+    typedAttributes:
+      message.job?.typedAttributes && typedAttributesBody(message.job.typedAttributes),
+  };
+  const text = JSON.stringify({ ...shown, message: fields });
+  const body = bufferOf(message.body);
+  const content =
+    contentType === JSON_TYPE
+      ? `"body":${body.toString()}`
+      : `"bodyBase64":"${body.toString('base64')}"`;
+  return `${text.slice(0, -2)},${content}}}`;
+}
+
+/** The last UTC time that has a four-digit year. */
+const LATEST = Date.UTC(10_000, 0) - 1;
+
+/** Reads the timing from a request body. `known` is the schedule that the request replaces, if any. */
+export function timingOf(
+  { cron, timeZone = 'UTC', everyMs, at }: PutScheduleBody,
+  known: Schedule | undefined,
+  clusterVersion: number,
+): ScheduleTiming | ErrorReply {
+  if (everyMs !== undefined) return { everyMs };
+  if (cron === undefined) return { at: Math.min(Math.max(Date.parse(at ?? ''), 1), LATEST) };
+  const currentTimeZone = known && 'cron' in known.timing ? known.timing.timeZone : undefined;
+  const problem = findCronProblem(cron, timeZone, currentTimeZone);
+  if (problem !== undefined) return invalidBody(problem);
+  // A leader that runs an older release would stop a schedule that uses `@midnight`.
+  return { cron: cron === '@midnight' && clusterVersion < VERSION_6 ? '@daily' : cron, timeZone };
+}

@@ -1,0 +1,265 @@
+import { isDeepStrictEqual } from 'node:util';
+import { PAGE_LIMIT_DEFAULT, scheduleNameSchema } from '@rrmq/contract';
+import {
+  type Published,
+  type PutSchedule,
+  SCHEDULED_BYTES_MAX,
+  type Schedule,
+  VERSION_10,
+  bufferOf,
+  firstTime,
+  messageId,
+  resumeTime,
+  scheduleEtag,
+  typedCostOf,
+} from '@rrmq/queue';
+import { forbidden } from '../../access/guard.ts';
+import { ANY_TOPIC, checkTransfer } from '../../access/transfers.ts';
+import type { MaybeReply, Call } from '../../call.ts';
+import { quote } from '../../error-text.ts';
+import { isFailing } from '../../observations/filters.ts';
+import { checkEtag, etagHead, shownEtag } from '../../preconditions.ts';
+import { commandError, queueError, unknownTopic } from '../../queue-errors.ts';
+import {
+  ErrorReply,
+  type Reply,
+  invalidBody,
+  invalidParameter,
+  jsonReply,
+  jsonTextReply,
+} from '../../reply.ts';
+import type { Handlers, Input } from '../../v1-api.ts';
+import { newMessage } from '../publishing/new-messages.ts';
+import { serveRead } from '../shared/reads.ts';
+import { findRepeated } from '../shared/repeats.ts';
+import { scheduleJson, summaryOf, timingOf } from './schedule-body.ts';
+import { commitOrRetry, confirm, propose, withIdempotencyKey } from '../shared/proposals.ts';
+import { logTimeOf } from '../topics/topic-body.ts';
+
+/**
+ * Handlers for schedules. Schedule paths contain no topic, so each handler must check the token's scopes against the
+ * schedule's topic.
+ */
+export const scheduleCalls = {
+  putSchedule,
+  getSchedule: (call, input) =>
+    serveRead(call, input, () =>
+      withSchedule(call, ({ name, topic }) => checkRead(call, topic) ?? show(call, 200, name)),
+    ),
+  listSchedules: (call, input) => serveRead(call, input, () => listSchedules(call, input)),
+  pauseSchedule: (call) => setPaused(call, true),
+  resumeSchedule: (call) => setPaused(call, false),
+  runSchedule: (call) =>
+    confirm(call, () => {
+      const repeated = find(call, call.params.name ?? '')
+        ? undefined
+        : findRepeated(call, 'published');
+      if (repeated !== undefined) return ranReply(repeated);
+      return withSchedule(call, (found) => checkWrite(call, found.topic) ?? run(call, found));
+    }),
+  deleteSchedule,
+} satisfies Partial<Handlers>;
+
+/** Looks up a schedule. Schedules from an unfinished restore are hidden. */
+const find = ({ node: { queue } }: Call, name: string): Schedule | undefined =>
+  queue.restoring() === undefined ? queue.schedules.find(name) : undefined;
+
+/** Returns an error unless the client may define or run a schedule that publishes to the topic. */
+const checkWrite = ({ grant }: Call, topic: string): ErrorReply | undefined =>
+  grant.may('manage', topic) ? checkTransfer(grant, { to: topic }) : forbidden('manage', topic);
+
+/** Returns an error unless the client may see a schedule's message. A client that may define the message can. */
+const checkRead = (call: Call, topic: string): ErrorReply | undefined =>
+  checkWrite(call, topic) && checkTransfer(call.grant, { from: topic });
+
+/**
+ * Returns the error for a schedule that the token's scopes do not cover. The error omits the topic name, because the
+ * client is not allowed to see that name.
+ */
+const scheduleForbidden = (name: string): ErrorReply =>
+  new ErrorReply(
+    'forbidden',
+    `The token lacks the "manage" scope for the topic that schedule ${quote(name)} publishes to. Use a token that has access to that topic.`,
+    [],
+    'access',
+  );
+
+/** Calls `then` if the schedule in the request's path exists and the client may manage its topic. */
+function withSchedule(call: Call, then: (found: Schedule) => MaybeReply): MaybeReply {
+  const { name = '' } = call.params;
+  const found = find(call, name);
+  if (found === undefined) return queueError('unknown-schedule', { name });
+  if (!call.grant.may('any-token', found.topic)) return scheduleForbidden(name);
+  return call.grant.may('manage', found.topic) ? then(found) : forbidden('manage', found.topic);
+}
+
+function show(call: Call, status: number, name: string): Reply {
+  const found = find(call, name);
+  if (found === undefined) return queueError('unknown-schedule', { name });
+  const { schedules } = call.node.queue;
+  const etag = shownEtag(call, schedules.etagOf(name));
+  const message = checkRead(call, found.topic) ? undefined : schedules.messageOf(name);
+  return jsonTextReply(status, scheduleJson(found, message, etag), etagHead(etag));
+}
+
+/** Checks the request's precondition, and returns the command fields that enforce it. */
+function conditionOf(call: Call, name: string) {
+  const { queue } = call.node;
+  const etag = find(call, name) && queue.schedules.etagOf(name);
+  const condition = checkEtag(call, etag, (header) =>
+    header === 'If-Match'
+      ? new ErrorReply(
+          'version-mismatch',
+          `Schedule ${quote(name)} does not satisfy the If-Match header. Get the schedule again to see its current ETag.`,
+        )
+      : new ErrorReply(
+          'schedule-exists',
+          `Schedule ${quote(name)} already exists. To change it anyway, omit the If-None-Match header.`,
+        ),
+  );
+  // The scopes were checked against this definition, and a concurrent request could point it at another topic.
+  const isScoped = !call.grant.may('manage', ANY_TOPIC) && queue.version >= VERSION_10;
+  return isScoped && !(condition instanceof ErrorReply) ? { expected: { etag } } : condition;
+}
+
+function deleteSchedule(call: Call): MaybeReply {
+  return confirm(call, () =>
+    withSchedule(call, ({ name }) => {
+      const condition = conditionOf(call, name);
+      if (condition instanceof ErrorReply) return condition;
+      const command = { kind: 'delete-schedule', name, ...condition } as const;
+      return commitOrRetry(
+        call,
+        command,
+        () => jsonReply(200, { name }),
+        () => deleteSchedule(call),
+      );
+    }),
+  );
+}
+
+const wallTimeOf = ({ node }: Call): number => logTimeOf(node) - node.queue.aheadMs;
+
+/** Runs a schedule now. Uses `propose` instead of `commit` so that errors can name the topic, which is not in the command. */
+function run(call: Call, { name, topic }: Schedule): MaybeReply {
+  return propose(call, withIdempotencyKey(call, { kind: 'run-schedule', name }), (result) => {
+    if (!result.ok)
+      return commandError(result, { name, topic, idempotencyKey: call.idempotencyKey });
+    if (result.kind !== 'published')
+      throw new TypeError(`Unexpected result "${result.kind}" for a schedule run.`);
+    return ranReply(result);
+  });
+}
+
+const ranReply = ({ topicNumber, firstSequence }: Published): Reply =>
+  jsonReply(200, { id: messageId(topicNumber, firstSequence) });
+
+function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
+  const { query, body } = input;
+  const { data: name, error } = scheduleNameSchema.safeParse(call.params.name);
+  if (name === undefined) return invalidParameter(`The schedule name ${error?.issues[0]?.message}`);
+  const message = newMessage(body.message, 'message.');
+  if (message instanceof ErrorReply) return message;
+  const typedBytes = typedCostOf(message.job);
+  if (bufferOf(message.body).length + typedBytes > SCHEDULED_BYTES_MAX) {
+    const note = typedBytes === 0 ? '' : `, less ${typedBytes} bytes for its typed attributes`;
+    return invalidBody(`message.body must be at most ${SCHEDULED_BYTES_MAX} bytes${note}.`);
+  }
+  const { topic, catchUp = true, overlap } = body;
+  const put = (known?: Schedule): MaybeReply => {
+    const timing = timingOf(body, known, call.node.queue.version);
+    if (timing instanceof ErrorReply) return timing;
+    if (!call.node.queue.has(topic)) return unknownTopic(topic);
+    const condition = conditionOf(call, name);
+    if (condition instanceof ErrorReply) return condition;
+    // Declaring a schedule again must not bring back a run that a pause skipped.
+    const nextAt =
+      known !== undefined && isDeepStrictEqual(known.timing, timing)
+        ? resumeTime(known, wallTimeOf(call))
+        : firstTime(timing, wallTimeOf(call), known?.doneThrough);
+    const command = {
+      kind: 'put-schedule',
+      name,
+      topic,
+      timing,
+      catchUp,
+      ...(overlap === 'skip' && { overlap }),
+      message,
+      nextAt,
+      ...condition,
+    } as const;
+    if (query.dryRun === 'true') return preview(call, command, known);
+    const reply = (created: boolean) => show(call, created ? 201 : 200, name);
+    return commitOrRetry(call, command, reply, () => putSchedule(call, input));
+  };
+  return (
+    checkWrite(call, topic) ??
+    confirm(call, () => (find(call, name) ? withSchedule(call, put) : put()))
+  );
+}
+
+/** Returns the schedule that the command would produce, for a dry run. */
+function preview(call: Call, command: PutSchedule, known: Schedule | undefined): Reply {
+  const { name, topic, timing, catchUp, overlap, message } = command;
+  const counts = { published: 0, missed: 0, refused: 0 };
+  const unused = { version: 1, paused: false, doneThrough: 0, counts, runs: [] };
+  const { overlap: _, ...before } = known ?? { ...unused, overlap, createdAt: wallTimeOf(call) };
+  const kept = isDeepStrictEqual(known?.timing, timing) ? known?.nextAt : undefined;
+  const schedule = {
+    ...before,
+    name,
+    topic,
+    timing,
+    catchUp,
+    ...(overlap && { overlap }),
+    nextAt: kept ?? command.nextAt,
+  };
+  const etag = shownEtag(call, scheduleEtag(command, message));
+  return jsonTextReply(known === undefined ? 201 : 200, scheduleJson(schedule, message, etag));
+}
+
+/**
+ * Pauses or resumes a schedule. The next run time is computed from the current version of the schedule, so the
+ * operation is retried if the schedule changes concurrently.
+ */
+function setPaused(call: Call, paused: boolean): MaybeReply {
+  return confirm(call, () =>
+    withSchedule(call, (schedule) => {
+      const { name, version } = schedule;
+      const nextAt = paused ? undefined : resumeTime(schedule, wallTimeOf(call));
+      const condition = conditionOf(call, name);
+      if (condition instanceof ErrorReply) return condition;
+      const command = {
+        kind: 'pause-schedule',
+        name,
+        paused,
+        nextAt,
+        version,
+        ...condition,
+      } as const;
+      return commitOrRetry(
+        call,
+        command,
+        () => show(call, 200, name),
+        () => setPaused(call, paused),
+      );
+    }),
+  );
+}
+
+function listSchedules(call: Call, { query }: Input<'listSchedules'>): Reply {
+  const { queue } = call.node;
+  const { nameCursor = '', ofTopic, limit = PAGE_LIMIT_DEFAULT } = query;
+  const found: Schedule[] = [];
+  for (const schedule of queue.restoring() === undefined ? queue.schedules.after(nameCursor) : []) {
+    const { topic } = schedule;
+    if (query.scheduleFilter !== undefined && !isFailing(schedule)) continue;
+    if (topic === (ofTopic ?? topic) && call.grant.may('any-token', topic)) found.push(schedule);
+    if (found.length > limit) break;
+  }
+  const schedules = found
+    .slice(0, limit)
+    .map((each) => summaryOf(each, 1, shownEtag(call, queue.schedules.etagOf(each.name))));
+  const nextCursor = found.length > limit ? schedules.at(-1)?.name : null;
+  return jsonReply(200, { schedules, nextCursor });
+}

@@ -1,0 +1,97 @@
+import type { SubscriptionBody } from '@rrmq/contract';
+import { type Subscription, subscriptionEtag } from '@rrmq/queue';
+import { checkTransfer } from '../../access/transfers.ts';
+import type { Call, MaybeReply } from '../../call.ts';
+import { quote, topicPath } from '../../error-text.ts';
+import { parseTopic } from '../../parameters.ts';
+import { checkEtag, etagHead, shownEtag } from '../../preconditions.ts';
+import { queueError, unknownTopic } from '../../queue-errors.ts';
+import { ErrorReply, jsonReply } from '../../reply.ts';
+import type { Handlers, Input } from '../../v1-api.ts';
+import { serveRead } from '../shared/reads.ts';
+import { commitOrRetry, confirm } from '../shared/proposals.ts';
+
+export const subscriptionCalls = {
+  subscribe,
+  listSubscriptions: (call, input) =>
+    serveRead(call, input, () => {
+      const all = call.node.queue.subscriptions(input.topic);
+      if (all === undefined) return unknownTopic(input.topic);
+      const maySee = (topic: string) => call.grant.may('any-token', topic);
+      const shown = (each: Subscription) => bodyOf(call, each);
+      return jsonReply(200, {
+        sources: all.sources.filter(({ source }) => maySee(source)).map(shown),
+        subscribers: all.subscribers.filter(({ topic }) => maySee(topic)).map(shown),
+      });
+    }),
+  unsubscribe,
+} satisfies Partial<Handlers>;
+
+function subscribe(call: Call, input: Input<'subscribe'>): MaybeReply {
+  const { topic, body } = input;
+  const source = parseTopic(call, call.params.source);
+  if (source instanceof ErrorReply) return source;
+  const filter = Object.entries(body.filter ?? {}).map(([name, given]) => ({
+    name,
+    values: [given].flat(),
+  }));
+  const wanted = { topic, source, filter, whenFull: body.whenFull ?? 'refuse' };
+  return confirm(call, () => {
+    // Applications declare their subscriptions on every startup. An unchanged one sends nothing new to the topic.
+    const known = find(call, topic, source);
+    const isSame = known !== undefined && subscriptionEtag(known) === subscriptionEtag(wanted);
+    const denied = checkTransfer(call.grant, { from: source, to: isSame ? undefined : topic });
+    if (denied !== undefined) return denied;
+    if (!call.node.queue.has(topic)) return unknownTopic(topic);
+    const condition = conditionOf(call, topic, source);
+    if (condition instanceof ErrorReply) return condition;
+    const reply = (created: boolean) => {
+      const saved = bodyOf(call, { ...wanted, copied: find(call, topic, source)?.copied ?? 0 });
+      return jsonReply(created ? 201 : 200, saved, etagHead(saved.etag));
+    };
+    const command = { kind: 'subscribe', ...wanted, ...condition } as const;
+    return commitOrRetry(call, command, reply, () => subscribe(call, input));
+  });
+}
+
+function unsubscribe(call: Call, input: Input<'unsubscribe'>): MaybeReply {
+  const { topic } = input;
+  const source = parseTopic(call, call.params.source);
+  if (source instanceof ErrorReply) return source;
+  return confirm(call, () => {
+    if (!call.node.queue.has(topic)) return unknownTopic(topic);
+    const found = find(call, topic, source);
+    if (found === undefined) return queueError('unknown-subscription', { topic, source });
+    const condition = conditionOf(call, topic, source);
+    if (condition instanceof ErrorReply) return condition;
+    const command = { kind: 'unsubscribe', topic, source, ...condition } as const;
+    const reply = () => jsonReply(200, bodyOf(call, found));
+    return commitOrRetry(call, command, reply, () => unsubscribe(call, input));
+  });
+}
+
+const find = ({ node }: Call, topic: string, source: string): Subscription | undefined =>
+  node.queue.subscriptions(source)?.subscribers.find((each) => each.topic === topic);
+
+/** Checks the request's precondition, and returns the command fields that enforce it. */
+function conditionOf(call: Call, topic: string, source: string) {
+  const found = find(call, topic, source);
+  return checkEtag(call, found && subscriptionEtag(found), (header) =>
+    header === 'If-Match'
+      ? new ErrorReply(
+          'version-mismatch',
+          `The subscription of ${quote(topic)} to ${quote(source)} does not satisfy the If-Match header. Get its current ETag with GET ${topicPath(topic)}/subscriptions.`,
+        )
+      : new ErrorReply(
+          'subscription-exists',
+          `Topic ${quote(topic)} is already subscribed to ${quote(source)}. To change the subscription anyway, omit the If-None-Match header.`,
+        ),
+  );
+}
+
+function bodyOf(call: Call, subscription: Subscription): SubscriptionBody {
+  const { topic, source, filter, whenFull, copied } = subscription;
+  const values = Object.fromEntries(filter.map((each) => [each.name, [...each.values]]));
+  const etag = shownEtag(call, subscriptionEtag(subscription));
+  return { topic, source, filter: values, whenFull, ...(etag !== undefined && { etag }), copied };
+}

@@ -1,0 +1,287 @@
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type PutTopicBody,
+  type TopicBody,
+  type TopicSettingsBody,
+  type TopicStatsBody,
+  type V1ParameterValue,
+  emptyTopicStats,
+  messageStates,
+  parseBody,
+  putTopicBodySchema,
+} from '@rrmq/contract';
+import {
+  type MessageState,
+  type OngoingView,
+  type QueueView,
+  type Retention,
+  type TopicSettings,
+  type TopicView,
+  defaultTopicSettings,
+} from '@rrmq/queue';
+import { assert } from '@rrmq/raft';
+import type { Call } from '../../call.ts';
+import { timeText } from '../../json/message-text.ts';
+import { isObject } from '../../json/parse-json.ts';
+import { unknownTopic } from '../../queue-errors.ts';
+import { readableTopic } from '../../released-clients.ts';
+import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../reply.ts';
+import type { ServingNode } from '../../serving-node.ts';
+import { maxFailuresBody, maxFailuresOf } from '../shared/retry-fields.ts';
+import { limitsBody, limitsOf, withoutDefaultBurst } from './topic-limits.ts';
+import { tagsBody, tagsOf } from './topic-tags.ts';
+
+type Consistency = V1ParameterValue<'consistency'>;
+
+/** Builds the response that describes a topic, with its `ETag`. */
+export function topicReply(
+  status: number,
+  { node, request }: Call,
+  name: string,
+  consistency?: Consistency,
+): Reply {
+  const topic = node.queue.topic(name);
+  if (topic === undefined) return unknownTopic(name);
+  const body = readableTopic(request, topicBody(node, topic, consistency));
+  return jsonReply(status, body, ['ETag', etagOf(topic)]);
+}
+
+/** Returns the ETag, which identifies a topic and the version of its settings. */
+export const etagOf = ({ number, version }: TopicView): string => `"${number}-${version}"`;
+
+function topicBody(node: ServingNode, topic: TopicView, consistency?: Consistency): TopicBody {
+  const { name, number, version, createdAt, paused, settings } = topic;
+  return {
+    name,
+    number,
+    version,
+    createdAt: createdAt === 0 ? null : timeText(createdAt, node.queue),
+    settings: settingsBody(settings),
+    paused,
+    ...ongoingBody(node.queue.ongoing(name)),
+    stats: statsBody(node, name, consistency),
+  };
+}
+
+function ongoingBody(ongoing: OngoingView | undefined): Pick<TopicBody, 'purge' | 'redrive'> {
+  const { purge, redrive } = ongoing ?? {};
+  const purging = purge === undefined ? {} : { purge };
+  if (redrive === undefined) return purging;
+  const { to, moved, remaining, ratePerSecond, waiting } = redrive;
+  const rate = ratePerSecond === undefined ? {} : { ratePerSecond };
+  return { ...purging, redrive: { to, moved, remaining, ...rate, waiting } };
+}
+
+/** The states that `all` selects. */
+export const UNFINISHED_STATES: readonly MessageState[] = [...messageStates, 'waiting'];
+
+/** Counts a topic's messages in the given states. */
+export function messagesIn(
+  queue: QueueView,
+  topic: string,
+  states: readonly MessageState[] = UNFINISHED_STATES,
+): number {
+  const stats = queue.stats(topic);
+  return states.reduce((sum, state) => sum + (stats?.[state] ?? 0), 0);
+}
+
+/**
+ * Returns the current log time. Only the leader knows the exact log time. Other nodes estimate the log time from the
+ * wall clock.
+ */
+export const logTimeOf = ({ queue, group }: ServingNode): number =>
+  group.logTime() ?? Date.now() + queue.aheadMs;
+
+export function statsBody(
+  node: ServingNode,
+  topic: string,
+  consistency?: Consistency,
+): TopicStatsBody {
+  const { queue } = node;
+  const stats = queue.stats(topic);
+  const activity = queue.activity(topic, logTimeOf(node));
+  assert(stats !== undefined && activity !== undefined, 'an existing topic must have stats');
+  const { oldestPublishedAt: oldest, rates, heldBack, available } = activity;
+  const { ready, leased, delayed, dead, bytes, deadBytes, discarded } = stats;
+  const { published, acked, delivered, failed, deadLettered, redriven } = stats;
+  const { waiting, completed = 0, completedBytes = 0 } = stats;
+  const { expired, overflow, purged } = discarded;
+  return {
+    ready,
+    leased,
+    delayed,
+    dead,
+    bytes,
+    deadBytes,
+    ...(waiting !== undefined && { waitingMessages: waiting, completed, completedBytes }),
+    published,
+    acked,
+    delivered,
+    failed,
+    deadLettered,
+    redriven,
+    discarded: { expired, overflow, purged },
+    oldestPublishedAt: oldest === undefined ? null : timeText(oldest, queue),
+    rates: {
+      published: rounded(rates.publishedPerSecond),
+      delivered: rounded(rates.deliveredPerSecond),
+      acked: rounded(rates.ackedPerSecond),
+    },
+    ...(heldBack > 0 && { heldBack }),
+    demand: leased + available,
+    ...(consistency === 'leader' ? { waiting: node.receives.waitingFor(topic) } : {}),
+  };
+}
+
+/** Rounds to three decimal places, so that one message per minute shows as 0.017 per second instead of 0. */
+const rounded = (rate: number): number => Math.round(rate * 1000) / 1000;
+
+/**
+ * Returns the topic as it would be with these settings, for a dry run. The response has no `ETag`, because this version
+ * of the topic does not exist.
+ */
+export function previewTopic(
+  { node, request }: Call,
+  name: string,
+  settings: TopicSettings,
+): Reply {
+  const { queue } = node;
+  const found = queue.topic(name);
+  if (found !== undefined) {
+    const isSame = isDeepStrictEqual(settingsBody(found.settings), settingsBody(settings));
+    const version = found.version + (isSame ? 0 : 1);
+    return jsonReply(200, readableTopic(request, topicBody(node, { ...found, settings, version })));
+  }
+  const body: TopicBody = {
+    name,
+    number: queue.topicsCreated + 1,
+    version: 1,
+    createdAt: timeText(logTimeOf(node), queue),
+    settings: settingsBody(settings),
+    paused: { publishing: false, receiving: false },
+    stats: emptyTopicStats,
+  };
+  return jsonReply(201, readableTopic(request, body));
+}
+
+/** Converts topic settings to their JSON form. */
+function settingsBody(settings: TopicSettings): TopicSettingsBody {
+  const { leaseMs, maxFailures, backoff, ttlMs = null, onExpiry, dedupMs, limits } = settings;
+  const { maxMessages = null, maxBytes = null, maxMessageBytes = null } = limits;
+  const { maxInFlight, overflow } = limits;
+  return {
+    ordering: 'fifo',
+    leaseMs,
+    maxFailures: maxFailuresBody(maxFailures),
+    backoff,
+    ttlMs,
+    onExpiry,
+    dedupMs,
+    limits: { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow },
+    ...limitsBody(settings, (rate) => rate),
+    ...(settings.retention && { retention: retentionBody(settings.retention) }),
+    ...optionalSettings(settings),
+    ...tagsBody(settings),
+  };
+}
+
+/** Returns the settings that are omitted while they are off. They have the same form in JSON and in the queue. */
+function optionalSettings(
+  given: Pick<PutTopicBody, 'deadLetterTo' | 'lateAcks' | 'dedupStrict' | 'delayMs'>,
+): Pick<TopicSettings, keyof typeof given> {
+  const { deadLetterTo: to, lateAcks, dedupStrict, delayMs = 0 } = given;
+  return {
+    ...(to && { deadLetterTo: { topic: to.topic, restartTtl: to.restartTtl === true } }),
+    ...(lateAcks === true && { lateAcks }),
+    ...(dedupStrict === true && { dedupStrict }),
+    ...(delayMs > 0 && { delayMs }),
+  };
+}
+
+function retentionBody(retention: Retention): NonNullable<TopicSettingsBody['retention']> {
+  const { completedMs = null, maxMessages = null, maxBytes = null } = retention;
+  return { completedMs, maxMessages, maxBytes };
+}
+
+const retentionOf = (body: NonNullable<PutTopicBody['retention']>): Retention => ({
+  completedMs: body.completedMs ?? undefined,
+  maxMessages: body.maxMessages ?? undefined,
+  maxBytes: body.maxBytes ?? undefined,
+});
+
+/** Converts a request body to topic settings, using defaults for omitted fields. `before` is what they replace. */
+export function settingsOf(
+  body: PutTopicBody,
+  before: TopicSettings | undefined,
+): TopicSettings | ErrorReply {
+  const defaults = settingsBody(defaultTopicSettings);
+  const { leaseMs, maxFailures, ttlMs, onExpiry, dedupMs } = { ...defaults, ...body };
+  const limits = { ...defaults.limits, ...body.limits };
+  const { jitter = 0, ...backoff } = { ...defaults.backoff, ...body.backoff };
+  // This rule depends on the defaults, so the schema cannot check it.
+  if (backoff.initialMs > backoff.maxMs) {
+    return invalidBody(
+      `backoff.initialMs (${backoff.initialMs}) must not exceed backoff.maxMs (${backoff.maxMs}). Lower the initial delay, or raise the maximum.`,
+    );
+  }
+  const tags = tagsOf(body, before);
+  if (tags instanceof ErrorReply) return tags;
+  return {
+    leaseMs,
+    maxFailures: maxFailuresOf(maxFailures),
+    backoff: jitter === 0 ? backoff : { ...backoff, jitter },
+    ttlMs: ttlMs ?? undefined,
+    onExpiry,
+    dedupMs,
+    limits: {
+      maxMessages: limits.maxMessages ?? undefined,
+      maxBytes: limits.maxBytes ?? undefined,
+      maxMessageBytes: limits.maxMessageBytes ?? undefined,
+      maxInFlight: limits.maxInFlight,
+      overflow: limits.overflow,
+    },
+    ...limitsOf(body),
+    ...(body.retention && { retention: retentionOf(body.retention) }),
+    ...optionalSettings(body),
+    ...tags,
+  };
+}
+
+export function patchedSettings(
+  settings: TopicSettings,
+  patch: unknown,
+): TopicSettings | ErrorReply {
+  // The merge drops every field that is `null`, so a misspelled one must be found first.
+  const unknown = putTopicBodySchema
+    .safeParse(patch)
+    .error?.issues.find(({ code }) => code === 'unrecognized_keys');
+  if (unknown !== undefined)
+    return invalidBody(`${unknown.path.join('.') || 'the body'} ${unknown.message}`);
+  const before = { ...settingsBody(settings), ...limitsBody(settings, withoutDefaultBurst) };
+  const body = parseBody(putTopicBodySchema, mergePatch(before, patch, []));
+  return body.ok ? settingsOf(body.value, settings) : invalidBody(body.text);
+}
+
+/** Maximum nesting depth of topic settings. Anything deeper is left for the schema to reject. */
+const DEPTH_MAX = 5;
+
+/** Applies a JSON merge patch (RFC 7396). Omitted fields are kept, and `null` removes a field. */
+function mergePatch(target: unknown, patch: unknown, path: readonly string[]): unknown {
+  if (path.length === DEPTH_MAX || !isObject(patch)) return patch;
+  const merged = new Map(isObject(target) ? Object.entries(target) : []);
+  for (const [name, value] of Object.entries(patch)) {
+    if (value === null && !isKeyLimit(path, name)) merged.delete(name);
+    else merged.set(name, mergePatch(merged.get(name), value, [...path, name]));
+  }
+  return Object.fromEntries(merged);
+}
+
+/**
+ * Returns whether a field is a per-key limit. In a patch, `null` sets such a field to unlimited instead of restoring
+ * the default.
+ */
+function isKeyLimit([first, second, ...rest]: readonly string[], name: string): boolean {
+  const isKeyOverride = second === 'exceptions' && rest.length === 1;
+  const isLimit = name === 'concurrency' || name === 'rate';
+  return first === 'keys' && (second === undefined || isKeyOverride) && isLimit;
+}

@@ -1,0 +1,189 @@
+import type { V1BodyOf } from '@rrmq/contract';
+import {
+  type Command,
+  type QueueRefusal,
+  type TopicSettings,
+  type TopicVersion,
+  type TopicView,
+  VERSION_3,
+  VERSION_9,
+  commandVersion,
+} from '@rrmq/queue';
+import { checkTransfer } from '../../access/transfers.ts';
+import type { MaybeReply, Call } from '../../call.ts';
+import { type Precondition, isMet, parsePrecondition } from '../../preconditions.ts';
+import { commandError, queueError, unknownTopic } from '../../queue-errors.ts';
+import { ErrorReply, invalidBody, jsonReply } from '../../reply.ts';
+import type { Handlers, Input } from '../../v1-api.ts';
+import { type Success, commit, confirm, propose, withTopic } from '../shared/proposals.ts';
+import { serveRead } from '../shared/reads.ts';
+import { findRepeated } from '../shared/repeats.ts';
+import {
+  etagOf,
+  messagesIn,
+  patchedSettings,
+  previewTopic,
+  settingsOf,
+  topicReply,
+} from './topic-body.ts';
+
+/** Handlers that read, create, update, delete, pause and resume topics. */
+export const topicCalls = {
+  getTopic: (call, input) =>
+    serveRead(call, input, () => topicReply(200, call, input.topic, input.query.consistency)),
+  putTopic,
+  patchTopic,
+  deleteTopic,
+  pauseTopic: (call, { topic, body }) => setPaused(call, topic, body, true),
+  resumeTopic: (call, { topic, body }) => setPaused(call, topic, body, false),
+} satisfies Partial<Handlers>;
+
+/** Error codes that indicate that a concurrent change to the topic was applied first. */
+const RACES: readonly QueueRefusal[] = ['topic-exists', 'unknown-topic', 'version-mismatch'];
+
+/**
+ * Creates the topic (201) or replaces its settings (200). Retries after a concurrent change if the client is still
+ * waiting.
+ */
+function putTopic(call: Call, input: Input<'putTopic'>): MaybeReply {
+  const { node } = call;
+  const { topic, query, body } = input;
+  const precondition = parsePrecondition(call);
+  if (precondition instanceof ErrorReply) return precondition;
+  const wanted = settingsOf(body, undefined);
+  if (wanted instanceof ErrorReply) return wanted;
+  const put = (): MaybeReply => {
+    const found = node.queue.topic(topic);
+    if (!isMet(precondition, found && etagOf(found))) {
+      const code = precondition?.header === 'If-Match' ? 'version-mismatch' : 'topic-exists';
+      return queueError(code, { topic });
+    }
+    const settings = checked(call, topic, settingsOf(body, found?.settings));
+    if (settings instanceof ErrorReply) return settings;
+    if (query.dryRun === 'true') return previewTopic(call, topic, settings);
+    // The reserved tags come from `found`, so the update must fail if the settings change first.
+    const mayHaveTags = node.queue.version >= VERSION_9;
+    const command: Command =
+      found === undefined
+        ? { kind: 'create-topic', topic, settings }
+        : {
+            kind: 'update-topic',
+            topic,
+            settings,
+            ...expectedBy(precondition, found, mayHaveTags),
+          };
+    return propose(call, command, (result) => {
+      if (result.ok) return topicReply(found === undefined ? 201 : 200, call, topic);
+      const isRetried = RACES.includes(result.code) && !call.isDone;
+      return isRetried ? putTopic(call, input) : commandError(result, { topic });
+    });
+  };
+  const version = commandVersion({ kind: 'create-topic', topic, settings: wanted });
+  const canSkipRead = precondition === undefined && version === VERSION_3;
+  return canSkipRead && query.dryRun !== 'true' ? put() : confirm(call, put);
+}
+
+/**
+ * Applies a patch to a topic's current settings. If another request changes the settings first, the patch is applied to
+ * the new settings.
+ */
+function patchTopic(call: Call, input: Input<'patchTopic'>): MaybeReply {
+  const { topic, query } = input;
+  // Use the raw body. Schema parsing drops a `__proto__` field, but it must be rejected like any other unknown field.
+  const patch = call.content?.kind === 'json' ? call.content.value : {};
+  return withMatchingTopic(call, topic, ({ number, version, settings: before }) => {
+    const settings = checked(call, topic, patchedSettings(before, patch));
+    if (settings instanceof ErrorReply) return settings;
+    if (query.dryRun === 'true') return previewTopic(call, topic, settings);
+    const expected = { number, version };
+    return propose(call, { kind: 'update-topic', topic, expected, settings }, (result) => {
+      if (result.ok) return topicReply(200, call, topic);
+      const isRetried = result.code === 'version-mismatch' && !call.isDone;
+      return isRetried ? patchTopic(call, input) : commandError(result, { topic });
+    });
+  });
+}
+
+/** Returns the settings, or an error if they name a new dead-letter topic that the client cannot use. */
+function checked(
+  call: Call,
+  topic: string,
+  settings: TopicSettings | ErrorReply,
+): TopicSettings | ErrorReply {
+  if (settings instanceof ErrorReply) return settings;
+  const { queue } = call.node;
+  const to = settings.deadLetterTo?.topic;
+  if (to === undefined || to === queue.topic(topic)?.settings.deadLetterTo?.topic) return settings;
+  if (to === topic) return invalidBody('deadLetterTo.topic must not be the topic itself.');
+  const denied = checkTransfer(call.grant, { from: topic, to });
+  return denied ?? (queue.has(to) ? settings : queueError('unknown-target', { to }));
+}
+
+function deleteTopic(call: Call, { topic, query }: Input<'deleteTopic'>): MaybeReply {
+  const isDryRun = query.dryRun === 'true';
+  const reply = ({ topicNumber, messages }: Success<'topic-deleted'>) =>
+    jsonReply(200, { number: topicNumber, messages });
+  const remove = (condition: { readonly expected?: TopicVersion }) =>
+    commit(call, { kind: 'delete-topic', topic, ...condition }, 'topic-deleted', reply);
+  const removeIfMatching = () =>
+    withMatchingTopic(call, topic, (found, precondition) =>
+      isDryRun
+        ? jsonReply(200, { number: found.number, messages: messagesIn(call.node.queue, topic) })
+        : remove(expectedBy(precondition, found)),
+    );
+  if (call.idempotencyKey === undefined || isDryRun) return removeIfMatching();
+  // With an idempotency key, a stored result may exist even though the topic has been deleted.
+  if (parsePrecondition(call) === undefined) return remove({});
+  return confirm(call, () => {
+    const repeated = findRepeated(call, 'topic-deleted');
+    return repeated === undefined ? removeIfMatching() : reply(repeated);
+  });
+}
+
+/** Pauses or resumes a topic. An empty body applies to both publishing and receiving. */
+function setPaused(
+  call: Call,
+  topic: string,
+  body: V1BodyOf<'pauseTopic'>,
+  isPaused: boolean,
+): MaybeReply {
+  const isAll = body.publishing === undefined && body.receiving === undefined;
+  const { publishing = isAll, receiving = isAll } = body;
+  const command = {
+    kind: 'pause-topic',
+    topic,
+    ...(publishing ? { publishing: isPaused } : {}),
+    ...(receiving ? { receiving: isPaused } : {}),
+  } as const;
+  const reply = () => jsonReply(200, { paused: call.node.queue.topic(topic)?.paused });
+  return withTopic(call, topic, () => commit(call, command, 'topic-paused', reply));
+}
+
+/** Calls `then` once a linearizable read shows that the topic exists and meets the request's precondition. */
+function withMatchingTopic(
+  call: Call,
+  topic: string,
+  then: (found: TopicView, precondition: Precondition) => MaybeReply,
+): MaybeReply {
+  const precondition = parsePrecondition(call);
+  if (precondition instanceof ErrorReply) return precondition;
+  return confirm(call, () => {
+    const found = call.node.queue.topic(topic);
+    if (found === undefined) return unknownTopic(topic);
+    if (!isMet(precondition, etagOf(found))) return queueError('version-mismatch', { topic });
+    return then(found, precondition);
+  });
+}
+
+/**
+ * Returns the topic version to include in a command, so that the command fails if the precondition no longer holds when
+ * the command is applied.
+ */
+function expectedBy(
+  precondition: Precondition,
+  { number, version }: TopicView,
+  isRequired = false,
+): { readonly expected?: TopicVersion } {
+  const isAnyVersion = precondition === undefined || precondition.value === '*';
+  return isAnyVersion && !isRequired ? {} : { expected: { number, version } };
+}
