@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RealNodes } from './real-nodes.ts';
+import { RealNodes } from './support/real-nodes.ts';
 
 const STACK = `Error: ${'long '.repeat(30)}end\r\n    at render (pdf.js:1)\n\u001b[2J\rforged\n`;
 const onTerminal = { isTerminal: true, env: { NO_COLOR: '1' } };

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { FakeNode } from './fake-node.ts';
-import { ClosedPipe, type RunResult, rrmq, type RunOptions } from './shell.ts';
+import { FakeNode } from './support/fake-node.ts';
+import { ClosedPipe, type RunResult, rrmq, type RunOptions } from './support/shell.ts';
 
 let node: FakeNode;
 

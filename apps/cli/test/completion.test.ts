@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RealNodes } from './real-nodes.ts';
-import { rrmq } from './shell.ts';
+import { RealNodes } from './support/real-nodes.ts';
+import { rrmq } from './support/shell.ts';
 
 let real: RealNodes;
 

@@ -4,7 +4,7 @@ import { ConfigFile } from '../src/commands/config/config-file.ts';
 import { yamlOf } from '../src/commands/config/export.ts';
 import { FILE_BYTES_MAX } from '../src/commands/config/resources.ts';
 import { SourceFile } from '../src/commands/config/source-file.ts';
-import { rrmq } from './shell.ts';
+import { rrmq } from './support/shell.ts';
 
 /** Returns the canonical fields of each resource in a file. */
 function read(text: string): Record<string, unknown> {

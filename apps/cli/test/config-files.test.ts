@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RealNodes } from './real-nodes.ts';
+import { RealNodes } from './support/real-nodes.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'rrmq-config-files-'));
 let real: RealNodes;

@@ -11,9 +11,9 @@ import { Ajv } from 'ajv';
 import { parse } from 'yaml';
 import { fileSchema, resourceSchemas, variantOf } from '../src/commands/config/file-schema.ts';
 import { type Fields, fieldAt } from '../src/commands/config/resources.ts';
-import { sample } from './config-sample.ts';
-import { RealNodes, until } from './real-nodes.ts';
-import type { RunResult } from './shell.ts';
+import { sample } from './support/config-sample.ts';
+import { RealNodes, until } from './support/real-nodes.ts';
+import type { RunResult } from './support/shell.ts';
 
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), 'rrmq-config-'));

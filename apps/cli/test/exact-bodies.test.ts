@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, type StoredMessage, connect } from '@rrmq/client';
-import { RealNodes } from './real-nodes.ts';
+import { RealNodes } from './support/real-nodes.ts';
 
 /** JSON that `JSON.parse` and `JSON.stringify` would change in every possible way. */
 const ODD = `{"id": 1234567890123456789,"2":1.0,"1":[-0,1E400],"id":"\\u00e9\\/\u200f"}`;

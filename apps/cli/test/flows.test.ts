@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { RealNodes } from './real-nodes.ts';
+import { RealNodes } from './support/real-nodes.ts';
 
 const BIG = '12345678901234567890';
 const env = { NO_COLOR: '1', PATH: process.env['PATH'] ?? '' };

@@ -7,9 +7,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/glo
 import type { Topic } from '@rrmq/client';
 import { Webhook } from 'standardwebhooks';
 import { pauseMsOf, retryAfterMs } from '../src/commands/forward/responses.ts';
-import { RealNodes, until } from './real-nodes.ts';
-import type { RunOptions } from './shell.ts';
-import { WebhookReceiver } from './webhook-receiver.ts';
+import { RealNodes, until } from './support/real-nodes.ts';
+import type { RunOptions } from './support/shell.ts';
+import { WebhookReceiver } from './support/webhook-receiver.ts';
 
 const secretOf = (fill: string): string => `whsec_${Buffer.alloc(32, fill).toString('base64')}`;
 const SECRET = secretOf('current');

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { RealNodes } from './real-nodes.ts';
-import { rrmq } from './shell.ts';
+import { RealNodes } from './support/real-nodes.ts';
+import { rrmq } from './support/shell.ts';
 
 interface HelpOption {
   readonly command: string;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Topic } from '@rrmq/client';
-import { RealNodes, until } from './real-nodes.ts';
-import type { RunOptions } from './shell.ts';
+import { RealNodes, until } from './support/real-nodes.ts';
+import type { RunOptions } from './support/shell.ts';
 
 const BIG = '{"id":12345678901234567890}';
 const env = { NO_COLOR: '1', PATH: process.env['PATH'] ?? '' };

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { NewMessage } from '@rrmq/client';
-import { RealNodes } from './real-nodes.ts';
+import { RealNodes } from './support/real-nodes.ts';
 
 let real: RealNodes;
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Topic } from '@rrmq/client';
-import { RealNodes, until } from './real-nodes.ts';
-import { Captured } from './shell.ts';
+import { RealNodes, until } from './support/real-nodes.ts';
+import { Captured } from './support/shell.ts';
 
 let real: RealNodes;
 let topic: Topic;

@@ -7,8 +7,8 @@ import type { Command, Option } from 'commander';
 import type { Io } from '../src/io.ts';
 import { RepeatableOption } from '../src/options.ts';
 import { buildProgram } from '../src/program.ts';
-import { RealNodes } from './real-nodes.ts';
-import { rrmq } from './shell.ts';
+import { RealNodes } from './support/real-nodes.ts';
+import { rrmq } from './support/shell.ts';
 
 interface Place {
   readonly path: readonly string[];

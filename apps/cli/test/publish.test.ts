@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { batchesOf } from '../src/commands/publish/batches.ts';
-import { RealNodes } from './real-nodes.ts';
+import { RealNodes } from './support/real-nodes.ts';
 
 let real: RealNodes;
 let folder: string;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RealNodes } from './real-nodes.ts';
+import { RealNodes } from './support/real-nodes.ts';
 
 const page = readFileSync(new URL('../../../docs/reference/cli.md', import.meta.url), 'utf8');
 /** The shell snippets of the page. Benchmarks are shortened, because they only need to run successfully. */

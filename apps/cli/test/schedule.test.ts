@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RealNodes, until } from './real-nodes.ts';
+import { RealNodes, until } from './support/real-nodes.ts';
 
 let real: RealNodes;
 

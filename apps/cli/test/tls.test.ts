@@ -5,9 +5,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { FakeNode } from './fake-node.ts';
-import { rrmq } from './shell.ts';
-import { testCertificate, testKey } from './test-certificate.ts';
+import { FakeNode } from './support/fake-node.ts';
+import { rrmq } from './support/shell.ts';
+import { testCertificate, testKey } from './support/test-certificate.ts';
 
 let plain: FakeNode;
 let secure: https.Server;

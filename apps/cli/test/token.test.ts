@@ -3,8 +3,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RealNodes } from './real-nodes.ts';
-import { rrmq } from './shell.ts';
+import { RealNodes } from './support/real-nodes.ts';
+import { rrmq } from './support/shell.ts';
 
 let real: RealNodes;
 let folder: string;

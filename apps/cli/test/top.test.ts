@@ -11,8 +11,8 @@ import {
 } from '../src/commands/top/samples.ts';
 import { type Frame, topScreen } from '../src/commands/top/screen.ts';
 import { noColors, widthOf } from '../src/terminal/text.ts';
-import { RealNodes, until } from './real-nodes.ts';
-import { Captured } from './shell.ts';
+import { RealNodes, until } from './support/real-nodes.ts';
+import { Captured } from './support/shell.ts';
 
 const url = 'http://127.0.0.1:7001';
 const nodes: readonly NodeSample[] = [

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { TopicSettings } from '@rrmq/client';
-import { RealNodes, until } from './real-nodes.ts';
+import { RealNodes, until } from './support/real-nodes.ts';
 
 let real: RealNodes;
 let count = 0;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RealNodes } from './real-nodes.ts';
-import { ClosedPipe } from './shell.ts';
+import { RealNodes } from './support/real-nodes.ts';
+import { ClosedPipe } from './support/shell.ts';
 
 let real: RealNodes;
 

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
 import { readLines } from '../src/commands/publish/input.ts';
 import { parseDuration, parseTime } from '../src/units.ts';
-import { rrmq } from './shell.ts';
+import { rrmq } from './support/shell.ts';
 
 describe('usage', () => {
   it.each([

@@ -3,7 +3,7 @@ import { cachedDataVersionTag } from 'node:v8';
 import { basename } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { CompiledProgram } from '../src/compiled-program.ts';
-import { TempFolder } from './processes/temp-folder.ts';
+import { TempFolder } from './support/temp-folder.ts';
 
 const sourceOf = (answer: number): string =>
   `const { sep } = require('node:path'); exports.answer = () => ${answer}; exports.sep = sep;`;

@@ -5,7 +5,7 @@ import type { NodeAddress } from '@rrmq/raft';
 import { directoryForConfigFile, directoryForPeers } from '../src/default-directory.ts';
 import { ExitCode, NodeFailure } from '../src/node-failure.ts';
 import { recordAddresses } from '../src/stored-nodes.ts';
-import { TempFolder } from './processes/temp-folder.ts';
+import { TempFolder } from './support/temp-folder.ts';
 
 const at = (ip: string, port = 7001): NodeAddress => ({ ip, port, internalPort: port + 100 });
 const [A, B, C, D, E] = [

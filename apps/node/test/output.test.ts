@@ -3,8 +3,8 @@ import { closeSync, constants, openSync, readFileSync, readSync } from 'node:fs'
 import { join } from 'node:path';
 import { describe, expect, it, jest } from '@jest/globals';
 import { Output } from '../src/output.ts';
-import { TempFolder } from './processes/temp-folder.ts';
-import { until } from './processes/until.ts';
+import { TempFolder } from './support/temp-folder.ts';
+import { until } from './support/until.ts';
 
 const LINE = `${'x'.repeat(1023)}\n`;
 

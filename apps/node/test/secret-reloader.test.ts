@@ -3,8 +3,8 @@ import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/gl
 import { pino } from 'pino';
 import { generate } from 'selfsigned';
 import { SecretReloader, type SecretSettings, type Secrets, readSecrets } from '../src/secrets.ts';
-import { TempFolder } from './processes/temp-folder.ts';
-import { until } from './processes/until.ts';
+import { TempFolder } from './support/temp-folder.ts';
+import { until } from './support/until.ts';
 
 let folder: TempFolder;
 let renewal: SecretReloader;

@@ -6,7 +6,7 @@ import { NodeFailure } from '../src/node-failure.ts';
 import { withoutRepeatedSecrets } from '../src/secret-files.ts';
 import { type SecretSettings, readSecrets } from '../src/secrets.ts';
 import { resolveSettings } from '../src/settings.ts';
-import { TempFolder } from './processes/temp-folder.ts';
+import { TempFolder } from './support/temp-folder.ts';
 
 const SECRET = 'a secret of sixteen and more';
 

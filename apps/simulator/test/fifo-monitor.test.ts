@@ -7,7 +7,7 @@ import {
   type Publish,
   findViolation,
 } from '../src/linearizability/fifo-monitor.ts';
-import { isExplained } from './fifo-search.ts';
+import { isExplained } from './support/fifo-search.ts';
 
 /** An operation without its start and end times. */
 type Kind =

@@ -12,7 +12,7 @@ import {
   settledAs,
   tokenOf,
   tokensOf,
-} from './model-history.ts';
+} from './support/model-history.ts';
 
 describe('the lease monitor reports a violation when', () => {
   it('a message is leased again while its first lease is valid', () => {

@@ -4,7 +4,7 @@ import { SimRandom } from '@rrmq/raft/testing';
 import { specificationOf } from '../src/linearizability/lease-specification.ts';
 import type { Group, GroupOperation, Part } from '../src/linearizability/lease-state.ts';
 import { searchHistory } from '../src/linearizability/search.ts';
-import { hasOrder } from './exhaustive-search.ts';
+import { hasOrder } from './support/exhaustive-search.ts';
 
 const STEPS_MAX = 100_000;
 

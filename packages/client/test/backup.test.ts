@@ -11,9 +11,9 @@ import {
   encodeBackupStart,
   encodeBackupTrailer,
 } from '@rrmq/contract';
-import { errorOf, until } from './fixture.ts';
-import { testCertificate, testKey } from './test-certificate.ts';
-import { json, problem, type Script, V1Node, viewOf } from './v1-node.ts';
+import { errorOf, until } from './support/fixture.ts';
+import { testCertificate, testKey } from './support/test-certificate.ts';
+import { json, problem, type Script, V1Node, viewOf } from './support/v1-node.ts';
 
 const quick = { retryDelayMs: 1, retryDelayMsMax: 5, adminToken: 'secret' };
 const backup = encodeBackup([Buffer.from('one'), Buffer.alloc(100_000, 'x')]);

@@ -5,8 +5,8 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { BYTES_CODING, splitPayload } from '@rrmq/contract';
-import { errorOf } from './fixture.ts';
-import { json, problem, V1Node } from './v1-node.ts';
+import { errorOf } from './support/fixture.ts';
+import { json, problem, V1Node } from './support/v1-node.ts';
 
 const bytes = Buffer.from([0, 0xff, 0x0a]);
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect, RrmqError } from '@rrmq/client';
-import { errorOf, useFixture } from './fixture.ts';
-import type { Fault } from './scripted-cluster.ts';
+import { errorOf, useFixture } from './support/fixture.ts';
+import type { Fault } from './support/scripted-cluster.ts';
 
 const fixture = useFixture();
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { errorOf } from './fixture.ts';
-import { testCertificate, testKey } from './test-certificate.ts';
-import { json, problem, redirect, V1Node, viewOf } from './v1-node.ts';
+import { errorOf } from './support/fixture.ts';
+import { testCertificate, testKey } from './support/test-certificate.ts';
+import { json, problem, redirect, V1Node, viewOf } from './support/v1-node.ts';
 
 const quick = { retryDelayMs: 1, retryDelayMsMax: 5 };
 const address = { ip: '10.0.0.4', port: 7004, internalPort: 7104 };

@@ -7,9 +7,9 @@ import { CallScope } from '../src/calls/call-scope.ts';
 import { SOCKETS_MAX } from '../src/calls/connection-pool.ts';
 import { type RawRequest, Transport } from '../src/calls/transport.ts';
 import { parseOptions } from '../src/options.ts';
-import { errorOf, until } from './fixture.ts';
-import { testCertificate, testKey } from './test-certificate.ts';
-import { type Script, V1Node, json } from './v1-node.ts';
+import { errorOf, until } from './support/fixture.ts';
+import { testCertificate, testKey } from './support/test-certificate.ts';
+import { type Script, V1Node, json } from './support/v1-node.ts';
 
 const TLS = { cert: testCertificate, key: testKey };
 const PUBLISHED = { messages: [{ id: '1-1', sequence: 1, duplicate: false }] };

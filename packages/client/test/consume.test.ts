@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
-import { json, V1Node } from './v1-node.ts';
+import { json, V1Node } from './support/v1-node.ts';
 
 const MESSAGES = 20_000;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
-import { errorOf } from './fixture.ts';
-import { V1Node, json, problem } from './v1-node.ts';
+import { errorOf } from './support/fixture.ts';
+import { V1Node, json, problem } from './support/v1-node.ts';
 
 const READY = {
   id: '1-1',

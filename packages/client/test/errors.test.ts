@@ -3,8 +3,8 @@ import { describe, expect, it } from '@jest/globals';
 import { type ConnectOptions, type RrmqClient, RrmqError, connect } from '@rrmq/client';
 import { handshakeFailure } from '../src/calls/tls-errors.ts';
 import { plainCause, reasonOf } from '../src/error.ts';
-import { testCertificate, testKey } from './test-certificate.ts';
-import { type Script, V1Node, json } from './v1-node.ts';
+import { testCertificate, testKey } from './support/test-certificate.ts';
+import { type Script, V1Node, json } from './support/v1-node.ts';
 
 /** No value containing SECRET may appear in an error, however it is printed. */
 const settings: ConnectOptions = {

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { connect, type Delivery, Reject, type RrmqError } from '@rrmq/client';
 import type { SettleBody } from '@rrmq/contract';
-import { until } from './fixture.ts';
-import { json, problem, V1Node } from './v1-node.ts';
+import { until } from './support/fixture.ts';
+import { json, problem, V1Node } from './support/v1-node.ts';
 
 type Asked = SettleBody & { readonly max?: number; readonly settle?: SettleBody };
 

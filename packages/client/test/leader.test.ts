@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { type Retry, connect } from '@rrmq/client';
 import type { NodeStatus } from '@rrmq/contract';
 import { LeaderLocator } from '../src/calls/leader-locator.ts';
-import { until, useFixture } from './fixture.ts';
-import { topicBody } from './topic-body.ts';
-import { V1Node, json, redirect } from './v1-node.ts';
+import { until, useFixture } from './support/fixture.ts';
+import { topicBody } from './support/topic-body.ts';
+import { V1Node, json, redirect } from './support/v1-node.ts';
 
 const fixture = useFixture();
 

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { connect, type Delivery, type HandlerConsumer, type RrmqClient } from '@rrmq/client';
-import { until } from './fixture.ts';
-import { json, V1Node } from './v1-node.ts';
+import { until } from './support/fixture.ts';
+import { json, V1Node } from './support/v1-node.ts';
 
 interface Asked {
   readonly max?: number;

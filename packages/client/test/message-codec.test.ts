@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { encodeInline } from '../src/messages/detached-bodies.ts';
 import { type NewMessage, encodeBodies, encodeMessage } from '../src/messages/message-codec.ts';
-import { errorOf } from './fixture.ts';
+import { errorOf } from './support/fixture.ts';
 
 class Mail {
   readonly body = { to: 'a' };

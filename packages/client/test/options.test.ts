@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import type * as sdk from '@rrmq/client';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { OPTIONS } from '../src/option-names.ts';
-import { errorOf, useFixture } from './fixture.ts';
+import { errorOf, useFixture } from './support/fixture.ts';
 
 const fixture = useFixture();
 

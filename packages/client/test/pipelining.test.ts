@@ -2,8 +2,8 @@ import type { ServerResponse } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
 import { type ConnectOptions, type PublishOptions, connect } from '@rrmq/client';
 import type { ProblemCode } from '@rrmq/contract';
-import { errorOf, until } from './fixture.ts';
-import { V1Node, json, problem } from './v1-node.ts';
+import { errorOf, until } from './support/fixture.ts';
+import { V1Node, json, problem } from './support/v1-node.ts';
 
 /** One message of this size justifies another request. */
 const PADDING = 'x'.repeat(128 * 1024);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { v1Endpoints } from '@rrmq/contract';
-import { errorOf } from './fixture.ts';
-import { V1Node, json, problem } from './v1-node.ts';
+import { errorOf } from './support/fixture.ts';
+import { V1Node, json, problem } from './support/v1-node.ts';
 
 const cluster = v1Endpoints.getCluster.examples[0].answer;
 const schedule = v1Endpoints.getSchedule.examples[0].answer;

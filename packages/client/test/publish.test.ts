@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { errorOf, until, useFixture } from './fixture.ts';
-import type { Fault } from './scripted-cluster.ts';
-import { json, problem, V1Node } from './v1-node.ts';
+import { errorOf, until, useFixture } from './support/fixture.ts';
+import type { Fault } from './support/scripted-cluster.ts';
+import { json, problem, V1Node } from './support/v1-node.ts';
 
 const fixture = useFixture();
 

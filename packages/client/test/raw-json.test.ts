@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { V1Node } from './v1-node.ts';
+import { V1Node } from './support/v1-node.ts';
 
 const BODY = '{"2": 1.0, "body": 9007199254740993}\n';
 

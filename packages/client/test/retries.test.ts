@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect, type ConnectOptions, type RrmqClient } from '@rrmq/client';
 import type { ServerResponse } from 'node:http';
-import { errorOf } from './fixture.ts';
-import { topicBody } from './topic-body.ts';
-import { json, problem, type Seen, V1Node } from './v1-node.ts';
+import { errorOf } from './support/fixture.ts';
+import { topicBody } from './support/topic-body.ts';
+import { json, problem, type Seen, V1Node } from './support/v1-node.ts';
 
 /** Version 1 of topic 1. A change made with this precondition produces version 2. */
 const ifMatch = { number: 1, version: 1 };

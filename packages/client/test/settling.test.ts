@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { connect, type Delivery, RetryLater } from '@rrmq/client';
 import type { SettleBody } from '@rrmq/contract';
-import { json, V1Node } from './v1-node.ts';
+import { json, V1Node } from './support/v1-node.ts';
 
 const at = '2026-01-01T00:00:00.000Z';
 

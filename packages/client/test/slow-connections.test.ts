@@ -2,8 +2,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { connect, type Topic } from '@rrmq/client';
 import { headers } from '@rrmq/contract';
-import { errorOf } from './fixture.ts';
-import { json, type Script, V1Node } from './v1-node.ts';
+import { errorOf } from './support/fixture.ts';
+import { json, type Script, V1Node } from './support/v1-node.ts';
 
 const at = '2026-01-01T00:00:00.000Z';
 const message = {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { TopicCalls, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, refusal } from './support/v1-topic-calls.ts';
 
 describe('Accept', () => {
   it.each([

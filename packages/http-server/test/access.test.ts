@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { tokenCreatedSchema } from '@rrmq/contract';
-import { leaderElsewhere } from './test-group.ts';
-import { type Answer, type NodeUnderTest, startNode, until } from './node-under-test.ts';
+import { leaderElsewhere } from './support/test-group.ts';
+import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 
 const options = { adminToken: 'the-admin-token' };
 const admin = { authorization: `Bearer ${options.adminToken}` };

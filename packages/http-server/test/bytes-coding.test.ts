@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { BYTES_CODING, splitPayload } from '@rrmq/contract';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const CODED = { 'Content-Type': 'application/json', 'Content-Encoding': BYTES_CODING };
 const READS = { 'Accept-Encoding': `gzip, ${BYTES_CODING}` };

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
 import { clusterViewSchema } from '@rrmq/contract';
 import { type NodeEvent, logIndex, nodeId, term } from '@rrmq/raft';
-import { type NodeUnderTest, startNode, until } from './node-under-test.ts';
-import { json, refusal } from './v1-topic-calls.ts';
+import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
+import { json, refusal } from './support/v1-topic-calls.ts';
 
 const elected: NodeEvent = {
   kind: 'role-changed',

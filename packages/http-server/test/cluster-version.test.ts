@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { VERSION_MAX } from '@rrmq/queue';
 import type { VersionOffer } from '@rrmq/raft';
-import { startNode } from './node-under-test.ts';
-import { json } from './v1-topic-calls.ts';
+import { startNode } from './support/node-under-test.ts';
+import { json } from './support/v1-topic-calls.ts';
 
 describe('the cluster version', () => {
   it.each<[VersionOffer | undefined, number, string, string]>([

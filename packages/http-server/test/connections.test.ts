@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { PEER_PROTOCOL } from '@rrmq/raft';
 import { defaultHttpLimits } from '../src/limits.ts';
 import { HttpPort } from '../src/port.ts';
-import { testCertificate, testKey } from './test-certificate.ts';
+import { testCertificate, testKey } from './support/test-certificate.ts';
 
 const LIMIT = 2;
 

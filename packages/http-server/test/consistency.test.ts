@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { startNode, until } from './node-under-test.ts';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { startNode, until } from './support/node-under-test.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const follows = { role: 'follower' } as const;
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import type { ClusterSample, NodeReport } from '@rrmq/contract';
 import { nodeId, term } from '@rrmq/raft';
-import { EventClient } from './event-client.ts';
-import { type NodeUnderTest, startNode, until } from './node-under-test.ts';
+import { EventClient } from './support/event-client.ts';
+import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 
 const dashboardFolder = mkdtempSync(join(tmpdir(), 'rrmq-dashboard-'));
 writeFileSync(join(dashboardFolder, 'index.html'), '<title>RRMQ</title>');

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
-import { TopicCalls, json } from './v1-topic-calls.ts';
+import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const setBudget = ({ node }: TopicCalls, limits: { steps?: number; bytes?: number }) =>
   node.group.run({ kind: 'set-budget', limits: { ...INITIAL_BUDGET, ...limits } });

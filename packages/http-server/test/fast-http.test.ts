@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { nodeId } from '@rrmq/raft';
 import { assert, asyncProperty, integer, uniqueArray } from 'fast-check';
 import { FastHttpRequest } from '../src/fast-http/request.ts';
-import { type NodeUnderTest, received, startNode } from './node-under-test.ts';
+import { type NodeUnderTest, received, startNode } from './support/node-under-test.ts';
 
 const STARTED = 'http.server.request.start';
 

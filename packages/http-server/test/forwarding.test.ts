@@ -4,8 +4,8 @@ import type { AddressInfo, Socket } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { BACKUP_MEDIA_TYPE, problemOf } from '@rrmq/contract';
 import { nodeId } from '@rrmq/raft';
-import { type Answer, type NodeUnderTest, startNode, until } from './node-under-test.ts';
-import { json, refusal } from './v1-topic-calls.ts';
+import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
+import { json, refusal } from './support/v1-topic-calls.ts';
 
 /** A request that the leader received. */
 interface Asked {

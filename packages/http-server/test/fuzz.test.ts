@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { problemSchema } from '@rrmq/contract';
 import { placesOf } from '@rrmq/contract/openapi';
 import * as fc from 'fast-check';
-import { DocumentCheck } from './document-check.ts';
-import { type FuzzedRequest, fuzzed } from './fuzz-requests.ts';
-import { type Answer, type NodeUnderTest, startNode } from './node-under-test.ts';
+import { DocumentCheck } from './support/document-check.ts';
+import { type FuzzedRequest, fuzzed } from './support/fuzz-requests.ts';
+import { type Answer, type NodeUnderTest, startNode } from './support/node-under-test.ts';
 
 /** Requests per operation. `pnpm fuzz:api` sends many more. */
 const runs = Number(process.env['RRMQ_FUZZ_RUNS'] ?? 40);

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const AS_JSON = { 'Content-Type': 'application/json' };
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Answer, type NodeUnderTest, startNode, until } from './node-under-test.ts';
+import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 
 const message = { messages: [{ body: 'text' }] };
 const nobodyLeads = { role: 'follower', leader: undefined, ready: false } as const;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { TopicCalls } from './v1-topic-calls.ts';
+import { TopicCalls } from './support/v1-topic-calls.ts';
 
 /** Returns the values of the given series, with `undefined` for a series that is not reported. */
 async function scrape({ node }: TopicCalls, ...series: string[]): Promise<(number | undefined)[]> {

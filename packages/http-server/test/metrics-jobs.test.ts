@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { TopicCalls } from './v1-topic-calls.ts';
+import { TopicCalls } from './support/v1-topic-calls.ts';
 
 describe('/metrics', () => {
   it('reports completed and waiting messages, flows and the run time that an ack reports', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { TopicCalls } from './v1-topic-calls.ts';
+import { TopicCalls } from './support/v1-topic-calls.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { openApiDocument } from '@rrmq/contract/openapi';
-import { startNode } from './node-under-test.ts';
+import { startNode } from './support/node-under-test.ts';
 
 describe('GET /v1/openapi.json', () => {
   it('returns the document for all endpoints from any node', async () => {

@@ -4,7 +4,7 @@ import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { LocalClients } from '../src/access/local-client.ts';
-import { type NodeUnderTest, startNode } from './node-under-test.ts';
+import { type NodeUnderTest, startNode } from './support/node-under-test.ts';
 
 /** A separate process that prints the status of its request. */
 const ASK = `

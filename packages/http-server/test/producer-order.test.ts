@@ -2,8 +2,8 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { formatProducerHeaders } from '@rrmq/contract';
 import { NodeTimers } from '@rrmq/raft';
 import { HELD_BYTES_MAX, HOLD_MS, ProducerOrder, TRACKED_MAX } from '../src/producer-order.ts';
-import { until } from './node-under-test.ts';
-import { TopicCalls, refusal } from './v1-topic-calls.ts';
+import { until } from './support/node-under-test.ts';
+import { TopicCalls, refusal } from './support/v1-topic-calls.ts';
 
 /** Feeds steps written as `epoch.sequence` to a `ProducerOrder`. A step that ends in `!` may not wait. */
 function start() {

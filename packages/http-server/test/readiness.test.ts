@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type GroupGauges, type PeerGauges, logIndex, nodeId } from '@rrmq/raft';
-import { startNode } from './node-under-test.ts';
+import { startNode } from './support/node-under-test.ts';
 
 const peer = (id: number, more: Partial<PeerGauges> = {}): PeerGauges => ({
   id: nodeId(id),

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { topicSchema } from '@rrmq/contract';
 import { nodeId } from '@rrmq/raft';
-import { startNode } from './node-under-test.ts';
-import { TopicCalls, json } from './v1-topic-calls.ts';
+import { startNode } from './support/node-under-test.ts';
+import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const PATH = '/v1/topics/orders';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const ORDERS = '/v1/topics/orders';
 const KEY = { 'Idempotency-Key': 'k' };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 /** A follower with one message, and the group it lags behind, which has three. */
 async function start() {

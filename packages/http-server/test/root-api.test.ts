@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { HttpLimits } from '@rrmq/http-server';
-import { type Answer, type NodeUnderTest, startNode, until } from './node-under-test.ts';
-import { type Behaviour, leaderElsewhere } from './test-group.ts';
+import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
+import { type Behaviour, leaderElsewhere } from './support/test-group.ts';
 
 const success = { status: 200, text: '{"success":true}' };
 const failed = (status: number) => ({ status, text: '{"success":false}' });

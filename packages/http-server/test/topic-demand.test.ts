@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { topicSchema } from '@rrmq/contract';
-import { TopicCalls, json } from './v1-topic-calls.ts';
+import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 async function demandOf({ node }: TopicCalls): Promise<number | undefined> {
   const { text } = await node.call('GET', '/v1/topics/orders');

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { scheduleSchema, scopeKinds } from '@rrmq/contract';
-import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const SECRET = 'confidential';
 const ORDERS = '/v1/topics/orders';

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type V1Endpoint, type V1EndpointName, v1Endpoints } from '@rrmq/contract';
 import { nodeId } from '@rrmq/raft';
-import { type NodeUnderTest, startNode } from './node-under-test.ts';
-import { sampleRequests } from './sample-requests.ts';
-import { successTrials } from './success-trials.ts';
-import { attempt } from './trial.ts';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { type NodeUnderTest, startNode } from './support/node-under-test.ts';
+import { sampleRequests } from './support/sample-requests.ts';
+import { successTrials } from './support/success-trials.ts';
+import { attempt } from './support/trial.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const CHUNKED = { 'Transfer-Encoding': 'chunked' };

@@ -3,8 +3,8 @@ import { NodeNetwork, PEER_PROTOCOL } from '@rrmq/raft';
 import { createHttpServer } from '@rrmq/http-server';
 import { pino } from 'pino';
 import { connect } from 'node:net';
-import { received } from './node-under-test.ts';
-import { TestGroup } from './test-group.ts';
+import { received } from './support/node-under-test.ts';
+import { TestGroup } from './support/test-group.ts';
 
 /** Starts a port shared by clients and peers. */
 async function startPort() {

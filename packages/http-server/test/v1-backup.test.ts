@@ -6,8 +6,8 @@ import { describe, expect, it } from '@jest/globals';
 import { BACKUP_MEDIA_TYPE, BackupDecoder, type BackupPart, problemSchema } from '@rrmq/contract';
 import type { QueueResult } from '@rrmq/queue';
 import { term } from '@rrmq/raft';
-import { type Answer, type NodeUnderTest, startNode, until } from './node-under-test.ts';
-import { BackupRefused, leaderElsewhere } from './test-group.ts';
+import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
+import { BackupRefused, leaderElsewhere } from './support/test-group.ts';
 
 const chunks = [Buffer.from('one'), Buffer.alloc(200_000, 'x'), Buffer.from('three')];
 

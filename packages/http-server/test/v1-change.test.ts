@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { TopicCalls, json } from './v1-topic-calls.ts';
+import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const type = { 'Content-Type': 'application/json' };
 

@@ -4,9 +4,9 @@ import { request } from 'node:https';
 import { describe, expect, it } from '@jest/globals';
 import { problemSchema } from '@rrmq/contract';
 import { type MembershipRefusal, logIndex, nodeId } from '@rrmq/raft';
-import { type Answer, startNode, until } from './node-under-test.ts';
-import { testCertificate, testKey } from './test-certificate.ts';
-import { TestGroup, leaderElsewhere } from './test-group.ts';
+import { type Answer, startNode, until } from './support/node-under-test.ts';
+import { testCertificate, testKey } from './support/test-certificate.ts';
+import { TestGroup, leaderElsewhere } from './support/test-group.ts';
 
 const json = (answer: Answer): unknown => JSON.parse(answer.text);
 

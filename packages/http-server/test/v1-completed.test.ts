@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type BulkStep, type PeekedBody, topicSchema } from '@rrmq/contract';
-import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 /** Starts with three messages that completed a second apart in the order 2, 1, 3, and a ready one. */
 async function start(): Promise<TopicCalls> {

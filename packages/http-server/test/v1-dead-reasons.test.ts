@@ -1,6 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { type DeadReasons, deadReasonsSchema } from '@rrmq/contract';
-import { TopicCalls, json } from './v1-topic-calls.ts';
+import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const reasonsOf = async (calls: TopicCalls): Promise<DeadReasons> =>
   deadReasonsSchema.parse(json((await calls.get('dead/reasons')).text));

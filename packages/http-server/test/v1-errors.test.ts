@@ -6,11 +6,11 @@ import {
   problemCodesOf,
   v1Endpoints,
 } from '@rrmq/contract';
-import { DocumentCheck } from './document-check.ts';
-import { trialOf } from './error-trials.ts';
-import { successTrials } from './success-trials.ts';
-import { attempt } from './trial.ts';
-import { sampleRequests } from './sample-requests.ts';
+import { DocumentCheck } from './support/document-check.ts';
+import { trialOf } from './support/error-trials.ts';
+import { successTrials } from './support/success-trials.ts';
+import { attempt } from './support/trial.ts';
+import { sampleRequests } from './support/sample-requests.ts';
 
 const names = Object.keys(v1Endpoints) as V1EndpointName[];
 const check = new DocumentCheck();

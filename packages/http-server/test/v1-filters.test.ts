@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { schedulePageSchema, topicPageSchema } from '@rrmq/contract';
 import { ScheduleRunner } from '@rrmq/queue';
 import { NodeTimers } from '@rrmq/raft';
-import { type NodeUnderTest, startNode, until } from './node-under-test.ts';
-import { TopicCalls, bearerOf, json } from './v1-topic-calls.ts';
+import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
+import { TopicCalls, bearerOf, json } from './support/v1-topic-calls.ts';
 
 async function topicsOf(node: NodeUnderTest, query: string, head = {}): Promise<unknown[]> {
   const { text } = await node.call('GET', `/v1/topics?${query}`, undefined, head);

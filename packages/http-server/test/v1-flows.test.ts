@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { RESULT_BYTES_MAX, dependencyPageSchema, flowPageSchema, flowSchema } from '@rrmq/contract';
-import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const BIG = '{ "n": 9007199254740993 }';

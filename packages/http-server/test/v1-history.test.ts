@@ -2,8 +2,8 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { type HistoryPoint, historySchema } from '@rrmq/contract';
 import { SERIES_MAX } from '../src/observations/history.ts';
 import { STEP_MS } from '../src/observations/series.ts';
-import { type NodeUnderTest, startNode } from './node-under-test.ts';
-import { TopicCalls, bearerOf, json } from './v1-topic-calls.ts';
+import { type NodeUnderTest, startNode } from './support/node-under-test.ts';
+import { TopicCalls, bearerOf, json } from './support/v1-topic-calls.ts';
 
 async function pointsOf(node: NodeUnderTest, query = '', head = {}): Promise<HistoryPoint[]> {
   const { text } = await node.call('GET', `/v1/history${query}`, undefined, head);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { PROGRESS_BYTES_MAX, RESULT_BYTES_MAX, receivedRunsSchema } from '@rrmq/contract';
-import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const RETAINS = { retention: { maxMessages: 100 } };
 const JSON_TYPE = { 'Content-Type': 'application/json' };

@@ -2,8 +2,8 @@ import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
 import { partlyPublishedSchema, tokenCreatedSchema } from '@rrmq/contract';
-import { type Answer, startNode, until } from './node-under-test.ts';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { type Answer, startNode, until } from './support/node-under-test.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const NDJSON = { 'Content-Type': 'application/x-ndjson' };
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { until as waitUntil } from './node-under-test.ts';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { until as waitUntil } from './support/node-under-test.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 describe('GET /v1/topics/{topic}/messages', () => {
   it('lists the messages in one state without affecting them', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { startNode } from './node-under-test.ts';
-import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+import { startNode } from './support/node-under-test.ts';
+import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 /** Starts a node on which `orders` dead-letters into `failed` after one failure. */
 async function start(): Promise<TopicCalls & { failed: TopicCalls }> {

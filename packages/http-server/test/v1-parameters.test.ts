@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { problemSchema } from '@rrmq/contract';
-import { TopicCalls, json } from './v1-topic-calls.ts';
+import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 describe('A parameter', () => {
   it.each<[method: string, path: string, head: object, words: string]>([

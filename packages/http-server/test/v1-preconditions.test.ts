@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { type NodeUnderTest, startNode } from './node-under-test.ts';
-import { json, refusal } from './v1-topic-calls.ts';
+import { type NodeUnderTest, startNode } from './support/node-under-test.ts';
+import { json, refusal } from './support/v1-topic-calls.ts';
 
 const SCHEDULE = '/v1/schedules/s';
 const SUBSCRIPTION = '/v1/topics/orders/subscriptions/source';

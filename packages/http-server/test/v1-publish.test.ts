@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { DELAY_MS_MAX, headers } from '@rrmq/contract';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 describe('POST /v1/topics/{topic}/messages', () => {
   it('publishes one message', async () => {

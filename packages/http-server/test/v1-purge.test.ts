@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { type NodeUnderTest, startNode, until } from './node-under-test.ts';
-import { json, refusal } from './v1-topic-calls.ts';
+import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
+import { json, refusal } from './support/v1-topic-calls.ts';
 
 async function withTopic(): Promise<NodeUnderTest> {
   const node = await startNode();

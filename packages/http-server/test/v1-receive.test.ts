@@ -2,8 +2,8 @@ import { createHook } from 'node:async_hooks';
 import { request } from 'node:http';
 import { describe, expect, it, jest } from '@jest/globals';
 import { V1_TIMEOUT_MS, headers, receivedRunsSchema } from '@rrmq/contract';
-import { until } from './node-under-test.ts';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { until } from './support/node-under-test.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 /** A well-formed lease token that was never issued. */
 const FORGED = 'A'.repeat(38);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { BYTES_CODING, scheduleSchema, topicSchema } from '@rrmq/contract';
-import { TopicCalls, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const LINES = { 'Content-Type': 'application/x-ndjson' };

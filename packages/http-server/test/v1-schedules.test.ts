@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { schedulePageSchema, scheduleSchema } from '@rrmq/contract';
 import { encodeCommand } from '@rrmq/queue';
-import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const PATH = '/v1/schedules/s';
 const untimed = { topic: 'orders', message: { body: 1 } };

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import type { BulkStep, PeekedBody, TopicPage } from '@rrmq/contract';
-import { type NodeUnderTest, startNode, until } from './node-under-test.ts';
+import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 
 const ORDERS = '/v1/topics/orders';
 const json = { 'Content-Type': 'application/json' };

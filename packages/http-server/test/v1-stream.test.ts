@@ -1,7 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { EventClient } from './event-client.ts';
-import { until } from './node-under-test.ts';
-import { TopicCalls, refusal } from './v1-topic-calls.ts';
+import { EventClient } from './support/event-client.ts';
+import { until } from './support/node-under-test.ts';
+import { TopicCalls, refusal } from './support/v1-topic-calls.ts';
 
 const open = (calls: TopicCalls, query = ''): Promise<EventClient> =>
   EventClient.open(calls.node.port, `/v1/topics/orders/stream${query}`);

@@ -1,7 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { topicPageSchema, topicSchema } from '@rrmq/contract';
-import { type NodeUnderTest, startNode, until } from './node-under-test.ts';
-import { json, refusal } from './v1-topic-calls.ts';
+import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
+import { json, refusal } from './support/v1-topic-calls.ts';
 
 const DEFAULTS = {
   ordering: 'fifo',

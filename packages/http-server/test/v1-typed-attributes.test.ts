@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { BYTES_CODING } from '@rrmq/contract';
-import { TopicCalls, json } from './v1-topic-calls.ts';
+import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { nodeId } from '@rrmq/raft';
-import { type Answer, until } from './node-under-test.ts';
-import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+import { type Answer, until } from './support/node-under-test.ts';
+import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const MESSAGE = '/v1/topics/orders/messages/1-1';
 const FLOW = '/v1/flows/flow-1';

@@ -6,9 +6,9 @@ import { type WorkerBody, historySchema, workerListSchema } from '@rrmq/contract
 import { History } from '../src/observations/history.ts';
 import { Timings } from '../src/observations/timings.ts';
 import { ACTIVITIES_MAX, Workers } from '../src/observations/workers.ts';
-import { parseExposition } from './exposition.ts';
-import { type NodeUnderTest, until } from './node-under-test.ts';
-import { TopicCalls, bearerOf, json, refusal } from './v1-topic-calls.ts';
+import { parseExposition } from './support/exposition.ts';
+import { type NodeUnderTest, until } from './support/node-under-test.ts';
+import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const named = (name: string): object => ({ 'RRMQ-Worker': encodeURIComponent(name) });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type NodeUnderTest, startNode } from './node-under-test.ts';
+import { type NodeUnderTest, startNode } from './support/node-under-test.ts';
 
 const APP = 'https://app.example.com';
 const json = { 'Content-Type': 'application/json' };

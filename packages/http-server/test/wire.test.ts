@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { Agent } from 'node:http';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Deadlines, type DeadlineEntry } from '../src/deadlines.ts';
-import { received, send, startNode, until } from './node-under-test.ts';
+import { received, send, startNode, until } from './support/node-under-test.ts';
 
 const put = (message: string, more = ''): string => {
   const body = JSON.stringify({ topic: 't', message });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { create, openMachine, pop, publish, run } from './commands.ts';
-import { CountingHost } from './counting-host.ts';
+import { create, openMachine, pop, publish, run } from './support/commands.ts';
+import { CountingHost } from './support/counting-host.ts';
 
 const rates = (published: number, delivered: number, acked: number) => ({
   publishedPerSecond: published,

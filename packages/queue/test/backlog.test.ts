@@ -4,8 +4,8 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import { type Command, NodeStoreHost, encodeCommand } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
-import { create, openMachine, pop, run } from './commands.ts';
-import { tempFolder } from './temp-folder.ts';
+import { create, openMachine, pop, run } from './support/commands.ts';
+import { tempFolder } from './support/temp-folder.ts';
 
 const MESSAGES = 300_000;
 const BATCH = 500;

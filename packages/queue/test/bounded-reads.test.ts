@@ -6,9 +6,9 @@ import {
   defaultTopicSettings,
 } from '@rrmq/queue';
 import { SortedList } from '../src/collections/sorted-list.ts';
-import { create, openMachine, run } from './commands.ts';
-import { CountingHost } from './counting-host.ts';
-import { SECRET, START } from './histories.ts';
+import { create, openMachine, run } from './support/commands.ts';
+import { CountingHost } from './support/counting-host.ts';
+import { SECRET, START } from './support/histories.ts';
 
 /** Maximum number of store entries that a command may read: five for each of the 1,000 messages that it can handle. */
 const READS_MAX = 5000;

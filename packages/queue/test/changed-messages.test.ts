@@ -3,12 +3,12 @@ import { type Command, MemoryStoreHost, type QueueMachine } from '@rrmq/queue';
 import { logIndex } from '@rrmq/raft';
 import * as fc from 'fast-check';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { chunksOf, create, openMachine, run } from './commands.ts';
-import { message, publishAll } from './every-row.ts';
-import { newMemory, runStep } from './history.ts';
-import { MachineTarget } from './machine-target.ts';
-import { someWorkflowSteps } from './some-workflows.ts';
-import { logOf } from './test-log.ts';
+import { chunksOf, create, openMachine, run } from './support/commands.ts';
+import { message, publishAll } from './support/every-row.ts';
+import { newMemory, runStep } from './support/history.ts';
+import { MachineTarget } from './support/machine-target.ts';
+import { someWorkflowSteps } from './support/some-workflows.ts';
+import { logOf } from './support/test-log.ts';
 
 const COUNT = 150;
 

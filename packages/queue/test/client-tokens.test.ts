@@ -8,8 +8,8 @@ import {
 } from '@rrmq/queue';
 import { decodeMeta } from '../src/state/persistence/meta-record.ts';
 import { META_KEY } from '../src/store/keys.ts';
-import { chunkOf, recordsOf } from './chunk-records.ts';
-import { chunksOf, create, install, machineAfter, openMachine, run } from './commands.ts';
+import { chunkOf, recordsOf } from './support/chunk-records.ts';
+import { chunksOf, create, install, machineAfter, openMachine, run } from './support/commands.ts';
 
 const tokenOf = (id: string, more: Partial<CreateToken> = {}): CreateToken => ({
   kind: 'create-token',

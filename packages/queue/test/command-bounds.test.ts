@@ -11,7 +11,7 @@ import {
   defaultTopicSettings,
   encodeCommand,
 } from '@rrmq/queue';
-import { bytesOf, goldenCommands } from './golden-commands.ts';
+import { bytesOf, goldenCommands } from './support/golden-commands.ts';
 
 const topic = 't';
 const name256 = 'é'.repeat(128);

@@ -2,9 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { type Command, bufferOf, encodeCommand } from '@rrmq/queue';
 import { commandOf } from '@rrmq/queue/testing';
 import * as fc from 'fast-check';
-import { anyCommand } from './any-command.ts';
-import { damaged } from './damage.ts';
-import { bytesOf, goldenCommands } from './golden-commands.ts';
+import { anyCommand } from './support/any-command.ts';
+import { damaged } from './support/damage.ts';
+import { bytesOf, goldenCommands } from './support/golden-commands.ts';
 
 /** String bodies are decoded as bytes. */
 function withBytes(command: Command): Command {

@@ -5,12 +5,20 @@ import { decodeChunk, encodeChunk } from '../src/store/snapshot-format.ts';
 import type { ReadyRecord } from '../src/state/messages/ready.ts';
 import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { BackupEdits, keyOf, rowOfPriority, rowOf } from './backup-edits.ts';
-import { type Fields, chunkOf, recordsOf } from './chunk-records.ts';
-import { chunksOf, create, install, machineAfter, openMachine, publish, run } from './commands.ts';
-import { machineWithEveryRow, playOut } from './every-row.ts';
-import { START } from './histories.ts';
-import { logOf } from './test-log.ts';
+import { BackupEdits, keyOf, rowOfPriority, rowOf } from './support/backup-edits.ts';
+import { type Fields, chunkOf, recordsOf } from './support/chunk-records.ts';
+import {
+  chunksOf,
+  create,
+  install,
+  machineAfter,
+  openMachine,
+  publish,
+  run,
+} from './support/commands.ts';
+import { machineWithEveryRow, playOut } from './support/every-row.ts';
+import { START } from './support/histories.ts';
+import { logOf } from './support/test-log.ts';
 
 async function recordsOfEveryRow(): Promise<Fields[]> {
   const [chunk = Buffer.alloc(0)] = await chunksOf(

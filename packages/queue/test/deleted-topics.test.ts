@@ -7,11 +7,20 @@ import {
   type StoreOperation,
 } from '@rrmq/queue';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { chunksOf, create, install, openMachine, pop, portrait, publish, run } from './commands.ts';
-import { CountingHost } from './counting-host.ts';
-import { machineWithEveryRow, message, publishAll } from './every-row.ts';
-import { START } from './histories.ts';
-import { logOf, openLogged } from './test-log.ts';
+import {
+  chunksOf,
+  create,
+  install,
+  openMachine,
+  pop,
+  portrait,
+  publish,
+  run,
+} from './support/commands.ts';
+import { CountingHost } from './support/counting-host.ts';
+import { machineWithEveryRow, message, publishAll } from './support/every-row.ts';
+import { START } from './support/histories.ts';
+import { logOf, openLogged } from './support/test-log.ts';
 
 const remove = (topic: string): Command => ({ kind: 'delete-topic', topic });
 

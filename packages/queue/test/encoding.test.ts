@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { openMachine, runBytes } from './commands.ts';
-import { bytesOf } from './golden-commands.ts';
+import { openMachine, runBytes } from './support/commands.ts';
+import { bytesOf } from './support/golden-commands.ts';
 
 describe('invalid command bytes', () => {
   it('are rejected or decoded, and never cause an exception', async () => {

@@ -10,8 +10,8 @@ import {
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import assert from 'node:assert/strict';
-import { chunksOf, create, install, openMachine, run } from './commands.ts';
-import { type Settings, receiveOf, settingsWith } from './semantics/script.ts';
+import { chunksOf, create, install, openMachine, run } from './support/commands.ts';
+import { type Settings, receiveOf, settingsWith } from './support/script.ts';
 
 const STEPS = 1000;
 const MIB = 1_048_576;

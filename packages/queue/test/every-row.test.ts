@@ -11,11 +11,11 @@ import {
 import * as fc from 'fast-check';
 import { RowKind } from '../src/store/keys.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { chunkOf, recordsOf } from './chunk-records.ts';
-import { chunksOf, install, machineAfter, openMachine, portrait, run } from './commands.ts';
-import { machineWithEveryRow, playOut } from './every-row.ts';
-import { HistoryRun, START, firstStep, runEntry, someHistoryStep } from './histories.ts';
-import { logOf, openLogged } from './test-log.ts';
+import { chunkOf, recordsOf } from './support/chunk-records.ts';
+import { chunksOf, install, machineAfter, openMachine, portrait, run } from './support/commands.ts';
+import { machineWithEveryRow, playOut } from './support/every-row.ts';
+import { HistoryRun, START, firstStep, runEntry, someHistoryStep } from './support/histories.ts';
+import { logOf, openLogged } from './support/test-log.ts';
 
 /** Opens an empty machine at the newest version, which can restore any backup. */
 const openNewest = async (options: Partial<QueueMachineOptions> = {}) =>

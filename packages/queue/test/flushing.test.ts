@@ -2,7 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict';
 import { describe, it } from '@jest/globals';
 import { MemoryStoreHost, QueueMachine, type QueueResult, type StoreHost } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { chunksOf, install, openMachine, portrait } from './commands.ts';
+import { chunksOf, install, openMachine, portrait } from './support/commands.ts';
 import {
   HistoryRun,
   type HistoryStep,
@@ -10,8 +10,8 @@ import {
   firstStep,
   runEntry,
   someHistoryStep,
-} from './histories.ts';
-import { TestLog, openLogged } from './test-log.ts';
+} from './support/histories.ts';
+import { TestLog, openLogged } from './support/test-log.ts';
 
 /** An event that happens to the machine between two log entries. */
 type Event =

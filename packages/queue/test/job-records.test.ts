@@ -14,14 +14,21 @@ import {
 import type { TopicJobs } from '../src/state/jobs/topic-jobs.ts';
 import { RowKind, parseKey, u64Text, u8Text } from '../src/store/keys.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { BackupEdits, keyOf } from './backup-edits.ts';
-import { type Fields, chunkOf, recordsOf } from './chunk-records.ts';
-import { chunksOf, install, machineAfter, openMachine, restoreOf, run } from './commands.ts';
-import { machineWithEveryRow } from './every-row.ts';
-import { SECRET, START } from './histories.ts';
-import { MachineTarget } from './machine-target.ts';
-import { flowsOf } from './target.ts';
-import { logOf } from './test-log.ts';
+import { BackupEdits, keyOf } from './support/backup-edits.ts';
+import { type Fields, chunkOf, recordsOf } from './support/chunk-records.ts';
+import {
+  chunksOf,
+  install,
+  machineAfter,
+  openMachine,
+  restoreOf,
+  run,
+} from './support/commands.ts';
+import { machineWithEveryRow } from './support/every-row.ts';
+import { SECRET, START } from './support/histories.ts';
+import { MachineTarget } from './support/machine-target.ts';
+import { flowsOf } from './support/target.ts';
+import { logOf } from './support/test-log.ts';
 
 /** The slots of topic `j` and of the flows in `machineWithEveryRow`. */
 const [TOPIC, FLOWS] = [5, 6];

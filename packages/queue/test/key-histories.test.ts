@@ -4,11 +4,11 @@ import { crc32 } from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
 import { VERSION_6, VERSION_MAX } from '@rrmq/queue';
 import { ReferenceModel } from '@rrmq/queue/testing';
-import { chunksOf } from './commands.ts';
-import type { KeyPlan } from './key-history.ts';
-import { type Traced, disturbed, traceOf } from './key-trace.ts';
-import type { Release } from './log-recorder.ts';
-import { MachineTarget } from './machine-target.ts';
+import { chunksOf } from './support/commands.ts';
+import type { KeyPlan } from './support/key-history.ts';
+import { type Traced, disturbed, traceOf } from './support/key-trace.ts';
+import type { Release } from './support/log-recorder.ts';
+import { MachineTarget } from './support/machine-target.ts';
 
 /** See "Recorded logs" in docs/internals/testing.md. */
 const { RRMQ_RECORD_KEYS_WITH: releaseFile, RRMQ_KEY_RUNS: runs = '2' } = process.env;

@@ -15,9 +15,9 @@ import {
 import { logIndex, logTime } from '@rrmq/raft';
 import { RowKind } from '../src/store/keys.ts';
 import { entriesIn } from '../src/store/store-map.ts';
-import { chunkOf, recordsOf } from './chunk-records.ts';
-import { chunksOf, create, install, machineAfter, openMachine, run } from './commands.ts';
-import { CountingHost } from './counting-host.ts';
+import { chunkOf, recordsOf } from './support/chunk-records.ts';
+import { chunksOf, create, install, machineAfter, openMachine, run } from './support/commands.ts';
+import { CountingHost } from './support/counting-host.ts';
 
 const receive = (max: number): Command => ({
   kind: 'receive',

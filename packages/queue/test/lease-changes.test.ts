@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Command, MemoryStoreHost, type QueueMachine, type Settlement } from '@rrmq/queue';
-import { create, openMachine, run } from './commands.ts';
-import { START } from './histories.ts';
+import { create, openMachine, run } from './support/commands.ts';
+import { START } from './support/histories.ts';
 
 const MESSAGES = 1000;
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Command, type QueueMachine, VERSION_5, VERSION_6 } from '@rrmq/queue';
 import assert from 'node:assert/strict';
-import { chunksOf, create, machineAfter, publish, run } from './commands.ts';
-import { describeRules, receiveOf } from './semantics/script.ts';
+import { chunksOf, create, machineAfter, publish, run } from './support/commands.ts';
+import { describeRules, receiveOf } from './support/script.ts';
 
 const RAISE: Command = { kind: 'raise-version', version: VERSION_6 };
 const INVALID = { ok: false, code: 'invalid-token' };

@@ -2,8 +2,8 @@ import { expect, test } from '@jest/globals';
 import { type Delivery, type DeliveryRun, TokenSigner, tokenWords } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import assert from 'node:assert/strict';
-import { openMachine, run } from './commands.ts';
-import { SECRET, receiveOf } from './semantics/script.ts';
+import { openMachine, run } from './support/commands.ts';
+import { SECRET, receiveOf } from './support/script.ts';
 
 const someMessage = fc
   .record({

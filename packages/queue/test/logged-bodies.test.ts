@@ -8,9 +8,9 @@ import {
   StoreCorrupt,
 } from '@rrmq/queue';
 import { logIndex } from '@rrmq/raft';
-import { chunksOf, create, install, openMachine, portrait, run } from './commands.ts';
-import { receiveOf } from './semantics/script.ts';
-import { logOf } from './test-log.ts';
+import { chunksOf, create, install, openMachine, portrait, run } from './support/commands.ts';
+import { receiveOf } from './support/script.ts';
+import { logOf } from './support/test-log.ts';
 
 const TEXT = 'a body that is found nowhere else';
 

@@ -14,7 +14,7 @@ import {
   run,
   someCommand,
   someHistory,
-} from './commands.ts';
+} from './support/commands.ts';
 
 describe('a queue', () => {
   it('matches the reference model for any history', async () => {

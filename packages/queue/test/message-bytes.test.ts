@@ -12,7 +12,7 @@ import {
   encodeCommand,
   encodeResult,
 } from '@rrmq/queue';
-import { create, openMachine, run } from './commands.ts';
+import { create, openMachine, run } from './support/commands.ts';
 
 /*
  * Pins the encoding of messages with every combination of fields in logs, stores and stored results. Different releases

@@ -7,7 +7,7 @@ import {
   type TopicSettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
-import { chunksOf, create, install, openMachine, run } from './commands.ts';
+import { chunksOf, create, install, openMachine, run } from './support/commands.ts';
 
 const SMALL = Buffer.from('x');
 /** The maximum size of a request. */

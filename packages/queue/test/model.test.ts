@@ -1,17 +1,17 @@
 import { describe, expect, it } from '@jest/globals';
 import { ReferenceModel } from '@rrmq/queue/testing';
 import * as fc from 'fast-check';
-import { type Step, newMemory, runStep } from './history.ts';
-import { brokenPromises } from './job-rules.ts';
-import { Life, type LifeEvent } from './life.ts';
-import { someLongHistories } from './some-completions.ts';
-import { someConditionalSteps } from './some-conditions.ts';
-import { someJobSteps } from './some-jobs.ts';
-import { someMovingSteps } from './some-moves.ts';
-import { someSteps } from './some-steps.ts';
-import { RAISE, withSmallBudget, withUpgrade } from './some-upgrades.ts';
-import { someRecheckSteps, someWorkflowSteps } from './some-workflows.ts';
-import { portraitOf } from './target.ts';
+import { type Step, newMemory, runStep } from './support/history.ts';
+import { brokenPromises } from './support/job-rules.ts';
+import { Life, type LifeEvent } from './support/life.ts';
+import { someLongHistories } from './support/some-completions.ts';
+import { someConditionalSteps } from './support/some-conditions.ts';
+import { someJobSteps } from './support/some-jobs.ts';
+import { someMovingSteps } from './support/some-moves.ts';
+import { someSteps } from './support/some-steps.ts';
+import { RAISE, withSmallBudget, withUpgrade } from './support/some-upgrades.ts';
+import { someRecheckSteps, someWorkflowSteps } from './support/some-workflows.ts';
+import { portraitOf } from './support/target.ts';
 
 /** Number of histories to run. The environment variable overrides it. */
 const RUNS = Number(process.env['RRMQ_MODEL_RUNS'] ?? 50);

@@ -15,12 +15,12 @@ import { openRow, sealRow } from '../src/store/sealing.ts';
 import { type StoreEntry, entriesIn } from '../src/store/store-map.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
 import { VERSION_6, VERSION_7 } from '../src/versions.ts';
-import { type Fields, chunkOf, recordsOf } from './chunk-records.ts';
-import { chunksOf, install, machineAfter, pop, run } from './commands.ts';
-import { CountingHost } from './counting-host.ts';
-import { message, publishAll } from './every-row.ts';
-import { SECRET } from './histories.ts';
-import { logOf, openLogged } from './test-log.ts';
+import { type Fields, chunkOf, recordsOf } from './support/chunk-records.ts';
+import { chunksOf, install, machineAfter, pop, run } from './support/commands.ts';
+import { CountingHost } from './support/counting-host.ts';
+import { message, publishAll } from './support/every-row.ts';
+import { SECRET } from './support/histories.ts';
+import { logOf, openLogged } from './support/test-log.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
 const advance: Command = { kind: 'advance' };

@@ -5,7 +5,7 @@ import * as fc from 'fast-check';
 import { type ListFormat, PagedList } from '../src/state/persistence/paged-list.ts';
 import { Rows } from '../src/state/persistence/rows.ts';
 import { RowKind, endOf, lastU64Of, slotPrefix } from '../src/store/keys.ts';
-import { beginFlush } from './flushed-rows.ts';
+import { beginFlush } from './support/flushed-rows.ts';
 
 const PREFIX = slotPrefix(RowKind.turn, 1);
 const PAGE_ENTRIES = 3;

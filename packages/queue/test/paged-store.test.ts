@@ -7,7 +7,7 @@ import { messageLocationOf } from '../src/store/message-page.ts';
 import { PagedStore } from '../src/store/paged-store.ts';
 import type { Change, StoreMap } from '../src/store/store-map.ts';
 import type { AnyChange, BlockRemoval } from '../src/store/store.ts';
-import { StoreModel, contentsOf } from './store-conformance.ts';
+import { StoreModel, contentsOf } from './support/store-conformance.ts';
 
 /** Sizes just below and above the limit for paged messages. */
 const someSize = fc.constantFrom(0, 1, 100, 1024, 1025, 3000);

@@ -3,10 +3,10 @@ import { MemoryStoreHost, type Store, type StoreEntry } from '@rrmq/queue';
 import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
 import { Arena, openRow, sealRow } from '../src/store/sealing.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { pop, run } from './commands.ts';
-import { addJobs, machineWithEveryRow, message, publishAll } from './every-row.ts';
-import { START } from './histories.ts';
-import { logOf } from './test-log.ts';
+import { pop, run } from './support/commands.ts';
+import { addJobs, machineWithEveryRow, message, publishAll } from './support/every-row.ts';
+import { START } from './support/histories.ts';
+import { logOf } from './support/test-log.ts';
 
 const everything = { entries: Infinity, bytes: Infinity };
 

@@ -3,14 +3,14 @@ import { describe, expect, it } from '@jest/globals';
 import type { PeekedMessage, QueueResult } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { RETURN_TIMES_MAX, SEARCH_READS_MAX } from '../src/state/messages/ready-times.ts';
-import { type Step, newMemory, runStep } from './history.ts';
-import { Life } from './life.ts';
-import { type MachineTarget, openMachineTarget } from './machine-target.ts';
-import { Script, type Text } from './semantics/script.ts';
-import { someJobSteps } from './some-jobs.ts';
-import { someSteps } from './some-steps.ts';
-import { RAISE } from './some-upgrades.ts';
-import { someWorkflowSteps } from './some-workflows.ts';
+import { type Step, newMemory, runStep } from './support/history.ts';
+import { Life } from './support/life.ts';
+import { type MachineTarget, openMachineTarget } from './support/machine-target.ts';
+import { Script, type Text } from './support/script.ts';
+import { someJobSteps } from './support/some-jobs.ts';
+import { someSteps } from './support/some-steps.ts';
+import { RAISE } from './support/some-upgrades.ts';
+import { someWorkflowSteps } from './support/some-workflows.ts';
 
 const oldestOf = ({ machine }: MachineTarget, topic = 't') =>
   machine.activity(topic, 0, true)?.oldestReadyAt;

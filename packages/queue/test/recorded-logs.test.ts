@@ -4,7 +4,7 @@ import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
 import * as current from '@rrmq/queue';
 import { type Recording, differencesFrom } from '@rrmq/queue/testing';
-import { type Release, record } from './log-recorder.ts';
+import { type Release, record } from './support/log-recorder.ts';
 
 /** Version 4 was never released. The logs of version 5 contain its command. */
 const VERSIONS = Array.from({ length: current.VERSION_MAX - 2 }, (_, at) => at + 3).filter(

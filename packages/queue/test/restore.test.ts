@@ -7,7 +7,7 @@ import {
   encodeCommand,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { chunkOf, recordsOf } from './chunk-records.ts';
+import { chunkOf, recordsOf } from './support/chunk-records.ts';
 import {
   chunksOf,
   create,
@@ -20,8 +20,8 @@ import {
   run,
   runBytes,
   someHistory,
-} from './commands.ts';
-import { logOf } from './test-log.ts';
+} from './support/commands.ts';
+import { logOf } from './support/test-log.ts';
 
 const begin: Command = { kind: 'restore-begin', backupId: 'b', text: 'a backup' };
 const end: Command = { kind: 'restore-end' };

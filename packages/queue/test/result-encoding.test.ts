@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Success, decodeResult, encodeResult } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { anyResult } from './any-result.ts';
-import { damaged } from './damage.ts';
-import { bytesOf } from './golden-commands.ts';
-import { goldenResults } from './golden-results.ts';
+import { anyResult } from './support/any-result.ts';
+import { damaged } from './support/damage.ts';
+import { bytesOf } from './support/golden-commands.ts';
+import { goldenResults } from './support/golden-results.ts';
 
 /** Checks that the bytes are either rejected or are the canonical encoding of a result. */
 function isReadWell(bytes: Buffer): boolean {

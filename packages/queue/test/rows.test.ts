@@ -10,7 +10,7 @@ import {
 } from '../src/state/persistence/rows.ts';
 import { RowKind, slotPrefix, u8Text } from '../src/store/keys.ts';
 import { openRow } from '../src/store/sealing.ts';
-import { beginFlush } from './flushed-rows.ts';
+import { beginFlush } from './support/flushed-rows.ts';
 
 type Step =
   | { readonly kind: 'put' | 'delete' | 'get' | 'after'; readonly suffix: number }

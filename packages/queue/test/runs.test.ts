@@ -8,8 +8,8 @@ import {
   encodeCommand,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { create, openMachine, run } from './commands.ts';
-import { receiveOf } from './semantics/script.ts';
+import { create, openMachine, run } from './support/commands.ts';
+import { receiveOf } from './support/script.ts';
 
 /** For steps on leased messages, `which` selects the batch, and a part of it is settled. */
 type Step =

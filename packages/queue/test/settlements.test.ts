@@ -5,7 +5,7 @@ import * as fc from 'fast-check';
 import { Rows } from '../src/state/persistence/rows.ts';
 import { SettledAs, Settlements } from '../src/state/leases/settlements.ts';
 import { RowKind, slotPrefix, u64Text } from '../src/store/keys.ts';
-import { beginFlush } from './flushed-rows.ts';
+import { beginFlush } from './support/flushed-rows.ts';
 
 const REMEMBERED = 100_000;
 const PAGE = 256;

@@ -18,10 +18,10 @@ import {
   publish,
   run,
   someHistory,
-} from './commands.ts';
+} from './support/commands.ts';
 import { META_KEY } from '../src/store/keys.ts';
-import { recordsOf } from './chunk-records.ts';
-import { tempFolder } from './temp-folder.ts';
+import { recordsOf } from './support/chunk-records.ts';
+import { tempFolder } from './support/temp-folder.ts';
 
 /**
  * A snapshot from a release that stored each message individually (store format 2, chunk version 2). It must stay

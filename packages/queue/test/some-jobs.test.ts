@@ -2,10 +2,10 @@ import { expect, it } from '@jest/globals';
 import type { Command, QueueResult } from '@rrmq/queue';
 import { ReferenceModel } from '@rrmq/queue/testing';
 import * as fc from 'fast-check';
-import { newMemory, runStep } from './history.ts';
-import { someJobSteps } from './some-jobs.ts';
-import { RAISE, withSmallBudget } from './some-upgrades.ts';
-import { flowsOf } from './target.ts';
+import { newMemory, runStep } from './support/history.ts';
+import { someJobSteps } from './support/some-jobs.ts';
+import { RAISE, withSmallBudget } from './support/some-upgrades.ts';
+import { flowsOf } from './support/target.ts';
 
 const HARD_CASES = [
   'follow-ups published',

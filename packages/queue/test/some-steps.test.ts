@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import type { QueueResult } from '@rrmq/queue';
 import { ReferenceModel } from '@rrmq/queue/testing';
 import * as fc from 'fast-check';
-import { newMemory, runStep } from './history.ts';
-import { someSteps } from './some-steps.ts';
+import { newMemory, runStep } from './support/history.ts';
+import { someSteps } from './support/some-steps.ts';
 
 const EVERYTHING = [
   'topic-created',

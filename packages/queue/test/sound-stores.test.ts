@@ -2,16 +2,16 @@ import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { openMachine } from './commands.ts';
-import { HistoryRun, firstStep, someHistoryStep } from './histories.ts';
-import { newMemory, runStep } from './history.ts';
-import { MachineTarget } from './machine-target.ts';
-import { someJobSteps } from './some-jobs.ts';
-import { someMovingSteps } from './some-moves.ts';
-import { someSteps } from './some-steps.ts';
-import { withSmallBudget } from './some-upgrades.ts';
-import { someWorkflowSteps } from './some-workflows.ts';
-import { logOf } from './test-log.ts';
+import { openMachine } from './support/commands.ts';
+import { HistoryRun, firstStep, someHistoryStep } from './support/histories.ts';
+import { newMemory, runStep } from './support/history.ts';
+import { MachineTarget } from './support/machine-target.ts';
+import { someJobSteps } from './support/some-jobs.ts';
+import { someMovingSteps } from './support/some-moves.ts';
+import { someSteps } from './support/some-steps.ts';
+import { withSmallBudget } from './support/some-upgrades.ts';
+import { someWorkflowSteps } from './support/some-workflows.ts';
+import { logOf } from './support/test-log.ts';
 
 async function problemOf(host: MemoryStoreHost): Promise<string | undefined> {
   const store = await host.open(1, logOf(host));

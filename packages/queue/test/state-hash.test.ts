@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type QueueRefusal, type QueueResult, refused } from '../src/results/result.ts';
 import { RunningHash, hashLease, hashResult, hashTermStart } from '../src/results/state-hash.ts';
-import { goldenResults } from './golden-results.ts';
+import { goldenResults } from './support/golden-results.ts';
 
 const ENTRY = 7;
 

@@ -10,8 +10,8 @@ import {
   type StoreHost,
   type StoreOperationKind,
 } from '@rrmq/queue';
-import { StoreModel, contentsOf } from './store-conformance.ts';
-import { tempFolder } from './temp-folder.ts';
+import { StoreModel, contentsOf } from './support/store-conformance.ts';
+import { tempFolder } from './support/temp-folder.ts';
 
 const MIB = 2 ** 20;
 const KEYS = 60;

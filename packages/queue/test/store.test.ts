@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { type Change, MemoryStoreHost, NodeStoreHost, StoreCorrupt } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { StoreModel, contentsOf, describeStore } from './store-conformance.ts';
-import { tempFolder } from './temp-folder.ts';
+import { StoreModel, contentsOf, describeStore } from './support/store-conformance.ts';
+import { tempFolder } from './support/temp-folder.ts';
 
 describeStore('in memory', () => {
   const files = new MemoryStoreHost();

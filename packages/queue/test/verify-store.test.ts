@@ -2,8 +2,8 @@ import { truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { NodeStoreHost, type Store, verifyStore } from '@rrmq/queue';
-import { create, machineAfter, openMachine, pop, publish, run } from './commands.ts';
-import { tempFolder } from './temp-folder.ts';
+import { create, machineAfter, openMachine, pop, publish, run } from './support/commands.ts';
+import { tempFolder } from './support/temp-folder.ts';
 
 /** Verifies a store with two topics, three messages and a producer after applying a change to it. */
 async function verifyAfter(change: (store: Store) => Promise<void>) {

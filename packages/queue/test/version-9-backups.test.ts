@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { TYPED_ATTRIBUTES_BYTES_MAX } from '../src/limits.ts';
 import { VERSION_8, VERSION_9 } from '../src/versions.ts';
-import { chunkOf, recordsOf } from './chunk-records.ts';
-import { chunksOf, machineAfter, restoreOf, run } from './commands.ts';
-import { MachineTarget } from './machine-target.ts';
-import { Script } from './semantics/script.ts';
-import { portraitOf } from './target.ts';
+import { chunkOf, recordsOf } from './support/chunk-records.ts';
+import { chunksOf, machineAfter, restoreOf, run } from './support/commands.ts';
+import { MachineTarget } from './support/machine-target.ts';
+import { Script } from './support/script.ts';
+import { portraitOf } from './support/target.ts';
 
 const typed = (bytes = 1) => ({
   text: 'a',

@@ -9,13 +9,13 @@ import {
   protocolOfBackup,
 } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
-import { chunksOf, create, install, machineAfter, openMachine, run } from './commands.ts';
+import { chunksOf, create, install, machineAfter, openMachine, run } from './support/commands.ts';
 import {
   goldenJobCommands,
   goldenMoveCommands,
   goldenVersion10Commands,
   goldenVersion11Commands,
-} from './golden-job-commands.ts';
+} from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
 const limited = { ...create('t'), settings: { ...defaultTopicSettings, concurrency: 2 } };

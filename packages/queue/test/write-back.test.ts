@@ -21,10 +21,10 @@ import {
   run,
   someCommand,
   type TopicCommand,
-} from './commands.ts';
-import { tempFolder } from './temp-folder.ts';
+} from './support/commands.ts';
+import { tempFolder } from './support/temp-folder.ts';
 import { ROW_BYTES } from '../src/state/persistence/rows.ts';
-import { TestLog, openLogged } from './test-log.ts';
+import { TestLog, openLogged } from './support/test-log.ts';
 import { pageKeyOf } from '../src/store/message-page.ts';
 
 type Step =

@@ -8,8 +8,8 @@ import {
   sign,
   startSecuredNode,
   transmit,
-} from './signer.ts';
-import { type Answer, type TestNode, elements } from './test-node.ts';
+} from './support/signer.ts';
+import { type Answer, type TestNode, elements } from './support/test-node.ts';
 
 const arn = (name: string): string => `arn:aws:sqs:eu-west-1:000000000000:${name}`;
 const redriveTo = (name: string): object => ({

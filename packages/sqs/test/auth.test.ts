@@ -14,8 +14,8 @@ import {
   sign,
   startSecuredNode,
   transmit,
-} from './signer.ts';
-import { type Answer, type TestNode, startNode, until } from './test-node.ts';
+} from './support/signer.ts';
+import { type Answer, type TestNode, startNode, until } from './support/test-node.ts';
 
 const MESSAGE = { QueueUrl: 'jobs', MessageBody: "a b+c/ü*'=&" };
 const MISMATCH = 'SignatureDoesNotMatch';

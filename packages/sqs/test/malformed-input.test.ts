@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { sqsActions } from '../src/actions/sqs-actions.ts';
-import { type TestNode, startNode } from './test-node.ts';
-import { TestQueue, text } from './test-queue.ts';
+import { type TestNode, startNode } from './support/test-node.ts';
+import { TestQueue, text } from './support/test-queue.ts';
 
 let node: TestNode;
 

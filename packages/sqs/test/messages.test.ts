@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type TestNode, elements, startNode, until } from './test-node.ts';
-import { TestQueue, bodies, text } from './test-queue.ts';
+import { type TestNode, elements, startNode, until } from './support/test-node.ts';
+import { TestQueue, bodies, text } from './support/test-queue.ts';
 
 let node: TestNode;
 

@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { describe, expect, it } from '@jest/globals';
 import { awsDialect } from '@rrmq/sqs';
-import { FORM_TYPE, type TestNode, startNode, until } from './test-node.ts';
+import { FORM_TYPE, type TestNode, startNode, until } from './support/test-node.ts';
 
 const FIELDS = 'Action=GetQueueUrl&QueueName=orders';
 const BROWSER = { 'User-Agent': 'Mozilla/5.0', 'Accept-Language': 'en' };

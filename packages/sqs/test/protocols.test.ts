@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { FORM_TYPE, JSON_TYPE, type TestNode, elements, startNode } from './test-node.ts';
+import { FORM_TYPE, JSON_TYPE, type TestNode, elements, startNode } from './support/test-node.ts';
 
 const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
 const BODY_BYTES_MAX = 256 * 1024;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type TestNode, startNode } from './test-node.ts';
-import { TestQueue, bodies, errorOf, text } from './test-queue.ts';
+import { type TestNode, startNode } from './support/test-node.ts';
+import { TestQueue, bodies, errorOf, text } from './support/test-queue.ts';
 
 let node: TestNode;
 

@@ -13,7 +13,7 @@ import {
   string,
   structure,
 } from '../src/protocol/shapes.ts';
-import { elements } from './test-node.ts';
+import { elements } from './support/test-node.ts';
 
 const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? Date.now() % 2 ** 31);
 const numRuns = Number(process.env['RRMQ_FUZZ_RUNS'] ?? 1000);

@@ -6,7 +6,7 @@ import { isSignedWith } from '../src/auth/authenticate.ts';
 import { parseTarget } from '../src/auth/canonical-request.ts';
 import { checkTime, claimedRegion, parseSignature } from '../src/auth/signature.ts';
 import { AwsError } from '../src/errors.ts';
-import { type Signed, sign } from './signer.ts';
+import { type Signed, sign } from './support/signer.ts';
 
 const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? Date.now() % 2 ** 31);
 const numRuns = Number(process.env['RRMQ_FUZZ_RUNS'] ?? 1000);

@@ -1,7 +1,7 @@
 import { SNS } from '@aws-sdk/client-sns';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type TestNode, startNode } from './test-node.ts';
-import { TestQueue, bodies, text } from './test-queue.ts';
+import { type TestNode, startNode } from './support/test-node.ts';
+import { TestQueue, bodies, text } from './support/test-queue.ts';
 
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 

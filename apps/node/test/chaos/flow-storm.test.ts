@@ -2,11 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { SimRandom } from '@rrmq/raft/testing';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { violationsOf } from './flow-audit.ts';
-import { type Attempt, RECEIPTS, STEP_TOPICS, planFlow } from './flow-plans.ts';
-import { WorkerPool } from './flow-workers.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { violationsOf } from './support/flow-audit.ts';
+import { type Attempt, RECEIPTS, STEP_TOPICS, planFlow } from './support/flow-plans.ts';
+import { WorkerPool } from './support/flow-workers.ts';
 
 /** `pnpm chaos --test flow-storm --rounds 30` runs the long version, with 200 flows. */
 const ROUNDS = Number(process.env['RRMQ_CHAOS_ROUNDS'] ?? '2');

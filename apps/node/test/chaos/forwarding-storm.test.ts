@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { v1 } from '../processes/v1-calls.ts';
-import { FollowerLoad, faultsOf } from './follower-load.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { v1 } from '../support/v1-calls.ts';
+import { FollowerLoad, faultsOf } from './support/follower-load.ts';
 
 /** `pnpm chaos:forwarding` runs the long version: two minutes, with a kill every five seconds. */
 const ROUNDS = Number(process.env['RRMQ_CHAOS_ROUNDS'] ?? '3');

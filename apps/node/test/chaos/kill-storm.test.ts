@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { killLeaders } from './kill-storm.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { killLeaders } from './support/kill-storm.ts';
 
 /** `pnpm chaos --rounds 20` runs the long version. */
 const ROUNDS = Number(process.env['RRMQ_CHAOS_ROUNDS'] ?? '3');

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Workload } from './mixed/workload.ts';
+import { Workload } from './support/mixed/workload.ts';
 
 /** `pnpm chaos:mixed --minutes 30 --seed 7` runs the long version. */
 const SEED = Number(process.env['RRMQ_CHAOS_SEED'] ?? '1');

@@ -1,13 +1,13 @@
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { until } from '../processes/until.ts';
-import { attempt, run, report } from './commands.ts';
-import { isEnabled, readImage, rootfs } from './container.ts';
-import { Engine, RESOLV_CONF } from './engine.ts';
-import { Network } from './network.ts';
-import { Page } from './page.ts';
-import { Traffic } from './traffic.ts';
+import { until } from '../support/until.ts';
+import { attempt, run, report } from './support/commands.ts';
+import { isEnabled, readImage, rootfs } from './support/container.ts';
+import { Engine, RESOLV_CONF } from './support/engine.ts';
+import { Network } from './support/network.ts';
+import { Page } from './support/page.ts';
+import { Traffic } from './support/traffic.ts';
 
 const PUBLISHED = 'http://127.0.0.1:7001,http://127.0.0.1:7002,http://127.0.0.1:7003';
 const ONE_NODE = [

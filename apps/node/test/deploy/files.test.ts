@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { repository, run } from './commands.ts';
+import { repository, run } from './support/commands.ts';
 
 const read = (file: string): string => readFileSync(join(repository, file), 'utf8');
 const all = (pattern: RegExp, text: string): string[] =>

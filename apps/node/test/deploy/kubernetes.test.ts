@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { until } from '../processes/until.ts';
-import { repository, run, report } from './commands.ts';
-import { isEnabled } from './container.ts';
-import { Page } from './page.ts';
-import { SimulatedCluster, SERVICE_URL } from './simulated-cluster.ts';
-import { Traffic } from './traffic.ts';
+import { until } from '../support/until.ts';
+import { repository, run, report } from './support/commands.ts';
+import { isEnabled } from './support/container.ts';
+import { Page } from './support/page.ts';
+import { SimulatedCluster, SERVICE_URL } from './support/simulated-cluster.ts';
+import { Traffic } from './support/traffic.ts';
 
 const RESTARTS = Number(process.env['RRMQ_TEST_RESTARTS']) || 50;
 const RESTART_MS_MAX = 60_000;

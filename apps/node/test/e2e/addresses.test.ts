@@ -1,12 +1,12 @@
 import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
-import { Authority } from '../processes/authority.ts';
-import { freePorts } from '../processes/free-ports.ts';
-import { Program } from '../processes/program.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestNames, canNameNodes } from '../processes/test-names.ts';
-import { until } from '../processes/until.ts';
+import { Authority } from '../support/authority.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { Program } from '../support/program.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestNames, canNameNodes } from '../support/test-names.ts';
+import { until } from '../support/until.ts';
 
 /** Starts nodes that are configured through environment variables, as in containers. */
 class Site {

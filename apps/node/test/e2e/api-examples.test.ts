@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import type { HistoryBody } from '@rrmq/contract';
 import { type Example, examples, openApiDocument, placesOf } from '@rrmq/contract/openapi';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { v1 } from '../processes/v1-calls.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { v1 } from '../support/v1-calls.ts';
 
 const places = new Map(
   placesOf(openApiDocument('')).map((place) => [place.operation.operationId, place]),

@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
-import { accountFor } from '../processes/accounting.ts';
-import { Load } from '../processes/load.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { accountFor } from '../support/accounting.ts';
+import { Load } from '../support/load.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 const TOPICS = ['a', 'b', 'ü/.. c'];
 

@@ -10,10 +10,10 @@ import {
   type Topic,
   type TopicSettings,
 } from '@rrmq/client';
-import { runModule } from '../processes/run-module.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { runModule } from '../support/run-module.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 /** All tests in this file share one node, and each uses a separate topic. */
 let cluster: TestCluster;

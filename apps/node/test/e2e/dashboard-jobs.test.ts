@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Browser } from 'playwright-core';
-import { findBrowser, startBrowser } from '../processes/browser.ts';
-import { DashboardTab } from '../processes/dashboard-tab.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { type Delivered, v1 } from '../processes/v1-calls.ts';
+import { findBrowser, startBrowser } from '../support/browser.ts';
+import { DashboardTab } from '../support/dashboard-tab.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { type Delivered, v1 } from '../support/v1-calls.ts';
 
 const MARKUP = '<img src=x onerror=alert(1)>';
 const TRACE = `TypeError: ${MARKUP}\n    at render (<script>alert(1)</script>)\n    at run (node:internal/timers:1:1)`;

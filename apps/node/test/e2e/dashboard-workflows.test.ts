@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Browser } from 'playwright-core';
-import { findBrowser, startBrowser } from '../processes/browser.ts';
-import { DashboardTab } from '../processes/dashboard-tab.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { receive, v1 } from '../processes/v1-calls.ts';
+import { findBrowser, startBrowser } from '../support/browser.ts';
+import { DashboardTab } from '../support/dashboard-tab.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { receive, v1 } from '../support/v1-calls.ts';
 
 const ADMIN = 'an-admin-token-of-some-length';
 const MARKUP = '<img src=x onerror=alert(1)>';

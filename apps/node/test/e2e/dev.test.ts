@@ -5,10 +5,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { freePortRow } from '../processes/free-ports.ts';
-import { Program } from '../processes/program.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { until } from '../processes/until.ts';
+import { freePortRow } from '../support/free-ports.ts';
+import { Program } from '../support/program.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { until } from '../support/until.ts';
 
 const run = promisify(execFile);
 

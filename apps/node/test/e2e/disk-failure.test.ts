@@ -2,11 +2,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { ExitCode } from '../../src/node-failure.ts';
-import { accountFor } from '../processes/accounting.ts';
-import { Load } from '../processes/load.ts';
-import { Program } from '../processes/program.ts';
-import { createTopic, pop, publish } from '../processes/root-api-calls.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { accountFor } from '../support/accounting.ts';
+import { Load } from '../support/load.ts';
+import { Program } from '../support/program.ts';
+import { createTopic, pop, publish } from '../support/root-api-calls.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 /** Small log segments fit within this limit. The spare segment and a segment containing `TOO_BIG` do not. */
 const FILE_BYTES_MAX = 2 * 1024 * 1024;

@@ -3,13 +3,13 @@ import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { RrmqError, connect } from '@rrmq/client';
-import { Program } from '../processes/program.ts';
-import { freePorts } from '../processes/free-ports.ts';
-import { pop } from '../processes/root-api-calls.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { receive, v1 } from '../processes/v1-calls.ts';
+import { Program } from '../support/program.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { pop } from '../support/root-api-calls.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { receive, v1 } from '../support/v1-calls.ts';
 
 /** Enough space for two segments, the ballast, the store and the reserve. */
 const DISK_MIB = 400;

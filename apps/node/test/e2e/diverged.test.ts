@@ -2,12 +2,12 @@ import { describe, expect, it } from '@jest/globals';
 import { NodeStoreHost, QueueMachine } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
 import { ExitCode } from '../../src/node-failure.ts';
-import { accountFor } from '../processes/accounting.ts';
-import { JoinedNode } from '../processes/joined-node.ts';
-import { Load } from '../processes/load.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { settledWith } from '../processes/settled-cluster.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { accountFor } from '../support/accounting.ts';
+import { JoinedNode } from '../support/joined-node.ts';
+import { Load } from '../support/load.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { settledWith } from '../support/settled-cluster.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 describe('a follower whose state has diverged', () => {
   it('exits with an error while the others keep running, and can be replaced by an empty node', async () => {

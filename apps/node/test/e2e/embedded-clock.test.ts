@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { readyBodies, startConnected } from '../processes/embedded.ts';
-import { PATIENCE_MS } from '../processes/until.ts';
+import { readyBodies, startConnected } from '../support/embedded.ts';
+import { PATIENCE_MS } from '../support/until.ts';
 
 const START = Date.UTC(2020, 0, 1);
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];

@@ -2,12 +2,12 @@ import { writeFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { ExitCode } from '../../src/node-failure.ts';
-import { readyBodies, startConnected, startEmbedded } from '../processes/embedded.ts';
-import { freePorts } from '../processes/free-ports.ts';
-import { JoinedNode } from '../processes/joined-node.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { readyBodies, startConnected, startEmbedded } from '../support/embedded.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { JoinedNode } from '../support/joined-node.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 /** Starts an embedded queue on a port that it has not used before, publishes a message, and returns all bodies. */
 async function publishOnNewPort(dataDir: string, body: string): Promise<unknown[]> {

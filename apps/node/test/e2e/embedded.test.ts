@@ -2,14 +2,9 @@ import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
-import {
-  EMBEDDED_FILE,
-  readyBodies,
-  startConnected,
-  startEmbedded,
-} from '../processes/embedded.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { PATIENCE_MS } from '../processes/until.ts';
+import { EMBEDDED_FILE, readyBodies, startConnected, startEmbedded } from '../support/embedded.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { PATIENCE_MS } from '../support/until.ts';
 
 /** Runs a script in a new process. Rejects unless the process exits by itself with code 0. */
 function runScript(folder: TempFolder, script: string, limits = 'true') {

@@ -1,10 +1,10 @@
 import { readFileSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { preload } from '../processes/preload.ts';
-import { Program } from '../processes/program.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { preload } from '../support/preload.ts';
+import { Program } from '../support/program.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 /** A preload library that records the path of every fsynced file. */
 const SOURCE = `

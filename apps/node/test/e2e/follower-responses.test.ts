@@ -6,9 +6,9 @@ import {
   type V1EndpointName,
   v1Endpoints,
 } from '@rrmq/contract';
-import { rrmq } from '../processes/rrmq.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { receive, v1 } from '../processes/v1-calls.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { receive, v1 } from '../support/v1-calls.ts';
 
 /** The fixture that each request runs against. */
 interface Prepared {

@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { Authority } from '../processes/authority.ts';
-import { settledWith } from '../processes/settled-cluster.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { receive, v1 } from '../processes/v1-calls.ts';
+import { Authority } from '../support/authority.ts';
+import { settledWith } from '../support/settled-cluster.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { receive, v1 } from '../support/v1-calls.ts';
 
 interface Stats {
   readonly ready: number;

@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 const repository = fileURLToPath(new URL('../../../../', import.meta.url));
 

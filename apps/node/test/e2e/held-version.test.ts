@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { VERSION_MAX } from '@rrmq/queue';
-import { JoinedNode } from '../processes/joined-node.ts';
-import { settledWith } from '../processes/settled-cluster.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { JoinedNode } from '../support/joined-node.ts';
+import { settledWith } from '../support/settled-cluster.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 const CURRENT = ['--hold-version', 'current'];
 

@@ -3,14 +3,14 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { freePorts } from '../processes/free-ports.ts';
-import { Program } from '../processes/program.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { getStatus } from '../processes/root-api-calls.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { TestNames, canNameNodes } from '../processes/test-names.ts';
-import { until } from '../processes/until.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { Program } from '../support/program.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { getStatus } from '../support/root-api-calls.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { TestNames, canNameNodes } from '../support/test-names.ts';
+import { until } from '../support/until.ts';
 
 /** A second loopback address that accepts connections but never responds. */
 const SILENT_IP = '127.0.0.2';

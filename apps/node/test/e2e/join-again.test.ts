@@ -2,12 +2,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ExitCode } from '../../src/node-failure.ts';
-import { Authority } from '../processes/authority.ts';
-import { freePorts } from '../processes/free-ports.ts';
-import { JoinedNode } from '../processes/joined-node.ts';
-import type { Program } from '../processes/program.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { Authority } from '../support/authority.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { JoinedNode } from '../support/joined-node.ts';
+import type { Program } from '../support/program.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 describe('a node that is waiting to join', () => {
   it('exits immediately on SIGINT or SIGTERM, and can retry later', async () => {

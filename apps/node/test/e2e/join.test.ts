@@ -2,16 +2,16 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
 import { ExitCode } from '../../src/node-failure.ts';
-import { accountFor } from '../processes/accounting.ts';
-import { freePorts } from '../processes/free-ports.ts';
-import { JoinedNode } from '../processes/joined-node.ts';
-import { Load } from '../processes/load.ts';
-import type { Program } from '../processes/program.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { settledWith } from '../processes/settled-cluster.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { accountFor } from '../support/accounting.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { JoinedNode } from '../support/joined-node.ts';
+import { Load } from '../support/load.ts';
+import type { Program } from '../support/program.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { settledWith } from '../support/settled-cluster.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 describe('nodes that join a running cluster', () => {
   it('M15 grow from 3 to 5, survive two kills, and shrink to 3 by removing the leader, without losing acked messages', async () => {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { accountFor } from '../processes/accounting.ts';
-import { JoinedNode } from '../processes/joined-node.ts';
-import { Load } from '../processes/load.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { accountFor } from '../support/accounting.ts';
+import { JoinedNode } from '../support/joined-node.ts';
+import { Load } from '../support/load.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 describe('leadership', () => {
   it('E23 a rolling restart with SIGTERM causes no failed requests', async () => {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
-import { Program } from '../processes/program.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { type Delivered, lastIndex, receive, v1 } from '../processes/v1-calls.ts';
+import { Program } from '../support/program.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { type Delivered, lastIndex, receive, v1 } from '../support/v1-calls.ts';
 
 const CONFIRMATION = 'I accept that acknowledged messages may be lost';
 

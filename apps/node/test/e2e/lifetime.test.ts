@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
-import { Load } from '../processes/load.ts';
-import { Program } from '../processes/program.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { Load } from '../support/load.ts';
+import { Program } from '../support/program.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 describe('node shutdown', () => {
   it('on SIGTERM transfers leadership without failing any SDK request', async () => {

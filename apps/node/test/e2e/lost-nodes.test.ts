@@ -2,14 +2,14 @@ import { rmSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { ExitCode } from '../../src/node-failure.ts';
-import { accountFor } from '../processes/accounting.ts';
-import { JoinedNode } from '../processes/joined-node.ts';
-import { Load } from '../processes/load.ts';
-import { Program } from '../processes/program.ts';
-import { getStatus } from '../processes/root-api-calls.ts';
-import { settledWith } from '../processes/settled-cluster.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { accountFor } from '../support/accounting.ts';
+import { JoinedNode } from '../support/joined-node.ts';
+import { Load } from '../support/load.ts';
+import { Program } from '../support/program.ts';
+import { getStatus } from '../support/root-api-calls.ts';
+import { settledWith } from '../support/settled-cluster.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 describe('a node that lost its disk', () => {
   it('M13 is rejected under its old ID, and restores the cluster by joining as its own replacement', async () => {

@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { JoinedNode } from '../processes/joined-node.ts';
-import { Prometheus, hasPrometheus, monitoringFile } from '../processes/prometheus.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { receive, v1 } from '../processes/v1-calls.ts';
+import { JoinedNode } from '../support/joined-node.ts';
+import { Prometheus, hasPrometheus, monitoringFile } from '../support/prometheus.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { receive, v1 } from '../support/v1-calls.ts';
 
 interface Dashboard {
   readonly templating: { readonly list: readonly { type: string; query: string }[] };

@@ -3,11 +3,11 @@ import { writeFileSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
-import { freePorts } from '../processes/free-ports.ts';
-import { Program } from '../processes/program.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestNames, canNameNodes } from '../processes/test-names.ts';
-import { PATIENCE_MS, until } from '../processes/until.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { Program } from '../support/program.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestNames, canNameNodes } from '../support/test-names.ts';
+import { PATIENCE_MS, until } from '../support/until.ts';
 
 /**
  * Runs clients in sequence, each with a first URL whose DNS lookup hangs. Pending lookups keep the process alive, so it

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { historySchema, workerListSchema } from '@rrmq/contract';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { receive, v1 } from '../processes/v1-calls.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { receive, v1 } from '../support/v1-calls.ts';
 
 describe('After a leader change', () => {
   it('the history keeps its counts, and a worker reappears with its next request', async () => {

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { RrmqClient } from '@rrmq/client';
 import type pg from 'pg';
-import { startConnected } from '../processes/embedded.ts';
-import { hasPostgres, startPostgres } from '../processes/postgres.ts';
+import { startConnected } from '../support/embedded.ts';
+import { hasPostgres, startPostgres } from '../support/postgres.ts';
 
 const guide = readFileSync(new URL('../../../../docs/guides/outbox.md', import.meta.url), 'utf8');
 const codeIn = (language: string): string =>

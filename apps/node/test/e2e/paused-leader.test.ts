@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Answer, call, createTopic, pop, publish } from '../processes/root-api-calls.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { takeOne } from '../processes/take-one.ts';
-import { until } from '../processes/until.ts';
+import { type Answer, call, createTopic, pop, publish } from '../support/root-api-calls.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { takeOne } from '../support/take-one.ts';
+import { until } from '../support/until.ts';
 
 const PAUSE_MS = 3_000;
 const ANSWER_MS_MAX = 20_000;

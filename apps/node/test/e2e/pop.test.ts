@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { pop } from '../processes/root-api-calls.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { pop } from '../support/root-api-calls.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 const MESSAGES = 200;
 const POPPERS = 16;

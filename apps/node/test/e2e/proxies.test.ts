@@ -7,15 +7,15 @@ import { type AddressInfo, connect as dial, createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Retry, type RrmqClient, connect } from '@rrmq/client';
-import { findBrowser, startBrowser } from '../processes/browser.ts';
-import { DashboardTab } from '../processes/dashboard-tab.ts';
-import { freePorts } from '../processes/free-ports.ts';
-import { RunningProxy, installedProxies } from '../processes/proxy.ts';
-import { RoundTripLoad } from '../processes/round-trip-load.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { findBrowser, startBrowser } from '../support/browser.ts';
+import { DashboardTab } from '../support/dashboard-tab.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { RunningProxy, installedProxies } from '../support/proxy.ts';
+import { RoundTripLoad } from '../support/round-trip-load.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 /** With realistic durations and sizes, the tests take four minutes. */
 const IS_LONG = process.env['RRMQ_TEST_LONG'] === '1';

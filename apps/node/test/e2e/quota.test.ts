@@ -1,11 +1,11 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { ExitCode } from '../../src/node-failure.ts';
-import { preload } from '../processes/preload.ts';
-import { Program } from '../processes/program.ts';
-import { createTopic, pop, publish } from '../processes/root-api-calls.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { preload } from '../support/preload.ts';
+import { Program } from '../support/program.ts';
+import { createTopic, pop, publish } from '../support/root-api-calls.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 /** While the file named by `TEST_QUOTA` exists, writes to the store's first two pages fail with EDQUOT. */
 const SOURCE = `

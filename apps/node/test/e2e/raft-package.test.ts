@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { SimRandom } from '@rrmq/raft/testing';
 import { readManifest } from '../../src/manifest.ts';
-import { freePortRow } from '../processes/free-ports.ts';
-import { until } from '../processes/until.ts';
-import { InstalledProject } from './installed-project.ts';
+import { freePortRow } from '../support/free-ports.ts';
+import { until } from '../support/until.ts';
+import { InstalledProject } from '../support/installed-project.ts';
 
 const repository = fileURLToPath(new URL('../../../../', import.meta.url));
 const SEED = Number(process.env['RRMQ_CHAOS_SEED'] ?? 44);

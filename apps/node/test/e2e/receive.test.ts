@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { lastIndex, receive, v1 } from '../processes/v1-calls.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { lastIndex, receive, v1 } from '../support/v1-calls.ts';
 
 /** These tests share one cluster, and each uses a separate topic. The last test kills the leader. */
 let cluster: TestCluster;

@@ -7,12 +7,12 @@ import { pipeline } from 'node:stream/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { BACKUP_MEDIA_TYPE } from '@rrmq/contract';
-import { THIS_RELEASE } from '../processes/release.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { v1 } from '../processes/v1-calls.ts';
+import { THIS_RELEASE } from '../support/release.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { v1 } from '../support/v1-calls.ts';
 
 const CLI = join(THIS_RELEASE, 'apps/cli/bin/rrmq.js');
 const MESSAGES = 60;

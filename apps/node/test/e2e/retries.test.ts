@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { type Delivered, receive, v1 } from '../processes/v1-calls.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { type Delivered, receive, v1 } from '../support/v1-calls.ts';
 
 const ROUNDS = 5;
 const BATCH = 5;

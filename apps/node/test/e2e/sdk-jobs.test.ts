@@ -13,9 +13,9 @@ import {
 } from '@rrmq/client';
 import * as z from 'zod';
 import type { EmbeddedQueue } from '../../src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../processes/embedded.ts';
-import { RecordingProxy } from '../processes/recording-proxy.ts';
-import { until } from '../processes/until.ts';
+import { readyBodies, startEmbedded } from '../support/embedded.ts';
+import { RecordingProxy } from '../support/recording-proxy.ts';
+import { until } from '../support/until.ts';
 
 const KEEP = { retention: { completedMs: 3_600_000 } };
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import type { EmbeddedQueue } from '../../src/embedded/index.ts';
-import { startEmbedded } from '../processes/embedded.ts';
-import { until } from '../processes/until.ts';
+import { startEmbedded } from '../support/embedded.ts';
+import { until } from '../support/until.ts';
 
 let queue: EmbeddedQueue;
 let client: RrmqClient;

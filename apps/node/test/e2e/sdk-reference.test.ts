@@ -4,8 +4,8 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import { BackupVerifier, connect } from '@rrmq/client';
 import { transform } from '@swc/core';
-import { runModule } from '../processes/run-module.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { runModule } from '../support/run-module.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 const clientFolder = fileURLToPath(new URL('../../../../packages/client/', import.meta.url));
 const reference = readFileSync(join(clientFolder, '../../docs/reference/sdk.md'), 'utf8');

@@ -9,8 +9,8 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type BuildOptions, build, transformSync } from 'esbuild';
 import type { Browser } from 'playwright-core';
-import { findBrowser, findProgram, startBrowser } from '../processes/browser.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { findBrowser, findProgram, startBrowser } from '../support/browser.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 const WEB_BYTES_MAX = 50 * 1024;
 

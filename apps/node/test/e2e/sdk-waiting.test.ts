@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { JobFailed, type RrmqClient, RrmqError, type Topic, connect } from '@rrmq/client';
 import type { EmbeddedQueue } from '../../src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../processes/embedded.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { readyBodies, startEmbedded } from '../support/embedded.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 const SETTINGS = { retention: { completedMs: 3_600_000 }, maxFailures: 1 };
 

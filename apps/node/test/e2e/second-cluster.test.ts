@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import type { ClusterView } from '@rrmq/contract';
 import { ExitCode } from '../../src/node-failure.ts';
-import { Program } from '../processes/program.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { Program } from '../support/program.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 const statusOf = async (url: string, method = 'GET') =>
   (await fetch(url, { method }).catch(() => undefined))?.status;

@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import { ExitCode } from '../../src/node-failure.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { PATIENCE_MS } from '../processes/until.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { PATIENCE_MS } from '../support/until.ts';
 
 const program = fileURLToPath(new URL('../../bin/rrmq-node.js', import.meta.url));
 

@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { PATIENCE_MS } from '../processes/until.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { PATIENCE_MS } from '../support/until.ts';
 
 const shop = fileURLToPath(new URL('../../../../examples/shop.mjs', import.meta.url));
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { accountFor } from '../processes/accounting.ts';
-import { Load } from '../processes/load.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { accountFor } from '../support/accounting.ts';
+import { Load } from '../support/load.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 /** Large messages fill log segments quickly, so that the first segment is soon deleted. */
 const LARGE_BYTES = 2 ** 19;

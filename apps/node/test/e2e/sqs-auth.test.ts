@@ -9,8 +9,8 @@ import {
   SendMessageCommand,
 } from '@aws-sdk/client-sqs';
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { repository } from './user-project.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { repository } from '../support/user-project.ts';
 
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 

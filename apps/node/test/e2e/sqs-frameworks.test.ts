@@ -10,9 +10,9 @@ import {
   hasClient,
   runClient,
   untilEmpty,
-} from '../processes/sqs-clients.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+} from '../support/sqs-clients.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 /** Debian's AWS CLI predates the JSON protocol. Another `aws` on PATH may not. */
 const AWS = '/usr/bin/aws';

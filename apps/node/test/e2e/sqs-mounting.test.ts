@@ -4,11 +4,11 @@ import { type IncomingMessage, get } from 'node:http';
 import { type RequestOptions, get as getTls } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from '@jest/globals';
-import { Authority } from '../processes/authority.ts';
-import { startEmbedded } from '../processes/embedded.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { v1 } from '../processes/v1-calls.ts';
+import { Authority } from '../support/authority.ts';
+import { startEmbedded } from '../support/embedded.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { v1 } from '../support/v1-calls.ts';
 
 /** Sends a Query request with `GET`, and returns the status and the body. */
 async function query(url: string, fields: string, options: RequestOptions = {}): Promise<string> {

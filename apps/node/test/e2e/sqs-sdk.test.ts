@@ -21,9 +21,9 @@ import {
   connectSqs,
   guideCode,
   untilEmpty,
-} from '../processes/sqs-clients.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+} from '../support/sqs-clients.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 let cluster: TestCluster;
 let url: string;

@@ -8,9 +8,9 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { ExitCode } from '../../src/node-failure.ts';
-import { Authority } from '../processes/authority.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { until } from '../processes/until.ts';
+import { Authority } from '../support/authority.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { until } from '../support/until.ts';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const WORKSTATION = 'your workstation';

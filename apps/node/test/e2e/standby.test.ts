@@ -3,15 +3,15 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { type RrmqClient, type RrmqError, connect } from '@rrmq/client';
 import { ExitCode } from '../../src/node-failure.ts';
-import { Authority } from '../processes/authority.ts';
-import { DistantAddress } from '../processes/distant-address.ts';
-import { freePorts } from '../processes/free-ports.ts';
-import { JoinedNode } from '../processes/joined-node.ts';
-import { Program } from '../processes/program.ts';
-import { rrmq } from '../processes/rrmq.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { Authority } from '../support/authority.ts';
+import { DistantAddress } from '../support/distant-address.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { JoinedNode } from '../support/joined-node.ts';
+import { Program } from '../support/program.ts';
+import { rrmq } from '../support/rrmq.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 const CONFIRM = ['--confirm', 'I accept that acknowledged messages may be lost'];
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { getStatus } from '../processes/root-api-calls.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { getStatus } from '../support/root-api-calls.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 describe('start', () => {
   it('a single node is the leader by the time it first responds', async () => {

@@ -13,13 +13,13 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { ExitCode } from '../../src/node-failure.ts';
-import { Load } from '../processes/load.ts';
-import { Program } from '../processes/program.ts';
-import { getStatus } from '../processes/root-api-calls.ts';
-import { takeOne } from '../processes/take-one.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { Load } from '../support/load.ts';
+import { Program } from '../support/program.ts';
+import { getStatus } from '../support/root-api-calls.ts';
+import { takeOne } from '../support/take-one.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 /** Covers the conditions that prevent a node from starting, and those that only cause a warning. */
 describe('a data directory', () => {

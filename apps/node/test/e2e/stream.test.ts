@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { v1 } from '../processes/v1-calls.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { v1 } from '../support/v1-calls.ts';
 
 const MESSAGES = 120;
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { readManifest } from '../../src/manifest.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { InstalledProject, NPM_FLAGS } from './installed-project.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { InstalledProject, NPM_FLAGS } from '../support/installed-project.ts';
 
 const repository = fileURLToPath(new URL('../../../../', import.meta.url));
 const { version } = readManifest();

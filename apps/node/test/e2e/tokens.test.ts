@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect, RrmqError } from '@rrmq/client';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
 
 /** Returns the error code that the request fails with. */
 async function codeOf(call: Promise<unknown>): Promise<string> {

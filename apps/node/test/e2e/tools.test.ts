@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { build } from 'esbuild';
-import { startEmbedded } from '../processes/embedded.ts';
-import { runModule } from '../processes/run-module.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { PATIENCE_MS } from '../processes/until.ts';
-import { UserProject, repository } from './user-project.ts';
+import { startEmbedded } from '../support/embedded.ts';
+import { runModule } from '../support/run-module.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { PATIENCE_MS } from '../support/until.ts';
+import { UserProject, repository } from '../support/user-project.ts';
 
 let project: UserProject;
 

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { VERSION_MAX } from '@rrmq/queue';
-import { freePorts } from '../processes/free-ports.ts';
-import { IDS, MixedCluster } from '../processes/mixed-cluster.ts';
-import { THIS_RELEASE, buildRelease, hasCommit } from '../processes/release.ts';
-import { RoundTripLoad } from '../processes/round-trip-load.ts';
-import { TempFolder } from '../processes/temp-folder.ts';
-import { until } from '../processes/until.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { IDS, MixedCluster } from '../support/mixed-cluster.ts';
+import { THIS_RELEASE, buildRelease, hasCommit } from '../support/release.ts';
+import { RoundTripLoad } from '../support/round-trip-load.ts';
+import { TempFolder } from '../support/temp-folder.ts';
+import { until } from '../support/until.ts';
 
 /**
  * Defines tests against an earlier release, which run only if `variable` is set. `RRMQ_RELEASE_<commit>` can name a

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { ExitCode } from '../../src/node-failure.ts';
-import { accountFor } from '../processes/accounting.ts';
-import { Load } from '../processes/load.ts';
-import { Program } from '../processes/program.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
+import { accountFor } from '../support/accounting.ts';
+import { Load } from '../support/load.ts';
+import { Program } from '../support/program.ts';
+import { TestCluster } from '../support/test-cluster.ts';
 
 describe('nodes that were stopped with a backlog', () => {
   it('verify as intact after SIGTERM or SIGKILL, and keep the backlog on restart', async () => {

@@ -3,10 +3,10 @@ import { type Server, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
-import { findBrowser, startBrowser } from '../processes/browser.ts';
-import { TestCluster } from '../processes/test-cluster.ts';
-import { until } from '../processes/until.ts';
-import { v1 } from '../processes/v1-calls.ts';
+import { findBrowser, startBrowser } from '../support/browser.ts';
+import { TestCluster } from '../support/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { v1 } from '../support/v1-calls.ts';
 
 /** A script that sends every kind of cross-site request that needs no preflight. Each would pop or publish a message. */
 const attempts = (node: string): string => `

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { VERSION_MAX } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { Coverage } from './coverage.ts';
-import { RULES, type Rule } from './rules.ts';
-import { runScenario } from './run.ts';
-import { ALL_PLACES, EXCLUDED, type Scenario, scenarios } from './scenario.ts';
-import { ShrinkingScenarios } from './shrinking.ts';
+import { Coverage } from './support/coverage.ts';
+import { RULES, type Rule } from './support/rules.ts';
+import { runScenario } from './support/run.ts';
+import { ALL_PLACES, EXCLUDED, type Scenario, scenarios } from './support/scenario.ts';
+import { ShrinkingScenarios } from './support/shrinking.ts';
 
 const RUNS_DEFAULT = 40;
 /** A run of the default length continues up to this number of scenarios until it has used the whole contract. */

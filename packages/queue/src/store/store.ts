@@ -9,7 +9,7 @@ import type { Change, RowChange, RowReader, StoreMap, WriteLevels } from './stor
  * a transaction that is first *committed* (visible to reads) and then *flushed* (safe from a crash).
  *
  * `PagedStore` implements this interface on top of LMDB (`node-lmdb-store.ts`) or memory (`memory-store.ts`). Both pass
- * `test/store-conformance.ts`.
+ * `test/support/store-conformance.ts`.
  */
 export interface Store extends StoreMap, RowReader {
   /** Writes a transaction. `rows` is iterated asynchronously before the commit, with yields to the event loop. */

@@ -8,8 +8,8 @@ import {
   proposeWhole,
 } from '@rrmq/queue';
 import { type FinalOutcome, type Outcome, logTime } from '@rrmq/raft';
-import { machineAfter, run, runBytes } from '../commands.ts';
-import { publishOf, receiveOf, settingsWith } from '../semantics/script.ts';
+import { machineAfter, run, runBytes } from '../support/commands.ts';
+import { publishOf, receiveOf, settingsWith } from '../support/script.ts';
 
 const DONE = { ok: true, already: false };
 

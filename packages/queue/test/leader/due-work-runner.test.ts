@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { DueWorkRunner, type RestoreStatus } from '@rrmq/queue';
-import { LeaderWorld } from './leader-world.ts';
-import { MachineWorld } from './machine-world.ts';
+import { LeaderWorld } from '../support/leader-world.ts';
+import { MachineWorld } from '../support/machine-world.ts';
 
 const advanced = (steps: number) => ({ ok: true, kind: 'advanced', steps }) as const;
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { HistoryPurger, defaultTopicSettings } from '@rrmq/queue';
 import { type PeerGauges, logIndex, nodeId } from '@rrmq/raft';
 import { MARGIN_BYTES } from '../../src/leader/history-purger.ts';
-import { MachineWorld, ack } from './machine-world.ts';
+import { MachineWorld, ack } from '../support/machine-world.ts';
 
 const MIB = 2 ** 20;
 const RESERVE_BYTES = 64 * MIB;

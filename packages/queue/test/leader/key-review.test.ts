@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { DueWorkRunner, VERSION_7, defaultKeySettings, defaultTopicSettings } from '@rrmq/queue';
-import { MachineWorld, bodiesOf } from './machine-world.ts';
+import { MachineWorld, bodiesOf } from '../support/machine-world.ts';
 
 /** Creates five keys with one leased and one ready message each, and starts a recheck of one key per step. */
 async function rechecking(before: number, after: number): Promise<MachineWorld> {

@@ -8,8 +8,8 @@ import {
   defaultKeySettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
-import { chunksOf, create, install, machineAfter, run } from '../commands.ts';
-import { MachineWorld, ack, bodiesOf } from './machine-world.ts';
+import { chunksOf, create, install, machineAfter, run } from '../support/commands.ts';
+import { MachineWorld, ack, bodiesOf } from '../support/machine-world.ts';
 
 const RATE = { limit: 1, periodMs: 500, burst: 1 };
 const WAIT = { waitMs: 3_600_000 };

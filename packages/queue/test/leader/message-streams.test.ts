@@ -8,7 +8,7 @@ import {
   type StreamRequest,
   encodeCommand,
 } from '@rrmq/queue';
-import { MachineWorld, ack } from './machine-world.ts';
+import { MachineWorld, ack } from '../support/machine-world.ts';
 
 /** A client that accepts every delivery, either immediately or on demand. */
 class Client {

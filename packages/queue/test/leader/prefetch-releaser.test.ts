@@ -6,7 +6,7 @@ import {
   defaultTopicSettings,
 } from '@rrmq/queue';
 import { regularLeaseMs } from '../../src/lifecycle/prefetch.ts';
-import { MachineWorld } from './machine-world.ts';
+import { MachineWorld } from '../support/machine-world.ts';
 
 const LEASE_MS = 1000;
 

@@ -8,8 +8,8 @@ import {
   VERSION_6,
 } from '@rrmq/queue';
 import type { Outcome } from '@rrmq/raft';
-import { settingsWith } from '../semantics/script.ts';
-import { MachineWorld } from './machine-world.ts';
+import { settingsWith } from '../support/script.ts';
+import { MachineWorld } from '../support/machine-world.ts';
 
 let world: MachineWorld;
 let publishes: PublishBatcher;

@@ -6,7 +6,7 @@ import {
   defaultKeySettings,
   defaultTopicSettings,
 } from '@rrmq/queue';
-import { MachineWorld, bodiesOf } from './machine-world.ts';
+import { MachineWorld, bodiesOf } from '../support/machine-world.ts';
 
 const PERIODS = 5;
 

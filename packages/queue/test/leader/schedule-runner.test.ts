@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { OUTAGE_MS, ScheduleRunner } from '@rrmq/queue';
-import { MachineWorld } from './machine-world.ts';
+import { MachineWorld } from '../support/machine-world.ts';
 
 async function start(catchUp = true, count = 1, everyMs = 1000) {
   const world = await MachineWorld.start();

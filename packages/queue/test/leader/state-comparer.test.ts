@@ -7,7 +7,7 @@ import {
   encodeCommand,
 } from '@rrmq/queue';
 import { type Configuration, type LogIndex, logIndex, logTime, nodeId } from '@rrmq/raft';
-import { LeaderWorld } from './leader-world.ts';
+import { LeaderWorld } from '../support/leader-world.ts';
 
 /** The leader's state hash after an entry, and a diverged hash. */
 const ours = (index: number): number => 10 * index;

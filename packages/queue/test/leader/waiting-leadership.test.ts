@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { MachineWorld, ack, bodiesOf } from './machine-world.ts';
+import { MachineWorld, ack, bodiesOf } from '../support/machine-world.ts';
 
 describe('when leadership changes', () => {
   test('all waits end', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { MachineWorld, ack, bodiesOf } from './machine-world.ts';
+import { MachineWorld, ack, bodiesOf } from '../support/machine-world.ts';
 
 describe('a receive', () => {
   test('gets ready messages immediately', async () => {

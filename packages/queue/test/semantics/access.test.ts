@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { CLIENT_TOKENS_MAX, type CreateToken } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 const tokenOf = (id: string, more: Partial<CreateToken> = {}): CreateToken => ({
   kind: 'create-token',

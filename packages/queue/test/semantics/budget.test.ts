@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type Command, type Overflow, type Settlement, VERSION_5, VERSION_10 } from '@rrmq/queue';
-import { type Script, type Text, describeRules, publishOf, receiveOf } from './script.ts';
+import { type Script, type Text, describeRules, publishOf, receiveOf } from '../support/script.ts';
 
 type Limits = Extract<Command, { kind: 'set-budget' }>['limits'];
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { ChangeMessage } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 const change = (t: Script, sequence: number, more: Partial<ChangeMessage>) =>
   t.run({ kind: 'change-message', topic: 't', topicNumber: 1, sequence, ...more });

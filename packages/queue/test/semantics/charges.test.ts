@@ -1,6 +1,12 @@
 import { expect, it } from '@jest/globals';
 import type { Command, NewMessage, Settlement, TopicStats } from '@rrmq/queue';
-import { type Script, type Settings, describeRules, publishOf, receiveOf } from './script.ts';
+import {
+  type Script,
+  type Settings,
+  describeRules,
+  publishOf,
+  receiveOf,
+} from '../support/script.ts';
 
 /** Each of these makes a message count as at least 1,000 bytes, so that the budget below allows two messages. */
 const SIZES: [string, Partial<NewMessage> & { text?: string }][] = [

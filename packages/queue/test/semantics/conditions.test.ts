@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type PutSchedule, scheduleEtag, subscriptionEtag } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 const MISMATCH = { ok: false, code: 'version-mismatch' };
 

@@ -8,7 +8,7 @@ import {
   VERSION_10,
   VERSION_11,
 } from '@rrmq/queue';
-import { type Script, type Settings, describeRules, receiveOf } from './script.ts';
+import { type Script, type Settings, describeRules, receiveOf } from '../support/script.ts';
 
 const RETAINED = { retention: { maxMessages: 10 } };
 const TEXTS = ['first', 'second', 'third'];

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { VERSION_8 } from '@rrmq/queue';
 import type { StartMove } from '../../src/commands/moves.ts';
-import { type Script, type Settings, type Start, describeRules } from './script.ts';
+import { type Script, type Settings, type Start, describeRules } from '../support/script.ts';
 
 const TO_DEAD = { maxFailures: 1, deadLetterTo: { topic: 'dead', restartTtl: false } };
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { VERSION_6, VERSION_7 } from '@rrmq/queue';
-import { describeRules } from './script.ts';
+import { describeRules } from '../support/script.ts';
 
 const [ASCII, EUROS, LAST] = ['a'.repeat(4096), '€'.repeat(1000), 'z'.repeat(513)];
 

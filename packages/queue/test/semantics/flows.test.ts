@@ -6,7 +6,7 @@ import {
   decodeCommand,
   encodeCommand,
 } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 interface Step extends Partial<Pick<NewStep, 'topic' | 'runAnyway'>> {
   readonly after?: readonly string[];

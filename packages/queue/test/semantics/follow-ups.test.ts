@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { FollowUp, NewMessage } from '@rrmq/queue';
-import { type Script, type Settings, type Start, describeRules } from './script.ts';
+import { type Script, type Settings, type Start, describeRules } from '../support/script.ts';
 
 const to = (topic: string, body: string, more: Partial<NewMessage> = {}): FollowUp => ({
   topic,

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type KeySettings, VERSION_5, VERSION_6, defaultKeySettings } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 const keys = (more: Partial<KeySettings>) => ({ keys: { ...defaultKeySettings, ...more } });
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type KeySettings, VERSION_6, VERSION_7, defaultKeySettings } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 const keys = (more: Partial<KeySettings>) => ({ keys: { ...defaultKeySettings, ...more } });
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { type Script, type Settings, type Start, describeRules } from './script.ts';
+import { type Script, type Settings, type Start, describeRules } from '../support/script.ts';
 
 const DONE = { ok: true, already: false };
 const LOST = { ok: false, code: 'lease-lost' };

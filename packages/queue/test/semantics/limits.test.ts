@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type Overflow, VERSION_5 } from '@rrmq/queue';
-import { describeRules } from './script.ts';
+import { describeRules } from '../support/script.ts';
 
 const full = { ok: false, code: 'topic-full' };
 const numbered = (count: number): string[] => Array.from({ length: count }, (_, i) => `m${i}`);

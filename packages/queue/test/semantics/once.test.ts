@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { PlainCommand } from '@rrmq/queue';
-import { type Script, describeRules, publishOf, receiveOf } from './script.ts';
+import { type Script, describeRules, publishOf, receiveOf } from '../support/script.ts';
 
 const once = (t: Script, key: string, command: PlainCommand) =>
   t.run({ kind: 'once', key, command });

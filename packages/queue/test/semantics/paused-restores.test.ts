@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Command, VERSION_10, VERSION_5, VERSION_9 } from '@rrmq/queue';
 import { ReferenceModel } from '@rrmq/queue/testing';
-import { chunkOf, recordsOf } from '../chunk-records.ts';
-import { chunksOf, machineAfter, restoreOf, run } from '../commands.ts';
-import { openMachineTarget } from '../machine-target.ts';
-import type { Target } from '../target.ts';
-import { Script, receiveOf } from './script.ts';
+import { chunkOf, recordsOf } from '../support/chunk-records.ts';
+import { chunksOf, machineAfter, restoreOf, run } from '../support/commands.ts';
+import { openMachineTarget } from '../support/machine-target.ts';
+import type { Target } from '../support/target.ts';
+import { Script, receiveOf } from '../support/script.ts';
 
 const PAUSED = { ok: false, code: 'paused' };
 const [FIRST, LATER] = [1_001_000, 2_000_000];

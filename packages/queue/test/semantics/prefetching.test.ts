@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeRules, receiveOf } from './script.ts';
+import { describeRules, receiveOf } from '../support/script.ts';
 
 const MALFORMED = { ok: false, code: 'malformed-command' };
 

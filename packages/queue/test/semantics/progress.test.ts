@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 const report = (t: Script, progress: string) =>
   t.settle({ action: 'progress', token: t.delivery('a').token, progress });

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { DELAY_MS_MAX } from '@rrmq/queue';
-import { describeRules, publishOf } from './script.ts';
+import { describeRules, publishOf } from '../support/script.ts';
 
 describeRules('a publish', (start) => {
   it('adds all messages in order', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { RECEIVE_BYTES_MAX } from '@rrmq/queue';
-import { SECRET, type Text, describeRules, receiveOf } from './script.ts';
+import { SECRET, type Text, describeRules, receiveOf } from '../support/script.ts';
 
 const numbered = (count: number, more: object = {}): Text[] =>
   Array.from({ length: count }, (_, i) => ({ text: `m${i}`, ...more }));

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { Remove } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 const remove = (t: Script, more: Partial<Remove> = {}) =>
   t.run({

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type Remove, VERSION_7, VERSION_10 } from '@rrmq/queue';
-import { type Script, describeRules, settingsWith } from './script.ts';
+import { type Script, describeRules, settingsWith } from '../support/script.ts';
 
 const DAY = { retention: { completedMs: 86_400_000 } };
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { RetryOverrides } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 /** Fails the message `a`, waits for its retry, and returns the delay. */
 function fail(t: Script): number {

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type PutSchedule, SCHEDULES_MAX, VERSION_7, VERSION_8 } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 const put = (t: Script, more: Partial<PutSchedule> = {}) =>
   t.run({

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type DueSchedule, type PutSchedule, VERSION_5, VERSION_6 } from '@rrmq/queue';
-import { type Script, describeRules } from './script.ts';
+import { type Script, describeRules } from '../support/script.ts';
 
 const [FIRST, SECOND] = [1_001_000, 1_002_000];
 

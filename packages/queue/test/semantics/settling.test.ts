@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { SETTLEMENTS_MAX, type Settlement, TokenSigner } from '@rrmq/queue';
-import { SECRET, type Script, describeRules } from './script.ts';
+import { SECRET, type Script, describeRules } from '../support/script.ts';
 
 const done = { ok: true, already: false };
 const already = { ok: true, already: true };

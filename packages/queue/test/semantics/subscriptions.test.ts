@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { COPIES_MAX, SUBSCRIPTIONS_MAX, type Subscribe } from '@rrmq/queue';
-import { type Script, type Settings, describeRules, publishOf } from './script.ts';
+import { type Script, type Settings, describeRules, publishOf } from '../support/script.ts';
 
 /** Subscribes a topic, creating it first if it does not exist. */
 function subscribe(t: Script, topic: string, more: Partial<Subscribe> = {}, settings?: Settings) {

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { type Text, describeRules } from './script.ts';
+import { type Text, describeRules } from '../support/script.ts';
 
 const numbered = (count: number, more: object = {}): Text[] =>
   Array.from({ length: count }, (_, i) => ({ text: `m${i}`, ...more }));

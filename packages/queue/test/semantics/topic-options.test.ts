@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeRules } from './script.ts';
+import { describeRules } from '../support/script.ts';
 
 const keyed = (...texts: string[]) => texts.map((text) => ({ text, key: text.slice(0, 1) }));
 

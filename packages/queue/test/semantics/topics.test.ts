@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeRules, settingsWith } from './script.ts';
+import { describeRules, settingsWith } from '../support/script.ts';
 
 describeRules('topics', (start) => {
   it('are numbered from 1 and listed in creation order', async () => {

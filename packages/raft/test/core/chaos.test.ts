@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { CoreChaos } from './core-chaos.ts';
+import { CoreChaos } from './support/core-chaos.ts';
 
 /** Set RRMQ_SEEDS to run more seeds, or RRMQ_SEED to run one. */
 const SEEDS = Number(process.env['RRMQ_SEEDS'] ?? 40);

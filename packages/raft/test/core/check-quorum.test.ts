@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { CoreNetwork } from './core-network.ts';
+import { CoreNetwork } from './support/core-network.ts';
 
 /** Check-quorum: thesis §6.2. Default timing: election timeout 300–600 ms, heartbeat 50 ms. */
 

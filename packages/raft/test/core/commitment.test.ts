@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';
-import { CoreNetwork } from './core-network.ts';
+import { CoreNetwork } from './support/core-network.ts';
 
 /** Commitment and its durability requirements: §5.4.2, §5.3. */
 

@@ -7,7 +7,7 @@ import {
   type SnapshotMetadata,
   type VoteReply,
 } from '../../src/core/rpc.ts';
-import { CoreNetwork } from './core-network.ts';
+import { CoreNetwork } from './support/core-network.ts';
 
 /** Elections: §5.2, §5.4.1. */
 

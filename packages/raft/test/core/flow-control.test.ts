@@ -3,7 +3,7 @@ import { logIndex, nodeId } from '../../src/core/numbers.ts';
 import { Inflights } from '../../src/core/progress.ts';
 import type { Rpc } from '../../src/core/rpc.ts';
 import type { Settings } from '../../src/core/settings.ts';
-import { CoreNetwork } from './core-network.ts';
+import { CoreNetwork } from './support/core-network.ts';
 
 /** Limits on the data that can accumulate behind a slow or dead peer, disk or state machine. */
 

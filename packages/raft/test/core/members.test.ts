@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
 import type { Rpc } from '../../src/core/rpc.ts';
-import { additionOf } from './core-network.ts';
-import { expectSettled, led, outgoing, promote, remove, voters } from './membership-kit.ts';
+import { additionOf } from './support/core-network.ts';
+import { expectSettled, led, outgoing, promote, remove, voters } from './support/membership-kit.ts';
 
 /** Adding, promoting and removing members, and rejected changes: §6, thesis §4. */
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { CoreNetwork, additionOf } from './core-network.ts';
-import { expectSettled, led, outgoing, promote, remove, voters } from './membership-kit.ts';
+import { CoreNetwork, additionOf } from './support/core-network.ts';
+import { expectSettled, led, outgoing, promote, remove, voters } from './support/membership-kit.ts';
 
 /** Joint consensus: §6, thesis §4.3. */
 

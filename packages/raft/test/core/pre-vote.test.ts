@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, nodeId, term } from '../../src/core/numbers.ts';
-import { CoreNetwork } from './core-network.ts';
+import { CoreNetwork } from './support/core-network.ts';
 
 /** Pre-vote (thesis §9.6), the lease of a live leader (thesis §4.2.3) and the fast election after a leader's death. */
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
 import type { Rpc } from '../../src/core/rpc.ts';
-import { CoreNetwork } from './core-network.ts';
+import { CoreNetwork } from './support/core-network.ts';
 
 /** Linearizable reads by ReadIndex: §8, thesis §6.4. */
 

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { LogRolledBack } from '../../src/core/assert.ts';
 import { incarnation, logIndex, nodeId, term } from '../../src/core/numbers.ts';
 import type { AppendEntries, Rpc } from '../../src/core/rpc.ts';
-import { CoreNetwork } from './core-network.ts';
-import { entryOf } from './durable-image.ts';
+import { CoreNetwork } from './support/core-network.ts';
+import { entryOf } from './support/durable-image.ts';
 
 /** Log replication: §5.3. */
 

@@ -3,7 +3,7 @@ import { AssertionFailed } from '../../src/core/assert.ts';
 import { encodeConfiguration } from '../../src/core/configuration.ts';
 import { logIndex, logTime, nodeId, term } from '../../src/core/numbers.ts';
 import type { SnapshotMark } from '../../src/core/ready.ts';
-import { CoreNetwork, type CoreNetworkOptions } from './core-network.ts';
+import { CoreNetwork, type CoreNetworkOptions } from './support/core-network.ts';
 
 /** Snapshots and compaction: §7. */
 

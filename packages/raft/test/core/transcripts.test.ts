@@ -1,6 +1,6 @@
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { rerun } from './transcript.ts';
+import { rerun } from './support/transcript.ts';
 
 /** Runs the transcripts in `scenarios/*.txt`. Set RRMQ_REWRITE=1 to update their expected output. */
 const SCENARIOS = new URL('../../scenarios/', import.meta.url);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { incarnation, nodeId, term } from '../../src/core/numbers.ts';
 import { NOTHING_APPLIED, type Rpc } from '../../src/core/rpc.ts';
-import { CoreNetwork, type CoreNetworkOptions } from './core-network.ts';
+import { CoreNetwork, type CoreNetworkOptions } from './support/core-network.ts';
 
 /** Leadership transfer: thesis §3.10. */
 

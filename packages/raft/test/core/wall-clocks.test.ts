@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { ClockStep } from '../../src/core/entries.ts';
 import type { VersionOffer } from '../../src/core/versions.ts';
-import { CoreNetwork, type CoreNetworkOptions } from './core-network.ts';
+import { CoreNetwork, type CoreNetworkOptions } from './support/core-network.ts';
 
 const HOUR_MS = 3_600_000;
 

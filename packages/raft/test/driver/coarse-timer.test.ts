@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { CoarseTimer } from '../../src/driver/coarse-timer.ts';
-import { VirtualTime } from '../transport/virtual-time.ts';
+import { VirtualTime } from '../transport/support/virtual-time.ts';
 
 class Bell {
   readonly time = new VirtualTime();

@@ -5,10 +5,10 @@ import { NodePeerAuth } from '../../src/node-ports.ts';
 import type { StandingHandlers } from '../../src/transport/context.ts';
 import { encodeRefuse } from '../../src/transport/handshake.ts';
 import { Transport } from '../../src/transport/transport.ts';
-import { GROUP_ID } from '../transport/rpcs.ts';
-import { Cluster, at } from '../transport/transport-cluster.ts';
-import { instanceOf } from '../transport/transport-node.ts';
-import { seededRandom } from '../transport/virtual-time.ts';
+import { GROUP_ID } from '../transport/support/rpcs.ts';
+import { Cluster, at } from '../transport/support/transport-cluster.ts';
+import { instanceOf } from '../transport/support/transport-node.ts';
+import { seededRandom } from '../transport/support/virtual-time.ts';
 
 interface Options {
   readonly id: number;

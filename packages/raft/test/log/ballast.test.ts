@@ -14,7 +14,7 @@ import {
   seeded,
   simDisk,
   writeOf,
-} from './log-kit.ts';
+} from './support/log-kit.ts';
 
 const BALLAST = { ballastBytes: 65_536, segmentBytes: { first: 4096, later: 16_384 } };
 

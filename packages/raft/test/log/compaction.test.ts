@@ -21,7 +21,7 @@ import {
   segmentNames,
   simDisk,
   writeOf,
-} from './log-kit.ts';
+} from './support/log-kit.ts';
 
 /** Two frames of `BIG` fill a segment of this size. */
 const SEGMENTS = { first: 4096, later: 4096 };

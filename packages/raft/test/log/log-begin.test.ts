@@ -11,7 +11,7 @@ import {
   openLog,
   simDisk,
   writeOf,
-} from './log-kit.ts';
+} from './support/log-kit.ts';
 
 const JOINING = { identity: CREATE.identity, joining: Buffer.from('told on joining') };
 

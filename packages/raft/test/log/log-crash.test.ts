@@ -10,9 +10,9 @@ import {
   openLog,
   seeded,
   writeOf,
-} from './log-kit.ts';
-import { Ledger } from './log-ledger.ts';
-import { lastOf, markAt, randomStep } from './log-model.ts';
+} from './support/log-kit.ts';
+import { Ledger } from './support/log-ledger.ts';
+import { lastOf, markAt, randomStep } from './support/log-model.ts';
 
 /** The same number of seeds as for scenarios. The environment variable raises it. */
 const SEEDS = Number(process.env['RRMQ_SCENARIO_SEEDS'] ?? 10);

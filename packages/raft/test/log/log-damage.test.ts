@@ -18,7 +18,7 @@ import {
   segmentNames,
   simDisk,
   writeOf,
-} from './log-kit.ts';
+} from './support/log-kit.ts';
 
 const ROOMY = { first: 65_536, later: 65_536 };
 

@@ -13,7 +13,7 @@ import {
   segmentNames,
   simDisk,
   writeOf,
-} from './log-kit.ts';
+} from './support/log-kit.ts';
 
 const FIXTURE = new URL('fixtures/log-format-2.json', import.meta.url);
 

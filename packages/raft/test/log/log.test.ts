@@ -20,7 +20,7 @@ import {
   segmentNames,
   simDisk,
   writeOf,
-} from './log-kit.ts';
+} from './support/log-kit.ts';
 
 describe('a new log', () => {
   it('holds entry 1, term 1 and no vote', async () => {

@@ -8,7 +8,7 @@ import { logIndex } from '../../src/core/numbers.ts';
 import { DirectoryLocked } from '../../src/log/errors.ts';
 import { NodeDisk } from '../../src/log/node-disk.ts';
 import { verifyDirectory } from '../../src/log/verify.ts';
-import { appendSingly, caught, contentsOf, mark, markOf, openLog } from './log-kit.ts';
+import { appendSingly, caught, contentsOf, mark, markOf, openLog } from './support/log-kit.ts';
 
 let directory = '';
 

@@ -14,7 +14,7 @@ import {
   segmentNames,
   simDisk,
   writeOf,
-} from './log-kit.ts';
+} from './support/log-kit.ts';
 
 const SEGMENTS = { first: 4096, later: 4096 };
 const BIG = 1200;

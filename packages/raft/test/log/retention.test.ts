@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';
 import { Retention, type RetentionOptions } from '../../src/log/compaction.ts';
-import { appendSingly, mark, markOf, openLog, simDisk } from './log-kit.ts';
+import { appendSingly, mark, markOf, openLog, simDisk } from './support/log-kit.ts';
 
 const SEGMENTS = { first: 4096, later: 4096 };
 const BIG = 1200;

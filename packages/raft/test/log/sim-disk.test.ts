@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { SimDisk } from '../../src/testing/sim-disk.ts';
-import { caught, simDisk } from './log-kit.ts';
+import { caught, simDisk } from './support/log-kit.ts';
 
 async function diskWithFile(): Promise<SimDisk> {
   const disk = simDisk();

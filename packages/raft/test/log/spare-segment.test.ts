@@ -13,7 +13,7 @@ import {
   segmentNames,
   simDisk,
   writeOf,
-} from './log-kit.ts';
+} from './support/log-kit.ts';
 
 const MIB = 1_048_576;
 const ROOMY = { first: 16 * MIB, later: 16 * MIB };

@@ -14,7 +14,7 @@ import {
   segmentNames,
   simDisk,
   writeOf,
-} from './log-kit.ts';
+} from './support/log-kit.ts';
 
 describe('verify', () => {
   it('reports what a good log holds and changes nothing', async () => {

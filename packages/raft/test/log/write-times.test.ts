@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { WriteTimes } from '../../src/log/log-writer.ts';
 import { SimDisk } from '../../src/testing/sim-disk.ts';
-import { append, commands, openLog, seeded, writeOf } from './log-kit.ts';
+import { append, commands, openLog, seeded, writeOf } from './support/log-kit.ts';
 
 /** Measures writes on a clock that advances only during them. */
 function timesOnOwnClock() {

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { describe, expect, it, jest } from '@jest/globals';
 import { RaftError, type StartRaftOptions } from '../../src/index.ts';
-import { ListMachine, LocalCluster, until } from './local-cluster.ts';
+import { ListMachine, LocalCluster, until } from '../support/local-cluster.ts';
 
 const failure = (code: string, text: string, outcome = 'none') => ({
   name: 'RaftError',

@@ -5,7 +5,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { type Machine, NodeDisk, NodeRandom, moveSoleMember } from '../../src/index.ts';
 import { parseAddress } from '../../src/replica/calls.ts';
 import { seal, unseal } from '../../src/replica/snapshot-files.ts';
-import { ListMachine, LocalCluster, type LocalNode, until } from './local-cluster.ts';
+import { ListMachine, LocalCluster, type LocalNode, until } from '../support/local-cluster.ts';
 
 /** A one-node cluster of a release without outcome hashes. Its snapshot holds "saved", and its log holds "logged". */
 const FIXTURE = new URL('fixtures/directory-without-hash.json', import.meta.url);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type NodeId, nodeId } from '../../src/core/numbers.ts';
-import { COMPACTING, RECOVERY_MS, Stage } from './stage.ts';
+import { COMPACTING, RECOVERY_MS, Stage } from './support/stage.ts';
 
 /** Number of attempts per crash point, each keeping different unsynced data. It grows with the number of seeds. */
 const ROUNDS = Number(process.env['RRMQ_SCENARIO_SEEDS'] ?? 10) > 40 ? 8 : 1;

@@ -1,6 +1,6 @@
 import { describe, expect } from '@jest/globals';
-import { scenario } from './scenario.ts';
-import { RECOVERY_MS, Stage } from './stage.ts';
+import { scenario } from './support/scenario.ts';
+import { RECOVERY_MS, Stage } from './support/stage.ts';
 
 describe('elections in a simulated cluster', () => {
   scenario('E02 randomized timeouts resolve split votes', async (seed) => {

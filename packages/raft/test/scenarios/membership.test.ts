@@ -2,8 +2,8 @@ import { describe, expect } from '@jest/globals';
 import type { Configuration } from '../../src/core/configuration.ts';
 import { type NodeId, nodeId } from '../../src/core/numbers.ts';
 import { forceNewCluster } from '../../src/driver/force-new-cluster.ts';
-import { scenario } from './scenario.ts';
-import { COMPACTING, RECOVERY_MS, Stage } from './stage.ts';
+import { scenario } from './support/scenario.ts';
+import { COMPACTING, RECOVERY_MS, Stage } from './support/stage.ts';
 
 const isJoint = ({ outgoing }: Configuration): boolean => outgoing.length > 0;
 

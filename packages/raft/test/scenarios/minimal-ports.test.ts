@@ -1,4 +1,4 @@
-import { appendSingly, openLog, simDisk } from '../log/log-kit.ts';
+import { appendSingly, openLog, simDisk } from '../log/support/log-kit.ts';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';

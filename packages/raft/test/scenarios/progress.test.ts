@@ -1,7 +1,7 @@
 import { describe, expect } from '@jest/globals';
 import { NO_NODE } from '../../src/core/numbers.ts';
-import { scenario } from './scenario.ts';
-import { Stage } from './stage.ts';
+import { scenario } from './support/scenario.ts';
+import { Stage } from './support/stage.ts';
 
 describe('progress in a simulated cluster', () => {
   scenario('only a serving leader reports log time', async (seed) => {

@@ -1,6 +1,6 @@
 import { describe, expect } from '@jest/globals';
-import { scenario } from './scenario.ts';
-import { type Read, Stage } from './stage.ts';
+import { scenario } from './support/scenario.ts';
+import { type Read, Stage } from './support/stage.ts';
 
 describe('reads in a simulated cluster', () => {
   scenario('L01 a read waits for the first entry of the term', async (seed) => {

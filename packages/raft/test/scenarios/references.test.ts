@@ -2,10 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import { logIndex } from '../../src/core/numbers.ts';
 import { StoreMismatch } from '../../src/driver/options.ts';
 import { SimCluster } from '../../src/testing/sim-cluster.ts';
-import { DROP, ListMachine } from './list-machine.ts';
-import { ListStores } from './list-store.ts';
-import { drain, scenario } from './scenario.ts';
-import { COMPACTING, RECOVERY_MS, Stage } from './stage.ts';
+import { DROP, ListMachine } from './support/list-machine.ts';
+import { ListStores } from './support/list-store.ts';
+import { drain, scenario } from './support/scenario.ts';
+import { COMPACTING, RECOVERY_MS, Stage } from './support/stage.ts';
 
 /** The safety checks verify after every step that no entry needed by a store is compacted. */
 describe('a store that references its log', () => {

@@ -1,6 +1,6 @@
 import { describe, expect } from '@jest/globals';
-import { scenario } from './scenario.ts';
-import { RECOVERY_MS, Stage } from './stage.ts';
+import { scenario } from './support/scenario.ts';
+import { RECOVERY_MS, Stage } from './support/stage.ts';
 
 const SMALL_WINDOW = { limits: { appendBytesMax: 200, appendsInFlightMax: 2, windowBytes: 2_000 } };
 

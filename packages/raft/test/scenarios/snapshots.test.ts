@@ -1,8 +1,8 @@
 import { describe, expect } from '@jest/globals';
-import { scenario } from './scenario.ts';
-import { CHUNK_MAGIC } from './list-image.ts';
+import { scenario } from './support/scenario.ts';
+import { CHUNK_MAGIC } from './support/list-image.ts';
 import type { NodeId } from '../../src/core/numbers.ts';
-import { COMPACTING, RECOVERY_MS, Stage, type StageOptions } from './stage.ts';
+import { COMPACTING, RECOVERY_MS, Stage, type StageOptions } from './support/stage.ts';
 
 /** Minimum number of disk and store operations needed to install such a snapshot. */
 const STEPS = 8;

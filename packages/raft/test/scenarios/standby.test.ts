@@ -1,8 +1,8 @@
 import { describe, expect } from '@jest/globals';
 import type { NodeId } from '../../src/core/numbers.ts';
 import { forceNewCluster } from '../../src/driver/force-new-cluster.ts';
-import { scenario } from './scenario.ts';
-import { COMPACTING, Stage, type StageOptions } from './stage.ts';
+import { scenario } from './support/scenario.ts';
+import { COMPACTING, Stage, type StageOptions } from './support/stage.ts';
 
 async function withLearner(seed: number, options: StageOptions): Promise<[Stage, NodeId]> {
   const stage = new Stage(seed, options);

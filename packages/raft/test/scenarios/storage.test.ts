@@ -2,9 +2,9 @@ import { describe, expect } from '@jest/globals';
 import type { NodeId } from '../../src/core/numbers.ts';
 import { BackupRefused } from '../../src/driver/options.ts';
 import { DIRECTORY } from '../../src/testing/sim-cluster.ts';
-import { DROP } from './list-machine.ts';
-import { scenario } from './scenario.ts';
-import { COMPACTING, RECOVERY_MS, Stage } from './stage.ts';
+import { DROP } from './support/list-machine.ts';
+import { scenario } from './support/scenario.ts';
+import { COMPACTING, RECOVERY_MS, Stage } from './support/stage.ts';
 
 /** Less than this free on a disk counts as full here. */
 const RESERVE_BYTES = 1_000_000;

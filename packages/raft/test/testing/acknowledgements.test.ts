@@ -4,9 +4,9 @@ import type { Raft } from '../../src/core/raft.ts';
 import { NOTHING_APPLIED, type Rpc } from '../../src/core/rpc.ts';
 import { Acknowledgements } from '../../src/testing/acknowledgements.ts';
 import { DurableLogModel } from '../../src/testing/durability-checks.ts';
-import { Stage } from '../scenarios/stage.ts';
-import { type Lies, liar } from './liar.ts';
-import { recovered } from './log-bytes.ts';
+import { Stage } from '../scenarios/support/stage.ts';
+import { type Lies, liar } from '../support/liar.ts';
+import { recovered } from '../support/log-bytes.ts';
 
 const FOLLOWER = nodeId(8);
 const LEADER = nodeId(9);

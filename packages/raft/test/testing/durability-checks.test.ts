@@ -4,9 +4,9 @@ import type { Raft } from '../../src/core/raft.ts';
 import { NOTHING_APPLIED, type Rpc } from '../../src/core/rpc.ts';
 import { RecordType } from '../../src/log/frame.ts';
 import { DurabilityChecks } from '../../src/testing/durability-checks.ts';
-import { Stage } from '../scenarios/stage.ts';
-import { type Lies, liar } from './liar.ts';
-import { ENTRY, frameOf, recovered } from './log-bytes.ts';
+import { Stage } from '../scenarios/support/stage.ts';
+import { type Lies, liar } from '../support/liar.ts';
+import { ENTRY, frameOf, recovered } from '../support/log-bytes.ts';
 
 /** Returns an idle follower of a three-node cluster, and its durability checker. */
 async function followerAtRest(): Promise<{ core: Raft; promises: DurabilityChecks; stage: Stage }> {

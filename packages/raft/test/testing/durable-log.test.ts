@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { logIndex, term } from '../../src/core/numbers.ts';
 import { RecordType } from '../../src/log/frame.ts';
 import { DurableLogModel } from '../../src/testing/durability-checks.ts';
-import { ENTRY, frameOf, recovered } from './log-bytes.ts';
+import { ENTRY, frameOf, recovered } from '../support/log-bytes.ts';
 
 function opened(last: number): DurableLogModel {
   const log = new DurableLogModel();

@@ -3,8 +3,8 @@ import { incarnation, logIndex, nodeId, term } from '../../src/core/numbers.ts';
 import { ENTRIES_MAX } from '../../src/driver/applier.ts';
 import type { AppendEntries } from '../../src/core/rpc.ts';
 import { MemoryBounds } from '../../src/testing/memory-bounds.ts';
-import { Stage } from '../scenarios/stage.ts';
-import { type Lies, liar } from './liar.ts';
+import { Stage } from '../scenarios/support/stage.ts';
+import { type Lies, liar } from '../support/liar.ts';
 
 /** Returns the idle leader of a three-node cluster. */
 async function leaderAtRest() {

@@ -11,8 +11,8 @@ import {
 import type { Raft } from '../../src/core/raft.ts';
 import type { Rpc, VoteReply } from '../../src/core/rpc.ts';
 import { Safety } from '../../src/testing/safety.ts';
-import { Stage } from '../scenarios/stage.ts';
-import { type Lies, liar } from './liar.ts';
+import { Stage } from '../scenarios/support/stage.ts';
+import { type Lies, liar } from '../support/liar.ts';
 
 /** Returns three nodes with identical, fully committed logs. */
 async function settledStage(): Promise<Stage> {

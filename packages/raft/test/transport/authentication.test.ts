@@ -3,9 +3,9 @@ import { incarnation, nodeId } from '../../src/core/numbers.ts';
 import type { PeerStream } from '../../src/ports.ts';
 import { greeting } from '../../src/transport/greeting.ts';
 import { encodeHello, encodeProof } from '../../src/transport/handshake.ts';
-import { heartbeat } from './rpcs.ts';
-import { Cluster, at } from './transport-cluster.ts';
-import { type TransportNode, instanceOf } from './transport-node.ts';
+import { heartbeat } from './support/rpcs.ts';
+import { Cluster, at } from './support/transport-cluster.ts';
+import { type TransportNode, instanceOf } from './support/transport-node.ts';
 
 const secret = 'what only our nodes know';
 const two = nodeId(2);

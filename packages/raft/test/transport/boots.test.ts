@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
-import { heartbeat, heartbeatReply, voteReply } from './rpcs.ts';
-import { Cluster, at } from './transport-cluster.ts';
-import { kindsOf } from './transport-node.ts';
+import { heartbeat, heartbeatReply, voteReply } from './support/rpcs.ts';
+import { Cluster, at } from './support/transport-cluster.ts';
+import { kindsOf } from './support/transport-node.ts';
 
 const two = nodeId(2);
 

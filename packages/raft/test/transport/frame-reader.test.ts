@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { FrameReader } from '../../src/transport/frame-reader.ts';
-import { seededRandom } from './virtual-time.ts';
+import { seededRandom } from './support/virtual-time.ts';
 
 function framed(content: Buffer): Buffer {
   const length = Buffer.alloc(4);

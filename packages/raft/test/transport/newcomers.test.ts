@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
-import { heartbeat } from './rpcs.ts';
-import { Cluster, at } from './transport-cluster.ts';
-import { type TransportNode, instanceOf } from './transport-node.ts';
+import { heartbeat } from './support/rpcs.ts';
+import { Cluster, at } from './support/transport-cluster.ts';
+import { type TransportNode, instanceOf } from './support/transport-node.ts';
 
 const one = nodeId(1);
 const five = nodeId(5);

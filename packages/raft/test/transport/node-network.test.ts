@@ -13,8 +13,8 @@ import {
   endsWith,
   tcpServer,
   until,
-} from './network-host.ts';
-import { append, batch, heartbeat, install } from './rpcs.ts';
+} from './support/network-host.ts';
+import { append, batch, heartbeat, install } from './support/rpcs.ts';
 
 afterEach(endAll);
 

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { incarnation, logIndex, nodeId, term } from '../../src/core/numbers.ts';
 import type { AppendEntries, InstallSnapshot, Rpc } from '../../src/core/rpc.ts';
 import { type Route, decodeRpc, encodeRpc } from '../../src/transport/rpc-codec.ts';
-import { GROUP_ID, append, batch, heartbeat, install, randomRpcs } from './rpcs.ts';
-import { seededRandom } from './virtual-time.ts';
+import { GROUP_ID, append, batch, heartbeat, install, randomRpcs } from './support/rpcs.ts';
+import { seededRandom } from './support/virtual-time.ts';
 
 const [one, two] = [nodeId(1), nodeId(2)];
 const route: Route = { groupId: GROUP_ID, from: one, to: two, boot: incarnation(9) };

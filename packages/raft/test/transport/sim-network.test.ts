@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { PeerAddress, PeerStream, StreamHandlers } from '../../src/ports.ts';
 import { SimNetwork } from '../../src/testing/sim-network.ts';
 import type { SimNetworkFaults } from '../../src/testing/sim-stream.ts';
-import { VirtualTime, seededRandom } from './virtual-time.ts';
+import { VirtualTime, seededRandom } from './support/virtual-time.ts';
 
 const [here, there]: [PeerAddress, PeerAddress] = [
   { ip: 'sim', port: 1 },

@@ -3,10 +3,10 @@ import { request as requestTls } from 'node:https';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
 import { NodeNetwork, type PeerTls } from '../../src/transport/node-network.ts';
-import { Authority } from './certificates.ts';
-import { Host, connectedAs, endAll, endsWith, until } from './network-host.ts';
-import { append, batch, heartbeat } from './rpcs.ts';
-import type { TransportNode } from './transport-node.ts';
+import { Authority } from './support/certificates.ts';
+import { Host, connectedAs, endAll, endsWith, until } from './support/network-host.ts';
+import { append, batch, heartbeat } from './support/rpcs.ts';
+import type { TransportNode } from './support/transport-node.ts';
 
 afterEach(endAll);
 

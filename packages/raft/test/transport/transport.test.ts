@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId } from '../../src/core/numbers.ts';
 import type { RefusalCode } from '../../src/transport/handshake.ts';
-import { append, batch, heartbeat, heartbeatReply, install, voteReply } from './rpcs.ts';
-import { Cluster, at } from './transport-cluster.ts';
-import { type NodeOptions, instanceOf, kindsOf } from './transport-node.ts';
+import { append, batch, heartbeat, heartbeatReply, install, voteReply } from './support/rpcs.ts';
+import { Cluster, at } from './support/transport-cluster.ts';
+import { type NodeOptions, instanceOf, kindsOf } from './support/transport-node.ts';
 
 const [one, two] = [nodeId(1), nodeId(2)];
 

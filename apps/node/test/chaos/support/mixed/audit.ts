@@ -1,0 +1,192 @@
+import type { PeekedBody, TopicBody } from '@rrmq/contract';
+import { PATIENCE_MS, until } from '../../../support/until.ts';
+import { type Actor, type Era, TOPICS } from './actor.ts';
+import type { Api, Request } from './api.ts';
+import { plainAck, receive, settle } from './consuming.ts';
+import { brief } from './history.ts';
+import { PREVIEW_BYTES } from './inspecting.ts';
+import { SCHEDULES } from './managing.ts';
+
+interface TopicView {
+  readonly topic: TopicBody;
+  readonly messages: readonly PeekedBody[];
+}
+
+/** The state of one node. */
+interface NodeView {
+  readonly topics: readonly TopicView[];
+  /** Each replicated record as one line of text. */
+  readonly records: ReadonlySet<string>;
+  /** The applied index before and after the reads. */
+  readonly indexes: readonly number[];
+}
+
+/** These fields depend on the responding node or on the time of the read. */
+const LOCAL_FIELDS = new Set(['rates', 'waiting', 'demand', 'heldBack']);
+
+const replicated = (value: unknown): string =>
+  JSON.stringify(value, (key, each: unknown) => (LOCAL_FIELDS.has(key) ? undefined : each));
+
+async function listMessages(
+  api: Api,
+  topic: string,
+  state: string,
+  from: Request = {},
+): Promise<PeekedBody[]> {
+  const messages: PeekedBody[] = [];
+  const query = { ...from.query, state, limit: 200, preview: PREVIEW_BYTES };
+  let page = {};
+  for (;;) {
+    const request: Request = { ...from, params: { topic }, query: { ...query, ...page } };
+    const { body } = await api.read('peekMessages', request);
+    messages.push(...body.messages);
+    if (body.nextCursor === null) return messages;
+    page = { cursor: body.nextCursor };
+  }
+}
+
+/** Reads a node's own state. Returns `undefined` if a timer or a background task changed a topic in the meantime. */
+async function readNode(api: Api, node: number, minIndex: number): Promise<NodeView | undefined> {
+  const from = { node, query: { consistency: 'local', minIndex } };
+  const before = await api.read('listTopics', from);
+  const topics: TopicView[] = [];
+  const others: unknown[] = [];
+  for (const { name } of before.body.topics) {
+    const request = { ...from, params: { topic: name } };
+    const { body: topic } = await api.read('getTopic', request);
+    const messages = await listMessages(api, name, 'all', from);
+    messages.push(...(await listMessages(api, name, 'completed', from)));
+    topics.push({ topic, messages });
+    others.push((await api.read('listSubscriptions', request)).body);
+    others.push((await api.read('listMoves', request)).body);
+  }
+  others.push(...(await api.read('listSchedules', from)).body.schedules);
+  others.push(...(await api.read('listFlows', from)).body.flows);
+  const after = await api.read('listTopics', from);
+  if (replicated(before.body) !== replicated(after.body)) return undefined;
+  const records = [...topics.flatMap(({ topic, messages }) => [topic, ...messages]), ...others];
+  return {
+    topics,
+    records: new Set(records.map(replicated)),
+    indexes: [before.index, after.index],
+  };
+}
+
+function checkCounters({ history }: Era, { topic: { name, stats }, messages }: TopicView): void {
+  const having = (...states: string[]) => messages.filter(({ state }) => states.includes(state));
+  const bytesOf = (some: PeekedBody[]) =>
+    some.reduce((sum, each) => sum + (each.sizeBytes ?? 0), 0);
+  const live = having('ready', 'leased', 'delayed', 'waiting');
+  const { expired, overflow, purged } = stats.discarded;
+  const removed = stats.acked + stats.redriven + expired + overflow + purged;
+  const pairs = {
+    ready: [stats.ready, having('ready').length],
+    leased: [stats.leased, having('leased').length],
+    delayed: [stats.delayed, having('delayed').length],
+    waitingMessages: [stats.waitingMessages ?? 0, having('waiting').length],
+    dead: [stats.dead, having('dead').length],
+    completed: [stats.completed ?? 0, having('completed').length],
+    bytes: [stats.bytes, bytesOf(live)],
+    deadBytes: [stats.deadBytes, bytesOf(having('dead'))],
+    published: [stats.published, live.length + having('dead').length + removed],
+  };
+  for (const [counter, [counted, listed]] of Object.entries(pairs))
+    if (counted !== listed)
+      history.violate(
+        'counters equal listings',
+        `"${name}" has ${counter} ${counted}, but its listing gives ${listed}.`,
+      );
+}
+
+/** Stops the schedules and the background tasks, which would otherwise keep changing the topics. */
+async function stopBackgroundWork({ api }: Era): Promise<void> {
+  for (const name of SCHEDULES)
+    await api.ensure('pauseSchedule', { params: { name } }, 'unknown-schedule');
+  for (const topic of TOPICS) {
+    await api.ensure('cancelRedrive', { params: { topic } }, 'no-redrive', 'unknown-topic');
+    await api.ensure('cancelMove', { params: { topic } }, 'no-move', 'unknown-topic');
+  }
+}
+
+/** Reads all nodes until they agree, or until they differ at the same log index. Returns the first node's state. */
+async function compareReplicas({ api, history }: Era): Promise<NodeView> {
+  return until(
+    'the nodes come to rest',
+    async () => {
+      const { index } = await api.read('listTopics');
+      const [first, ...others] = await Promise.all(
+        [0, 1, 2].map((node) => readNode(api, node, index)),
+      );
+      if (first === undefined) return undefined;
+      for (const [position, other] of others.entries()) {
+        if (other === undefined) return undefined;
+        const differences = [...first.records, ...other.records].filter(
+          (record) => !first.records.has(record) || !other.records.has(record),
+        );
+        if (differences.length === 0) continue;
+        if (new Set([...first.indexes, ...other.indexes]).size > 1) return undefined;
+        const shown = [differences[0], differences.at(-1)].join('\n');
+        history.violate('replicas agree', `Nodes 0 and ${position + 1} differ in:\n${shown}`);
+      }
+      return first;
+    },
+    2 * PATIENCE_MS,
+  );
+}
+
+/** Checks the whole state of the cluster. All nodes must be running, and no actor may be active. */
+export async function audit(era: Era): Promise<void> {
+  const { api, history, ledger } = era;
+  history.add('AUDIT');
+  await stopBackgroundWork(era);
+  const sentAt = history.tick();
+  const { topics } = await compareReplicas(era);
+  const present = new Set<string>();
+  for (const view of topics) {
+    checkCounters(era, view);
+    ledger.checkCounters(view.topic);
+    for (const message of view.messages) present.add(ledger.listed(message, sentAt));
+  }
+  if (!era.isLossy) ledger.checkNothingIsLost(present);
+  for (const id of era.flows) {
+    const { body } = await api.call('getFlow', { params: { id } });
+    if (body !== undefined) ledger.checkFlow(body, sentAt);
+  }
+}
+
+const liveCountOf = ({ ready, leased, delayed, waitingMessages = 0 }: TopicBody['stats']): number =>
+  ready + leased + delayed + waitingMessages;
+
+/** Lifts all limits, acks every live message, and checks that no flow is left running. */
+export async function drain(actor: Actor): Promise<void> {
+  const { api, history, tokens } = actor.era;
+  history.add('DRAIN');
+  tokens.length = 0;
+  for (const topic of TOPICS) {
+    await api.ensure('putTopic', { params: { topic }, body: { keys: { concurrency: null } } });
+    await api.ensure('resumeTopic', { params: { topic }, body: {} });
+  }
+  let best = { live: Infinity, atMs: 0 };
+  for (;;) {
+    const { topics } = (await api.read('listTopics')).body;
+    const live = topics.reduce((sum, { stats }) => sum + liveCountOf(stats), 0);
+    const { flows } = (await api.read('listFlows', { query: { state: 'running' } })).body;
+    if (live === 0 && flows.length === 0) return;
+    if (live < best.live) best = { live, atMs: performance.now() };
+    if (performance.now() - best.atMs > PATIENCE_MS) {
+      const detail = `${live} messages stay live, and these flows keep running: ${brief(flows)}`;
+      return history.violate(
+        'flows and jobs finish',
+        detail,
+        flows.map(({ id }) => id),
+      );
+    }
+    for (const { name: topic, stats } of topics) {
+      if (live > 0 && liveCountOf(stats) === 0) continue;
+      for (const { id } of stats.delayed > 0 ? await listMessages(api, topic, 'delayed') : [])
+        await api.call('patchMessage', { params: { topic, id }, body: { delayMs: 0 } });
+      const body = { max: 200, waitMs: 100, leaseMs: 10_000 };
+      await settle(actor, topic, (await receive(actor, topic, { body })).map(plainAck));
+    }
+  }
+}

@@ -1,0 +1,223 @@
+import assert from 'node:assert/strict';
+import {
+  type Command,
+  type CreateToken,
+  type NewMessage,
+  type QueueMachine,
+  type QueueMachineOptions,
+  type Settlement,
+  VERSION_8,
+} from '@rrmq/queue';
+import { logIndex, logTime } from '@rrmq/raft';
+import { INITIAL_BUDGET } from '../../src/limits.ts';
+import { create, machineAfter, run } from './commands.ts';
+import { SECRET, START, smallSettings } from './histories.ts';
+
+export const message = (body: string, more: Partial<NewMessage> = {}): NewMessage => ({
+  contentType: '',
+  body,
+  ...more,
+});
+
+export const publishAll = (topic: string, messages: readonly NewMessage[]): Command => ({
+  kind: 'publish',
+  topic,
+  producer: undefined,
+  messages,
+});
+
+/** Receives one message per action, and settles each with that action. */
+function receive(
+  machine: QueueMachine,
+  topic: string,
+  actions: Exclude<Settlement['action'], 'progress'>[],
+): void {
+  const max = actions.length;
+  const result = run(machine, { kind: 'receive', topic, max, settle: [], secret: SECRET }, START);
+  const deliveries = result.ok && result.kind === 'received' ? result.deliveries : [];
+  const settle = deliveries.flatMap(({ token }, i): Settlement[] => {
+    const action = actions[i] ?? 'ack';
+    return action === 'extend' ? [] : [{ action, token }];
+  });
+  if (settle.length > 0) run(machine, { kind: 'settle', topic, settle }, START);
+}
+
+const createToken = (id: string, more: Partial<CreateToken> = {}): CreateToken => ({
+  kind: 'create-token',
+  id,
+  name: `the token ${id}`,
+  digest: Buffer.alloc(32, id),
+  scopes: ['publish:t', 'receive:*'],
+  ...more,
+});
+
+/**
+ * Adds a subscriber, a schedule, and a topic with limits whose keys have two holders, are rate limited or have rate
+ * usage.
+ */
+function addWorkflows(machine: QueueMachine): void {
+  const at = (command: Command) => run(machine, command, START);
+  const rate = { limit: 1, periodMs: 2000, burst: 3 };
+  const exceptions = [{ key: 'slow', concurrency: undefined, rate: { ...rate, burst: 1 } }];
+  const keys = { concurrency: 2, rate, exceptions };
+  const settings = { ...smallSettings, keys, rate: { ...rate, burst: 9 } };
+  at({ kind: 'create-topic', topic: 'v', settings });
+  at(
+    publishAll(
+      'v',
+      ['two', 'slow', 'two', 'slow', 'two'].map((key) => message(key, { key })),
+    ),
+  );
+  receive(machine, 'v', ['extend', 'ack', 'extend']);
+  at({ kind: 'subscribe', topic: 'v', source: 'u', filter: [], whenFull: 'refuse' });
+  const times = { timing: { everyMs: 1000 }, catchUp: true, nextAt: START + 1000 };
+  at({ kind: 'put-schedule', name: 's', topic: 'u', message: message('tick'), ...times });
+}
+
+/** Publishes a flow to topic `j`. Each step is named like its body. */
+function publishFlow(
+  machine: QueueMachine,
+  steps: Record<string, number[]>,
+  retentionMs = 5000,
+): void {
+  const common = { topic: 'j', runAnyway: false };
+  const all = Object.entries(steps).map(([name, after]) => ({
+    ...common,
+    name,
+    after,
+    message: message(name),
+  }));
+  run(machine, { kind: 'publish-flow', steps: all, retentionMs }, machine.time);
+}
+
+/** Receives the next message of topic `j`, reports progress, and then acks or rejects the message or keeps its lease. */
+function work(machine: QueueMachine, action?: 'ack' | 'reject'): void {
+  const [topic, secret] = ['j', SECRET];
+  const received = run(
+    machine,
+    { kind: 'receive', topic, max: 1, settle: [], secret },
+    machine.time,
+  );
+  assert(received.ok && received.kind === 'received' && received.deliveries[0] !== undefined);
+  const { token, message: own } = received.deliveries[0];
+  const settle: Settlement[] = [{ action: 'progress', token, progress: '0.5' }];
+  const result = JSON.stringify(own.body.toString());
+  if (action !== undefined) settle.push({ action, token, result, worker: 'w' });
+  run(machine, { kind: 'settle', topic, settle }, machine.time);
+}
+
+/**
+ * Adds a topic with history and five flows. The first flow is partly deleted, the second has completed, the third has
+ * failed, the fourth is running, and the fifth has yet to notify a dependent of a cancelled step.
+ */
+export function addJobs(machine: QueueMachine): void {
+  const at = (command: Command) => run(machine, command, machine.time);
+  const setSteps = (steps: number) =>
+    at({ kind: 'set-budget', limits: { ...INITIAL_BUDGET, steps } });
+  at({ kind: 'raise-version', version: VERSION_8 });
+  const settings = { ...smallSettings, retention: { completedMs: 60_000 } };
+  at({ kind: 'create-topic', topic: 'j', settings });
+  publishFlow(machine, { old: [], older: [], oldest: [] }, 0);
+  publishFlow(machine, { done: [] });
+  publishFlow(machine, { fails: [], skipped: [0] });
+  publishFlow(machine, { first: [], second: [0], sum: [0, 1] });
+  work(machine, 'ack');
+  work(machine, 'ack');
+  at({ kind: 'change-message', topic: 'j', topicNumber: 5, sequence: 3, delayMs: 9 });
+  for (const action of ['ack', 'reject', 'ack', undefined] as const) work(machine, action);
+  at({ kind: 'change-message', topic: 'j', topicNumber: 5, sequence: 3, delayMs: 0 });
+  publishFlow(machine, { cancelled: [], unaware: [0] });
+  setSteps(1);
+  work(machine, 'ack');
+  setSteps(INITIAL_BUDGET.steps);
+  at({ kind: 'remove', topic: 'j', topicNumber: 5, sequences: [10], state: 'all' });
+}
+
+interface Contents {
+  /** Whether to create only the kinds of rows that the first release had. */
+  readonly ofFirstRelease?: boolean;
+  readonly withJobs?: boolean;
+}
+
+/** Returns a flushed machine with every kind of row. */
+export async function machineWithEveryRow(
+  options: Partial<QueueMachineOptions> = {},
+  { ofFirstRelease = false, withJobs = !ofFirstRelease }: Contents = {},
+): Promise<QueueMachine> {
+  const machine = await machineAfter([], options);
+  const at = (command: Command) => run(machine, command, START);
+  at(createToken('a'));
+  at(createToken('b', { expiresAt: START + 3000 }));
+  at({ kind: 'require-tokens', required: true });
+  at(create('gone'));
+  at(publishAll('gone', [message('delayed', { delayMs: 1000 })]));
+  machine.clocksSet(
+    logTime(START),
+    { steppedMs: 0, aheadMs: 1000 },
+    logIndex(machine.appliedIndex + 1),
+  );
+  for (const topic of ['t', 'u']) {
+    at({ kind: 'create-topic', topic, settings: { ...smallSettings, maxFailures: 3 } });
+    // Released, released, dead, delayed, leased and acked.
+    at(
+      publishAll(
+        topic,
+        ['one', 'two', 'three', 'four', 'five', 'six'].map((body) => message(body)),
+      ),
+    );
+    receive(machine, topic, ['release', 'release', 'reject', 'nack', 'extend', 'ack']);
+    // Ranges of one priority, interleaved with another.
+    for (let i = 0; i < 5; i += 1) {
+      at(publishAll(topic, [message('low', { priority: 1 }), message('high', { priority: 3 })]));
+    }
+    // One key has a leased message, and another has waiting messages.
+    at(publishAll(topic, [message('k', { key: 'k', priority: 9 })]));
+    receive(machine, topic, ['extend']);
+    at(
+      publishAll(
+        topic,
+        ['k', 'l', 'l', 'k'].map((key) => message(`of ${key}`, { key })),
+      ),
+    );
+    at(publishAll(topic, [message('nacked', { key: 'n', priority: 9 })]));
+    receive(machine, topic, ['nack']);
+    const expires = message('expires', { ttlMs: 60_000, dedupId: 'd' });
+    at(publishAll(topic, [expires, message('later', { delayMs: 5000 })]));
+    at(publishAll(topic, [message('by the wall clocks', { deliverAt: START })]));
+    at({ kind: 'once', key: `i ${topic}`, command: { kind: 'pop', topic } });
+  }
+  if (!ofFirstRelease) addWorkflows(machine);
+  await machine.flush();
+  // The version is raised after the flush, which would otherwise pack the rows of keys.
+  if (withJobs) addJobs(machine);
+  at({ kind: 'delete-topic', topic: 'gone' });
+  await machine.flush();
+  return machine;
+}
+
+/** Drains a machine completely and returns the events in order. */
+export function playOut(machine: QueueMachine, from = START): unknown[] {
+  const results: unknown[] = [];
+  for (let at = from; at < from + 400_000; at += 500) {
+    results.push(run(machine, { kind: 'advance' }, at));
+    for (const topic of machine.topics()) {
+      const max = 3;
+      const result = run(machine, { kind: 'receive', topic, max, settle: [], secret: SECRET }, at);
+      if (!result.ok || result.kind !== 'received' || result.deliveries.length === 0) continue;
+      results.push(result);
+      const actions = ['ack', 'nack', 'reject'] as const;
+      const settle = result.deliveries.map(({ token }, i) => ({
+        action: actions[i % 3] ?? 'ack',
+        token,
+      }));
+      results.push(run(machine, { kind: 'settle', topic, settle }, at));
+    }
+    results.push(machine.topics().map((topic) => machine.stats(topic)));
+    if (machine.nextDue() === undefined) break;
+  }
+  for (const topic of machine.topics()) {
+    results.push(run(machine, { kind: 'purge', topic, state: 'all' }, from + 400_000));
+    results.push(machine.stats(topic));
+  }
+  return results;
+}

@@ -1,0 +1,234 @@
+import * as current from '@rrmq/queue';
+import type { ClockStep } from '@rrmq/raft';
+import * as fc from 'fast-check';
+import * as limits from '../../src/limits.ts';
+import {
+  type RecordedEntry,
+  type Recording,
+  numbersOf,
+  replay,
+} from '../../src/testing/recorded-logs.ts';
+import { VERSION_10, VERSION_11, VERSION_9 } from '../../src/versions.ts';
+import { chunksOf, openMachine, restoreOf } from './commands.ts';
+import { type Step, newMemory, runStep } from './history.ts';
+import { LARGE_JOB_LOGS } from './large-job-logs.ts';
+import { MachineTarget } from './machine-target.ts';
+import { type Settings, Script, publishOf, receiveOf } from './script.ts';
+import { someConditionalSteps } from './some-conditions.ts';
+import { someJobSteps } from './some-jobs.ts';
+import { someMovingSteps } from './some-moves.ts';
+import { someSteps } from './some-steps.ts';
+import { withSmallBudget } from './some-upgrades.ts';
+import { someRecheckSteps, someWorkflowSteps } from './some-workflows.ts';
+
+/** The `@rrmq/queue` package of this release or of an earlier one. */
+export type Release = typeof current;
+
+const RANDOM_LOGS = 300;
+
+/** Makes a recheck of a few keys last for several entries. */
+const TINY_BUDGET: Step = {
+  wait: 0,
+  act: {
+    kind: 'run',
+    command: { kind: 'set-budget', limits: { ...limits.INITIAL_BUDGET, steps: 1 } },
+  },
+};
+
+/** Records the entries that a release of the given version can apply, and skips all others. */
+class Recorder extends MachineTarget {
+  readonly entries: RecordedEntry[] = [];
+  release: Release = current;
+  version = current.VERSION_MAX;
+
+  override run(command: current.Command, at: number): current.QueueResult {
+    const bytes = current.encodeCommand(command);
+    const isKnown = this.release.decodeCommand(bytes) !== undefined;
+    if (!isKnown) return { ok: false, code: 'malformed-command' };
+    this.entries.push([at, bytes.toString('base64')]);
+    return super.run(command, at);
+  }
+
+  override termStart(at: number, gapMs: number): void {
+    this.entries.push([at, gapMs]);
+    super.termStart(at, gapMs);
+  }
+
+  override clocksSet(at: number, { steppedMs, aheadMs }: ClockStep): void {
+    if (this.version < current.VERSION_5) return;
+    this.entries.push([at, { steppedMs, aheadMs }]);
+    super.clocksSet(at, { steppedMs, aheadMs });
+  }
+}
+
+const many = (count: number, more = {}) =>
+  Array.from({ length: count }, (_, at) => ({ text: `m${at % 10}`, ...more }));
+
+function subscribe(script: Script, count: number, settings: Settings = {}): void {
+  for (let at = 0; at < count; at += 1) {
+    script.create(`s${at}`, settings);
+    script.run({ kind: 'subscribe', topic: `s${at}`, source: 't', filter: [], whenFull: 'refuse' });
+  }
+}
+
+/** Logs that reach the limits on the work of one entry, which the random logs are too small for. */
+const LARGE_LOGS: Record<string, (script: Script) => void> = {
+  'the most copies'(script) {
+    subscribe(script, 10);
+    script.run(publishOf('t', many(1000)));
+    script.create('extra');
+    script.run({ kind: 'subscribe', topic: 'extra', source: 't', filter: [], whenFull: 'refuse' });
+    script.run(publishOf('t', many(910)));
+    script.run(publishOf('t', many(909)));
+  },
+  'copies with large attributes'(script) {
+    subscribe(script, 50);
+    const attributes = [['a', 'x'.repeat(9000)]];
+    for (const count of [20, 22, 23, 25]) script.run(publishOf('t', many(count, { attributes })));
+  },
+  'subscribers whose limits were lowered'(script) {
+    subscribe(script, 6);
+    for (let round = 0; round < 2; round += 1) script.run(publishOf('t', many(1000)));
+    for (let at = 0; at < 6; at += 1) {
+      const overflow = at % 2 === 0 ? 'drop-oldest' : 'dead-letter';
+      script.update({ limits: { maxMessages: 1002, overflow } }, `s${at}`);
+    }
+    script.publish('one');
+    script.advance();
+  },
+  'many expiring leases and messages'(script) {
+    for (let round = 0; round < 3; round += 1) script.publish(...many(1000, { ttlMs: 60_000 }));
+    for (let round = 0; round < 2; round += 1) script.receive(1000);
+    script.pass(30_000).advance();
+    script.pass(30_000).advance();
+    script.run({ kind: 'redrive', topic: 't' });
+    script.run({ kind: 'purge', topic: 't', state: 'all' });
+  },
+  'a receive of large messages'(script) {
+    const attributes = [['a', 'x'.repeat(16_000)]];
+    script.publish(...many(300, { attributes }), ...many(50, { text: 'x'.repeat(100_000) }));
+    script.receive(1000);
+  },
+  'receives during a long recheck of keys'(script) {
+    const keys = current.defaultKeySettings;
+    const keyed = (round: number) =>
+      many(1000).map((message, at) => ({ ...message, key: `k${round}-${at >> 1}` }));
+    for (let round = 0; round < 5; round += 1) script.publish(...keyed(round));
+    for (let round = 0; round < 3; round += 1) script.receive(800);
+    for (const concurrency of [2, 1]) {
+      script.update({ keys: { ...keys, concurrency } });
+      script.run(receiveOf(300));
+      script.advance();
+      script.run(receiveOf(300));
+    }
+  },
+  'several long failure reasons'(script) {
+    script.publish('one');
+    for (const length of [4096, 513, 512, 600]) {
+      script.receive();
+      const { token } = script.delivery('one');
+      const nack = { action: 'nack', token, delayMs: 0, reason: 'x'.repeat(length) } as const;
+      script.run({ kind: 'settle', topic: 't', settle: [nack] });
+    }
+  },
+};
+
+/** Logs for the rules of version 11 that the random logs do not reach. */
+const REPEAT_AND_CHARGE_LOGS: Record<string, (script: Script) => void> = {
+  'repeated requests'(script) {
+    const [request, other] = [Buffer.alloc(16, 1), Buffer.alloc(16, 2)];
+    for (const [hash, text] of [
+      [request, 'a'],
+      [request, 'b'],
+      [other, 'a'],
+      [other, 'b'],
+    ] as const) {
+      script.run({ kind: 'once', key: 'p', request: hash, command: publishOf('t', [text]) });
+      const command = {
+        kind: 'store-response',
+        response: Buffer.from(text.repeat(hash[0] ?? 1)),
+      } as const;
+      script.run({ kind: 'once', key: 'r', request: hash, command });
+    }
+  },
+  'listed messages with large attributes'(script) {
+    script.update({ retention: { maxMessages: 1000 } });
+    script.publish(...many(400, { attributes: [['a', 'x'.repeat(16_000)]] }));
+    const sequences = many(800).map((_, at) => at + 1);
+    const listed = { topic: 't', topicNumber: 1, sequences };
+    script.run({ kind: 'remove', ...listed, state: 'ready', rejectedFor: 'no' });
+    script.run({ kind: 'remove', ...listed, state: 'ready', rejectedFor: 'no' });
+    script.run({ kind: 'redrive', topic: 't', sequences });
+    for (let left = 300; left > 0; left -= 1) script.pop();
+    script.run({ kind: 'replay', ...listed });
+    script.run({ kind: 'remove', ...listed, state: 'completed' });
+  },
+};
+
+const RESTORE_LOGS = 30;
+
+/** Returns logs that restore the backup of a random history paused, and then continue with another history. */
+async function pausedRestores(version: number): Promise<((recorder: Recorder) => void)[]> {
+  const pairs = fc.tuple(someConditionalSteps, someConditionalSteps);
+  const samples = fc.sample(pairs, { seed: version, numRuns: RESTORE_LOGS, unbiased: true });
+  return Promise.all(
+    samples.map(async ([before, after]) => {
+      const [source, memory] = [new MachineTarget(await openMachine()), newMemory()];
+      source.run({ kind: 'raise-version', version }, 0);
+      for (const step of before) runStep(source, step, memory);
+      await source.machine.flush();
+      const commands = restoreOf(await chunksOf(source.machine), true);
+      return (recorder: Recorder) => {
+        for (const command of commands) recorder.run(command, memory.at);
+        for (const step of after) runStep(recorder, step, memory);
+      };
+    }),
+  );
+}
+
+/** Records logs, with the outcomes that `release` computes for them. */
+export async function record(release: Release, version: number): Promise<Recording> {
+  const logs: Recording['logs'][number][] = [];
+  const add = async (name: string, play: (recorder: Recorder) => void) => {
+    const recorder = Object.assign(new Recorder(await openMachine()), { release, version });
+    if (version >= current.VERSION_6) recorder.run({ kind: 'raise-version', version }, 0);
+    play(recorder);
+    const machine = new release.QueueMachine({ host: new release.MemoryStoreHost() });
+    logs.push({ name, ...(await replay(machine, recorder.entries)), entries: recorder.entries });
+  };
+  const hasJobs = version >= current.VERSION_8;
+  for (const [name, play] of Object.entries({
+    ...LARGE_LOGS,
+    ...(hasJobs && LARGE_JOB_LOGS),
+    ...(version >= VERSION_11 && REPEAT_AND_CHARGE_LOGS),
+  })) {
+    await add(name, (recorder) => {
+      const script = new Script(recorder);
+      script.create('t');
+      play(script);
+    });
+  }
+  const rechecks =
+    version < current.VERSION_7 ? [] : [someRecheckSteps.map((steps) => [TINY_BUDGET, ...steps])];
+  const jobs = hasJobs ? [someJobSteps, withSmallBudget(someJobSteps, version)] : [];
+  const moving = [someMovingSteps, someMovingSteps, withSmallBudget(someMovingSteps, version)];
+  const moves = version < VERSION_9 ? [] : moving;
+  const conditions = version < VERSION_10 ? [] : [someConditionalSteps, someConditionalSteps];
+  const histories =
+    version < current.VERSION_5
+      ? someSteps
+      : fc.oneof(someSteps, someWorkflowSteps, ...rechecks, ...jobs, ...moves, ...conditions);
+  const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });
+  for (const [number, steps] of samples.entries()) {
+    const memory = newMemory();
+    await add(`random ${number}`, (recorder) =>
+      steps.forEach((step) => runStep(recorder, step, memory)),
+    );
+  }
+  const restores = version < VERSION_10 ? [] : await pausedRestores(version);
+  for (const [number, play] of restores.entries()) await add(`paused restore ${number}`, play);
+  const constants = Object.entries(release === current ? limits : release).filter(
+    ([name]) => name in limits,
+  );
+  return { version, limits: numbersOf(Object.fromEntries(constants)), logs };
+}
