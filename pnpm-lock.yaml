@@ -235,6 +235,9 @@ importers:
       '@rrmq/client':
         specifier: workspace:*
         version: link:../../packages/client
+      '@rrmq/contract':
+        specifier: workspace:*
+        version: link:../../packages/contract
       '@rrmq/queue':
         specifier: workspace:*
         version: link:../../packages/queue

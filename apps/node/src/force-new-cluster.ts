@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { SECRET_BYTES, VERSION_6, encodeCommand } from '@rrmq/queue';
+import { FEATURES } from '@rrmq/contract/features';
+import { SECRET_BYTES, encodeCommand } from '@rrmq/queue';
 import { NodeDisk, NodeRandom, forceNewCluster } from '@rrmq/raft';
 import { ExitCode, NodeFailure, explainFailure } from './node-failure.ts';
 import { exitWith } from './run-node.ts';
@@ -25,7 +26,7 @@ export async function forceNewClusterCommand(
       confirm: confirm === CONFIRMATION ? undefined : askForConfirmation,
       // The new cluster reuses the IDs of lost messages, so the lease tokens of those messages must become invalid.
       commands: [
-        encodeCommand({ kind: 'raise-version', version: VERSION_6 }),
+        encodeCommand({ kind: 'raise-version', version: FEATURES.secretRenewal }),
         encodeCommand({ kind: 'renew-secret', secret: randomBytes(SECRET_BYTES) }),
       ],
     });
@@ -62,7 +63,7 @@ function askForConfirmation({ last, lastAt }: { last: number; lastAt: number }):
     'This command makes this node the only member of the cluster. Continue only if a majority of nodes',
     'are permanently lost. Acknowledged messages that exist only on the lost nodes will be lost, and',
     'the other nodes of the old cluster will be rejected if they come back. All current lease tokens',
-    `become invalid. A cluster version below ${VERSION_6} is raised even if it is held, which prevents a rollback.`,
+    `become invalid. A cluster version below ${FEATURES.secretRenewal} is raised even if it is held, which prevents a rollback.`,
   ].join('\n');
   throw new NodeFailure(
     message,

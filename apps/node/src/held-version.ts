@@ -1,4 +1,4 @@
-import { VERSION_3, VERSION_5 } from '@rrmq/queue';
+import { FEATURES, UNRECORDED_VERSION_MAX } from '@rrmq/contract/features';
 import { holdsLog } from './data-directory.ts';
 import { readPreviousHold } from './settings-changes.ts';
 import type { Settings } from './settings.ts';
@@ -16,6 +16,6 @@ export function resolveHeldVersion(
 ): number | undefined {
   if (holdVersion !== 'current') return holdVersion;
   const previous = readPreviousHold(directory);
-  if (previous === undefined) return holdsLog(directory) ? VERSION_3 : VERSION_5;
-  return previous.heldVersion ?? VERSION_5;
+  if (previous === undefined) return holdsLog(directory) ? FEATURES.base : UNRECORDED_VERSION_MAX;
+  return previous.heldVersion ?? UNRECORDED_VERSION_MAX;
 }

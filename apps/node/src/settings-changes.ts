@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { VERSION_5 } from '@rrmq/queue';
+import { UNRECORDED_VERSION_MAX } from '@rrmq/contract/features';
 import type { NodeAddress } from '@rrmq/raft';
 import type { Logger } from 'pino';
 import * as z from 'zod';
@@ -79,7 +79,7 @@ const PLAIN = [
 ] as const;
 
 function describeSettings(start: Start): Record<string, string> {
-  const { version, address, settings, heldVersion = VERSION_5 } = start;
+  const { version, address, settings, heldVersion = UNRECORDED_VERSION_MAX } = start;
   const { listen, peers, tls, clusterSecret, adminToken } = settings;
   const all = {
     version,
@@ -87,7 +87,7 @@ function describeSettings(start: Start): Record<string, string> {
     TLS: tls && 'set',
     'cluster secret': clusterSecret && 'set',
     'admin token': adminToken && 'set',
-    [OLD_HOLD]: heldVersion < VERSION_5 ? String(heldVersion) : undefined,
+    [OLD_HOLD]: heldVersion < UNRECORDED_VERSION_MAX ? String(heldVersion) : undefined,
     '--advertise': endpointText(address),
     '--listen': listen?.map(endpointText).join(),
     '--peers': peers?.map(endpointText).join(),

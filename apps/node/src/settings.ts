@@ -1,4 +1,5 @@
-import { VERSION_3, VERSION_MAX } from '@rrmq/queue';
+import { FEATURES } from '@rrmq/contract/features';
+import { VERSION_MAX } from '@rrmq/queue';
 import * as z from 'zod';
 import {
   type Endpoint,
@@ -164,9 +165,9 @@ const pathSchema = z.string('expected a path').min(1, 'expected a path');
 
 const switchSchema = z.union([z.boolean(), z.stringbool()], 'expected true or false');
 
-const HOLD_EXPECTED = `expected "current" or a version from ${VERSION_3} to ${VERSION_MAX}`;
+const HOLD_EXPECTED = `expected "current" or a version from ${FEATURES.base} to ${VERSION_MAX}`;
 const holdSchema = z.union(
-  [z.literal('current'), integerSchema(VERSION_3, VERSION_MAX, HOLD_EXPECTED)],
+  [z.literal('current'), integerSchema(FEATURES.base, VERSION_MAX, HOLD_EXPECTED)],
   HOLD_EXPECTED,
 );
 

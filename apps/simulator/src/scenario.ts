@@ -1,10 +1,5 @@
-import {
-  DueWorkRunner,
-  ScheduleRunner,
-  StateComparer,
-  VERSION_7,
-  VersionRaiser,
-} from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import { DueWorkRunner, ScheduleRunner, StateComparer, VersionRaiser } from '@rrmq/queue';
 import type { PackedRows } from '@rrmq/queue/testing';
 import { SimCluster, SimRandom } from '@rrmq/raft/testing';
 import { Audit } from './audit/audit.ts';
@@ -195,7 +190,7 @@ class Scenario {
 
   /** Checks that an older release could read a store. The simulated older releases cannot tell, because they run today's code. */
   #checkPacked(id: number, { version, kinds }: PackedRows): void {
-    if (version >= VERSION_7 || kinds.size === 0) return;
+    if (has(version, 'packedKeys') || kinds.size === 0) return;
     const text = `node ${id} has packed rows (${[...kinds].join(', ')}) at version ${version}`;
     this.#fail(new InvariantViolated(text));
   }

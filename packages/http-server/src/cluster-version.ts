@@ -1,4 +1,5 @@
 import type { ClusterVersionView } from '@rrmq/contract';
+import { FEATURES, type Feature, has } from '@rrmq/contract/features';
 import {
   type GroupVersions,
   type MemberVersions,
@@ -23,9 +24,16 @@ export function checkVersion(
   return new ErrorReply('member-outdated', `${problem} ${obstacleTo(needed, versions).detail}`);
 }
 
-/** Checks whether every member that has announced its versions accepts the given version. */
-export const isUnopposed = ({ members }: GroupVersions, version: number): boolean =>
-  members.every(({ offer }) => offer === undefined || acceptedVersion(offer) >= version);
+/** Returns an error if the cluster lacks a feature. */
+export const checkFeature = (node: ServingNode, feature: Feature): ErrorReply | undefined =>
+  checkVersion(node, FEATURES[feature]);
+
+/** Returns whether the leader of a new cluster is about to record a version that has a feature. */
+export function willHaveSoon({ admin, queue }: ServingNode, feature: Feature): boolean {
+  if (queue.topicsCreated > 0) return false;
+  const { members } = admin.gauges().versions;
+  return members.every(({ offer }) => offer === undefined || has(acceptedVersion(offer), feature));
+}
 
 /** Describes the cluster version and the progress of an upgrade. */
 export function versionView(versions: GroupVersions): ClusterVersionView {

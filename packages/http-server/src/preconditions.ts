@@ -1,5 +1,5 @@
 // The `If-Match` and `If-None-Match` headers of topics, schedules and subscriptions (RFC 9110, §13.1).
-import { VERSION_10 } from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
 import type { Call } from './call.ts';
 import { matchesEtag, readParameter } from './parameters.ts';
 import { ErrorReply, invalidParameter } from './reply.ts';
@@ -32,7 +32,7 @@ export function isMet(precondition: Precondition, etag: string | undefined): boo
 
 /** Formats the ETag of a schedule or a subscription. Clients get none until they can use it. */
 export const shownEtag = ({ node }: Call, etag: string | undefined): string | undefined =>
-  etag !== undefined && node.queue.version >= VERSION_10 ? `"${etag}"` : undefined;
+  etag !== undefined && has(node.queue, 'etags') ? `"${etag}"` : undefined;
 
 /** Returns the `ETag` response header, if there is an ETag. */
 export const etagHead = (etag: string | undefined): string[] =>

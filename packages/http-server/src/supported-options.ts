@@ -1,16 +1,17 @@
 // Options that a leader of an older release would ignore. Every node checks them before it forwards a request.
 import type { V1EndpointName } from '@rrmq/contract';
-import { VERSION_10 } from '@rrmq/queue';
+import type { Feature } from '@rrmq/contract/features';
 import type { Call, Route } from './call.ts';
-import { checkVersion } from './cluster-version.ts';
+import { checkFeature } from './cluster-version.ts';
 import { readParameter } from './parameters.ts';
 
-const needsVersion10 =
-  (isUsed: (call: Call) => boolean): Route['checkSupport'] =>
+const needs =
+  (feature: Feature, isUsed: (call: Call) => boolean): Route['checkSupport'] =>
   (call) =>
-    isUsed(call) ? checkVersion(call.node, VERSION_10) : undefined;
+    isUsed(call) ? checkFeature(call.node, feature) : undefined;
 
-const preconditions = needsVersion10(
+const preconditions = needs(
+  'etags',
   ({ headers }) => (headers['if-match'] ?? headers['if-none-match']) !== undefined,
 );
 
@@ -21,5 +22,5 @@ export const supportChecks: Partial<Record<V1EndpointName, Route['checkSupport']
   deleteSchedule: preconditions,
   subscribe: preconditions,
   unsubscribe: preconditions,
-  restoreBackup: needsVersion10((call) => readParameter(call, 'restorePaused') === 'true'),
+  restoreBackup: needs('pausedRestores', (call) => readParameter(call, 'restorePaused') === 'true'),
 };

@@ -1,8 +1,8 @@
 // The ETag of a schedule or a subscription is a hash of its definition, so it needs no storage and survives a restore.
 // Commands compare ETags, which makes the hashed bytes part of the rules of cluster version 10.
 import { createHash } from 'node:crypto';
+import { type Feature, newerFeature } from '@rrmq/contract/features';
 import { maybe, optional, struct, textWithin } from './bytes/layout.ts';
-import { VERSION_10, VERSION_5 } from './versions.ts';
 
 /** Number of base64url characters in an ETag. 132 bits rule out accidental collisions. */
 const ETAG_LENGTH = 22;
@@ -21,6 +21,6 @@ export interface Conditional {
 export const expectedField = (flag: number) =>
   optional(flag, struct({ etag: maybe(textWithin(ETAG_LENGTH, ETAG_LENGTH)) }));
 
-/** Returns the cluster version that a schedule or subscription command needs. */
-export const conditionVersion = ({ expected }: Conditional): number =>
-  expected === undefined ? VERSION_5 : VERSION_10;
+/** Returns the newest feature of a command that needs `unconditional` when it has no condition. */
+export const conditionalFeature = ({ expected }: Conditional, unconditional: Feature): Feature =>
+  expected === undefined ? unconditional : newerFeature(unconditional, 'etags');

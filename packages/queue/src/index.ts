@@ -4,6 +4,7 @@ export {
   type Command,
   type DecodedCommand,
   commandEffect,
+  commandFeature,
   commandVersion,
   decodeCommand,
   encodeCommand,
@@ -146,7 +147,7 @@ export {
   /** @internal */ type RetryOverrides,
   /** @internal */ type StepRef,
   /** @internal */ type TypedAttribute,
-  /** @internal */ jobVersionOf,
+  /** @internal */ messagesFeature,
   /** @internal */ typedCostOf,
 } from './message/job-fields.ts';
 export {
@@ -200,16 +201,7 @@ export type {
   /** @internal */ Tag,
   /** @internal */ TopicLimits,
 } from './state/topics/topic-settings.ts';
-export {
-  /** @internal */ VERSION_3,
-  /** @internal */ VERSION_5,
-  /** @internal */ VERSION_6,
-  /** @internal */ VERSION_7,
-  /** @internal */ VERSION_8,
-  /** @internal */ VERSION_9,
-  /** @internal */ VERSION_10,
-  /** @internal */ VERSION_11,
-} from './versions.ts';
+export { /** @internal */ hasAllFeatures } from './versions.ts';
 
 // Deprecated: these names remain only for compatibility with earlier releases.
 
@@ -293,6 +285,7 @@ export {
   /** @deprecated */ TOKEN_ID_LENGTH_MAX,
   /** @deprecated */ TTL_MS_MAX,
 } from './limits.ts';
+export { /** @deprecated */ jobVersionOf } from './message/job-fields.ts';
 export {
   /** @deprecated */ type LeasedRun,
   /** @deprecated */ type TokenParts,
@@ -361,4 +354,13 @@ export type {
   /** @deprecated */ WriteLevels,
 } from './store/store-map.ts';
 export type { /** @deprecated */ ReceivingStore, /** @deprecated */ Store } from './store/store.ts';
-export { /** @deprecated */ VERSION_5 as PROTOCOL_OF_WORKFLOWS } from './versions.ts';
+export {
+  /** @deprecated */ VERSION_3,
+  /** @deprecated */ VERSION_5,
+  /** @deprecated */ VERSION_6,
+  /** @deprecated */ VERSION_7,
+  /** @deprecated */ VERSION_8,
+  /** @deprecated */ VERSION_9,
+  /** @deprecated */ VERSION_10,
+  /** @deprecated */ VERSION_5 as PROTOCOL_OF_WORKFLOWS,
+} from './versions.ts';

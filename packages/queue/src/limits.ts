@@ -1,6 +1,6 @@
 // The limits of the state machine. Changing one changes the effect of committed entries, so it needs a new cluster
 // version. `@rrmq/contract` has its own copies for validating requests, and `test/limits.test.ts` compares the two.
-import { VERSION_3, VERSION_11 } from './versions.ts';
+import { FEATURES, has } from '@rrmq/contract/features';
 
 /**
  * Maximum number of messages per command, which keeps a single command from delaying heartbeats. At about 1 µs per
@@ -207,8 +207,8 @@ export interface Budget {
   deferred: number;
 }
 
-export function newBudget(limits = INITIAL_BUDGET, version = VERSION_3): Budget {
-  const charges = version >= VERSION_11 ? { bytes: 0, messages: undefined } : undefined;
+export function newBudget(limits = INITIAL_BUDGET, version: number = FEATURES.base): Budget {
+  const charges = has(version, 'chargedCopies') ? { bytes: 0, messages: undefined } : undefined;
   return { limits, left: limits.steps, charges, bytes: 0, deadBytes: 0, deferred: 0 };
 }
 

@@ -1,3 +1,4 @@
+import { UNRECORDED_VERSION_MAX } from '@rrmq/contract/features';
 import {
   type ClockStep,
   LogCorrupt,
@@ -41,7 +42,7 @@ import { dirtyBytesOf, flushState } from './state/persistence/flush.ts';
 import { type QueueState, setClocks } from './state/queue-state.ts';
 import { StoreCorrupt } from './store/store-map.ts';
 import { findViolations } from './verify/invariants.ts';
-import { VERSION_5, VERSION_MAX } from './versions.ts';
+import { VERSION_MAX } from './versions.ts';
 
 /**
  * The replicated state machine of the queue. Recent changes are in memory, and everything else is in a store. The state
@@ -213,7 +214,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   }
 
   get protocolUsed(): number {
-    return this.version < VERSION_5 ? 0 : this.version;
+    return this.version < UNRECORDED_VERSION_MAX ? 0 : this.version;
   }
 
   subscriptions(topic: string): View.SubscriptionsView | undefined {

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
+import { FEATURES } from '@rrmq/contract/features';
 import type { AwsCall, AwsDialect, AwsReply } from '@rrmq/http-server';
-import { VERSION_9 } from '@rrmq/queue';
 import type { Action, Service } from './action.ts';
 import { sqsActions } from './actions/sqs-actions.ts';
 import { authenticate } from './auth/authenticate.ts';
@@ -31,7 +31,7 @@ const metricNames = new Map<string | undefined, string>([
 
 /** Serves SQS and SNS. Pass this object to `createHttpServer`. */
 export const awsDialect: AwsDialect = {
-  clusterVersion: VERSION_9,
+  clusterVersion: FEATURES.awsApi,
   // The action of a Query request is unknown until the body has been read.
   nameOf: (request) => metricNames.get(targetOf(request)) ?? 'aws.other',
   serve,

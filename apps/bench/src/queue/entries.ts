@@ -1,9 +1,9 @@
+import { has } from '@rrmq/contract/features';
 import {
   type Command,
   NodeStoreHost,
   QueueMachine,
   type QueueResult,
-  VERSION_6,
   VERSION_MAX,
   encodeCommand,
 } from '@rrmq/queue';
@@ -77,7 +77,7 @@ export async function measureEntry(
     tookMs = Math.min(performance.now() - startedMs, (user + system) / 1000);
     return result;
   };
-  if (version >= VERSION_6) apply({ kind: 'raise-version', version });
+  if (has(version, 'recordedVersion')) apply({ kind: 'raise-version', version });
   apply({ kind: 'create-topic', topic: 't' });
   const command = prepare(apply);
   await machine.flush();

@@ -1,10 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import {
-  type DecodedPlainCommand,
-  type KeySettings,
-  type QueueResult,
-  VERSION_11,
-} from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import type { DecodedPlainCommand, KeySettings, QueueResult } from '@rrmq/queue';
 import { InvariantViolated } from '../report.ts';
 import type { Step } from './rules.ts';
 import type { Shared } from './topic-audit.ts';
@@ -86,7 +82,7 @@ export class BudgetAudit {
   /** Checks that an entry leaves settlements over only if it may have used up its budget, and always makes progress. */
   #checkStop(listed: number, settled: number, { index, view }: Step): void {
     if (settled >= listed) return;
-    if (settled === 0 || !this.isSmall || view.version < VERSION_11)
+    if (settled === 0 || !this.isSmall || !has(view, 'finalOutcomes'))
       throw new InvariantViolated(`entry ${index} applied ${settled} of ${listed} settlements`);
     this.#shared.coverage.add('settlements-left-over');
   }

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type KeyLimits, type Rate, type TopicSettings, VERSION_6 } from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import type { KeyLimits, Rate, TopicSettings } from '@rrmq/queue';
 import type { Coverage } from '../coverage.ts';
 import type { Step } from './rules.ts';
 
@@ -72,7 +73,7 @@ export class RateAudit {
     for (const [index, { at: since, version }] of times.entries()) {
       const count = times.length - index;
       const tokens = burst + Math.floor((limit * (at - since)) / periodMs);
-      const isCapped = version >= VERSION_6 && isStrict(rate) && at - since < periodMs;
+      const isCapped = has(version, 'strictRates') && isStrict(rate) && at - since < periodMs;
       const allowed = isCapped ? Math.min(tokens, limit) : tokens;
       isAtLimit ||= count === allowed;
       if (count <= allowed) continue;

@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { isDeepStrictEqual } from 'node:util';
 import {
   type DecodedMessage,
@@ -6,7 +7,6 @@ import {
   type Schedule,
   type ScheduleRun,
   type ScheduleTiming,
-  VERSION_6,
   scheduleEtag,
 } from '@rrmq/queue';
 import type { Coverage } from '../coverage.ts';
@@ -77,8 +77,8 @@ export class ScheduleAudit {
     for (const [name, { nextAt, runs }] of this.#known) {
       const schedule = find(name, now);
       if (schedule.nextAt === nextAt && runsOf(schedule) === runs) continue;
-      const has = `has ${runsOf(schedule)} runs and is due at ${schedule.nextAt}`;
-      fail(now, name, `${has}, but the log implies ${runs} runs and a due time of ${nextAt}`);
+      const actual = `has ${runsOf(schedule)} runs and is due at ${schedule.nextAt}`;
+      fail(now, name, `${actual}, but the log implies ${runs} runs and a due time of ${nextAt}`);
     }
   }
 
@@ -105,7 +105,7 @@ export class ScheduleAudit {
     } else if (command.paused !== known.paused) {
       known.paused = command.paused;
       if (!command.paused) known.nextAt = command.nextAt;
-      else if (now.view.version < VERSION_6) known.nextAt = undefined;
+      else if (!has(now.view, 'pausedScheduleTimes')) known.nextAt = undefined;
       if (!command.paused) this.#coverage.add('schedule-resumed');
     }
   }
@@ -116,7 +116,8 @@ export class ScheduleAudit {
       return;
     }
     const kept = isDeepStrictEqual(put.timing, known.put.timing) ? known.nextAt : undefined;
-    known.nextAt = known.paused && now.view.version < VERSION_6 ? undefined : (kept ?? put.nextAt);
+    known.nextAt =
+      known.paused && !has(now.view, 'pausedScheduleTimes') ? undefined : (kept ?? put.nextAt);
     known.put = put;
     this.#coverage.add('schedule-replaced');
   }

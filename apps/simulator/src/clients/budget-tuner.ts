@@ -1,10 +1,9 @@
+import { has } from '@rrmq/contract/features';
 import {
   type Command,
   REQUEST_HASH_BYTES,
   SECRET_BYTES,
   type TopicSettings,
-  VERSION_6,
-  VERSION_11,
   defaultKeySettings,
 } from '@rrmq/queue';
 import { pick } from '../random.ts';
@@ -46,9 +45,9 @@ export class BudgetTuner {
     const client = this.#client;
     if (!client.startCall()) return;
     const machine = client.target()?.machine;
-    if (machine === undefined || machine.version < VERSION_6) return this.start();
+    if (machine === undefined || !has(machine, 'entryBudget')) return this.start();
     client.propose(this.#command(), () => this.start());
-    if (machine.version >= VERSION_11 && client.calls % REPEAT_EVERY === 0)
+    if (has(machine, 'repeatedResponses') && client.calls % REPEAT_EVERY === 0)
       this.#repeatWithOtherCommand();
     const topic = pick(client.random, WORKFLOW_TOPICS);
     const settings = machine.topic(topic)?.settings;

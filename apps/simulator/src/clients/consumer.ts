@@ -1,11 +1,5 @@
-import {
-  type Command,
-  type Delivery,
-  type QueueResult,
-  type Receive,
-  type Settlement,
-  VERSION_6,
-} from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import type { Command, Delivery, QueueResult, Receive, Settlement } from '@rrmq/queue';
 import type { Outcome } from '@rrmq/raft';
 import { pick, pickWeighted } from '../random.ts';
 import type { Client } from './client.ts';
@@ -204,7 +198,7 @@ export class Consumer {
 
   #prefetch(): { readonly prefetch?: true } {
     const version = this.#client.target()?.machine.version ?? 0;
-    const mayPrefetch = this.prefetchChance > 0 && version >= VERSION_6;
+    const mayPrefetch = this.prefetchChance > 0 && has(version, 'prefetchFlag');
     return mayPrefetch && this.#client.random.chance(this.prefetchChance) ? { prefetch: true } : {};
   }
 

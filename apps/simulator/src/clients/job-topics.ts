@@ -1,8 +1,8 @@
+import { has } from '@rrmq/contract/features';
 import {
   type QueueView,
   type Retention,
   type TopicSettings,
-  VERSION_8,
   defaultTopicSettings,
 } from '@rrmq/queue';
 import type { SimRandom } from '@rrmq/raft/testing';
@@ -15,7 +15,7 @@ export const JOB_SCHEDULE = 'poll';
 export const isJobTopic = (name: string): boolean => JOB_TOPICS.some((each) => each === name);
 
 /** Whether a node has seen the cluster reach the version that job features need. */
-export const supportsJobs = (view: QueueView): boolean => view.version >= VERSION_8;
+export const supportsJobs = (view: QueueView): boolean => has(view, 'jobs');
 
 /** Returns random settings. The bounds are small, so that each one takes effect within a few seconds. */
 export function jobSettings(random: SimRandom, view: QueueView): TopicSettings {

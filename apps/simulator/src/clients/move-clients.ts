@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import {
   type NewMessage,
   type PlainCommand,
@@ -5,7 +6,6 @@ import {
   SECRET_BYTES,
   type Settlement,
   type TopicSettings,
-  VERSION_9,
   defaultTopicSettings,
 } from '@rrmq/queue';
 import type { SimRandom } from '@rrmq/raft/testing';
@@ -78,7 +78,7 @@ export function startMoveAdmin(client: Client): void {
     return { kind: 'publish', topic, producer: undefined, messages };
   };
   repeat(client, ADMIN_THINK_MS, (view, done) => {
-    if (view.version < VERSION_9) return done();
+    if (!has(view, 'moveTasks')) return done();
     const command = commandFor(view);
     return client.retry(client.once(command), (result) => {
       requireResult(command.kind, result, EXPECTED_ERRORS);

@@ -1,8 +1,8 @@
+import { has } from '@rrmq/contract/features';
 import {
   type PlainCommand,
   type QueueView,
   type ScheduleTiming,
-  VERSION_10,
   firstTime,
   resumeTime,
   subscriptionEtag,
@@ -134,7 +134,7 @@ const INITIAL_ACTIONS = [subscribe, subscribe, subscribe, subscribe, putSchedule
 /** Makes some changes conditional on the ETag in a view that may be stale, or on the absence of the resource. */
 function withCondition(command: PlainCommand, view: QueueView): PlainCommand {
   const choice = view.appliedIndex % 8;
-  if (view.version < VERSION_10 || choice > 3) return command;
+  if (!has(view, 'etags') || choice > 3) return command;
   const expecting = (etag: string | undefined) => ({ etag: choice === 0 ? undefined : etag });
   if ('name' in command && command.kind !== 'run-schedule')
     return { ...command, expected: expecting(view.schedules.etagOf(command.name)) };

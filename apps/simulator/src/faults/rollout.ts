@@ -1,4 +1,5 @@
-import { type QueueMachine, VERSION_5 } from '@rrmq/queue';
+import { UNRECORDED_VERSION_MAX } from '@rrmq/contract/features';
+import type { QueueMachine } from '@rrmq/queue';
 import type { NodeId } from '@rrmq/raft';
 import type { Cluster, SimQueueHost } from '../cluster.ts';
 import type { Coverage } from '../coverage.ts';
@@ -20,7 +21,7 @@ export class Rollout {
     this.isHeld = first !== NEW;
     this.first = first;
     this.held = { ...NEW, heldVersion: first.supportedVersion };
-    this.#version = this.isHeld ? first.supportedVersion : VERSION_5;
+    this.#version = this.isHeld ? first.supportedVersion : UNRECORDED_VERSION_MAX;
     this.#hosts = hosts;
   }
 

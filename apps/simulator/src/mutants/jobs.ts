@@ -137,12 +137,12 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/settle.ts',
-        find: 'version >= VERSION_11 && !hasBytes(budget)',
+        find: "has(version, 'finalOutcomes') && !hasBytes(budget)",
         replace: 'false',
       },
       {
         file: 'queue/src/lifecycle/dead-letter.ts',
-        find: 'state.version < VERSION_11 && ',
+        find: "!has(state, 'finalOutcomes') && ",
         replace: '',
       },
     ],

@@ -73,8 +73,9 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/state/topics/topic-record.ts',
-        find: 'LIMITING.write(to, limiting);',
-        replace: 'LIMITING.write(to, { ...limiting, bucket: undefined });',
+        find: 'OPTIONAL_PARTS.write(to, topic);',
+        replace:
+          'OPTIONAL_PARTS.write(to, { ...topic, limiting: topic.limiting && { ...topic.limiting, bucket: undefined } });',
       },
     ],
   },
@@ -84,7 +85,7 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/state/limits/rate.ts',
-        find: 'version >= VERSION_6 && needsStrictRule(rate)',
+        find: "has(version, 'strictRates') && needsStrictRule(rate)",
         replace: 'false',
       },
     ],

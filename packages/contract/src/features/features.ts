@@ -102,9 +102,9 @@ export interface Versioned {
 /** The newest version whose nodes neither record their version in the log nor report it to clients. */
 export const UNRECORDED_VERSION_MAX: number = FEATURES.recordedVersion - 1;
 
-/** Returns whether a cluster has a feature. */
-export const has = ({ version }: Versioned, feature: Feature): boolean =>
-  version >= FEATURES[feature];
+/** Returns whether a cluster, or a cluster version, has a feature. */
+export const has = (cluster: Versioned | number, feature: Feature): boolean =>
+  (typeof cluster === 'number' ? cluster : cluster.version) >= FEATURES[feature];
 
 /** Returns the feature that needs the higher cluster version, or the first one if they need the same. */
 export const newerFeature = (first: Feature, second: Feature): Feature =>

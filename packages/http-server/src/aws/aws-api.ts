@@ -1,8 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { V1_TIMEOUT_MS, headers } from '@rrmq/contract';
+import { has } from '@rrmq/contract/features';
 import type { WebPages } from '../access/web-pages.ts';
 import type { ApiStyle, Route } from '../call.ts';
-import { checkVersion, isUnopposed } from '../cluster-version.ts';
+import { checkFeature, willHaveSoon } from '../cluster-version.ts';
 import { INTERNAL_ERROR, NO_LEADER, NOT_COMMITTED_IN_TIME } from '../errors.ts';
 import { ErrorReply, type Reply, headOf } from '../reply.ts';
 import { isArriving } from '../request-body.ts';
@@ -46,7 +47,7 @@ export class AwsApi {
 
   serve(response: ServerResponse): void {
     const dialect = this.#dialect;
-    if (dialect !== undefined && this.#options.node.queue.version >= dialect.clusterVersion)
+    if (dialect !== undefined && has(this.#options.node.queue, 'awsApi'))
       this.#admit(dialect, response);
     else void this.#serveWhenReady(response);
   }
@@ -84,7 +85,7 @@ export class AwsApi {
     try {
       this.#loading ??= load();
       this.#dialect = await this.#loading;
-      const error = await untilVersion(node, this.#dialect.clusterVersion, response);
+      const error = await untilSupported(node, response);
       if (!response.destroyed) this.#admit(this.#dialect, response, error);
     } catch (error) {
       node.log.error({ err: error }, 'failed to serve an SQS request');
@@ -94,25 +95,22 @@ export class AwsApi {
 }
 
 /**
- * Waits until this node knows whether the cluster has reached a version, and returns an error if it has not. The node
+ * Waits until this node knows whether the cluster supports the AWS APIs, and returns an error if it does not. The node
  * that the client connects to decides, because a leader with an older release would not understand the request.
  */
-async function untilVersion(
+async function untilSupported(
   node: ServingNode,
-  version: number,
   response: ServerResponse,
 ): Promise<ErrorReply | undefined> {
-  const { group, queue, admin, leaderChanges } = node;
+  const { group, queue, leaderChanges } = node;
   const giveUpAtMs = performance.now() + VERSION_WAIT_MS_MAX;
-  while (queue.version < version) {
+  while (!has(queue, 'awsApi')) {
     const isCurrent = await new Promise<boolean>((resolve) =>
       group.read(({ kind }) => resolve(kind === 'ready')),
     );
-    if (queue.version >= version) break;
-    const outdated = isCurrent ? checkVersion(node, version) : undefined;
-    // The leader of a new cluster is about to record the version.
-    const isNew = queue.topicsCreated === 0 && isUnopposed(admin.gauges().versions, version);
-    if (outdated !== undefined && !isNew) return outdated;
+    if (has(queue, 'awsApi')) break;
+    const outdated = isCurrent ? checkFeature(node, 'awsApi') : undefined;
+    if (outdated !== undefined && !willHaveSoon(node, 'awsApi')) return outdated;
     if (response.destroyed || performance.now() >= giveUpAtMs) return outdated ?? NO_LEADER;
     await new Promise<void>((resolve) => leaderChanges.next(resolve));
   }

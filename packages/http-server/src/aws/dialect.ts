@@ -21,7 +21,7 @@ export interface AwsReply {
 
 /** The AWS protocols and actions. `@rrmq/sqs` implements this interface. */
 export interface AwsDialect {
-  /** The cluster version that the actions need. */
+  /** @deprecated The server checks the feature `awsApi` instead. */
   readonly clusterVersion: number;
   /** Returns the name of a request in metrics, which must come from a small, fixed set. */
   nameOf(request: IncomingMessage): string;

@@ -147,3 +147,54 @@ export function struct<Value>(fields: Fields<Value>): Struct<Value> {
     },
   };
 }
+
+/** Optional fields of a record that are stored together. */
+export interface Part<Value> {
+  /** The bit that marks the part as present. Bits are stored on disk, so never reuse one. */
+  readonly bit: number;
+  readonly fields: Partial<Fields<Value>>;
+  /** Returns whether the part must be stored. By default, it is stored if one of its fields is defined. */
+  readonly isPresent?: (value: Value) => boolean;
+}
+
+export const hasPart = <Value>(value: Value, { fields, isPresent }: Part<Value>): boolean =>
+  isPresent?.(value) ??
+  Object.keys(fields).some((name) => value[name as keyof Value] !== undefined);
+
+/**
+ * Encodes the optional parts at the end of a record, in groups of eight: `| u8 bits | the present parts |`. The first
+ * group is always stored, and empty groups at the end are omitted, so a new part leaves other records unchanged.
+ */
+export function trailingParts<Value extends object>(
+  absent: Value,
+  parts: readonly Part<Value>[],
+): Layout<Value> {
+  const all = parts.map((part) => ({
+    ...part,
+    layout: struct(part.fields as Fields<Value>),
+    group: part.bit >> 3,
+    flag: 1 << (part.bit & 7),
+  }));
+  const joinFlags = (some: typeof all): number => some.reduce((flags, { flag }) => flags | flag, 0);
+  return {
+    write(to, value) {
+      const present = all.filter((part) => hasPart(value, part));
+      for (let group = 0; group <= (present.at(-1)?.group ?? 0); group += 1) {
+        const stored = present.filter((part) => part.group === group);
+        to.u8(joinFlags(stored));
+        for (const { layout } of stored) layout.write(to, value);
+      }
+    },
+    read(from) {
+      const value = { ...absent };
+      for (let group = 0; group === 0 || (from.left > 0 && !from.failed); group += 1) {
+        const flags = from.u8();
+        const stored = all.filter((part) => part.group === group && (flags & part.flag) !== 0);
+        const isNeedless = group > 0 && flags === 0 && from.left === 0;
+        if (isNeedless || joinFlags(stored) !== flags) from.fail();
+        for (const { layout } of stored) Object.assign(value, layout.read(from));
+      }
+      return value;
+    },
+  };
+}

@@ -29,6 +29,7 @@ export interface Advance {
 export const ADVANCE = defineCommand<Advance>({
   kind: 'advance',
   number: 14,
+  feature: () => 'base',
   effect: 'shrinks',
   fields: {},
   apply: advance,

@@ -13,6 +13,7 @@ export interface CancelRedrive {
 export const CANCEL_REDRIVE = defineCommand<CancelRedrive>({
   kind: 'cancel-redrive',
   number: 17,
+  feature: () => 'base',
   effect: 'shrinks',
   fields: { topic: TOPIC_NAME },
   apply: onTopic((state, topic) => {

@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { checksumOf } from '../bytes/checksum.ts';
 import {
   FIELD,
@@ -28,7 +29,7 @@ import { CHANGE_BYTES } from '../state/persistence/rows.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_5, VERSION_6, useVersion5 } from '../versions.ts';
+import { recordUse } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
 /**
@@ -56,7 +57,7 @@ export interface ChangeMessage {
 export const CHANGE_MESSAGE = defineCommand<ChangeMessage>({
   kind: 'change-message',
   number: 22,
-  minVersion: () => VERSION_5,
+  feature: () => 'messageChanges',
   effect: 'grows',
   fields: {
     topic: TOPIC_NAME,
@@ -91,7 +92,7 @@ function change(state: QueueState, topic: Topic, command: ChangeMessage): QueueR
   topic.bytes += after.body.length - before.body.length;
   state.dirty.touched(topic, CHANGE_BYTES + after.body.length);
   state.dirty.addAttributes(attributeBytesOf(after.attributes) + typedCostOf(after.job));
-  useVersion5(state);
+  recordUse(state, 'messageChanges');
   const isRetimed = command.delayMs !== undefined || command.deliverAt !== undefined;
   const retimed = row.delay?.waits ? waitOf(command) : delayOf(state, command);
   const delay = isRetimed ? retimed : row.delay;
@@ -107,7 +108,7 @@ function change(state: QueueState, topic: Topic, command: ChangeMessage): QueueR
 
 /** Hashes the new version of a message, because the result of a change does not describe that version. */
 function hashChange(state: QueueState, topic: Topic, sequence: number, until = 0): void {
-  if (state.version < VERSION_6) return;
+  if (!has(state, 'hashedEffects')) return;
   const message = topic.live.get(sequence);
   hashEffect(state, Effect.changed, topic, message.readHead());
   for (const part of [message.head(), message.body()])

@@ -25,6 +25,7 @@ export interface CreateToken {
 export const CREATE_TOKEN = defineCommand<CreateToken>({
   kind: 'create-token',
   number: 18,
+  feature: () => 'base',
   effect: 'grows',
   fields: {
     id: TOKEN_ID,
@@ -54,6 +55,7 @@ export interface DeleteToken {
 export const DELETE_TOKEN = defineCommand<DeleteToken>({
   kind: 'delete-token',
   number: 19,
+  feature: () => 'base',
   effect: 'shrinks',
   fields: { id: TOKEN_ID },
   apply({ tokens }, { id }) {
@@ -71,6 +73,7 @@ export interface RequireTokens {
 export const REQUIRE_TOKENS = defineCommand<RequireTokens>({
   kind: 'require-tokens',
   number: 20,
+  feature: () => 'base',
   effect: 'shrinks',
   fields: { required: BOOLEAN },
   apply({ tokens }, { required }) {

@@ -1,8 +1,9 @@
+import { FEATURES, type Feature, has } from '@rrmq/contract/features';
 import { NotInLog } from '@rrmq/raft';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
-import { VERSION_5, VERSION_6, VERSION_MAX, VersionUnsupported } from '../versions.ts';
+import { VersionUnsupported, canDecode, hasAllFeatures } from '../versions.ts';
 import { CREATE_TOKEN, DELETE_TOKEN, REQUIRE_TOKENS } from './client-tokens.ts';
 import { COMPARE_STATES } from './compare-states.ts';
 import { CommandTable } from './definition.ts';
@@ -65,9 +66,12 @@ export function commandEffect(command: Command): 'grows' | 'shrinks' {
   return COMMANDS.get(plain.kind).effect;
 }
 
+/** Returns the newest feature that a command needs. */
+export const commandFeature = (command: Command): Feature => COMMANDS.feature(command);
+
 /** Returns the cluster version that must be in effect before a command is proposed. */
 export function commandVersion(command: Command): number {
-  return COMMANDS.minVersion(command);
+  return FEATURES[commandFeature(command)];
 }
 
 /**
@@ -78,8 +82,7 @@ export function applyCommand(state: QueueState, bytes: Buffer): QueueResult {
   const command = decodeCommand(bytes);
   if (command === undefined) return rejectUndecodable(state, bytes);
   // A release of the current version cannot decode a newer command, so every release must reject that command.
-  const allowed = Math.max(state.version, VERSION_5);
-  if (allowed < VERSION_MAX && COMMANDS.minVersion(command) > allowed)
+  if (!hasAllFeatures(state) && !canDecode(state, COMMANDS.feature(command)))
     return refused('malformed-command');
   const definition = COMMANDS.get(command.kind);
   if (state.restore !== undefined && !definition.worksDuringRestore) return refused('restoring');
@@ -96,6 +99,7 @@ export function applyCommand(state: QueueState, bytes: Buffer): QueueResult {
 
 /** Rejects a malformed command. An unknown command is fatal instead, because a newer node may be applying it. */
 function rejectUndecodable({ version, index }: QueueState, bytes: Buffer): QueueResult {
-  if (version < VERSION_6 || !COMMANDS.isUnknown(bytes)) return refused('malformed-command');
+  if (!has(version, 'recordedVersion') || !COMMANDS.isUnknown(bytes))
+    return refused('malformed-command');
   throw new VersionUnsupported(`entry ${index} contains a command that this release does not know`);
 }

@@ -15,6 +15,7 @@ export interface CompareStates {
 export const COMPARE_STATES = defineCommand<CompareStates>({
   kind: 'compare-states',
   number: 16,
+  feature: () => 'base',
   effect: 'shrinks',
   worksDuringRestore: true,
   fields: { index: U64, hash: U64 },

@@ -2,10 +2,15 @@ import { optional } from '../bytes/layout.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { type QueueState, registerTopic } from '../state/queue-state.ts';
 import { newTopicRecord } from '../state/topics/topic-record.ts';
-import { SETTINGS, TOPIC_NAME, type TopicSettings } from '../state/topics/topic-settings.ts';
+import {
+  SETTINGS,
+  TOPIC_NAME,
+  type TopicSettings,
+  settingsFeature,
+} from '../state/topics/topic-settings.ts';
 import { topicOf } from '../state/topics/topic.ts';
 import { defineCommand } from './definition.ts';
-import { applySettings, settingsVersion } from './update-topic.ts';
+import { applySettings } from './update-topic.ts';
 
 export interface CreateTopic {
   readonly kind: 'create-topic';
@@ -18,7 +23,7 @@ export interface CreateTopic {
 export const CREATE_TOPIC = defineCommand<CreateTopic>({
   kind: 'create-topic',
   number: 1,
-  minVersion: settingsVersion,
+  feature: ({ settings }) => (settings === undefined ? 'base' : settingsFeature(settings)),
   effect: 'grows',
   fields: { topic: TOPIC_NAME, settings: optional(1, SETTINGS) },
   apply: createTopic,

@@ -1,3 +1,4 @@
+import { type Feature, has } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteCounter, type ByteSink, ByteWriter } from '../bytes/byte-writer.ts';
@@ -6,7 +7,6 @@ import { finishFlowTasks } from '../lifecycle/flow-tasks.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_3, VERSION_11 } from '../versions.ts';
 
 /**
  * Defines the encoding and behavior of one kind of command. All commands have the same little-endian header:
@@ -14,7 +14,7 @@ import { VERSION_3, VERSION_11 } from '../versions.ts';
  *     | u8 version = 1 | u8 number | u16 flags | fields |
  *
  * These bytes are stored in logs, so their meaning must never change. A new feature needs a new number or flag,
- * and a new cluster version in `minVersion`.
+ * and an entry in `FEATURES` with a new cluster version.
  */
 export interface CommandDefinition<Given extends Kinded, Decoded = Given> {
   readonly kind: Given['kind'];
@@ -27,8 +27,8 @@ export interface CommandDefinition<Given extends Kinded, Decoded = Given> {
   readonly effect: 'grows' | 'shrinks';
   /** If set, the command is allowed during a restore. Commands without this flag are rejected until the restore finishes. */
   readonly worksDuringRestore?: true;
-  /** Returns the cluster version that the command needs. Omit this method if every version supports the command. */
-  minVersion?(command: Given | Decoded): number;
+  /** Returns the newest feature that the command needs. The leader proposes it only if the cluster has that feature. */
+  feature(command: Given | Decoded): Feature;
   /**
    * Returns whether the command selects messages by their state. Such a command must not see a step that is still
    * waiting, or not yet dead, only because an earlier entry ran out of budget.
@@ -114,15 +114,15 @@ export class CommandTable<Given extends Kinded, Decoded> {
     return definition;
   }
 
-  /** Returns the cluster version that a command needs. */
-  minVersion(command: Given | (Decoded & Kinded)): number {
-    return this.get(command.kind).minVersion?.(command) ?? VERSION_3;
+  /** Returns the newest feature that a command needs. */
+  feature(command: Given | (Decoded & Kinded)): Feature {
+    return this.get(command.kind).feature(command);
   }
 
   /** Applies a decoded command. */
   apply(state: QueueState, command: Decoded & { readonly kind: Given['kind'] }): QueueResult {
     const definition = this.get(command.kind);
-    const mustWait = state.version >= VERSION_11 && definition.selectsByState?.(command) === true;
+    const mustWait = has(state, 'finalOutcomes') && definition.selectsByState?.(command) === true;
     if (mustWait && !finishFlowTasks(state)) return refused('dependents-pending');
     return definition.apply(state, command);
   }

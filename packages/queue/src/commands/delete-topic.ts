@@ -19,6 +19,7 @@ export interface DeleteTopic {
 export const DELETE_TOPIC = defineCommand<DeleteTopic>({
   kind: 'delete-topic',
   number: 8,
+  feature: () => 'base',
   effect: 'shrinks',
   fields: { topic: TOPIC_NAME, expected: optional(1, TOPIC_VERSION) },
   apply: onTopic(deleteTopic),

@@ -1,10 +1,11 @@
+import { newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { BOOLEAN, u64From } from '../bytes/layout.ts';
 import { freeCapacity, loadOf, refusalOf } from '../lifecycle/capacity.ts';
 import { addMessage } from '../lifecycle/transitions.ts';
 import { FLOW_DEPENDENCIES_MAX, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
-import { STEP_NAME, jobVersionOf } from '../message/job-fields.ts';
+import { STEP_NAME, messagesFeature } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { NewMessage } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
@@ -14,7 +15,6 @@ import { jobsOf } from '../state/jobs/topic-jobs.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_8 } from '../versions.ts';
 import { type CommandDefinition, defineCommand, encodeAs } from './definition.ts';
 import { cancelMessage } from './remove.ts';
 
@@ -50,7 +50,8 @@ type DecodedStep = NewStep<IncomingMessage>;
 export const PUBLISH_FLOW: CommandDefinition<PublishFlow, DecodedPublishFlow> = {
   kind: 'publish-flow',
   number: 34,
-  minVersion: ({ steps }) => Math.max(VERSION_8, jobVersionOf(steps.map(({ message }) => message))),
+  feature: ({ steps }) =>
+    newerFeature('flows', messagesFeature(steps.map(({ message }) => message))),
   effect: 'grows',
   encode: ({ steps, retentionMs }) =>
     encodeAs(PUBLISH_FLOW.number, 0, (to) => {
@@ -173,7 +174,7 @@ export interface CancelFlow {
 export const CANCEL_FLOW = defineCommand<CancelFlow>({
   kind: 'cancel-flow',
   number: 35,
-  minVersion: () => VERSION_8,
+  feature: () => 'flows',
   effect: 'shrinks',
   fields: { flow: u64From(1) },
   apply: cancelFlow,

@@ -10,7 +10,6 @@ import { type QueueState, noteJobs } from '../state/queue-state.ts';
 import { runningMoveOf } from '../state/topics/move-tasks.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_9 } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 import { pauseMs, redriven, stepOf } from './redrive.ts';
 
@@ -27,7 +26,7 @@ export interface StartMove {
 export const START_MOVE = defineCommand<StartMove>({
   kind: 'start-move',
   number: 36,
-  minVersion: () => VERSION_9,
+  feature: () => 'moveTasks',
   effect: 'grows',
   fields: {
     topic: TOPIC_NAME,
@@ -68,7 +67,7 @@ export interface CancelMove {
 export const CANCEL_MOVE = defineCommand<CancelMove>({
   kind: 'cancel-move',
   number: 37,
-  minVersion: () => VERSION_9,
+  feature: () => 'moveTasks',
   effect: 'shrinks',
   fields: { topic: TOPIC_NAME, number: optional(1, u64From(1)) },
   apply: onTopic((state, topic, { number }) => {

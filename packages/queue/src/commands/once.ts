@@ -1,3 +1,4 @@
+import { has, newerFeature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import { KEY_BYTES_MAX, RESULT_BYTES_MIN } from '../limits.ts';
 import type { StoredRequest } from '../queue-view.ts';
@@ -6,7 +7,6 @@ import { type QueueResult, refused } from '../results/result.ts';
 import { REQUEST_HASH_BYTES, isSameRequest } from '../state/dedup/requests.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { StoreCorrupt } from '../store/store-map.ts';
-import { VERSION_3, VERSION_6, VERSION_11 } from '../versions.ts';
 import { type CommandDefinition, encodeAs } from './definition.ts';
 import { type DecodedPlainCommand, PLAIN_COMMANDS, type PlainCommand } from './plain-commands.ts';
 
@@ -46,9 +46,12 @@ export const ONCE: CommandDefinition<Once, DecodedOnce> = {
   kind: 'once',
   number: 15,
   effect: 'grows',
-  minVersion({ command, resultBytes, request }) {
-    const own = resultBytes === undefined ? VERSION_3 : VERSION_6;
-    return Math.max(PLAIN_COMMANDS.minVersion(command), request === undefined ? own : VERSION_11);
+  feature({ command, resultBytes, request }) {
+    const own = resultBytes === undefined ? 'base' : 'boundedResults';
+    return newerFeature(
+      PLAIN_COMMANDS.feature(command),
+      request === undefined ? own : 'repeatedResponses',
+    );
   },
   encode({ key, command, resultBytes, request }) {
     const bytes = PLAIN_COMMANDS.get(command.kind).encode(command);
@@ -92,7 +95,7 @@ function applyOnce(state: QueueState, once: DecodedOnce): QueueResult {
   const result = PLAIN_COMMANDS.apply(state, command);
   if (!result.ok) return result;
   const stored = encodeResult(result);
-  const isCounted = state.version >= VERSION_6 && hasLargeResult(command);
+  const isCounted = has(state, 'boundedResults') && hasLargeResult(command);
   const size = isCounted ? Math.max(stored.length, RESULT_BYTES_MIN) : undefined;
   requests.remember({ key, command: bytes, request, result: stored, at, bytes: size });
   if (size !== undefined) requests.dropResults(resultBytes, size, state.budget);

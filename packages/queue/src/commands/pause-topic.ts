@@ -17,6 +17,7 @@ export interface PauseTopic {
 export const PAUSE_TOPIC: CommandDefinition<PauseTopic> = {
   kind: 'pause-topic',
   number: 9,
+  feature: () => 'base',
   effect: 'shrinks',
   encode({ topic, publishing, receiving }) {
     const mask = bitsOf(publishing !== undefined, receiving !== undefined);

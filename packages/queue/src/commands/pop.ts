@@ -23,6 +23,7 @@ export interface Pop {
 export const POP: CommandDefinition<Pop> = {
   kind: 'pop',
   number: 3,
+  feature: () => 'base',
   effect: 'shrinks',
   encode: ({ topic }) => encodeAs(POP.number, 0, (to) => to.field(topic)),
   read(from, flags) {

@@ -1,3 +1,4 @@
+import type { Feature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { BytePiece } from '../bytes/byte-writer.ts';
@@ -6,7 +7,7 @@ import { loadOf, freeCapacity } from '../lifecycle/capacity.ts';
 import { addMessage, addRun } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
 import { type IncomingMessage, decodedOf, plainMessage } from '../message/incoming-message.ts';
-import { jobVersionOf } from '../message/job-fields.ts';
+import { messagesFeature } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type NewRun, endsOfRun, readRun, writeRun } from '../message/new-run.ts';
@@ -15,7 +16,6 @@ import type { ProducerStep } from '../state/dedup/producers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_3 } from '../versions.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 
 export interface Publish {
@@ -47,16 +47,16 @@ export const PUBLISH: CommandDefinition<Publish, DecodedPublish> = {
   kind: 'publish',
   number: 2,
   effect: 'grows',
-  minVersion: publishVersion,
+  feature: publishFeature,
   encode: encodePublish,
   read: readPublish,
   apply: onTopic(publish),
 };
 
-function publishVersion(command: Publish | DecodedPublish): number {
-  if ('run' in command && command.run !== undefined) return VERSION_3;
+function publishFeature(command: Publish | DecodedPublish): Feature {
+  if ('run' in command && command.run !== undefined) return 'base';
   const messages = command instanceof ReadPublish ? command.incoming : command.messages;
-  return jobVersionOf(messages);
+  return messagesFeature(messages);
 }
 
 function publish(state: QueueState, topic: Topic, command: DecodedPublish): QueueResult {

@@ -12,7 +12,6 @@ import { type QueueState, noteJobs } from '../state/queue-state.ts';
 import type { PurgeJob } from '../state/topics/topic-record.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import { type Topic, purgedCountOf, stateOf } from '../state/topics/topic.ts';
-import { VERSION_3, VERSION_8 } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
 /** Discards messages that are currently in the topic. Messages published later are not affected. */
@@ -28,7 +27,7 @@ export interface Purge {
 export const PURGE = defineCommand<Purge>({
   kind: 'purge',
   number: 13,
-  minVersion: ({ state }) => (isJobState(state) ? VERSION_8 : VERSION_3),
+  feature: ({ state }) => (isJobState(state) ? 'jobs' : 'base'),
   effect: 'shrinks',
   selectsByState: ({ state }) => state !== 'completed',
   fields: {

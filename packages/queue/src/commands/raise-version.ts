@@ -1,5 +1,6 @@
+import { FEATURES } from '@rrmq/contract/features';
 import { u32Within } from '../bytes/layout.ts';
-import { VERSION_6, ensureSupported } from '../versions.ts';
+import { ensureSupported } from '../versions.ts';
 import { defineCommand } from './definition.ts';
 
 /** Switches to the rules of a newer cluster version, starting with the next entry. The version never decreases. */
@@ -11,9 +12,11 @@ export interface RaiseVersion {
 export const RAISE_VERSION = defineCommand<RaiseVersion>({
   kind: 'raise-version',
   number: 30,
+  // This command introduces `recordedVersion`, so it cannot require that feature.
+  feature: () => 'base',
   effect: 'shrinks',
   worksDuringRestore: true,
-  fields: { version: u32Within(VERSION_6, Infinity) },
+  fields: { version: u32Within(FEATURES.recordedVersion, Infinity) },
   apply(state, { version }) {
     ensureSupported(version, state.supportedVersion);
     const created = version > state.version;

@@ -1,3 +1,4 @@
+import { has, newerFeature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSlice } from '../bytes/byte-writer.ts';
@@ -19,7 +20,6 @@ import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
-import { VERSION_6, VERSION_9, VERSION_11 } from '../versions.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 import { settleAll } from './settle.ts';
 import {
@@ -27,7 +27,7 @@ import {
   type Settlement,
   deliveriesIn,
   readSettlements,
-  settlementsVersion,
+  settlementsFeature,
   writeSettlements,
 } from './settlement.ts';
 
@@ -59,10 +59,12 @@ export const RECEIVE: CommandDefinition<Receive, DecodedReceive> = {
   kind: 'receive',
   number: 10,
   effect: 'shrinks',
-  minVersion: ({ prefetch, settle, sameKey, leaseMs }) =>
-    sameKey || leaseMs === 0
-      ? VERSION_9
-      : Math.max(prefetch ? VERSION_6 : 0, settlementsVersion(settle)),
+  feature({ prefetch, settle, sameKey, leaseMs }) {
+    let feature = settlementsFeature(settle);
+    if (prefetch) feature = newerFeature(feature, 'prefetchFlag');
+    if (sameKey) feature = newerFeature(feature, 'sameKeyReceives');
+    return leaseMs === 0 ? newerFeature(feature, 'zeroLeases') : feature;
+  },
   encode: encodeReceive,
   read: readReceive,
   apply: onTopic(receive),
@@ -104,7 +106,8 @@ function received(
     list: (batchesAnyType = false) => builder.runs(batchesAnyType),
     handles: () => builder.handles(),
   };
-  if (version >= VERSION_11 && settings.retention) Object.assign(result, { retains: true });
+  if (has(version, 'repeatedResponses') && settings.retention)
+    Object.assign(result, { retains: true });
   return Object.defineProperty(result, 'leased', { value });
 }
 

@@ -32,6 +32,7 @@ export interface Redrive {
 export const REDRIVE = defineCommand<Redrive>({
   kind: 'redrive',
   number: 12,
+  feature: () => 'base',
   effect: 'grows',
   selectsByState: () => true,
   fields: {

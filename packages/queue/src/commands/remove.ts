@@ -14,7 +14,6 @@ import type { QueueState } from '../state/queue-state.ts';
 import { SettledAs } from '../state/leases/settlements.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import { type Topic, stateOf } from '../state/topics/topic.ts';
-import { VERSION_4, VERSION_8 } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
 /** Discards or dead-letters specific messages. The caller does not need a lease. */
@@ -36,8 +35,10 @@ export interface Remove {
 export const REMOVE = defineCommand<Remove>({
   kind: 'remove',
   number: 21,
-  minVersion: ({ state, freeDedupId }) =>
-    freeDedupId || isJobState(state) ? VERSION_8 : VERSION_4,
+  feature({ state, freeDedupId }) {
+    if (freeDedupId) return 'freeDedupId';
+    return isJobState(state) ? 'jobs' : 'messageRemoval';
+  },
   effect: 'shrinks',
   selectsByState: ({ state }) => state !== 'all' && state !== 'completed',
   fields: {

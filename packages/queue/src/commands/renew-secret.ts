@@ -1,6 +1,5 @@
 import { FIELD, where } from '../bytes/layout.ts';
 import { SECRET_BYTES } from '../message/lease-token.ts';
-import { VERSION_6 } from '../versions.ts';
 import { defineCommand } from './definition.ts';
 
 /**
@@ -18,7 +17,7 @@ export interface RenewSecret {
 export const RENEW_SECRET = defineCommand<RenewSecret>({
   kind: 'renew-secret',
   number: 32,
-  minVersion: () => VERSION_6,
+  feature: () => 'secretRenewal',
   effect: 'shrinks',
   worksDuringRestore: true,
   fields: { secret: where(FIELD, ({ length }) => length === SECRET_BYTES) },

@@ -9,7 +9,6 @@ import { type QueueRefusal, type QueueResult, refused } from '../results/result.
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_8 } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
 /**
@@ -30,7 +29,7 @@ export interface Replay {
 export const REPLAY = defineCommand<Replay>({
   kind: 'replay',
   number: 33,
-  minVersion: () => VERSION_8,
+  feature: () => 'jobs',
   effect: 'grows',
   fields: {
     topic: TOPIC_NAME,

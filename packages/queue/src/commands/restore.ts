@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { FIELD, TEXT, U32, oneOf, optional } from '../bytes/layout.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { RestoreLedger } from '../snapshot/restore-ledger.ts';
@@ -13,7 +14,6 @@ import { NO_FLOWS } from '../state/jobs/flow-rows.ts';
 import { Flows } from '../state/jobs/flows.ts';
 import { type QueueState, type Restore, abandonSlot, registerTopic } from '../state/queue-state.ts';
 import { liveCount } from '../state/topics/topic.ts';
-import { VERSION_3, VERSION_6, VERSION_10 } from '../versions.ts';
 import { type CommandDefinition, defineCommand } from './definition.ts';
 
 /*
@@ -37,6 +37,7 @@ export interface RestoreBegin {
 export const RESTORE_BEGIN = defineCommand<RestoreBegin>({
   kind: 'restore-begin',
   number: 4,
+  feature: () => 'base',
   effect: 'grows',
   worksDuringRestore: true,
   fields: { backupId: TEXT, text: TEXT },
@@ -91,7 +92,7 @@ export const RESTORE_CHUNK: CommandDefinition<RestoreChunk, DecodedChunk> =
   defineCommand<DecodedChunk>({
     kind: 'restore-chunk',
     number: 5,
-    minVersion: ({ paused }) => (paused ? VERSION_10 : VERSION_3),
+    feature: ({ paused }) => (paused ? 'pausedRestores' : 'base'),
     effect: 'grows',
     worksDuringRestore: true,
     fields: { number: U32, chunk: FIELD, paused: optional(1, oneOf([true])) },
@@ -135,6 +136,7 @@ export interface RestoreEnd {
 export const RESTORE_END = defineCommand<RestoreEnd>({
   kind: 'restore-end',
   number: 6,
+  feature: () => 'base',
   effect: 'grows',
   worksDuringRestore: true,
   fields: {},
@@ -160,7 +162,7 @@ function endRestore(state: QueueState): QueueResult {
   state.producers.resumeCount(Math.max(state.producers.publishes, source.publishes));
   // The restored topics reuse sequences and delivery numbers, so no earlier lease token may stay valid. The next
   // receive command sets a new secret.
-  if (state.version >= VERSION_6) state.secret = undefined;
+  if (has(state, 'secretRenewal')) state.secret = undefined;
   state.tokens.endRestore();
   if (source.tokensRequired) state.tokens.setRequired(true);
   state.restore = undefined;
@@ -186,6 +188,6 @@ function discardRestore(state: QueueState): void {
 
 /** Forgets all flows. From version 10 on, their IDs are not used again. */
 function clearFlows(state: QueueState): void {
-  const created = state.version >= VERSION_10 ? state.flows.record.created : 0;
+  const created = has(state, 'uniqueFlowIds') ? state.flows.record.created : 0;
   state.flows = new Flows(state.rows, { ...NO_FLOWS, created });
 }

@@ -4,7 +4,6 @@ import type { QueueResult } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { SCHEDULE_NAME, TIME_OR_NONE } from '../state/schedules/schedules.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
-import { VERSION_10 } from '../versions.ts';
 import { defineCommand } from './definition.ts';
 import type { PauseSchedule } from './schedules.ts';
 
@@ -29,7 +28,7 @@ const SCHEDULE = struct<ResumedSchedule>({
 export const RESUME_RESTORED = defineCommand<ResumeRestored>({
   kind: 'resume-restored',
   number: 38,
-  minVersion: () => VERSION_10,
+  feature: () => 'pausedRestores',
   effect: 'shrinks',
   fields: {
     topics: listOf(u32Within(0, RESUMED_MAX.topics), TOPIC_NAME),

@@ -1,3 +1,4 @@
+import { has, newerFeature } from '@rrmq/contract/features';
 import {
   BOOLEAN,
   U64,
@@ -8,7 +9,7 @@ import {
   toBytes,
   u32Within,
 } from '../bytes/layout.ts';
-import { type Conditional, conditionVersion, expectedField } from '../etags.ts';
+import { type Conditional, conditionalFeature, expectedField } from '../etags.ts';
 import { chargeBytes, sizeOf } from '../lifecycle/budget.ts';
 import { addWithCopies, routesOf } from '../lifecycle/fan-out.ts';
 import {
@@ -20,7 +21,7 @@ import {
   newBudget,
 } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
-import { jobVersionOf } from '../message/job-fields.ts';
+import { messagesFeature } from '../message/job-fields.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type QueueResult, type Refused, refused } from '../results/result.ts';
 import { type Schedule, type ScheduleRun, type ScheduleTiming, dateOf } from '../schedule.ts';
@@ -33,7 +34,7 @@ import {
   TIMING,
 } from '../state/schedules/schedules.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
-import { VERSION_5, VERSION_6, VERSION_8, useVersion5 } from '../versions.ts';
+import { recordUse } from '../versions.ts';
 import { type CommandDefinition, defineCommand } from './definition.ts';
 import { receiversOf } from './subscribe.ts';
 
@@ -73,11 +74,10 @@ const DEFINITION = {
 const PUT = defineCommand<DecodedPutSchedule>({
   kind: 'put-schedule',
   number: 25,
-  minVersion: (command) =>
-    Math.max(
-      command.overlap ? VERSION_8 : VERSION_5,
-      jobVersionOf([command.message]),
-      conditionVersion(command),
+  feature: (command) =>
+    newerFeature(
+      conditionalFeature(command, command.overlap ? 'scheduleOverlap' : 'schedules'),
+      messagesFeature([command.message]),
     ),
   effect: 'grows',
   fields: {
@@ -118,21 +118,21 @@ function putSchedule(state: QueueState, command: DecodedPutSchedule): QueueResul
     { ...before, name, topic, timing, catchUp, nextAt, version, ...(overlap && { overlap }) },
     message,
   );
-  useVersion5(state);
+  recordUse(state, 'schedules');
   return { ok: true, kind: 'changed', created: known === undefined };
 }
 
 /** Returns whether another schedule fits. From version 8 on, a finished one-off schedule gives up its place. */
 function makeRoom({ schedules, version }: QueueState): boolean {
   if (schedules.size < SCHEDULES_MAX) return true;
-  const finished = version >= VERSION_8 ? schedules.firstFinished : undefined;
+  const finished = has(version, 'scheduleEviction') ? schedules.firstFinished : undefined;
   if (finished !== undefined) schedules.delete(finished.name);
   return finished !== undefined;
 }
 
 /** Returns the `nextAt` that a paused schedule stores. */
 const whilePaused = ({ version }: QueueState, nextAt: number | undefined): number | undefined =>
-  version >= VERSION_6 ? nextAt : undefined;
+  has(version, 'pausedScheduleTimes') ? nextAt : undefined;
 
 const NEW_SCHEDULE = {
   version: 0,
@@ -168,7 +168,7 @@ export interface DeleteSchedule extends Conditional {
 export const DELETE_SCHEDULE = defineCommand<DeleteSchedule>({
   kind: 'delete-schedule',
   number: 26,
-  minVersion: conditionVersion,
+  feature: (command) => conditionalFeature(command, 'schedules'),
   effect: 'shrinks',
   fields: { name: SCHEDULE_NAME, expected: expectedField(1) },
   apply: onSchedule(({ schedules }, { name }) => {
@@ -194,7 +194,7 @@ export interface PauseSchedule extends Conditional {
 export const PAUSE_SCHEDULE = defineCommand<PauseSchedule>({
   kind: 'pause-schedule',
   number: 27,
-  minVersion: conditionVersion,
+  feature: (command) => conditionalFeature(command, 'schedules'),
   effect: 'shrinks',
   fields: {
     name: SCHEDULE_NAME,
@@ -221,7 +221,7 @@ export interface RunSchedule {
 export const RUN_SCHEDULE = defineCommand<RunSchedule>({
   kind: 'run-schedule',
   number: 28,
-  minVersion: () => VERSION_5,
+  feature: () => 'schedules',
   effect: 'grows',
   fields: { name: SCHEDULE_NAME },
   apply: onSchedule((state, schedule) => {
@@ -267,7 +267,7 @@ const DUE = struct<DueSchedule>({
 export const ADVANCE_SCHEDULES = defineCommand<AdvanceSchedules>({
   kind: 'advance-schedules',
   number: 29,
-  minVersion: () => VERSION_5,
+  feature: () => 'schedules',
   effect: 'grows',
   fields: { due: listOf(u32Within(1, MESSAGES_PER_COMMAND_MAX), DUE) },
   isValid: ({ due }) => due.every(({ dueAt, nextAt = Infinity }) => nextAt > dueAt),

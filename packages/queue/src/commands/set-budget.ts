@@ -1,6 +1,5 @@
 import type { BudgetLimits } from '../limits.ts';
 import { BUDGET_LIMITS } from '../state/persistence/meta-record.ts';
-import { VERSION_6 } from '../versions.ts';
 import { defineCommand } from './definition.ts';
 
 /** Changes the budget of all later entries. The limits are in the log, so tuning them needs no new cluster version. */
@@ -12,7 +11,7 @@ export interface SetBudget {
 export const SET_BUDGET = defineCommand<SetBudget>({
   kind: 'set-budget',
   number: 31,
-  minVersion: () => VERSION_6,
+  feature: () => 'entryBudget',
   effect: 'shrinks',
   fields: { limits: BUDGET_LIMITS },
   apply(state, { limits }) {

@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import {
   ackOf,
   afterSettling,
@@ -28,7 +29,6 @@ import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import { type DeliveryId, SettledAs, deliveryKey } from '../state/leases/settlements.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_7, VERSION_11 } from '../versions.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 import { FollowUps } from './follow-ups.ts';
 import {
@@ -36,7 +36,7 @@ import {
   type Settlement,
   deliveriesIn,
   readSettlements,
-  settlementsVersion,
+  settlementsFeature,
   writeSettlements,
 } from './settlement.ts';
 
@@ -56,7 +56,7 @@ export const SETTLE: CommandDefinition<Settle, DecodedSettle> = {
   kind: 'settle',
   number: 11,
   effect: 'shrinks',
-  minVersion: ({ settle }) => settlementsVersion(settle),
+  feature: ({ settle }) => settlementsFeature(settle),
   encode: ({ topic, settle }) =>
     encodeAs(SETTLE.number, 0, (to) => writeSettlements(to.field(topic), settle)),
   read(from, flags) {
@@ -118,7 +118,7 @@ export function settleAll(
 }
 
 const mustStop = ({ version, budget }: QueueState): boolean =>
-  version >= VERSION_11 && !hasBytes(budget);
+  has(version, 'finalOutcomes') && !hasBytes(budget);
 
 /** Returns a new lease for a late ack or extension, if the topic allows that. A late ack must not publish. */
 function lateLease(
@@ -225,7 +225,7 @@ function settleOne(
   const { sequence } = lease;
   if (action === 'progress') return setProgress(state, topic, sequence, item.progress);
   // Every receive and nack copies the history, so it keeps only one long reason. That bounds it to 12 KB.
-  const isLong = reason !== '' && state.version >= VERSION_7 && isLongReason(reason);
+  const isLong = reason !== '' && has(state, 'oneLongReason') && isLongReason(reason);
   const history = isLong ? withShortReasons(lease.history) : lease.history;
   if (action !== 'ack') saveFirstDelivery(state, topic, lease);
   topic.settlements.add({ sequence, delivery: history.deliveries }, SettledAs[action]);

@@ -1,4 +1,5 @@
 // The settlements that `settle` and `receive` commands carry, and their binary format.
+import { type Feature, has, newerFeature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { type ByteSink, type Bytes, LENGTH_BYTES } from '../bytes/byte-writer.ts';
@@ -13,13 +14,12 @@ import {
 } from '../limits.ts';
 import { isLongReason } from '../message/delivery-history.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
-import { jobVersionOf } from '../message/job-fields.ts';
+import { messagesFeature } from '../message/job-fields.ts';
 import { TOKEN_BYTES, type TokenWords, readToken } from '../message/lease-token.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { NewMessage } from '../message/message.ts';
 import { PROGRESS, RESULT } from '../state/jobs/attempts.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
-import { VERSION_3, VERSION_6, VERSION_8 } from '../versions.ts';
 
 /** An inclusive range of zero-based positions within a batch of deliveries. */
 export interface RunPart {
@@ -112,22 +112,21 @@ export interface DecodedSettlement {
 
 /** Returns the maximum length of the reason for a nack or a reject at a cluster version. */
 export const reasonBytesMax = (version: number): number =>
-  version >= VERSION_6 ? STACK_BYTES_MAX : REASON_BYTES_MAX;
+  has(version, 'longReasons') ? STACK_BYTES_MAX : REASON_BYTES_MAX;
 
-/** Returns the cluster version that the settlements need. */
-export function settlementsVersion(
+/** Returns the newest feature that the settlements need. */
+export function settlementsFeature(
   settlements: readonly (AnySettlement | DecodedSettlement)[],
-): number {
+): Feature {
   if (settlements.some(usesJobs)) {
     const messages = settlements.flatMap(({ publish = [] }) =>
       publish.map(({ message }) => message),
     );
-    return Math.max(VERSION_8, jobVersionOf(messages));
+    return newerFeature('jobs', messagesFeature(messages));
   }
-  const isNew = settlements.some(
-    ({ prefetch, reason }) => prefetch === true || (reason !== undefined && isLongReason(reason)),
-  );
-  return isNew ? VERSION_6 : VERSION_3;
+  if (settlements.some(({ prefetch }) => prefetch === true)) return 'prefetchFlag';
+  const isLong = settlements.some(({ reason }) => reason !== undefined && isLongReason(reason));
+  return isLong ? 'longReasons' : 'base';
 }
 
 const usesJobs = (each: AnySettlement | DecodedSettlement): boolean =>

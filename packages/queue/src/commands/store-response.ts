@@ -1,5 +1,4 @@
 import { FIELD } from '../bytes/layout.ts';
-import { VERSION_11 } from '../versions.ts';
 import { defineCommand } from './definition.ts';
 
 /**
@@ -14,7 +13,7 @@ export interface StoreResponse {
 export const STORE_RESPONSE = defineCommand<StoreResponse>({
   kind: 'store-response',
   number: 39,
-  minVersion: () => VERSION_11,
+  feature: () => 'repeatedResponses',
   effect: 'shrinks',
   fields: { response: FIELD },
   apply: (_, { response }) => ({ ok: true, kind: 'response-stored', response }),

@@ -1,4 +1,4 @@
-import { type Conditional, conditionVersion, expectedField } from '../etags.ts';
+import { type Conditional, conditionalFeature, expectedField } from '../etags.ts';
 import { SUBSCRIPTIONS_MAX } from '../limits.ts';
 import type { Subscription, SubscriptionsView } from '../queue-view.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
@@ -14,7 +14,7 @@ import {
 } from '../state/topics/subscribers.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { useVersion5 } from '../versions.ts';
+import { recordUse } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
 /** Copies future messages of `source` into `topic`. Replaces any existing subscription between the two topics. */
@@ -29,7 +29,7 @@ export interface Subscribe extends Conditional {
 export const SUBSCRIBE = defineCommand<Subscribe>({
   kind: 'subscribe',
   number: 23,
-  minVersion: conditionVersion,
+  feature: (command) => conditionalFeature(command, 'subscriptions'),
   effect: 'grows',
   fields: {
     topic: TOPIC_NAME,
@@ -50,7 +50,7 @@ export interface Unsubscribe extends Conditional {
 export const UNSUBSCRIBE = defineCommand<Unsubscribe>({
   kind: 'unsubscribe',
   number: 24,
-  minVersion: conditionVersion,
+  feature: (command) => conditionalFeature(command, 'subscriptions'),
   effect: 'shrinks',
   fields: { topic: TOPIC_NAME, source: TOPIC_NAME, expected: expectedField(1) },
   apply: onTopic((state, { name }, command) => {
@@ -82,7 +82,7 @@ function subscribe(state: QueueState, { name }: Topic, command: Subscribe): Queu
       ? [...subscribers, subscriber]
       : subscribers.map((each) => (each === known ? subscriber : each));
   state.sources.add(name, source.name);
-  useVersion5(state);
+  recordUse(state, 'subscriptions');
   state.dirty.touched(source);
   return changed(known === undefined);
 }

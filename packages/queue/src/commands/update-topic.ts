@@ -11,10 +11,10 @@ import {
   type TopicSettings,
   hasJobSettings,
   hasWorkflowSettings,
-  versionOfSettings,
+  settingsFeature,
 } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_3, useVersion5 } from '../versions.ts';
+import { recordUse } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
 /** Replaces all settings of a topic. */
@@ -39,7 +39,7 @@ export const TOPIC_VERSION = struct<TopicVersion>({ number: u64From(1), version:
 export const UPDATE_TOPIC = defineCommand<UpdateTopic>({
   kind: 'update-topic',
   number: 7,
-  minVersion: settingsVersion,
+  feature: ({ settings }) => settingsFeature(settings),
   effect: 'grows',
   fields: { topic: TOPIC_NAME, settings: SETTINGS, expected: optional(1, TOPIC_VERSION) },
   apply: onTopic((state, topic, { settings, expected }) => {
@@ -51,11 +51,6 @@ export const UPDATE_TOPIC = defineCommand<UpdateTopic>({
     return { ok: true, kind: 'topic-updated', topicNumber: topic.number, version: topic.version };
   }),
 });
-
-/** Returns the cluster version that a command needs for its topic settings. */
-export function settingsVersion({ settings }: { readonly settings?: TopicSettings }): number {
-  return settings === undefined ? VERSION_3 : versionOfSettings(settings);
-}
 
 /**
  * Applies new settings. If the per-key limits have changed, this starts a background job that rechecks which keys are
@@ -74,7 +69,7 @@ export function applySettings(state: QueueState, topic: Topic, settings: TopicSe
   state.retentionTimers.update(topic);
   // A late ack can briefly exceed the concurrency of a key.
   if (hasWorkflowSettings(settings) || settings.lateAcks) {
-    useVersion5(state);
+    recordUse(state, 'deliveryLimits');
     topic.limiting ??= { bucket: undefined, review: undefined };
   }
   spendTopicRate(state, topic, 0);

@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import {
   type Group,
   type GroupGauges,
@@ -8,7 +9,6 @@ import {
 import { encodeCommand } from '../commands/command.ts';
 import type { QueueView } from '../queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
-import { VERSION_6 } from '../versions.ts';
 
 /** Interval between checks while an upgrade is incomplete. A member's restart adds no log entry that could trigger one. */
 const CHECK_MS = 250;
@@ -63,7 +63,7 @@ export class VersionRaiser {
       this.#check();
     });
     const version = this.#agreedVersion();
-    if (version <= queue.version || version < VERSION_6) return;
+    if (version <= queue.version || !has(version, 'recordedVersion')) return;
     // If the proposal fails, the next check repeats it. A duplicate has no effect.
     group.propose(encodeCommand({ kind: 'raise-version', version }), () => undefined, 'shrinks');
   }

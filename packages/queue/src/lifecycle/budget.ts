@@ -1,4 +1,5 @@
 // Measures messages and charges them to the budget of an entry. Sizes depend only on the message, never on how it is stored or cached.
+import { has } from '@rrmq/contract/features';
 import { type Budget, REASON_BYTES_MAX, newBudget } from '../limits.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
@@ -9,28 +10,28 @@ import type { ReadyMessage } from '../state/messages/ready-message.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
-import { VERSION_6, VERSION_MAX } from '../versions.ts';
+import { VERSION_MAX } from '../versions.ts';
 
 /** Returns the size of a decoded message. Attributes count from version 6 on. */
 export const sizeOf = (
   { version }: Pick<QueueState, 'version'>,
   { body, attributes, job }: Pick<Message, 'body' | 'attributes' | 'job'>,
 ): number =>
-  body.length + (version >= VERSION_6 ? attributeCostOf(attributes) + typedCostOf(job) : 0);
+  body.length + (has(version, 'entryBudget') ? attributeCostOf(attributes) + typedCostOf(job) : 0);
 
 /** Returns the `sizeOf` of a message that is not stored yet. */
 export const sizeOfIncoming = (
   { version }: QueueState,
   { body, attributes, job }: IncomingMessage,
-): number => body.length + (version >= VERSION_6 ? attributes.cost + typedCostOf(job) : 0);
+): number => body.length + (has(version, 'entryBudget') ? attributes.cost + typedCostOf(job) : 0);
 
 /** Returns the `sizeOf` of a ready message. */
 export const sizeOfReady = ({ version }: QueueState, message: ReadyMessage): number =>
-  message.meta.bytes + (version >= VERSION_6 ? message.attributeCost : 0);
+  message.meta.bytes + (has(version, 'entryBudget') ? message.attributeCost : 0);
 
 /** Returns the total `sizeOf` of a batch of stored messages. */
 export const sizeOfRun = ({ version }: QueueState, run: MessageRun): number =>
-  run.bodyBytes + (version >= VERSION_6 ? run.attributeCost : 0);
+  run.bodyBytes + (has(version, 'entryBudget') ? run.attributeCost : 0);
 
 /**
  * Charges the entry for a stored message that it reads or copies. From version 11 on, only the functions in this file

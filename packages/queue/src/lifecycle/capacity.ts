@@ -1,12 +1,12 @@
 // Checks whether new messages fit within a topic's limits, and applies the topic's overflow policy if the messages do
 // not fit.
+import { has } from '@rrmq/contract/features';
 import { MESSAGES_PER_COMMAND_MAX, hasBudget } from '../limits.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import type { CapacityRefusal } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import { type QueueState, noteJobs } from '../state/queue-state.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
-import { VERSION_6, VERSION_11 } from '../versions.ts';
 import { chargeReady } from './budget.ts';
 import { addDeadLetter, mayDeadLetter } from './dead-letter.ts';
 import { removeMessage, unwatchExpiry } from './transitions.ts';
@@ -55,7 +55,7 @@ export function freeCapacity(
   if (refusal !== undefined) return refusal;
   const capacity = capacityLeftAfter(topic, load);
   if (fitsWithin(topic, capacity)) return undefined;
-  if (state.version < VERSION_6) return evictWithoutBudget(state, topic, capacity);
+  if (!has(state, 'deferredEviction')) return evictWithoutBudget(state, topic, capacity);
   const [count, bytes] = [liveCount(topic), topic.bytes];
   if (evictWithinBudget(state, topic, capacity)) return undefined;
   topic.evictingSince ??= state.at;
@@ -63,7 +63,7 @@ export function freeCapacity(
   // Count only the growth that this publish causes, because the topic may be far over a limit that was lowered.
   const { limits } = state.budget;
   const steps = (liveCount(topic) + load.count - count) / limits.steps;
-  const isCharged = state.version >= VERSION_11 || topic.settings.limits.overflow === 'dead-letter';
+  const isCharged = has(state, 'chargedCopies') || topic.settings.limits.overflow === 'dead-letter';
   const byBytes = isCharged ? (topic.bytes + load.bytes - bytes) / limits.bytes : 0;
   state.budget.deferred += Math.max(0, steps, byBytes);
   return undefined;

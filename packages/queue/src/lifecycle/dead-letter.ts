@@ -1,4 +1,5 @@
 // Moves messages into and out of a topic's dead-letter queue, which is stored by `state/messages/dead-letter-table.ts`.
+import { has } from '@rrmq/contract/features';
 import { encode, viewOf } from '../bytes/byte-writer.ts';
 import { writeHead } from '../message/message-encoding.ts';
 import { type IncomingMessage, incomingOf } from '../message/incoming-message.ts';
@@ -13,7 +14,6 @@ import type { Lease } from '../state/leases/lease-run.ts';
 import { SETTLED } from '../state/leases/leases.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_11 } from '../versions.ts';
 import { charge, readLive, sizeOfHistory, sizeOfIncoming, sizeOfRun } from './budget.ts';
 import { type Removal, noteDeath, removeStep, reopenStep } from './job-outcomes.ts';
 import { moveToDeadLetterTopic } from './moves.ts';
@@ -49,7 +49,7 @@ export const mayDeadLetter = ({ budget }: QueueState): boolean =>
 
 /** Returns whether a settlement must leave its copy to the next `advance` command. See `SETTLED`. */
 export const defersSettlement = (state: QueueState): boolean =>
-  state.version < VERSION_11 && !mayDeadLetter(state);
+  !has(state, 'finalOutcomes') && !mayDeadLetter(state);
 
 /** Dead-letters a detached message. A message that fails because of a `dependency` is stored as `rejected`. */
 export function addDeadLetter(

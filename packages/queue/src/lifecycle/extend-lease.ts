@@ -1,9 +1,9 @@
+import { has } from '@rrmq/contract/features';
 import type { Settled } from '../results/result.ts';
 import type { Lease, LeaseTerms } from '../state/leases/lease-run.ts';
 import { leaseEnd } from '../state/leases/leases.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { VERSION_9 } from '../versions.ts';
 
 /** Extends a lease at the consumer's request, so that it expires `lengthMs` from now. */
 export function extendLease(
@@ -55,7 +55,8 @@ function saveStart(state: QueueState, topic: Topic, lease: Lease): void {
 /** Saves when a message was first delivered. Call this before that lease changes or ends without an ack. */
 export function saveFirstDelivery(state: QueueState, topic: Topic, lease: Lease): void {
   const { sequence, history } = lease;
-  if (topic.jobs === undefined || history.deliveries !== 1 || state.version < VERSION_9) return;
+  if (topic.jobs === undefined || history.deliveries !== 1 || !has(state, 'firstDeliveryTimes'))
+    return;
   if (state.attempts.find(topic, sequence)?.firstDeliveredAt !== undefined) return;
   state.attempts.update(topic, sequence, { firstDeliveredAt: startOf(state, topic, lease) });
 }

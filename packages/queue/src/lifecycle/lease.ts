@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget } from '../limits.ts';
 import type { LeasedDelivery } from '../queue-view.ts';
 import { hashLease } from '../results/state-hash.ts';
@@ -15,7 +16,6 @@ import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import type { DeliveryId } from '../state/leases/settlements.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
-import { VERSION_6 } from '../versions.ts';
 import { chargeReady, sizeOfReady, sizeOfRun } from './budget.ts';
 import { complete } from './completion.ts';
 import { deadLetter, expire, mayDeadLetter } from './dead-letter.ts';
@@ -97,7 +97,7 @@ export function nextDeliverable(
   if (expiresAt === undefined || expiresAt > state.at) {
     return reviewEarly(state, topic, meta.key) ? undefined : found;
   }
-  if (state.version >= VERSION_6 && !mayDeadLetter(state)) return 'nothing';
+  if (has(state, 'entryBudget') && !mayDeadLetter(state)) return 'nothing';
   chargeReady(state, topic, found);
   expire(state, topic, { meta, history: leaveState(state, topic, meta) });
   return undefined;

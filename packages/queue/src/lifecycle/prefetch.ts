@@ -3,12 +3,12 @@
  * for this. Older versions have no flag, so the leader uses the lease duration instead: it is odd for a prefetched
  * message and even for all others, and the leader releases the message shortly before such a lease expires.
  */
+import { has } from '@rrmq/contract/features';
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { UnstartedMessages } from '../queue-view.ts';
 import { type Lease, LeaseRun } from '../state/leases/lease-run.ts';
 import { leaseEnd } from '../state/leases/leases.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
-import { VERSION_6 } from '../versions.ts';
 import { TokenSigner } from '../message/lease-token.ts';
 
 /** Returns the fields of a `receive` command or an `extend` settlement that ask for a lease at a cluster version. */
@@ -17,7 +17,7 @@ export function leaseTerms(
   leaseMs: number | undefined,
   isPrefetch: boolean,
 ): { readonly leaseMs?: number; readonly prefetch?: true } {
-  if (version >= VERSION_6) {
+  if (has(version, 'prefetchFlag')) {
     return {
       ...(leaseMs === undefined ? {} : { leaseMs }),
       ...(isPrefetch ? { prefetch: true } : {}),
@@ -29,7 +29,7 @@ export function leaseTerms(
 
 /** Returns how much longer than requested the lease on a prefetched message lasts at a cluster version. */
 export const prefetchReserveMs = (version: number): number =>
-  version >= VERSION_6 ? 0 : PREFETCH_RESERVE_MS;
+  has(version, 'prefetchFlag') ? 0 : PREFETCH_RESERVE_MS;
 
 /** Extra lease time for a prefetched message below version 6, during which the leader releases the message. */
 export const PREFETCH_RESERVE_MS = 5001;
@@ -61,7 +61,8 @@ const isPrefetchLease = (lengthMs: number, leaseMs: number): boolean =>
 export function nextRelease(state: QueueState): number | undefined {
   const { allLeases, restore, steppedMs, version } = state;
   const { first } = allLeases.order;
-  if (first === undefined || restore !== undefined || version >= VERSION_6) return undefined;
+  if (first === undefined || restore !== undefined || has(version, 'prefetchFlag'))
+    return undefined;
   return releaseAt(first.deadline + steppedMs);
 }
 

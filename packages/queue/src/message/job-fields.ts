@@ -1,3 +1,4 @@
+import { FEATURES, type Feature, newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteCounter, type ByteSink } from '../bytes/byte-writer.ts';
 import {
@@ -24,7 +25,6 @@ import {
   STEP_NAME_BYTES_MAX,
   TYPED_ATTRIBUTES_BYTES_MAX,
 } from '../limits.ts';
-import { VERSION_3, VERSION_8, VERSION_9 } from '../versions.ts';
 
 /** Replaces parts of the topic's retry policy for one message. Omitted fields come from the topic. */
 export interface RetryOverrides {
@@ -55,7 +55,7 @@ export interface TypedAttribute {
 
 /** The job fields that a producer can set. */
 export interface NewJobFields extends RetryOverrides {
-  /** 1 to `ATTRIBUTES_MAX` attributes of at most `TYPED_ATTRIBUTES_BYTES_MAX` in total. They need cluster version 9. */
+  /** 1 to `ATTRIBUTES_MAX` attributes of at most `TYPED_ATTRIBUTES_BYTES_MAX` in total. */
   readonly typedAttributes?: readonly TypedAttribute[];
 }
 
@@ -74,7 +74,7 @@ export interface Origin {
   readonly reason: string;
 }
 
-/** The fields of a message that need cluster version 8 or later. At least one of them is set. */
+/** The optional fields that a job's handler or retry policy uses. At least one of them is set. */
 export interface JobFields extends NewJobFields {
   readonly step?: StepRef;
   readonly origin?: Origin;
@@ -146,17 +146,31 @@ export function typedCostOf(job: JobFields | undefined): number {
   return typedBytesOf(attributes) + attributes.length * ATTRIBUTE_OVERHEAD_BYTES;
 }
 
-/** Returns the cluster version that the job fields of these messages need. */
-export function jobVersionOf(
-  messages: readonly { readonly job?: JobFields | undefined }[],
-): number {
-  let version = VERSION_3;
+type Messages = readonly { readonly job?: JobFields | undefined }[];
+
+const FIELD_FEATURES = Object.entries({
+  maxFailures: 'retryControl',
+  initialMs: 'retryControl',
+  maxMs: 'retryControl',
+  jitter: 'retryControl',
+  step: 'flows',
+  typedAttributes: 'typedAttributes',
+  origin: 'deadLetterTopics',
+} satisfies Record<keyof JobFields, Feature>) as [keyof JobFields, Feature][];
+
+/** Returns the newest feature that these messages need. */
+export function messagesFeature(messages: Messages): Feature {
+  let newest: Feature = 'base';
   for (const { job } of messages) {
-    if ((job?.typedAttributes ?? job?.origin) !== undefined) return VERSION_9;
-    if (hasJobFields(job)) version = VERSION_8;
+    if (job === undefined) continue;
+    for (const [name, feature] of FIELD_FEATURES) {
+      if (job[name] !== undefined) newest = newerFeature(newest, feature);
+    }
   }
-  return version;
+  return newest;
 }
+
+export const jobVersionOf = (messages: Messages): number => FEATURES[messagesFeature(messages)];
 
 export const hasJobFields = (job: JobFields | undefined): job is JobFields =>
   job !== undefined && FIELDS.flagsOf(job) !== 0;

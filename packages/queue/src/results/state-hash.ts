@@ -1,7 +1,7 @@
+import { has } from '@rrmq/contract/features';
 import { type ClockStep, assert } from '@rrmq/raft';
 import { TWO_32 } from '../bytes/byte-reader.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
-import { VERSION_6 } from '../versions.ts';
 import type {
   Popped,
   Published,
@@ -266,7 +266,7 @@ export function hashEffect(
   topic: { readonly number: number },
   { sequence, bytes }: { readonly sequence: number; readonly bytes: number },
 ): void {
-  if (version < VERSION_6) return;
+  if (!has(version, 'hashedEffects')) return;
   hash.add(effect);
   hash.add(topic.number);
   hash.add(sequence);

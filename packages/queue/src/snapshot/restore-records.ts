@@ -1,3 +1,4 @@
+import { UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
 import { LEASE_MS_MAX, PRODUCERS_MAX } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
 import { typedCostOf } from '../message/job-fields.ts';
@@ -24,8 +25,8 @@ import {
   findRecordProblem,
   findTopicProblem,
 } from '../verify/rules.ts';
-import { VERSION_5, VERSION_6, VERSION_10, useVersion5 } from '../versions.ts';
-import { versionOfRecord } from './record-version.ts';
+import { canDecode, recordUse } from '../versions.ts';
+import { recordFeature } from './record-version.ts';
 import { JobRestorer } from './restore-jobs.ts';
 import { KeyRestorer } from './restore-keys.ts';
 import { Balance, COUNTER_MAX, RestoreLedger } from './restore-ledger.ts';
@@ -79,8 +80,7 @@ class RecordRestorer {
   take(entry: StoreEntry): void {
     this.#ledger.next(entry.key);
     const record = readRecord(entry);
-    const version = Math.max(this.#state.version, VERSION_5);
-    ensure(versionOfRecord(record) <= version, 'a record is too new');
+    ensure(canDecode(this.#state, recordFeature(record)), 'a record is too new');
     this.#take(record, entry);
     ensure(
       this.#restore.progress.pendingRecords >= 0,
@@ -197,15 +197,18 @@ class RecordRestorer {
   #meta(meta: StoreMeta): void {
     const { topicsCreated, slotsUsed, publishes, gapMs, secret, access, clocks, version } = meta;
     const { progress } = this.#restore;
-    ensure(version <= Math.max(this.#state.version, VERSION_5), 'the backup is too new');
+    ensure(
+      version <= Math.max(this.#state.version, UNRECORDED_VERSION_MAX),
+      'the backup is too new',
+    );
     ensureBounded(topicsCreated, progress.base + slotsUsed, publishes);
     this.#state.slotsUsed = progress.base + slotsUsed;
     // From version 6 on, the backup's secret is never used. See `endRestore`.
-    if (secret !== undefined && this.#state.version < VERSION_6) this.#state.secret = secret;
+    if (secret !== undefined && !has(this.#state, 'secretRenewal')) this.#state.secret = secret;
     this.#state.steppedMs = clocks.steppedMs;
     const tokensRequired = access?.required ?? false;
     progress.source = { topicsCreated, slotsUsed, publishes, gapMs, tokensRequired };
-    if (version >= VERSION_5) useVersion5(this.#state);
+    if (has(meta, 'schedules')) recordUse(this.#state, 'schedules');
     this.#ledger.expect((access?.tokens ?? 0) + meta.schedules);
     this.#jobs.flows(meta);
   }
@@ -245,7 +248,7 @@ class RecordRestorer {
   #pausedOf({ paused }: TopicRecord): TopicRecord['paused'] {
     const { publishing, receiving } = paused;
     // Older releases ignore the stored bit of `byRestore`.
-    if (this.#state.version < VERSION_10) return { publishing, receiving };
+    if (!has(this.#state, 'pausedRestores')) return { publishing, receiving };
     return this.#isPaused && !receiving ? { publishing, receiving: true, byRestore: true } : paused;
   }
 

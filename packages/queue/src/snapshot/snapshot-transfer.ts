@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { FEATURES, has } from '@rrmq/contract/features';
 import {
   type LogIndex,
   type LogTime,
@@ -40,7 +41,6 @@ import {
 } from '../store/store-map.ts';
 import type { ReceivingStore, Store, StoreHost } from '../store/store.ts';
 import { walkStore } from '../verify/store-walk.ts';
-import { VERSION_3, VERSION_7 } from '../versions.ts';
 import { unpackedDedupRows } from './unpacked-dedup.ts';
 import { unpackedKeyRows } from './unpacked-keys.ts';
 import {
@@ -174,7 +174,7 @@ function* entriesOf(view: StoreReader): Generator<StoreEntry | undefined> {
   const [keys, dead] = [Buffer.of(RowKind.key), Buffer.of(RowKind.dead)];
   yield* splitLeaseRows(withoutLeftovers(view, [start, keys], slots));
   // An unfinished restore has no packed rows, and its remaining chunks depend on the key numbers of the backup.
-  const isPacked = version >= VERSION_7 && view.get(RESTORE_KEY) === undefined;
+  const isPacked = has(version, 'packedKeys') && view.get(RESTORE_KEY) === undefined;
   yield* isPacked ? unpackedKeyRows(view, slots) : withoutLeftovers(view, [keys, dead], slots);
   const rows = withoutLeftovers(view, [dead, Buffer.of(RowKind.deletedTopic)], slots);
   yield* unpackedDedupRows(view, rows);
@@ -238,8 +238,8 @@ export const aheadMsOf = (firstChunk: Uint8Array): number =>
 
 /** Returns the cluster version that is needed to restore a backup, or 0 if any version works. */
 export function protocolOfBackup(firstChunk: Uint8Array): number {
-  const version = metaOf(firstChunk)?.version ?? VERSION_3;
-  return version === VERSION_3 ? 0 : version;
+  const version = metaOf(firstChunk)?.version ?? FEATURES.base;
+  return version === FEATURES.base ? 0 : version;
 }
 
 function metaOf(firstChunk: Uint8Array): StoreMeta | undefined {

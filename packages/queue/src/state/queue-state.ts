@@ -1,3 +1,4 @@
+import { FEATURES, has } from '@rrmq/contract/features';
 import type { ClockStep } from '@rrmq/raft';
 import { SortedList } from '../collections/sorted-list.ts';
 import type { OutcomeWatcher } from '../job-view.ts';
@@ -5,7 +6,7 @@ import { type Budget, type BudgetLimits, INITIAL_BUDGET, newBudget } from '../li
 import { RecentHashes, RunningHash } from '../results/state-hash.ts';
 import { RowKind, slotPrefix } from '../store/keys.ts';
 import type { Store } from '../store/store.ts';
-import { VERSION_3, VERSION_7, VERSION_MAX } from '../versions.ts';
+import { VERSION_MAX } from '../versions.ts';
 import { ClientTokens } from './client-tokens.ts';
 import { Dedup } from './dedup/dedup.ts';
 import { DueItems } from './schedules/due-items.ts';
@@ -204,7 +205,7 @@ export function emptyState(
     deletedTopics: new Map(),
     producers: new Producers(producersMax),
     requests: new Requests(rows, requests),
-    dedup: new Dedup(rows, due, () => state.version >= VERSION_7),
+    dedup: new Dedup(rows, due, () => has(state, 'packedDedupIds')),
     due,
     dueByClock: new DueItems(rows, RowKind.dueByClock),
     allLeases: new AllLeases(),
@@ -217,12 +218,12 @@ export function emptyState(
     retentionTimers: new RetentionTimers(),
     flows: new Flows(rows),
     outcomes: undefined,
-    version: VERSION_3,
+    version: FEATURES.base,
     supportedVersion: VERSION_MAX,
     restore: undefined,
     dirty: new Dirty(),
     rows,
-    keyCache: new KeyCache(rows, () => state.version >= VERSION_7, keyCacheBytes),
+    keyCache: new KeyCache(rows, () => has(state, 'packedKeys'), keyCacheBytes),
     stored: new StoredMessages(store),
     returnTimes: new ReturnTimes(() => state.at),
   };

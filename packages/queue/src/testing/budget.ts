@@ -1,7 +1,7 @@
+import { has } from '@rrmq/contract/features';
 import { ATTRIBUTE_OVERHEAD_BYTES } from '../limits.ts';
 import type { Message, NewMessage } from '../message/message.ts';
 import type { DeathReason } from '../queue-view.ts';
-import { VERSION_6, VERSION_11 } from '../versions.ts';
 import { failStep, removeStep, stepOf } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
@@ -10,16 +10,16 @@ import type { ReferenceTopic } from './topic.ts';
 export const stepsLeft = ({ limits, spent }: ReferenceState): number => limits.steps - spent.steps;
 
 export const mayDeadLetter = ({ version, limits, spent }: ReferenceState): boolean =>
-  (version >= VERSION_11 ? spent.chargedBytes : spent.deadBytes) < limits.bytes;
+  (has(version, 'chargedCopies') ? spent.chargedBytes : spent.deadBytes) < limits.bytes;
 
 export const hasBudget = (state: ReferenceState): boolean =>
   stepsLeft(state) > 0 &&
-  (state.version >= VERSION_11 || state.spent.bytes < state.limits.bytes) &&
+  (has(state, 'chargedCopies') || state.spent.bytes < state.limits.bytes) &&
   mayDeadLetter(state);
 
 /** Returns whether a command must stop before the next settlement, message ID or schedule that it lists. */
 export const mustStop = (state: ReferenceState): boolean =>
-  state.version >= VERSION_11 && !mayDeadLetter(state);
+  has(state, 'chargedCopies') && !mayDeadLetter(state);
 
 /** Charges a command for a message that it reads or copies. A message counts once, but `extraBytes` count every time. */
 export function charge(
@@ -43,7 +43,7 @@ export function sizeOf(
   { message }: { readonly message: Pick<Message, 'body' | 'attributes' | 'job'> },
 ): number {
   const { body, attributes } = message;
-  if (version < VERSION_6) return body.length;
+  if (!has(version, 'entryBudget')) return body.length;
   const text = attributes.flat().join('');
   const overhead = attributes.length * ATTRIBUTE_OVERHEAD_BYTES;
   return body.length + Buffer.byteLength(text) + overhead + typedSizeOf(message);

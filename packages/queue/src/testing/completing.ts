@@ -1,8 +1,8 @@
 // Completed messages: how they are kept, removed and replayed.
+import { has } from '@rrmq/contract/features';
 import type { Replay } from '../commands/replay.ts';
 import { RECEIVE_BYTES_MAX } from '../limits.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
-import { VERSION_11 } from '../versions.ts';
 import { charge, hasBudget, historySizeOf, mustStop, typedSizeOf } from './budget.ts';
 import { completeStep, stepOf } from './flow-steps.ts';
 import { type Ack, type ModelMessage, completedBytesOf } from './model-message.ts';
@@ -97,7 +97,8 @@ export function replay(state: ReferenceState, topic: ReferenceTopic, command: Re
     const fits = hasCapacity(target, { count: 1, bytes: body.length });
     refusal = refusalOf(target, [{ contentType, body }], undefined);
     if (!fits) refusal ??= 'topic-full';
-    if (refusal !== undefined || (state.version < VERSION_11 && total >= RECEIVE_BYTES_MAX)) break;
+    if (refusal !== undefined || (!has(state, 'chargedCopies') && total >= RECEIVE_BYTES_MAX))
+      break;
     const { step: _, origin: _origin, ...own } = job ?? {};
     target.addAgain({ ...message, job: Object.keys(own).length > 0 ? own : undefined }, state.at);
     count += 1;

@@ -1,4 +1,4 @@
-import { VERSION_6 } from '../versions.ts';
+import { has } from '@rrmq/contract/features';
 import { charge, expire, mayDeadLetter } from './budget.ts';
 import { reviewInUse } from './key-review.ts';
 import type { ModelMessage } from './model-message.ts';
@@ -44,7 +44,7 @@ export function nextToDeliver(
     reviewInUse(state, topic, held.message.key);
     return topic.first() === held ? { held } : {};
   }
-  if (state.version >= VERSION_6 && !mayDeadLetter(state)) return { isEmpty: true };
+  if (has(state, 'entryBudget') && !mayDeadLetter(state)) return { isEmpty: true };
   charge(state, topic, held);
   expire(state, topic, held);
   return { expiredBytes: held.message.body.length };

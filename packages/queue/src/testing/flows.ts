@@ -1,8 +1,8 @@
+import { has } from '@rrmq/contract/features';
 import type { CancelFlow, PublishFlow } from '../commands/flows.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
 import type { Flow, FlowState, FlowStep, FlowsView } from '../job-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { VERSION_11 } from '../versions.ts';
 import { republish } from './background-jobs.ts';
 import { charge, deadLetter, hasBudget, sizeOf } from './budget.ts';
 import { isOpen, queueTask, removeStep } from './flow-steps.ts';
@@ -88,7 +88,7 @@ export function finishFlowTasks(state: ReferenceState, command: PlainCommand): b
     command.kind === 'redrive' ||
     (command.kind === 'purge' && command.state !== 'completed') ||
     (command.kind === 'remove' && command.state !== 'completed' && command.state !== 'all');
-  if (state.version < VERSION_11 || !selects) return true;
+  if (!has(state, 'finalOutcomes') || !selects) return true;
   runFlowTasks(state);
   state.spent = nothingSpent();
   return state.flowTasks.every(({ at }) => at > state.at);

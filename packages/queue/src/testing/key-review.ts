@@ -1,4 +1,4 @@
-import { VERSION_7 } from '../versions.ts';
+import { has } from '@rrmq/contract/features';
 import { byBytes } from './rate-limits.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -35,6 +35,7 @@ export function reviewInUse(
   topic: ReferenceTopic,
   key: string | undefined,
 ): void {
-  if (key === undefined || topic.reviewing === undefined || state.version < VERSION_7) return;
+  if (key === undefined || topic.reviewing === undefined || !has(state, 'deliveryDuringKeyReview'))
+    return;
   reviewKey(topic, key, state.at);
 }

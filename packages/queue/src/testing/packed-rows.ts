@@ -1,8 +1,8 @@
+import { FEATURES } from '@rrmq/contract/features';
 import { decodeMeta } from '../state/persistence/meta-record.ts';
 import { readRecord } from '../state/persistence/records.ts';
 import { DedupKind, END_KEY, META_KEY, RowKind, parseKey } from '../store/keys.ts';
 import { type StoreReader, entriesIn } from '../store/store-map.ts';
-import { VERSION_3 } from '../versions.ts';
 
 export interface PackedRows {
   /** The cluster version of the store. */
@@ -26,5 +26,5 @@ export function findPackedRows(store: StoreReader): PackedRows {
     kinds.add(parseKey(entry.key).kind);
   }
   const meta = store.get(META_KEY);
-  return { version: meta === undefined ? VERSION_3 : decodeMeta(meta).version, kinds };
+  return { version: meta === undefined ? FEATURES.base : decodeMeta(meta).version, kinds };
 }

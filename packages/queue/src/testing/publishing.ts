@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { bufferOf } from '../bytes/byte-writer.ts';
 import type { Publish } from '../commands/publish.ts';
 import type { FollowUp } from '../commands/settlement.ts';
@@ -19,7 +20,6 @@ import {
   refused,
 } from '../results/result.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
-import { VERSION_6 } from '../versions.ts';
 import { charge, deadLetter, discard, hasBudget, mayDeadLetter, typedSizeOf } from './budget.ts';
 import { type Delay, type ModelMessage, type MessageStatus, bytesOf } from './model-message.ts';
 import type { PublishResult, KnownProducer, ReferenceState } from './state.ts';
@@ -297,7 +297,7 @@ function freeCapacity(
   const enough = fits(topic, wanted, { count: stays.length, bytes: bytesOf(stays) });
   if (topic.settings.limits.overflow === 'reject' || !enough) return false;
   if (state === undefined) return true;
-  if (state.version >= VERSION_6) {
+  if (has(state, 'deferredEviction')) {
     if (!evict(state, topic, wanted) && !state.evicting.has(topic))
       state.evicting.set(topic, state.at);
     return true;

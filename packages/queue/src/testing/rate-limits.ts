@@ -1,7 +1,7 @@
+import { has } from '@rrmq/contract/features';
 import type { KeyLimits } from '../state/limits/key-settings.ts';
 import type { Rate } from '../state/limits/rate.ts';
 import type { TopicSettings } from '../state/topics/topic-settings.ts';
-import { VERSION_6 } from '../versions.ts';
 
 /** The usage of a rate limit at time `at`, as a fractional number of deliveries. */
 export interface Used {
@@ -36,7 +36,7 @@ export function usedNow(used: Used | undefined, rate: Rate, now: number): Used {
 /** Adds one delivery to an up-to-date usage. Earlier deliveries in the same 32nd of the period move to its time. */
 export function usedOnce(used: Used, rate: Rate, version: number): Used {
   const { at, numerator, denominator, times } = used;
-  const isStrict = version >= VERSION_6 && hasDefaultBurst(rate);
+  const isStrict = has(version, 'strictRates') && hasDefaultBurst(rate);
   const sliceOf = (time: number): number => Math.floor(time / Math.ceil(rate.periodMs / 32));
   const last = times.at(-1) ?? at;
   const movesLast = sliceOf(last) === sliceOf(at) || new Set(times).size === 33;

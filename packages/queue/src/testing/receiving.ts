@@ -1,9 +1,9 @@
+import { has } from '@rrmq/contract/features';
 import type { Receive } from '../commands/receive.ts';
 import { type Settlement, deliveriesIn } from '../commands/settlement.ts';
 import { TokenSigner } from '../message/lease-token.ts';
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../limits.ts';
 import { type Delivery, type QueueResult, type Settled, refused } from '../results/result.ts';
-import { VERSION_11 } from '../versions.ts';
 import { endDueLeases } from './advance.ts';
 import { sizeOf } from './budget.ts';
 import { complete, trimCompleted } from './completing.ts';
@@ -27,7 +27,7 @@ export function receive(
   const deliveries = topic.paused.receiving || !isWhole ? [] : lease(state, topic, command);
   if (command.leaseMs === 0 && isWhole) endDueLeases(state);
   const retains =
-    state.version >= VERSION_11 && topic.settings.retention && ({ retains: true } as const);
+    has(state, 'repeatedResponses') && topic.settings.retention && ({ retains: true } as const);
   return { ok: true, kind: 'received', topicNumber: topic.number, settled, deliveries, ...retains };
 }
 

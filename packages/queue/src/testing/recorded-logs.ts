@@ -1,12 +1,12 @@
 // Replays recorded logs, to prove that committed entries keep their effect in every later release.
 import { crc32 } from 'node:zlib';
+import { has } from '@rrmq/contract/features';
 import { type ClockStep, logIndex, logTime } from '@rrmq/raft';
 import * as limits from '../limits.ts';
 import { QueueMachine } from '../queue-machine.ts';
 import type { PeekedMessage } from '../queue-view.ts';
 import { RunningHash } from '../results/state-hash.ts';
 import { MemoryStoreHost } from '../store/memory-store.ts';
-import { VERSION_8, VERSION_9 } from '../versions.ts';
 
 /** A log time, followed by a command in base64, the gap of a term start, or a clock step. */
 export type RecordedEntry = readonly [at: number, content: string | number | ClockStep];
@@ -83,8 +83,8 @@ export async function replay(
 }
 
 function hashMessages(hash: RunningHash, machine: QueueMachine): void {
-  const hasJobs = machine.version >= VERSION_8;
-  const hasMoves = machine.version >= VERSION_9;
+  const hasJobs = has(machine, 'jobs');
+  const hasMoves = has(machine, 'moveTasks');
   if (hasJobs) hashFlows(hash, machine);
   for (const topic of machine.topics()) {
     for (const { state, total, moved, failure } of (hasMoves && machine.moves(topic)) || [])

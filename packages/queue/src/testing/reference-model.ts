@@ -1,7 +1,8 @@
+import { FEATURES } from '@rrmq/contract/features';
 import type { ClockStep } from '@rrmq/raft';
 import { toBytes } from '../bytes/layout.ts';
 import type { AccessCommand } from '../commands/client-tokens.ts';
-import { type Command, commandVersion } from '../commands/command.ts';
+import { type Command, commandFeature } from '../commands/command.ts';
 import type { CreateTopic } from '../commands/create-topic.ts';
 import type { DeleteTopic } from '../commands/delete-topic.ts';
 import type { PauseTopic } from '../commands/pause-topic.ts';
@@ -25,7 +26,7 @@ import { type QueueResult, refused } from '../results/result.ts';
 import type { Schedule } from '../schedule.ts';
 import { KEY_SETTINGS, defaultKeySettings } from '../state/limits/key-settings.ts';
 import { SETTINGS, defaultTopicSettings, hasJobSettings } from '../state/topics/topic-settings.ts';
-import { VERSION_3, VERSION_5 } from '../versions.ts';
+import { canDecode } from '../versions.ts';
 import { advance, dueTimes, nextDue, wallMs } from './advance.ts';
 import { stepOfReview } from './key-review.ts';
 import { changeMessage } from './changing.ts';
@@ -53,7 +54,7 @@ export class ReferenceModel {
   constructor({ producersMax = PRODUCERS_MAX }: { producersMax?: number } = {}) {
     this.#state = {
       at: 0,
-      version: VERSION_3,
+      version: FEATURES.base,
       aheadMs: 0,
       steppedMs: 0,
       limits: INITIAL_BUDGET,
@@ -82,7 +83,7 @@ export class ReferenceModel {
     const { version } = this.#state;
     this.#state.at = at;
     this.#state.spent = nothingSpent();
-    if (commandVersion(command) > Math.max(version, VERSION_5)) return refused('malformed-command');
+    if (!canDecode(this.#state, commandFeature(command))) return refused('malformed-command');
     switch (command.kind) {
       case 'raise-version':
         this.#state.version = Math.max(version, command.version);

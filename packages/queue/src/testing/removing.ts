@@ -1,8 +1,8 @@
+import { has } from '@rrmq/contract/features';
 import type { Remove } from '../commands/remove.ts';
 import { RECEIVE_BYTES_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { VERSION_11 } from '../versions.ts';
 import { charge, deadLetter, discard, mustStop } from './budget.ts';
 import { removeCompleted } from './completing.ts';
 import { type ModelMessage, isDead } from './model-message.ts';
@@ -17,7 +17,7 @@ export function remove(model: ReferenceState, topic: ReferenceTopic, command: Re
   let [purged, bytes] = [0, 0];
   for (const sequence of sequences) {
     const found = state === 'completed' ? topic.findCompleted(sequence) : topic.find(sequence);
-    if (model.version >= VERSION_11 ? mustStop(model) : bytes >= RECEIVE_BYTES_MAX) break;
+    if (has(model, 'chargedCopies') ? mustStop(model) : bytes >= RECEIVE_BYTES_MAX) break;
     if (found === undefined) continue;
     charge(model, topic, found);
     bytes += found.message.body.length;

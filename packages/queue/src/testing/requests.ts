@@ -1,9 +1,9 @@
+import { has } from '@rrmq/contract/features';
 import { encodeCommand } from '../commands/command.ts';
 import type { Once } from '../commands/once.ts';
 import { REQUESTS_MAX, REQUEST_MS, RESULT_BYTES_MIN } from '../limits.ts';
 import { encodeResult } from '../results/result-encoding.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { VERSION_6 } from '../versions.ts';
 import type { ReferenceState } from './state.ts';
 
 /** Calls `apply` unless the idempotency key was used in the last `REQUEST_MS`. Only successful results are stored. */
@@ -19,7 +19,7 @@ export function once(state: ReferenceState, given: Once, apply: () => QueueResul
   const result = apply();
   if (!result.ok) return result;
   const counts =
-    state.version >= VERSION_6 &&
+    has(state, 'boundedResults') &&
     ['receive', 'pop', 'settle', 'store-response'].includes(command.kind);
   const bytes = counts ? Math.max(encodeResult(result).length, RESULT_BYTES_MIN) : 0;
   const request = { key, command: text, request: hash, result, bytes, at };

@@ -1,6 +1,6 @@
+import { has } from '@rrmq/contract/features';
 import type { ResumeRestored } from '../commands/resume-restored.ts';
 import type { QueueResult } from '../results/result.ts';
-import { VERSION_6 } from '../versions.ts';
 import { leaseEnd } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -12,7 +12,7 @@ export function restoreOwnBackup(state: ReferenceState, isPaused: boolean): void
   state.leftovers = [];
   state.tokens = state.tokens.map((token, at) => ({ ...token, order: at + 1 }));
   state.lastOrder = state.tokens.length;
-  if (state.version >= VERSION_6) state.secret = undefined;
+  if (has(state, 'secretRenewal')) state.secret = undefined;
   for (const topic of state.topics) {
     rebuildDedupTimers(topic);
     for (const held of topic.held) {

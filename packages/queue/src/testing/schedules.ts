@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { has } from '@rrmq/contract/features';
 import { bufferOf } from '../bytes/byte-writer.ts';
 import type {
   AdvanceSchedules,
@@ -12,7 +13,6 @@ import { MESSAGES_PER_COMMAND_MAX, RUNS_KEPT_MAX, SCHEDULES_MAX } from '../limit
 import { type QueueResult, refused } from '../results/result.ts';
 import { type Schedule, type ScheduleRun, dateOf } from '../schedule.ts';
 import { scheduleEtag } from '../state/schedules/schedules.ts';
-import { VERSION_6, VERSION_8 } from '../versions.ts';
 import { mustStop, sizeOf } from './budget.ts';
 import { isLive } from './model-message.ts';
 import { publish } from './publishing.ts';
@@ -44,7 +44,7 @@ export function putSchedule(state: ReferenceState, command: PutSchedule): QueueR
   const isRetimed = !isDeepStrictEqual({ ...timing }, { ...before.timing });
   known.message = message;
   known.schedule = { ...before, topic, timing, catchUp, ...(overlap && { overlap }) };
-  const storesTime = !before.paused || state.version >= VERSION_6;
+  const storesTime = !before.paused || has(state, 'pausedScheduleTimes');
   if ((isRetimed || before.nextAt === undefined) && storesTime) change(known, { nextAt });
   if (isRetimed || catchUp !== before.catchUp) change(known, { version: before.version + 1 });
   return CHANGED;
@@ -56,7 +56,7 @@ function deleteFinished({ schedules, version }: ReferenceState): boolean {
     .filter(({ nextAt }) => nextAt === undefined)
     .filter(({ timing, doneThrough }) => 'at' in timing && doneThrough >= timing.at)
     .toSorted((a, b) => a.doneThrough - b.doneThrough || (a.name < b.name ? -1 : 1));
-  return version >= VERSION_8 && first !== undefined && schedules.delete(first.name);
+  return has(version, 'scheduleEviction') && first !== undefined && schedules.delete(first.name);
 }
 
 function change(known: KnownSchedule, changes: Partial<Schedule>): void {
@@ -83,7 +83,7 @@ export function onSchedule(
     const { pausedByRestore: _, ...before } = known.schedule;
     known.schedule = { ...before, paused, version: version + 1 };
     if (!paused) change(known, { nextAt });
-    else if (state.version < VERSION_6) change(known, { nextAt: undefined });
+    else if (!has(state, 'pausedScheduleTimes')) change(known, { nextAt: undefined });
   }
   return CHANGED;
 }

@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { bufferOf } from '../bytes/byte-writer.ts';
 import type { Settlement } from '../commands/settlement.ts';
 import { drawOf } from '../lifecycle/retry.ts';
@@ -5,7 +6,6 @@ import { HISTORY_MAX, SETTLEMENTS_MAX } from '../limits.ts';
 import { TOKEN_BYTES, TokenSigner, tokenWords } from '../message/lease-token.ts';
 import type { FailureEvent } from '../queue-view.ts';
 import type { Settled } from '../results/result.ts';
-import { VERSION_7, VERSION_9, VERSION_11 } from '../versions.ts';
 import { charge, deadLetter, expire, mayDeadLetter, mustStop } from './budget.ts';
 import { complete } from './completing.ts';
 import { reviewInUse } from './key-review.ts';
@@ -150,7 +150,7 @@ export function saveStart(state: ReferenceState, target: Leased): void {
 /** Saves the start of a first delivery whose lease is being extended or ends without an ack. */
 export function saveFirstDelivery(state: ReferenceState, target: Leased): void {
   const { topic, held } = target;
-  if (topic.usesJobs && held.deliveries === 1 && state.version >= VERSION_9)
+  if (topic.usesJobs && held.deliveries === 1 && has(state, 'firstDeliveryTimes'))
     held.firstDeliveredAt ??= startOf(state, target);
 }
 
@@ -195,7 +195,7 @@ function end(
   const { at } = state;
   const { held } = target;
   const isLong = 'reason' in settlement && !fitsShortReason(settlement.reason ?? '');
-  if (isLong && state.version >= VERSION_7) {
+  if (isLong && has(state, 'oneLongReason')) {
     held.history = held.history.map((event) => ({ ...event, reason: shortened(event.reason) }));
   }
   switch (settlement.action) {
@@ -282,7 +282,7 @@ function deadLetterOrDefer(state: ReferenceState, { topic, held }: HeldInTopic):
 }
 
 const defers = (state: ReferenceState): boolean =>
-  state.version < VERSION_11 && !mayDeadLetter(state);
+  !has(state, 'finalOutcomes') && !mayDeadLetter(state);
 
 /** Gives a settled message a lease that has already ended, because the budget does not allow another copy. */
 function defer(state: ReferenceState, { topic, held }: HeldInTopic, ack: Ack | undefined): void {

@@ -1,10 +1,10 @@
+import { has } from '@rrmq/contract/features';
 import type { Purge } from '../commands/purge.ts';
 import type { Settlement } from '../commands/settlement.ts';
 import { IN_FLIGHT_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
 import type { MoveTask, PeekedMessage, TopicStats, TopicView } from '../queue-view.ts';
 import { type TopicSettings, hasJobSettings } from '../state/topics/topic-settings.ts';
-import { VERSION_7 } from '../versions.ts';
 import {
   type KeyUse,
   type Used,
@@ -231,7 +231,7 @@ export class ReferenceTopic {
   /** Returns how many deliveries the topic's rate limit allows now. */
   deliverable(at: number): number {
     const { rate } = this.settings;
-    if (this.reviewing !== undefined && this.#cluster.version < VERSION_7) return 0;
+    if (this.reviewing !== undefined && !has(this.#cluster, 'deliveryDuringKeyReview')) return 0;
     return rate === undefined ? Infinity : freeOf(usedNow(this.used, rate, at), rate);
   }
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { expect, it } from '@jest/globals';
+import { FEATURES } from '@rrmq/contract/features';
 import {
   type Command,
   type NewStep,
   type QueueResult,
   type Settlement,
   VERSION_10,
-  VERSION_11,
 } from '@rrmq/queue';
 import { type Script, type Settings, describeRules, receiveOf } from '../support/script.ts';
 
@@ -93,7 +93,7 @@ describeRules('a settlement that copies its message', (start) => {
     expect(
       settledBy(t.run({ kind: 'settle', topic: 't', settle: leaseThree(t, 'ack') })),
     ).toHaveLength(3);
-    t.run({ kind: 'raise-version', version: VERSION_11 });
+    t.run({ kind: 'raise-version', version: FEATURES.finalOutcomes });
     expect([t.advance(), t.advance(), t.completed().length]).toEqual([1, 1, 3]);
   });
 });

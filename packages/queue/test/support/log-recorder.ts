@@ -1,4 +1,5 @@
 import * as current from '@rrmq/queue';
+import { FEATURES } from '@rrmq/contract/features';
 import type { ClockStep } from '@rrmq/raft';
 import * as fc from 'fast-check';
 import * as limits from '../../src/limits.ts';
@@ -8,7 +9,7 @@ import {
   numbersOf,
   replay,
 } from '../../src/testing/recorded-logs.ts';
-import { VERSION_10, VERSION_11, VERSION_9 } from '../../src/versions.ts';
+import { VERSION_10, VERSION_9 } from '../../src/versions.ts';
 import { chunksOf, openMachine, restoreOf } from './commands.ts';
 import { type Step, newMemory, runStep } from './history.ts';
 import { LARGE_JOB_LOGS } from './large-job-logs.ts';
@@ -200,7 +201,7 @@ export async function record(release: Release, version: number): Promise<Recordi
   for (const [name, play] of Object.entries({
     ...LARGE_LOGS,
     ...(hasJobs && LARGE_JOB_LOGS),
-    ...(version >= VERSION_11 && REPEAT_AND_CHARGE_LOGS),
+    ...(version >= FEATURES.finalOutcomes && REPEAT_AND_CHARGE_LOGS),
   })) {
     await add(name, (recorder) => {
       const script = new Script(recorder);

@@ -1,4 +1,5 @@
-import { type DecodedSettlement, VERSION_11, messageId } from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import { type DecodedSettlement, messageId } from '@rrmq/queue';
 import type { Coverage } from '../../coverage.ts';
 import {
   type JobEntry,
@@ -65,7 +66,7 @@ export class CompletionAudit {
     const ack = { ...details, seen, at: entry.now.at };
     this.#acks.set(id, ack);
     this.#pending.add(ack);
-    if (entry.now.view.version >= VERSION_11 && isUnfinished(entry.after.messages.get(id)))
+    if (has(entry.now.view, 'finalOutcomes') && isUnfinished(entry.after.messages.get(id)))
       fail(entry, `${id} is unfinished, although its ack was confirmed`);
   }
 

@@ -1,4 +1,5 @@
-import { VERSION_6, silentMembers } from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import { silentMembers } from '@rrmq/queue';
 import type { Call, MaybeReply } from '../../call.ts';
 import { nodeList, versionView } from '../../cluster-version.ts';
 import { commandError } from '../../queue-errors.ts';
@@ -12,7 +13,7 @@ export function finalizeUpgrade(call: Call): MaybeReply {
   return confirm(call, () => {
     const gauges = admin.gauges();
     const { current, newest } = versionView(gauges.versions);
-    if (current === newest || newest < VERSION_6) return finalized();
+    if (current === newest || !has(newest, 'recordedVersion')) return finalized();
     const problem = `Cannot raise the cluster version to ${newest}`;
     const silent = silentMembers(gauges);
     if (silent.length > 0) {

@@ -6,6 +6,7 @@ import {
   listsBytesCoding,
   tokensOf,
 } from '@rrmq/contract';
+import { has } from '@rrmq/contract/features';
 import {
   type Delivery,
   type LeasedNow,
@@ -13,14 +14,13 @@ import {
   type ReceiveRequest,
   type Settled,
   type TopicSettings,
-  VERSION_9,
-  VERSION_11,
-  commandVersion,
+  commandFeature,
+  hasAllFeatures,
   leaseTerms,
   prefetchReserveMs,
 } from '@rrmq/queue';
 import type { MaybeReply, Call } from '../../call.ts';
-import { checkVersion } from '../../cluster-version.ts';
+import { checkFeature } from '../../cluster-version.ts';
 import { JsonText } from '../../json/message-text.ts';
 import {
   MINIMAL_APPLIED,
@@ -64,9 +64,9 @@ export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply
   const { topic } = input;
   const settlements = settlementsOf(call, { topic, body: settle, path: 'settle.' });
   if (settlements instanceof ErrorReply) return settlements;
-  if (queue.version < VERSION_9) {
+  if (!hasAllFeatures(queue)) {
     // A request that waits is not sent through `propose`, which checks the version of other commands.
-    const needed = commandVersion({
+    const needed = commandFeature({
       kind: 'receive',
       topic,
       max,
@@ -74,7 +74,7 @@ export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply
       ...lease,
       ...keyTerms(sameKey),
     });
-    const outdated = checkVersion(call.node, needed);
+    const outdated = checkFeature(call.node, needed);
     if (outdated !== undefined) return outdated;
   }
   const slots = call.idempotencyKey === undefined ? slotsOf(call) : undefined;
@@ -218,7 +218,7 @@ function receivedReply(call: Call, request: Receive, received: Received): Reply 
   const text = new JsonText(queue, { reserveMs, usesBytesCoding, prefersRaw });
   text.add(`{"settled":${settledText(tokens, settled, queue)},`);
   // A stored result knows whether the topic had retention at the time.
-  const isStored = call.idempotencyKey !== undefined && queue.version >= VERSION_11;
+  const isStored = call.idempotencyKey !== undefined && has(queue, 'repeatedResponses');
   const retains = isStored ? received.retains === true : undefined;
   text.add(`${limit}${settingsText(request, settings, retains)}"messages":[`);
   let separator = '';

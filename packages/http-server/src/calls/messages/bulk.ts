@@ -1,5 +1,6 @@
 import type { BulkBody, BulkStep } from '@rrmq/contract';
-import { MESSAGES_PER_COMMAND_MAX, VERSION_11, chargeMaxOf } from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import { MESSAGES_PER_COMMAND_MAX, chargeMaxOf } from '@rrmq/queue';
 import { NotInLog } from '@rrmq/raft';
 import { checkRepublish, checkTransfer } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../call.ts';
@@ -41,7 +42,7 @@ export const changeMessages: Handlers['changeMessages'] = (call, input) => {
     return invalidBody(`ids.${invalidIndex} must be a message ID, such as "7-1041".`);
   const isPurging = (): boolean => call.node.queue.ongoing(topic)?.purge !== undefined;
   // An older version cannot recognize a repeated step, because each attempt selects other messages.
-  if (call.node.queue.version < VERSION_11) call.idempotencyKey = undefined;
+  if (!has(call.node.queue, 'repeatedResponses')) call.idempotencyKey = undefined;
   return confirm(call, () => {
     const first = findFirstResponse(call);
     return first ? reply(first) : afterPurge(call, isPurging, () => select(call, input));

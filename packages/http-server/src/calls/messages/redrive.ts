@@ -1,4 +1,5 @@
-import { type QueueView, type Redrive, VERSION_11, budgetSizeOf } from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import { type QueueView, type Redrive, budgetSizeOf } from '@rrmq/queue';
 import { checkRepublish } from '../../access/transfers.ts';
 import type { MaybeReply } from '../../call.ts';
 import { queueError } from '../../queue-errors.ts';
@@ -83,7 +84,7 @@ function countByIds(
     if (peeked?.state !== 'dead') continue;
     const { message } = peeked;
     const { length } = message.body;
-    bytes += queue.version >= VERSION_11 ? budgetSizeOf(queue, message) : length;
+    bytes += has(queue, 'chargedCopies') ? budgetSizeOf(queue, message) : length;
     if (length <= bytesMax) count += 1;
   }
   return count;

@@ -13,12 +13,12 @@ import {
   type NewMessage,
   type Publish,
   type QueueResult,
-  jobVersionOf,
+  messagesFeature,
   encodeCommand,
 } from '@rrmq/queue';
 import type { Outcome, ReadOutcome } from '@rrmq/raft';
 import type { MaybeReply, Call } from '../../call.ts';
-import { checkVersion } from '../../cluster-version.ts';
+import { checkFeature } from '../../cluster-version.ts';
 import { explainLine } from '../../json/json-reader.ts';
 import { parsePublish, stripBom } from '../../json/parse-json.ts';
 import { SPACES } from '../../json/value-end.ts';
@@ -205,7 +205,7 @@ class LineUpload {
     const { node } = this.#call;
     // Batches are not sent through `propose`, which checks the version of other commands.
     const outdated =
-      message.job === undefined ? undefined : checkVersion(node, jobVersionOf([message]));
+      message.job === undefined ? undefined : checkFeature(node, messagesFeature([message]));
     if (message.deliverAt === undefined) return outdated ?? message;
     return outdated ?? checkDeliverAt(node, [message]) ?? message;
   }

@@ -1,14 +1,14 @@
 import type { PutScheduleBody, SchedulePage } from '@rrmq/contract';
+import { has } from '@rrmq/contract/features';
 import {
   type NewMessage,
   PRIORITY_DEFAULT,
   type Schedule,
   type ScheduleTiming,
-  VERSION_6,
   bufferOf,
+  findCronProblem,
   messageId,
   nextTime,
-  findCronProblem,
 } from '@rrmq/queue';
 import { JSON_TYPE, OCTETS_TYPE } from '../../json/content.ts';
 import { type ErrorReply, invalidBody } from '../../reply.ts';
@@ -123,5 +123,8 @@ export function timingOf(
   const problem = findCronProblem(cron, timeZone, currentTimeZone);
   if (problem !== undefined) return invalidBody(problem);
   // A leader that runs an older release would stop a schedule that uses `@midnight`.
-  return { cron: cron === '@midnight' && clusterVersion < VERSION_6 ? '@daily' : cron, timeZone };
+  return {
+    cron: cron === '@midnight' && !has(clusterVersion, 'midnightCron') ? '@daily' : cron,
+    timeZone,
+  };
 }

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { PAGE_LIMIT_DEFAULT, scheduleNameSchema } from '@rrmq/contract';
+import { has } from '@rrmq/contract/features';
 import {
   type Published,
   type PutSchedule,
   SCHEDULED_BYTES_MAX,
   type Schedule,
-  VERSION_10,
   bufferOf,
   firstTime,
   messageId,
@@ -118,7 +118,7 @@ function conditionOf(call: Call, name: string) {
         ),
   );
   // The scopes were checked against this definition, and a concurrent request could point it at another topic.
-  const isScoped = !call.grant.may('manage', ANY_TOPIC) && queue.version >= VERSION_10;
+  const isScoped = !call.grant.may('manage', ANY_TOPIC) && has(queue, 'etags');
   return isScoped && !(condition instanceof ErrorReply) ? { expected: { etag } } : condition;
 }
 

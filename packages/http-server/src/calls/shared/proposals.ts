@@ -1,17 +1,17 @@
+import { has } from '@rrmq/contract/features';
 import {
   type Command,
   type PlainCommand,
   type Publish,
   type QueueResult,
-  VERSION_11,
   commandEffect,
-  commandVersion,
+  commandFeature,
   proposeLaterPart,
   proposeWhole,
 } from '@rrmq/queue';
 import { type LogTime, NotInLog, type Outcome, type RefusalReason, logTime } from '@rrmq/raft';
 import type { MaybeReply, Call } from '../../call.ts';
-import { checkVersion, isUnopposed } from '../../cluster-version.ts';
+import { checkFeature, willHaveSoon } from '../../cluster-version.ts';
 import { commandError, unknownTopic } from '../../queue-errors.ts';
 import { NOT_COMMITTED_IN_TIME, groupError, leadershipMoved } from '../../errors.ts';
 import type { Reply } from '../../reply.ts';
@@ -26,7 +26,7 @@ export type Success<Kind> = Extract<QueueResult, { readonly ok: true; readonly k
 export function withIdempotencyKey(call: Call, command: PlainCommand): Command {
   const { idempotencyKey: key, node } = call;
   if (key === undefined) return command;
-  const request = node.queue.version >= VERSION_11 && { request: requestHashOf(call) };
+  const request = has(node.queue, 'repeatedResponses') && { request: requestHashOf(call) };
   return { kind: 'once', key, command, ...request };
 }
 
@@ -76,13 +76,12 @@ export function propose(
   command: Command,
   then: (result: QueueResult, at: LogTime) => MaybeReply,
 ): undefined {
-  const { queue, admin, publishes, receives } = call.node;
-  const outdated = checkVersion(call.node, commandVersion(command));
+  const { queue, publishes, receives } = call.node;
+  const feature = commandFeature(command);
+  const outdated = checkFeature(call.node, feature);
   if (outdated !== undefined) {
-    // The leader of a new cluster is about to record the version, so wait for that entry.
-    const isNew =
-      queue.topicsCreated === 0 && isUnopposed(admin.gauges().versions, commandVersion(command));
-    if (isNew) return retrySoon(call, () => propose(call, command, then), outdated);
+    if (willHaveSoon(call.node, feature))
+      return retrySoon(call, () => propose(call, command, then), outdated);
     call.respond(outdated);
     return;
   }
@@ -139,7 +138,7 @@ function proposeOnFullDisk(
   end: (outcome: Outcome<QueueResult>) => void,
 ): void {
   const limited = { ...command, resultBytes: LOW_SPACE_RESULT_BYTES };
-  const isSupported = node.queue.version >= commandVersion(limited);
+  const isSupported = has(node.queue, commandFeature(limited));
   proposeWhole(node, isSupported ? limited : command, 'shrinks', end);
 }
 

@@ -1,5 +1,6 @@
 // Gives a request that is repeated with the same `Idempotency-Key` its original response, whatever has changed since.
-import { type PlainCommand, type QueueResult, VERSION_11, continueOnce } from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import { type PlainCommand, type QueueResult, continueOnce } from '@rrmq/queue';
 import type { Call, MaybeReply } from '../../call.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../errors.ts';
 import { commandError } from '../../queue-errors.ts';
@@ -46,7 +47,7 @@ export function withFirstResponse<Value extends object>(
   then: (first: Value) => MaybeReply,
 ): MaybeReply {
   const { idempotencyKey: key, node } = call;
-  if (key === undefined || node.queue.version < VERSION_11) return then(value);
+  if (key === undefined || !has(node.queue, 'repeatedResponses')) return then(value);
   return proposeAfterEffect(call, afterCommand(call, key, storeCommand(value)), (result) => {
     const first = valueOf(result) as Value | undefined;
     return first === undefined ? NOT_COMMITTED_IN_TIME : then(first);

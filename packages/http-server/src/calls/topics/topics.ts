@@ -1,13 +1,12 @@
 import type { V1BodyOf } from '@rrmq/contract';
+import { has } from '@rrmq/contract/features';
 import {
   type Command,
   type QueueRefusal,
   type TopicSettings,
   type TopicVersion,
   type TopicView,
-  VERSION_3,
-  VERSION_9,
-  commandVersion,
+  commandFeature,
 } from '@rrmq/queue';
 import { checkTransfer } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../call.ts';
@@ -62,7 +61,7 @@ function putTopic(call: Call, input: Input<'putTopic'>): MaybeReply {
     if (settings instanceof ErrorReply) return settings;
     if (query.dryRun === 'true') return previewTopic(call, topic, settings);
     // The reserved tags come from `found`, so the update must fail if the settings change first.
-    const mayHaveTags = node.queue.version >= VERSION_9;
+    const mayHaveTags = has(node.queue, 'tags');
     const command: Command =
       found === undefined
         ? { kind: 'create-topic', topic, settings }
@@ -78,8 +77,8 @@ function putTopic(call: Call, input: Input<'putTopic'>): MaybeReply {
       return isRetried ? putTopic(call, input) : commandError(result, { topic });
     });
   };
-  const version = commandVersion({ kind: 'create-topic', topic, settings: wanted });
-  const canSkipRead = precondition === undefined && version === VERSION_3;
+  const feature = commandFeature({ kind: 'create-topic', topic, settings: wanted });
+  const canSkipRead = precondition === undefined && feature === 'base';
   return canSkipRead && query.dryRun !== 'true' ? put() : confirm(call, put);
 }
 

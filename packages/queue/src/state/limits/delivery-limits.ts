@@ -4,9 +4,9 @@
  * This folder never calls the key queues. The key queues call `isKeyAtLimit`, and `lifecycle/key-review.ts` repeats
  * that check when a key's limits or rate usage change.
  */
+import { has } from '@rrmq/contract/features';
 import { IN_FLIGHT_MAX } from '../../limits.ts';
 import type { MessageMeta } from '../../message/message.ts';
-import { VERSION_7 } from '../../versions.ts';
 import { type DueItem, type DueItems, DueKind } from '../schedules/due-items.ts';
 import type { KeyRate, KeyRates } from './key-rates.ts';
 import { type KeySettings, defaultKeySettings, limitsOfKey } from './key-settings.ts';
@@ -66,14 +66,14 @@ export interface ReviewJob {
 
 /** Returns whether the topic's keys are being rechecked under the rules that allow deliveries in the meantime. */
 export const deliversDuringReview = ({ version }: Moment, { limiting }: LimitedTopic): boolean =>
-  limiting?.review !== undefined && version >= VERSION_7;
+  limiting?.review !== undefined && has(version, 'deliveryDuringKeyReview');
 
 /** Returns how many deliveries the topic's rate limit allows. Below version 7, a recheck of the keys allows none. */
 export function deliverableIn(
   { settings, limiting }: LimitedTopic,
   { at, version }: Moment,
 ): number {
-  if (limiting?.review !== undefined && version < VERSION_7) return 0;
+  if (limiting?.review !== undefined && !has(version, 'deliveryDuringKeyReview')) return 0;
   const { rate } = settings;
   return rate === undefined ? Infinity : allowanceOf(drained(limiting?.bucket, rate, at), rate);
 }

@@ -1,7 +1,7 @@
+import { has } from '@rrmq/contract/features';
 import { type Layout, listOf, struct, u32Within, u64Within } from '../../bytes/layout.ts';
 import { SortedList } from '../../collections/sorted-list.ts';
 import { BURST_MAX, RATE_LIMIT_MAX, RATE_PERIOD_MS_MAX } from '../../limits.ts';
-import { VERSION_6 } from '../../versions.ts';
 
 /**
  * A token bucket rate limit. The bucket holds up to `burst` tokens and gains `limit` tokens every `periodMs`
@@ -141,7 +141,7 @@ export function allowanceOf({ debt, window }: Bucket, { limit, periodMs, burst }
 export function spent(bucket: Bucket, rate: Rate, deliveries: number, version: number): Bucket {
   if (deliveries === 0) return bucket;
   const { at, periodMs } = bucket;
-  const isStrict = version >= VERSION_6 && needsStrictRule(rate);
+  const isStrict = has(version, 'strictRates') && needsStrictRule(rate);
   const window = isStrict && periodMs <= WINDOW_MS_MAX ? windowWith(bucket, deliveries) : NO_SLICES;
   return { at, debt: bucket.debt + deliveries * periodMs, periodMs, isStrict, window };
 }

@@ -1,3 +1,4 @@
+import { FEATURES, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
 import type { ByteReader } from '../../bytes/byte-reader.ts';
 import { U64, struct, u32Within } from '../../bytes/layout.ts';
 import { SECRET_BYTES } from '../../message/lease-token.ts';
@@ -11,7 +12,7 @@ import type { RecordStreamState } from '../../store/snapshot-format.ts';
 import { META_KEY, RESTORE_KEY } from '../../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
 import { StoreCorrupt, type StoreEntry } from '../../store/store-map.ts';
-import { VERSION_3, VERSION_5, VERSION_6, VERSION_8, ensureSupported } from '../../versions.ts';
+import { ensureSupported } from '../../versions.ts';
 import { FLOWS, type FlowsRecord, NO_FLOWS } from '../jobs/flow-rows.ts';
 
 /**
@@ -101,12 +102,12 @@ const NO_ACCESS: StoredAccess = { required: false, tokens: 0, lastOrder: 0 };
 export function encodeMeta(meta: StoreMeta): StoreEntry {
   const { requests, secret = NO_SECRET, clocks, version } = meta;
   const { steppedMs, aheadMs, hasRows } = clocks;
-  const hasClocks = hasRows || steppedMs > 0 || aheadMs > 0 || version >= VERSION_5;
+  const hasClocks = hasRows || steppedMs > 0 || aheadMs > 0 || version >= UNRECORDED_VERSION_MAX;
   const access = meta.access ?? (hasClocks ? NO_ACCESS : undefined);
   const plain = access === undefined ? STORE_FORMAT : ACCESS_FORMAT;
   return sealed(META_KEY, STORED_META_VERSION, (to) => {
     const earlier = hasClocks ? CLOCKS_FORMAT : plain;
-    to.u16(version >= VERSION_5 ? version : earlier);
+    to.u16(version >= UNRECORDED_VERSION_MAX ? version : earlier);
     to.u64(meta.index).u64(meta.at).u64(meta.hash).u64(meta.topicsCreated);
     to.u64(meta.slotsUsed).u64(meta.discardedThrough).u64(meta.publishes).u64(meta.gapMs);
     to.u64(requests.total).u64(requests.count).field(secret);
@@ -115,9 +116,9 @@ export function encodeMeta(meta: StoreMeta): StoreEntry {
       to.u64(access.lastOrder);
     }
     if (hasClocks) to.u64(steppedMs).u64(aheadMs);
-    if (version >= VERSION_5) to.u64(meta.schedules);
-    if (version >= VERSION_6) BUDGET_LIMITS.write(to, meta.budgetLimits);
-    if (version >= VERSION_8) FLOWS.write(to, meta.flows);
+    if (has(version, 'schedules')) to.u64(meta.schedules);
+    if (has(version, 'entryBudget')) BUDGET_LIMITS.write(to, meta.budgetLimits);
+    if (has(version, 'flows')) FLOWS.write(to, meta.flows);
   });
 }
 
@@ -148,10 +149,10 @@ export function decodeMeta(value: Buffer): StoreMeta {
   const access = format >= ACCESS_FORMAT ? readAccess(reader) : undefined;
   const hasRows = format >= CLOCKS_FORMAT;
   const [steppedMs, aheadMs] = hasRows ? [reader.u64(), reader.u64()] : [0, 0];
-  const version = format >= VERSION_5 ? format : VERSION_3;
-  const schedules = version >= VERSION_5 ? reader.u64Within(0, SCHEDULES_MAX) : 0;
-  const budgetLimits = version >= VERSION_6 ? BUDGET_LIMITS.read(reader) : INITIAL_BUDGET;
-  const flows = version >= VERSION_8 ? FLOWS.read(reader) : NO_FLOWS;
+  const version = format >= UNRECORDED_VERSION_MAX ? format : FEATURES.base;
+  const schedules = has(version, 'schedules') ? reader.u64Within(0, SCHEDULES_MAX) : 0;
+  const budgetLimits = has(version, 'entryBudget') ? BUDGET_LIMITS.read(reader) : INITIAL_BUDGET;
+  const flows = has(version, 'flows') ? FLOWS.read(reader) : NO_FLOWS;
   ensureComplete(reader, META_KEY);
   const secret = bytes.length === 0 ? undefined : Buffer.from(bytes);
   const counters = { topicsCreated, slotsUsed, discardedThrough, publishes, schedules, flows };

@@ -1,12 +1,16 @@
+import { type Feature, newerFeature } from '@rrmq/contract/features';
 import {
+  type Part,
   TEXT,
   U64,
   U64_OR_NONE,
   U8,
+  hasPart,
   listOf,
   maybe,
   oneOf,
   struct,
+  trailingParts,
   where,
 } from '../../bytes/layout.ts';
 import { PRIORITY_MAX } from '../../limits.ts';
@@ -28,6 +32,7 @@ import {
   TOPIC_NAME,
   type TopicSettings,
   defaultTopicSettings,
+  settingsFeature,
 } from './topic-settings.ts';
 
 /** The fields that a topic and its record share. */
@@ -50,7 +55,7 @@ export interface TopicFields {
   evictingSince: number | undefined;
   purge: PurgeJob | undefined;
   redrive: RedriveJob | undefined;
-  /** The state of rate and key limits, or `undefined` if the topic has never had settings that need cluster version 5. */
+  /** The state of rate and key limits, or `undefined` if the topic has never needed it. See `hasWorkflowSettings`. */
   limiting: Limiting | undefined;
   /** The topic's subscribers, oldest first. */
   subscribers: readonly Subscriber[];
@@ -134,6 +139,21 @@ export interface RedriveJob {
 /** Returns the number of dead letters that the redrive still has to move. */
 export const remainingOf = ({ left, unvisited }: RedriveJob): number => Math.min(left, unvisited);
 
+/** The values of the optional fields in a record that does not store them. */
+const ABSENT = {
+  evictingSince: undefined,
+  purge: undefined,
+  redrive: undefined,
+  limiting: undefined,
+  keyRates: 0,
+  subscribers: [],
+  jobs: undefined,
+  dedupAfter: 0,
+  moves: [],
+} as const;
+
+type OptionalFields = Pick<TopicRecord, keyof typeof ABSENT>;
+
 /** Returns the record of a new, empty topic. */
 export function newTopicRecord(
   origin: Pick<TopicRecord, 'number' | 'slot' | 'name' | 'createdAt'>,
@@ -162,15 +182,7 @@ export function newTopicRecord(
     delayed: 0,
     dead: { count: 0, bytes: 0 },
     settlements: 0,
-    evictingSince: undefined,
-    purge: undefined,
-    redrive: undefined,
-    limiting: undefined,
-    keyRates: 0,
-    subscribers: [],
-    jobs: undefined,
-    dedupAfter: 0,
-    moves: [],
+    ...ABSENT,
   };
 }
 
@@ -193,27 +205,8 @@ const QUEUE = struct<PriorityQueueRecord>({
   tail: RANGE,
 });
 
-/**
- * The stored format of a topic record. The numbers in brackets are the flags of the optional parts.
- *
- *     | u8 version = 2 | these fields | u8 flags | [1: purge] | [6: redrive] | [8: limiting | u64 key rates]
- *     | [16: subscribers] | [32: u64 evicting since] | [64: jobs] | [128: u64 dedup after | moves] | u32 crc32 |
- */
-const TOPIC = struct<
-  Omit<
-    TopicRecord,
-    | 'slot'
-    | 'evictingSince'
-    | 'purge'
-    | 'redrive'
-    | 'limiting'
-    | 'keyRates'
-    | 'subscribers'
-    | 'jobs'
-    | 'dedupAfter'
-    | 'moves'
-  >
->({
+/** The fields that every topic record stores. */
+const TOPIC = struct<Omit<TopicRecord, 'slot' | keyof OptionalFields>>({
   number: U64,
   name: TOPIC_NAME,
   createdAt: U64,
@@ -293,53 +286,55 @@ const LIMITING = struct<Limiting>({
   review: maybe(struct<ReviewJob>({ afterSequence: U64, afterKey: TEXT, nextAt: U64 })),
 });
 
+/** The optional parts of a topic record. Add a new part at the end, with the next bit. */
+const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] = [
+  { bit: 0, feature: 'base', fields: { purge: PURGE_JOB } },
+  { bit: 1, feature: 'base', fields: { redrive: REDRIVE_JOB } },
+  // The format sets a second bit for a redrive.
+  { bit: 2, feature: 'base', fields: {}, isPresent: ({ redrive }) => redrive !== undefined },
+  {
+    bit: 3,
+    feature: 'deliveryLimits',
+    fields: { limiting: LIMITING, keyRates: U64 },
+    isPresent: ({ limiting }) => limiting !== undefined,
+  },
+  {
+    bit: 4,
+    feature: 'subscriptions',
+    fields: { subscribers: SUBSCRIBERS },
+    isPresent: ({ subscribers }) => subscribers.length > 0,
+  },
+  // Only `deferredEviction` writes this part, but a restore accepts it at every version.
+  { bit: 5, feature: 'base', fields: { evictingSince: U64 } },
+  { bit: 6, feature: 'jobs', fields: { jobs: TOPIC_JOBS } },
+  {
+    bit: 7,
+    feature: 'moveTasks',
+    fields: { dedupAfter: U64, moves: MOVE_TASKS },
+    isPresent: ({ dedupAfter, moves }) => dedupAfter > 0 || moves.length > 0,
+  },
+];
+
+const OPTIONAL_PARTS = trailingParts<OptionalFields>(ABSENT, PARTS);
+
+/** Returns the newest feature that a node needs to decode a topic record. */
+export const topicRecordFeature = (topic: TopicRecord): Feature =>
+  PARTS.filter((part) => hasPart<OptionalFields>(topic, part))
+    .map(({ feature }) => feature)
+    .reduce(newerFeature, settingsFeature(topic.settings));
+
 const VERSION = 2;
 
+/** Encodes `| u8 version = 2 | TOPIC | OPTIONAL_PARTS | u32 crc32 |`. */
 export const encodeTopic = (topic: TopicRecord): StoreEntry =>
   sealed(slotKey(KeyKind.topic, topic.slot), VERSION, (to) => {
-    const { evictingSince, purge, redrive, limiting, subscribers, jobs, dedupAfter, moves } = topic;
-    const isExtended = dedupAfter > 0 || moves.length > 0;
     TOPIC.write(to, topic);
-    const running = (purge === undefined ? 0 : 1) + (redrive === undefined ? 0 : 6);
-    const evicting = evictingSince === undefined ? 0 : 32;
-    const parts = (limiting === undefined ? 0 : 8) + (subscribers.length === 0 ? 0 : 16);
-    to.u8(running + evicting + parts + (jobs === undefined ? 0 : 64) + (isExtended ? 128 : 0));
-    if (purge !== undefined) PURGE_JOB.write(to, purge);
-    if (redrive !== undefined) REDRIVE_JOB.write(to, redrive);
-    if (limiting !== undefined) {
-      LIMITING.write(to, limiting);
-      to.u64(topic.keyRates);
-    }
-    if (subscribers.length > 0) SUBSCRIBERS.write(to, subscribers);
-    if (evictingSince !== undefined) to.u64(evictingSince);
-    if (jobs !== undefined) TOPIC_JOBS.write(to, jobs);
-    if (isExtended) MOVE_TASKS.write(to.u64(dedupAfter), moves);
+    OPTIONAL_PARTS.write(to, topic);
   });
 
 export function decodeTopic(slot: number, entry: StoreEntry): TopicRecord {
   const { reader } = openValue(entry, [VERSION]);
-  const fields = TOPIC.read(reader);
-  const flags = reader.u8();
-  const purge = (flags & 1) === 0 ? undefined : PURGE_JOB.read(reader);
-  const redrive = (flags & 2) === 0 ? undefined : REDRIVE_JOB.read(reader);
-  const limiting = (flags & 8) === 0 ? undefined : LIMITING.read(reader);
-  const keyRates = limiting === undefined ? 0 : reader.u64();
-  const subscribers = (flags & 16) === 0 ? [] : SUBSCRIBERS.read(reader);
-  const evictingSince = (flags & 32) === 0 ? undefined : reader.u64();
-  const jobs = (flags & 64) === 0 ? undefined : TOPIC_JOBS.read(reader);
-  const dedupAfter = (flags & 128) === 0 ? 0 : reader.u64();
-  const moves = (flags & 128) === 0 ? [] : MOVE_TASKS.read(reader);
+  const record = Object.assign(TOPIC.read(reader), { slot }, OPTIONAL_PARTS.read(reader));
   ensureComplete(reader, entry.key);
-  return Object.assign(fields, {
-    slot,
-    evictingSince,
-    purge,
-    redrive,
-    limiting,
-    keyRates,
-    subscribers,
-    jobs,
-    dedupAfter,
-    moves,
-  });
+  return record;
 }

@@ -1,3 +1,4 @@
+import { FEATURES, type Feature, has, newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../../bytes/byte-reader.ts';
 import type { ByteSink } from '../../bytes/byte-writer.ts';
 import {
@@ -21,7 +22,6 @@ import {
   TAGS_MAX,
   TTL_MS_MAX,
 } from '../../limits.ts';
-import { VERSION_3, VERSION_5, VERSION_8, VERSION_9 } from '../../versions.ts';
 import { JITTER } from '../../message/job-fields.ts';
 import { RETENTION, type Retention } from '../jobs/retention.ts';
 import { KEY_SETTINGS, type KeySettings } from '../limits/key-settings.ts';
@@ -90,21 +90,6 @@ export interface Tag {
   readonly value: string;
 }
 
-/** Returns the cluster version that nodes need to decode these settings. */
-export function versionOfSettings(settings: TopicSettings): number {
-  if (flagsOf(settings) >= SettingsFlag.deadLetterTo) return VERSION_9;
-  if (hasJobSettings(settings)) return VERSION_8;
-  return hasWorkflowSettings(settings) ? VERSION_5 : VERSION_3;
-}
-
-/** Returns whether nodes need cluster version 5 to decode these settings. */
-export const hasWorkflowSettings = (settings: TopicSettings): boolean =>
-  flagsOf(settings) % SettingsFlag.retention >= SettingsFlag.concurrency;
-
-/** Returns whether nodes need cluster version 8 or later to decode these settings. */
-export const hasJobSettings = (settings: TopicSettings): boolean =>
-  flagsOf(settings) >= SettingsFlag.retention;
-
 /** The capacity limits of a topic. `undefined` means unlimited. Dead letters do not count toward these limits. */
 export interface TopicLimits {
   /** Maximum number of ready, delayed and leased messages. At least 1. */
@@ -129,8 +114,8 @@ export interface TopicLimits {
  * - `drop-oldest` discards ready messages, lowest priority first and otherwise in delivery order.
  * - `dead-letter` moves those same messages to the dead-letter queue.
  *
- * If dropping messages cannot free enough capacity, the publish is rejected and nothing is dropped. If more than 1,000
- * messages would have to be dropped, the first 1,000 are dropped and the publish is still rejected.
+ * If dropping messages cannot free enough capacity, the publish is rejected and nothing is dropped. If one log entry
+ * cannot drop enough messages, the publish succeeds and a background task drops the rest.
  */
 export type Overflow = 'reject' | 'drop-oldest' | 'dead-letter';
 
@@ -153,27 +138,69 @@ export const defaultTopicSettings: TopicSettings = {
 
 export const TOPIC_NAME = textWithin(1);
 
-/** The flags of the optional settings. The flags are stored on disk, so never reuse a flag. */
-const SettingsFlag = {
-  ttlMs: 1,
-  maxMessages: 2,
-  maxBytes: 4,
-  maxMessageBytes: 8,
-  concurrency: 16,
-  rate: 32,
-  keys: 64,
-  onCopied: 128,
-  retention: 256,
-  jitter: 512,
-  retriesForever: 1024,
-  deadLetterTo: 2048,
-  lateAcks: 4096,
-  dedupStrict: 8192,
-  delayMs: 16_384,
-  tags: 32_768,
-  removesAll: 65_536,
-} as const;
-const ALL_FLAGS = 131_071;
+interface OptionalSetting {
+  /** The bit that marks the setting as present. Bits are stored on disk, so never reuse one. */
+  readonly bit: number;
+  readonly feature: Feature;
+  /** Returns the value of the setting, or `undefined` or `false` if the setting is not stored. */
+  readonly get: (settings: TopicSettings) => unknown;
+}
+
+type AlwaysStored = 'leaseMs' | 'maxFailures' | 'backoff' | 'onExpiry' | 'dedupMs' | 'limits';
+
+const OPTIONAL_SETTINGS = {
+  ttlMs: { bit: 0, feature: 'base', get: (s) => s.ttlMs },
+  maxMessages: { bit: 1, feature: 'base', get: (s) => s.limits.maxMessages },
+  maxBytes: { bit: 2, feature: 'base', get: (s) => s.limits.maxBytes },
+  maxMessageBytes: { bit: 3, feature: 'base', get: (s) => s.limits.maxMessageBytes },
+  concurrency: { bit: 4, feature: 'deliveryLimits', get: (s) => s.concurrency },
+  rate: { bit: 5, feature: 'deliveryLimits', get: (s) => s.rate },
+  keys: { bit: 6, feature: 'deliveryLimits', get: (s) => s.keys },
+  onCopied: { bit: 7, feature: 'subscriptions', get: (s) => s.onCopied === 'remove' },
+  retention: { bit: 8, feature: 'jobs', get: (s) => s.retention },
+  jitter: {
+    bit: 9,
+    feature: 'retryControl',
+    get: (s) => Math.round((s.backoff.jitter ?? 0) * 1000) !== 0,
+  },
+  retriesForever: { bit: 10, feature: 'retryControl', get: (s) => s.maxFailures === Infinity },
+  deadLetterTo: { bit: 11, feature: 'deadLetterTopics', get: (s) => s.deadLetterTo },
+  lateAcks: { bit: 12, feature: 'lateAcks', get: (s) => s.lateAcks },
+  dedupStrict: { bit: 13, feature: 'dedupStrict', get: (s) => s.dedupStrict },
+  delayMs: { bit: 14, feature: 'defaultDelay', get: (s) => Boolean(s.delayMs) },
+  tags: { bit: 15, feature: 'tags', get: (s) => Boolean(s.tags?.length) },
+  removesAll: { bit: 16, feature: 'removeUncopied', get: (s) => s.onCopied === 'remove-all' },
+} satisfies Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
+  Record<string, OptionalSetting>;
+
+type OptionalName = keyof typeof OPTIONAL_SETTINGS;
+
+const hasFlag = (flags: number, name: OptionalName): boolean =>
+  (flags & (1 << OPTIONAL_SETTINGS[name].bit)) !== 0;
+
+const ALL_OPTIONAL: readonly OptionalSetting[] = Object.values(OPTIONAL_SETTINGS);
+
+const listStored = (settings: TopicSettings): OptionalSetting[] =>
+  ALL_OPTIONAL.filter(({ get }) => (get(settings) ?? false) !== false);
+
+const flagsOf = (settings: TopicSettings): number =>
+  listStored(settings).reduce((flags, { bit }) => flags + 2 ** bit, 0);
+
+/** Returns the newest feature that these settings need. */
+export const settingsFeature = (settings: TopicSettings): Feature =>
+  listStored(settings)
+    .map(({ feature }) => feature)
+    .reduce(newerFeature, 'base');
+
+/** Returns whether a topic with these settings keeps the state of its rate and key limits. */
+export const hasWorkflowSettings = (settings: TopicSettings): boolean =>
+  listStored(settings).some(
+    ({ feature }) => feature === 'deliveryLimits' || feature === 'subscriptions',
+  );
+
+/** Returns whether a topic with these settings keeps job counters. Every setting that is as new as jobs turns them on. */
+export const hasJobSettings = (settings: TopicSettings): boolean =>
+  has(FEATURES[settingsFeature(settings)], 'jobs');
 
 /** The index of each choice is stored on disk, so never reorder these lists. */
 const EXPIRIES = ['dead-letter', 'discard'] as const;
@@ -192,15 +219,15 @@ const TAGS = where(
 export const SETTINGS: Layout<TopicSettings> = { write: writeSettings, read: readSettings };
 
 /**
- * Encodes topic settings. Flag 128 has no field and means that `onCopied` is `remove`. Flag 1024 means that
- * `maxFailures` is `Infinity`, and its field then holds 0. Flags 4096, 8192 and 65536 have no fields either.
+ * Encodes topic settings. A field in brackets is present only if its bit in `OPTIONAL_SETTINGS` is set. The other
+ * optional settings consist of their bit alone. With `retriesForever`, the field for `maxFailures` holds 0.
  *
  *     | u32 flags | u32 lease ms | u32 max failures | u64 initial backoff ms | u64 max backoff ms |
  *     | u8 on expiry: 0 dead-letter, 1 discard | u64 dedup ms | u32 max in flight |
  *     | u8 overflow: 0 reject, 1 drop-oldest, 2 dead-letter |
- *     | [flag 1: u64 ttl ms] | [2: u64 max messages] | [4: u64 max bytes] | [8: u64 max message bytes] |
- *     | [16: u32 concurrency] | [32: `RATE`] | [64: `KEY_SETTINGS`] | [256: `RETENTION`] | [512: `JITTER`] |
- *     | [2048: `DEAD_LETTER_TARGET`] | [16384: u64 delay ms] | [32768: `TAGS`] |
+ *     | [u64 ttl ms] | [u64 max messages] | [u64 max bytes] | [u64 max message bytes] |
+ *     | [u32 concurrency] | [`RATE`] | [`KEY_SETTINGS`] | [`RETENTION`] | [`JITTER`] |
+ *     | [`DEAD_LETTER_TARGET`] | [u64 delay ms] | [`TAGS`] |
  */
 function writeSettings(to: ByteSink, settings: TopicSettings): void {
   const { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits } = settings;
@@ -220,42 +247,19 @@ function writeSettings(to: ByteSink, settings: TopicSettings): void {
   if (rate !== undefined) RATE.write(to, rate);
   if (keys !== undefined) KEY_SETTINGS.write(to, keys);
   if (settings.retention !== undefined) RETENTION.write(to, settings.retention);
-  if ((flags & SettingsFlag.jitter) !== 0) JITTER.write(to, backoff.jitter ?? 0);
+  if (hasFlag(flags, 'jitter')) JITTER.write(to, backoff.jitter ?? 0);
   const { deadLetterTo, delayMs, tags = [] } = settings;
   if (deadLetterTo !== undefined) DEAD_LETTER_TARGET.write(to, deadLetterTo);
   if (delayMs) to.u64(delayMs);
   if (tags.length > 0) TAGS.write(to, tags);
 }
 
-function flagsOf(settings: TopicSettings): number {
-  const { ttlMs, limits, concurrency, rate, keys, onCopied, retention, backoff } = settings;
-  return (
-    (ttlMs === undefined ? 0 : SettingsFlag.ttlMs) |
-    (limits.maxMessages === undefined ? 0 : SettingsFlag.maxMessages) |
-    (limits.maxBytes === undefined ? 0 : SettingsFlag.maxBytes) |
-    (limits.maxMessageBytes === undefined ? 0 : SettingsFlag.maxMessageBytes) |
-    (concurrency === undefined ? 0 : SettingsFlag.concurrency) |
-    (rate === undefined ? 0 : SettingsFlag.rate) |
-    (keys === undefined ? 0 : SettingsFlag.keys) |
-    (onCopied === 'remove' ? SettingsFlag.onCopied : 0) |
-    (retention === undefined ? 0 : SettingsFlag.retention) |
-    (Math.round((backoff.jitter ?? 0) * 1000) === 0 ? 0 : SettingsFlag.jitter) |
-    (settings.maxFailures === Infinity ? SettingsFlag.retriesForever : 0) |
-    (settings.deadLetterTo ? SettingsFlag.deadLetterTo : 0) |
-    (settings.lateAcks ? SettingsFlag.lateAcks : 0) |
-    (settings.dedupStrict ? SettingsFlag.dedupStrict : 0) |
-    (settings.delayMs ? SettingsFlag.delayMs : 0) |
-    (settings.tags?.length ? SettingsFlag.tags : 0) |
-    (onCopied === 'remove-all' ? SettingsFlag.removesAll : 0)
-  );
-}
-
 /** Decodes topic settings. Marks the reader as failed if a value is out of range. */
 function readSettings(reader: ByteReader): TopicSettings {
-  const flags = reader.u32Within(0, ALL_FLAGS);
+  const flags = reader.u32();
   const leaseMs = reader.u32Within(LEASE_MS_MIN, LEASE_MS_MAX);
-  const has = (flag: number) => (flags & flag) !== 0;
-  const maxFailures = has(SettingsFlag.retriesForever)
+  const isSet = (name: OptionalName) => hasFlag(flags, name);
+  const maxFailures = isSet('retriesForever')
     ? reader.u32Within(0, 0) + Infinity
     : reader.u32Within(1, FAILURES_MAX);
   const initialMs = reader.u64Within(0, DELAY_MS_MAX);
@@ -264,11 +268,11 @@ function readSettings(reader: ByteReader): TopicSettings {
   const dedupMs = reader.u64Within(0, DEDUP_MS_MAX);
   const maxInFlight = reader.u32Within(1, IN_FLIGHT_MAX);
   const overflow = reader.oneOf(OVERFLOWS);
-  const ttlMs = (flags & SettingsFlag.ttlMs) !== 0 ? reader.u64Within(1, TTL_MS_MAX) : undefined;
-  const bound = (flag: number) => ((flags & flag) === 0 ? undefined : reader.u64From(1));
-  const maxMessages = bound(SettingsFlag.maxMessages);
-  const maxBytes = bound(SettingsFlag.maxBytes);
-  const maxMessageBytes = bound(SettingsFlag.maxMessageBytes);
+  const ttlMs = isSet('ttlMs') ? reader.u64Within(1, TTL_MS_MAX) : undefined;
+  const bound = (name: OptionalName) => (isSet(name) ? reader.u64From(1) : undefined);
+  const maxMessages = bound('maxMessages');
+  const maxBytes = bound('maxBytes');
+  const maxMessageBytes = bound('maxMessageBytes');
   const limits = { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow };
   const backoff = { initialMs, maxMs };
   const settings: TopicSettings = {
@@ -279,23 +283,19 @@ function readSettings(reader: ByteReader): TopicSettings {
     onExpiry,
     dedupMs,
     limits,
-    ...(has(SettingsFlag.concurrency) && { concurrency: reader.u32Within(1, IN_FLIGHT_MAX) }),
-    ...(has(SettingsFlag.rate) && { rate: RATE.read(reader) }),
-    ...(has(SettingsFlag.keys) && { keys: KEY_SETTINGS.read(reader) }),
-    ...(has(SettingsFlag.onCopied) && { onCopied: 'remove' }),
-    ...(has(SettingsFlag.retention) && { retention: RETENTION.read(reader) }),
+    ...(isSet('concurrency') && { concurrency: reader.u32Within(1, IN_FLIGHT_MAX) }),
+    ...(isSet('rate') && { rate: RATE.read(reader) }),
+    ...(isSet('keys') && { keys: KEY_SETTINGS.read(reader) }),
+    ...(isSet('onCopied') && { onCopied: 'remove' }),
+    ...(isSet('retention') && { retention: RETENTION.read(reader) }),
+    ...(isSet('jitter') && { backoff: { ...backoff, jitter: JITTER.read(reader) } }),
+    ...(isSet('deadLetterTo') && { deadLetterTo: DEAD_LETTER_TARGET.read(reader) }),
+    ...(isSet('lateAcks') && { lateAcks: true }),
+    ...(isSet('dedupStrict') && { dedupStrict: true }),
+    ...(isSet('delayMs') && { delayMs: reader.u64Within(1, DELAY_MS_MAX) }),
+    ...(isSet('tags') && { tags: TAGS.read(reader) }),
+    ...(isSet('removesAll') && { onCopied: 'remove-all' }),
   };
-  if (flags < SettingsFlag.jitter) return settings;
-  const all: TopicSettings = {
-    ...settings,
-    ...(has(SettingsFlag.jitter) && { backoff: { ...backoff, jitter: JITTER.read(reader) } }),
-    ...(has(SettingsFlag.deadLetterTo) && { deadLetterTo: DEAD_LETTER_TARGET.read(reader) }),
-    ...(has(SettingsFlag.lateAcks) && { lateAcks: true }),
-    ...(has(SettingsFlag.dedupStrict) && { dedupStrict: true }),
-    ...(has(SettingsFlag.delayMs) && { delayMs: reader.u64Within(1, DELAY_MS_MAX) }),
-    ...(has(SettingsFlag.tags) && { tags: TAGS.read(reader) }),
-    ...(has(SettingsFlag.removesAll) && { onCopied: 'remove-all' }),
-  };
-  if (flagsOf(all) !== flags) reader.fail();
-  return all;
+  if (flagsOf(settings) !== flags) reader.fail();
+  return settings;
 }
