@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { type Job, Worker } from '../src/campaign/worker.ts';
+import { type SeedRequest, Worker } from '../src/campaign/worker.ts';
 import { JOB_PATHS, MOVE_PATHS, WORKFLOW_PATHS } from '../src/coverage.ts';
 import type { Report } from '../src/report.ts';
 import { hasJobs, hasMoves, workflowSeed } from '../src/seeds.ts';
@@ -11,8 +11,8 @@ import { readRegressions, replay } from '../src/shrink.ts';
 const worker = new Worker(join(import.meta.dirname, '../dist/main.js'));
 afterAll(() => worker[Symbol.dispose]());
 
-async function runShort(job: Job) {
-  const result = await worker.run({ ...job, length: 'short' });
+async function runShort(request: SeedRequest) {
+  const result = await worker.run({ ...request, length: 'short' });
   if (!result.ok) throw new Error(result.error);
   return result;
 }

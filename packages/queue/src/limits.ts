@@ -199,7 +199,7 @@ export interface Budget {
   left: number;
   /** What the entry has read or copied. It is `undefined` below version 11, where the next two fields apply instead. */
   readonly charges: Charges | undefined;
-  /** Total size of the messages that the entry's timers and background jobs have read. */
+  /** Total size of the messages that the entry's timers and background tasks have read. */
   bytes: number;
   /** Total size of the messages that the entry has dead-lettered or retained. */
   deadBytes: number;

@@ -1,4 +1,5 @@
 import type { LoggedCommands } from '@rrmq/raft';
+import { taskRunners } from './commands/advance.ts';
 import { PRODUCERS_MAX } from './limits.ts';
 import type { QueueMachineOptions } from './queue-machine-options.ts';
 import { KEY_CACHE_BYTES } from './state/keys/key-table.ts';
@@ -25,7 +26,7 @@ export async function openState(
   const { producersMax = PRODUCERS_MAX, onFailure = () => undefined } = options;
   const store = await host.open(generation, log);
   const turn = async () => host.turn();
-  const state = await loadState({ store, producersMax, keyCacheBytes, turn });
+  const state = await loadState({ store, producersMax, keyCacheBytes, taskRunners, turn });
   ensureSupported(state.version, supportedVersion);
   state.supportedVersion = supportedVersion;
   state.recentHashes.note(state.index, state.hash.value);

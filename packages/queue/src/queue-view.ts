@@ -188,7 +188,7 @@ export interface SubscriptionsView {
   readonly subscribers: readonly Subscription[];
 }
 
-/** The background jobs that are running in a topic. */
+/** The background tasks that are running in a topic. */
 export interface OngoingView {
   readonly purge: { readonly state: MessageState | 'all' } | undefined;
   readonly redrive: RedriveView | undefined;
@@ -205,7 +205,7 @@ export interface RedriveView {
   readonly waiting: boolean;
 }
 
-/** A background job that moves the ready messages of a topic to other topics. Immutable. */
+/** A background task that moves the ready messages of a topic to other topics. Immutable. */
 export interface MoveTask {
   /** Position among the topic's move tasks, starting at 1. */
   readonly number: number;

@@ -1,12 +1,12 @@
 import { writeFile } from 'node:fs/promises';
 import type { Report } from '../report.ts';
 import { firstLine, showStatus } from '../timeline.ts';
-import { type Job, Worker, runJob } from './worker.ts';
+import { type SeedRequest, Worker, runJob } from './worker.ts';
 
 /** Interval between progress updates. On a terminal, each update overwrites the last. Otherwise each prints a new line. */
 const PROGRESS_MS = process.stderr.isTTY ? 500 : 30_000;
 
-interface CampaignOptions extends Omit<Job, 'seed'> {
+interface CampaignOptions extends Omit<SeedRequest, 'seed'> {
   readonly from: number;
   /** Number of seeds to run, or `Infinity` to run until the time limit. */
   readonly seeds: number;

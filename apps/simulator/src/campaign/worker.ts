@@ -14,19 +14,19 @@ const WORKER_FLAGS = [
 const SEED_MS_MAX = 180_000;
 
 /** A seed and the options to run it with. */
-export interface Job extends Omit<RunOptions, 'log'> {
+export interface SeedRequest extends Omit<RunOptions, 'log'> {
   readonly seed: number;
   readonly withTimeline?: boolean;
 }
 
-/** The outcome of a seed, with the CPU time used and, if the job requested it, the seed's timeline. */
+/** The outcome of a seed, with the CPU time used and, if the request asked for it, the seed's timeline. */
 export type JobResult = { readonly cpuMs: number; readonly timeline: readonly TimelineEvent[] } & (
   | { readonly ok: true; readonly report: Report }
   | { readonly ok: false; readonly error: string }
 );
 
-/** Runs a job in this process. */
-export async function runJob({ seed, withTimeline, ...options }: Job): Promise<JobResult> {
+/** Runs a request in this process. */
+export async function runJob({ seed, withTimeline, ...options }: SeedRequest): Promise<JobResult> {
   const before = process.cpuUsage();
   const timeline: TimelineEvent[] = [];
   const log = withTimeline ? (event: TimelineEvent) => void timeline.push(event) : undefined;
@@ -38,9 +38,12 @@ export async function runJob({ seed, withTimeline, ...options }: Job): Promise<J
   return { ...outcome, timeline, cpuMs: (user + system) / 1_000 };
 }
 
-/** Runs the jobs that the parent process sends. This is the child side of {@link Worker}. */
+/** Runs the requests that the parent process sends. This is the child side of {@link Worker}. */
 export function serveParent(): void {
-  process.on('message', (job: Job) => void runJob(job).then((result) => process.send?.(result)));
+  process.on(
+    'message',
+    (request: SeedRequest) => void runJob(request).then((result) => process.send?.(result)),
+  );
   // Ignore Ctrl-C. The parent handles it and waits for running seeds to finish.
   process.on('SIGINT', () => undefined);
 }
@@ -51,7 +54,7 @@ process.once('exit', () => {
 });
 
 /**
- * Runs jobs one at a time in a child process. If the process exits or hangs, the current job fails and the next job
+ * Runs requests one at a time in a child process. If the process exits or hangs, the current request fails and the next request
  * starts a new process.
  */
 export class Worker implements Disposable {
@@ -64,8 +67,8 @@ export class Worker implements Disposable {
     this.#program = program;
   }
 
-  run(job: Job): Promise<JobResult> {
-    const result = this.#lastJob.then(() => send(this.#connect(), job));
+  run(request: SeedRequest): Promise<JobResult> {
+    const result = this.#lastJob.then(() => send(this.#connect(), request));
     this.#lastJob = result;
     return result;
   }
@@ -87,7 +90,7 @@ export class Worker implements Disposable {
   }
 }
 
-function send(child: ChildProcess, job: Job): Promise<JobResult> {
+function send(child: ChildProcess, request: SeedRequest): Promise<JobResult> {
   return new Promise((resolve) => {
     const timer = setTimeout(() => child.kill('SIGKILL'), SEED_MS_MAX);
     const finish = (result: JobResult): void => {
@@ -101,6 +104,6 @@ function send(child: ChildProcess, job: Job): Promise<JobResult> {
         : `The worker process exited unexpectedly (${signal ?? `exit code ${code}`}).`;
       finish({ ok: false, error, cpuMs: 0, timeline: [] });
     };
-    child.on('message', finish).on('exit', exited).send(job);
+    child.on('message', finish).on('exit', exited).send(request);
   });
 }

@@ -1,25 +1,23 @@
 import { readLive } from '../lifecycle/budget.ts';
-import { evictionStep } from '../lifecycle/capacity.ts';
+import { evictionRunner } from '../lifecycle/capacity.ts';
 import { enforceRetention } from '../lifecycle/completion.ts';
 import { runFlowTasks } from '../lifecycle/flow-tasks.ts';
 import { expire } from '../lifecycle/dead-letter.ts';
 import { endLeases } from '../lifecycle/lease.ts';
-import { reviewKeyRate, reviewStep } from '../lifecycle/key-review.ts';
+import { keyReviewRunner, reviewKeyRate } from '../lifecycle/key-review.ts';
 import { endDelay, leaveState } from '../lifecycle/transitions.ts';
 import { type Budget, hasBudget } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';
 import { type DueItem, type DueItems, DueKind, type DueRow } from '../state/schedules/due-items.ts';
-import { deliversDuringReview } from '../state/limits/delivery-limits.ts';
-import { type QueueState, wallTime } from '../state/queue-state.ts';
-import { runningMoveOf } from '../state/topics/move-tasks.ts';
+import { type QueueState, type TaskRunner, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { defineCommand } from './definition.ts';
-import { moveStep } from './moves.ts';
-import { purgeStep } from './purge.ts';
-import { redriveDueAt, redriveStep } from './redrive.ts';
+import { moveRunner } from './moves.ts';
+import { purgeRunner } from './purge.ts';
+import { redriveRunner } from './redrive.ts';
 
 /**
- * Performs the work that is due at the current log time, such as expiring leases, and one step of each background job.
+ * Performs the work that is due at the current log time, such as expiring leases, and one step of each background task.
  * Stops when the entry's budget is used up.
  */
 export interface Advance {
@@ -34,6 +32,15 @@ export const ADVANCE = defineCommand<Advance>({
   fields: {},
   apply: advance,
 });
+
+/** The background tasks of a topic. Their order decides which task gets the budget, so add a new one at the end. */
+export const taskRunners: readonly TaskRunner[] = [
+  evictionRunner,
+  purgeRunner,
+  redriveRunner,
+  moveRunner,
+  keyReviewRunner,
+];
 
 /**
  * Maximum number of timer entries from deleted topics that one `advance` command discards. These entries do not count
@@ -51,7 +58,9 @@ function advance(state: QueueState): QueueResult {
   enforceRetention(state);
   for (const topic of inCreationOrder(state.busy)) {
     if (!hasBudget(budget)) break;
-    stepJobs(state, topic, budget);
+    for (const runner of taskRunners) {
+      if (hasBudget(budget) && runner.isRunning(topic)) runner.step(state, topic);
+    }
   }
   return { ok: true, kind: 'advanced', steps: budget.limits.steps - budget.left };
 }
@@ -67,14 +76,10 @@ export function nextDue(state: QueueState, onlyUrgent = false): number | undefin
   const expiry = tokens.nextExpiry(wallTime(state));
   times.push(expiry && expiry + aheadMs, state.refills.after(state.at));
   for (const topic of state.busy) {
-    const { evictingSince, purge, limiting } = topic;
-    times.push(
-      evictingSince,
-      purge?.nextAt,
-      redriveDueAt(state, topic),
-      runningMoveOf(topic)?.nextAt,
-    );
-    if (!onlyUrgent || !deliversDuringReview(state, topic)) times.push(limiting?.review?.nextAt);
+    for (const runner of taskRunners) {
+      const canWait = onlyUrgent && runner.canWait?.(state, topic) === true;
+      if (!canWait) times.push(runner.dueAt(state, topic));
+    }
   }
   const known = times.filter((time) => time !== undefined);
   return known.length === 0 ? undefined : Math.min(...known);
@@ -156,15 +161,6 @@ function forgetRequests({ requests, at }: QueueState, budget: Budget): void {
     if ((requests.nextDue ?? Infinity) > at) return;
     requests.forgetOldest();
   }
-}
-
-function stepJobs(state: QueueState, topic: Topic, budget: Budget): void {
-  if (topic.evictingSince !== undefined) evictionStep(state, topic);
-  if (topic.purge !== undefined && hasBudget(budget)) purgeStep(state, topic, budget);
-  const isDue = (redriveDueAt(state, topic) ?? Infinity) <= state.at;
-  if (isDue && hasBudget(budget)) redriveStep(state, topic, budget);
-  moveStep(state, topic);
-  reviewStep(state, topic, budget);
 }
 
 const inCreationOrder = (topics: Iterable<Topic>): Topic[] =>

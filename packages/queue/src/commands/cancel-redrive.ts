@@ -17,9 +17,9 @@ export const CANCEL_REDRIVE = defineCommand<CancelRedrive>({
   effect: 'shrinks',
   fields: { topic: TOPIC_NAME },
   apply: onTopic((state, topic) => {
-    const { redrive: job } = topic;
-    if (job === undefined) return refused('no-redrive');
+    const { redrive: task } = topic;
+    if (task === undefined) return refused('no-redrive');
     setRedrive(state, topic, undefined);
-    return redriven(topic, job.moved, remainingOf(job));
+    return redriven(topic, task.moved, remainingOf(task));
   }),
 });

@@ -6,12 +6,12 @@ import { MOVES_KEPT_MAX, hasBudget } from '../limits.ts';
 import type { MoveTask } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { ReadyMessage } from '../state/messages/ready-message.ts';
-import { type QueueState, noteJobs } from '../state/queue-state.ts';
+import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import { runningMoveOf } from '../state/topics/move-tasks.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
-import { pauseMs, redriven, stepOf } from './redrive.ts';
+import { pauseMs, redriven, messagesPerStep } from './redrive.ts';
 
 /** Starts moving the ready messages of a topic in the background. The result is that of a redrive. */
 export interface StartMove {
@@ -52,7 +52,7 @@ function startMove(state: QueueState, topic: Topic, { to, ratePerSecond }: Start
     nextAt: state.at,
   };
   topic.moves = [task, ...topic.moves].slice(0, MOVES_KEPT_MAX);
-  noteJobs(state, topic);
+  noteTasks(state, topic);
   return redriven(topic, 0, task.total);
 }
 
@@ -78,12 +78,18 @@ export const CANCEL_MOVE = defineCommand<CancelMove>({
   }),
 });
 
+export const moveRunner: TaskRunner = {
+  isRunning: (topic) => runningMoveOf(topic) !== undefined,
+  dueAt: (_, topic) => runningMoveOf(topic)?.nextAt,
+  step: moveStep,
+};
+
 /** Performs one step of the running move, if it is due. The move ends early if no message can be delivered. */
-export function moveStep(state: QueueState, topic: Topic): void {
+function moveStep(state: QueueState, topic: Topic): void {
   const { budget, at } = state;
   let task = runningMoveOf(topic);
-  if (task === undefined || task.nextAt > at || !hasBudget(budget)) return;
-  const movedMax = Math.min(task.total, task.moved + stepOf(task));
+  if (task === undefined || task.nextAt > at) return;
+  const movedMax = Math.min(task.total, task.moved + messagesPerStep(task));
   while (task.state === 'running' && task.moved < movedMax && hasBudget(budget)) {
     const { bytes: before } = topic;
     const found = nextDeliverable(state, topic);
@@ -117,5 +123,5 @@ function moveNext(state: QueueState, topic: Topic, task: MoveTask, found: ReadyM
 
 function updateMove(state: QueueState, topic: Topic, task: MoveTask): void {
   topic.moves = [task, ...topic.moves.slice(1)];
-  noteJobs(state, topic);
+  noteTasks(state, topic);
 }

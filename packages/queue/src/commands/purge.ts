@@ -3,13 +3,13 @@ import { charge, sizeOf, sizeOfRun } from '../lifecycle/budget.ts';
 import { removeCompleted } from '../lifecycle/completion.ts';
 import { discardDeadLetter } from '../lifecycle/dead-letter.ts';
 import { leaveState, removeMessage } from '../lifecycle/transitions.ts';
-import { type Budget, hasBudget } from '../limits.ts';
+import { hasBudget } from '../limits.ts';
 import { type MessageMeta, type MessageState, isJobState, metaOf } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import { jobsOf } from '../state/jobs/topic-jobs.ts';
-import { type QueueState, noteJobs } from '../state/queue-state.ts';
-import type { PurgeJob } from '../state/topics/topic-record.ts';
+import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
+import type { PurgeTask } from '../state/topics/topic-record.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import { type Topic, purgedCountOf, stateOf } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
@@ -55,39 +55,46 @@ function purge(state: QueueState, topic: Topic, command: Purge): QueueResult {
   if (isFull && topic.settings.dedupStrict) topic.dedupAfter = topic.lastSequence;
   const before = purgedCountOf(topic);
   topic.purgedBefore = before;
-  purgeStep(state, topic, state.budget);
+  purgeStep(state, topic);
   const purged = purgedCountOf(topic) - before;
   const goesOn = topic.purge !== undefined;
   return { ok: true, kind: 'purged', topicNumber: topic.number, purged, goesOn };
 }
 
+export const purgeRunner: TaskRunner = {
+  isRunning: (topic) => topic.purge !== undefined,
+  dueAt: (_, topic) => topic.purge?.nextAt,
+  step: purgeStep,
+};
+
 /** Performs one step of a purge. A step covers fewer messages when the message bodies are large. */
-export function purgeStep(state: QueueState, topic: Topic, budget: Budget): void {
-  let job = topic.purge;
-  while (job !== undefined && hasBudget(budget)) {
-    if (job.state === 'completed') {
-      if (!purgeOldestCompleted(state, topic, job)) job = undefined;
+function purgeStep(state: QueueState, topic: Topic): void {
+  const { budget } = state;
+  let task = topic.purge;
+  while (task !== undefined && hasBudget(budget)) {
+    if (task.state === 'completed') {
+      if (!purgeOldestCompleted(state, topic, task)) task = undefined;
       continue;
     }
-    const message = nextOf(state, topic, job);
+    const message = findNext(state, topic, task);
     if (message === undefined) {
-      job = isAtEnd(job) ? undefined : { ...job, phase: 'dead', after: 0 };
+      task = isAtEnd(task) ? undefined : { ...task, phase: 'dead', after: 0 };
       continue;
     }
     budget.left -= 1;
     charge(state, topic, message);
     budget.bytes += message.size;
-    job = { ...job, after: message.sequence };
-    if (matches(topic, job, message)) discard(state, topic, job, message);
+    task = { ...task, after: message.sequence };
+    if (matches(topic, task, message)) discard(state, topic, task, message);
   }
-  topic.purge = job && { ...job, nextAt: state.at };
-  noteJobs(state, topic);
+  topic.purge = task && { ...task, nextAt: state.at };
+  noteTasks(state, topic);
 }
 
 /** Removes the oldest completed message if the purge covers it, and returns whether it did. */
-function purgeOldestCompleted(state: QueueState, topic: Topic, job: PurgeJob): boolean {
+function purgeOldestCompleted(state: QueueState, topic: Topic, task: PurgeTask): boolean {
   const oldest = state.completed.oldest(topic);
-  if (oldest === undefined || oldest.at > job.publishedBy) return false;
+  if (oldest === undefined || oldest.at > task.publishedBy) return false;
   removeCompleted(state, topic, oldest.sequence);
   jobsOf(topic).purged += 1;
   state.budget.left -= 1;
@@ -95,11 +102,15 @@ function purgeOldestCompleted(state: QueueState, topic: Topic, job: PurgeJob): b
   return true;
 }
 
-const isAtEnd = ({ state, phase }: PurgeJob): boolean => phase === 'dead' || state !== 'all';
+const isAtEnd = ({ state, phase }: PurgeTask): boolean => phase === 'dead' || state !== 'all';
 
 /** Returns the next message that the purge should examine. */
-function nextOf(state: QueueState, { live, dead }: Topic, job: PurgeJob): Candidate | undefined {
-  const { phase, after, through } = job;
+function findNext(
+  state: QueueState,
+  { live, dead }: Topic,
+  task: PurgeTask,
+): Candidate | undefined {
+  const { phase, after, through } = task;
   if (phase === 'live') {
     const run = live.first(after + 1, through);
     if (run === undefined) return undefined;
@@ -117,15 +128,15 @@ interface Candidate extends MessageMeta {
   readonly size: number;
 }
 
-function matches(topic: Topic, job: PurgeJob, { sequence, publishedAt }: Candidate): boolean {
-  if (publishedAt > job.publishedBy) return false;
-  return job.phase === 'dead' || job.state === 'all' || stateOf(topic, sequence) === job.state;
+function matches(topic: Topic, task: PurgeTask, { sequence, publishedAt }: Candidate): boolean {
+  if (publishedAt > task.publishedBy) return false;
+  return task.phase === 'dead' || task.state === 'all' || stateOf(topic, sequence) === task.state;
 }
 
-function discard(state: QueueState, topic: Topic, job: PurgeJob, message: MessageMeta): void {
+function discard(state: QueueState, topic: Topic, task: PurgeTask, message: MessageMeta): void {
   topic.counters.discardedPurged += 1;
   hashEffect(state, Effect.discarded, topic, message);
-  if (job.phase === 'dead') return discardDeadLetter(state, topic, message, 'purged');
+  if (task.phase === 'dead') return discardDeadLetter(state, topic, message, 'purged');
   leaveState(state, topic, message);
   removeMessage(state, topic, message, 'purged');
 }

@@ -2,12 +2,12 @@ import { listOf, optional, u32Within, u64From } from '../bytes/layout.ts';
 import { budgetOfList, chargeMessage, sizeOf } from '../lifecycle/budget.ts';
 import { republishDeadLetter } from '../lifecycle/dead-letter.ts';
 import { fitsWithin } from '../lifecycle/capacity.ts';
-import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget, hasBytes } from '../limits.ts';
+import { MESSAGES_PER_COMMAND_MAX, hasBudget, hasBytes } from '../limits.ts';
 import type { OngoingView } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
-import { type QueueState, noteJobs } from '../state/queue-state.ts';
-import { type RedriveJob, remainingOf } from '../state/topics/topic-record.ts';
+import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
+import { type RedriveTask, remainingOf } from '../state/topics/topic-record.ts';
 import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
@@ -66,20 +66,28 @@ function redrive(state: QueueState, topic: Topic, command: Redrive): QueueResult
     nextAt: state.at,
     waitsFor: undefined,
   };
-  const moved = redriveStep(state, topic, state.budget);
+  const moved = redriveStep(state, topic);
   return redriven(topic, moved, topic.redrive === undefined ? 0 : remainingOf(topic.redrive));
 }
+
+export const redriveRunner: TaskRunner = {
+  isRunning: (topic) => topic.redrive !== undefined,
+  dueAt: redriveDueAt,
+  step(state, topic) {
+    if ((redriveDueAt(state, topic) ?? Infinity) <= state.at) redriveStep(state, topic);
+  },
+};
 
 /**
  * Returns when the next redrive step is due, or `undefined` if there is no redrive or the target topic is paused or
  * full.
  */
-export function redriveDueAt(state: QueueState, { redrive: job }: Topic): number | undefined {
-  return job === undefined || isWaiting(state, job) ? undefined : job.nextAt;
+function redriveDueAt(state: QueueState, { redrive: task }: Topic): number | undefined {
+  return task === undefined || isWaiting(state, task) ? undefined : task.nextAt;
 }
 
 /** Returns whether the target topic is still unable to accept the next dead letter. */
-function isWaiting(state: QueueState, { waitsFor, to }: RedriveJob): boolean {
+function isWaiting(state: QueueState, { waitsFor, to }: RedriveTask): boolean {
   if (waitsFor === undefined) return false;
   const target = state.topics.get(to.name);
   return target !== undefined && admissionOf(target, waitsFor) === 'later';
@@ -89,7 +97,8 @@ function isWaiting(state: QueueState, { waitsFor, to }: RedriveJob): boolean {
  * Performs one redrive step and returns the number of dead letters moved. Skips dead letters that are too large for the
  * target topic.
  */
-export function redriveStep(state: QueueState, topic: Topic, budget: Budget): number {
+function redriveStep(state: QueueState, topic: Topic): number {
+  const { budget } = state;
   const { redrive: before } = topic;
   if (before === undefined) return 0;
   const target = state.topics.get(before.to.name);
@@ -97,31 +106,31 @@ export function redriveStep(state: QueueState, topic: Topic, budget: Budget): nu
     setRedrive(state, topic, undefined);
     return 0;
   }
-  let job: RedriveJob = { ...before, waitsFor: undefined };
-  const movedBefore = job.moved;
-  const movedMax = movedBefore + stepOf(job);
-  while (job.moved < movedMax && job.waitsFor === undefined && hasBudget(budget)) {
-    const letter = nextOf(topic, job);
+  let task: RedriveTask = { ...before, waitsFor: undefined };
+  const movedBefore = task.moved;
+  const movedMax = movedBefore + messagesPerStep(task);
+  while (task.moved < movedMax && task.waitsFor === undefined && hasBudget(budget)) {
+    const letter = findNext(topic, task);
     if (letter === undefined) break;
-    job = afterAttempt(job, letter, republish(state, topic, target, letter));
-    if (job.waitsFor !== undefined) break;
+    task = afterAttempt(task, letter, republish(state, topic, target, letter));
+    if (task.waitsFor !== undefined) break;
     budget.left -= 1;
     budget.bytes += sizeOf(state, letter.message);
   }
-  const isFinished = nextOf(topic, job) === undefined;
-  setRedrive(state, topic, isFinished ? undefined : { ...job, nextAt: state.at + pauseMs(job) });
-  return job.moved - movedBefore;
+  const isFinished = findNext(topic, task) === undefined;
+  setRedrive(state, topic, isFinished ? undefined : { ...task, nextAt: state.at + pauseMs(task) });
+  return task.moved - movedBefore;
 }
 
-export function ongoingOf(state: QueueState, { purge, redrive: job }: Topic): OngoingView {
+export function ongoingOf(state: QueueState, { purge, redrive: task }: Topic): OngoingView {
   return {
     purge: purge && { state: purge.state },
-    redrive: job && {
-      to: job.to.name,
-      moved: job.moved,
-      remaining: remainingOf(job),
-      ratePerSecond: job.ratePerSecond,
-      waiting: isWaiting(state, job),
+    redrive: task && {
+      to: task.to.name,
+      moved: task.moved,
+      remaining: remainingOf(task),
+      ratePerSecond: task.ratePerSecond,
+      waiting: isWaiting(state, task),
     },
   };
 }
@@ -133,41 +142,47 @@ export function endRedrivesTo(state: QueueState, { number }: Topic): void {
   }
 }
 
-function nextOf({ dead }: Topic, job: RedriveJob): DeadLetter | undefined {
-  if (remainingOf(job) === 0) return undefined;
-  return job.after === 0 ? dead.first : dead.after(job.after);
+function findNext({ dead }: Topic, task: RedriveTask): DeadLetter | undefined {
+  if (remainingOf(task) === 0) return undefined;
+  return task.after === 0 ? dead.first : dead.after(task.after);
 }
 
-/** Returns the updated job after an attempt to move a dead letter. */
-function afterAttempt(job: RedriveJob, { message }: DeadLetter, admission: Admission): RedriveJob {
-  const { moved, left, unvisited } = job;
+/** Returns the updated task after an attempt to move a dead letter. */
+function afterAttempt(
+  task: RedriveTask,
+  { message }: DeadLetter,
+  admission: Admission,
+): RedriveTask {
+  const { moved, left, unvisited } = task;
   switch (admission) {
     case 'now':
-      return { ...job, moved: moved + 1, left: left - 1, unvisited: unvisited - 1 };
+      return { ...task, moved: moved + 1, left: left - 1, unvisited: unvisited - 1 };
     case 'never':
-      return { ...job, unvisited: unvisited - 1, after: message.sequence };
+      return { ...task, unvisited: unvisited - 1, after: message.sequence };
     case 'later':
-      return { ...job, waitsFor: message.body.length };
+      return { ...task, waitsFor: message.body.length };
     default:
       return admission satisfies never;
   }
 }
 
-export function setRedrive(state: QueueState, topic: Topic, job: RedriveJob | undefined): void {
-  topic.redrive = job;
-  noteJobs(state, topic);
+export function setRedrive(state: QueueState, topic: Topic, task: RedriveTask | undefined): void {
+  topic.redrive = task;
+  noteTasks(state, topic);
 }
 
 /** Returns the number of messages to move per step. */
-export function stepOf({ ratePerSecond }: Pick<RedriveJob, 'ratePerSecond'>): number {
+export function messagesPerStep({ ratePerSecond }: Pick<RedriveTask, 'ratePerSecond'>): number {
   if (ratePerSecond === undefined) return MESSAGES_PER_COMMAND_MAX;
   return Math.min(MESSAGES_PER_COMMAND_MAX, Math.ceil(ratePerSecond / 10));
 }
 
 /** Returns the delay between steps. */
-export function pauseMs(job: Pick<RedriveJob, 'ratePerSecond'>): number {
-  const { ratePerSecond } = job;
-  return ratePerSecond === undefined ? 0 : Math.ceil((stepOf(job) * 1000) / ratePerSecond);
+export function pauseMs(task: Pick<RedriveTask, 'ratePerSecond'>): number {
+  const { ratePerSecond } = task;
+  return ratePerSecond === undefined
+    ? 0
+    : Math.ceil((messagesPerStep(task) * 1000) / ratePerSecond);
 }
 
 function moveChosen(

@@ -53,8 +53,8 @@ export const UPDATE_TOPIC = defineCommand<UpdateTopic>({
 });
 
 /**
- * Applies new settings. If the per-key limits have changed, this starts a background job that rechecks which keys are
- * blocked, and performs the job's first step.
+ * Applies new settings. If the per-key limits have changed, this starts a background task that rechecks which keys are
+ * blocked, and performs the task's first step.
  */
 export function applySettings(state: QueueState, topic: Topic, settings: TopicSettings): void {
   const keysOf = ({ keys = defaultKeySettings }: TopicSettings) => toBytes(KEY_SETTINGS, keys);

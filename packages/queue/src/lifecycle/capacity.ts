@@ -5,7 +5,7 @@ import { MESSAGES_PER_COMMAND_MAX, hasBudget } from '../limits.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import type { CapacityRefusal } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
-import { type QueueState, noteJobs } from '../state/queue-state.ts';
+import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
 import { chargeReady } from './budget.ts';
 import { addDeadLetter, mayDeadLetter } from './dead-letter.ts';
@@ -59,7 +59,7 @@ export function freeCapacity(
   const [count, bytes] = [liveCount(topic), topic.bytes];
   if (evictWithinBudget(state, topic, capacity)) return undefined;
   topic.evictingSince ??= state.at;
-  noteJobs(state, topic);
+  noteTasks(state, topic);
   // Count only the growth that this publish causes, because the topic may be far over a limit that was lowered.
   const { limits } = state.budget;
   const steps = (liveCount(topic) + load.count - count) / limits.steps;
@@ -69,12 +69,18 @@ export function freeCapacity(
   return undefined;
 }
 
-/** Performs one step of the job that evicts messages until the topic is within its limits again. */
-export function evictionStep(state: QueueState, topic: Topic): void {
+export const evictionRunner: TaskRunner = {
+  isRunning: ({ evictingSince }) => evictingSince !== undefined,
+  dueAt: (_, { evictingSince }) => evictingSince,
+  step: evictionStep,
+};
+
+/** Performs one step of the task that evicts messages until the topic is within its limits again. */
+function evictionStep(state: QueueState, topic: Topic): void {
   const capacity = capacityLeftAfter(topic, loadOf([]));
   const mayEvict = topic.settings.limits.overflow !== 'reject';
   if (!mayEvict || evictWithinBudget(state, topic, capacity)) topic.evictingSince = undefined;
-  noteJobs(state, topic);
+  noteTasks(state, topic);
 }
 
 /** How much the existing messages may occupy, by count and by size, while still leaving room for the new messages. */

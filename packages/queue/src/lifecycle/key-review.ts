@@ -1,10 +1,10 @@
 /*
  * Blocks and unblocks keys when their limits change or their token buckets refill. A change of the per-key limits starts
- * a job that rechecks the keys. Until the job reaches a key, the key may be blocked or unblocked under the old limits.
+ * a task that rechecks the keys. Until the task reaches a key, the key may be blocked or unblocked under the old limits.
  */
-import { type Budget, hasBudget } from '../limits.ts';
+import { hasBudget } from '../limits.ts';
 import { deliversDuringReview, refillKeyRate } from '../state/limits/delivery-limits.ts';
-import { type QueueState, noteJobs } from '../state/queue-state.ts';
+import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 
 /** Refills a key's token bucket, and blocks or unblocks the key accordingly. See `refillKeyRate` for `hasFired`. */
@@ -19,30 +19,37 @@ export function reviewKeyRate(
   state.dirty.touched(topic);
 }
 
-/** Starts the job that rechecks a topic's keys, and performs its first step. A running job starts over. */
+/** Starts the task that rechecks a topic's keys, and performs its first step. A running task starts over. */
 export function startReview(state: QueueState, topic: Topic): void {
   const review = { afterSequence: 0, afterKey: '', nextAt: state.at };
   topic.limiting = { bucket: topic.limiting?.bucket, review };
-  reviewStep(state, topic, state.budget);
+  reviewStep(state, topic);
 }
 
-/** Performs one step of the job, if the job is running. */
-export function reviewStep(state: QueueState, topic: Topic, budget: Budget): void {
+export const keyReviewRunner: TaskRunner = {
+  isRunning: ({ limiting }) => limiting?.review !== undefined,
+  dueAt: (_, { limiting }) => limiting?.review?.nextAt,
+  canWait: deliversDuringReview,
+  step: reviewStep,
+};
+
+function reviewStep(state: QueueState, topic: Topic): void {
+  const { budget } = state;
   if (hasBudget(budget)) budget.left -= reviewKeys(state, topic, budget.left);
 }
 
 /**
- * Continues the job for up to `countMax` keys, and returns the number of keys checked. The job visits the keys of leased
+ * Continues the task for up to `countMax` keys, and returns the number of keys checked. The task visits the keys of leased
  * messages first, and then the keys that have used part of their rate limit.
  *
- * Each delivery can add a lease or a token bucket ahead of the job. A command that delivers messages therefore checks as
- * many keys, so that busy consumers cannot keep the job from finishing.
+ * Each delivery can add a lease or a token bucket ahead of the task. A command that delivers messages therefore checks as
+ * many keys, so that busy consumers cannot keep the task from finishing.
  */
 export function reviewKeys(state: QueueState, topic: Topic, countMax: number): number {
   const { limiting, leases, keyRates, ready } = topic;
   if (limiting?.review === undefined) return 0;
   let { afterSequence, afterKey } = limiting.review;
-  // Leases that were granted after the job reached the token buckets already follow the new limits.
+  // Leases that were granted after the task reached the token buckets already follow the new limits.
   const sequences = afterKey === '' ? leases.above(afterSequence, countMax) : [];
   for (const sequence of sequences) {
     const key = leases.get(sequence)?.meta.key;
@@ -58,11 +65,11 @@ export function reviewKeys(state: QueueState, topic: Topic, countMax: number): n
   }
   const review = count < countMax ? undefined : { afterSequence, afterKey, nextAt: state.at };
   topic.limiting = { ...limiting, review };
-  noteJobs(state, topic);
+  noteTasks(state, topic);
   return count;
 }
 
-/** Checks a key ahead of the job, if the job is running. Returns whether this check has blocked the key. */
+/** Checks a key ahead of the task, if the task is running. Returns whether this check has blocked the key. */
 export function reviewEarly(state: QueueState, topic: Topic, key: string | undefined): boolean {
   if (key === undefined || !deliversDuringReview(state, topic)) return false;
   const { keys } = topic.ready;

@@ -26,7 +26,6 @@ import { Requests } from './dedup/requests.ts';
 import { CHANGE_BYTES, Rows } from './persistence/rows.ts';
 import { Schedules } from './schedules/schedules.ts';
 import { ChangedTopics } from './topics/changed-topics.ts';
-import { runningMoveOf } from './topics/move-tasks.ts';
 import { Sources } from './topics/subscribers.ts';
 import type { TopicRecord } from './topics/topic-record.ts';
 import type { Topic } from './topics/topic.ts';
@@ -70,8 +69,9 @@ export interface QueueState {
   readonly slots: Map<number, Topic>;
   /** Topics sorted by number, which is also their creation order. */
   readonly numbers: SortedList<Topic, Pick<Topic, 'number'>>;
-  /** Topics with a running background job: evictions, a purge, a redrive, a move, or a recheck of per-key limits. */
+  /** Topics with a running background task. */
   readonly busy: Set<Topic>;
+  readonly taskRunners: readonly TaskRunner[];
   /** Number of topics ever created. */
   topicsCreated: number;
   /** Number of slots ever allocated. See `keys.ts`. */
@@ -126,7 +126,7 @@ export function registerTopic(state: QueueState, topic: Topic): void {
   topics.set(topic.name, topic);
   slots.set(topic.slot, topic);
   numbers.add(topic);
-  if (hasJobs(topic)) busy.add(topic);
+  if (isBusy(state, topic)) busy.add(topic);
   state.retentionTimers.update(topic);
   for (const subscriber of topic.subscribers) sources.add(subscriber.topic, topic.name);
   noteRefill(state, topic);
@@ -144,12 +144,24 @@ export function abandonSlot(state: QueueState, slot: number): void {
   state.rows.put(slotPrefix(RowKind.deletedTopic, slot), Buffer.alloc(0));
 }
 
-const hasJobs = ({ evictingSince, purge, redrive, limiting, moves }: Topic): boolean =>
-  (evictingSince ?? purge ?? redrive ?? limiting?.review ?? runningMoveOf({ moves })) !== undefined;
+/** A kind of background work in a topic, such as a purge. Each `advance` command continues it within its budget. */
+export interface TaskRunner {
+  isRunning(topic: Topic): boolean;
+  /** Returns the log time of the next step, or `undefined` if the task is not running or waits for another command. */
+  dueAt(state: QueueState, topic: Topic): number | undefined;
+  /** Returns whether clients can be served before the next step. See `QueueView.nextDue`. */
+  canWait?(state: QueueState, topic: Topic): boolean;
+  /** Performs the next step of a running task if that step is due, and then calls `noteTasks`. */
+  step(state: QueueState, topic: Topic): void;
+}
 
-/** Updates the set of busy topics after a background job has started, progressed or finished. */
-export function noteJobs({ busy, dirty }: QueueState, topic: Topic): void {
-  if (hasJobs(topic)) busy.add(topic);
+const isBusy = ({ taskRunners }: QueueState, topic: Topic): boolean =>
+  taskRunners.some((runner) => runner.isRunning(topic));
+
+/** Updates the set of busy topics after a background task has started, progressed or finished. */
+export function noteTasks(state: QueueState, topic: Topic): void {
+  const { busy, dirty } = state;
+  if (isBusy(state, topic)) busy.add(topic);
   else busy.delete(topic);
   dirty.touched(topic);
 }
@@ -168,15 +180,17 @@ export interface RestoredTopic {
 }
 
 /** See `QueueMachineOptions`. */
-export interface StateLimits {
+export interface StateOptions {
   readonly producersMax: number;
   readonly keyCacheBytes: number;
+  /** The kinds of background tasks. They are passed in, because they depend on the layers above the state. */
+  readonly taskRunners: readonly TaskRunner[];
 }
 
 /** Creates a state without topics. `requests` holds the stored counters of idempotent requests. */
 export function emptyState(
   store: Store,
-  { producersMax, keyCacheBytes }: StateLimits,
+  { producersMax, keyCacheBytes, taskRunners }: StateOptions,
   requests: Pick<Requests, 'total' | 'count'>,
 ): QueueState {
   const rows = new Rows(store);
@@ -199,6 +213,7 @@ export function emptyState(
     slots: new Map(),
     numbers: new SortedList((a, b) => a.number - b.number),
     busy: new Set(),
+    taskRunners,
     topicsCreated: 0,
     slotsUsed: 0,
     discardedThrough: 0,

@@ -1,7 +1,7 @@
 import { REQUEST_MS } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';
 import { charge, expire, hasBudget, stepsLeft } from './budget.ts';
-import { isWaiting, stepOfPurge, stepOfRedrive } from './background-jobs.ts';
+import { isWaiting, stepOfPurge, stepOfRedrive } from './background-tasks.ts';
 import { enforceRetention, removalTime } from './completing.ts';
 import { runFlowTasks } from './flows.ts';
 import { reviewKey, stepOfReview } from './key-review.ts';

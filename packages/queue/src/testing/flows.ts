@@ -3,7 +3,7 @@ import type { CancelFlow, PublishFlow } from '../commands/flows.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
 import type { Flow, FlowState, FlowStep, FlowsView } from '../job-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { republish } from './background-jobs.ts';
+import { republish } from './background-tasks.ts';
 import { charge, deadLetter, hasBudget, sizeOf } from './budget.ts';
 import { isOpen, queueTask, removeStep } from './flow-steps.ts';
 import { addNew, delayIn, refusalOf, statusOf } from './publishing.ts';

@@ -4,7 +4,7 @@ import { MOVES_KEPT_MAX } from '../limits.ts';
 import type { Origin } from '../message/job-fields.ts';
 import type { MoveTask } from '../queue-view.ts';
 import { type CapacityRefusal, type QueueResult, refused } from '../results/result.ts';
-import { paceOf } from './background-jobs.ts';
+import { paceOf } from './background-tasks.ts';
 import { charge, hasBudget, sizeOf } from './budget.ts';
 import { nextToDeliver } from './delivery-order.ts';
 import { stepOf } from './flow-steps.ts';

@@ -30,7 +30,7 @@ import { canDecode } from '../versions.ts';
 import { advance, dueTimes, nextDue, wallMs } from './advance.ts';
 import { stepOfReview } from './key-review.ts';
 import { changeMessage } from './changing.ts';
-import { cancelRedrive, ongoingOf, purge, redrive } from './background-jobs.ts';
+import { cancelRedrive, ongoingOf, purge, redrive } from './background-tasks.ts';
 import { replay } from './completing.ts';
 import { cancelFlow, endStepsOf, finishFlowTasks, flowsViewOf, publishFlow } from './flows.ts';
 import { cancelMove, startMove } from './moving.ts';

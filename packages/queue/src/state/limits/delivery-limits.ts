@@ -51,16 +51,16 @@ interface LimitContext extends Moment {
 export interface Limiting {
   /** The usage of the topic's rate limit. */
   readonly bucket: Bucket | undefined;
-  readonly review: ReviewJob | undefined;
+  readonly review: ReviewTask | undefined;
 }
 
-/** A background job that rechecks keys after their limits have changed. */
-export interface ReviewJob {
+/** A background task that rechecks keys after their limits have changed. */
+export interface ReviewTask {
   /** Sequence of the last leased message whose key was checked. */
   readonly afterSequence: number;
-  /** The last key whose rate limit usage was checked, or an empty string while the job checks leases. */
+  /** The last key whose rate limit usage was checked, or an empty string while the task checks leases. */
   readonly afterKey: string;
-  /** Log time at which the job started or last progressed. The next step is due immediately. */
+  /** Log time at which the task started or last progressed. The next step is due immediately. */
   readonly nextAt: number;
 }
 

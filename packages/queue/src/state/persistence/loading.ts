@@ -21,12 +21,12 @@ import {
   decodeMeta,
   decodeRestore,
 } from './meta-record.ts';
-import { type QueueState, type StateLimits, emptyState, registerTopic } from '../queue-state.ts';
+import { type QueueState, type StateOptions, emptyState, registerTopic } from '../queue-state.ts';
 import { type StoreRecord, readRecord } from './records.ts';
 import type { TopicRecord } from '../topics/topic-record.ts';
 import { type Topic, topicOf } from '../topics/topic.ts';
 
-interface LoadSource extends StateLimits {
+interface LoadSource extends StateOptions {
   readonly store: Store;
   readonly turn: StoreHost['turn'];
 }

@@ -22,7 +22,7 @@ import type { StoreEntry } from '../../store/store-map.ts';
 import { TOPIC_JOBS, type TopicJobs } from '../jobs/topic-jobs.ts';
 import type { DeadCounts } from '../messages/dead-letter-table.ts';
 import type { PriorityQueueRecord } from '../messages/priority-queue.ts';
-import type { Limiting, ReviewJob } from '../limits/delivery-limits.ts';
+import type { Limiting, ReviewTask } from '../limits/delivery-limits.ts';
 import { BUCKET } from '../limits/rate.ts';
 import { NOTHING_READY, type ReadyRecord } from '../messages/ready.ts';
 import { MOVE_TASKS } from './move-tasks.ts';
@@ -53,8 +53,8 @@ export interface TopicFields {
   readonly counters: TopicCounters;
   /** Log time at which a publish left the topic over its limits, or `undefined` if no evictions are pending. */
   evictingSince: number | undefined;
-  purge: PurgeJob | undefined;
-  redrive: RedriveJob | undefined;
+  purge: PurgeTask | undefined;
+  redrive: RedriveTask | undefined;
   /** The state of rate and key limits, or `undefined` if the topic has never needed it. See `hasWorkflowSettings`. */
   limiting: Limiting | undefined;
   /** The topic's subscribers, oldest first. */
@@ -101,7 +101,7 @@ export function removedCountOf(counters: Readonly<TopicCounters>): number {
 }
 
 /** The state of a running purge. Immutable. */
-export interface PurgeJob {
+export interface PurgeTask {
   readonly state: MessageState | 'all';
   /** Only messages published at or before this log time are purged. For completed messages, the time of completion counts. */
   readonly publishedBy: number;
@@ -110,12 +110,12 @@ export interface PurgeJob {
   /** The last sequence examined in the current `phase`. Live messages are examined before dead letters. */
   readonly after: number;
   readonly phase: 'live' | 'dead';
-  /** Log time at which the job started or last progressed. The next step is due immediately. */
+  /** Log time at which the task started or last progressed. The next step is due immediately. */
   readonly nextAt: number;
 }
 
 /** The state of a running redrive. Immutable. */
-export interface RedriveJob {
+export interface RedriveTask {
   /** The target topic. The redrive stops if this topic is deleted, even if another topic takes its name. */
   readonly to: { readonly name: string; readonly number: number };
   /** Number of dead letters moved so far. */
@@ -137,7 +137,7 @@ export interface RedriveJob {
 }
 
 /** Returns the number of dead letters that the redrive still has to move. */
-export const remainingOf = ({ left, unvisited }: RedriveJob): number => Math.min(left, unvisited);
+export const remainingOf = ({ left, unvisited }: RedriveTask): number => Math.min(left, unvisited);
 
 /** The values of the optional fields in a record that does not store them. */
 const ABSENT = {
@@ -252,7 +252,7 @@ const TOPIC = struct<Omit<TopicRecord, 'slot' | keyof OptionalFields>>({
   settlements: U64,
 });
 
-const PURGE_JOB = struct<PurgeJob>({
+const PURGE_TASK = struct<PurgeTask>({
   state: oneOf(['ready', 'leased', 'delayed', 'dead', 'all', 'waiting', 'completed']),
   publishedBy: U64,
   through: U64,
@@ -264,7 +264,7 @@ const PURGE_JOB = struct<PurgeJob>({
   nextAt: U64,
 });
 
-const REDRIVE_JOB = struct<RedriveJob>({
+const REDRIVE_TASK = struct<RedriveTask>({
   to: struct({ name: TEXT, number: U64 }),
   unvisited: U64,
   ratePerSecond: U64_OR_NONE,
@@ -283,13 +283,13 @@ const REDRIVE_JOB = struct<RedriveJob>({
 
 const LIMITING = struct<Limiting>({
   bucket: maybe(BUCKET),
-  review: maybe(struct<ReviewJob>({ afterSequence: U64, afterKey: TEXT, nextAt: U64 })),
+  review: maybe(struct<ReviewTask>({ afterSequence: U64, afterKey: TEXT, nextAt: U64 })),
 });
 
 /** The optional parts of a topic record. Add a new part at the end, with the next bit. */
 const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] = [
-  { bit: 0, feature: 'base', fields: { purge: PURGE_JOB } },
-  { bit: 1, feature: 'base', fields: { redrive: REDRIVE_JOB } },
+  { bit: 0, feature: 'base', fields: { purge: PURGE_TASK } },
+  { bit: 1, feature: 'base', fields: { redrive: REDRIVE_TASK } },
   // The format sets a second bit for a redrive.
   { bit: 2, feature: 'base', fields: {}, isPresent: ({ redrive }) => redrive !== undefined },
   {
