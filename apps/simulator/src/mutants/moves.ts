@@ -11,8 +11,8 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: MOVES,
-        find: 'if (refusalOfMove(target, meta.bytes) !== undefined) return false;',
-        replace: `if (refusalOfMove(target, meta.bytes) !== undefined) {
+        find: 'if (checkAdmission(target, meta.bytes) !== undefined) return false;',
+        replace: `if (checkAdmission(target, meta.bytes) !== undefined) {
           state.attempts.take(topic, meta.sequence);
           topic.counters.redriven += 1;
           removeMessage(state, topic, meta, 'acked');

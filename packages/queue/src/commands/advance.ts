@@ -1,6 +1,6 @@
 import { readLive } from '../lifecycle/budget.ts';
-import { evictionRunner } from '../lifecycle/capacity.ts';
 import { enforceRetention } from '../lifecycle/completion.ts';
+import { evictionRunner } from '../lifecycle/eviction.ts';
 import { runFlowTasks } from '../lifecycle/flow-tasks.ts';
 import { expire } from '../lifecycle/dead-letter.ts';
 import { endLeases } from '../lifecycle/lease.ts';

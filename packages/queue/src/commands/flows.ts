@@ -1,7 +1,8 @@
 import { newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { BOOLEAN, u64From } from '../bytes/layout.ts';
-import { freeCapacity, loadOf, refusalOf } from '../lifecycle/capacity.ts';
+import { loadOf, refusalOf } from '../lifecycle/capacity.ts';
+import { freeCapacity } from '../lifecycle/eviction.ts';
 import { addMessage } from '../lifecycle/transitions.ts';
 import { FLOW_DEPENDENCIES_MAX, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';

@@ -1,6 +1,7 @@
 import { optional, u64From } from '../bytes/layout.ts';
+import { checkAdmission } from '../lifecycle/capacity.ts';
 import { nextDeliverable } from '../lifecycle/lease.ts';
-import { moveMessage, refusalOfMove } from '../lifecycle/moves.ts';
+import { moveMessage } from '../lifecycle/moves.ts';
 import { unwatchExpiry } from '../lifecycle/transitions.ts';
 import { MOVES_KEPT_MAX, hasBudget } from '../limits.ts';
 import type { MoveTask } from '../queue-view.ts';
@@ -113,7 +114,7 @@ function moveNext(state: QueueState, topic: Topic, task: MoveTask, found: ReadyM
   if (name === undefined) return { ...task, state: 'failed', failure: 'no-origin' };
   const target = name === topic.name ? undefined : state.topics.get(name);
   if (target === undefined) return { ...task, state: 'failed', failure: 'unknown-target' };
-  const failure = refusalOfMove(target, meta.bytes);
+  const failure = checkAdmission(target, meta.bytes);
   if (failure !== undefined) return { ...task, state: 'failed', failure };
   topic.ready.serve(meta, false);
   unwatchExpiry(state, topic, meta);

@@ -1,7 +1,7 @@
 import { listOf, optional, u32Within, u64From } from '../bytes/layout.ts';
 import { budgetOfList, chargeMessage, sizeOf } from '../lifecycle/budget.ts';
 import { republishDeadLetter } from '../lifecycle/dead-letter.ts';
-import { fitsWithin } from '../lifecycle/capacity.ts';
+import { checkAdmission } from '../lifecycle/capacity.ts';
 import { MESSAGES_PER_COMMAND_MAX, hasBudget, hasBytes } from '../limits.ts';
 import type { OngoingView } from '../queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
@@ -219,16 +219,13 @@ export function redriven(
  */
 type Admission = 'now' | 'later' | 'never';
 
-/**
- * Returns whether the target topic can accept a body of `bytes` bytes now, later or never. A redrive never drops other
- * messages to make space.
- */
+/** Decides whether a redrive moves a body of `bytes` bytes, waits for the target topic, or skips the message. */
 function admissionOf(target: Topic, bytes: number): Admission {
-  if (target.paused.publishing) return 'later';
-  const { maxMessages = Infinity, maxBytes = Infinity, maxMessageBytes } = target.settings.limits;
-  if (bytes > Math.min(maxBytes, maxMessageBytes ?? Infinity)) return 'never';
-  const capacity = { messages: maxMessages - 1, bytes: maxBytes - bytes };
-  return fitsWithin(target, capacity) ? 'now' : 'later';
+  const refusal = checkAdmission(target, bytes);
+  if (refusal === undefined) return 'now';
+  if (refusal === 'paused') return 'later';
+  const { maxBytes = Infinity } = target.settings.limits;
+  return refusal === 'message-too-large' || bytes > maxBytes ? 'never' : 'later';
 }
 
 /** Republishes a dead letter if the target topic can accept the message now. A step must not start before its dependencies. */

@@ -1,6 +1,6 @@
 import { listOf, optional, u32Within, u64From } from '../bytes/layout.ts';
 import { budgetOfList, chargeMessage } from '../lifecycle/budget.ts';
-import { fitsWithin, capacityLeftAfter, refusalOf } from '../lifecycle/capacity.ts';
+import { checkAdmission } from '../lifecycle/capacity.ts';
 import { addMessage } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, hasBytes } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
@@ -53,16 +53,14 @@ function replay(state: QueueState, topic: Topic, command: Replay): QueueResult {
     if (message === undefined) continue;
     chargeMessage(state, topic, message, completion?.result?.length);
     const { length: bytes } = message.body;
-    const load = { count: 1, bytes, largest: bytes };
-    const fits = fitsWithin(target, capacityLeftAfter(target, load));
-    refusal = refusalOf(target, load) ?? (fits ? undefined : 'topic-full');
+    refusal = checkAdmission(target, bytes);
     if (refusal !== undefined) break;
     // The body is a view of a page, which the new message must not keep in memory.
     const copy = {
       body: Buffer.from(message.body),
       dedupId: undefined,
       delayMs: 0,
-      job: ownFieldsOf(message.job),
+      job: keepProducerFields(message.job),
     };
     addMessage(state, target, incomingOf({ ...message, ...copy }));
     budget.bytes += bytes + typedCostOf(message.job);
@@ -73,7 +71,7 @@ function replay(state: QueueState, topic: Topic, command: Replay): QueueResult {
   return { ok: true, kind: 'published', topicNumber: target.number, ...published };
 }
 
-function ownFieldsOf(job: JobFields | undefined): JobFields | undefined {
+function keepProducerFields(job: JobFields | undefined): JobFields | undefined {
   const { step: _step, origin: _origin, ...overrides } = job ?? {};
   return hasJobFields(overrides) ? overrides : undefined;
 }

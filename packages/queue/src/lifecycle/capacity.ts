@@ -1,15 +1,7 @@
-// Checks whether new messages fit within a topic's limits, and applies the topic's overflow policy if the messages do
-// not fit.
-import { has } from '@rrmq/contract/features';
-import { MESSAGES_PER_COMMAND_MAX, hasBudget } from '../limits.ts';
+// Checks whether new messages fit within a topic's limits.
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import type { CapacityRefusal } from '../results/result.ts';
-import { Effect, hashEffect } from '../results/state-hash.ts';
-import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
-import { chargeReady } from './budget.ts';
-import { addDeadLetter, mayDeadLetter } from './dead-letter.ts';
-import { removeMessage, unwatchExpiry } from './transitions.ts';
 
 /** The size of a publish. */
 export interface Load {
@@ -43,48 +35,17 @@ export function refusalOf(topic: Topic, load: Load): CapacityRefusal | undefined
 }
 
 /**
- * Frees capacity for new messages according to the topic's overflow policy. Returns an error code if the topic cannot
- * accept the messages. Evictions that exceed the entry's budget continue in the background.
+ * Returns why a topic cannot accept a redriven, moved or replayed message with a body of `bytes` bytes. Unlike a
+ * publish, such a message never evicts other messages.
  */
-export function freeCapacity(
-  state: QueueState,
-  topic: Topic,
-  load: Load,
-): CapacityRefusal | undefined {
-  const refusal = refusalOf(topic, load);
-  if (refusal !== undefined) return refusal;
-  const capacity = capacityLeftAfter(topic, load);
-  if (fitsWithin(topic, capacity)) return undefined;
-  if (!has(state, 'deferredEviction')) return evictWithoutBudget(state, topic, capacity);
-  const [count, bytes] = [liveCount(topic), topic.bytes];
-  if (evictWithinBudget(state, topic, capacity)) return undefined;
-  topic.evictingSince ??= state.at;
-  noteTasks(state, topic);
-  // Count only the growth that this publish causes, because the topic may be far over a limit that was lowered.
-  const { limits } = state.budget;
-  const steps = (liveCount(topic) + load.count - count) / limits.steps;
-  const isCharged = has(state, 'chargedCopies') || topic.settings.limits.overflow === 'dead-letter';
-  const byBytes = isCharged ? (topic.bytes + load.bytes - bytes) / limits.bytes : 0;
-  state.budget.deferred += Math.max(0, steps, byBytes);
-  return undefined;
-}
-
-export const evictionRunner: TaskRunner = {
-  isRunning: ({ evictingSince }) => evictingSince !== undefined,
-  dueAt: (_, { evictingSince }) => evictingSince,
-  step: evictionStep,
-};
-
-/** Performs one step of the task that evicts messages until the topic is within its limits again. */
-function evictionStep(state: QueueState, topic: Topic): void {
-  const capacity = capacityLeftAfter(topic, loadOf([]));
-  const mayEvict = topic.settings.limits.overflow !== 'reject';
-  if (!mayEvict || evictWithinBudget(state, topic, capacity)) topic.evictingSince = undefined;
-  noteTasks(state, topic);
+export function checkAdmission(target: Topic, bytes: number): CapacityRefusal | undefined {
+  const load = { count: 1, bytes, largest: bytes };
+  const fits = fitsWithin(target, capacityLeftAfter(target, load));
+  return refusalOf(target, load) ?? (fits ? undefined : 'topic-full');
 }
 
 /** How much the existing messages may occupy, by count and by size, while still leaving room for the new messages. */
-interface Capacity {
+export interface Capacity {
   readonly messages: number;
   readonly bytes: number;
 }
@@ -107,45 +68,4 @@ function canFreeCapacity(topic: Topic, capacity: Capacity): boolean {
   const messages = liveCount(topic) - (ready.count - blockedCount);
   const bytes = topic.bytes - (ready.bytes - blockedBytes);
   return messages <= capacity.messages && bytes <= capacity.bytes;
-}
-
-/** Evicts messages until enough capacity is free or no message can be evicted. Returns false if the budget runs out first. */
-function evictWithinBudget(state: QueueState, topic: Topic, capacity: Capacity): boolean {
-  const { budget } = state;
-  for (; !fitsWithin(topic, capacity); budget.left -= 1) {
-    if (!hasBudget(budget)) return false;
-    if (!evictNext(state, topic)) break;
-  }
-  return true;
-}
-
-/** Applies the rule before version 6: each topic has its own limit on evictions, and exceeding it fails the publish. */
-function evictWithoutBudget(
-  state: QueueState,
-  topic: Topic,
-  capacity: Capacity,
-): CapacityRefusal | undefined {
-  for (let evicted = 0; evicted < MESSAGES_PER_COMMAND_MAX; evicted += 1) {
-    if (!mayDeadLetter(state) || !evictNext(state, topic)) break;
-    if (fitsWithin(topic, capacity)) return undefined;
-  }
-  return 'topic-full';
-}
-
-/** Discards or dead-letters one message. Returns false if no message can be evicted. */
-function evictNext(state: QueueState, topic: Topic): boolean {
-  const found = topic.ready.nextOfLowest();
-  if (found === undefined) return false;
-  const { meta } = found;
-  chargeReady(state, topic, found);
-  topic.ready.serve(meta, false);
-  unwatchExpiry(state, topic, meta);
-  if (topic.settings.limits.overflow === 'dead-letter') {
-    addDeadLetter(state, topic, { meta, history: found.history }, 'overflow');
-  } else {
-    topic.counters.discardedOverflow += 1;
-    hashEffect(state, Effect.evicted, topic, meta);
-    removeMessage(state, topic, meta, 'evicted');
-  }
-  return true;
 }

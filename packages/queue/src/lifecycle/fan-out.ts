@@ -8,7 +8,8 @@ import type { QueueState } from '../state/queue-state.ts';
 import { MessageFilter, type Subscriber } from '../state/topics/subscribers.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { addAsDeadLetter } from './dead-letter.ts';
-import { fitsWithin, loadOf, freeCapacity, refusalOf, capacityLeftAfter } from './capacity.ts';
+import { capacityLeftAfter, fitsWithin, loadOf, refusalOf } from './capacity.ts';
+import { freeCapacity } from './eviction.ts';
 import { addMessage, addRun, leaveState, removeMessage } from './transitions.ts';
 
 /** The messages of a publish that go to one topic. */

@@ -3,27 +3,13 @@ import { type DeliveryHistory, withShortReasons } from '../message/delivery-hist
 import { incomingOf } from '../message/incoming-message.ts';
 import { type JobFields, type Origin, hasJobFields } from '../message/job-fields.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
-import type { CapacityRefusal } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { type Topic, liveCount } from '../state/topics/topic.ts';
+import type { Topic } from '../state/topics/topic.ts';
 import { chargeMessage, sizeOf } from './budget.ts';
+import { checkAdmission } from './capacity.ts';
 import { reopenStep } from './job-outcomes.ts';
 import { addMessage, removeMessage } from './transitions.ts';
-
-/** Returns why a topic cannot take a moved message now. A move never evicts other messages. */
-export function refusalOfMove(target: Topic, bytes: number): CapacityRefusal | undefined {
-  const {
-    maxMessages = Infinity,
-    maxBytes = Infinity,
-    maxMessageBytes = Infinity,
-  } = target.settings.limits;
-  if (target.paused.publishing) return 'paused';
-  if (bytes > maxMessageBytes) return 'message-too-large';
-  return liveCount(target) < maxMessages && target.bytes + bytes <= maxBytes
-    ? undefined
-    : 'topic-full';
-}
 
 interface Move {
   readonly meta: MessageMeta;
@@ -33,7 +19,7 @@ interface Move {
   readonly ttlMs?: number | undefined;
 }
 
-/** Moves a detached message. The caller must have checked `refusalOfMove`. */
+/** Moves a detached message. The caller must have checked `checkAdmission`. */
 export function moveMessage(state: QueueState, topic: Topic, target: Topic, move: Move): void {
   const { meta, message, origin, ttlMs } = move;
   const { origin: _origin, ...kept } = message.job ?? {};
@@ -66,7 +52,7 @@ export function moveToDeadLetterTopic(
   const { deadLetterTo } = topic.settings;
   const target = deadLetterTo && state.topics.get(deadLetterTo.topic);
   if (target === undefined || target === topic) return false;
-  if (refusalOfMove(target, meta.bytes) !== undefined) return false;
+  if (checkAdmission(target, meta.bytes) !== undefined) return false;
   const message = topic.live.get(meta.sequence).read();
   if (message.job?.step !== undefined) return false;
   const { sequence, publishedAt } = message;

@@ -16,7 +16,10 @@ import type { ReferenceTopic } from './topic.ts';
 const otherTopic = ({ topics }: ReferenceState, topic: ReferenceTopic, name: string | undefined) =>
   topics.find((each) => each.name === name && each !== topic);
 
-function refusalOfMove(to: ReferenceTopic, { message }: ModelMessage): CapacityRefusal | undefined {
+function checkAdmission(
+  to: ReferenceTopic,
+  { message }: ModelMessage,
+): CapacityRefusal | undefined {
   const { contentType, body } = message;
   const full = hasCapacity(to, { count: 1, bytes: body.length }) ? undefined : 'topic-full';
   return refusalOf(to, [{ contentType, body }], undefined) ?? full;
@@ -53,7 +56,7 @@ export function moveToDeadLetterTopic(
   const { topic: name, restartTtl } = from.settings.deadLetterTo ?? {};
   const { job, sequence, publishedAt } = held.message;
   const to = otherTopic(state, from, name);
-  if (to === undefined || job?.step !== undefined || refusalOfMove(to, held)) return false;
+  if (to === undefined || job?.step !== undefined || checkAdmission(to, held)) return false;
   const first = job?.origin ?? { topicNumber: from.number, sequence, publishedAt };
   const origin: Origin = {
     ...first,
@@ -120,7 +123,7 @@ function moveReady(
 ): MoveTask['failure'] {
   const to = otherTopic(state, from, target);
   if (to === undefined) return target === undefined ? 'no-origin' : 'unknown-target';
-  const refusal = refusalOfMove(to, held);
+  const refusal = checkAdmission(to, held);
   if (refusal !== undefined) return refusal;
   from.serve(held);
   move(state, held, { from, to });
