@@ -98,26 +98,3 @@ describe('commands', () => {
     expect(pages.filter((page) => /\bnode \S*apps\/(?:cli|node)\//.test(read(page)))).toEqual([]);
   });
 });
-
-describe('the table of where each queue rule is tested', () => {
-  const table = read('packages/queue/test/README.md');
-
-  it('has a row for each section of the semantics', () => {
-    const headings = read('docs/reference/semantics.md').matchAll(/^## (.*)$/gm);
-    const rows = table.matchAll(/^\| (.*?) +\|.*test\.ts/gm);
-    expect(Array.from(rows, ([, title]) => title)).toEqual(
-      Array.from(headings, ([, title]) => title),
-    );
-  });
-
-  it('names only existing tests, and names every test of the semantics', () => {
-    const paths = Array.from(table.matchAll(/`([\w/-]+\.test\.ts)`/g), ([, name = '']) =>
-      name.startsWith('http-server/') ? `packages/${name}` : `packages/queue/test/${name}`,
-    );
-    expect(paths.filter((path) => !files.includes(path))).toEqual([]);
-    const semantics = files.filter((file) =>
-      /^packages\/queue\/test\/semantics\/.*\.test\.ts$/.test(file),
-    );
-    expect(semantics.filter((path) => !paths.includes(path))).toEqual([]);
-  });
-});

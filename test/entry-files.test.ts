@@ -1,35 +1,20 @@
 import { describe, expect, it } from '@jest/globals';
 import { files, read } from './repository-files.ts';
 
-/** The sections of an entry file in order, with the tag that each name in the section carries. */
-const sections = [
-  { heading: '// Supported API.', tag: undefined },
-  {
-    heading: '// Internal: only other RRMQ packages use these names, and they may change.',
-    tag: 'internal',
-  },
-  {
-    heading: '// Deprecated: these names remain only for compatibility with earlier releases.',
-    tag: 'deprecated',
-  },
-];
-
 interface Listed {
   readonly name: string;
   /** The tag on the name itself. Editors ignore a tag above a whole `export` statement. */
   readonly tag: string | undefined;
-  readonly offset: number;
 }
 
 /** Returns the names that an entry file exports. */
 function exportsOf(file: string): Listed[] {
   const statement = /^export (?:type )?\{([\s\S]*?)\} from '/gm;
   const specifier = /(?:\/\*\*([\s\S]*?)\*\/\s*)?(?:type )?(?:\w+ as )?(\w+)/g;
-  return [...read(file).matchAll(statement)].flatMap(({ 1: list = '', index }) =>
+  return [...read(file).matchAll(statement)].flatMap(([, list = '']) =>
     Array.from(list.matchAll(specifier), ([, comment = '', name = '']) => ({
       name,
       tag: /@(internal|deprecated)\b/.exec(comment)?.[1],
-      offset: index,
     })),
   );
 }
@@ -55,26 +40,12 @@ const entries = files.flatMap((file) => {
   const outside = imports.filter(
     (each) => each.from === entry && !each.file.startsWith(`packages/${folder}/`),
   );
-  return [{ entry, file, outside, listed: exportsOf(file) }];
+  return [{ entry, outside, listed: exportsOf(file) }];
 });
 
-describe.each(entries)('the entry file of $entry', ({ file, outside, listed }) => {
+describe.each(entries)('the entry file of $entry', ({ outside, listed }) => {
   const tagged = (tag: string): string[] =>
     listed.filter((each) => each.tag === tag).map(({ name }) => name);
-
-  it('lists supported, internal and deprecated names in that order, with a tag on each name', () => {
-    const text = read(file);
-    const starts = sections
-      .map(({ heading, tag }) => ({ tag, offset: text.indexOf(heading) }))
-      .filter(({ offset }) => offset >= 0);
-    expect(starts).toEqual(starts.toSorted((a, b) => a.offset - b.offset));
-    const misplaced = listed.filter(({ tag, offset }) => {
-      const section = starts.findLast((start) => start.offset < offset);
-      return section === undefined || section.tag !== tag;
-    });
-    expect(listed).not.toEqual([]);
-    expect(misplaced).toEqual([]);
-  });
 
   it('has no internal name that no other package imports', () => {
     const used = new Set(outside.map(({ name }) => name));

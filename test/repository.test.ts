@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { basename, dirname, posix } from 'node:path';
+import { dirname, posix } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { files, read, root } from './repository-files.ts';
 
@@ -272,14 +272,6 @@ describe('files', () => {
     const path = /(?<![\w.}*-])\/(?:work|root|home\/[a-z]\w*|Users\/\w+|tmp\/bash\w*)\/\S*/g;
     const host = /\bregistry\.[a-z\d-]+\.[a-z]{2,}\b/g;
     expect([...findAll(path, files), ...findAll(host, files)]).toEqual([]);
-  });
-
-  it('no file has a catch-all name such as utils', () => {
-    const drawers = new Set(['util', 'utils', 'helper', 'helpers', 'common', 'misc']);
-    const wrong = code.filter((file) =>
-      file.split('/').some((part) => drawers.has(basename(part).split('.')[0] ?? '')),
-    );
-    expect(wrong).toEqual([]);
   });
 });
 

@@ -12,8 +12,7 @@ export {
 export { StateDiverged } from './commands/compare-states.ts';
 export type { Settlement } from './commands/settlement.ts';
 export type { Attributes, Message, MessageState, NewMessage } from './message/message.ts';
-export type { QueueMachineOptions } from './queue-machine-options.ts';
-export { QueueMachine } from './queue-machine.ts';
+export { QueueMachine, type QueueMachineOptions } from './queue-machine.ts';
 export type { QueueView, TopicStats, TopicView } from './queue-view.ts';
 export {
   type Delivery,

@@ -14,10 +14,8 @@ import {
 } from '@rrmq/raft';
 import { applyCommand } from './commands/command.ts';
 import type { FlowsView, OutcomeWatcher } from './job-view.ts';
-import { newBudget } from './limits.ts';
-import { type Opened, openState } from './open-state.ts';
-import type { QueueMachineOptions } from './queue-machine-options.ts';
-import { nextDue } from './commands/advance.ts';
+import { PRODUCERS_MAX, newBudget } from './limits.ts';
+import { nextDue, taskRunners } from './commands/advance.ts';
 import { findRequest } from './commands/once.ts';
 import { ongoingOf } from './commands/redrive.ts';
 import { receiversOf, subscriptionsOf } from './commands/subscribe.ts';
@@ -26,6 +24,9 @@ import { findUnstartedMessages, nextRelease } from './lifecycle/prefetch.ts';
 import type * as View from './queue-view.ts';
 import type { SchedulesView } from './schedule.ts';
 import { flowsViewOf } from './state/jobs/flows-view.ts';
+import { KEY_CACHE_BYTES } from './state/keys/key-table.ts';
+import { loadState } from './state/persistence/loading.ts';
+import { Sweeper } from './state/persistence/sweeper.ts';
 import { peekMessage, peekTopic } from './state/topics/peeking.ts';
 import {
   activityOf,
@@ -41,8 +42,24 @@ import { StoreSink, openView } from './snapshot/snapshot-transfer.ts';
 import { dirtyBytesOf, flushState } from './state/persistence/flush.ts';
 import { type QueueState, setClocks } from './state/queue-state.ts';
 import { StoreCorrupt } from './store/store-map.ts';
+import type { Store, StoreHost } from './store/store.ts';
 import { findViolations } from './verify/invariants.ts';
-import { VERSION_MAX } from './versions.ts';
+import { VERSION_MAX, ensureSupported } from './versions.ts';
+
+export interface QueueMachineOptions {
+  /** Provides the store that holds the state. */
+  readonly host: StoreHost;
+  /** Maximum number of tracked producers. Must be the same on every node. Defaults to `PRODUCERS_MAX`. */
+  readonly producersMax?: number;
+  /** Memory for cached keys, in bytes. Defaults to `KEY_CACHE_BYTES`. Tests use a smaller value. */
+  readonly keyCacheBytes?: number;
+  /** Maximum payload size of a snapshot chunk. Defaults to `CHUNK_PAYLOAD_BYTES_MAX`. Tests use a smaller value. */
+  readonly chunkPayloadBytes?: number;
+  /** The newest supported cluster version. Defaults to `VERSION_MAX`. The simulator lowers it to act as an older release. */
+  readonly supportedVersion?: number;
+  /** Called when the store turns out to be corrupt or unwritable outside of `apply`. The node must then exit. */
+  readonly onFailure?: (error: Error) => void;
+}
 
 /**
  * The replicated state machine of the queue. Recent changes are in memory, and everything else is in a store. The state
@@ -405,4 +422,29 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     state.budget = newBudget(state.budgetLimits, state.version);
     return state;
   }
+}
+
+/** An open store and the state loaded from it. */
+interface Opened {
+  readonly store: Store;
+  readonly state: QueueState;
+  readonly sweeper: Sweeper;
+}
+
+/** Opens a generation of the store and loads its state. Throws if the state needs a newer cluster version. */
+async function openState(
+  options: QueueMachineOptions,
+  generation: number,
+  log: LoggedCommands | undefined,
+): Promise<Opened> {
+  const { host, keyCacheBytes = KEY_CACHE_BYTES, supportedVersion = VERSION_MAX } = options;
+  const { producersMax = PRODUCERS_MAX, onFailure = () => undefined } = options;
+  const store = await host.open(generation, log);
+  const turn = async () => host.turn();
+  const state = await loadState({ store, producersMax, keyCacheBytes, taskRunners, turn });
+  ensureSupported(state.version, supportedVersion);
+  state.supportedVersion = supportedVersion;
+  state.recentHashes.note(state.index, state.hash.value);
+  const rest = async () => host.rest();
+  return { store, state, sweeper: new Sweeper({ store, state, rest, onFailure }) };
 }

@@ -1,19 +1,19 @@
-import { UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
+import { type Feature, UNRECORDED_VERSION_MAX, has, newerFeature } from '@rrmq/contract/features';
 import { LEASE_MS_MAX, PRODUCERS_MAX } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
-import { typedCostOf } from '../message/job-fields.ts';
+import { messagesFeature, typedCostOf } from '../message/job-fields.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
 import { TokenPart } from '../state/client-tokens.ts';
 import type { DedupRecord } from '../state/dedup/dedup.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
 import { type DueItem, type DueItems, DueKind } from '../state/schedules/due-items.ts';
-import type { ScheduleRow } from '../state/schedules/schedules.ts';
+import { type ScheduleRow, usesJobs } from '../state/schedules/schedules.ts';
 import { type StoredLeases, leaseEnd } from '../state/leases/leases.ts';
 import { type StoreMeta, snapshotMeta } from '../state/persistence/meta-record.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
 import type { QueueState, Restore, RestoredTopic } from '../state/queue-state.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
-import type { TopicRecord } from '../state/topics/topic-record.ts';
+import { type TopicRecord, topicRecordFeature } from '../state/topics/topic-record.ts';
 import { type Topic, topicOf } from '../state/topics/topic.ts';
 import { type KindName, SLOT_KEY_BYTES, u64Text } from '../store/keys.ts';
 import { openRow } from '../store/sealing.ts';
@@ -26,7 +26,6 @@ import {
   findTopicProblem,
 } from '../verify/rules.ts';
 import { canDecode, recordUse } from '../versions.ts';
-import { recordFeature } from './record-version.ts';
 import { JobRestorer } from './restore-jobs.ts';
 import { KeyRestorer } from './restore-keys.ts';
 import { Balance, COUNTER_MAX, RestoreLedger } from './restore-ledger.ts';
@@ -382,4 +381,32 @@ const COPIED = new Set<KindName>([
 
 function ensureBounded(...counts: readonly number[]): void {
   ensure(Math.max(...counts) <= COUNTER_MAX, 'a counter is out of range');
+}
+
+/**
+ * Returns the newest feature that a node needs to decode a record. A restore must reject a newer record, even if
+ * its backup claims an older version, because the nodes that run an older release reject it too.
+ */
+function recordFeature({ kind, value }: StoreRecord): Feature {
+  switch (kind) {
+    case 'topic':
+      return topicRecordFeature(value);
+    case 'schedule': {
+      const own = usesJobs(value) ? 'scheduleOverlap' : 'schedules';
+      return newerFeature(
+        value.schedule.pausedByRestore ? 'pausedRestores' : own,
+        messagesFeature([value.message]),
+      );
+    }
+    case 'message':
+      return messagesFeature([value]);
+    case 'dead':
+      return messagesFeature([value.message]);
+    case 'completed':
+      return messagesFeature(value.map(({ message }) => message));
+    case 'attempt':
+      return value.firstDeliveredAt === undefined ? 'jobs' : 'firstDeliveryTimes';
+    default:
+      return 'base';
+  }
 }
