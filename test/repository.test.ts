@@ -48,20 +48,26 @@ const lateEntry = '@rrmq/contract/openapi';
 /** Secondary entry points that are only for tests. */
 const testingEntries: readonly string[] = ['@rrmq/raft/testing', '@rrmq/queue/testing'];
 
-/** The folders of the queue package, from the lowest layer to the highest. */
+/** The folders and top-level files of the queue package, from the lowest layer to the highest. */
 const queueLayers = [
+  'versions.ts',
+  'limits.ts',
   'bytes',
   'collections',
   'message',
   'store',
   'results',
+  'settings',
+  'views',
   'state',
   'lifecycle',
   'verify',
   'snapshot',
   'commands',
   'leader',
+  'queue-machine.ts',
   'testing',
+  'index.ts',
 ];
 
 interface Manifest {
@@ -178,7 +184,7 @@ describe('package layers', () => {
 
   it('the folders of the queue package import only from the folders below them', () => {
     const layerOf = (file: string) => queueLayers.indexOf(file.split('/')[3] ?? '');
-    const layered = sources.filter((file) => /^packages\/queue\/src\/[^/]+\//.test(file));
+    const layered = sources.filter((file) => file.startsWith('packages/queue/src/'));
     expect(layered.filter((file) => layerOf(file) < 0)).toEqual([]);
     const upward = layered.flatMap((file) =>
       importedBy(file)

@@ -13,7 +13,7 @@ export { StateDiverged } from './commands/compare-states.ts';
 export type { Settlement } from './commands/settlement.ts';
 export type { Attributes, Message, MessageState, NewMessage } from './message/message.ts';
 export { QueueMachine, type QueueMachineOptions } from './queue-machine.ts';
-export type { QueueView, TopicStats, TopicView } from './queue-view.ts';
+export type { QueueView, TopicStats, TopicView } from './views/queue-view.ts';
 export {
   type Delivery,
   type QueueRefusal,
@@ -22,14 +22,14 @@ export {
   messageId,
 } from './results/result.ts';
 export { SnapshotRejected } from './snapshot/snapshot-transfer.ts';
-export { type TopicSettings, defaultTopicSettings } from './state/topics/topic-settings.ts';
+export { type TopicSettings, defaultTopicSettings } from './settings/topic-settings.ts';
 export { MemoryStoreHost, type MemoryStoreOptions } from './store/memory-store.ts';
 export { NodeStoreHost } from './store/node-store-host.ts';
-export { StoreCorrupt, StoreDamaged } from './store/store-map.ts';
+export { StoreCorrupt, StoreDamaged, VersionUnsupported } from './store/store-map.ts';
 export type { StoreHost } from './store/store.ts';
 export { verifyStore } from './verify/node-verify-store.ts';
 export type { StoreReport } from './verify/store-walk.ts';
-export { VERSION_MAX, VersionUnsupported } from './versions.ts';
+export { VERSION_MAX } from './versions.ts';
 
 // Internal: only other RRMQ packages use these names, and they may change.
 
@@ -70,7 +70,7 @@ export type {
   /** @internal */ FlowStep,
   /** @internal */ FlowsView,
   /** @internal */ OutcomeWatcher,
-} from './job-view.ts';
+} from './views/job-view.ts';
 export {
   /** @internal */ continueOnce,
   /** @internal */ proposeLaterPart,
@@ -164,7 +164,7 @@ export type {
   /** @internal */ PeekRange,
   /** @internal */ PeekedMessage,
   /** @internal */ Subscription,
-} from './queue-view.ts';
+} from './views/queue-view.ts';
 export type {
   /** @internal */ DeliveryRun,
   /** @internal */ LeaseHandle,
@@ -177,29 +177,29 @@ export type {
   /** @internal */ ScheduleRun,
   /** @internal */ ScheduleTiming,
   /** @internal */ SchedulesView,
-} from './schedule.ts';
+} from './views/schedule-view.ts';
 export {
   /** @internal */ aheadMsOf,
   /** @internal */ protocolOfBackup,
 } from './snapshot/snapshot-transfer.ts';
 export type { /** @internal */ ProducerStep } from './state/dedup/producers.ts';
 export { /** @internal */ REQUEST_HASH_BYTES } from './state/dedup/requests.ts';
-export type { /** @internal */ Retention } from './state/jobs/retention.ts';
 export {
   /** @internal */ type KeyLimits,
   /** @internal */ type KeySettings,
   /** @internal */ defaultKeySettings,
-} from './state/limits/key-settings.ts';
-export type { /** @internal */ Rate } from './state/limits/rate.ts';
-export { /** @internal */ scheduleEtag } from './state/schedules/schedules.ts';
+  /** @internal */ type Rate,
+} from './settings/limit-settings.ts';
+export { /** @internal */ scheduleEtag } from './state/schedules.ts';
 export {
   /** @internal */ type AttributeFilter,
   /** @internal */ subscriptionEtag,
-} from './state/topics/subscribers.ts';
+} from './settings/subscribers.ts';
 export type {
   /** @internal */ Tag,
   /** @internal */ TopicLimits,
-} from './state/topics/topic-settings.ts';
+  /** @internal */ type Retention,
+} from './settings/topic-settings.ts';
 export { /** @internal */ hasAllFeatures } from './versions.ts';
 
 // Deprecated: these names remain only for compatibility with earlier releases.
@@ -284,6 +284,7 @@ export {
   /** @deprecated */ TOKEN_ID_LENGTH_MAX,
   /** @deprecated */ TTL_MS_MAX,
 } from './limits.ts';
+export type { /** @deprecated */ FailureEvent } from './message/delivery-history.ts';
 export { /** @deprecated */ jobVersionOf } from './message/job-fields.ts';
 export {
   /** @deprecated */ type LeasedRun,
@@ -296,7 +297,6 @@ export type {
   /** @deprecated */ ClientTokensView,
   /** @deprecated */ Death,
   /** @deprecated */ DeathReason,
-  /** @deprecated */ FailureEvent,
   /** @deprecated */ LeasedDelivery,
   /** @deprecated */ PeekPage,
   /** @deprecated */ RedriveView,
@@ -304,7 +304,7 @@ export type {
   /** @deprecated */ SubscriptionsView,
   /** @deprecated */ TopicActivity,
   /** @deprecated */ TopicRates,
-} from './queue-view.ts';
+} from './views/queue-view.ts';
 export {
   /** @deprecated */ type Success,
   /** @deprecated */ decodeResult,
@@ -328,13 +328,13 @@ export type {
   /** @deprecated */ TopicPaused,
   /** @deprecated */ TopicUpdated,
 } from './results/result.ts';
-export type { /** @deprecated */ ScheduleCounts } from './schedule.ts';
-export type { /** @deprecated */ KeyException } from './state/limits/key-settings.ts';
-export type { /** @deprecated */ WhenFull } from './state/topics/subscribers.ts';
+export type { /** @deprecated */ ScheduleCounts } from './views/schedule-view.ts';
+export type { /** @deprecated */ KeyException } from './settings/limit-settings.ts';
+export type { /** @deprecated */ WhenFull } from './settings/subscribers.ts';
 export {
   /** @deprecated */ type Overflow,
   /** @deprecated */ hasWorkflowSettings,
-} from './state/topics/topic-settings.ts';
+} from './settings/topic-settings.ts';
 export type {
   /** @deprecated */ StoreOperation,
   /** @deprecated */ StoreOperationKind,

@@ -13,7 +13,7 @@ import {
   logIndex,
 } from '@rrmq/raft';
 import { applyCommand } from './commands/command.ts';
-import type { FlowsView, OutcomeWatcher } from './job-view.ts';
+import type { FlowsView, OutcomeWatcher } from './views/job-view.ts';
 import { PRODUCERS_MAX, newBudget } from './limits.ts';
 import { nextDue, taskRunners } from './commands/advance.ts';
 import { findRequest } from './commands/once.ts';
@@ -21,8 +21,8 @@ import { ongoingOf } from './commands/redrive.ts';
 import { receiversOf, subscriptionsOf } from './commands/subscribe.ts';
 import { leaseEndsAt } from './lifecycle/lease.ts';
 import { findUnstartedMessages, nextRelease } from './lifecycle/prefetch.ts';
-import type * as View from './queue-view.ts';
-import type { SchedulesView } from './schedule.ts';
+import type * as View from './views/queue-view.ts';
+import type { SchedulesView } from './views/schedule-view.ts';
 import { flowsViewOf } from './state/jobs/flows-view.ts';
 import { KEY_CACHE_BYTES } from './state/keys/key-table.ts';
 import { loadState } from './state/persistence/loading.ts';
@@ -41,10 +41,10 @@ import { hashClocksSet, hashResult, hashTermStart } from './results/state-hash.t
 import { StoreSink, openView } from './snapshot/snapshot-transfer.ts';
 import { dirtyBytesOf, flushState } from './state/persistence/flush.ts';
 import { type QueueState, setClocks } from './state/queue-state.ts';
-import { StoreCorrupt } from './store/store-map.ts';
+import { StoreCorrupt, ensureSupported } from './store/store-map.ts';
 import type { Store, StoreHost } from './store/store.ts';
 import { findViolations } from './verify/invariants.ts';
-import { VERSION_MAX, ensureSupported } from './versions.ts';
+import { VERSION_MAX } from './versions.ts';
 
 export interface QueueMachineOptions {
   /** Provides the store that holds the state. */

@@ -12,7 +12,6 @@ import {
   type Versioned,
   has,
 } from '@rrmq/contract/features';
-import { StoreCorrupt } from './store/store-map.ts';
 
 /** The newest version that this release supports. */
 export const VERSION_MAX: number = Math.max(...Object.values(FEATURES));
@@ -22,19 +21,6 @@ export const hasAllFeatures = ({ version }: Versioned): boolean => version >= VE
 /** Returns whether every node can decode a command or a record that needs a feature. */
 export const canDecode = ({ version }: Versioned, feature: Feature): boolean =>
   has(Math.max(version, UNRECORDED_VERSION_MAX), feature);
-
-/** Thrown when the log or the store needs a newer release. The node must exit, because it cannot apply the rules. */
-export class VersionUnsupported extends StoreCorrupt {
-  override readonly name = 'VersionUnsupported';
-}
-
-/** Throws `VersionUnsupported` if `version` is newer than the `supported` version. */
-export function ensureSupported(version: number, supported: number = VERSION_MAX): void {
-  if (version <= supported) return;
-  throw new VersionUnsupported(
-    `the cluster is at version ${version}, but this release supports versions up to ${supported}`,
-  );
-}
 
 /** Raises the version of a state that now contains data of a feature that is older than `recordedVersion`. */
 export function recordUse(state: { version: number }, feature: Feature): void {

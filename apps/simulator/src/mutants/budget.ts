@@ -1,13 +1,13 @@
 import type { Mutant } from './mutant.ts';
 
-const CAPACITY = 'queue/src/lifecycle/capacity.ts';
+const EVICTION = 'queue/src/lifecycle/eviction.ts';
 const LOADING = 'queue/src/state/persistence/loading.ts';
 
 const BUGS: readonly Mutant[] = [
   {
     name: 'evictions-ignore-budget',
     what: 'a publish performs all its evictions in one entry (decision 0034)',
-    patches: [{ file: CAPACITY, find: 'if (!hasBudget(budget)) return false;', replace: '' }],
+    patches: [{ file: EVICTION, find: 'if (!hasBudget(budget)) return false;', replace: '' }],
   },
   {
     name: 'copies-are-free',
@@ -23,7 +23,7 @@ const BUGS: readonly Mutant[] = [
   {
     name: 'deferred-evictions-forgotten',
     what: 'evictions that exceed the budget never happen (decision 0034)',
-    patches: [{ file: CAPACITY, find: 'topic.evictingSince ??= state.at;', replace: '' }],
+    patches: [{ file: EVICTION, find: 'topic.evictingSince ??= state.at;', replace: '' }],
   },
   {
     name: 'attributes-are-free',

@@ -34,7 +34,7 @@ export const CONDITION_MUTANTS: readonly Mutant[] = [
     needsWorkflows: true,
     patches: [
       {
-        file: 'queue/src/state/schedules/schedules.ts',
+        file: 'queue/src/state/schedules.ts',
         find: 'if (newMessage !== undefined) this.#etags.delete(schedule.name);',
         replace: '',
       },

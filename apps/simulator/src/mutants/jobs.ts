@@ -173,7 +173,11 @@ const BUGS: readonly Mutant[] = [
     name: 'purge-ignores-completion-time',
     what: 'a purge of completed messages ignores `olderThanMs`',
     patches: [
-      { file: 'queue/src/commands/purge.ts', find: ' || oldest.at > job.publishedBy', replace: '' },
+      {
+        file: 'queue/src/commands/purge.ts',
+        find: ' || oldest.at > task.publishedBy',
+        replace: '',
+      },
     ],
   },
   {
@@ -191,7 +195,7 @@ const BUGS: readonly Mutant[] = [
     name: 'replay-stays-in-flow',
     what: 'a replayed message still belongs to the flow of its original',
     patches: [
-      { file: REPLAY, find: 'job: ownFieldsOf(message.job),', replace: 'job: message.job,' },
+      { file: REPLAY, find: 'job: keepProducerFields(message.job),', replace: 'job: message.job,' },
     ],
   },
   {

@@ -8,7 +8,7 @@ import { keyReviewRunner, reviewKeyRate } from '../lifecycle/key-review.ts';
 import { endDelay, leaveState } from '../lifecycle/transitions.ts';
 import { type Budget, hasBudget } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';
-import { type DueItem, type DueItems, DueKind, type DueRow } from '../state/schedules/due-items.ts';
+import { type DueItem, type DueItems, DueKind, type DueRow } from '../state/timers.ts';
 import { type QueueState, type TaskRunner, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { defineCommand } from './definition.ts';

@@ -7,7 +7,7 @@ import {
   TOPIC_NAME,
   type TopicSettings,
   settingsFeature,
-} from '../state/topics/topic-settings.ts';
+} from '../settings/topic-settings.ts';
 import { topicOf } from '../state/topics/topic.ts';
 import { defineCommand } from './definition.ts';
 import { applySettings } from './update-topic.ts';

@@ -14,7 +14,7 @@ import { FLOW_RETENTION_MS, POSITIONS, Positions, type StepRow } from '../state/
 import { Flows } from '../state/jobs/flows.ts';
 import { jobsOf } from '../state/jobs/topic-jobs.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { type CommandDefinition, defineCommand, encodeAs } from './definition.ts';
 import { cancelMessage } from './remove.ts';

@@ -1,7 +1,7 @@
 import { has, newerFeature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import { KEY_BYTES_MAX, RESULT_BYTES_MIN } from '../limits.ts';
-import type { StoredRequest } from '../queue-view.ts';
+import type { StoredRequest } from '../views/queue-view.ts';
 import { type Success, decodeResult, encodeResult } from '../results/result-encoding.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { REQUEST_HASH_BYTES, isSameRequest } from '../state/dedup/requests.ts';

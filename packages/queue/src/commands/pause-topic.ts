@@ -1,4 +1,4 @@
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 
 /** Pauses or resumes publishing and receiving. An omitted field keeps its current value. */

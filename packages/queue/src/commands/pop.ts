@@ -8,7 +8,7 @@ import type { Message } from '../message/message.ts';
 import { type Popped, type QueueResult, refused } from '../results/result.ts';
 import { deliverableIn, spendKeyRate, spendTopicRate } from '../state/limits/delivery-limits.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';

@@ -15,7 +15,7 @@ import { type NewRun, endsOfRun, readRun, writeRun } from '../message/new-run.ts
 import { type QueueResult, type Refused, type Repeated, refused } from '../results/result.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 

@@ -10,7 +10,7 @@ import { Effect, hashEffect } from '../results/state-hash.ts';
 import { jobsOf } from '../state/jobs/topic-jobs.ts';
 import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import type { PurgeTask } from '../state/topics/topic-record.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { type Topic, purgedCountOf, stateOf } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
 

@@ -1,6 +1,6 @@
 import { FEATURES } from '@rrmq/contract/features';
 import { u32Within } from '../bytes/layout.ts';
-import { ensureSupported } from '../versions.ts';
+import { ensureSupported } from '../store/store-map.ts';
 import { defineCommand } from './definition.ts';
 
 /** Switches to the rules of a newer cluster version, starting with the next entry. The version never decreases. */

@@ -17,7 +17,7 @@ import {
   refused,
 } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';

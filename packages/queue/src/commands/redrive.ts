@@ -3,12 +3,12 @@ import { budgetOfList, chargeMessage, sizeOf } from '../lifecycle/budget.ts';
 import { republishDeadLetter } from '../lifecycle/dead-letter.ts';
 import { checkAdmission } from '../lifecycle/capacity.ts';
 import { MESSAGES_PER_COMMAND_MAX, hasBudget, hasBytes } from '../limits.ts';
-import type { OngoingView } from '../queue-view.ts';
+import type { OngoingView } from '../views/queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
 import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import { type RedriveTask, remainingOf } from '../state/topics/topic-record.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
 

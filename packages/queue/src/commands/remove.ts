@@ -12,7 +12,7 @@ import { type DeliveryHistory, withEvent } from '../message/delivery-history.ts'
 import { jobsOf } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { SettledAs } from '../state/leases/settlements.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { type Topic, stateOf } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
 

@@ -7,7 +7,7 @@ import { incomingOf } from '../message/incoming-message.ts';
 import { type JobFields, hasJobFields, typedCostOf } from '../message/job-fields.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
 

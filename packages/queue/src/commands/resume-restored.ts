@@ -2,8 +2,8 @@ import { U64, listOf, struct, u32Within } from '../bytes/layout.ts';
 import { RESUMED_MAX } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { SCHEDULE_NAME, TIME_OR_NONE } from '../state/schedules/schedules.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { SCHEDULE_NAME, TIME_OR_NONE } from '../state/schedules.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { defineCommand } from './definition.ts';
 import type { PauseSchedule } from './schedules.ts';
 

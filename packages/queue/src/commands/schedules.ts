@@ -9,7 +9,7 @@ import {
   toBytes,
   u32Within,
 } from '../bytes/layout.ts';
-import { type Conditional, conditionalFeature, expectedField } from '../etags.ts';
+import { type Conditional, conditionalFeature, expectedField } from '../settings/etags.ts';
 import { chargeBytes, sizeOf } from '../lifecycle/budget.ts';
 import { addWithCopies, routesOf } from '../lifecycle/fan-out.ts';
 import {
@@ -24,7 +24,12 @@ import { incomingOf } from '../message/incoming-message.ts';
 import { messagesFeature } from '../message/job-fields.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type QueueResult, type Refused, refused } from '../results/result.ts';
-import { type Schedule, type ScheduleRun, type ScheduleTiming, dateOf } from '../schedule.ts';
+import {
+  type Schedule,
+  type ScheduleRun,
+  type ScheduleTiming,
+  dateOf,
+} from '../views/schedule-view.ts';
 import { type QueueState, topicByNumber, wallTime } from '../state/queue-state.ts';
 import {
   SCHEDULED_MESSAGE,
@@ -32,8 +37,8 @@ import {
   TIME,
   TIME_OR_NONE,
   TIMING,
-} from '../state/schedules/schedules.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+} from '../state/schedules.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { recordUse } from '../versions.ts';
 import { type CommandDefinition, defineCommand } from './definition.ts';
 import { receiversOf } from './subscribe.ts';

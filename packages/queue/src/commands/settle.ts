@@ -27,7 +27,7 @@ import type { Lease } from '../state/leases/lease-run.ts';
 import { leaseEnd } from '../state/leases/leases.ts';
 import { type QueueState, leaseTime } from '../state/queue-state.ts';
 import { type DeliveryId, SettledAs, deliveryKey } from '../state/leases/settlements.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 import { FollowUps } from './follow-ups.ts';

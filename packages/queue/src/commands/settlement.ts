@@ -19,7 +19,7 @@ import { TOKEN_BYTES, type TokenWords, readToken } from '../message/lease-token.
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { NewMessage } from '../message/message.ts';
 import { PROGRESS, RESULT } from '../state/jobs/attempts.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 
 /** An inclusive range of zero-based positions within a batch of deliveries. */
 export interface RunPart {

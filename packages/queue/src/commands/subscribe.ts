@@ -1,6 +1,6 @@
-import { type Conditional, conditionalFeature, expectedField } from '../etags.ts';
+import { type Conditional, conditionalFeature, expectedField } from '../settings/etags.ts';
 import { SUBSCRIPTIONS_MAX } from '../limits.ts';
-import type { Subscription, SubscriptionsView } from '../queue-view.ts';
+import type { Subscription, SubscriptionsView } from '../views/queue-view.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import {
@@ -11,8 +11,8 @@ import {
   type WhenFull,
   reachOf,
   subscriptionEtag,
-} from '../state/topics/subscribers.ts';
-import { TOPIC_NAME } from '../state/topics/topic-settings.ts';
+} from '../settings/subscribers.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { recordUse } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';

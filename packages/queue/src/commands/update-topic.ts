@@ -3,7 +3,7 @@ import { startReview } from '../lifecycle/key-review.ts';
 import { refused } from '../results/result.ts';
 import { jobsOf } from '../state/jobs/topic-jobs.ts';
 import { spendTopicRate } from '../state/limits/delivery-limits.ts';
-import { KEY_SETTINGS, defaultKeySettings } from '../state/limits/key-settings.ts';
+import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import {
   SETTINGS,
@@ -12,7 +12,7 @@ import {
   hasJobSettings,
   hasWorkflowSettings,
   settingsFeature,
-} from '../state/topics/topic-settings.ts';
+} from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { recordUse } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';

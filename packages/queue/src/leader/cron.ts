@@ -2,7 +2,7 @@
 // this file applies the time zone.
 import { Cron } from 'croner';
 import { Cache } from '../collections/cache.ts';
-import { dateOf } from '../schedule.ts';
+import { dateOf } from '../views/schedule-view.ts';
 import {
   DAY_MS,
   type TimeZone,

@@ -1,6 +1,6 @@
 import { type Group, type GroupGauges, type GroupStatus, type Ports, isQuorum } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
-import type { PeekPage, QueueView } from '../queue-view.ts';
+import type { PeekPage, QueueView } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
 
 /** Interval between checks of the disk space. */

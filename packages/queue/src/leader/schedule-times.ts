@@ -1,9 +1,9 @@
 import type { DueSchedule } from '../commands/schedules.ts';
 import { TIME_MS_MAX } from '../limits.ts';
-import { OUTAGE_MS, type Schedule, type ScheduleTiming } from '../schedule.ts';
+import { OUTAGE_MS, type Schedule, type ScheduleTiming } from '../views/schedule-view.ts';
 import { nextCronTime } from './cron.ts';
 
-export { OUTAGE_MS } from '../schedule.ts';
+export { OUTAGE_MS } from '../views/schedule-view.ts';
 export { findCronProblem } from './cron.ts';
 
 /**

@@ -3,7 +3,7 @@ import { encodeCommand } from '../commands/command.ts';
 import type { DueSchedule } from '../commands/schedules.ts';
 import type { Settlement } from '../commands/settlement.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
-import type { QueueView } from '../queue-view.ts';
+import type { QueueView } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
 import { planRun } from './schedule-times.ts';
 

@@ -11,7 +11,7 @@ import type { Receive } from '../commands/receive.ts';
 import type { Settlement } from '../commands/settlement.ts';
 import { leaseTerms } from '../lifecycle/prefetch.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
-import type { QueueView } from '../queue-view.ts';
+import type { QueueView } from '../views/queue-view.ts';
 import type { Delivery, QueueRefusal, QueueResult } from '../results/result.ts';
 import { proposeWhole } from './command-proposer.ts';
 import {

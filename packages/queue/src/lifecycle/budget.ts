@@ -5,7 +5,7 @@ import type { DeliveryHistory } from '../message/delivery-history.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import { typedCostOf } from '../message/job-fields.ts';
 import { type Message, attributeCostOf } from '../message/message.ts';
-import type { PeekedMessage } from '../queue-view.ts';
+import type { PeekedMessage } from '../views/queue-view.ts';
 import type { ReadyMessage } from '../state/messages/ready-message.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';

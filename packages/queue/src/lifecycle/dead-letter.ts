@@ -4,7 +4,7 @@ import { encode, viewOf } from '../bytes/byte-writer.ts';
 import { writeHead } from '../message/message-encoding.ts';
 import { type IncomingMessage, incomingOf } from '../message/incoming-message.ts';
 import { type Message, type MessageMeta, metaOf } from '../message/message.ts';
-import type { DeathReason } from '../queue-view.ts';
+import type { DeathReason } from '../views/queue-view.ts';
 import type { CapacityRefusal } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import type { EncodedDeadLetter } from '../state/messages/dead-letter-table.ts';

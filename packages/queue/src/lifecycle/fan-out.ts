@@ -5,7 +5,7 @@ import { typedCostOf } from '../message/job-fields.ts';
 import type { NewRun } from '../message/new-run.ts';
 import type { Refused, CapacityRefusal } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { MessageFilter, type Subscriber } from '../state/topics/subscribers.ts';
+import { MessageFilter, type Subscriber } from '../settings/subscribers.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { addAsDeadLetter } from './dead-letter.ts';
 import { capacityLeftAfter, fitsWithin, loadOf, refusalOf } from './capacity.ts';

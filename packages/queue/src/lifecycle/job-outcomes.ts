@@ -2,7 +2,7 @@
 // `flow-tasks.ts`, so that a cascade never recurses and always fits the budget of an entry.
 import { type DeliveryHistory, withShortReasons } from '../message/delivery-history.ts';
 import { jobFieldsIn } from '../message/message-encoding.ts';
-import type { DeathReason } from '../queue-view.ts';
+import type { DeathReason } from '../views/queue-view.ts';
 import { messageId } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import type { FlowRow, StepRow, StepStatus } from '../state/jobs/flow-rows.ts';

@@ -1,6 +1,6 @@
 import { has } from '@rrmq/contract/features';
 import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget } from '../limits.ts';
-import type { LeasedDelivery } from '../queue-view.ts';
+import type { LeasedDelivery } from '../views/queue-view.ts';
 import { hashLease } from '../results/state-hash.ts';
 import {
   DELIVERED_ONCE,

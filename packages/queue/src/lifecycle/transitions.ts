@@ -6,7 +6,7 @@ import type { Lifetime, MessageMeta } from '../message/message.ts';
 import type { NewRun } from '../message/new-run.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import { type DeliveryHistory, NEVER_DELIVERED } from '../message/delivery-history.ts';
-import { type DelayedRow, DueKind } from '../state/schedules/due-items.ts';
+import { type DelayedRow, DueKind } from '../state/timers.ts';
 import { jobsOf } from '../state/jobs/topic-jobs.ts';
 import { costOfMessages } from '../state/messages/live-messages.ts';
 import { type QueueState, wallTime } from '../state/queue-state.ts';

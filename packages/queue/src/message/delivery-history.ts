@@ -2,7 +2,13 @@ import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSink } from '../bytes/byte-writer.ts';
 import type { Layout } from '../bytes/layout.ts';
 import { HISTORY_MAX, REASON_BYTES_MAX } from '../limits.ts';
-import type { FailureEvent } from '../queue-view.ts';
+
+export interface FailureEvent {
+  readonly at: number;
+  readonly kind: 'nack' | 'lease-expired' | 'rejected';
+  /** The reason that the consumer gave. May be empty. */
+  readonly reason: string;
+}
 
 /** The deliveries and failures of a message so far. Immutable. */
 export interface DeliveryHistory {

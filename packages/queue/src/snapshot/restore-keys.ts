@@ -7,7 +7,7 @@ import {
 } from '../state/keys/key-rows.ts';
 import type { KeyRate } from '../state/limits/key-rates.ts';
 import type { RestoredTopic } from '../state/queue-state.ts';
-import { type DueItems, DueKind } from '../state/schedules/due-items.ts';
+import { type DueItems, DueKind } from '../state/timers.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import { type Topic, stateOf } from '../state/topics/topic.ts';
 import { type ParsedKey, parseKey } from '../store/keys.ts';

@@ -2,7 +2,7 @@ import { SortedList, byCodeUnits } from '../collections/sorted-list.ts';
 import { StoredBitmaps } from '../state/dedup/dedup-messages.ts';
 import { encodeDedupRecord } from '../state/dedup/dedup.ts';
 import { readRecord } from '../state/persistence/records.ts';
-import { type DueRow, dueSuffixOf } from '../state/schedules/due-items.ts';
+import { type DueRow, dueSuffixOf } from '../state/timers.ts';
 import { DedupKind, RowKind, u8Text } from '../store/keys.ts';
 import { sealRow } from '../store/sealing.ts';
 import { type StoreEntry, type StoreReader, entriesIn } from '../store/store-map.ts';

@@ -17,7 +17,7 @@ import {
   SCOPES_MAX,
   TOKEN_ID_LENGTH_MAX,
 } from '../limits.ts';
-import type { ClientToken, ClientTokensView } from '../queue-view.ts';
+import type { ClientToken, ClientTokensView } from '../views/queue-view.ts';
 import { RowKind, u8Text } from '../store/keys.ts';
 import type { Rows } from './persistence/rows.ts';
 

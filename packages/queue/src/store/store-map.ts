@@ -1,3 +1,5 @@
+import { VERSION_MAX } from '../versions.ts';
+
 /** An ordered key-value store with no knowledge of messages. */
 export interface StoreMap extends StoreReader {
   /**
@@ -89,6 +91,19 @@ export class StoreCorrupt extends Error {
 
 /** Thrown when stored bytes fail a checksum or cannot be read. Other inconsistencies can also be caused by a bug. */
 export class StoreDamaged extends StoreCorrupt {}
+
+/** Thrown when the log or the store needs a newer release. The node must exit, because it cannot apply the rules. */
+export class VersionUnsupported extends StoreCorrupt {
+  override readonly name = 'VersionUnsupported';
+}
+
+/** Throws `VersionUnsupported` if `version` is newer than the `supported` version. */
+export function ensureSupported(version: number, supported: number = VERSION_MAX): void {
+  if (version <= supported) return;
+  throw new VersionUnsupported(
+    `the cluster is at version ${version}, but this release supports versions up to ${supported}`,
+  );
+}
 
 /** Throws `StoreCorrupt` with the message `problem` unless the condition holds. */
 export function ensure(holds: boolean, problem: string): asserts holds {

@@ -2,7 +2,7 @@ import type { Purge } from '../commands/purge.ts';
 import type { Redrive } from '../commands/redrive.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import { isJobState } from '../message/message.ts';
-import type { OngoingView } from '../queue-view.ts';
+import type { OngoingView } from '../views/queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { charge, discard, hasBudget, mustStop, sizeOf } from './budget.ts';
 import { removeOldest } from './completing.ts';

@@ -1,7 +1,7 @@
 import { has } from '@rrmq/contract/features';
 import { ATTRIBUTE_OVERHEAD_BYTES } from '../limits.ts';
 import type { Message, NewMessage } from '../message/message.ts';
-import type { DeathReason } from '../queue-view.ts';
+import type { DeathReason } from '../views/queue-view.ts';
 import { failStep, removeStep, stepOf } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
 import type { ReferenceState } from './state.ts';

@@ -1,7 +1,7 @@
 import { has } from '@rrmq/contract/features';
 import type { CancelFlow, PublishFlow } from '../commands/flows.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
-import type { Flow, FlowState, FlowStep, FlowsView } from '../job-view.ts';
+import type { Flow, FlowState, FlowStep, FlowsView } from '../views/job-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { republish } from './background-tasks.ts';
 import { charge, deadLetter, hasBudget, sizeOf } from './budget.ts';

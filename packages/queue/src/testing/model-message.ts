@@ -1,7 +1,8 @@
-import type { Completion } from '../job-view.ts';
+import type { Completion } from '../views/job-view.ts';
 import { REASON_BYTES_MAX } from '../limits.ts';
+import type { FailureEvent } from '../message/delivery-history.ts';
 import type { Message, NewMessage } from '../message/message.ts';
-import type { Death, FailureEvent } from '../queue-view.ts';
+import type { Death } from '../views/queue-view.ts';
 
 /** A message and its state in the reference model. */
 export interface ModelMessage {

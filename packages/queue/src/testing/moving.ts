@@ -2,7 +2,7 @@
 import type { CancelMove, StartMove } from '../commands/moves.ts';
 import { MOVES_KEPT_MAX } from '../limits.ts';
 import type { Origin } from '../message/job-fields.ts';
-import type { MoveTask } from '../queue-view.ts';
+import type { MoveTask } from '../views/queue-view.ts';
 import { type CapacityRefusal, type QueueResult, refused } from '../results/result.ts';
 import { paceOf } from './background-tasks.ts';
 import { charge, hasBudget, sizeOf } from './budget.ts';

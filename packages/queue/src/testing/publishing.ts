@@ -10,7 +10,7 @@ import {
   MESSAGES_PER_COMMAND_MAX,
 } from '../limits.ts';
 import { type Message, type NewMessage, PLAIN } from '../message/message.ts';
-import type { Subscription } from '../queue-view.ts';
+import type { Subscription } from '../views/queue-view.ts';
 import {
   type CapacityRefusal,
   type FollowUpRefusal,

@@ -1,7 +1,6 @@
 import { has } from '@rrmq/contract/features';
-import type { KeyLimits } from '../state/limits/key-settings.ts';
-import type { Rate } from '../state/limits/rate.ts';
-import type { TopicSettings } from '../state/topics/topic-settings.ts';
+import type { KeyLimits, Rate } from '../settings/limit-settings.ts';
+import type { TopicSettings } from '../settings/topic-settings.ts';
 
 /** The usage of a rate limit at time `at`, as a fractional number of deliveries. */
 export interface Used {

@@ -4,7 +4,7 @@ import { has } from '@rrmq/contract/features';
 import { type ClockStep, logIndex, logTime } from '@rrmq/raft';
 import * as limits from '../limits.ts';
 import { QueueMachine } from '../queue-machine.ts';
-import type { PeekedMessage } from '../queue-view.ts';
+import type { PeekedMessage } from '../views/queue-view.ts';
 import { RunningHash } from '../results/state-hash.ts';
 import { MemoryStoreHost } from '../store/memory-store.ts';
 

@@ -10,7 +10,7 @@ import type { PlainCommand } from '../commands/plain-commands.ts';
 import type { RenewSecret } from '../commands/renew-secret.ts';
 import type { SetBudget } from '../commands/set-budget.ts';
 import type { TopicVersion, UpdateTopic } from '../commands/update-topic.ts';
-import type { FlowsView } from '../job-view.ts';
+import type { FlowsView } from '../views/job-view.ts';
 import { CLIENT_TOKENS_MAX, INITIAL_BUDGET, PRODUCERS_MAX } from '../limits.ts';
 import type {
   ClientToken,
@@ -21,11 +21,11 @@ import type {
   SubscriptionsView,
   TopicStats,
   TopicView,
-} from '../queue-view.ts';
+} from '../views/queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import type { Schedule } from '../schedule.ts';
-import { KEY_SETTINGS, defaultKeySettings } from '../state/limits/key-settings.ts';
-import { SETTINGS, defaultTopicSettings, hasJobSettings } from '../state/topics/topic-settings.ts';
+import type { Schedule } from '../views/schedule-view.ts';
+import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts';
+import { SETTINGS, defaultTopicSettings, hasJobSettings } from '../settings/topic-settings.ts';
 import { canDecode } from '../versions.ts';
 import { advance, dueTimes, nextDue, wallMs } from './advance.ts';
 import { stepOfReview } from './key-review.ts';

@@ -8,11 +8,11 @@ import type {
   PutSchedule,
   RunSchedule,
 } from '../commands/schedules.ts';
-import type { Conditional } from '../etags.ts';
+import type { Conditional } from '../settings/etags.ts';
 import { MESSAGES_PER_COMMAND_MAX, RUNS_KEPT_MAX, SCHEDULES_MAX } from '../limits.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { type Schedule, type ScheduleRun, dateOf } from '../schedule.ts';
-import { scheduleEtag } from '../state/schedules/schedules.ts';
+import { type Schedule, type ScheduleRun, dateOf } from '../views/schedule-view.ts';
+import { scheduleEtag } from '../state/schedules.ts';
 import { mustStop, sizeOf } from './budget.ts';
 import { isLive } from './model-message.ts';
 import { publish } from './publishing.ts';

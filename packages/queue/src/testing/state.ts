@@ -1,8 +1,8 @@
 import type { BudgetLimits } from '../limits.ts';
 import type { NewMessage } from '../message/message.ts';
-import type { ClientToken, Subscription } from '../queue-view.ts';
+import type { ClientToken, Subscription } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
-import type { Schedule } from '../schedule.ts';
+import type { Schedule } from '../views/schedule-view.ts';
 import type { ModelMessage } from './model-message.ts';
 import type { ReferenceTopic } from './topic.ts';
 

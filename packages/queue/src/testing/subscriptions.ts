@@ -1,10 +1,10 @@
 import type { Subscribe, Unsubscribe } from '../commands/subscribe.ts';
-import type { Conditional } from '../etags.ts';
+import type { Conditional } from '../settings/etags.ts';
 import { SUBSCRIPTIONS_MAX } from '../limits.ts';
 import type { NewMessage } from '../message/message.ts';
-import type { Subscription, SubscriptionsView } from '../queue-view.ts';
+import type { Subscription, SubscriptionsView } from '../views/queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
-import { subscriptionEtag } from '../state/topics/subscribers.ts';
+import { subscriptionEtag } from '../settings/subscribers.ts';
 import type { ReferenceState } from './state.ts';
 
 const hasOtherEtag = (known: Subscription | undefined, { expected }: Conditional): boolean =>

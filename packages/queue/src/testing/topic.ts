@@ -3,8 +3,8 @@ import type { Purge } from '../commands/purge.ts';
 import type { Settlement } from '../commands/settlement.ts';
 import { IN_FLIGHT_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
-import type { MoveTask, PeekedMessage, TopicStats, TopicView } from '../queue-view.ts';
-import { type TopicSettings, hasJobSettings } from '../state/topics/topic-settings.ts';
+import type { MoveTask, PeekedMessage, TopicStats, TopicView } from '../views/queue-view.ts';
+import { type TopicSettings, hasJobSettings } from '../settings/topic-settings.ts';
 import {
   type KeyUse,
   type Used,

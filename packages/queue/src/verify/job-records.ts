@@ -13,7 +13,7 @@ import type { Flows, StepId } from '../state/jobs/flows.ts';
 import { readDeadLetter } from '../state/messages/dead-letter-table.ts';
 import type { StoreRecord } from '../state/persistence/records.ts';
 import type { Rows } from '../state/persistence/rows.ts';
-import { readDelayedRow } from '../state/schedules/due-items.ts';
+import { readDelayedRow } from '../state/timers.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import { RowKind, slotPrefix, u64Text } from '../store/keys.ts';
 import { ensure } from '../store/store-map.ts';

@@ -7,7 +7,7 @@ import type { ProducerRecord } from '../state/dedup/producers.ts';
 import type { ContentRecord } from '../state/persistence/records.ts';
 import { isPageValid, pagesOf } from '../state/leases/settlements.ts';
 import { type TopicRecord, removedCountOf, liveCountOf } from '../state/topics/topic-record.ts';
-import { hasJobSettings, hasWorkflowSettings } from '../state/topics/topic-settings.ts';
+import { hasJobSettings, hasWorkflowSettings } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { KindName } from '../store/keys.ts';
 

@@ -1,6 +1,6 @@
 import { REQUEST_MS } from '../limits.ts';
 import { TokenPart } from '../state/client-tokens.ts';
-import { DueKind, dueSuffixOf } from '../state/schedules/due-items.ts';
+import { DueKind, dueSuffixOf } from '../state/timers.ts';
 import { type StoreMeta, decodeMeta } from '../state/persistence/meta-record.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
 import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';

@@ -1,7 +1,7 @@
 import { BITMAP_MESSAGES, type Bitmap, StoredBitmaps } from '../state/dedup/dedup-messages.ts';
 import { type DedupRecord, dedupKeyOf } from '../state/dedup/dedup.ts';
 import { readRecord } from '../state/persistence/records.ts';
-import type { DueRow } from '../state/schedules/due-items.ts';
+import type { DueRow } from '../state/timers.ts';
 import type { ParsedKey } from '../store/keys.ts';
 import { type StoreReader, ensure } from '../store/store-map.ts';
 import { MatchedSet } from './matched-set.ts';

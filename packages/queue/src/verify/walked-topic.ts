@@ -2,7 +2,7 @@ import type { Message } from '../message/message.ts';
 import { type DedupRecord, dedupKeyOf } from '../state/dedup/dedup.ts';
 import { BLOCK_SEQUENCES } from '../state/jobs/completed-index.ts';
 import type { CompletedMessage } from '../state/jobs/completed-page.ts';
-import { DueKind, type DueRow } from '../state/schedules/due-items.ts';
+import { DueKind, type DueRow } from '../state/timers.ts';
 import type { KeyRow, KeyedEntry, TurnEntry } from '../state/keys/key-rows.ts';
 import { type ContentRecord, readRecord } from '../state/persistence/records.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';

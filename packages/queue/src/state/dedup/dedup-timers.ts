@@ -6,7 +6,7 @@ import { KEY_BYTES_MAX } from '../../limits.ts';
 import { DedupKind, readU64Text, u8Text } from '../../store/keys.ts';
 import type { Flushable } from '../persistence/flushable.ts';
 import { OrderedRows, type Rows } from '../persistence/rows.ts';
-import { type DueItem, DueKind, type DueRow, dueSuffixOf } from '../schedules/due-items.ts';
+import { type DueItem, DueKind, type DueRow, dueSuffixOf } from '../timers.ts';
 
 /** Maximum number of timer entries in a page. With UUIDs as IDs, a full page fits in one LMDB page. */
 const PAGE_TIMERS_MAX = 64;

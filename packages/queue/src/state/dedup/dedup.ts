@@ -6,7 +6,7 @@ import { ensure } from '../../store/store-map.ts';
 import type { LiveMessages } from '../messages/live-messages.ts';
 import type { Flushable } from '../persistence/flushable.ts';
 import type { Rows } from '../persistence/rows.ts';
-import { type DueItems, DueKind } from '../schedules/due-items.ts';
+import { type DueItems, DueKind } from '../timers.ts';
 import { DedupMessages } from './dedup-messages.ts';
 import { DedupTimers } from './dedup-timers.ts';
 

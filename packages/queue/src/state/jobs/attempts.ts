@@ -8,7 +8,7 @@ import {
   textWithin,
   toBytes,
 } from '../../bytes/layout.ts';
-import type { Completion } from '../../job-view.ts';
+import type { Completion } from '../../views/job-view.ts';
 import { PROGRESS_BYTES_MAX, RESULT_BYTES_MAX, WORKER_BYTES_MAX } from '../../limits.ts';
 import { RowKind, slotPrefix, u64Text } from '../../store/keys.ts';
 import type { Rows } from '../persistence/rows.ts';

@@ -1,7 +1,7 @@
 import { ByteReader, TWO_32, u32At } from '../../bytes/byte-reader.ts';
 import { ByteWriter, LENGTH_BYTES, byteLength, encode } from '../../bytes/byte-writer.ts';
 import { toBytes } from '../../bytes/layout.ts';
-import type { Completion } from '../../job-view.ts';
+import type { Completion } from '../../views/job-view.ts';
 import {
   DELIVERED_ONCE,
   type DeliveryHistory,

@@ -16,10 +16,10 @@ import {
   u64From,
   u64Within,
 } from '../../bytes/layout.ts';
-import type { Flow, FlowState, FlowStep } from '../../job-view.ts';
+import type { Flow, FlowState, FlowStep } from '../../views/job-view.ts';
 import { FLOW_RETENTION_MS_MAX, MESSAGES_PER_COMMAND_MAX } from '../../limits.ts';
 import { STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
-import { TOPIC_NAME } from '../topics/topic-settings.ts';
+import { TOPIC_NAME } from '../../settings/topic-settings.ts';
 import { RESULT } from './attempts.ts';
 
 /** The counters of all flows, which are part of the meta record. */

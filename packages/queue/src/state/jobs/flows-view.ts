@@ -1,4 +1,4 @@
-import type { Flow, FlowStep, FlowsView } from '../../job-view.ts';
+import type { Flow, FlowStep, FlowsView } from '../../views/job-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { stateOf } from '../topics/topic.ts';
 import { type StepId, flowOf } from './flows.ts';

@@ -1,5 +1,5 @@
 import { type Layout, fromBytes, toBytes } from '../../bytes/layout.ts';
-import type { Flow } from '../../job-view.ts';
+import type { Flow } from '../../views/job-view.ts';
 import {
   RowKind,
   endOf,

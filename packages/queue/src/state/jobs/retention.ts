@@ -1,25 +1,6 @@
-import { U64_OR_NONE, struct, where } from '../../bytes/layout.ts';
 import { SortedList } from '../../collections/sorted-list.ts';
-import { COMPLETED_MS_MAX, COMPLETED_MS_MIN } from '../../limits.ts';
+import type { Retention } from '../../settings/topic-settings.ts';
 import type { JobsOwner, TopicJobs } from './topic-jobs.ts';
-
-/** Bounds the completed messages that a topic keeps. `undefined` means unlimited, and at least one bound is set. */
-export interface Retention {
-  /** How long a message is kept after its completion, from `COMPLETED_MS_MIN` to `COMPLETED_MS_MAX`. */
-  readonly completedMs?: number | undefined;
-  /** At least 1. */
-  readonly maxMessages?: number | undefined;
-  /** Maximum total size of the bodies and results. At least 1. */
-  readonly maxBytes?: number | undefined;
-}
-
-export const RETENTION = where(
-  struct<Retention>({ completedMs: U64_OR_NONE, maxMessages: U64_OR_NONE, maxBytes: U64_OR_NONE }),
-  ({ completedMs, maxMessages, maxBytes }) =>
-    completedMs === undefined
-      ? (maxMessages ?? maxBytes) !== undefined
-      : completedMs >= COMPLETED_MS_MIN && completedMs <= COMPLETED_MS_MAX,
-);
 
 /** Returns from what time the oldest completed message must be removed, or `Infinity` if it may stay. */
 export function removalTimeOf(jobs: TopicJobs, retention: Retention | undefined): number {

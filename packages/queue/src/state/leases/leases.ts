@@ -2,7 +2,7 @@ import type { ByteReader } from '../../bytes/byte-reader.ts';
 import { encode } from '../../bytes/byte-writer.ts';
 import { SortedList } from '../../collections/sorted-list.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../../limits.ts';
-import type { LeaseWatcher } from '../../queue-view.ts';
+import type { LeaseWatcher } from '../../views/queue-view.ts';
 import { RowKind, slotPrefix, u64Text } from '../../store/keys.ts';
 import {
   type DeliveryHistory,

@@ -1,29 +1,8 @@
 import { has } from '@rrmq/contract/features';
-import { type Layout, listOf, struct, u32Within, u64Within } from '../../bytes/layout.ts';
+import { type Layout, listOf, u32Within } from '../../bytes/layout.ts';
 import { SortedList } from '../../collections/sorted-list.ts';
-import { BURST_MAX, RATE_LIMIT_MAX, RATE_PERIOD_MS_MAX } from '../../limits.ts';
-
-/**
- * A token bucket rate limit. The bucket holds up to `burst` tokens and gains `limit` tokens every `periodMs`
- * milliseconds. Each delivery uses one token. Unless `burst` is above its default, no period has more than `limit`
- * deliveries.
- */
-export interface Rate {
-  /** Number of deliveries per period, from 1 to `RATE_LIMIT_MAX`. */
-  readonly limit: number;
-  /** Length of the period, from 1 to `RATE_PERIOD_MS_MAX` milliseconds. */
-  readonly periodMs: number;
-  /** Maximum number of deliveries in a burst, from 1 to `BURST_MAX`. */
-  readonly burst: number;
-}
-
-const PERIOD = u64Within(1, RATE_PERIOD_MS_MAX);
-
-export const RATE = struct<Rate>({
-  limit: u32Within(1, RATE_LIMIT_MAX),
-  periodMs: PERIOD,
-  burst: u32Within(1, BURST_MAX),
-});
+import { RATE_LIMIT_MAX, RATE_PERIOD_MS_MAX } from '../../limits.ts';
+import { PERIOD, type Rate } from '../../settings/limit-settings.ts';
 
 /**
  * Returns whether no period may have more than `limit` deliveries. A plain token bucket allows a burst in addition to

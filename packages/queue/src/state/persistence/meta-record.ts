@@ -11,8 +11,7 @@ import {
 import type { RecordStreamState } from '../../store/snapshot-format.ts';
 import { META_KEY, RESTORE_KEY } from '../../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
-import { StoreCorrupt, type StoreEntry } from '../../store/store-map.ts';
-import { ensureSupported } from '../../versions.ts';
+import { StoreCorrupt, type StoreEntry, ensureSupported } from '../../store/store-map.ts';
 import { FLOWS, type FlowsRecord, NO_FLOWS } from '../jobs/flow-rows.ts';
 
 /**

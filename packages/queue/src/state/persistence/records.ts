@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { ByteReader } from '../../bytes/byte-reader.ts';
-import type { ClientToken } from '../../queue-view.ts';
+import type { ClientToken } from '../../views/queue-view.ts';
 import { type KindName, type ParsedKey, parseKey } from '../../store/keys.ts';
 import { decodeMessage } from '../../store/message-run.ts';
 import { openRow } from '../../store/sealing.ts';
@@ -11,7 +11,7 @@ import { Bitmap } from '../dedup/dedup-messages.ts';
 import { type TimerPage, readTimerPage } from '../dedup/dedup-timers.ts';
 import { readDedupRecord } from '../dedup/dedup.ts';
 import { readHistory } from '../../message/delivery-history.ts';
-import { DueKind, type DueRow, dueKindOf, readDelayedRow } from '../schedules/due-items.ts';
+import { DueKind, type DueRow, dueKindOf, readDelayedRow } from '../timers.ts';
 import { ATTEMPT } from '../jobs/attempts.ts';
 import { BLOCK_BYTES, pagesInBlock } from '../jobs/completed-index.ts';
 import { readCompletedPage } from '../jobs/completed-page.ts';
@@ -22,7 +22,7 @@ import { readLeases } from '../leases/leases.ts';
 import { decodeMeta, decodeRestore } from './meta-record.ts';
 import { decodeProducer } from '../dedup/producers.ts';
 import { ORDER_ROW, REQUEST_ROW } from '../dedup/requests.ts';
-import { SCHEDULE_ROW } from '../schedules/schedules.ts';
+import { SCHEDULE_ROW } from '../schedules.ts';
 import { SETTLEMENTS_PAGE_BYTES } from '../leases/settlements.ts';
 import { decodeTopic } from '../topics/topic-record.ts';
 

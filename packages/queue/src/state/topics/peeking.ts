@@ -1,7 +1,7 @@
 import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../../limits.ts';
 import { typedCostOf } from '../../message/job-fields.ts';
 import { type Message, type MessageState, metaOf } from '../../message/message.ts';
-import type { PeekPage, PeekRange, PeekedMessage } from '../../queue-view.ts';
+import type { PeekPage, PeekRange, PeekedMessage } from '../../views/queue-view.ts';
 import type { MessageRun } from '../../store/message-run.ts';
 import type { CompletedMessage } from '../jobs/completed-page.ts';
 import type { DeadLetter } from '../messages/dead-letter-table.ts';

@@ -15,7 +15,7 @@ import {
 } from '../../bytes/layout.ts';
 import { PRIORITY_MAX } from '../../limits.ts';
 import type { MessageState } from '../../message/message.ts';
-import type { MoveTask, TopicView } from '../../queue-view.ts';
+import type { MoveTask, TopicView } from '../../views/queue-view.ts';
 import { KeyKind, slotKey } from '../../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
 import type { StoreEntry } from '../../store/store-map.ts';
@@ -26,14 +26,14 @@ import type { Limiting, ReviewTask } from '../limits/delivery-limits.ts';
 import { BUCKET } from '../limits/rate.ts';
 import { NOTHING_READY, type ReadyRecord } from '../messages/ready.ts';
 import { MOVE_TASKS } from './move-tasks.ts';
-import { SUBSCRIBERS, type Subscriber } from './subscribers.ts';
+import { SUBSCRIBERS, type Subscriber } from '../../settings/subscribers.ts';
 import {
   SETTINGS,
   TOPIC_NAME,
   type TopicSettings,
   defaultTopicSettings,
   settingsFeature,
-} from './topic-settings.ts';
+} from '../../settings/topic-settings.ts';
 
 /** The fields that a topic and its record share. */
 export interface TopicFields {

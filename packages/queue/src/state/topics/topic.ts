@@ -1,7 +1,7 @@
 import type { MessageState } from '../../message/message.ts';
-import type { TopicActivity, TopicRates, TopicStats, TopicView } from '../../queue-view.ts';
+import type { TopicActivity, TopicRates, TopicStats, TopicView } from '../../views/queue-view.ts';
 import { DeadLetters } from '../messages/dead-letter-table.ts';
-import { Delayed } from '../schedules/due-items.ts';
+import { Delayed } from '../timers.ts';
 import { KeyRates } from '../limits/key-rates.ts';
 import type { KeyCache } from '../keys/key-table.ts';
 import {

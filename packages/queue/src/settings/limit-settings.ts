@@ -5,10 +5,39 @@ import {
   struct,
   textWithin,
   u32Within,
+  u64Within,
   where,
-} from '../../bytes/layout.ts';
-import { IN_FLIGHT_MAX, KEY_BYTES_MAX, KEY_EXCEPTIONS_MAX } from '../../limits.ts';
-import { RATE, type Rate } from './rate.ts';
+} from '../bytes/layout.ts';
+import {
+  BURST_MAX,
+  IN_FLIGHT_MAX,
+  KEY_BYTES_MAX,
+  KEY_EXCEPTIONS_MAX,
+  RATE_LIMIT_MAX,
+  RATE_PERIOD_MS_MAX,
+} from '../limits.ts';
+
+/**
+ * A token bucket rate limit. The bucket holds up to `burst` tokens and gains `limit` tokens every `periodMs`
+ * milliseconds. Each delivery uses one token. Unless `burst` is above its default, no period has more than `limit`
+ * deliveries.
+ */
+export interface Rate {
+  /** Number of deliveries per period, from 1 to `RATE_LIMIT_MAX`. */
+  readonly limit: number;
+  /** Length of the period, from 1 to `RATE_PERIOD_MS_MAX` milliseconds. */
+  readonly periodMs: number;
+  /** Maximum number of deliveries in a burst, from 1 to `BURST_MAX`. */
+  readonly burst: number;
+}
+
+export const PERIOD = u64Within(1, RATE_PERIOD_MS_MAX);
+
+export const RATE = struct<Rate>({
+  limit: u32Within(1, RATE_LIMIT_MAX),
+  periodMs: PERIOD,
+  burst: u32Within(1, BURST_MAX),
+});
 
 /** The delivery limits of a key. `null` means unlimited. */
 export interface KeyLimits {

@@ -1,17 +1,20 @@
-import { FEATURES, type Feature, has, newerFeature } from '@rrmq/contract/features';
-import type { ByteReader } from '../../bytes/byte-reader.ts';
-import type { ByteSink } from '../../bytes/byte-writer.ts';
+import { FEATURES, type Feature, newerFeature } from '@rrmq/contract/features';
+import type { ByteReader } from '../bytes/byte-reader.ts';
+import type { ByteSink } from '../bytes/byte-writer.ts';
 import {
   BOOLEAN,
   type Layout,
   TEXT,
+  U64_OR_NONE,
   listOf,
   struct,
   textWithin,
   u32Within,
   where,
-} from '../../bytes/layout.ts';
+} from '../bytes/layout.ts';
 import {
+  COMPLETED_MS_MAX,
+  COMPLETED_MS_MIN,
   DEDUP_MS_MAX,
   DELAY_MS_MAX,
   FAILURES_MAX,
@@ -21,11 +24,9 @@ import {
   TAGS_BYTES_MAX,
   TAGS_MAX,
   TTL_MS_MAX,
-} from '../../limits.ts';
-import { JITTER } from '../../message/job-fields.ts';
-import { RETENTION, type Retention } from '../jobs/retention.ts';
-import { KEY_SETTINGS, type KeySettings } from '../limits/key-settings.ts';
-import { RATE, type Rate } from '../limits/rate.ts';
+} from '../limits.ts';
+import { JITTER } from '../message/job-fields.ts';
+import { KEY_SETTINGS, type KeySettings, RATE, type Rate } from './limit-settings.ts';
 
 /** The complete settings of a topic. Callers fill in omitted values from `defaultTopicSettings`. */
 export interface TopicSettings {
@@ -77,6 +78,24 @@ export interface TopicSettings {
   /** 1 to `TAGS_MAX` tags of at most `TAGS_BYTES_MAX` in total, sorted by name in UTF-16 code unit order. */
   readonly tags?: readonly Tag[];
 }
+
+/** Bounds the completed messages that a topic keeps. `undefined` means unlimited, and at least one bound is set. */
+export interface Retention {
+  /** How long a message is kept after its completion, from `COMPLETED_MS_MIN` to `COMPLETED_MS_MAX`. */
+  readonly completedMs?: number | undefined;
+  /** At least 1. */
+  readonly maxMessages?: number | undefined;
+  /** Maximum total size of the bodies and results. At least 1. */
+  readonly maxBytes?: number | undefined;
+}
+
+const RETENTION = where(
+  struct<Retention>({ completedMs: U64_OR_NONE, maxMessages: U64_OR_NONE, maxBytes: U64_OR_NONE }),
+  ({ completedMs, maxMessages, maxBytes }) =>
+    completedMs === undefined
+      ? (maxMessages ?? maxBytes) !== undefined
+      : completedMs >= COMPLETED_MS_MIN && completedMs <= COMPLETED_MS_MAX,
+);
 
 interface DeadLetterTarget {
   readonly topic: string;

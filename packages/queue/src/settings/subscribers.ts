@@ -7,10 +7,10 @@ import {
   toBytes,
   u32Within,
   where,
-} from '../../bytes/layout.ts';
-import { etagOf } from '../../etags.ts';
-import { FILTER_BYTES_MAX, FILTER_VALUES_MAX, SUBSCRIPTIONS_MAX } from '../../limits.ts';
-import type { EncodedAttributes } from '../../message/attributes.ts';
+} from '../bytes/layout.ts';
+import { etagOf } from './etags.ts';
+import { FILTER_BYTES_MAX, FILTER_VALUES_MAX, SUBSCRIPTIONS_MAX } from '../limits.ts';
+import type { EncodedAttributes } from '../message/attributes.ts';
 import { TOPIC_NAME } from './topic-settings.ts';
 
 /**

@@ -1,8 +1,8 @@
-import { ByteReader } from '../../bytes/byte-reader.ts';
-import { encode } from '../../bytes/byte-writer.ts';
-import { RowKind, lastU64Of, slotPrefix, readU64Text, u64Text, u8Text } from '../../store/keys.ts';
-import { type DeliveryHistory, readHistory, writeHistory } from '../../message/delivery-history.ts';
-import { OrderedRows, type Rows } from '../persistence/rows.ts';
+import { ByteReader } from '../bytes/byte-reader.ts';
+import { encode } from '../bytes/byte-writer.ts';
+import { RowKind, lastU64Of, slotPrefix, readU64Text, u64Text, u8Text } from '../store/keys.ts';
+import { type DeliveryHistory, readHistory, writeHistory } from '../message/delivery-history.ts';
+import { OrderedRows, type Rows } from './persistence/rows.ts';
 
 /**
  * The kinds of timer entries. The numbers are stored on disk. If several entries for the same message are due at the

@@ -1,4 +1,4 @@
-import type { MessageState } from './message/message.ts';
+import type { MessageState } from '../message/message.ts';
 
 /** How a completed message was processed. Times are log times, in ms since the Unix epoch. */
 export interface Completion {

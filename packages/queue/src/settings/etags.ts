@@ -2,7 +2,7 @@
 // Commands compare ETags, which makes the hashed bytes part of the rules of cluster version 10.
 import { createHash } from 'node:crypto';
 import { type Feature, newerFeature } from '@rrmq/contract/features';
-import { maybe, optional, struct, textWithin } from './bytes/layout.ts';
+import { maybe, optional, struct, textWithin } from '../bytes/layout.ts';
 
 /** Number of base64url characters in an ETag. 132 bits rule out accidental collisions. */
 const ETAG_LENGTH = 22;

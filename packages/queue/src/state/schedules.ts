@@ -13,9 +13,9 @@ import {
   u32Within,
   u64Within,
   where,
-} from '../../bytes/layout.ts';
-import { SortedList, byCodeUnits } from '../../collections/sorted-list.ts';
-import { etagOf } from '../../etags.ts';
+} from '../bytes/layout.ts';
+import { SortedList, byCodeUnits } from '../collections/sorted-list.ts';
+import { etagOf } from '../settings/etags.ts';
 import {
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
@@ -26,11 +26,11 @@ import {
   RUNS_KEPT_MAX,
   SCHEDULED_BYTES_MAX,
   TIME_MS_MAX,
-} from '../../limits.ts';
-import { decodedOf } from '../../message/incoming-message.ts';
-import { typedCostOf } from '../../message/job-fields.ts';
-import { readNewMessage, writeNewMessage } from '../../message/message-encoding.ts';
-import type { DecodedMessage, NewMessage } from '../../message/message.ts';
+} from '../limits.ts';
+import { decodedOf } from '../message/incoming-message.ts';
+import { typedCostOf } from '../message/job-fields.ts';
+import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
+import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import {
   OUTAGE_MS,
   type Schedule,
@@ -38,11 +38,11 @@ import {
   type ScheduleRun,
   type ScheduleTiming,
   type SchedulesView,
-} from '../../schedule.ts';
-import { RowKind, nameText, u8Text } from '../../store/keys.ts';
-import { StoreCorrupt } from '../../store/store-map.ts';
-import type { Rows } from '../persistence/rows.ts';
-import { TOPIC_NAME } from '../topics/topic-settings.ts';
+} from '../views/schedule-view.ts';
+import { RowKind, nameText, u8Text } from '../store/keys.ts';
+import { StoreCorrupt } from '../store/store-map.ts';
+import type { Rows } from './persistence/rows.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
 
 const failuresOf = ({ counts }: Schedule): number => counts.missed + counts.refused;
 

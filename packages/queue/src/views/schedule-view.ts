@@ -1,5 +1,5 @@
-import type { DecodedMessage } from './message/message.ts';
-import type { CapacityRefusal } from './results/result.ts';
+import type { DecodedMessage } from '../message/message.ts';
+import type { CapacityRefusal } from '../results/result.ts';
 
 /**
  * If a run is due and the cluster performs no scheduled run for longer than this, the cluster is considered to have had

@@ -1,9 +1,10 @@
 import type { Completion, FlowsView, OutcomeWatcher } from './job-view.ts';
-import type { Message, MessageState } from './message/message.ts';
-import type { QueueResult } from './results/result.ts';
-import type { SchedulesView } from './schedule.ts';
-import type { Subscriber } from './state/topics/subscribers.ts';
-import type { TopicSettings } from './state/topics/topic-settings.ts';
+import type { FailureEvent } from '../message/delivery-history.ts';
+import type { Message, MessageState } from '../message/message.ts';
+import type { QueueResult } from '../results/result.ts';
+import type { SchedulesView } from './schedule-view.ts';
+import type { Subscriber } from '../settings/subscribers.ts';
+import type { TopicSettings } from '../settings/topic-settings.ts';
 
 /** Read-only access to the queue state that this node has applied so far. */
 export interface QueueView {
@@ -332,13 +333,6 @@ export interface PeekedMessage {
   readonly completion?: Completion;
   /** In a list of completed messages, the `after` value that continues with the next message. It is below 2^49. */
   readonly cursor?: number;
-}
-
-export interface FailureEvent {
-  readonly at: number;
-  readonly kind: 'nack' | 'lease-expired' | 'rejected';
-  /** The reason that the consumer gave. May be empty. */
-  readonly reason: string;
 }
 
 export interface Death {
