@@ -198,7 +198,7 @@ export {
 export type {
   /** @internal */ Tag,
   /** @internal */ TopicLimits,
-  /** @internal */ type Retention,
+  /** @internal */ Retention,
 } from './settings/topic-settings.ts';
 export { /** @internal */ hasAllFeatures } from './versions.ts';
 

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { type Delivery, type DeliveryRun, TokenSigner, tokenWords } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import assert from 'node:assert/strict';
-import { openMachine, run } from './support/commands.ts';
+import { openMachine, run, runAsLeader } from './support/commands.ts';
 import { SECRET, receiveOf } from './support/script.ts';
 
 const someMessage = fc
@@ -69,7 +69,7 @@ test('batched deliveries match the individual deliveries', async () => {
         run(machine, { kind: 'publish', topic: 't', producer: undefined, messages }, at + 2);
       }
       if (isFlushed) await machine.flush();
-      const result = run(machine, receiveOf(1000), 10);
+      const result = runAsLeader(machine, receiveOf(1000), 10);
       assert(result.ok && result.kind === 'received' && result.leased !== undefined);
       const list = result.leased.list();
       const told = list.flatMap((each) => ('bodies' in each ? messagesOf(each) : messageOf(each)));

@@ -8,7 +8,15 @@ import {
   StoreCorrupt,
 } from '@rrmq/queue';
 import { logIndex } from '@rrmq/raft';
-import { chunksOf, create, install, openMachine, portrait, run } from './support/commands.ts';
+import {
+  chunksOf,
+  create,
+  install,
+  openMachine,
+  portrait,
+  run,
+  runAsLeader,
+} from './support/commands.ts';
 import { receiveOf } from './support/script.ts';
 import { logOf } from './support/test-log.ts';
 
@@ -61,7 +69,7 @@ async function release(
 
 /** Leases all ready messages. */
 function receiveAll(machine: QueueMachine): Received {
-  const result = run(machine, receiveOf(1000));
+  const result = runAsLeader(machine, receiveOf(1000));
   if (!result.ok || result.kind !== 'received') throw new Error('a receive receives');
   return result;
 }

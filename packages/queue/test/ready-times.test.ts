@@ -22,6 +22,7 @@ class Oracle {
 
   constructor(target: MachineTarget) {
     this.#target = target;
+    target.keepsLocalFields = true;
   }
 
   /** Returns the expected `oldestReadyAt` of each topic after a step at log time `at`. */

@@ -8,6 +8,7 @@ import {
   encodeCommand,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
+import { withoutLocalFields } from '@rrmq/queue/testing';
 import { create, openMachine, run } from './support/commands.ts';
 import { receiveOf } from './support/script.ts';
 
@@ -100,7 +101,7 @@ it('batches behave the same in memory, on pages and when partly settled', async 
         if (command === undefined) continue;
         log.push(command);
         const result = apply(reference, log.length);
-        expect(apply(machine, log.length)).toEqual(result);
+        expect(withoutLocalFields(apply(machine, log.length))).toEqual(withoutLocalFields(result));
         if (!result.ok || result.kind !== 'received') continue;
         for (const each of result.leased?.list() ?? []) {
           const count = 'bodies' in each ? each.bodies.length : 1;

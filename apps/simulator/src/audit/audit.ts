@@ -9,6 +9,7 @@ import {
   decodeCommand,
   defaultTopicSettings,
 } from '@rrmq/queue';
+import { withoutLocalFields } from '@rrmq/queue/testing';
 import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
 import { isJobTopic } from '../clients/job-topics.ts';
 import { isMoveTopic } from '../move-topics.ts';
@@ -166,7 +167,7 @@ export class Audit {
           `a client received the result of entry ${index}, which contains a different command`,
         );
       }
-      if (!isDeepStrictEqual(entry.result, result)) {
+      if (!isSameResult(entry.result, result)) {
         throw new InvariantViolated(
           `a client received a result that differs from the result of entry ${index}`,
         );
@@ -228,7 +229,7 @@ export class Audit {
       this.#fail(`a different command was executed with the idempotency key ${key}`);
     }
     this.#coverage.add('once-repeated');
-    if (isDeepStrictEqual(before.result, result)) return false;
+    if (isSameResult(before.result, result)) return false;
     const mayBeDropped =
       this.#budget.isSmall && ['receive', 'store-response'].includes(once.command.kind);
     if (!mayBeDropped) this.#fail(`the request with the idempotency key ${key} was executed twice`);
@@ -390,3 +391,6 @@ interface Executed {
   readonly result: Extract<QueueResult, { ok: true; topicNumber: number }>;
   readonly machine: QueueMachine;
 }
+
+const isSameResult = (a: QueueResult, b: QueueResult): boolean =>
+  isDeepStrictEqual(withoutLocalFields(a), withoutLocalFields(b));

@@ -1,6 +1,6 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
 import type { FlowsView, MessageState, PeekedMessage, QueueResult, QueueView } from '@rrmq/queue';
-import { ReferenceModel, commandOf } from '@rrmq/queue/testing';
+import { ReferenceModel, commandOf, withoutLocalFields } from '@rrmq/queue/testing';
 import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
 import { InvariantViolated } from '../report.ts';
 import { peekAll } from './rules.ts';
@@ -33,7 +33,7 @@ export class Replay {
     const known = commandOf(Buffer.from(command));
     if (known === undefined) return;
     const expected = this.#model.run(known, at);
-    if (isSame(result, expected)) return;
+    if (isSame(withoutLocalFields(result), expected)) return;
     // Stop comparing, because any later differences would only be consequences of the first one.
     this.#index = Infinity;
     const text = `${textOf(result)}, but the reference model returned ${textOf(expected)}`;

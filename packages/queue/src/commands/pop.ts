@@ -66,15 +66,19 @@ function pop(state: QueueState, topic: Topic): QueueResult {
 }
 
 /** Builds the result. The message is read lazily, so only the node that responds to the client reads the message. */
-function popped({ number: topicNumber }: Topic, run: MessageRun, head: Popped['head']): Popped {
+function popped(
+  { number: topicNumber }: Topic,
+  run: MessageRun,
+  head: NonNullable<Popped['head']>,
+): Popped {
   let message: Message | undefined;
-  const result = {
+  return {
     ok: true,
     kind: 'popped',
     topicNumber,
     get message() {
       return (message ??= run.read());
     },
-  } as const;
-  return Object.defineProperty(result, 'head', { value: head });
+    head,
+  };
 }

@@ -95,7 +95,7 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
   const now = { topicNumber, firstSequence, count, duplicate: false, repeated };
   const result = { ok: true, kind: 'published', ...now } as const;
   const advances = Math.ceil(state.budget.deferred);
-  return advances === 0 ? result : Object.defineProperty(result, 'advances', { value: advances });
+  return advances === 0 ? result : { ...result, advances };
 }
 
 /**

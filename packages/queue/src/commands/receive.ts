@@ -10,7 +10,6 @@ import {
   type Delivery,
   type DeliveryRun,
   type LeaseHandle,
-  type LeasedNow,
   type QueueResult,
   type Received,
   type Settled,
@@ -97,18 +96,17 @@ function received(
     kind: 'received',
     topicNumber,
     settled,
+    leased: {
+      count: leased.reduce((sum, { count }) => sum + count, 0),
+      list: (batchesAnyType = false) => builder.runs(batchesAnyType),
+      handles: () => builder.handles(),
+    },
     get deliveries() {
       return (deliveries ??= builder.oneByOne());
     },
   } as const;
-  const value: LeasedNow = {
-    count: leased.reduce((sum, { count }) => sum + count, 0),
-    list: (batchesAnyType = false) => builder.runs(batchesAnyType),
-    handles: () => builder.handles(),
-  };
-  if (has(version, 'repeatedResponses') && settings.retention)
-    Object.assign(result, { retains: true });
-  return Object.defineProperty(result, 'leased', { value });
+  const retains = has(version, 'repeatedResponses') && settings.retention !== undefined;
+  return retains ? Object.assign(result, { retains }) : result;
 }
 
 const JSON_TYPE = 'application/json';
@@ -189,8 +187,9 @@ class Deliveries {
     const { deliveries, failures } = history;
     const token = this.#tokenOf(message.sequence, deliveries);
     const delivery = { message, token, deliveries, failures, leaseExpiresAt };
-    if (readySince <= message.publishedAt) return delivery;
-    return Object.defineProperty(delivery, 'readyAt', { value: readySince });
+    return readySince <= message.publishedAt
+      ? delivery
+      : Object.assign(delivery, { readyAt: readySince });
   }
 
   #tokenOf(sequence: number, delivery: number): Buffer {

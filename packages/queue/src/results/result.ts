@@ -1,7 +1,10 @@
 import type { ByteSlice } from '../bytes/byte-writer.ts';
 import type { Message } from '../message/message.ts';
 
-/** The outcome of a command. Results are plain, immutable values. */
+/**
+ * The outcome of a command. Results are plain, immutable values. A *local* field only helps the node that applied the
+ * command to respond, so it is absent from a result that was stored under an idempotency key.
+ */
 export type QueueResult =
   | TopicCreated
   | TopicUpdated
@@ -64,10 +67,7 @@ export interface Published extends DoneInTopic<'published'> {
   readonly duplicate: boolean;
   /** The messages that were skipped because of their `dedupId`, in command order. */
   readonly repeated: readonly Repeated[];
-  /**
-   * If the publish deferred evictions, the estimated number of `advance` commands that they need. This property is not
-   * enumerable, and is absent from results that are replayed under an idempotency key.
-   */
+  /** If the publish deferred evictions, the estimated number of `advance` commands that they need. This field is local. */
   readonly advances?: number;
 }
 
@@ -92,10 +92,7 @@ export interface Repeated {
 
 export interface Popped extends DoneInTopic<'popped'> {
   readonly message: Message;
-  /**
-   * The message's sequence and body size, which are available without reading the message. This property is not
-   * enumerable, and is absent from results that are replayed under an idempotency key.
-   */
+  /** The message's sequence and body size, which are available without reading the message. This field is local. */
   readonly head?: {
     readonly sequence: number;
     readonly bytes: number;
@@ -108,12 +105,9 @@ export interface Received extends DoneInTopic<'received'> {
   /** The outcome for each delivery that the entry settled, in command order. See `proposeWhole` for the others. */
   readonly settled: readonly Settled[];
   readonly deliveries: readonly Delivery[];
-  /** From version 11 on, this is set if the topic retains completed messages. */
+  /** With `repeatedResponses`, this is set if the topic retains completed messages. */
   readonly retains?: true;
-  /**
-   * A compact form of `deliveries`. It is absent from results that are replayed under an idempotency key, and is not
-   * enumerable so that a replayed result equals the original.
-   */
+  /** A compact form of `deliveries`. This field is local. */
   readonly leased?: LeasedNow;
 }
 
@@ -189,7 +183,7 @@ export interface Delivery {
   readonly failures: number;
   /** Log time at which the lease expires, in ms since the Unix epoch. */
   readonly leaseExpiresAt: number;
-  /** Log time at which the message became ready, if later than its publish. This is neither enumerable nor stored. */
+  /** Log time at which the message became ready, if later than its publish. This field is local. */
   readonly readyAt?: number;
 }
 
@@ -264,7 +258,7 @@ export type QueueRefusal =
   | 'version-mismatch'
   /** The topic is paused for publishing or for receiving. */
   | 'paused'
-  /** The messages would exceed the topic's capacity. Before version 6, older messages may have been evicted nonetheless. */
+  /** The messages would exceed the topic's capacity. Without `deferredEviction`, older messages may have been evicted nonetheless. */
   | 'topic-full'
   /** A message body exceeds the topic's size limit. */
   | 'message-too-large'

@@ -1,4 +1,4 @@
-import { FEATURES, type Feature, newerFeature } from '@rrmq/contract/features';
+import { FEATURES, type Feature, has, newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSink } from '../bytes/byte-writer.ts';
 import {

@@ -2,6 +2,7 @@
 
 export { /** @internal */ INITIAL_BUDGET } from '../limits.ts';
 export { /** @internal */ commandOf } from './decoded-command.ts';
+export { /** @internal */ withoutLocalFields } from './local-fields.ts';
 export {
   /** @internal */ type PackedRows,
   /** @internal */ findPackedRows,

@@ -8,7 +8,7 @@ import {
   proposeWhole,
 } from '@rrmq/queue';
 import { type FinalOutcome, type Outcome, logTime } from '@rrmq/raft';
-import { machineAfter, run, runBytes } from '../support/commands.ts';
+import { applyNext, machineAfter, run, runAsLeader } from '../support/commands.ts';
 import { publishOf, receiveOf, settingsWith } from '../support/script.ts';
 
 const DONE = { ok: true, already: false };
@@ -20,7 +20,7 @@ async function leasedBatch() {
     { kind: 'create-topic', topic: 't', settings: settingsWith({ retention: { maxMessages: 9 } }) },
     publishOf('t', ['a', 'b', 'c', 'd']),
   ]);
-  const result = run(queue, receiveOf(4));
+  const result = runAsLeader(queue, receiveOf(4));
   assert(result.ok && result.kind === 'received');
   const token = result.leased?.list(true)[0]?.token ?? Buffer.alloc(0);
   run(queue, { kind: 'set-budget', limits: { steps: 1000, bytes: 1, resultBytes: 1e6 } });
@@ -29,7 +29,7 @@ async function leasedBatch() {
     { action: 'reject', token, part: { first: 3, last: 3 } },
   ];
   const commit = (bytes: Buffer): FinalOutcome<QueueResult> => {
-    const applied = runBytes(queue, bytes);
+    const applied = applyNext(queue, bytes, 0);
     return { kind: 'committed', index: queue.appliedIndex, at: logTime(0), result: applied };
   };
   /** Proposes a command. `fate` decides the outcome of each entry, numbered from 1. */

@@ -9,6 +9,7 @@ import {
   type QueueResult,
   encodeCommand,
 } from '@rrmq/queue';
+import { withoutLocalFields } from '@rrmq/queue/testing';
 import { logIndex, logTime } from '@rrmq/raft';
 import * as fc from 'fast-check';
 import { logOf, openLogged } from './test-log.ts';
@@ -90,8 +91,15 @@ export function run(machine: QueueMachine, command: Command, at = 0): QueueResul
 }
 
 export function runBytes(machine: QueueMachine, bytes: Buffer, at = 0): QueueResult {
-  return machine.apply(bytes, logTime(at), logIndex(machine.appliedIndex + 1));
+  return withoutLocalFields(applyNext(machine, bytes, at));
 }
+
+/** Applies a command like `run`, but keeps the local fields of its result. */
+export const runAsLeader = (machine: QueueMachine, command: Command, at = 0): QueueResult =>
+  applyNext(machine, encodeCommand(command), at);
+
+export const applyNext = (machine: QueueMachine, bytes: Buffer, at: number): QueueResult =>
+  machine.apply(bytes, logTime(at), logIndex(machine.appliedIndex + 1));
 
 /** Builds a publish of one JSON message, with an optional producer step. */
 export function publish(topic: string, text: string, step?: [string, number, number]): Publish {

@@ -18,8 +18,9 @@ import {
   type TopicView,
   VERSION_6,
 } from '@rrmq/queue';
+import { withoutLocalFields } from '@rrmq/queue/testing';
 import { type ClockStep, logIndex, logTime } from '@rrmq/raft';
-import { openMachine, restoreOf, run } from './commands.ts';
+import { openMachine, restoreOf, run, runAsLeader } from './commands.ts';
 import type { Target } from './target.ts';
 
 const STATES: readonly MessageState[] = ['ready', 'leased', 'delayed', 'waiting', 'dead'];
@@ -30,6 +31,8 @@ type Moment = Pick<QueueView, 'time' | 'version' | 'aheadMs'>;
 /** Adapts a machine to the `Target` interface and records its log. */
 export class MachineTarget implements Target {
   machine: QueueMachine;
+  /** Whether results keep the fields that the reference model lacks. */
+  keepsLocalFields = false;
   /** The log entries, starting at index 1. */
   readonly #log: ((machine: QueueMachine) => void)[] = [];
   /** The latest `set-budget` command. */
@@ -64,7 +67,8 @@ export class MachineTarget implements Target {
   run(command: Command, at: number): QueueResult {
     if (command.kind === 'set-budget') this.#budget = command;
     this.#log.push((machine) => run(machine, command, at));
-    return run(this.machine, command, at);
+    const result = runAsLeader(this.machine, command, at);
+    return this.keepsLocalFields ? result : withoutLocalFields(result);
   }
 
   termStart(at: number, gapMs: number): void {

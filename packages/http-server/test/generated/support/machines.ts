@@ -1,4 +1,5 @@
 import { MemoryStoreHost, QueueMachine, type QueueResult } from '@rrmq/queue';
+import { withoutLocalFields } from '@rrmq/queue/testing';
 import {
   type ClockStep,
   type CommandPart,
@@ -147,7 +148,8 @@ export class Replica {
 
   /** A machine whose results are not awaited does not have to read the messages that it delivers. */
   #describeResult(result: QueueResult | void): string {
-    if (this.#options.isAwaited || result?.ok !== true) return describe(result);
+    if (result?.ok !== true) return describe(result);
+    if (this.#options.isAwaited) return describe(withoutLocalFields(result));
     if (result.kind === 'popped') return describe(result.head?.sequence);
     if (result.kind !== 'received' || result.leased === undefined) return describe(result);
     return describe([result.settled, result.leased.count]);
