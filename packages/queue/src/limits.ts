@@ -52,7 +52,7 @@ export const ATTRIBUTES_BYTES_MAX = 16_384;
 
 /** Maximum length of a failure reason, which is one line of text. Callers truncate longer reasons. */
 export const REASON_BYTES_MAX = 512;
-/** Maximum length of the reason for a nack or a reject from cluster version 6 on. A stack trace fits within this limit. */
+/** Maximum length of the reason for a nack or a reject with `longReasons`. A stack trace fits within this limit. */
 export const STACK_BYTES_MAX = 4096;
 
 /** Number of recent failures kept per message. */
@@ -197,7 +197,7 @@ export interface Budget {
   readonly limits: BudgetLimits;
   /** Number of remaining steps. */
   left: number;
-  /** What the entry has read or copied. It is `undefined` below version 11, where the next two fields apply instead. */
+  /** What the entry has read or copied. It is `undefined` without `chargedCopies`, where the next two fields apply instead. */
   readonly charges: Charges | undefined;
   /** Total size of the messages that the entry's timers and background tasks have read. */
   bytes: number;

@@ -17,7 +17,7 @@ import type { FlowsView, OutcomeWatcher } from './views/job-view.ts';
 import { PRODUCERS_MAX, newBudget } from './limits.ts';
 import { nextDue, taskRunners } from './commands/advance.ts';
 import { findRequest } from './commands/once.ts';
-import { ongoingOf } from './commands/redrive.ts';
+import { describeTasks } from './commands/redrive.ts';
 import { receiversOf, subscriptionsOf } from './commands/subscribe.ts';
 import { leaseEndsAt } from './lifecycle/lease.ts';
 import { findUnstartedMessages, nextRelease } from './lifecycle/prefetch.ts';
@@ -289,7 +289,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   ongoing(topic: string): View.OngoingView | undefined {
     const found = this.#state().topics.get(topic);
-    return found && this.#read(() => ongoingOf(this.#state(), found));
+    return found && this.#read(() => describeTasks(this.#state(), found));
   }
 
   available(topic: string): number {

@@ -42,7 +42,7 @@ const openAt = async (version: number, host = new MemoryStoreHost()) =>
 const restore = (machine: QueueMachine, chunks: readonly Buffer[]): boolean =>
   restoreOf(chunks).every((command) => run(machine, command, START).ok);
 
-function jobsOf(machine: QueueMachine) {
+function ensureJobCounters(machine: QueueMachine) {
   const target = new MachineTarget(machine);
   return { flows: flowsOf(target), live: target.messages('j'), history: target.completed('j') };
 }
@@ -66,8 +66,8 @@ describe('a backup with jobs', () => {
   it('keeps history, progress, waiting messages and flows', async () => {
     const restored = await openAt(VERSION_8);
     expect(restore(restored, [backup])).toBe(true);
-    const jobs = jobsOf(restored);
-    expect(jobs).toEqual(jobsOf(await machineWithEveryRow()));
+    const jobs = ensureJobCounters(restored);
+    expect(jobs).toEqual(ensureJobCounters(await machineWithEveryRow()));
     const progress = Buffer.from('0.5');
     expect(jobs.live).toMatchObject([
       { state: 'dead', progress },
@@ -133,10 +133,10 @@ async function isRestored(records: readonly Fields[]): Promise<boolean> {
   if (!restore(machine, [chunkOf(records)])) return false;
   await machine.flush();
   await install(await openMachine(), await chunksOf(machine), 2);
-  jobsOf(machine);
+  ensureJobCounters(machine);
   run(machine, { kind: 'redrive', topic: 'j' }, START);
   for (const at of [START + 1000, START + 100_000]) ackAll(machine, at);
-  jobsOf(machine);
+  ensureJobCounters(machine);
   await machine.flush();
   expect(machine.violations()).toEqual([]);
   expect(machine.nextDue() ?? Infinity).toBeGreaterThan(machine.time);

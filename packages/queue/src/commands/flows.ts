@@ -12,7 +12,7 @@ import type { NewMessage } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { FLOW_RETENTION_MS, POSITIONS, Positions, type StepRow } from '../state/jobs/flow-rows.ts';
 import { Flows } from '../state/jobs/flows.ts';
-import { jobsOf } from '../state/jobs/topic-jobs.ts';
+import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { Topic } from '../state/topics/topic.ts';
@@ -126,7 +126,7 @@ function publishFlow(state: QueueState, { steps, retentionMs }: DecodedPublishFl
   for (const [topic, messages] of byTopic) {
     topic.rates.note(state.at, topic.counters);
     freeCapacity(state, topic, loadOf(messages));
-    jobsOf(topic).hasSteps = true;
+    ensureJobCounters(topic).hasSteps = true;
   }
   const flow = state.flows.record.created + 1;
   const dependents = dependentsOf(steps);

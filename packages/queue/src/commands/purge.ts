@@ -7,7 +7,7 @@ import { hasBudget } from '../limits.ts';
 import { type MessageMeta, type MessageState, isJobState, metaOf } from '../message/message.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
-import { jobsOf } from '../state/jobs/topic-jobs.ts';
+import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import type { PurgeTask } from '../state/topics/topic-record.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
@@ -50,7 +50,7 @@ function purge(state: QueueState, topic: Topic, command: Purge): QueueResult {
     phase: command.state === 'dead' ? 'dead' : 'live',
     nextAt: state.at,
   };
-  if (isJobState(command.state)) jobsOf(topic);
+  if (isJobState(command.state)) ensureJobCounters(topic);
   const isFull = command.state === 'all' && olderThanMs === 0;
   if (isFull && topic.settings.dedupStrict) topic.dedupAfter = topic.lastSequence;
   const before = purgedCountOf(topic);
@@ -96,7 +96,7 @@ function purgeOldestCompleted(state: QueueState, topic: Topic, task: PurgeTask):
   const oldest = state.completed.oldest(topic);
   if (oldest === undefined || oldest.at > task.publishedBy) return false;
   removeCompleted(state, topic, oldest.sequence);
-  jobsOf(topic).purged += 1;
+  ensureJobCounters(topic).purged += 1;
   state.budget.left -= 1;
   state.budget.bytes += oldest.bytes;
   return true;

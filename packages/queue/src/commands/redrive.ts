@@ -122,7 +122,7 @@ function redriveStep(state: QueueState, topic: Topic): number {
   return task.moved - movedBefore;
 }
 
-export function ongoingOf(state: QueueState, { purge, redrive: task }: Topic): OngoingView {
+export function describeTasks(state: QueueState, { purge, redrive: task }: Topic): OngoingView {
   return {
     purge: purge && { state: purge.state },
     redrive: task && {

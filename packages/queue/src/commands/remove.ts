@@ -9,7 +9,7 @@ import { type MessageMeta, type MessageState, isJobState, metaOf } from '../mess
 import { type QueueResult, refused } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import { type DeliveryHistory, withEvent } from '../message/delivery-history.ts';
-import { jobsOf } from '../state/jobs/topic-jobs.ts';
+import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { SettledAs } from '../state/leases/settlements.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
@@ -108,7 +108,7 @@ export function cancelMessage(state: QueueState, topic: Topic, sequence: number)
 
 function forgetDedupId(state: QueueState, topic: Topic, meta: MessageMeta): void {
   // Create the topic's job counters. Store verification accepts a dedup timer without an ID only if they exist.
-  jobsOf(topic);
+  ensureJobCounters(topic);
   state.dedup.free(topic.slot, meta);
 }
 

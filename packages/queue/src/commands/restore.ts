@@ -186,7 +186,7 @@ function discardRestore(state: QueueState): void {
   state.dirty.restore = true;
 }
 
-/** Forgets all flows. From version 10 on, their IDs are not used again. */
+/** Forgets all flows. With `uniqueFlowIds`, their IDs are not used again. */
 function clearFlows(state: QueueState): void {
   const created = has(state, 'uniqueFlowIds') ? state.flows.record.created : 0;
   state.flows = new Flows(state.rows, { ...NO_FLOWS, created });

@@ -127,7 +127,7 @@ function putSchedule(state: QueueState, command: DecodedPutSchedule): QueueResul
   return { ok: true, kind: 'changed', created: known === undefined };
 }
 
-/** Returns whether another schedule fits. From version 8 on, a finished one-off schedule gives up its place. */
+/** Returns whether another schedule fits. With `scheduleEviction`, a finished one-off schedule gives up its place. */
 function makeRoom({ schedules, version }: QueueState): boolean {
   if (schedules.size < SCHEDULES_MAX) return true;
   const finished = has(version, 'scheduleEviction') ? schedules.firstFinished : undefined;

@@ -72,7 +72,7 @@ export const SETTLE: CommandDefinition<Settle, DecodedSettle> = {
 };
 
 /**
- * Applies settlements in order, and returns the outcome for each delivery. From version 11 on, it stops when the entry's
+ * Applies settlements in order, and returns the outcome for each delivery. With `finalOutcomes`, it stops when the entry's
  * bytes are used up, and returns fewer outcomes. The remaining leases are untouched, so no outcome is ever half applied.
  */
 export function settleAll(

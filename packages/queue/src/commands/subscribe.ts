@@ -9,7 +9,7 @@ import {
   type Subscriber,
   WHEN_FULL,
   type WhenFull,
-  reachOf,
+  findReachable,
   subscriptionEtag,
 } from '../settings/subscribers.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
@@ -97,7 +97,7 @@ function checkNewSubscription(
   source: string,
 ): QueueRefusal | undefined {
   const receivers = (from: string) => receiversOf(state, from);
-  const upstreamOf = (to: string) => reachOf(to, (each) => state.sources.of(each));
+  const upstreamOf = (to: string) => findReachable(to, (each) => state.sources.of(each));
   const [below, above] = [receivers(topic), upstreamOf(source)];
   if (below.has(source)) return 'subscription-loop';
   const areTooMany = (some: Set<string>, more: Set<string>) =>
@@ -110,7 +110,7 @@ function checkNewSubscription(
 
 /** Returns `source` and all its direct and indirect subscribers. */
 export const receiversOf = ({ topics }: QueueState, source: string): Set<string> =>
-  reachOf(source, (each) => topics.get(each)?.subscribers.map(({ topic }) => topic) ?? []);
+  findReachable(source, (each) => topics.get(each)?.subscribers.map(({ topic }) => topic) ?? []);
 
 /** Removes a subscription if it exists. */
 function unlink(state: QueueState, topic: string, sourceName: string): void {

@@ -1,7 +1,7 @@
 import { optional, struct, toBytes, u64From } from '../bytes/layout.ts';
 import { startReview } from '../lifecycle/key-review.ts';
 import { refused } from '../results/result.ts';
-import { jobsOf } from '../state/jobs/topic-jobs.ts';
+import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import { spendTopicRate } from '../state/limits/delivery-limits.ts';
 import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -65,7 +65,7 @@ export function applySettings(state: QueueState, topic: Topic, settings: TopicSe
   if (topic.settings.retention && !settings.retention) state.outcomes?.all();
   topic.settings = settings;
   state.dirty.touched(topic);
-  if (hasJobSettings(settings)) jobsOf(topic);
+  if (hasJobSettings(settings)) ensureJobCounters(topic);
   state.retentionTimers.update(topic);
   // A late ack can briefly exceed the concurrency of a key.
   if (hasWorkflowSettings(settings) || settings.lateAcks) {

@@ -64,7 +64,7 @@ export function firstTime(
 export function resumeTime(schedule: Schedule, now: number): number | undefined {
   const { timing, nextAt, doneThrough, createdAt } = schedule;
   if (nextAt !== undefined && nextAt > now) return nextAt;
-  // Before cluster version 6, pausing discards `nextAt`. The last run is then the best known start of an interval.
+  // Without `pausedScheduleTimes`, pausing discards `nextAt`. The last run is then the best known start of an interval.
   return nextTime(timing, Math.max(now, doneThrough), nextAt ?? (doneThrough || createdAt));
 }
 

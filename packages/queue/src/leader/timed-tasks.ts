@@ -191,7 +191,7 @@ export class DueWorkRunner {
 export type PrefetchReleaserOptions = TimedTaskOptions<'nextRelease' | 'unbegun'>;
 
 /**
- * Runs on the leader below cluster version 6, and releases messages that a consumer prefetched but did not start in
+ * Runs on the leader without `prefetchFlag`, and releases messages that a consumer prefetched but did not start in
  * time. Otherwise, the leases on those messages would expire and count as failures. See `prefetch.ts`.
  */
 export class PrefetchReleaser {

@@ -12,7 +12,7 @@ import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { VERSION_MAX } from '../versions.ts';
 
-/** Returns the size of a decoded message. Attributes count from version 6 on. */
+/** Returns the size of a decoded message. Attributes count with `entryBudget`. */
 export const sizeOf = (
   { version }: Pick<QueueState, 'version'>,
   { body, attributes, job }: Pick<Message, 'body' | 'attributes' | 'job'>,
@@ -34,7 +34,7 @@ export const sizeOfRun = ({ version }: QueueState, run: MessageRun): number =>
   run.bodyBytes + (has(version, 'entryBudget') ? run.attributeCost : 0);
 
 /**
- * Charges the entry for a stored message that it reads or copies. From version 11 on, only the functions in this file
+ * Charges the entry for a stored message that it reads or copies. With `chargedCopies`, only the functions in this file
  * spend the bytes of a budget. A message counts once per entry. `extraBytes` covers what is copied with it, such as a result.
  */
 export function charge(
@@ -95,7 +95,7 @@ export function findLive(
   return run;
 }
 
-/** Returns the budget for the messages that a command lists. Below version 11, the caller adds their bodies to `bytes`. */
+/** Returns the budget for the messages that a command lists. Without `chargedCopies`, the caller adds their bodies to `bytes`. */
 export const budgetOfList = ({ budget }: QueueState): Budget =>
   budget.charges === undefined ? newBudget() : budget;
 

@@ -12,7 +12,7 @@ import { SETTLED } from '../state/leases/leases.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { charge, readLive, sizeOfHistory } from './budget.ts';
-import { defersSettlement, mayDeadLetter } from './dead-letter.ts';
+import { defersSettlement, mayCopyMessage } from './dead-letter.ts';
 import { startOf } from './extend-lease.ts';
 import { runFlowTasks } from './flow-tasks.ts';
 import { completeStep, stepOfLive } from './job-outcomes.ts';
@@ -34,7 +34,7 @@ export function ackOf(state: QueueState, topic: Topic, lease: Lease, details: Ac
 
 /** Returns whether the entry may complete another message. A retained message is a copy, like a dead letter. */
 export const mayComplete = (state: QueueState, { settings }: Topic): boolean =>
-  settings.retention === undefined || mayDeadLetter(state);
+  settings.retention === undefined || mayCopyMessage(state);
 
 /** Completes a message whose lease has ended with an ack. */
 export function complete(

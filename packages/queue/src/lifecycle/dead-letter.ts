@@ -9,7 +9,7 @@ import type { CapacityRefusal } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import type { EncodedDeadLetter } from '../state/messages/dead-letter-table.ts';
 import { NEVER_DELIVERED, withEvent } from '../message/delivery-history.ts';
-import { jobsOf } from '../state/jobs/topic-jobs.ts';
+import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
 import { SETTLED } from '../state/leases/leases.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -41,15 +41,15 @@ export function deadLetter(
 }
 
 /**
- * Returns whether the command may dead-letter another message. Each dead letter is a copy that stays in memory until
+ * Returns whether the command may dead-letter or retain another message. Each is a copy that stays in memory until
  * the next flush, and 1,000 copies at 8 MiB each would exhaust memory.
  */
-export const mayDeadLetter = ({ budget }: QueueState): boolean =>
+export const mayCopyMessage = ({ budget }: QueueState): boolean =>
   (budget.charges?.bytes ?? budget.deadBytes) < budget.limits.bytes;
 
 /** Returns whether a settlement must leave its copy to the next `advance` command. See `SETTLED`. */
 export const defersSettlement = (state: QueueState): boolean =>
-  !has(state, 'finalOutcomes') && !mayDeadLetter(state);
+  !has(state, 'finalOutcomes') && !mayCopyMessage(state);
 
 /** Dead-letters a detached message. A message that fails because of a `dependency` is stored as `rejected`. */
 export function addDeadLetter(
@@ -82,7 +82,7 @@ export function addAsDeadLetter(
 ): void {
   const { at } = state;
   const lifetime = lifetimeOf(state, topic, message);
-  if (message.job !== undefined) jobsOf(topic);
+  if (message.job !== undefined) ensureJobCounters(topic);
   topic.lastSequence += 1;
   topic.counters.published += 1;
   state.dirty.touched(topic);

@@ -14,7 +14,7 @@ import {
   loadOf,
   refusalOf,
 } from './capacity.ts';
-import { addDeadLetter, mayDeadLetter } from './dead-letter.ts';
+import { addDeadLetter, mayCopyMessage } from './dead-letter.ts';
 import { removeMessage, unwatchExpiry } from './transitions.ts';
 
 /**
@@ -68,14 +68,14 @@ function evictWithinBudget(state: QueueState, topic: Topic, capacity: Capacity):
   return true;
 }
 
-/** Applies the rule before version 6: each topic has its own limit on evictions, and exceeding it fails the publish. */
+/** Applies the rule without `deferredEviction`: each topic has its own limit on evictions, and exceeding it fails the publish. */
 function evictWithoutBudget(
   state: QueueState,
   topic: Topic,
   capacity: Capacity,
 ): CapacityRefusal | undefined {
   for (let evicted = 0; evicted < MESSAGES_PER_COMMAND_MAX; evicted += 1) {
-    if (!mayDeadLetter(state) || !evictNext(state, topic)) break;
+    if (!mayCopyMessage(state) || !evictNext(state, topic)) break;
     if (fitsWithin(topic, capacity)) return undefined;
   }
   return 'topic-full';

@@ -7,7 +7,7 @@ import { messageId } from '../results/result.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import type { FlowRow, StepRow, StepStatus } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
-import { jobsOf } from '../state/jobs/topic-jobs.ts';
+import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { readLive } from './budget.ts';
@@ -75,7 +75,7 @@ export function completeStep(state: QueueState, id: StepId, result: Buffer | und
 export function reopenStep(state: QueueState, id: StepId, topic: Topic): void {
   const step = state.flows.step(id);
   if (step === undefined || !isOpen(step.status)) return;
-  jobsOf(topic).hasSteps = true;
+  ensureJobCounters(topic).hasSteps = true;
   const message = { topic: topic.name, topicNumber: topic.number, sequence: topic.lastSequence };
   changeStep(state, id, step.status, { ...step, ...message, status: 'live', reason: undefined });
 }

@@ -18,7 +18,7 @@ import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import { chargeReady, sizeOfReady, sizeOfRun } from './budget.ts';
 import { complete } from './completion.ts';
-import { deadLetter, expire, mayDeadLetter } from './dead-letter.ts';
+import { deadLetter, expire, mayCopyMessage } from './dead-letter.ts';
 import { maybeExtendByGap, saveFirstDelivery } from './extend-lease.ts';
 import { reviewEarly, reviewKeys } from './key-review.ts';
 import { makeReadyAgain, retry } from './retry.ts';
@@ -97,7 +97,7 @@ export function nextDeliverable(
   if (expiresAt === undefined || expiresAt > state.at) {
     return reviewEarly(state, topic, meta.key) ? undefined : found;
   }
-  if (has(state, 'entryBudget') && !mayDeadLetter(state)) return 'nothing';
+  if (has(state, 'entryBudget') && !mayCopyMessage(state)) return 'nothing';
   chargeReady(state, topic, found);
   expire(state, topic, { meta, history: leaveState(state, topic, meta) });
   return undefined;

@@ -31,7 +31,7 @@ export function moveMessage(state: QueueState, topic: Topic, target: Topic, move
   state.outcomes?.message(topic.number, meta.sequence);
   topic.counters.redriven += 1;
   hashEffect(state, Effect.moved, topic, meta);
-  removeMessage(state, topic, meta, 'acked');
+  removeMessage(state, topic, meta, 'moved');
   target.rates.note(state.at, target.counters);
   addMessage(
     state,

@@ -1,5 +1,5 @@
 /*
- * An expired lease on a prefetched message is not a failure. From cluster version 6 on, commands and leases have a flag
+ * An expired lease on a prefetched message is not a failure. With `prefetchFlag`, commands and leases have a flag
  * for this. Older versions have no flag, so the leader uses the lease duration instead: it is odd for a prefetched
  * message and even for all others, and the leader releases the message shortly before such a lease expires.
  */
@@ -31,7 +31,7 @@ export function leaseTerms(
 export const prefetchReserveMs = (version: number): number =>
   has(version, 'prefetchFlag') ? 0 : PREFETCH_RESERVE_MS;
 
-/** Extra lease time for a prefetched message below version 6, during which the leader releases the message. */
+/** Extra lease time for a prefetched message without `prefetchFlag`, during which the leader releases the message. */
 export const PREFETCH_RESERVE_MS = 5001;
 
 /** Grace period before a prefetched message is released, so that a settlement sent just in time is applied first. */

@@ -7,7 +7,7 @@ import type { Lease } from '../state/leases/lease-run.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { readLive } from './budget.ts';
-import { deadLetter, expire, mayDeadLetter } from './dead-letter.ts';
+import { deadLetter, expire, mayCopyMessage } from './dead-letter.ts';
 import { reviewEarly } from './key-review.ts';
 import { delayMessage, watchExpiry } from './transitions.ts';
 
@@ -73,7 +73,7 @@ export function makeReadyAgain(state: QueueState, topic: Topic, message: Lease):
   const { expiresAt } = meta;
   const hasExpired = expiresAt !== undefined && expiresAt <= state.at;
   // If this command cannot dead-letter any more messages, make the message ready and let the next `advance` expire it.
-  if (hasExpired && mayDeadLetter(state)) expire(state, topic, message);
+  if (hasExpired && mayCopyMessage(state)) expire(state, topic, message);
   else {
     watchExpiry(state, topic, meta);
     topic.ready.putBack(meta, history);

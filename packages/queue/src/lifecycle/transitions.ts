@@ -7,7 +7,7 @@ import type { NewRun } from '../message/new-run.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import { type DeliveryHistory, NEVER_DELIVERED } from '../message/delivery-history.ts';
 import { type DelayedRow, DueKind } from '../state/timers.ts';
-import { jobsOf } from '../state/jobs/topic-jobs.ts';
+import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import { costOfMessages } from '../state/messages/live-messages.ts';
 import { type QueueState, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
@@ -42,7 +42,7 @@ export function addMessage(
   else if (given.dedupId !== undefined)
     state.dedup.rememberWithoutMessage(topic.slot, given.dedupId, sequence, state.at + dedupMs);
   watchExpiry(state, topic, meta);
-  if (message.job !== undefined) jobsOf(topic);
+  if (message.job !== undefined) ensureJobCounters(topic);
   const hasOwnTiming =
     delayMs === undefined || (message.delayMs ?? message.deliverAt) !== undefined;
   const timing = hasOwnTiming ? message : { delayMs };
@@ -111,7 +111,7 @@ export function delayMessage(
   const { until, byClock } = row;
   topic.delayed.add(sequence, row);
   if (row.waits) {
-    jobsOf(topic).waiting += 1;
+    ensureJobCounters(topic).waiting += 1;
     return;
   }
   const { due, dueByClock } = state;
@@ -176,7 +176,7 @@ export function leaveDelay(
   if (row === undefined) return undefined;
   topic.delayed.remove(sequence);
   if (row.waits) {
-    jobsOf(topic).waiting -= 1;
+    ensureJobCounters(topic).waiting -= 1;
     return row;
   }
   const item = { at: row.until, slot: topic.slot, sequence, kind: DueKind.delay };
@@ -185,14 +185,15 @@ export function leaveDelay(
   return row;
 }
 
-/** Deletes a message that has been detached from its state. An ack must record its completion first. */
+/** Deletes a message that has been detached from its state. An ack or a move must record its outcome first. */
 export function removeMessage(
   state: QueueState,
   topic: Topic,
   meta: MessageMeta,
-  why: Removal | 'acked',
+  why: Removal | 'acked' | 'moved',
 ): void {
-  if (topic.jobs !== undefined && why !== 'acked') noteRemoval(state, topic, meta.sequence, why);
+  if (topic.jobs !== undefined && why !== 'acked' && why !== 'moved')
+    noteRemoval(state, topic, meta.sequence, why);
   state.dedup.messageRemoved(topic, meta, state.at);
   removeBodies(state, topic, meta.sequence, [meta.bytes]);
 }

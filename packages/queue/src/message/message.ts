@@ -96,7 +96,7 @@ export function metaOf(message: Message): MessageMeta {
 
 export type MessageState = 'ready' | 'leased' | 'delayed' | 'dead' | 'waiting' | 'completed';
 
-/** Returns whether a state needs cluster version 8. */
+/** Returns whether a state exists only with the `jobs` feature. */
 export const isJobState = (state: MessageState | 'all'): boolean =>
   state === 'waiting' || state === 'completed';
 

@@ -259,7 +259,7 @@ export const Effect = {
   moved: 11,
 } as const;
 
-/** Hashes an effect on a message, from version 6 on. */
+/** Hashes an effect on a message, with `hashedEffects`. */
 export function hashEffect(
   { hash, version }: { readonly hash: RunningHash; readonly version: number },
   effect: (typeof Effect)[keyof typeof Effect],

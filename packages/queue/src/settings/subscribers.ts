@@ -127,7 +127,10 @@ export class Sources {
 }
 
 /** Returns `topic` and all topics that are reachable from it through `nextOf`. */
-export function reachOf(topic: string, nextOf: (topic: string) => Iterable<string>): Set<string> {
+export function findReachable(
+  topic: string,
+  nextOf: (topic: string) => Iterable<string>,
+): Set<string> {
   const found = new Set([topic]);
   for (const each of found) for (const next of nextOf(each)) found.add(next);
   return found;

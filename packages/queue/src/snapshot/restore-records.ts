@@ -202,7 +202,7 @@ class RecordRestorer {
     );
     ensureBounded(topicsCreated, progress.base + slotsUsed, publishes);
     this.#state.slotsUsed = progress.base + slotsUsed;
-    // From version 6 on, the backup's secret is never used. See `endRestore`.
+    // With `secretRenewal`, the backup's secret is never used. See `endRestore`.
     if (secret !== undefined && !has(this.#state, 'secretRenewal')) this.#state.secret = secret;
     this.#state.steppedMs = clocks.steppedMs;
     const tokensRequired = access?.required ?? false;

@@ -114,7 +114,7 @@ export function cancelRedrive(topic: ReferenceTopic): QueueResult {
   return { ok: true, kind: 'redriven', topicNumber, moved, remaining: remainingOf(redriving) };
 }
 
-export const ongoingOf = ({ purging, redriving }: ReferenceTopic): OngoingView => ({
+export const describeTasks = ({ purging, redriving }: ReferenceTopic): OngoingView => ({
   purge: purging && { state: purging.state },
   redrive: redriving && {
     to: redriving.target.name,

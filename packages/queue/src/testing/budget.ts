@@ -9,17 +9,17 @@ import type { ReferenceTopic } from './topic.ts';
 
 export const stepsLeft = ({ limits, spent }: ReferenceState): number => limits.steps - spent.steps;
 
-export const mayDeadLetter = ({ version, limits, spent }: ReferenceState): boolean =>
+export const mayCopyMessage = ({ version, limits, spent }: ReferenceState): boolean =>
   (has(version, 'chargedCopies') ? spent.chargedBytes : spent.deadBytes) < limits.bytes;
 
 export const hasBudget = (state: ReferenceState): boolean =>
   stepsLeft(state) > 0 &&
   (has(state, 'chargedCopies') || state.spent.bytes < state.limits.bytes) &&
-  mayDeadLetter(state);
+  mayCopyMessage(state);
 
 /** Returns whether a command must stop before the next settlement, message ID or schedule that it lists. */
 export const mustStop = (state: ReferenceState): boolean =>
-  has(state, 'chargedCopies') && !mayDeadLetter(state);
+  has(state, 'chargedCopies') && !mayCopyMessage(state);
 
 /** Charges a command for a message that it reads or copies. A message counts once, but `extraBytes` count every time. */
 export function charge(

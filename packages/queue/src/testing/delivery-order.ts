@@ -1,5 +1,5 @@
 import { has } from '@rrmq/contract/features';
-import { charge, expire, mayDeadLetter } from './budget.ts';
+import { charge, expire, mayCopyMessage } from './budget.ts';
 import { reviewInUse } from './key-review.ts';
 import type { ModelMessage } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
@@ -44,7 +44,7 @@ export function nextToDeliver(
     reviewInUse(state, topic, held.message.key);
     return topic.first() === held ? { held } : {};
   }
-  if (has(state, 'entryBudget') && !mayDeadLetter(state)) return { isEmpty: true };
+  if (has(state, 'entryBudget') && !mayCopyMessage(state)) return { isEmpty: true };
   charge(state, topic, held);
   expire(state, topic, held);
   return { expiredBytes: held.message.body.length };

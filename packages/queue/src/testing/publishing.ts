@@ -20,7 +20,7 @@ import {
   refused,
 } from '../results/result.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
-import { charge, deadLetter, discard, hasBudget, mayDeadLetter, typedSizeOf } from './budget.ts';
+import { charge, deadLetter, discard, hasBudget, mayCopyMessage, typedSizeOf } from './budget.ts';
 import { type Delay, type ModelMessage, type MessageStatus, bytesOf } from './model-message.ts';
 import type { PublishResult, KnownProducer, ReferenceState } from './state.ts';
 import { type Arrival, arrivalsOf, passes } from './subscriptions.ts';
@@ -302,7 +302,7 @@ function freeCapacity(
       state.evicting.set(topic, state.at);
     return true;
   }
-  for (let dropped = 0; dropped < MESSAGES_PER_COMMAND_MAX && mayDeadLetter(state); dropped += 1) {
+  for (let dropped = 0; dropped < MESSAGES_PER_COMMAND_MAX && mayCopyMessage(state); dropped += 1) {
     dropOne(state, topic);
     if (hasCapacity(topic, wanted)) return true;
   }

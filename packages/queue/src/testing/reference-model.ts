@@ -30,7 +30,7 @@ import { canDecode } from '../versions.ts';
 import { advance, dueTimes, nextDue, wallMs } from './advance.ts';
 import { stepOfReview } from './key-review.ts';
 import { changeMessage } from './changing.ts';
-import { cancelRedrive, ongoingOf, purge, redrive } from './background-tasks.ts';
+import { cancelRedrive, describeTasks, purge, redrive } from './background-tasks.ts';
 import { replay } from './completing.ts';
 import { cancelFlow, endStepsOf, finishFlowTasks, flowsViewOf, publishFlow } from './flows.ts';
 import { cancelMove, startMove } from './moving.ts';
@@ -135,7 +135,7 @@ export class ReferenceModel {
 
   ongoing(topic: string): OngoingView | undefined {
     const found = this.#find(topic);
-    return found && ongoingOf(found);
+    return found && describeTasks(found);
   }
 
   moves(topic: string): readonly MoveTask[] | undefined {

@@ -17,7 +17,7 @@ import { mustStop, sizeOf } from './budget.ts';
 import { isLive } from './model-message.ts';
 import { publish } from './publishing.ts';
 import type { KnownSchedule, ReferenceState } from './state.ts';
-import { reachOf } from './subscriptions.ts';
+import { findReachable } from './subscriptions.ts';
 
 const CHANGED = { ok: true, kind: 'changed', created: false } as const;
 
@@ -99,7 +99,7 @@ export function advanceSchedules(state: ReferenceState, { due }: AdvanceSchedule
     if (known.schedule.paused) continue;
     steps += 1;
     change(known, { nextAt });
-    const reach = 1 + reachOf(state.subscriptions, known.schedule.topic).size;
+    const reach = 1 + findReachable(state.subscriptions, known.schedule.topic).size;
     if (dueAt > known.schedule.doneThrough) {
       runDue(state, known, dueAt, isMissed);
       topicsTouched += reach;

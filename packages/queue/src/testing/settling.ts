@@ -6,7 +6,7 @@ import { HISTORY_MAX, SETTLEMENTS_MAX } from '../limits.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
 import { TOKEN_BYTES, TokenSigner, tokenWords } from '../message/lease-token.ts';
 import type { Settled } from '../results/result.ts';
-import { charge, deadLetter, expire, mayDeadLetter, mustStop } from './budget.ts';
+import { charge, deadLetter, expire, mayCopyMessage, mustStop } from './budget.ts';
 import { complete } from './completing.ts';
 import { reviewInUse } from './key-review.ts';
 import {
@@ -282,7 +282,7 @@ function deadLetterOrDefer(state: ReferenceState, { topic, held }: HeldInTopic):
 }
 
 const defers = (state: ReferenceState): boolean =>
-  !has(state, 'finalOutcomes') && !mayDeadLetter(state);
+  !has(state, 'finalOutcomes') && !mayCopyMessage(state);
 
 /** Gives a settled message a lease that has already ended, because the budget does not allow another copy. */
 function defer(state: ReferenceState, { topic, held }: HeldInTopic, ack: Ack | undefined): void {
@@ -297,7 +297,7 @@ export function note(held: ModelMessage, event: FailureEvent): void {
 
 function requeue(state: ReferenceState, { topic, held }: HeldInTopic, status: MessageStatus): void {
   if ((held.message.expiresAt ?? Infinity) > state.at) topic.move(held, status);
-  else if (mayDeadLetter(state)) expire(state, topic, held);
+  else if (mayCopyMessage(state)) expire(state, topic, held);
   else topic.move(held, { state: 'ready' });
   if (held.status.state === 'delayed' && held.status.blocks)
     reviewInUse(state, topic, held.message.key);

@@ -54,10 +54,10 @@ export interface ReferenceState {
 
 interface Spent {
   steps: number;
-  /** The bytes that count from version 11 on, and the messages that they include, as `<topic number>-<sequence>`. */
+  /** The bytes that count with `chargedCopies`, and the messages that they include, as `<topic number>-<sequence>`. */
   chargedBytes: number;
   readonly charged: Set<string>;
-  /** The bytes that count below version 11. */
+  /** The bytes that count without `chargedCopies`. */
   bytes: number;
   deadBytes: number;
   followUpCopies: number;

@@ -18,7 +18,7 @@ export function subscribe(state: ReferenceState, command: Subscribe): QueueResul
   const wanted = { topic, source, filter, whenFull, copied: known?.copied ?? 0 };
   const all = state.subscriptions.map((each) => (each === known ? wanted : each));
   if (known === undefined) all.push(wanted);
-  const reaches = state.topics.map(({ name }) => ({ name, reach: reachOf(all, name) }));
+  const reaches = state.topics.map(({ name }) => ({ name, reach: findReachable(all, name) }));
   if (reaches.some(({ name, reach }) => reach.has(name))) return refused('subscription-loop');
   const widths = reaches.flatMap(({ name, reach }) => [
     reach.size,
@@ -30,7 +30,7 @@ export function subscribe(state: ReferenceState, command: Subscribe): QueueResul
 }
 
 /** Returns all direct and indirect subscribers of `source`. */
-export function reachOf(all: readonly Subscription[], source: string): Set<string> {
+export function findReachable(all: readonly Subscription[], source: string): Set<string> {
   const below = (from: string) => all.filter((each) => each.source === from);
   const found = new Set(below(source).map(({ topic }) => topic));
   for (const each of found) for (const { topic } of below(each)) found.add(topic);

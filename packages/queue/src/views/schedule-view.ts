@@ -39,7 +39,7 @@ export interface Schedule {
   readonly pausedByRestore?: true;
   /**
    * Time of the next run, or `undefined` if there are no more runs. A paused schedule does not run at this time, but
-   * keeps it so that resuming does not shift an interval. Before cluster version 6, pausing discards the time.
+   * keeps it so that resuming does not shift an interval. Without `pausedScheduleTimes`, pausing discards the time.
    */
   readonly nextAt: number | undefined;
   /**

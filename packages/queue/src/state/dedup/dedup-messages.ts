@@ -66,7 +66,7 @@ interface Located {
 }
 
 /**
- * Tracks which messages with a dedup ID are still in their topic, live or dead, from cluster version 7 on. An ack clears
+ * Tracks which messages with a dedup ID are still in their topic, live or dead, with `packedDedupIds`. An ack clears
  * a bit next to those of the neighboring messages, whereas the ID's own row would be anywhere in the store.
  */
 export class DedupMessages implements Flushable {

@@ -24,7 +24,7 @@ const compareItems = (a: DueItem, b: DueItem): number =>
   a.at - b.at || a.slot - b.slot || a.sequence - b.sequence;
 
 /**
- * The timer entries that expire dedup IDs, from cluster version 7 on. The IDs of a topic expire in publish order unless
+ * The timer entries that expire dedup IDs, with `packedDedupIds`. The IDs of a topic expire in publish order unless
  * `dedupMs` is lowered, so consecutive entries share a page. Pages are sorted by their first remaining entry. The first
  * page therefore always starts with the earliest entry, even if the times of several pages overlap.
  */

@@ -29,7 +29,7 @@ interface TopicMessages {
 }
 
 /**
- * The dedup IDs of all topics. Each ID has one row, which is found by name. From cluster version 7 on, new IDs are
+ * The dedup IDs of all topics. Each ID has one row, which is found by name. With `packedDedupIds`, new IDs are
  * *packed*: the row is written only once, because `DedupMessages` tracks the ID's message and `DedupTimers` holds the
  * ID's timer entry. Other IDs, including those from a snapshot or a backup, have a flag in their row and an ordinary
  * timer entry. See `docs/decisions/0039-dedup-ids.md`.

@@ -12,7 +12,7 @@ import type { Completion } from '../../views/job-view.ts';
 import { PROGRESS_BYTES_MAX, RESULT_BYTES_MAX, WORKER_BYTES_MAX } from '../../limits.ts';
 import { RowKind, slotPrefix, u64Text } from '../../store/keys.ts';
 import type { Rows } from '../persistence/rows.ts';
-import { type JobsOwner, jobsOf } from './topic-jobs.ts';
+import { type JobsOwner, ensureJobCounters } from './topic-jobs.ts';
 
 /** What a successful attempt reports with its ack. */
 export type Ack = Omit<Completion, 'at'>;
@@ -25,7 +25,7 @@ export interface Attempt {
   readonly start: { readonly delivery: number; readonly at: number } | undefined;
   /** An accepted ack that the next `advance` command must complete. See `SETTLED`. */
   readonly ack: Ack | undefined;
-  /** When the first delivery started. This field needs cluster version 9. */
+  /** When the first delivery started. This field needs `firstDeliveryTimes`. */
   readonly firstDeliveredAt?: number;
 }
 
@@ -78,7 +78,7 @@ export class Attempts {
 
   update(topic: JobsOwner, sequence: number, changes: Partial<Attempt>): void {
     const before = this.find(topic, sequence);
-    if (before === undefined) jobsOf(topic).attempts += 1;
+    if (before === undefined) ensureJobCounters(topic).attempts += 1;
     const value = toBytes(ATTEMPT, { ...(before ?? NO_ATTEMPT), ...changes });
     this.#rows.put(keyOf(topic, sequence), value, before === undefined);
   }
@@ -87,7 +87,7 @@ export class Attempts {
   take(topic: JobsOwner, sequence: number): Attempt | undefined {
     const attempt = this.find(topic, sequence);
     if (attempt === undefined) return undefined;
-    jobsOf(topic).attempts -= 1;
+    ensureJobCounters(topic).attempts -= 1;
     this.#rows.delete(keyOf(topic, sequence));
     return attempt;
   }

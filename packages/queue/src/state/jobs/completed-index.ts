@@ -2,7 +2,7 @@ import { RowKind, slotPrefix, u64Text } from '../../store/keys.ts';
 import type { Flushable } from '../persistence/flushable.ts';
 import type { Rows } from '../persistence/rows.ts';
 import { OpenRows } from './open-rows.ts';
-import { type JobsOwner, jobsOf } from './topic-jobs.ts';
+import { type JobsOwner, ensureJobCounters } from './topic-jobs.ts';
 
 /** A row holds a 48-bit page number, or 0, for each of this many consecutive sequences. */
 export const BLOCK_SEQUENCES = 128;
@@ -59,7 +59,7 @@ export class CompletedIndex implements Flushable {
     const at = offsetOf(sequence);
     block.count += Math.sign(page) - Math.sign(block.bytes.readUIntLE(at, ENTRY_BYTES));
     block.bytes.writeUIntLE(page, at, ENTRY_BYTES);
-    jobsOf(topic).blocks += Math.sign(block.count) - Math.sign(before);
+    ensureJobCounters(topic).blocks += Math.sign(block.count) - Math.sign(before);
   }
 
   beginFlush(): void {

@@ -20,7 +20,7 @@ import {
   sequenceOfRecord,
 } from './completed-page.ts';
 import { OpenRows } from './open-rows.ts';
-import { type JobsOwner, jobsOf } from './topic-jobs.ts';
+import { type JobsOwner, ensureJobCounters } from './topic-jobs.ts';
 
 /** A page is full at this size. Reading one message reads its page, and each flush rewrites the first and last page. */
 const PAGE_BYTES_FULL = 32_768;
@@ -69,7 +69,7 @@ export class CompletedMessages implements Flushable {
   }
 
   add(topic: JobsOwner, completed: EncodedCompleted): void {
-    const jobs = jobsOf(topic);
+    const jobs = ensureJobCounters(topic);
     const record = encodeCompleted(completed);
     const page = this.#edit(topic, jobs.lastPage);
     if (page.records.push(record) === 1) jobs.pages += 1;
@@ -125,7 +125,7 @@ export class CompletedMessages implements Flushable {
   remove(topic: JobsOwner, sequence: number): MeasuredMeta | undefined {
     const number = this.#pageOf(topic, sequence);
     if (number === 0) return undefined;
-    const jobs = jobsOf(topic);
+    const jobs = ensureJobCounters(topic);
     const page = this.#edit(topic, number);
     const position = positionIn(page.records, sequence);
     const record = page.records[position];
@@ -177,7 +177,7 @@ export class CompletedMessages implements Flushable {
 
   /** Deletes a page that has become empty. Its number is never used again. */
   #drop(topic: JobsOwner, number: number, { key, isNew }: OpenPage): void {
-    const jobs = jobsOf(topic);
+    const jobs = ensureJobCounters(topic);
     this.#open.delete(topic.slot, number);
     if (!isNew) this.#rows.delete(key);
     jobs.pages -= 1;

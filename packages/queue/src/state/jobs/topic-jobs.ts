@@ -49,7 +49,7 @@ export interface JobsOwner {
 }
 
 /** Returns the job counters of a topic, and creates them on first use. The caller must mark the topic as dirty. */
-export const jobsOf = (topic: JobsOwner): TopicJobs =>
+export const ensureJobCounters = (topic: JobsOwner): TopicJobs =>
   (topic.jobs ??= {
     waiting: 0,
     hasSteps: false,

@@ -2,7 +2,7 @@
  * The stored form of key queues. A `key` row holds the state of one key, `keyed` rows hold its ready messages, and
  * `turn` rows hold the round-robin order of the keys.
  *
- * From cluster version 7 on, rows may be *packed*: a `keyed` or `turn` row holds a page of entries, and a `key` row
+ * With `packedKeys`, rows may be *packed*: a `keyed` or `turn` row holds a page of entries, and a `key` row
  * includes both ends of the key's queue. Snapshots and backups never contain packed rows (see `unpacked-keys.ts`).
  */
 import { isUtf8 } from 'node:buffer';

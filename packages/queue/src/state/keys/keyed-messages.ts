@@ -173,7 +173,7 @@ export class KeyedMessages {
   }
 
   #added(key: KeyQueue, message: KeyedEntry): void {
-    // Below cluster version 7, the flush writes a row for each message.
+    // Without `packedKeys`, the flush writes a row for each message.
     if (!this.#cache.mayPack()) this.#cache.dirtyBytes += ROW_BYTES;
     if (key.count === 0 || message.number < key.first) this.#setFirst(key, message);
     else this.#countHistory(key, message);

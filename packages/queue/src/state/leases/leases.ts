@@ -14,7 +14,7 @@ import type { Flushable, Transaction } from '../persistence/flushable.ts';
 import { type Grant, type Lease, LeaseRun } from './lease-run.ts';
 
 /**
- * A sentinel deadline that only entries below version 11 create. It means that the lease has ended, and that the next
+ * A sentinel deadline that only entries without `finalOutcomes` create. It means that the lease has ended, and that the next
  * `advance` command must complete or dead-letter the message. Other commands mistake it for an ordinary lease.
  */
 export const SETTLED = 0;

@@ -72,7 +72,7 @@ export interface ReviewTask {
 export const deliversDuringReview = ({ version }: Moment, { limiting }: LimitedTopic): boolean =>
   limiting?.review !== undefined && has(version, 'deliveryDuringKeyReview');
 
-/** Returns how many deliveries the topic's rate limit allows. Below version 7, a recheck of the keys allows none. */
+/** Returns how many deliveries the topic's rate limit allows. Without `deliveryDuringKeyReview`, a recheck of the keys allows none. */
 export function deliverableIn(
   { settings, limiting }: LimitedTopic,
   { at, version }: Moment,
