@@ -1,6 +1,6 @@
 /**
  * Builds the SDK three times: as an ES module and as CommonJS for Node.js, and as one ES module for browsers and edge
- * runtimes. See docs/decisions/0033-one-sdk-three-builds.md.
+ * runtimes. See docs/decisions/0033-sdk.md.
  */
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';

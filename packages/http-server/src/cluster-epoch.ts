@@ -1,4 +1,4 @@
-// Keeps clients from returning to a cluster that `force-new-cluster` has replaced. See docs/decisions/0045-standby.md.
+// Keeps clients from returning to a cluster that `force-new-cluster` has replaced. See docs/decisions/0045-disaster-recovery.md.
 import { headers } from '@rrmq/contract';
 import type { IncomingMessage } from 'node:http';
 import { ErrorReply, type Reply } from './reply.ts';

@@ -53,7 +53,7 @@ const BUGS: readonly Mutant[] = [
   },
   {
     name: 'request-hash-ignored',
-    what: 'a repeated request is rejected if the leader built another command from it (decision 0047)',
+    what: 'a repeated request is rejected if the leader built another command from it (decision 0034)',
     patches: [
       {
         file: 'queue/src/state/dedup/requests.ts',

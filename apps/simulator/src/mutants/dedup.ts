@@ -2,7 +2,7 @@ import type { Mutant } from './mutant.ts';
 
 const DEDUP = 'queue/src/state/dedup/dedup.ts';
 
-/** Bugs in how packed dedup IDs are stored (decision 0039). */
+/** Bugs in how packed dedup IDs are stored (decision 0014). */
 export const DEDUP_MUTANTS: readonly Mutant[] = [
   {
     name: 'dedup-timers-not-flushed',

@@ -133,7 +133,7 @@ const BUGS: readonly Mutant[] = [
   },
   {
     name: 'confirmed-ack-deferred',
-    what: 'an entry confirms the acks that exceed its budget, and leaves their messages leased (decision 0047)',
+    what: 'an entry confirms the acks that exceed its budget, and leaves their messages leased (decision 0034)',
     patches: [
       {
         file: 'queue/src/commands/settle.ts',
@@ -149,7 +149,7 @@ const BUGS: readonly Mutant[] = [
   },
   {
     name: 'purge-sees-pending-dependents',
-    what: 'a purge or a redrive runs before the dependents of a finished step are updated (decision 0047)',
+    what: 'a purge or a redrive runs before the dependents of a finished step are updated (decision 0034)',
     patches: [
       {
         file: 'queue/src/commands/definition.ts',

@@ -42,7 +42,7 @@ const IS_DENO = 'Deno' in globalThis;
 
 /**
  * The calls that bypass got and `node:http`, which would take most of their CPU time. Bun and Deno have their own socket
- * implementations, so they use got for all calls. See docs/decisions/0037-sdk-request-path.md.
+ * implementations, so they use got for all calls. See docs/decisions/0033-sdk.md.
  */
 const HOT_CALLS: ReadonlySet<RawRequest['name']> = new Set(
   IS_DENO || 'Bun' in globalThis ? [] : (['publishMessages', 'receive', 'settle'] as const),

@@ -1,4 +1,4 @@
-// Proposes commands that may need more than one log entry. See `docs/decisions/0047-outcomes-are-never-deferred.md`.
+// Proposes commands that may need more than one log entry. See `docs/decisions/0034-one-budget-per-entry.md`.
 import { createHash } from 'node:crypto';
 import type { FinalOutcome, Group, Outcome, Ports } from '@rrmq/raft';
 import { type Command, encodeCommand } from '../commands/command.ts';

@@ -1,5 +1,5 @@
 // Decides whether a node must stop because an older cluster exists at its addresses. The rules are explained in
-// docs/decisions/0032-nodes-find-their-peers.md.
+// docs/internals/cluster-protocol.md#detecting-a-second-cluster.
 import type { Founding, Member } from '../core/configuration.ts';
 import type { DirectoryIdentity } from '../log/segment-header.ts';
 import type { PeerAddress } from '../ports.ts';

@@ -125,7 +125,7 @@ export const frameFits = (segment: OpenSegment, bytes: number): boolean =>
 
 /**
  * Writes of at least this size extend the file without preallocating space. Smaller writes preallocate, because each
- * time the file grows, the file system performs an extra flush and about 20 KiB of writes (decision 0028).
+ * time the file grows, the file system performs an extra flush and about 20 KiB of writes (decision 0002).
  */
 const LARGE_BYTES = 65_536;
 

@@ -32,7 +32,7 @@ interface TopicMessages {
  * The dedup IDs of all topics. Each ID has one row, which is found by name. With `packedDedupIds`, new IDs are
  * *packed*: the row is written only once, because `DedupMessages` tracks the ID's message and `DedupTimers` holds the
  * ID's timer entry. Other IDs, including those from a snapshot or a backup, have a flag in their row and an ordinary
- * timer entry. See `docs/decisions/0039-dedup-ids.md`.
+ * timer entry. See `docs/decisions/0014-message-storage.md`.
  */
 export class Dedup implements Flushable {
   readonly timers: DedupTimers;

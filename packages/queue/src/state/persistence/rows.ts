@@ -5,7 +5,7 @@ import { endOf, isOrderedKey } from '../../store/keys.ts';
 import type { Row, RowChange, RowReader } from '../../store/store-map.ts';
 import type { Flushable, Transaction } from './flushable.ts';
 
-/** Estimated overhead of one store change, in bytes. See `docs/decisions/0008-lmdb-write-back.md`. */
+/** Estimated overhead of one store change, in bytes. See `docs/internals/storage.md#flushes`. */
 export const CHANGE_BYTES = 2048;
 
 /**
