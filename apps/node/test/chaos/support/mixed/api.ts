@@ -224,7 +224,9 @@ async function readEvents(
   const timer = setTimeout(() => stop.abort(), STREAM_MS);
   let text = '';
   try {
-    for await (const chunk of response.body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    // In Node.js 20, aborting a `fetch` whose response has fully arrived leaves the next read pending forever.
+    const chunks = response.body?.pipeThrough(new TextDecoderStream(), { signal: stop.signal });
+    for await (const chunk of chunks ?? []) {
       const blocks = (text + chunk).split('\n\n');
       text = blocks.pop() ?? '';
       for (const block of blocks) {
