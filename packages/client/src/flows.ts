@@ -109,7 +109,7 @@ export class FlowsClient {
     const request = {
       name: 'publishFlow',
       headers: { [headers.idempotencyKey]: idempotencyKey },
-      text: `{"messages":[${list}]${membersOf('options', { retentionMs })}}`,
+      text: `{"messages":[${list}]${encodeJsonMembers('options', { retentionMs })}}`,
     } as const;
     try {
       return await this.#api.pending.run(options, async (scope) => {
@@ -182,11 +182,14 @@ function encodeStep(
   const { name, after, runAnyway } = step;
   const path = `steps[${index}]`;
   const message = encodeAddressed(tracer, step.topic, step, path);
-  return { ...message, members: message.members + membersOf(path, { name, after, runAnyway }) };
+  return {
+    ...message,
+    members: message.members + encodeJsonMembers(path, { name, after, runAnyway }),
+  };
 }
 
 /** Serializes the defined fields as JSON members, each with a leading comma. */
-function membersOf(name: string, fields: object): string {
+function encodeJsonMembers(name: string, fields: object): string {
   const members = encodeJson(name, fields).slice(1, -1);
   return members === '' ? '' : `,${members}`;
 }

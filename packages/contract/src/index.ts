@@ -9,8 +9,7 @@ export {
   type BackupPart,
   type BackupTrailer,
 } from './backup-format.ts';
-export type { ClusterVersionView } from './calls/cluster-version.ts';
-export type { ClusterView, MemberView } from './calls/cluster.ts';
+export type { ClusterVersionView, ClusterView, MemberView } from './calls/cluster.ts';
 export type { FlowSummary } from './calls/flows.ts';
 export type { WatchedMember } from './calls/monitoring.ts';
 export type { DeadReasons } from './calls/observations.ts';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { clusterEndpoints } from './calls/cluster-endpoints.ts';
+import { clusterEndpoints } from './calls/cluster.ts';
 import { flowEndpoints } from './calls/flows.ts';
 import { jobEndpoints } from './calls/jobs.ts';
 import { messageEndpoints } from './calls/messages.ts';

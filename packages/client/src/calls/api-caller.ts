@@ -12,7 +12,6 @@ import { invalidTopicName, type RrmqError } from '../error.ts';
 import { encodeOptions } from '../messages/body-json.ts';
 import type { CallOptions, Settings } from '../options.ts';
 import { performance } from '../platform/timers.ts';
-import { AdaptiveTimeout } from './adaptive-timeout.ts';
 import { rootRoutes, routes, topicNameProblem } from './api-schemas.ts';
 import type { CallScope } from './call-scope.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -375,4 +374,36 @@ function queryOf(query: V1Request<V1EndpointName>['query'] = {}): string {
     if (value !== undefined) given.set(name, String(value));
   }
   return given.size === 0 ? '' : `?${given.toString()}`;
+}
+
+/** The response timeout is the recent response time multiplied by this factor. */
+const TIMEOUT_FACTOR = 2;
+
+/** The response timeout grows to at most this multiple of its initial value. A node that takes longer is presumed dead. */
+const GROWTH_MAX = 4;
+
+/** Decay factor applied to the recorded response time after each faster response, so the timeout shrinks gradually. */
+const DECAY = 0.9;
+
+/**
+ * A response timeout that adapts to recent response times. If nodes are slow, timing out early would only add load by
+ * making them process the same request again.
+ */
+class AdaptiveTimeout {
+  readonly #minMs: number;
+  #recentMs = 0;
+
+  constructor(minMs: number) {
+    this.#minMs = minMs;
+  }
+
+  get ms(): number {
+    const wantedMs = Math.max(this.#minMs, this.#recentMs * TIMEOUT_FACTOR);
+    return Math.ceil(Math.min(wantedMs, this.#minMs * GROWTH_MAX));
+  }
+
+  /** Records how long an attempt took to get a response or time out. */
+  record(tookMs: number): void {
+    this.#recentMs = Math.max(tookMs, this.#recentMs * DECAY);
+  }
 }

@@ -41,7 +41,10 @@ export class ConsumerLeases implements DeliverySettler {
   #topicLeaseMs: number | undefined;
   /** Errors already passed to `onError`. */
   readonly #reported = new WeakSet<object>();
-  /** Deadline for retrying background settlements. Shutdown sets this deadline to avoid waiting forever. */
+  /**
+   * When to stop retrying background settlements. This deadline is set on shutdown, so that shutdown cannot wait
+   * forever.
+   */
   #retryUntilMs = Infinity;
   readonly #retrying: SettleWaiter = {
     settled: (settlement, item) => {

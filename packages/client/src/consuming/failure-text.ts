@@ -28,14 +28,14 @@ export function describeFailure(thrown: unknown, isExpected = false): string {
 function withCauses(thrown: unknown): unknown[] {
   const found = new Set([thrown]);
   for (const error of found) {
-    for (const cause of [propertyOf(error, 'cause'), ...membersOf(error)]) {
+    for (const cause of [propertyOf(error, 'cause'), ...listAggregatedErrors(error)]) {
       if (cause !== undefined && found.size < ERRORS_MAX) found.add(cause);
     }
   }
   return [...found];
 }
 
-function membersOf(error: unknown): unknown[] {
+function listAggregatedErrors(error: unknown): unknown[] {
   const isAggregate = propertyOf(error, 'name') === 'AggregateError';
   const errors = isAggregate ? propertyOf(error, 'errors') : undefined;
   return Array.from({ length: ERRORS_MAX }, (_, index) => propertyOf(errors, index));

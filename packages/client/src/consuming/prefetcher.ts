@@ -227,7 +227,8 @@ export class Prefetcher<Body> {
   #space(reserved: number): number {
     const { messages, batchMax } = this.#window;
     const size = this.#options.prefetch ?? Math.min(this.#prefetch.size, messages);
-    // A message with a queued settlement is still leased and uses up space, unless this request settles the message.
+    // Messages with queued settlements are still leased. Those messages use up space unless this request carries
+    // their settlements.
     const space =
       size - reserved - (this.#receives.size > 0 ? this.leases.settler.waitingBehind : 0);
     return space < Math.min(size, batchMax) / 2 ? 0 : space;
@@ -309,7 +310,8 @@ export class Prefetcher<Body> {
     const origin = { settler: this.leases, maxFailures, retains };
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall);
-    // Avoid an intermediate array. An array in V8's old generation would delay garbage collection of the bodies.
+    // Avoid an intermediate array. An array that reached V8's old generation would delay garbage collection of the
+    // bodies.
     for (const message of messages) {
       const delivery = new Delivery<Body>(message, origin);
       extender.keep(delivery, lease);

@@ -1,8 +1,7 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
 import { anyString, integer, object, timeSchema } from '../fields.ts';
-import type { ClusterVersionView } from './cluster-version.ts';
-import { type MemberView, clusterViewSchema } from './cluster.ts';
+import { type ClusterVersionView, type MemberView, clusterViewSchema } from './cluster.ts';
 
 /** An event recorded by a node. Each kind has additional fields, as in `GET /v1/cluster/events`. */
 const nodeEventSchema = z.looseObject({ number: integer, at: timeSchema, kind: anyString });
