@@ -10,7 +10,7 @@ import type { CallScope } from './calls/call-scope.ts';
 import { requestWith } from './calls/job-support.ts';
 import { toReplayable } from './calls/replayable-source.ts';
 import { type Failure, type AttemptResult, failed, readText, v1Failure } from './calls/reply.ts';
-import type { ByteSource, StreamResponse } from './calls/stream-transport.ts';
+import type { ByteSource, StreamResponse } from './calls/transport.ts';
 import { handshakeFailure } from './calls/tls-errors.ts';
 import { transferError } from './calls/transfer-error.ts';
 import { asSentence, RrmqError, invalidCall, plainCause, reasonOf } from './error.ts';
@@ -123,7 +123,7 @@ export class BackupClient {
 
   /** Requests a backup, retrying until a node starts to send the backup. */
   #startDownload(scope: CallScope, options: BackupOptions): Promise<Download> {
-    const { caller, streams, api } = this.#parts;
+    const { caller, transport, api } = this.#parts;
     const leaderless = new Map<string, RrmqError>();
     const attempt = async (url: string): Promise<AttemptResult<Download>> => {
       try {
@@ -131,7 +131,7 @@ export class BackupClient {
         const signal = anyOf(scope.signal, options.signal);
         const headers = caller.withEpoch(api.headersFor('saveBackup'));
         const sent = { method: 'GET', path: PATH, headers, signal } as const;
-        const response = await scope.race(streams.download(url, sent));
+        const response = await scope.race(transport.download(url, sent));
         if (response.status === 200) return { kind: 'success', value: { response, url } };
         const failure = v1Failure({ ...response, body: await readText(response.body), url });
         return await this.#explain(failure, { scope, leaderless });

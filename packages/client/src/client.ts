@@ -6,7 +6,6 @@ import { requestWith } from './calls/job-support.ts';
 import { LeaderLocator } from './calls/leader-locator.ts';
 import { LongPolls } from './calls/long-polls.ts';
 import { RetryingCaller } from './calls/retrying-caller.ts';
-import { StreamTransport } from './calls/stream-transport.ts';
 import { explainHangUp } from './calls/tls-errors.ts';
 import { Transport } from './calls/transport.ts';
 import { ClusterClient } from './cluster.ts';
@@ -97,9 +96,8 @@ export class RrmqClient {
     this.flows = new FlowsClient(api, publishing, polls);
     this.schedules = new SchedulesClient(api);
     this.tokens = new TokensClient(api);
-    const streams = new StreamTransport(settings);
-    this.cluster = new ClusterClient({ api, leaders, streams });
-    this.backup = new BackupClient({ api, caller, leaders, streams });
+    this.cluster = new ClusterClient({ api, leaders, transport: this.#transport });
+    this.backup = new BackupClient({ api, caller, leaders, transport: this.#transport });
   }
 
   /**

@@ -3,7 +3,7 @@ import type { ApiCaller } from './calls/api-caller.ts';
 import { parseRequest } from './calls/api-schemas.ts';
 import type { CallScope } from './calls/call-scope.ts';
 import type { LeaderLocator } from './calls/leader-locator.ts';
-import type { StreamTransport } from './calls/stream-transport.ts';
+import type { Transport } from './calls/transport.ts';
 import { invalidCall } from './error.ts';
 import { readReports } from './member-reports.ts';
 import { checkOptions } from './option-check.ts';
@@ -47,7 +47,7 @@ export interface TransferOptions extends CallOptions {
 interface ClusterParts {
   readonly api: ApiCaller;
   readonly leaders: LeaderLocator;
-  readonly streams: StreamTransport;
+  readonly transport: Transport;
 }
 
 /**
@@ -65,10 +65,10 @@ const ATTEMPTS_PER_MEMBER = 3;
 export class ClusterClient {
   readonly #api: ApiCaller;
   readonly #leaders: LeaderLocator;
-  readonly #streams: StreamTransport;
+  readonly #transport: Transport;
 
-  constructor({ api, leaders, streams }: ClusterParts) {
-    this.#streams = streams;
+  constructor({ api, leaders, transport }: ClusterParts) {
+    this.#transport = transport;
     this.#api = api;
     this.#leaders = leaders;
   }
@@ -93,7 +93,7 @@ export class ClusterClient {
     return this.#api.pending.run(options, async (scope) => {
       const { url } = await this.#api.call({ name: 'getCluster' }, scope);
       const headers = this.#api.credentialsFor('watchCluster');
-      return readReports(this.#streams, { url, headers, scope });
+      return readReports(this.#transport, { url, headers, scope });
     });
   }
 

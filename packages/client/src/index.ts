@@ -109,7 +109,7 @@ export {
   type Retry,
 } from './options.ts';
 export type { IfMatchOptions, PreconditionOptions } from './calls/preconditions.ts';
-export { type ByteSource } from './calls/stream-transport.ts';
+export { type ByteSource } from './calls/transport.ts';
 export {
   type BackupHeader,
   type ClusterVersionView,

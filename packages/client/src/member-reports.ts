@@ -3,7 +3,7 @@ import type { ClusterSample, WatchedMember } from '@rrmq/contract';
 import { routes } from './calls/api-schemas.ts';
 import type { CallScope } from './calls/call-scope.ts';
 import { parseJson, readText, unexpected, v1Failure } from './calls/reply.ts';
-import type { StreamTransport } from './calls/stream-transport.ts';
+import type { Transport } from './calls/transport.ts';
 import { asSentence, RrmqError, plainCause, reasonOf } from './error.ts';
 
 /**
@@ -31,12 +31,12 @@ interface ReportsRequest {
  * `RrmqError` on failure.
  */
 export async function readReports(
-  streams: StreamTransport,
+  transport: Transport,
   { url, headers, scope }: ReportsRequest,
 ): Promise<readonly WatchedMember[]> {
   const request = { method: 'GET', path: routes.watchCluster.path, headers } as const;
   try {
-    const response = await streams.download(url, { ...request, signal: scope.signal });
+    const response = await transport.download(url, { ...request, signal: scope.signal });
     const head = { ...response, url };
     if (head.status !== 200)
       throw v1Failure({ ...head, body: await readText(response.body) }).error;

@@ -13,7 +13,7 @@ import type { LeaderLocator } from './calls/leader-locator.ts';
 import type { ReplayableSource } from './calls/replayable-source.ts';
 import { type AttemptResult, failed, parseJson, unexpected, v1Failure } from './calls/reply.ts';
 import type { RetryingCaller } from './calls/retrying-caller.ts';
-import type { ByteSource, StreamTransport } from './calls/stream-transport.ts';
+import type { ByteSource, Transport } from './calls/transport.ts';
 import { transferError } from './calls/transfer-error.ts';
 import { RrmqError, type RrmqErrorCode } from './error.ts';
 import { delay } from './platform/delay.ts';
@@ -43,7 +43,7 @@ export interface BackupParts {
   readonly api: ApiCaller;
   readonly caller: RetryingCaller;
   readonly leaders: LeaderLocator;
-  readonly streams: StreamTransport;
+  readonly transport: Transport;
 }
 
 interface UploadOptions {
@@ -108,7 +108,7 @@ function findLeader(
 }
 
 async function upload(
-  { api, caller, leaders, streams }: BackupParts,
+  { api, caller, leaders, transport }: BackupParts,
   url: string,
   reading: TrackedSource,
   options: UploadOptions,
@@ -126,14 +126,14 @@ async function upload(
   const signal = AbortSignal.any([end.signal, ...(options.signal ? [options.signal] : [])]);
   void abortWhenReplaced(leaders, url, end);
   try {
-    const reply = await streams.upload(url, { method: 'POST', path, headers, signal }, reading);
+    const reply = await transport.upload(url, { method: 'POST', path, headers, signal }, reading);
     if (reply.status !== 200) return v1Failure(reply);
     const parsed = parseBody(restoredSchema, parseJson(reply.body));
     return parsed.ok
       ? { kind: 'success', value: parsed.value }
       : failed(unexpected(reply, 'unknown'));
   } catch (error) {
-    if (reading.hasFailed) throw error;
+    if (reading.failure !== undefined) throw reading.failure.error;
     const cause: unknown = end.signal.aborted ? end.signal.reason : error;
     return failed(transferError(cause, { ...options, url }, 'unknown'));
   } finally {
@@ -160,7 +160,7 @@ class TrackedSource {
   readonly #source: ByteSource;
   bytes = 0;
   hasEnded = false;
-  hasFailed = false;
+  failure: { readonly error: unknown } | undefined;
 
   constructor(source: ByteSource) {
     this.#source = source;
@@ -178,7 +178,7 @@ class TrackedSource {
       }
       this.hasEnded = true;
     } catch (error) {
-      this.hasFailed = isReading;
+      if (isReading) this.failure = { error };
       throw error;
     }
   }

@@ -3,8 +3,6 @@ import type * as nodeBackup from '../src/backup.ts';
 import type * as webBackup from '../src/backup.web.ts';
 import type * as nodeSchemas from '../src/calls/api-schemas.ts';
 import type * as webSchemas from '../src/calls/api-schemas.web.ts';
-import type * as nodeStreams from '../src/calls/stream-transport.ts';
-import type * as webStreams from '../src/calls/stream-transport.web.ts';
 import type * as nodeTransport from '../src/calls/transport.ts';
 import type * as webTransport from '../src/calls/transport.web.ts';
 import type * as nodeThread from '../src/consuming/lease-thread.ts';
@@ -24,8 +22,7 @@ type Replaces<Node, Web extends Pick<Node, keyof Node>> = Web;
   | Replaces<nodeBackup.BackupClient, webBackup.BackupClient>
   | Replaces<nodeBackup.BackupVerifier, webBackup.BackupVerifier>
   | Replaces<typeof nodeSchemas, typeof webSchemas>
-  | Replaces<Omit<nodeStreams.StreamTransport, 'upload'>, webStreams.StreamTransport>
-  | Replaces<nodeTransport.Transport, webTransport.Transport>
+  | Replaces<Omit<nodeTransport.Transport, 'upload'>, webTransport.Transport>
   | Replaces<nodeThread.LeaseThread, webThread.LeaseThread>
   | Replaces<nodeThread.SharedLeaseTable, webThread.SharedLeaseTable>
   | Replaces<typeof nodeBytes, typeof webBytes>

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import os from 'node:os';
 import { join } from 'node:path';
-import type { ByteSource } from './stream-transport.ts';
+import type { ByteSource } from './transport.ts';
 
 /** Size of one read from the temporary file. */
 const READ_BYTES = 256 * 1024;

@@ -1,9 +1,11 @@
 import { Buffer } from 'node:buffer';
 import * as http from 'node:http';
 import * as https from 'node:https';
+import { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
 import { type SecureContext, createSecureContext } from 'node:tls';
 import { BYTES_CODING, headers as names, splitPayload } from '@rrmq/contract';
-import { type Got, RequestError, got } from 'got';
+import { type Got, type Request, type Response, RequestError, got } from 'got';
 import { asSentence, RrmqError, plainCause, reasonOf } from '../error.ts';
 import type { RequestReport, Settings } from '../options.ts';
 import { decodeUtf8, encodeUtf8 } from '../platform/bytes.ts';
@@ -16,7 +18,7 @@ import {
   type NoResponse,
 } from './connection.ts';
 import { lookup } from './dns-cache.ts';
-import type { RawReply } from './reply.ts';
+import { type RawReply, readText } from './reply.ts';
 import { handshakeFailure } from './tls-errors.ts';
 
 /**
@@ -27,6 +29,12 @@ const LARGE_BYTES_MIN = 64 * 1024;
 
 /** Maximum length of a text body that is joined with the headers. Longer texts are faster to encode separately. */
 const JOINED_CHARS_MAX = 4096;
+
+/**
+ * Idle timeout for a stream. This value is longer than the node's timeout, so that the node's more informative error
+ * arrives first.
+ */
+const STREAM_IDLE_MS = 90_000;
 
 /** Maximum delay of a Node.js timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -65,6 +73,19 @@ export interface RawRequest {
   readonly onHeaders?: (() => void) | undefined;
 }
 
+/** A sequence of byte chunks, such as a Node.js readable stream. */
+export type ByteSource = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+/** A request with a streamed request or response body. */
+export interface StreamRequest extends Pick<RawRequest, 'method' | 'path' | 'headers'> {
+  readonly signal: AbortSignal | undefined;
+}
+
+/** A response whose body is still arriving. Ending an iteration of `body` early closes the connection. */
+export interface StreamResponse extends Pick<RawReply, 'status' | 'headers'> {
+  readonly body: AsyncIterable<Uint8Array>;
+}
+
 interface Agents {
   readonly http: http.Agent;
   readonly https: https.Agent;
@@ -81,7 +102,10 @@ interface Target {
 
 type TransportSettings = Pick<Settings, 'answerTimeoutMs' | 'token' | 'ca' | 'logins'>;
 
-/** Sends individual HTTP requests over keep-alive connections, without retries. */
+/**
+ * Sends individual HTTP requests, without retries. The hot calls use the SDK's own connections, and all other calls use
+ * got. `transport.web.ts` implements the same interface with `fetch`.
+ */
 export class Transport {
   readonly #agents: Agents;
   readonly #got: Got;
@@ -108,11 +132,6 @@ export class Transport {
       agent: this.#agents,
       dnsLookup: lookup,
       retry: { limit: 0 },
-      timeout: {
-        lookup: CONNECT_TIMEOUT_MS,
-        connect: CONNECT_TIMEOUT_MS,
-        secureConnect: CONNECT_TIMEOUT_MS,
-      },
       throwHttpErrors: false,
       followRedirect: false,
       decompress: false,
@@ -133,11 +152,49 @@ export class Transport {
       : this.#exchangeWithGot(url, request, scope);
   }
 
-  /** Closes all connections. */
+  /** Sends a request and resolves when the response headers arrive. */
+  download(url: string, request: StreamRequest): Promise<StreamResponse> {
+    return awaitResponse(this.#openStream(url, request));
+  }
+
+  /** Uploads `source` and returns the response. The upload stops early if the node responds before all data is sent. */
+  async upload(url: string, request: StreamRequest, source: ByteSource): Promise<RawReply> {
+    const stream = this.#openStream(url, request);
+    // A failed pipeline destroys the stream, which reports the error below.
+    pipeline(Readable.from(source, { highWaterMark: 1 }), stream).catch(() => undefined);
+    const response = await awaitResponse(stream);
+    return { ...response, body: await readText(response.body), url };
+  }
+
+  /** Closes all connections except those of running downloads and uploads. */
   destroy(): void {
     this.#agents.http.destroy();
     this.#agents.https.destroy();
     for (const { pool } of this.#targets.values()) pool.destroy();
+  }
+
+  /** Starts a transfer on its own connection. */
+  #openStream(url: string, { method, path, headers, signal }: StreamRequest): Request {
+    const stream = this.#got.stream(url + path, {
+      ...this.#newConnection,
+      method,
+      headers: { ...headers, ...this.#loginHeader(url) },
+      signal,
+    });
+    const onIdle = (): void =>
+      void stream.destroy(
+        new Error(`no data was transferred for ${STREAM_IDLE_MS / 1000} seconds`),
+      );
+    stream.once('request', (outgoing: http.ClientRequest) =>
+      outgoing.setTimeout(STREAM_IDLE_MS, onIdle),
+    );
+    // got would otherwise keep the upload running and its listener on `signal`.
+    return stream.once('end', () => stream.destroy());
+  }
+
+  #loginHeader(url: string): { readonly authorization?: string } {
+    const login = this.#settings.logins.get(url);
+    return login === undefined ? {} : { authorization: login };
   }
 
   #exchangeDirectly(
@@ -160,7 +217,7 @@ export class Transport {
         onEnd: (result) => {
           forget();
           if ('cause' in result) resolve(transportError(result, url, scope));
-          else resolve(replyOf(result.status, result.headers, result.body, url));
+          else resolve(decodeReply(result.status, result.headers, result.body, url));
           transfer.end();
         },
       };
@@ -198,9 +255,8 @@ export class Transport {
     request: RawRequest,
     scope: CallScope,
   ): Promise<RawReply | RrmqError> {
-    const login = this.#settings.logins.get(url);
     const { method, body: given } = request;
-    const sent = given === undefined ? undefined : bytesOf(given);
+    const sent = given === undefined ? undefined : toBytes(given);
     const isLarge = sent !== undefined && sent.length >= LARGE_BYTES_MIN;
     const idleMs = this.#idleMs(request, isLarge);
     const path = new URL(url).pathname.replace(/\/$/, '') + request.path;
@@ -211,7 +267,7 @@ export class Transport {
         headers: {
           ...request.headers,
           ...(isLarge ? { [names.progress]: 'yes' } : {}),
-          ...(login === undefined ? {} : { authorization: login }),
+          ...this.#loginHeader(url),
         },
         signal: scope.signal,
         responseType: 'buffer',
@@ -222,15 +278,28 @@ export class Transport {
         }),
         ...(sent === undefined ? {} : { body: sent }),
         ...(IS_DENO && request.name === 'receive' ? this.#newConnection : {}),
-        timeout: { socket: idleMs },
+        timeout: {
+          lookup: CONNECT_TIMEOUT_MS,
+          connect: CONNECT_TIMEOUT_MS,
+          secureConnect: CONNECT_TIMEOUT_MS,
+          socket: idleMs,
+        },
       });
-      return replyOf(statusCode, headers, body, url);
+      return decodeReply(statusCode, headers, body, url);
     } catch (error) {
       return transportError(gotFailure(error, url), url, scope);
     } finally {
       transfer.end();
     }
   }
+}
+
+function awaitResponse(stream: Request): Promise<StreamResponse> {
+  return new Promise((resolve, reject) => {
+    stream.on('error', reject).once('response', ({ statusCode, headers }: Response) => {
+      resolve({ status: statusCode, headers, body: stream });
+    });
+  });
 }
 
 /**
@@ -249,19 +318,19 @@ function serialize(
     const whole = `${head}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
     return { chunks: [whole], isLarge: false };
   }
-  const parts = typeof body === 'string' || ArrayBuffer.isView(body) ? [bytesOf(body)] : body;
+  const parts = typeof body === 'string' || ArrayBuffer.isView(body) ? [toBytes(body)] : body;
   const length = parts.reduce((sum, part) => sum + part.length, 0);
   const isLarge = length >= LARGE_BYTES_MIN;
   if (isLarge) head += `${names.progress}: yes\r\n`;
   return { chunks: [`${head}content-length: ${length}\r\n\r\n`, ...parts], isLarge };
 }
 
-function bytesOf(body: RequestBody): Uint8Array {
+function toBytes(body: RequestBody): Uint8Array {
   if (typeof body === 'string') return encodeUtf8(body);
   return ArrayBuffer.isView(body) ? body : Buffer.concat(body);
 }
 
-function replyOf(
+function decodeReply(
   status: number,
   headers: RawReply['headers'],
   bytes: Buffer,

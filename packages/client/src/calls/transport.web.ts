@@ -5,8 +5,7 @@ import { concatBytes } from '../platform/bytes.ts';
 import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
 import type { CallScope } from './call-scope.ts';
 import { type RawReply, readText } from './reply.ts';
-import { fetchResponse } from './stream-transport.web.ts';
-import type { RawRequest } from './transport.ts';
+import type { RawRequest, StreamRequest, StreamResponse } from './transport.ts';
 
 /** Idle timeout while a response body is being transferred. TCP retransmits lost packets well within this time. */
 const IDLE_TIMEOUT_MS = 5000;
@@ -28,7 +27,7 @@ const OMITTED_HEADERS: readonly string[] = [names.forward, names.acceptEncoding]
 
 type TransportSettings = Pick<Settings, 'answerTimeoutMs' | 'token' | 'logins'>;
 
-/** Sends individual HTTP requests with `fetch`, without retries. */
+/** Sends individual HTTP requests with `fetch`, without retries. There is no `upload`, because only restores need it. */
 export class Transport {
   readonly #settings: TransportSettings;
   readonly #requests = new Set<AbortController>();
@@ -84,12 +83,18 @@ export class Transport {
     }
   }
 
+  /** Sends a request and resolves when the response headers arrive. */
+  download(url: string, request: StreamRequest): Promise<StreamResponse> {
+    const { method, path, signal = null } = request;
+    return fetchResponse(url + path, { method, headers: this.#headersFor(url, request), signal });
+  }
+
   /** Aborts the remaining requests, such as probes of nodes that do not respond. */
   destroy(): void {
     for (const request of this.#requests) request.abort();
   }
 
-  #headersFor(url: string, { headers }: RawRequest): Record<string, string> {
+  #headersFor(url: string, { headers }: RawRequest | StreamRequest): Record<string, string> {
     const { token, logins } = this.#settings;
     const login = logins.get(url);
     return {
@@ -99,6 +104,23 @@ export class Transport {
       ),
       ...(login === undefined ? {} : { authorization: login }),
     };
+  }
+}
+
+/** Calls `fetch` without following redirects, and resolves when the response headers arrive. */
+async function fetchResponse(url: string, init: RequestInit): Promise<StreamResponse> {
+  const { status, headers, body } = await fetch(url, { ...init, redirect: 'manual' });
+  return { status, headers: Object.fromEntries(headers), body: readChunks(body) };
+}
+
+/** Iterates over a stream, which Safari cannot do by itself. Ending the iteration cancels the stream. */
+async function* readChunks(body: ReadableStream<Uint8Array> | null): AsyncGenerator<Uint8Array> {
+  if (body === null) return;
+  const reader = body.getReader();
+  try {
+    for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+  } finally {
+    reader.cancel().catch(() => undefined);
   }
 }
 

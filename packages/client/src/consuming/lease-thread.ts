@@ -201,6 +201,9 @@ export class LeaseThread {
  * The entry point of the worker thread. This function is serialized with `toString()`, so it can use only Node.js
  * built-in modules and nothing from this file. Its helpers are object methods rather than named functions. A bundler
  * would wrap named functions in calls to the bundler's runtime code, which does not exist in the thread.
+ *
+ * For the same reason, the thread cannot use `Transport`. It cannot use `fetch` either, which accepts no CA certificates
+ * and cannot address the topics `.` and `..`.
  */
 function keepLeases(): void {
   const threads = process.getBuiltinModule('node:worker_threads');
