@@ -7,7 +7,12 @@ import { writeFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { defineConfig, type Options } from 'tsup';
-import { endpoints, problemSchema, v1Endpoints } from '../contract/src/index.ts';
+import {
+  endpoints,
+  listSettingFeatures,
+  problemSchema,
+  v1Endpoints,
+} from '../contract/src/index.ts';
 
 type Plugin = NonNullable<Options['esbuildPlugins']>[number];
 
@@ -170,6 +175,7 @@ export default defineConfig([
       API_SUMMARY: JSON.stringify({
         routes: summarize(v1Endpoints),
         rootRoutes: summarize(endpoints),
+        settingFeatures: listSettingFeatures(),
         problemFields: requiredFields(problemSchema),
       }),
     },

@@ -166,3 +166,5 @@ export function defined<Fields extends object>(fields: Fields): Defined<Fields> 
   const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
   return Object.fromEntries(entries) as Defined<Fields>;
 }
+
+export const isEmpty = (fields: object): boolean => Object.keys(fields).length === 0;

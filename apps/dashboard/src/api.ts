@@ -152,7 +152,7 @@ export const idempotent = (method: 'POST' | 'PATCH' = 'POST'): CallOptions => ({
 });
 
 interface Versioned {
-  /** Missing below cluster version 10. */
+  /** Missing if the cluster lacks the feature `etags`. */
   readonly etag?: string;
 }
 
@@ -170,7 +170,7 @@ export async function saveDefinition(
   try {
     await request(path, { method: 'PUT', body, headers });
   } catch (error) {
-    // Below cluster version 10, the caller's own check that the name is free has to be enough.
+    // Without the feature `etags`, the caller's own check that the name is free has to be enough.
     if (existing !== undefined || !hasCode(error, 'member-outdated')) throw error;
     await request(path, { method: 'PUT', body });
   }

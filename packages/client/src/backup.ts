@@ -7,7 +7,7 @@ import {
   type V1ReplyOf,
 } from '@rrmq/contract';
 import type { CallScope } from './calls/call-scope.ts';
-import { requestWith } from './calls/job-support.ts';
+import { requestWith } from './calls/feature-support.ts';
 import { toReplayable } from './calls/replayable-source.ts';
 import { type Failure, type AttemptResult, failed, readText, v1Failure } from './calls/reply.ts';
 import type { ByteSource, StreamResponse } from './calls/transport.ts';
@@ -117,7 +117,7 @@ export class BackupClient {
    */
   async resume(options: CallOptions = {}): Promise<Resumed> {
     checkOptions('backup.resume()', options, OPTIONS.write);
-    const feature = ['resuming a paused restore', 10] as const;
+    const feature = ['pausedRestores', 'resuming a paused restore'] as const;
     return requestWith(this.#parts.api, feature, { name: 'resumeRestored' }, options);
   }
 

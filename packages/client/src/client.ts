@@ -2,7 +2,7 @@ import type { HistoryBody, NodeStatus, WorkerBody } from '@rrmq/contract';
 import { BackupClient } from './backup.ts';
 import { ApiCaller } from './calls/api-caller.ts';
 import type { CallScope } from './calls/call-scope.ts';
-import { requestWith } from './calls/job-support.ts';
+import { requestWith } from './calls/feature-support.ts';
 import { LeaderLocator } from './calls/leader-locator.ts';
 import { LongPolls } from './calls/long-polls.ts';
 import { RetryingCaller } from './calls/retrying-caller.ts';
@@ -153,14 +153,15 @@ export class RrmqClient {
   async workers(options: ObserveOptions = {}): Promise<WorkerInfo[]> {
     checkOptions('workers()', options, OPTIONS.observe);
     const request = { name: 'listWorkers', query: { topic: options.topic } } as const;
-    return (await requestWith(this.#api, 'the list of workers', request, options)).workers;
+    return (await requestWith(this.#api, ['jobs', 'the list of workers'], request, options))
+      .workers;
   }
 
   /** Returns the throughput, backlog and timings of the last hour, oldest first. */
   async history(options: ObserveOptions = {}): Promise<History> {
     checkOptions('history()', options, OPTIONS.observe);
     const request = { name: 'getHistory', query: { topic: options.topic } } as const;
-    return requestWith(this.#api, 'the history', request, options);
+    return requestWith(this.#api, ['jobs', 'the history'], request, options);
   }
 
   /**

@@ -1,6 +1,6 @@
 import { type DeadReasons, type V1BodyOf, type V1ReplyOf, headers } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
-import { requestWith } from './calls/job-support.ts';
+import { requestWith } from './calls/feature-support.ts';
 import { checkOptions } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
@@ -39,7 +39,7 @@ export class DeadLetters {
   async reasons(options: CallOptions = {}): Promise<DeadReasons> {
     checkOptions('deadLetters.reasons()', options, OPTIONS.read);
     const request = { name: 'listDeadReasons', params: { topic: this.#topic } } as const;
-    return requestWith(this.#api, 'dead-letter reasons', request, options);
+    return requestWith(this.#api, ['jobs', 'dead-letter reasons'], request, options);
   }
 
   /** Stops the running redrive. Rejects with `no-redrive` if there is none. */

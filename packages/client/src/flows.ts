@@ -7,7 +7,7 @@ import {
   headers,
 } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
-import { explainOutdated, requestWith } from './calls/job-support.ts';
+import { explainOutdated, requestWith } from './calls/feature-support.ts';
 import type { LongPolls } from './calls/long-polls.ts';
 import { invalidCall } from './error.ts';
 import { encodeJson } from './messages/body-json.ts';
@@ -27,7 +27,7 @@ import { type Publishing, isList } from './publishing/publishing.ts';
 /** Number of flows requested per page. */
 const PAGE_LIMIT = 200;
 
-const FEATURE = 'flows';
+const FEATURE = ['flows', 'flows'] as const;
 
 /** One message of a flow. */
 export interface FlowStep<Body = unknown> extends Omit<NewMessage<Body>, 'dedupId'> {

@@ -1,5 +1,5 @@
 import type { ApiCaller } from './calls/api-caller.ts';
-import { outdatedError } from './calls/job-support.ts';
+import { outdatedError } from './calls/feature-support.ts';
 import type { LongPolls, Wait } from './calls/long-polls.ts';
 import { RrmqError, amended, asSentence, invalidCall } from './error.ts';
 import type { PublishReceipt } from './messages/message-codec.ts';
@@ -85,7 +85,7 @@ export class JobResults<Result> {
     const { body } = await api.pending.runUncounted({}, (scope) => api.call(request, scope));
     if (body.settings.retention !== undefined) return;
     const text = `Topic ${JSON.stringify(this.#topic)} has no retention, so it keeps no results. The message was not published.`;
-    throw (await outdatedError(api, 'job results')) ?? invalidCall('no-retention', text);
+    throw (await outdatedError(api, ['jobs', 'job results'])) ?? invalidCall('no-retention', text);
   }
 
   async #resultOf(id: string, wait: Wait): Promise<Result> {

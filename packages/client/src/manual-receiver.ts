@@ -1,6 +1,6 @@
 import { RECEIVE_WAIT_MS_DEFAULT } from '@rrmq/contract';
 import { ACCEPT_BYTES } from './calls/api-caller.ts';
-import { explainOutdated, sinceVersion9 } from './calls/job-support.ts';
+import { explainOutdated } from './calls/feature-support.ts';
 import type { ReplyBody } from './calls/reply.ts';
 import { Delivery } from './consuming/delivery.ts';
 import type { JobParts } from './consuming/job.ts';
@@ -48,8 +48,9 @@ export class ManualReceiver<Body> {
       const isAborted = options.signal?.aborted === true;
       if (isTracing() && !isAborted) MessagingSpan.receive(topic, [], startTime).fail(error);
       if (options.sameKey !== true && options.leaseMs !== 0) throw error;
-      const feature = sinceVersion9('sameKey and leaseMs: 0');
-      throw await explainOutdated(this.#parts.api, feature, error, options);
+      const feature = options.sameKey === true ? 'sameKeyReceives' : 'zeroLeases';
+      const usage = 'sameKey and leaseMs: 0';
+      throw await explainOutdated(this.#parts.api, [feature, usage], error, options);
     });
     // A poll that finds nothing creates no span, so that an idle loop does not fill the traces.
     if (isTracing() && deliveries.length > 0)

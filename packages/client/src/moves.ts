@@ -1,6 +1,6 @@
 import { type V1BodyOf, type V1ReplyOf, headers } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
-import { requestWith, sinceVersion9 } from './calls/job-support.ts';
+import { requestWith } from './calls/feature-support.ts';
 import { checkOptions } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
@@ -12,7 +12,7 @@ export interface MoveOptions extends CallOptions, V1BodyOf<'startMove'> {}
 /** A move task, with its `state` and the number of messages `moved` out of the `total`. */
 export type MoveTask = V1ReplyOf<'startMove'>;
 
-const FEATURE = sinceVersion9('move tasks');
+const FEATURE = ['moveTasks', 'move tasks'] as const;
 
 /** Moves a topic's ready messages to other topics, usually out of a dead-letter topic. */
 export class Moves {

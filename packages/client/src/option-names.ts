@@ -1,4 +1,5 @@
 /** The option names that each method accepts, and those it rejects. See `checkOptions`. */
+import { settingFeatures } from './calls/api-schemas.ts';
 import { ALIASES, type OptionRules, type Unsupported } from './option-check.ts';
 
 /** Adds the aliases of each option to a list of names. */
@@ -69,8 +70,14 @@ const CONSUMER_OPTIONS: readonly Unsupported[] = [
   ],
 ];
 
+/** Earlier releases ignore these settings with a warning if they are passed as options, so they must not be errors. */
+const TOLERATED_SETTINGS: readonly string[] = ['ordering', 'onExpiry', 'delayMs', 'tags'];
+
 const SETTINGS: Unsupported = [
-  'backoff concurrency deadLetterTo dedupMs dedupStrict lateAcks keys leaseMs limits maxFailures onCopied rate retention ttlMs',
+  settingFeatures
+    .map(([path]) => path)
+    .filter((path) => !path.includes('.') && !TOLERATED_SETTINGS.includes(path))
+    .join(' '),
   'Pass topic settings as the second argument.',
 ];
 

@@ -8,7 +8,7 @@ import {
 } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
 import type { CallScope } from './calls/call-scope.ts';
-import { requireJobs } from './calls/job-support.ts';
+import { requireFeature } from './calls/feature-support.ts';
 import type { LeaderLocator } from './calls/leader-locator.ts';
 import type { ReplayableSource } from './calls/replayable-source.ts';
 import { type AttemptResult, failed, parseJson, unexpected, v1Failure } from './calls/reply.ts';
@@ -66,7 +66,8 @@ export async function restoreBackup(
     const earlierError = unresolved;
     const url = await api.pending.run(options, (scope) => findLeader(parts, earlierError, scope));
     // An older node might ignore the option.
-    if (paused && tries === 1) await requireJobs(api, ['a paused restore', 10], options);
+    if (paused && tries === 1)
+      await requireFeature(api, ['pausedRestores', 'a paused restore'], options);
     const reading = new TrackedSource(source.read());
     const tried = await upload(parts, url, reading, options);
     if (tried.kind === 'success') return tried.value;

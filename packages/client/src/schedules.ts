@@ -1,7 +1,7 @@
 import { type ScheduleBody, type SchedulePage, type V1ReplyOf, headers } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
 import { scheduleNameProblem } from './calls/api-schemas.ts';
-import { requestWith } from './calls/job-support.ts';
+import { requestWith } from './calls/feature-support.ts';
 import {
   type IfMatchOptions,
   type PreconditionOptions,
@@ -12,7 +12,7 @@ import {
   type NewMessage,
   bodyOf,
   contentOf,
-  featureOfMessage,
+  messageRequirement,
   timeOf,
   withoutUndefined,
 } from './messages/message-codec.ts';
@@ -92,8 +92,9 @@ export class SchedulesClient {
       headers: await preconditionHeaders(this.#api, options),
       body,
     } as const;
-    const overlap = schedule.overlap && 'the schedule option overlap';
-    const feature = featureOfMessage(message) ?? overlap;
+    const overlap =
+      schedule.overlap && (['scheduleOverlap', 'the schedule option overlap'] as const);
+    const feature = messageRequirement(message) ?? overlap;
     try {
       return infoOf(await requestWith(this.#api, feature, request, options));
     } catch (error) {

@@ -6,7 +6,7 @@ import {
   type V1ReplyOf,
   headers,
 } from '@rrmq/contract';
-import { featureOfState, requestWith, requireJobs } from './calls/job-support.ts';
+import { stateRequirement, requestWith, requireFeature } from './calls/feature-support.ts';
 import type { LongPolls } from './calls/long-polls.ts';
 import type { Consumer } from './consuming/consumer.ts';
 import {
@@ -239,7 +239,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
       const query = { state, search, in: options.in, cursor, limit };
       const page: V1ReplyOf<'peekMessages'> = await requestWith(
         this.#parts.api,
-        featureOfState(state),
+        stateRequirement(state),
         { name: 'peekMessages', params, query },
         options,
       );
@@ -292,7 +292,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
       headers: { [headers.idempotencyKey]: randomUUID() },
       body: withoutUndefined({ to: options.to }),
     } as const;
-    return requestWith(this.#parts.api, 'replaying a message', request, options);
+    return requestWith(this.#parts.api, ['jobs', 'replaying a message'], request, options);
   }
 
   /**
@@ -303,7 +303,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     checkOptions('cancel()', options, OPTIONS.cancel);
     const frees = options.freeDedupId === true;
     // Earlier releases would ignore the parameter and cancel the message anyway.
-    if (frees) await requireJobs(this.#parts.api, 'the option freeDedupId', options);
+    if (frees)
+      await requireFeature(this.#parts.api, ['freeDedupId', 'the option freeDedupId'], options);
     const request = {
       name: 'cancelMessage',
       params: { topic: this.name, id },

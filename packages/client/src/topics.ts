@@ -7,17 +7,18 @@ import {
   type TopicPage,
   type V1BodyOf,
   type V1ReplyOf,
+  fieldAt,
   headers,
 } from '@rrmq/contract';
+import { FEATURES, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
 import type { ApiCaller, V1Request } from './calls/api-caller.ts';
-import { topicNameProblem } from './calls/api-schemas.ts';
+import { settingFeatures, topicNameProblem } from './calls/api-schemas.ts';
 import {
-  type Feature,
+  type Requirement,
   explainOutdated,
-  featureOfState,
+  stateRequirement,
   requestWith,
-  sinceVersion9,
-} from './calls/job-support.ts';
+} from './calls/feature-support.ts';
 import {
   type IfMatchOptions,
   type PreconditionOptions,
@@ -121,7 +122,7 @@ export class TopicsClient {
       body: settings,
     } as const;
     try {
-      const body = await requestWith(this.#api, featureOf(settings), request, options);
+      const body = await requestWith(this.#api, settingsRequirement(settings), request, options);
       return { ...body, created: true };
     } catch (error) {
       if (!(error instanceof RrmqError) || error.code !== 'topic-exists') throw error;
@@ -147,8 +148,8 @@ export class TopicsClient {
       headers: ifMatchHeader(options),
       body: settings,
     } as const;
-    return requestWith(this.#api, featureOf(settings), request, options).catch((error: unknown) =>
-      this.#recoverLostChange(error, request, options),
+    return requestWith(this.#api, settingsRequirement(settings), request, options).catch(
+      (error: unknown) => this.#recoverLostChange(error, request, options),
     );
   }
 
@@ -187,7 +188,7 @@ export class TopicsClient {
       headers: ifMatchHeader(options),
       body: patch,
     } as const;
-    return requestWith(this.#api, featureOf(patch, true), request, options).catch(
+    return requestWith(this.#api, settingsRequirement(patch, true), request, options).catch(
       (error: unknown) => this.#recoverLostChange(error, request, options),
     );
   }
@@ -247,7 +248,7 @@ export class TopicsClient {
         try {
           last = (await this.#api.call(request, scope)).body;
         } catch (error) {
-          const feature = featureOfState(which.state);
+          const feature = stateRequirement(which.state);
           if (last === undefined && feature !== undefined)
             throw await explainOutdated(this.#api, feature, error, { signal, timeoutMs });
           if (last === undefined || scope.end !== 'timeout') throw error;
@@ -285,7 +286,8 @@ export class TopicsClient {
       if (!mayBeOurs) throw error;
       const { sources } = await this.subscriptions(name, call).catch(() => Promise.reject(error));
       const current = sources.find((each) => each.source === source);
-      if (current === undefined || definitionOf(current) !== definitionOf(body)) throw error;
+      if (current === undefined || serializeDefinition(current) !== serializeDefinition(body))
+        throw error;
       return current;
     }
   }
@@ -343,19 +345,24 @@ export class TopicsClient {
   }
 }
 
-const VERSION_9_SETTINGS = ['deadLetterTo', 'lateAcks', 'dedupStrict', 'delayMs', 'tags'] as const;
-
-/** Names the newest feature of topic settings that earlier releases lack, if they use one. */
-function featureOf(settings: TopicPatch | null, isPatch = false): Feature | undefined {
-  const { retention, backoff, maxFailures, onCopied } = settings ?? {};
-  const newest = VERSION_9_SETTINGS.find((name) => settings?.[name] !== undefined);
-  if (newest !== undefined) return sinceVersion9(`the setting ${newest}`);
-  if (onCopied === 'remove-all') return sinceVersion9('onCopied: "remove-all"');
-  if (retention !== undefined) return 'the setting retention';
-  if (backoff?.jitter !== undefined) return 'the setting backoff.jitter';
-  const isUnlimited =
-    maxFailures === null ? !isPatch : maxFailures === 'unlimited' || maxFailures === Infinity;
-  return isUnlimited ? 'unlimited retries' : undefined;
+/** Returns the newest feature that these settings require, if any. */
+function settingsRequirement(
+  settings: TopicPatch | null,
+  isPatch = false,
+): Requirement | undefined {
+  const { maxFailures } = settings ?? {};
+  const isUnlimited = maxFailures === null ? !isPatch : maxFailures === Infinity;
+  const normalized = isUnlimited ? { ...settings, maxFailures: 'unlimited' } : settings;
+  let newest: Requirement | undefined;
+  for (const [path, feature, value] of settingFeatures) {
+    const given = fieldAt(normalized, path);
+    // Older features cannot be checked, because a cluster that reports no version may have them.
+    const version = newest === undefined ? UNRECORDED_VERSION_MAX : FEATURES[newest[0]];
+    if (given === undefined || given !== (value ?? given) || has({ version }, feature)) continue;
+    const usage = value === undefined ? `the setting ${path}` : `${path}: "${value}"`;
+    newest = [feature, path === 'maxFailures' ? 'unlimited retries' : usage];
+  }
+  return newest;
 }
 
 function subscriptionParams(topic: string, source: string): Record<string, string> {
@@ -365,7 +372,7 @@ function subscriptionParams(topic: string, source: string): Record<string, strin
 }
 
 /** Returns a text that is equal for equal subscription settings. */
-const definitionOf = ({ filter = {}, whenFull = 'refuse' }: SubscribeBody): string =>
+const serializeDefinition = ({ filter = {}, whenFull = 'refuse' }: SubscribeBody): string =>
   JSON.stringify([whenFull, Object.entries(filter).map((condition) => condition.flat())]);
 
 /** Returns the query parameters for the `dryRun` option. */

@@ -1,5 +1,4 @@
-/** The default `limits.maxInFlight`, which protects the cluster rather than limiting the application's work. */
-const MAX_IN_FLIGHT_DEFAULT = 20_000;
+import { BURST_MAX, MAX_IN_FLIGHT_DEFAULT } from './limits.ts';
 
 interface Limits {
   readonly concurrency?: number | null | undefined;
@@ -29,3 +28,10 @@ export function hasDeliveryLimits({ concurrency, rate, limits, keys }: DeliveryL
 const limitsKey = ({ concurrency, rate }: Limits): boolean => isSet(rate) || (concurrency ?? 1) > 1;
 
 const isSet = (limit: unknown): boolean => limit !== undefined && limit !== null;
+
+/**
+ * Returns the default burst size, which is the number of deliveries that the rate allows in 100 ms, or in one
+ * period if that is shorter. This spreads deliveries evenly without needing a very fast timer.
+ */
+export const defaultBurst = ({ limit, periodMs }: { limit: number; periodMs: number }): number =>
+  Math.min(Math.ceil((limit * 100) / periodMs), limit, BURST_MAX);

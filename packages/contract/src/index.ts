@@ -228,20 +228,20 @@ export {
   /** @internal */ emptyTopicStats,
   /** @internal */ type PutTopicBody,
   /** @internal */ putTopicBodySchema,
+  /** @internal */ type RateBody,
   /** @internal */ type TopicBody,
   /** @internal */ topicSchema,
   /** @internal */ type TopicSettingsBody,
   /** @internal */ type TopicStatsBody,
 } from './calls/topic-body.ts';
 export {
-  /** @internal */ defaultBurst,
-  /** @internal */ type RateBody,
-} from './calls/topic-limits.ts';
-export {
   /** @internal */ type TopicPage,
   /** @internal */ topicPageSchema,
 } from './calls/topics.ts';
-export { /** @internal */ hasDeliveryLimits } from './delivery-limits.ts';
+export {
+  /** @internal */ defaultBurst,
+  /** @internal */ hasDeliveryLimits,
+} from './delivery-limits.ts';
 export {
   /** @internal */ durationText,
   /** @internal */ readDuration,
@@ -252,6 +252,7 @@ export {
   /** @internal */ formatErrorHeader,
   /** @internal */ outcomeOfStatus,
 } from './error-codes.ts';
+export { /** @internal */ fieldAt } from './field-path.ts';
 export {
   /** @internal */ allMessageStates,
   /** @internal */ flowStates,
@@ -288,6 +289,17 @@ export {
   /** @internal */ parseProducerHeaders,
 } from './producer-identity.ts';
 export { /** @internal */ readSize, /** @internal */ sizeText } from './sizes.ts';
+export {
+  /** @internal */ buildSettings,
+  /** @internal */ type FieldFeature,
+  /** @internal */ listSettingFeatures,
+  /** @internal */ type SettingPath,
+  /** @internal */ type SwitchName,
+  /** @internal */ switchNames,
+  /** @internal */ TOPIC_SETTINGS,
+  /** @internal */ type TopicSetting,
+  /** @internal */ topicSettings,
+} from './topic-settings.ts';
 export {
   /** @internal */ problemCodesOf,
   /** @internal */ restoredSchema,

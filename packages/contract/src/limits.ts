@@ -71,6 +71,8 @@ export const FAILURES_MAX = 1000;
 
 /** Maximum value of a topic's `maxInFlight`. */
 export const IN_FLIGHT_MAX = 100_000;
+/** The default `limits.maxInFlight`, which protects the cluster rather than limiting the application's work. */
+export const MAX_IN_FLIGHT_DEFAULT = 20_000;
 
 /** Priorities range from 0 to this value. Higher priorities are delivered first. */
 export const PRIORITY_MAX = 9;
@@ -90,8 +92,8 @@ export const ATTRIBUTES_BYTES_MAX = 16_384;
 export const REASON_BYTES_MAX = 512;
 
 /**
- * Maximum size of the reason in a nack or reject, which is enough for a stack trace with its causes. Below cluster
- * version 6, the limit is `REASON_BYTES_MAX`.
+ * Maximum size of the reason in a nack or reject, which is enough for a stack trace with its causes. Without the
+ * feature `longReasons`, the limit is `REASON_BYTES_MAX`.
  */
 export const FAILURE_REASON_BYTES_MAX = 4096;
 

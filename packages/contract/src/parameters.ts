@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { backoffFields, maxFailuresSchema } from './calls/retries.ts';
+import { FEATURES } from './features/features.ts';
 import {
   type ParsedBody,
   allMessageStates,
@@ -223,8 +224,7 @@ export const v1Parameters = {
     in: 'query',
     name: 'paused',
     schema: trueOrFalse,
-    summary:
-      'If `true`, all schedules and receiving from all topics start paused. Needs cluster version 10.',
+    summary: `If \`true\`, all schedules and receiving from all topics start paused. Needs cluster version ${FEATURES.pausedRestores}.`,
   },
   credit: {
     in: 'query',

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { type RrmqCommand, defined } from '../command.ts';
+import { type RrmqCommand, defined, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import type { Context } from '../session.ts';
 import { field } from '../terminal/drawing.ts';
@@ -10,7 +10,6 @@ import {
   collectAttributes,
   readBody,
 } from './publish/one-message.ts';
-import { isEmpty } from './topic-settings.ts';
 
 interface ChangeOptions extends BodyOptions {
   readonly priority?: number;

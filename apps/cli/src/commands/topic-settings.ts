@@ -1,155 +1,226 @@
+// Derives the options and the output of `rrmq topic` from the contract's table of topic settings.
 import type { TopicInfo, TopicPatch } from '@rrmq/client';
-import type { RrmqCommand } from '../command.ts';
+import {
+  BURST_MAX,
+  type RateBody,
+  type SettingPath,
+  TOPIC_SETTINGS,
+  type TopicSetting,
+  buildSettings,
+  fieldAt,
+  readDuration,
+  topicSettings,
+} from '@rrmq/contract';
+import { InvalidArgumentError, Option } from 'commander';
+import { type RrmqCommand, defined, isEmpty } from '../command.ts';
+import { usageFailure } from '../failure.ts';
 import type { Facts } from '../output.ts';
 import {
   formatBytes,
   formatDuration,
   parseBytes,
   parseDuration,
-  parseLongDuration,
   parseInteger,
   parseJitter,
+  parseLongDuration,
   parseMaxFailures,
 } from '../units.ts';
+import { collectAttributes } from './publish/one-message.ts';
+import { type LimitOptions, collectKeys, parseRateLimit } from './topic-limits.ts';
 
-/** Option value that resets a setting to its default. For most limits, the default is no limit. */
-const DEFAULT = 'default';
+type Settings = TopicInfo['settings'];
+type Parser = (text: string) => unknown;
 
-type Given<Value = number> = Value | typeof DEFAULT;
-
-/** Command-line options for topic settings. */
-export interface SettingOptions {
-  readonly lease?: Given;
-  readonly maxFailures?: Given<number | 'unlimited'>;
-  readonly ttl?: Given;
-  readonly onExpiry?: 'dead-letter' | 'discard';
-  readonly dedup?: Given;
-  readonly backoff?: Given;
-  readonly backoffMax?: Given;
-  readonly jitter?: Given;
-  readonly maxMessages?: Given;
-  readonly maxBytes?: Given;
-  readonly maxMessageBytes?: Given;
-  readonly maxInFlight?: Given;
-  readonly overflow?: 'reject' | 'drop-oldest' | 'dead-letter';
+/** The options that depend on each other. All other options are read through the table. */
+export interface SettingOptions extends LimitOptions {
+  readonly deadLetterTo?: string;
+  readonly restartTtl?: 'on' | 'off';
+  readonly tag?: Readonly<Record<string, string>>;
+  readonly removeTag?: readonly string[];
 }
 
-const parseCount = parseInteger(1, 1e15);
+/** The upper bound of a count that has no bound of its own. `parseInteger` reads at most 15 digits. */
+const COUNT_MAX = 1e15;
 
-const numbers: readonly [flags: string, description: string, parse: (text: string) => unknown][] = [
-  [
-    '--lease <duration>',
-    'Time a consumer has to process a message, 1s to 12h (default: 30s)',
-    parseDuration,
-  ],
-  [
-    '--max-failures <n>',
-    'Number of failures before a message is dead-lettered, 1 to 1000 or "unlimited" (default: 10)',
-    parseMaxFailures,
-  ],
-  ['--ttl <duration>', 'Time to live for messages, e.g. 7d (default: none)', parseLongDuration],
-  ['--dedup <duration>', 'Deduplication window, up to 7d (default: 5m)', parseLongDuration],
-  [
-    '--backoff <duration>',
-    'Delay before the first retry; doubles with each failure (default: 1s)',
-    parseLongDuration,
-  ],
-  ['--backoff-max <duration>', 'Maximum delay between retries (default: 1m)', parseLongDuration],
-  [
-    '--jitter <fraction>',
-    'Shorten each retry delay by a random share of up to this, 0 to 1 (default: 0)',
-    parseJitter,
-  ],
-  ['--max-messages <n>', 'Maximum number of messages in the topic (default: no limit)', parseCount],
-  [
-    '--max-bytes <size>',
-    'Maximum total size of message bodies, e.g. 1GiB (default: no limit)',
-    parseBytes,
-  ],
-  [
-    '--max-message-bytes <size>',
-    'Maximum size of one message body, e.g. 256KiB (default: no topic limit)',
-    parseBytes,
-  ],
-  [
-    '--max-in-flight <n>',
-    'Maximum number of leased messages, up to 100000 (default: 20000)',
-    parseCount,
-  ],
-];
-
-/** Adds an option for each setting. */
-export function addSettingOptions(command: RrmqCommand): RrmqCommand {
-  for (const [flags, description, parse] of numbers) {
-    const parser = (text: string): unknown =>
-      text === 'none' || text === DEFAULT ? DEFAULT : parse(text);
-    command.option(flags, description, parser);
-  }
-  return command
-    .choice('--on-expiry <what>', 'What to do with an expired message (default: dead-letter)', [
-      'dead-letter',
-      'discard',
-    ])
-    .choice(
-      '--overflow <what>',
-      'What to do when a message is published to a full topic (default: reject)',
-      ['reject', 'drop-oldest', 'dead-letter'],
-    );
-}
-
-/** Builds a settings patch from the options that the user passed. */
-export function patchOf(options: SettingOptions): TopicPatch {
-  const { lease: leaseMs, maxFailures, ttl: ttlMs, onExpiry, dedup: dedupMs } = options;
-  const { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow } = options;
-  const backoff = given({
-    initialMs: options.backoff,
-    maxMs: options.backoffMax,
-    jitter: options.jitter,
-  });
-  const limits = given({ maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow });
-  return {
-    ...given({ leaseMs, maxFailures, ttlMs, onExpiry, dedupMs }),
-    ...(isEmpty(backoff) ? {} : { backoff }),
-    ...(isEmpty(limits) ? {} : { limits }),
-  };
-}
-
-export function isEmpty(patch: object): boolean {
-  return Object.keys(patch).length === 0;
-}
-
-type Patched<Fields> = {
-  [Name in keyof Fields]?: Exclude<Fields[Name], undefined | typeof DEFAULT> | null;
+/** The settings that are parsed differently from others of their kind. The node checks any remaining bounds. */
+const PARSERS: Partial<Record<SettingPath, Parser>> = {
+  leaseMs: parseDuration,
+  'limits.maxInFlight': parseInteger(1, COUNT_MAX),
+  'retention.completedMs': (text) => {
+    const [min, max] = TOPIC_SETTINGS['retention.completedMs'].bounds;
+    const ms = readDuration(text) ?? 0;
+    if (ms >= min && ms <= max) return ms;
+    const range = `from ${formatDuration(min)} to ${formatDuration(max)}`;
+    throw new InvalidArgumentError(`It must be "none" or a duration ${range}, such as 7d.`);
+  },
 };
 
-/**
- * Converts option values to a patch. Options that were not passed are dropped, and `default` becomes `null`, which
- * resets the setting.
- */
-function given<Fields extends object>(fields: Fields): Patched<Fields> {
-  const entries = Object.entries(fields)
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]: [string, unknown]) => [name, value === DEFAULT ? null : value] as const);
-  return Object.fromEntries(entries) as Patched<Fields>;
+const isKeyword = (value: unknown): boolean => value === 'none' || value === 'default';
+
+/** Lets the keywords pass as text, because Commander would replace a `null` from a parser with an empty string. */
+const orKeyword =
+  (parse: Parser): Parser =>
+  (text) =>
+    isKeyword(text) ? text : parse(text);
+
+/** Adds the options that `topic create` and `topic set` share. */
+export const addSettingOptions = (command: RrmqCommand): RrmqCommand =>
+  topicSettings.reduce(addOption, command);
+
+function addOption(command: RrmqCommand, setting: TopicSetting): RrmqCommand {
+  if (setting.flag === null) return command;
+  const { flag, path } = setting;
+  const help = setting.help + describeDefault(setting);
+  const addNumber = (argument: string, parse: Parser): RrmqCommand =>
+    command.option(`${flag} <${argument}>`, help, orKeyword(PARSERS[path] ?? parse));
+  switch (setting.kind) {
+    case 'duration':
+      return addNumber('duration', parseLongDuration);
+    case 'count':
+      return addNumber('n', parseInteger(setting.bounds[0], setting.bounds[1] ?? COUNT_MAX));
+    case 'size':
+      return addNumber('size', parseBytes);
+    case 'failures':
+      return addNumber('n', parseMaxFailures);
+    case 'fraction':
+      return addNumber('fraction', parseJitter);
+    case 'rate':
+      return addNumber('n/duration', parseRateLimit).option(
+        `${flag.replace('rate', 'burst')} <n>`,
+        `Number of back-to-back deliveries that ${flag} allows. A value above the default can exceed the rate (default: the number that the rate allows in 100ms, rounded up, at most the limit)`,
+        orKeyword(parseInteger(1, BURST_MAX)),
+      );
+    case 'choice':
+      return command.choice(`${flag} <what>`, help, Object.keys(setting.choices));
+    case 'switch':
+      return command.choice(`${flag} <switch>`, help, ['on', 'off']);
+    case 'topic':
+      return command.option(`${flag} <topic>`, help);
+    case 'exceptions':
+      return command.repeatable(`${flag} <key>`, help, collectKeys);
+    case 'tags':
+      return command.repeatable(`${flag} <name=value>`, help, collectAttributes);
+  }
 }
 
-/** Returns a display row for each topic setting. */
-export function settingFacts({ settings }: Pick<TopicInfo, 'settings'>): Facts {
-  const { backoff, limits } = settings;
-  const bound = (value: number | null, show: (value: number) => string): string =>
-    value === null ? 'none' : show(value);
-  return [
-    ['lease', formatDuration(settings.leaseMs)],
-    ['max failures', String(settings.maxFailures ?? 'unlimited')],
-    ['backoff', formatDuration(backoff.initialMs)],
-    ['backoff max', formatDuration(backoff.maxMs)],
-    ['ttl', bound(settings.ttlMs, formatDuration)],
-    ['on expiry', settings.onExpiry],
-    ['dedup', formatDuration(settings.dedupMs)],
-    ['max messages', bound(limits.maxMessages, String)],
-    ['max bytes', bound(limits.maxBytes, formatBytes)],
-    ['max message bytes', bound(limits.maxMessageBytes, formatBytes)],
-    ['max in flight', String(limits.maxInFlight)],
-    ['overflow', limits.overflow],
-  ];
+function describeDefault({ kind, default: value }: TopicSetting): string {
+  if (typeof value === 'object') return '';
+  if (kind === 'switch') return ' (default: off)';
+  return ` (default: ${kind === 'duration' && value === 0 ? 'none' : formatValue(kind, value)})`;
+}
+
+/**
+ * Converts the options to a patch, except for those that `buildLimitPatch` converts. A setting that is reset or turned
+ * off becomes `null`, which earlier releases also accept. `before` is omitted for a new topic.
+ * @throws {Failure} if the options conflict, or if `--restart-ttl on` has no dead-letter topic to apply to.
+ */
+export function buildPatch(options: SettingOptions, before?: Settings): TopicPatch {
+  const patch: TopicPatch = buildSettings(({ path, kind, flag }) => {
+    if (flag === null || kind === 'rate' || path.startsWith('keys.')) return undefined;
+    const given = fieldAt(options, new Option(flag).attributeName());
+    if (kind === 'switch') return given && (given === 'on' || null);
+    return kind !== 'choice' && isKeyword(given) ? null : given;
+  });
+  return defined({
+    ...patch,
+    retention: patch.retention && buildRetentionPatch(patch.retention, before),
+    tags: buildTagsPatch(options),
+    deadLetterTo: buildDeadLetterPatch(options, before),
+  });
+}
+
+/** Returns the changed bounds, or turns retention off if they remove the last bound. */
+function buildRetentionPatch(bounds: object, before?: Settings): TopicPatch['retention'] {
+  const after = Object.values({ ...before?.retention, ...bounds });
+  if (after.some((bound) => bound !== null)) return bounds;
+  return before?.retention === undefined ? undefined : null;
+}
+
+function buildTagsPatch(options: SettingOptions): TopicPatch['tags'] {
+  const both = options.removeTag?.find((name) => Object.hasOwn(options.tag ?? {}, name));
+  if (both !== undefined) {
+    const what = `Tag "${both}" was passed to both --tag and --remove-tag.`;
+    throw usageFailure(what, 'Remove one of the two options.');
+  }
+  const removed = (options.removeTag ?? []).map((name) => [name, null] as const);
+  const tags = { ...Object.fromEntries(removed), ...options.tag };
+  return isEmpty(tags) ? undefined : tags;
+}
+
+function buildDeadLetterPatch(
+  { deadLetterTo, restartTtl }: SettingOptions,
+  before: Settings | undefined,
+): TopicPatch['deadLetterTo'] {
+  if ((deadLetterTo ?? restartTtl) === undefined) return undefined;
+  const topic = deadLetterTo === 'none' ? undefined : (deadLetterTo ?? before?.deadLetterTo?.topic);
+  if (topic !== undefined) return { topic, ...(restartTtl && { restartTtl: restartTtl === 'on' }) };
+  if (restartTtl !== 'on') return null;
+  throw usageFailure('--restart-ttl needs a dead-letter topic.', 'Add --dead-letter-to TOPIC.');
+}
+
+function formatValue(kind: TopicSetting['kind'], value: unknown): string | undefined {
+  if (value === undefined || typeof value === 'string') return value;
+  if (value === null) return kind === 'failures' ? 'unlimited' : 'none';
+  if (typeof value === 'boolean') return value ? 'on' : undefined;
+  if (typeof value === 'number') {
+    if (kind === 'duration') return formatDuration(value);
+    return kind === 'size' ? formatBytes(value) : String(value);
+  }
+  const { limit, periodMs, burst } = value as RateBody;
+  return `${limit}/${formatDuration(periodMs)}, burst ${burst}`;
+}
+
+/** Returns the display rows of one setting. A row has no text if the node omitted the setting. */
+function describeSetting({ path, kind, flag }: TopicSetting, settings: Settings): Facts {
+  if (flag === null) return [];
+  if (kind === 'tags')
+    return Object.entries(settings.tags ?? {}).map(([name, value]) => [`tag ${name}`, value]);
+  if (kind === 'exceptions') {
+    return Object.entries(settings.keys?.exceptions ?? {}).flatMap(([key, own]): Facts => [
+      [`concurrency of ${key}`, formatValue('count', own.concurrency)],
+      [`rate of ${key}`, formatValue('rate', own.rate)],
+    ]);
+  }
+  const name = flag.slice(2).replaceAll('-', ' ').replace('dead letter', 'dead-letter');
+  return [[name, formatValue(kind, fieldAt(settings, path))]];
+}
+
+/** The settings that every topic shows. The others follow them, and only if they differ from their defaults. */
+const BASIC = topicSettings.filter(({ feature }) => feature === 'base');
+const OPTIONAL = topicSettings.filter((each) => !BASIC.includes(each));
+
+const isLimit = ({ path, feature }: TopicSetting): boolean =>
+  feature === 'deliveryLimits' || path === 'onCopied';
+
+const describeCustom = (list: readonly TopicSetting[], settings: Settings): Facts =>
+  list
+    .filter((each) => fieldAt(settings, each.path) !== each.default)
+    .flatMap((each) => describeSetting(each, settings))
+    .filter(([, text]) => text !== undefined);
+
+/** Returns display rows for the delivery limits and `onCopied`, if they differ from their defaults. */
+export const customLimitFacts = (settings: Settings): Facts =>
+  describeCustom(OPTIONAL.filter(isLimit), settings);
+
+/** Returns the display rows for the settings in `topic show`. */
+export function settingFacts(settings: Settings): Facts {
+  const basic = BASIC.flatMap((each) => describeSetting(each, settings));
+  const others = OPTIONAL.filter((each) => !isLimit(each));
+  return [...basic, ...describeCustom(others, settings), ...customLimitFacts(settings)];
+}
+
+/** Returns a row such as `1m → 30s` for each setting that changed. `inherited` describes a key without an exception. */
+export function changeFacts(before: Settings, after: Settings, inherited: string): Facts {
+  return [...BASIC, ...OPTIONAL].flatMap((setting): Facts => {
+    const absent = setting.kind === 'exceptions' ? inherited : 'none';
+    const earlier = new Map(describeSetting(setting, before));
+    const later = new Map(describeSetting(setting, after));
+    return [...new Set([...later.keys(), ...earlier.keys()])].flatMap((name): Facts => {
+      const [from, to] = [earlier.get(name) ?? absent, later.get(name) ?? absent];
+      // "none" can also be the value of a tag or the name of a topic.
+      const isText = setting.kind === 'tags' || setting.kind === 'topic';
+      const isSame = isText ? earlier.get(name) === later.get(name) : from === to;
+      return isSame ? [] : [[name, `${from} → ${to}`]];
+    });
+  });
 }

@@ -1,5 +1,5 @@
 import type { PauseOptions, TopicInfo, TopicSummary } from '@rrmq/client';
-import type { RrmqCommand } from '../command.ts';
+import { type RrmqCommand, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { type MessageState, countIn } from '../message-content.ts';
 import type { Facts, Output } from '../output.ts';
@@ -9,32 +9,14 @@ import { formatAge, formatBytes, formatCount } from '../units.ts';
 import { type DestroyOptions, addPurge, confirm } from './purge.ts';
 import { addSubscriptionCommands, subscriptionFacts, subscriptionsOf } from './subscriptions.ts';
 import { addDelete } from './topic-delete.ts';
-import {
-  type FeatureOptions,
-  addFeatureOptions,
-  featureFacts,
-  featurePatchOf,
-} from './topic-features.ts';
-import {
-  type RetentionOptions,
-  addRetentionOptions,
-  optionalFacts,
-  retentionPatchOf,
-} from './topic-jobs.ts';
-import {
-  type LimitOptions,
-  addLimitOptions,
-  customLimitFacts,
-  collectKeys,
-  limitFacts,
-  limitPatchOf,
-} from './topic-limits.ts';
+import { buildLimitPatch, collectKeys } from './topic-limits.ts';
 import { LOSSES_QUESTION, findLosses } from './topic-losses.ts';
 import {
   type SettingOptions,
   addSettingOptions,
-  isEmpty,
-  patchOf,
+  buildPatch,
+  changeFacts,
+  customLimitFacts,
   settingFacts,
 } from './topic-settings.ts';
 
@@ -133,10 +115,7 @@ Examples:
         ['topic', name],
         [
           ...countFacts(info, session.output),
-          ...settingFacts(info),
-          ...optionalFacts(info.settings).filter(([, text]) => text !== 'none'),
-          ...featureFacts(info.settings),
-          ...customLimitFacts(info.settings),
+          ...settingFacts(info.settings),
           ...subscriptionFacts(name, subscriptions, session.output),
         ],
       );
@@ -188,9 +167,6 @@ function countFacts(info: TopicInfo, output: Output): Facts {
   ];
 }
 
-const addSettings = (command: RrmqCommand): RrmqCommand =>
-  addFeatureOptions(addLimitOptions(addRetentionOptions(addSettingOptions(command))));
-
 function addCreate(topic: RrmqCommand): void {
   const create = topic
     .command('create')
@@ -198,7 +174,7 @@ function addCreate(topic: RrmqCommand): void {
     .argument('<name...>', 'Topic names, each 1 to 4096 bytes long')
     .option('--if-not-exists', 'Leave existing topics unchanged instead of failing')
     .option('--dry-run', 'Show what would be created without creating it');
-  addSettings(create)
+  addSettingOptions(create)
     .details(`
 Topics are created in order, and the command stops at the first error.
 
@@ -212,19 +188,12 @@ Examples:
   $ rrmq topic create emails --concurrency 20 --rate 100/1m --key-rate 5/1m`)
     .runConnected(async ({ client, output, call }, names: string[], options: CreateOptions) => {
       const { ifNotExists = false, dryRun = false } = options;
-      const limits: object = limitPatchOf(options);
+      const limits: object = buildLimitPatch(options);
       const list = output.list<{ topic: string; created: boolean }>((row) =>
         output.isInteractive ? createdText(row.topic, row.created, dryRun) : row.topic,
       );
       try {
-        const settings = {
-          ...withoutNulls({
-            ...patchOf(options),
-            ...retentionPatchOf(options),
-            ...featurePatchOf(options),
-          }),
-          ...limits,
-        };
+        const settings = { ...withoutNulls(buildPatch(options)), ...limits };
         for (const name of names) {
           const createOptions = { ...call, ifNotExists, dryRun };
           const { created } = await client.topics.create(name, settings, createOptions);
@@ -261,7 +230,7 @@ function addSet(topic: RrmqCommand): void {
     .description("Change a topic's settings")
     .option('--dry-run', 'Show what would change without changing it')
     .option('--yes', 'Skip the confirmation prompt for settings that delete messages');
-  addSettings(set)
+  addSettingOptions(set)
     .repeatable('--remove-tag <name>', 'Remove a tag (repeatable)', collectKeys)
     .repeatable(
       '--remove-exception <key>',
@@ -291,10 +260,8 @@ Examples:
       const { io, client, output, call } = session;
       const before = await client.topics.get(name, call);
       const patch = {
-        ...patchOf(options),
-        ...retentionPatchOf(options, before.settings),
-        ...limitPatchOf(options, before.settings),
-        ...featurePatchOf(options, before.settings),
+        ...buildLimitPatch(options, before.settings),
+        ...buildPatch(options, before.settings),
       };
       const request = { ...call, ifMatch: before };
       const preview = await client.topics.update(name, patch, { ...request, dryRun: true });
@@ -302,7 +269,8 @@ Examples:
       for (const loss of losses) warn(io, loss);
       if (losses.length > 0 && !dryRun && !yes) await confirm(io, LOSSES_QUESTION);
       const after = dryRun ? preview : await client.topics.update(name, patch, request);
-      const changed = changes(before, after, output);
+      const inherited = output.wording({ table: 'same as other keys', plain: 'as all keys' });
+      const changed = changeFacts(before.settings, after.settings, inherited);
       if (changed.length > 0 || !output.isTable) {
         await output.facts(after, ['topic', name], changed);
       }
@@ -311,29 +279,7 @@ Examples:
     });
 }
 
-interface SetOptions
-  extends SettingOptions, RetentionOptions, LimitOptions, FeatureOptions, DestroyOptions {}
-
-/** Returns a row such as `1m → 30s` for each setting that changed. */
-function changes(before: TopicInfo, after: TopicInfo, output: Output): Facts {
-  const factsOf = (info: TopicInfo): Facts => [
-    ...settingFacts(info),
-    ...optionalFacts(info.settings),
-    ...limitFacts(info.settings),
-  ];
-  const asOtherKeys = output.wording({ table: 'same as other keys', plain: 'as all keys' });
-  return [
-    ...differences(factsOf(before), factsOf(after), asOtherKeys),
-    ...differences(featureFacts(before.settings), featureFacts(after.settings), 'none'),
-  ];
-}
-
-function differences(before: Facts, after: Facts, absent: string): Facts {
-  const [earlier, later] = [new Map(before), new Map(after)];
-  return [...new Set([...later.keys(), ...earlier.keys()])]
-    .filter((name) => earlier.get(name) !== later.get(name))
-    .map((name) => [name, `${earlier.get(name) ?? absent} → ${later.get(name) ?? absent}`]);
-}
+interface SetOptions extends SettingOptions, DestroyOptions {}
 
 function addPause(topic: RrmqCommand, verb: 'pause' | 'resume', description: string): RrmqCommand {
   return topic

@@ -1,19 +1,20 @@
-import { type TopicSettingsBody, durationText } from '@rrmq/contract';
+import { TOPIC_SETTINGS, type TopicSettingsBody, durationText, switchNames } from '@rrmq/contract';
 import { Name } from '../components/name.tsx';
 import { topicHref } from '../route.ts';
 
 /** Lists the optional settings that are on, and the tags. */
 export function Features(settings: TopicSettingsBody) {
-  const { deadLetterTo, lateAcks, dedupStrict, delayMs, tags = {} } = settings;
+  const { deadLetterTo, delayMs, tags = {} } = settings;
   const features = Object.entries({
-    'Dead-letter topic': deadLetterTo && (
+    [TOPIC_SETTINGS['deadLetterTo.topic'].label]: deadLetterTo && (
       <a href={topicHref(deadLetterTo.topic)}>
         <Name text={deadLetterTo.topic} />
       </a>
     ),
-    'Default delay': delayMs && durationText(delayMs),
-    'Late acks': lateAcks && 'on',
-    'Strict deduplication': dedupStrict && 'on',
+    [TOPIC_SETTINGS.delayMs.label]: delayMs && durationText(delayMs),
+    ...Object.fromEntries(
+      switchNames.map((name) => [TOPIC_SETTINGS[name].label, settings[name] && 'on']),
+    ),
   }).filter(([, value]) => value !== undefined);
   if (features.length + Object.keys(tags).length === 0) return null;
   return (

@@ -1,6 +1,6 @@
 // The rate and concurrency fields of the settings dialog. Each field name has one of three prefixes: `topic`, `keys`,
 // or the row number of a per-key exception.
-import type { TopicSettingsBody } from '@rrmq/contract';
+import { TOPIC_SETTINGS, type TopicSettingsBody, defaultBurst } from '@rrmq/contract';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Choice, NumberField, RateField, rateOf } from '../components/fields.tsx';
 import { Field, editedTextOf, numberOf, textOf } from '../components/forms.tsx';
@@ -38,7 +38,7 @@ function PairFields({ prefix, pair }: { prefix: string; pair: LimitPair }) {
     <div class="fields">
       <NumberField
         name={`${prefix}.concurrency`}
-        label="Concurrency"
+        label={TOPIC_SETTINGS.concurrency.label}
         min={1}
         placeholder="no limit"
         value={pair.concurrency}
@@ -52,8 +52,8 @@ function PairFields({ prefix, pair }: { prefix: string; pair: LimitPair }) {
  * Returns the burst size, or `undefined` if the burst size is the default for this rate. The form field then stays
  * empty, so the default is recalculated when the user changes the rate.
  */
-const customBurst = ({ limit, periodMs, burst }: Rate): number | undefined =>
-  burst === Math.min(Math.ceil((limit * 100) / periodMs), limit, 100_000) ? undefined : burst;
+const customBurst = (rate: Rate): number | undefined =>
+  rate.burst === defaultBurst(rate) ? undefined : rate.burst;
 
 function RateFields(props: { prefix: string; rate: LimitPair['rate']; required?: boolean }) {
   const { prefix, rate, required = false } = props;
@@ -61,7 +61,7 @@ function RateFields(props: { prefix: string; rate: LimitPair['rate']; required?:
     <>
       <RateField
         name={`${prefix}.rate`}
-        label="Rate"
+        label={TOPIC_SETTINGS.rate.label}
         placeholder={required ? '100/min' : 'no limit'}
         required={required}
         value={rate}
@@ -96,7 +96,7 @@ function Exceptions(props: Pick<KeySettings, 'exceptions'> & Pick<Props, 'onEdit
   };
   return (
     <fieldset>
-      <legend>Exceptions for specific keys</legend>
+      <legend>{TOPIC_SETTINGS['keys.exceptions'].label}</legend>
       <ul class="exceptions">
         {rows.map((row) => (
           <li key={row}>
@@ -213,7 +213,7 @@ function ExceptionFields({ prefix, name, own }: { prefix: string; name: string; 
   );
 }
 
-function pairOf(form: FormData, prefix: string) {
+function readLimitPair(form: FormData, prefix: string) {
   const given = (name: string) => numberOf(form, `${prefix}.${name}`);
   const isInherited = (name: string) => textOf(form, `${prefix}.${name}Mode`) === 'same';
   const rate = rateOf(form, `${prefix}.rate`);
@@ -226,7 +226,7 @@ function pairOf(form: FormData, prefix: string) {
 }
 
 /** Reads the settings entered in `LimitFields` from the form. */
-export function limitsOf(form: FormData, { keys }: TopicSettingsBody): object {
+export function readLimits(form: FormData, { keys }: TopicSettingsBody): object {
   if (keys === undefined) return {};
   const known = Object.entries(keys.exceptions);
   const exceptions = new Map<string, object>();
@@ -236,10 +236,10 @@ export function limitsOf(form: FormData, { keys }: TopicSettingsBody): object {
     const key = isEdited ? editedTextOf(form, `${row}.key`, name) : name;
     if (exceptions.has(key))
       throw new RangeError(`Key “${key}” has two exceptions. Remove one of them.`);
-    exceptions.set(key, isEdited ? pairOf(form, String(row)) : own);
+    exceptions.set(key, isEdited ? readLimitPair(form, String(row)) : own);
   }
   return {
-    ...pairOf(form, 'topic'),
-    keys: { ...keys, ...pairOf(form, 'keys'), exceptions: Object.fromEntries(exceptions) },
+    ...readLimitPair(form, 'topic'),
+    keys: { ...keys, ...readLimitPair(form, 'keys'), exceptions: Object.fromEntries(exceptions) },
   };
 }

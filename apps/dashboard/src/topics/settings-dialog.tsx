@@ -1,4 +1,11 @@
-import { type TopicBody, type TopicSettingsBody, durationText, sizeText } from '@rrmq/contract';
+import {
+  type TopicBody,
+  type TopicSetting,
+  type TopicSettingsBody,
+  durationText,
+  fieldAt,
+  sizeText,
+} from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, hasCode, topicPath } from '../api.ts';
 import { formatCount, plural } from '../format.ts';
@@ -26,9 +33,9 @@ import {
   textOf,
 } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
-import { LimitFields, limitsOf } from './limit-fields.tsx';
+import { LimitFields, readLimits } from './limit-fields.tsx';
 import { limitChanges } from './limits.tsx';
-import { RETENTION, SETTING_GROUPS, type Setting, type SettingGroup } from './setting-groups.ts';
+import { RETENTION, SETTING_GROUPS, type SettingGroup } from './setting-groups.ts';
 
 const SETTINGS = SETTING_GROUPS.flatMap(({ settings }) => settings);
 
@@ -37,37 +44,44 @@ const SUGGESTED_RETENTION = { completedMs: 7 * 86_400_000 };
 
 type Value = string | number | null | undefined;
 
-function valueOf(settings: object, { name }: Setting): Value {
-  const step = (parent: unknown, key: string): unknown =>
-    Reflect.get(Object(parent) as object, key);
-  const value = name.split('.').reduce(step, settings);
+function getFieldValue(settings: object, { path }: TopicSetting): Value {
+  const value = fieldAt(settings, path);
   if (typeof value === 'boolean') return value ? 'on' : undefined;
   return typeof value === 'object' && value !== null ? JSON.stringify(value) : (value as Value);
 }
 
-function formatValue(value: Value, setting: Setting): string {
-  if (setting.kind === 'choice') return setting.options[String(value)] ?? String(value);
-  if (setting.kind === 'percent') return percentText(Number(value ?? 0));
-  if (setting.kind === 'flag') return value === 'on' ? 'on' : 'off';
+/** Returns the placeholder of a field, which gives an example or the meaning of an empty field. */
+function describeEmpty({ kind, default: value }: TopicSetting): string {
+  if (kind === 'tags') return '{"team":"shop"}';
+  if (kind === 'topic' || value === 0) return 'none';
+  return value === null ? 'no limit' : 'default';
+}
+
+function formatValue(value: Value, setting: TopicSetting): string {
+  if (setting.kind === 'choice') return setting.choices[String(value)] ?? String(value);
+  if (setting.kind === 'fraction') return percentText(Number(value ?? 0));
+  if (setting.kind === 'switch') return value === 'on' ? 'on' : 'off';
   if (typeof value === 'string') return value;
-  if (setting.kind === 'json' || (value === undefined && setting.placeholder === 'none'))
+  if (setting.kind === 'tags' || (value === undefined && describeEmpty(setting) === 'none'))
     return 'none';
   if (typeof value !== 'number') return setting.kind === 'failures' ? 'unlimited' : 'no limit';
   if (setting.kind === 'duration') return durationText(value);
   return setting.kind === 'size' ? sizeText(value) : formatCount(value);
 }
 
-const READERS = {
-  choice: (form: FormData, name: string) => textOf(form, name) || undefined,
+type Reader = (form: FormData, name: string) => unknown;
+
+const READERS: Partial<Record<TopicSetting['kind'], Reader>> = {
+  choice: (form, name) => textOf(form, name) || undefined,
   count: numberOf,
   duration: durationOf,
   failures: failuresOf,
-  flag: (form: FormData, name: string) => form.has(name) || undefined,
-  json: (form: FormData, name: string) =>
+  switch: (form, name) => form.has(name) || undefined,
+  tags: (form, name) =>
     textOf(form, name).trim() === '' ? undefined : parseJson('The tags are', textOf(form, name)),
-  percent: (form: FormData, name: string) => fractionOf(form, name) || undefined,
+  fraction: (form, name) => fractionOf(form, name) || undefined,
   size: sizeOf,
-  text: textOf,
+  topic: textOf,
 };
 
 /**
@@ -75,12 +89,12 @@ const READERS = {
  * that the form does not show keep their values. PATCH would not work here. A per-key exception has two limits, and
  * PATCH cannot remove one without the other.
  */
-function settingsOf(form: FormData, before: TopicSettingsBody): object {
+function readSettings(form: FormData, before: TopicSettingsBody): object {
   const valuesIn = (prefix: string) =>
     Object.fromEntries(
-      SETTINGS.filter(({ name }) => name.replace(/\w+$/, '') === prefix).map(({ name, kind }) => [
-        name.slice(prefix.length),
-        READERS[kind](form, name),
+      SETTINGS.filter(({ path }) => path.replace(/\w+$/, '') === prefix).map(({ path, kind }) => [
+        path.slice(prefix.length),
+        READERS[kind]?.(form, path),
       ]),
     );
   const retention = form.has('retains') ? valuesIn('retention.') : undefined;
@@ -95,17 +109,17 @@ function settingsOf(form: FormData, before: TopicSettingsBody): object {
     limits: { ...before.limits, ...valuesIn('limits.') },
     retention,
     deadLetterTo: topic === '' ? undefined : { ...valuesIn('deadLetterTo.'), topic },
-    ...limitsOf(form, before),
+    ...readLimits(form, before),
   };
 }
 
-function changesOf(before: TopicSettingsBody, after: TopicSettingsBody) {
-  const describe = (settings: TopicSettingsBody, setting: Setting): string =>
+function listChanges(before: TopicSettingsBody, after: TopicSettingsBody) {
+  const describe = (settings: TopicSettingsBody, setting: TopicSetting): string =>
     RETENTION.settings.includes(setting) && !settings.retention
       ? 'off'
-      : formatValue(valueOf(settings, setting), setting);
-  const isChanged = (each: Setting) =>
-    (valueOf(before, each) ?? null) !== (valueOf(after, each) ?? null);
+      : formatValue(getFieldValue(settings, setting), setting);
+  const isChanged = (each: TopicSetting) =>
+    (getFieldValue(before, each) ?? null) !== (getFieldValue(after, each) ?? null);
   return [
     ...SETTINGS.filter(isChanged).map((each) => ({
       label: each.label,
@@ -119,7 +133,7 @@ function changesOf(before: TopicSettingsBody, after: TopicSettingsBody) {
 /** Rethrows a validation error with the labels of the form in place of the API's field names. */
 function throwWithLabels(error: unknown): never {
   if (!hasCode(error, 'invalid-body')) throw error;
-  const labelOf = (word: string) => SETTINGS.find(({ name }) => name === word)?.label ?? word;
+  const labelOf = (word: string) => SETTINGS.find(({ path }) => path === word)?.label ?? word;
   throw new RangeError(messageOf(error).replaceAll(/\w+(?:\.\w+)?/g, labelOf), { cause: error });
 }
 
@@ -138,14 +152,14 @@ interface Props extends DialogProps {
 export function SettingsDialog(props: Props) {
   const [topic] = useState(props.topic);
   const [preview, setPreview] = useState<TopicSettingsBody | undefined>(undefined);
-  const changed = preview && changesOf(topic.settings, preview);
+  const changed = preview && listChanges(topic.settings, preview);
   const dropPreview = () => setPreview(undefined);
   const submit = async (form: FormData) => {
     const dryRun = preview === undefined;
     const { settings } = await call<'putTopic'>(topicPath(topic.name), {
       method: 'PUT',
       query: { dryRun },
-      body: settingsOf(form, topic.settings),
+      body: readSettings(form, topic.settings),
       headers: { 'If-Match': etagOf(topic) },
     }).catch(throwWithLabels);
     if (dryRun) setPreview(settings);
@@ -230,7 +244,11 @@ function GroupFields({ group, values }: { group: SettingGroup; values: object })
     <>
       <div class="fields">
         {group.settings.map((setting) => (
-          <SettingField key={setting.name} setting={setting} value={valueOf(values, setting)} />
+          <SettingField
+            key={setting.path}
+            setting={setting}
+            value={getFieldValue(values, setting)}
+          />
         ))}
       </div>
       {group.summary !== undefined && <small class="muted">{group.summary}</small>}
@@ -238,8 +256,9 @@ function GroupFields({ group, values }: { group: SettingGroup; values: object })
   );
 }
 
-function SettingField({ setting, value }: { setting: Setting; value: Value }) {
-  const { name, label, placeholder = 'default' } = setting;
+function SettingField({ setting, value }: { setting: TopicSetting; value: Value }) {
+  const { path: name, label } = setting;
+  const placeholder = describeEmpty(setting);
   const [choice, setChoice] = useState(String(value));
   const field = { name, label, placeholder, value: typeof value === 'string' ? undefined : value };
   switch (setting.kind) {
@@ -250,19 +269,19 @@ function SettingField({ setting, value }: { setting: Setting; value: Value }) {
         <Choice
           name={name}
           label={label}
-          options={setting.options}
+          options={setting.choices}
           value={choice}
           onChoice={setChoice}
         />
       );
-    case 'flag':
+    case 'switch':
       return (
         <label class="check">
           <input type="checkbox" name={name} defaultChecked={value === 'on'} /> {label}
         </label>
       );
-    case 'text':
-    case 'json':
+    case 'topic':
+    case 'tags':
       return (
         <Field label={label}>
           <input
@@ -276,14 +295,20 @@ function SettingField({ setting, value }: { setting: Setting; value: Value }) {
         </Field>
       );
     case 'duration':
-      return <DurationField {...field} minMs={setting.minMs ?? 0} maxMs={setting.maxMs} />;
+      return (
+        <DurationField {...field} minMs={setting.bounds[0]} maxMs={setting.bounds[1] ?? Infinity} />
+      );
     case 'size':
       return <SizeField {...field} />;
     case 'failures':
       return <FailuresField {...field} />;
-    case 'percent':
+    case 'fraction':
       return <PercentField {...field} />;
     case 'count':
-      return <NumberField {...field} min={1} />;
+      return <NumberField {...field} min={setting.bounds[0]} />;
+    case 'rate':
+    case 'exceptions':
+      // `LimitFields` renders these settings.
+      return null;
   }
 }

@@ -5,12 +5,14 @@
 import {
   type Endpoint,
   type EndpointName,
+  type FieldFeature,
   type ParsedBody,
   type Problem,
   type V1BodyOf,
   type V1Endpoint,
   type V1EndpointName,
   endpoints,
+  listSettingFeatures,
   newMessageSchema,
   parseBody,
   problemSchema,
@@ -24,6 +26,7 @@ export type RootRoute = Pick<Endpoint, 'method' | 'path'>;
 
 export const routes: Readonly<Record<V1EndpointName, Route>> = v1Endpoints;
 export const rootRoutes: Readonly<Record<EndpointName, RootRoute>> = endpoints;
+export const settingFeatures: readonly FieldFeature[] = listSettingFeatures();
 
 /** Parses the JSON of a successful response. Returns `undefined` if the JSON is invalid. */
 export type ReplyParser = (json: unknown) => unknown;

@@ -4,6 +4,7 @@
  */
 import {
   type EndpointName,
+  type FieldFeature,
   KEY_BYTES_MAX,
   type ParsedBody,
   type Problem,
@@ -23,10 +24,11 @@ interface Replies {
 declare const API_SUMMARY: {
   readonly routes: Readonly<Record<V1EndpointName, Route & Replies>>;
   readonly rootRoutes: Readonly<Record<EndpointName, RootRoute & Replies>>;
+  readonly settingFeatures: readonly FieldFeature[];
   readonly problemFields: readonly string[];
 };
 
-export const { routes, rootRoutes } = API_SUMMARY;
+export const { routes, rootRoutes, settingFeatures } = API_SUMMARY;
 
 function withFields(json: unknown, fields: readonly string[]): unknown {
   const isObject = typeof json === 'object' && json !== null;

@@ -4,7 +4,7 @@ import { type CallOptions, TIMER_MS_MAX } from '../options.ts';
 import { LONG_POLLS_MAX } from '../platform/runtime.ts';
 import type { ApiCaller } from './api-caller.ts';
 import type { CallScope } from './call-scope.ts';
-import { outdatedError, requireJobs } from './job-support.ts';
+import { outdatedError, requireFeature } from './feature-support.ts';
 
 /** Duration of a long poll, and about the time in which every wait gets a turn if there are too many for one round. */
 const POLL_MS = 5000;
@@ -12,7 +12,7 @@ const POLL_MS = 5000;
 /** Minimum duration of a poll, which bounds the request rate however many calls are waiting. */
 const POLL_MS_MIN = 100;
 
-const FEATURE = 'waiting for a job or a flow';
+const FEATURE = ['jobs', 'waiting for a job or a flow'] as const;
 
 type PollName = 'getMessage' | 'getFlow';
 
@@ -73,7 +73,7 @@ export class LongPolls {
         const reply = await this.#poll(poll, scope);
         if (poll.isFinished(reply)) return reply;
         // Earlier releases ignore `waitMs` and respond immediately.
-        await requireJobs(this.#api, FEATURE, { signal: scope.signal });
+        await requireFeature(this.#api, FEATURE, { signal: scope.signal });
       } catch (error) {
         if (scope.end !== undefined) throw ended();
         const isPermanent = !(error instanceof RrmqError && error.retryable);

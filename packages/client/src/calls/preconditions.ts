@@ -2,7 +2,7 @@
 import { invalidCall } from '../error.ts';
 import type { CallOptions } from '../options.ts';
 import type { ApiCaller } from './api-caller.ts';
-import { requireJobs } from './job-support.ts';
+import { requireFeature } from './feature-support.ts';
 
 /** Options for methods that change or delete a schedule or a subscription. */
 export interface IfMatchOptions extends CallOptions {
@@ -30,7 +30,7 @@ export async function preconditionHeaders(
   const { ifMatch, ifNoneMatch } = options;
   if (ifMatch === undefined && ifNoneMatch === undefined) return {};
   const name = ifMatch === undefined ? 'ifNoneMatch' : 'ifMatch';
-  await requireJobs(api, [`${name} on schedules and subscriptions`, 10], options);
+  await requireFeature(api, ['etags', `${name} on schedules and subscriptions`], options);
   const headers: Record<string, string> = {};
   if (ifMatch !== undefined) headers['if-match'] = etagOf(ifMatch);
   if (ifNoneMatch === '*') headers['if-none-match'] = ifNoneMatch;

@@ -10,7 +10,7 @@ import { type LeaseThread, SharedLeaseTable } from './lease-thread.ts';
 import { ProgressReporter } from './progress-reporter.ts';
 import type { SettleWaiter } from './settle-batch.ts';
 import { isLeaseCode, lostError, settleError } from './settle-errors.ts';
-import { riskyFeatureOf } from './settlements.ts';
+import { describeRiskyFeature } from './settlements.ts';
 import { type FailureListener, Settler, type SettlerHooks } from './settler.ts';
 
 /** Minimum size of the lease table. A `for await` loop has no concurrency setting but can hold many messages. */
@@ -179,7 +179,7 @@ export class ConsumerLeases implements DeliverySettler {
 
   #report(error: unknown, settled: SettleItem): void {
     const { kind } = settled;
-    const isRisky = riskyFeatureOf(settled) !== undefined;
+    const isRisky = describeRiskyFeature(settled) !== undefined;
     // A failed extension or immediate release does not discard completed work, so the failure is not reported.
     if (kind === 'extend' || (kind === 'release' && !isRisky)) return;
     const recalled = kind === 'ack' ? settled.recall?.(settled.item) : undefined;

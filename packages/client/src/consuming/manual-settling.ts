@@ -1,6 +1,6 @@
 /** Settles deliveries that no consumer manages, which come from `Topic.receive` or from another process. */
 import { deliveriesOf } from '@rrmq/contract';
-import { explainOutdated } from '../calls/job-support.ts';
+import { explainOutdated } from '../calls/feature-support.ts';
 import { encodeProgress, encodeResult } from '../messages/json-value.ts';
 import type { Settlement } from '../messages/message-codec.ts';
 import type { CallOptions } from '../options.ts';
@@ -89,8 +89,8 @@ export async function settleTokens(
     });
   } catch (error) {
     const usesJobs = [...progress, ...ack, ...release].some((item) => typeof item !== 'string');
-    const feature = 'results, progress, follow-up messages and delayed releases';
-    throw usesJobs ? await explainOutdated(api, feature, error, options) : error;
+    const usage = 'results, progress, follow-up messages and delayed releases';
+    throw usesJobs ? await explainOutdated(api, ['jobs', usage], error, options) : error;
   }
 }
 

@@ -70,7 +70,7 @@ export const releaseOf = (token: string, delayMs = 0): SettlementOf<never> => ({
  * Names the feature of a settlement that can make a node refuse its whole request, for example because of a missing
  * scope or an old cluster version. Returns `undefined` for any other settlement.
  */
-export function riskyFeatureOf(settlement: SettlementOf<unknown>): string | undefined {
+export function describeRiskyFeature(settlement: SettlementOf<unknown>): string | undefined {
   if (settlement.kind === 'ack')
     return (settlement.payload?.topics.length ?? 0) > 0 ? 'follow-up messages' : undefined;
   if (settlement.kind === 'progress') return 'progress';

@@ -1,6 +1,6 @@
 import { DELAY_MS_MAX, LEASE_MS_MAX, LEASE_MS_MIN, headers as headerNames } from '@rrmq/contract';
 import type { ApiCaller, DataRequest } from '../calls/api-caller.ts';
-import { explainOutdated } from '../calls/job-support.ts';
+import { explainOutdated } from '../calls/feature-support.ts';
 import { RrmqError, type RrmqErrorCode } from '../error.ts';
 import { type Settlement, decodeSettled } from '../messages/message-codec.ts';
 import { wholeNumber } from '../options.ts';
@@ -8,7 +8,7 @@ import { setImmediate } from '../platform/timers.ts';
 import type { SettleItem } from './delivery.ts';
 import { SettleBatch, type SettleWaiter } from './settle-batch.ts';
 import { settleError } from './settle-errors.ts';
-import { riskyFeatureOf } from './settlements.ts';
+import { describeRiskyFeature } from './settlements.ts';
 
 /** Header that marks leases as prefetched. Older nodes ignore the header and grant ordinary leases. */
 export const FETCH_AHEAD = { [headerNames.prefer]: 'fetch=ahead' };
@@ -134,7 +134,7 @@ export class Settler {
   /** Queues a settlement once `after` has resolved, and reports its result to `waiter` without allocating a promise. */
   add(item: SettleItem, waiter: SettleWaiter, after?: Promise<unknown>): void {
     if (after !== undefined) return void this.#addAfter(item, waiter, after);
-    const { waiting } = riskyFeatureOf(item) === undefined ? this.#plain : this.#risky;
+    const { waiting } = describeRiskyFeature(item) === undefined ? this.#plain : this.#risky;
     if (waiting.at(-1)?.add(item, waiter) !== true) {
       const batch = new SettleBatch();
       batch.add(item, waiter);
@@ -211,8 +211,8 @@ export class Settler {
 
   /** Resends a refused batch in halves. Settlements are idempotent, so this is safe even if an attempt took effect. */
   async #recover(batch: SettleBatch, thrown: unknown): Promise<void> {
-    const features = [...new Set(batch.items.map(riskyFeatureOf))].join(' and ');
-    const error = await explainOutdated(this.#options.api, features, thrown);
+    const features = [...new Set(batch.items.map(describeRiskyFeature))].join(' and ');
+    const error = await explainOutdated(this.#options.api, ['jobs', features], thrown);
     const mayBeCausedByOne =
       error instanceof RrmqError && !error.retryable && !SHARED_ERRORS.has(error.code);
     if (!mayBeCausedByOne || batch.size === 1) return batch.fail(error);

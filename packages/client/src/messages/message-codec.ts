@@ -9,7 +9,7 @@ import {
   type SettledBody,
   tokenOfPart,
 } from '@rrmq/contract';
-import { type Feature, sinceVersion9 } from '../calls/job-support.ts';
+import type { Requirement } from '../calls/feature-support.ts';
 import { type ReplyBody, parseJson } from '../calls/reply.ts';
 import {
   copyBytes,
@@ -77,11 +77,15 @@ export interface Backoff {
   readonly jitter?: number | undefined;
 }
 
-/** Names the newest feature of a message that earlier releases lack, if it uses one. */
-export function featureOfMessage(fields: MessageFields | null | undefined): Feature | undefined {
-  if (fields?.typedAttributes !== undefined) return sinceVersion9('typed attributes');
+/** Returns the newest feature that the options of a message require, if any. */
+export function messageRequirement(
+  fields: MessageFields | null | undefined,
+): Requirement | undefined {
+  if (fields?.typedAttributes !== undefined) return ['typedAttributes', 'typed attributes'];
   const overridesRetries = fields?.maxFailures !== undefined || fields?.backoff !== undefined;
-  return overridesRetries ? 'the message options maxFailures and backoff' : undefined;
+  return overridesRetries
+    ? ['retryControl', 'the message options maxFailures and backoff']
+    : undefined;
 }
 
 /** A message for `publishMany`. */

@@ -1,10 +1,10 @@
-import { type Feature, explainOutdated } from '../calls/job-support.ts';
+import { type Requirement, explainOutdated } from '../calls/feature-support.ts';
 import { RrmqError } from '../error.ts';
 import {
   type NewMessage,
   type PublishReceipt,
   asReceived,
-  featureOfMessage,
+  messageRequirement,
 } from '../messages/message-codec.ts';
 import type { CallOptions } from '../options.ts';
 import { type BodySchema, validBody } from '../schema.ts';
@@ -46,7 +46,7 @@ export class TopicProducer {
       this.#schema === undefined
         ? this.#publishing.publish(this.#publisher, body, options, carrier)
         : this.#validateAndPublish(this.#schema, body, options, carrier);
-    const feature = featureOfMessage(options);
+    const feature = messageRequirement(options);
     if (feature === undefined) return published;
     return published.catch((error: unknown) => this.#explain(feature, error));
   }
@@ -63,13 +63,13 @@ export class TopicProducer {
     return published.catch((error: unknown) => {
       // An error after earlier batches must keep its count of published messages.
       const isPartial = error instanceof RrmqError && error.published !== undefined;
-      const feature = messages.map(featureOfMessage).find((each) => each !== undefined);
+      const feature = messages.map(messageRequirement).find((each) => each !== undefined);
       if (isPartial || feature === undefined) throw error;
       return this.#explain(feature, error);
     });
   }
 
-  async #explain(feature: Feature, error: unknown): Promise<never> {
+  async #explain(feature: Requirement, error: unknown): Promise<never> {
     throw await explainOutdated(this.#publishing.api, feature, error);
   }
 

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
+import { FEATURES } from '../features/features.ts';
 import { anyBoolean, anyString, integer, object, strictObject } from '../fields.ts';
 
 /** The endpoints under `/v1/cluster` and their bodies. Unknown fields in their request bodies are ignored. */
@@ -153,7 +154,7 @@ export const clusterViewSchema = object({
   ...identityFields,
   foundingId: [
     anyString.exactOptional(),
-    'Random ID that the cluster received when it was founded. Unlike `clusterId`, it differs between clusters founded at the same addresses. Missing before the first election, and in clusters founded by releases that predate cluster version 6.',
+    `Random ID that the cluster received when it was founded. Unlike \`clusterId\`, it differs between clusters founded at the same addresses. Missing before the first election, and in clusters founded by releases that predate cluster version ${FEATURES.recordedVersion}.`,
   ],
   node: [integer, 'Member ID of the responding node.'],
   role: z.enum(['leader', 'follower', 'candidate', 'pre-candidate']),
@@ -170,7 +171,7 @@ export const clusterViewSchema = object({
   isSettled: [anyBoolean, 'True when no change to the set of voters is in progress.'],
   clusterVersion: [
     clusterVersionSchema.exactOptional(),
-    'The cluster version. Releases before version 6 omit this field.',
+    `The cluster version. Releases before version ${FEATURES.recordedVersion} omit this field.`,
   ],
   indexes: [
     object({
@@ -226,13 +227,16 @@ export type MemberAdded = z.infer<typeof memberAddedSchema>;
 /** The response to a leadership transfer. */
 export const leadershipSchema = object({ leader: [integer, 'Member ID of the new leader.'] });
 
+const NEWEST_VERSION: number = Math.max(...Object.values(FEATURES));
+const exampleVersion = { current: NEWEST_VERSION, newest: NEWEST_VERSION, state: 'complete' };
+
 const exampleMembers = [1, 2, 3].map((id) => ({
   id,
   url: `http://127.0.0.1:${7000 + id}`,
   address: { ip: '127.0.0.1', port: 7000 + id, internalPort: 8000 + id },
   role: 'voter',
   isLeader: id === 1,
-  supportedVersion: 11,
+  supportedVersion: NEWEST_VERSION,
   ...(id === 1
     ? {}
     : { state: 'replicate', match: 30, lagEntries: 0, lagMs: 0, live: true, room: true }),
@@ -267,7 +271,7 @@ export const clusterEndpoints = {
           ready: true,
           members: exampleMembers,
           isSettled: true,
-          clusterVersion: { current: 11, newest: 11, state: 'complete' },
+          clusterVersion: exampleVersion,
           indexes: { committed: 30, applied: 30, last: 30, durable: 30, compacted: 0, flushed: 26 },
           disk: { freeBytes: 78363439104, logBytes: 1048576, dirtyBytes: 25941 },
           syncMs: 1.4,
@@ -431,6 +435,6 @@ export const clusterEndpoints = {
     body: strictObject({}),
     replies: { 200: clusterVersionSchema },
     errors: ['member-outdated', 'member-unreachable', 'not-committed-in-time'],
-    examples: [{ answer: { current: 11, newest: 11, state: 'complete' } }],
+    examples: [{ answer: exampleVersion }],
   },
 } as const satisfies Record<string, V1Endpoint>;

@@ -1,33 +1,20 @@
 import * as z from 'zod';
 import { integer, object, partialObject, wholeNumber } from '../fields.ts';
-import { DELAY_MS_MAX, FAILURES_MAX } from '../limits.ts';
+import { TOPIC_SETTINGS } from '../topic-settings.ts';
+import { settingFields } from './setting-fields.ts';
+
+const { bounds } = TOPIC_SETTINGS.maxFailures;
 
 /** A `maxFailures` value in a request. A merge patch needs `unlimited`, because its `null` restores the default. */
 export const maxFailuresSchema = z
   .union(
-    [wholeNumber(1, FAILURES_MAX), z.literal('unlimited')],
-    `must be an integer from 1 to ${FAILURES_MAX}, or "unlimited"`,
+    [wholeNumber(...bounds), z.literal('unlimited')],
+    `must be an integer from ${bounds.join(' to ')}, or "unlimited"`,
   )
   .nullable();
 
-const JITTER = 'must be a number from 0 to 1 with at most three decimal places';
-
 /** After its nth failure, a nacked message is delayed by `initialMs * 2 ** (n - 1)`, capped at `maxMs`. */
-export const backoffFields = {
-  initialMs: [
-    wholeNumber(0, DELAY_MS_MAX),
-    'Retry delay after the first failure. The delay doubles with each further failure.',
-  ],
-  maxMs: [wholeNumber(0, DELAY_MS_MAX), 'Maximum retry delay.'],
-  jitter: [
-    z.number(JITTER).check(
-      z.gte(0, JITTER),
-      z.lte(1, JITTER),
-      z.refine((jitter) => Math.round(jitter * 1000) / 1000 === jitter, JITTER),
-    ),
-    'Largest fraction by which a retry delay is randomly shortened, from 0 to 1 in steps of 0.001.',
-  ],
-} as const;
+export const backoffFields = settingFields('backoff');
 
 /** The fields of a new message that override the topic's retry settings. */
 export const requestRetryFields = {

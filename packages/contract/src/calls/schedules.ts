@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
+import { FEATURES } from '../features/features.ts';
 import {
   anyBoolean,
   anyString,
@@ -115,7 +116,7 @@ const summaryFields = {
   overlap: [z.enum(['allow', 'skip']).exactOptional(), 'Omitted if it is `allow`.'],
   etag: [
     anyString.exactOptional(),
-    'Identifies the definition, for `If-Match`. Runs and pauses do not change it. Omitted below cluster version 10.',
+    `Identifies the definition, for \`If-Match\`. Runs and pauses do not change it. Omitted below cluster version ${FEATURES.etags}.`,
   ],
   paused: anyBoolean,
   pausedByRestore: [
@@ -213,7 +214,7 @@ export const scheduleEndpoints = {
     path: '/v1/schedules/:name',
     title: 'Create or replace a schedule',
     summary: 'Creates or replaces a schedule. A schedule publishes one message each time it runs.',
-    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history and paused state. The next run time is also preserved unless the timing fields change.\n\nSend \`If-Match\` to replace only the definition that you read, or \`If-None-Match: *\` to only create the schedule. Both headers need cluster version 10.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`manage\` and \`publish\` scopes on the topic.`,
+    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history and paused state. The next run time is also preserved unless the timing fields change.\n\nSend \`If-Match\` to replace only the definition that you read, or \`If-None-Match: *\` to only create the schedule. Both headers need cluster version ${FEATURES.etags}.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`manage\` and \`publish\` scopes on the topic.`,
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'ifMatch', 'ifNoneMatch', 'timeoutMs'],

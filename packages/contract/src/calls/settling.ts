@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
+import { FEATURES } from '../features/features.ts';
 import { anyString, integer, object, strictObject, timeSchema, wholeNumber } from '../fields.ts';
 import { deliveriesOf, tokenSchema } from '../lease-token.ts';
 import {
@@ -17,7 +18,7 @@ import { checkMessage, newMessageFields, targetTopicField } from './publishing.t
 const token = [tokenSchema, 'Lease token of the delivery.'] as const;
 const reason = [
   z.string('must be a string').exactOptional(),
-  `Reason or stack trace, stored in the message history with its line breaks. Truncated to ${FAILURE_REASON_BYTES_MAX} bytes (${REASON_BYTES_MAX} below cluster version 6).`,
+  `Reason or stack trace, stored in the message history with its line breaks. Truncated to ${FAILURE_REASON_BYTES_MAX} bytes (${REASON_BYTES_MAX} below cluster version ${FEATURES.longReasons}).`,
 ] as const;
 const delayMs = [
   wholeNumber(0, DELAY_MS_MAX).exactOptional(),

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
+import { FEATURES } from '../features/features.ts';
 import {
   anyString,
   byName,
@@ -46,7 +47,7 @@ export const subscriptionSchema = object({
   whenFull,
   etag: [
     anyString.exactOptional(),
-    'Identifies `filter` and `whenFull`, for `If-Match`. Omitted below cluster version 10.',
+    `Identifies \`filter\` and \`whenFull\`, for \`If-Match\`. Omitted below cluster version ${FEATURES.etags}.`,
   ],
   copied: [integer, 'Number of messages copied so far, including copies stored as dead letters.'],
 });
@@ -78,7 +79,7 @@ export const subscriptionEndpoints = {
     title: 'Subscribe to a topic',
     summary:
       'Subscribes this topic to `source`. From then on, every message published to `source` is copied into this topic (fan-out).',
-    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nSend \`If-Match\` to replace only the subscription that you read, or \`If-None-Match: *\` to only create it. Both headers need cluster version 10.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source and, unless the subscription is unchanged, the \`publish\` scope on this topic.`,
+    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nSend \`If-Match\` to replace only the subscription that you read, or \`If-None-Match: *\` to only create it. Both headers need cluster version ${FEATURES.etags}.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source and, unless the subscription is unchanged, the \`publish\` scope on this topic.`,
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['ifMatch', 'ifNoneMatch', 'timeoutMs'],

@@ -6,7 +6,6 @@ import {
   byName,
   integer,
   object,
-  oneOf,
   partialObject,
   shortText,
   strictObject,
@@ -15,113 +14,75 @@ import {
   wholeNumber,
 } from '../fields.ts';
 import {
-  COMPLETED_MS_MAX,
-  COMPLETED_MS_MIN,
-  DEDUP_MS_MAX,
-  DELAY_MS_MAX,
-  IN_FLIGHT_MAX,
-  LEASE_MS_MAX,
-  LEASE_MS_MIN,
+  BURST_MAX,
+  KEY_BYTES_MAX,
+  KEY_EXCEPTIONS_MAX,
+  RATE_LIMIT_MAX,
+  RATE_PERIOD_MS_MAX,
   RESERVED_TAG_PREFIX,
   TAGS_BYTES_MAX,
   TAGS_MAX,
   TOPIC_NAME_BYTES_MAX,
-  TTL_MS_MAX,
 } from '../limits.ts';
+import { switchNames } from '../topic-settings.ts';
 import { backoffFields, maxFailuresSchema } from './retries.ts';
-import { requestLimitFields, responseLimitFields } from './topic-limits.ts';
+import { customField, settingFields } from './setting-fields.ts';
+
+/** A delivery rate limit for a topic or for each of its keys. */
+export const rateSchema = strictObject({
+  limit: [wholeNumber(1, RATE_LIMIT_MAX), 'Maximum number of deliveries per period.'],
+  periodMs: [wholeNumber(1, RATE_PERIOD_MS_MAX), 'Length of the period.'],
+  burst: [
+    wholeNumber(1, BURST_MAX).exactOptional(),
+    'Maximum number of back-to-back deliveries after an idle period. Default: the number of deliveries that the rate allows in 100 ms, but at least 1 and at most `limit`. Only a burst above the default lets a period have more than `limit` deliveries.',
+  ],
+});
+
+export type RateBody = z.infer<typeof rateSchema>;
 
 /** Top-level topic settings, shared by the request and response schemas. */
+const commonFields = {
+  ...settingFields('ordering', 'leaseMs'),
+  maxFailures: customField('maxFailures', maxFailuresSchema),
+  ...settingFields('ttlMs', 'onExpiry', 'dedupMs'),
+};
 
-const settingFields = {
-  ordering: [oneOf(['fifo']), 'Delivery order. `fifo` is the only option.'],
-  leaseMs: [
-    wholeNumber(LEASE_MS_MIN, LEASE_MS_MAX),
-    'Lease duration (visibility timeout) for receive requests that do not specify a duration.',
-  ],
-  maxFailures: [
-    maxFailuresSchema,
-    'Number of failures after which a message becomes a dead letter. With `null` or `unlimited`, messages are retried forever.',
-  ],
-  ttlMs: [
-    wholeNumber(1, TTL_MS_MAX).nullable(),
-    'Time to live for messages that do not set their own. With `null`, those messages never expire.',
-  ],
-  onExpiry: [
-    oneOf(['dead-letter', 'discard']),
-    'What to do with a message when its time to live expires.',
-  ],
-  dedupMs: [
-    wholeNumber(0, DEDUP_MS_MAX),
-    'How long a `dedupId` is remembered after the message is published. Unless `dedupStrict` is set, the ID is also remembered while the message is still in the topic.',
-  ],
-} as const;
+const retentionFields = settingFields('retention');
+const limitFields = settingFields('limits');
+const keyLimitFields = {
+  ...settingFields('keys.concurrency'),
+  rate: customField('keys.rate', rateSchema.nullable()),
+};
+const { concurrency, onCopied, delayMs } = settingFields('concurrency', 'onCopied', 'delayMs');
 
-const retentionFields = {
-  completedMs: [
-    wholeNumber(COMPLETED_MS_MIN, COMPLETED_MS_MAX).nullable(),
-    'How long a message is kept after it completes.',
-  ],
-  maxMessages: [wholeNumber(1).nullable(), 'Maximum number of completed messages.'],
-  maxBytes: [wholeNumber(1).nullable(), 'Maximum total size of their bodies and results.'],
-} as const;
+const responseRate = object({ limit: integer, periodMs: integer, burst: integer }).nullable();
+const responseLimits = { concurrency: integer.nullable(), rate: responseRate };
 
-const limitFields = {
-  maxMessages: [
-    wholeNumber(1).nullable(),
-    'Maximum number of waiting, delayed, ready and leased messages.',
-  ],
-  maxBytes: [
-    wholeNumber(1).nullable(),
-    'Maximum total size of the bodies of waiting, delayed, ready and leased messages.',
-  ],
-  maxMessageBytes: [wholeNumber(1).nullable(), 'Maximum size of one message body.'],
-  maxInFlight: [wholeNumber(1, IN_FLIGHT_MAX), 'Maximum number of messages leased at a time.'],
-  overflow: [
-    oneOf(['reject', 'drop-oldest', 'dead-letter']),
-    'What to do when a publish would exceed `maxMessages` or `maxBytes`.',
-  ],
-} as const;
-
-const onCopied = oneOf(['keep', 'remove', 'remove-all']);
-const ON_COPIED =
-  'What to do with a message after it is copied to a subscriber. With `remove`, the topic keeps only the messages that no subscriber takes. `remove-all` removes those too.';
-
-const flag = z.boolean('must be true or false');
-
+const LIMITS =
+  'Size limits, where `null` means unlimited. Dead letters do not count toward these limits.';
+const KEYS =
+  'Per-key limits. When a key reaches a limit, messages with that key wait without blocking other keys.';
 const DEAD_LETTER_TO =
   'Dead-letter topic for messages that run out of attempts or are rejected. If that topic is missing, paused or full, they stay here as dead letters.';
-const RESTART_TTL =
-  "Whether the target's `ttlMs` counts from the move instead of the first publish. Default: `false`.";
 
 /** Settings that are off by default. A response omits them while they are off. */
 const optionalFields = {
-  lateAcks: [
-    flag.exactOptional(),
-    'Whether a delivery can be acked or extended after its lease has ended, as long as the message has not been delivered again.',
-  ],
-  dedupStrict: [
-    flag.exactOptional(),
-    'Whether a `dedupId` is forgotten after `dedupMs`, even if its message is still in the topic. Messages then do not show their `dedupId`.',
-  ],
-  delayMs: [
-    wholeNumber(0, DELAY_MS_MAX).exactOptional(),
-    'Delay for new messages that set neither `delayMs` nor `deliverAt`.',
-  ],
-  tags: [
+  ...settingFields(...switchNames),
+  delayMs: customField('delayMs', delayMs[0].exactOptional()),
+  tags: customField(
+    'tags',
     byName(wellFormedText, TAGS_MAX, TAGS_BYTES_MAX)
       .refine(
         (tags) => !Object.keys(tags).some((name) => name.startsWith(RESERVED_TAG_PREFIX)),
         `must not have names that start with "${RESERVED_TAG_PREFIX}", which the SQS API reserves`,
       )
       .exactOptional(),
-    `String labels by name, at most ${TAGS_MAX} entries and ${TAGS_BYTES_MAX} bytes. Names must not start with \`${RESERVED_TAG_PREFIX}\`.`,
-  ],
-} as const;
+  ),
+};
 
 /** A topic's settings as returned in responses. Later releases may add fields. */
 export const topicSettingsSchema = object({
-  ...settingFields,
+  ...commonFields,
   maxFailures: [
     integer.nullable(),
     'Number of failures after which a message becomes a dead letter, or `null` if messages are retried forever.',
@@ -130,18 +91,27 @@ export const topicSettingsSchema = object({
     object({ ...backoffFields, jitter: [z.number().exactOptional(), backoffFields.jitter[1]] }),
     'Exponential backoff applied after a nack. `jitter` is omitted if it is 0.',
   ],
-  limits: [
-    object(limitFields),
-    'Size limits, where `null` means unlimited. Dead letters do not count toward these limits.',
+  limits: [object(limitFields), LIMITS],
+  // Nodes that run the first release omit the next four settings.
+  concurrency: customField('concurrency', responseLimits.concurrency.exactOptional()),
+  rate: customField('rate', responseRate.exactOptional()),
+  keys: [
+    object({
+      ...responseLimits,
+      exceptions: byName(z.object(responseLimits).exactPartial(), Infinity, Infinity),
+    }).exactOptional(),
+    KEYS,
   ],
-  ...responseLimitFields,
-  onCopied: [onCopied.exactOptional(), ON_COPIED],
+  onCopied: customField('onCopied', onCopied[0].exactOptional()),
   retention: [
     object(retentionFields).exactOptional(),
     'Bounds on the completed messages that the topic keeps, where `null` means unlimited. Omitted if the topic keeps none.',
   ],
   deadLetterTo: [
-    object({ topic: anyString, restartTtl: [anyBoolean, RESTART_TTL] }).exactOptional(),
+    object({
+      topic: anyString,
+      restartTtl: customField('deadLetterTo.restartTtl', anyBoolean),
+    }).exactOptional(),
     DEAD_LETTER_TO,
   ],
   ...optionalFields,
@@ -151,14 +121,22 @@ export type TopicSettingsBody = z.infer<typeof topicSettingsSchema>;
 
 /** `PUT /v1/topics/{topic}`. Omitted settings get their defaults. */
 export const putTopicBodySchema = partialObject({
-  ...settingFields,
+  ...commonFields,
   backoff: [partialObject(backoffFields), 'Exponential backoff applied after a nack.'],
-  limits: [
-    partialObject(limitFields),
-    'Size limits, where `null` means unlimited. Dead letters do not count toward these limits.',
+  limits: [partialObject(limitFields), LIMITS],
+  concurrency,
+  rate: customField('rate', rateSchema.nullable()),
+  keys: [
+    partialObject({
+      ...keyLimitFields,
+      exceptions: customField(
+        'keys.exceptions',
+        byName(partialObject(keyLimitFields), KEY_EXCEPTIONS_MAX, KEY_BYTES_MAX),
+      ),
+    }),
+    KEYS,
   ],
-  ...requestLimitFields,
-  onCopied: [onCopied, ON_COPIED],
+  onCopied,
   retention: [
     partialObject(retentionFields)
       .refine(
@@ -170,8 +148,8 @@ export const putTopicBodySchema = partialObject({
   ],
   deadLetterTo: [
     strictObject({
-      topic: [shortText(TOPIC_NAME_BYTES_MAX), 'Name of another topic, which must exist.'],
-      restartTtl: [flag.exactOptional(), RESTART_TTL],
+      topic: customField('deadLetterTo.topic', shortText(TOPIC_NAME_BYTES_MAX)),
+      ...settingFields('deadLetterTo.restartTtl'),
     }).nullable(),
     `${DEAD_LETTER_TO} To set it, a client token also needs the \`receive\` scope on this topic and the \`publish\` scope on the target.`,
   ],

@@ -21,8 +21,12 @@ import { schedulePageSchema, scheduleSchema } from '../calls/schedules.ts';
 import { refusalSchema, successSchema } from '../calls/root-api.ts';
 import { followUpSchema, settleBodySchema, settledSchema } from '../calls/settling.ts';
 import { subscriptionSchema } from '../calls/subscriptions.ts';
-import { topicSchema, topicSettingsSchema, topicStatsSchema } from '../calls/topic-body.ts';
-import { rateSchema } from '../calls/topic-limits.ts';
+import {
+  rateSchema,
+  topicSchema,
+  topicSettingsSchema,
+  topicStatsSchema,
+} from '../calls/topic-body.ts';
 import { pauseBodySchema, pauseReplySchema, topicPageSchema } from '../calls/topics.ts';
 import { fieldDescriptions, valuesByName } from '../fields.ts';
 import { ATTRIBUTES_MAX } from '../limits.ts';

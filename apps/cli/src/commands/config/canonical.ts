@@ -1,7 +1,7 @@
 // Converts settings from a file or a response to one form, in which they are compared, sent and exported.
 import { isUtf8 } from 'node:buffer';
 import type { NewSchedule } from '@rrmq/client';
-import { type RateBody, defaultBurst } from '@rrmq/contract';
+import { type RateBody, buildSettings, defaultBurst } from '@rrmq/contract';
 import type { JsonSchema } from '@rrmq/contract/openapi';
 import { propertyOf, resourceSchemas, variantOf } from './file-schema.ts';
 import { type Fields, type Kind, isFields } from './resources.ts';
@@ -11,32 +11,7 @@ const BINARY_TYPE = 'application/octet-stream';
 
 /** The server's defaults. A setting that is missing here is still exported and applied, even with its default value. */
 const DEFAULTS: Readonly<Record<Kind, Fields>> = {
-  topic: {
-    ordering: 'fifo',
-    leaseMs: 30_000,
-    maxFailures: 10,
-    ttlMs: null,
-    onExpiry: 'dead-letter',
-    dedupMs: 300_000,
-    backoff: { initialMs: 1000, maxMs: 60_000, jitter: 0 },
-    limits: {
-      maxMessages: null,
-      maxBytes: null,
-      maxMessageBytes: null,
-      maxInFlight: 20_000,
-      overflow: 'reject',
-    },
-    concurrency: null,
-    rate: null,
-    keys: { concurrency: 1, rate: null, exceptions: {} },
-    onCopied: 'keep',
-    retention: { completedMs: null, maxMessages: null, maxBytes: null },
-    deadLetterTo: { restartTtl: false },
-    lateAcks: false,
-    dedupStrict: false,
-    delayMs: 0,
-    tags: {},
-  },
+  topic: buildSettings((setting) => setting.default),
   subscription: { filter: {}, whenFull: 'refuse' },
   schedule: {
     timeZone: 'UTC',

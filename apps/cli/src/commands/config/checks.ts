@@ -1,6 +1,7 @@
 // Finds, before the first write, the reasons why the cluster would reject a change.
 import { RrmqError, type RrmqErrorCode } from '@rrmq/client';
-import { SCHEDULES_MAX } from '@rrmq/contract';
+import { type FieldFeature, SCHEDULES_MAX, fieldAt, listSettingFeatures } from '@rrmq/contract';
+import { FEATURES, type Feature, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
 import type { Session } from '../../session.ts';
 import { asSentence } from '../../terminal/text.ts';
 import { formatInteger } from '../../units.ts';
@@ -12,7 +13,6 @@ import {
   type Identity,
   type Kind,
   type Resources,
-  fieldAt,
   isSame,
   labelOf,
   ofKind,
@@ -100,55 +100,36 @@ async function preview({ client, call }: Session, change: Change): Promise<Chang
   return isSame(result.fields, before?.fields) ? undefined : change;
 }
 
-/** The cluster version that each field needs, optionally only for one value. A dry run does not check these. */
-const VERSIONS: Readonly<
-  Record<Kind, readonly (readonly [number, path: string, value?: string])[]>
-> = {
-  topic: [
-    [9, 'deadLetterTo'],
-    [9, 'lateAcks'],
-    [9, 'dedupStrict'],
-    [9, 'delayMs'],
-    [9, 'tags'],
-    [9, 'onCopied', 'remove-all'],
-    [8, 'retention'],
-    [8, 'backoff.jitter'],
-    [8, 'maxFailures', 'unlimited'],
-    [5, 'onCopied', 'remove'],
-    [5, 'concurrency'],
-    [5, 'rate'],
-    [5, 'keys'],
-  ],
+/** The features that the fields of each resource need. A dry run does not check these. */
+const FIELD_FEATURES: Readonly<Record<Kind, readonly FieldFeature[]>> = {
+  topic: listSettingFeatures(),
   subscription: [],
   schedule: [
-    [9, 'message.typedAttributes'],
-    [8, 'overlap'],
-    [8, 'message.maxFailures'],
-    [8, 'message.backoff'],
+    ['message.typedAttributes', 'typedAttributes'],
+    ['overlap', 'scheduleOverlap'],
+    ['message.maxFailures', 'retryControl'],
+    ['message.backoff', 'retryControl'],
   ],
 };
-
-/** The version that adds schedules and subscriptions. It is also the newest one whose nodes do not report a version. */
-const WORKFLOW_VERSION = 5;
 
 function checkVersion(change: Change, reported: number | undefined): Objection[] {
   const { kind, after } = change;
   if (after === undefined) return [];
-  const version = reported ?? WORKFLOW_VERSION;
+  const version = reported ?? UNRECORDED_VERSION_MAX;
   const actual = reported === undefined ? 'runs an earlier release' : `is at version ${version}`;
-  const objection = (needed: number, path: string, what: string): Objection => [
+  const objection = (needed: Feature, path: string, what: string): Objection => [
     change,
     path,
-    `${what} needs cluster version ${needed}, but the cluster ${actual}. Upgrade all nodes first.`,
+    `${what} needs cluster version ${FEATURES[needed]}, but the cluster ${actual}. Upgrade all nodes first.`,
   ];
-  if (kind !== 'topic' && version < WORKFLOW_VERSION)
-    return [objection(WORKFLOW_VERSION, '', `A ${kind}`)];
-  return VERSIONS[kind]
-    .filter(([needed, path, value]) => {
+  if (kind !== 'topic' && !has({ version }, `${kind}s`))
+    return [objection(`${kind}s`, '', `A ${kind}`)];
+  return FIELD_FEATURES[kind]
+    .filter(([path, needed, value]) => {
       const given = fieldAt(after, path);
-      return needed > version && given !== undefined && given === (value ?? given);
+      return !has({ version }, needed) && given !== undefined && given === (value ?? given);
     })
-    .map(([needed, path, value]) => objection(needed, path, value ? `${path}: ${value}` : path));
+    .map(([path, needed, value]) => objection(needed, path, value ? `${path}: ${value}` : path));
 }
 
 function checkReferences(wanted: Resources, current: Resources, kept: Resources): Objection[] {

@@ -1,4 +1,5 @@
 import type { TopicInfo } from '@rrmq/client';
+import { fieldAt } from '@rrmq/contract';
 
 /** Size limit of a configuration file. It fits the largest number of schedules that a cluster can have, if they are small. */
 export const FILE_MIB_MAX = 4;
@@ -50,10 +51,6 @@ export const isFields = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 export const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
-
-/** Returns the value at a path such as `backoff.jitter`. */
-export const fieldAt = (fields: Fields, path: string): unknown =>
-  path.split('.').reduce<unknown>((at, name) => (isFields(at) ? at[name] : undefined), fields);
 
 /** Returns the topics that a resource needs, each with the path of the field that names it. */
 export function referencesOf(resource: Resource): (readonly [path: string, topic: string])[] {

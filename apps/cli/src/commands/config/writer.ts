@@ -1,13 +1,11 @@
 import { RrmqError, type RrmqErrorCode, type TopicVersion } from '@rrmq/client';
+import { UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
 import { Failure, toFailure } from '../../failure.ts';
 import type { Session } from '../../session.ts';
 import { scheduleToSend } from './canonical.ts';
 import { readResource } from './cluster-state.ts';
 import type { Change } from './plan.ts';
 import { isSame } from './resources.ts';
-
-/** The cluster version that adds conditional requests for schedules and subscriptions. */
-const ETAG_VERSION = 10;
 
 /** The errors that show that the cluster has changed since it was read. */
 const CONFLICTS = new Set<RrmqErrorCode>([
@@ -39,7 +37,7 @@ export class Writer {
 
   constructor(session: Session, clusterVersion: number | undefined) {
     this.#session = session;
-    this.#hasEtags = (clusterVersion ?? 0) >= ETAG_VERSION;
+    this.#hasEtags = has({ version: clusterVersion ?? UNRECORDED_VERSION_MAX }, 'etags');
   }
 
   /** Resolves to the reason why the change failed, or to `undefined` if it was applied. */

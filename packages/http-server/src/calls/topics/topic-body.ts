@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   type PutTopicBody,
+  RESERVED_TAG_PREFIX,
+  type SwitchName,
   type TopicBody,
   type TopicSettingsBody,
   type TopicStatsBody,
@@ -9,12 +11,16 @@ import {
   messageStates,
   parseBody,
   putTopicBodySchema,
+  switchNames,
 } from '@rrmq/contract';
 import {
   type MessageState,
   type OngoingView,
   type QueueView,
   type Retention,
+  TAGS_BYTES_MAX,
+  TAGS_MAX,
+  type Tag,
   type TopicSettings,
   type TopicView,
   defaultTopicSettings,
@@ -28,8 +34,7 @@ import { readableTopic } from '../../released-clients.ts';
 import { ErrorReply, type Reply, invalidBody, jsonReply } from '../../reply.ts';
 import type { ServingNode } from '../../serving-node.ts';
 import { maxFailuresBody, maxFailuresOf } from '../shared/retry-fields.ts';
-import { limitsBody, limitsOf, withoutDefaultBurst } from './topic-limits.ts';
-import { tagsBody, tagsOf } from './topic-tags.ts';
+import { limitsBody, parseLimits, withoutDefaultBurst } from './topic-limits.ts';
 
 type Consistency = V1ParameterValue<'consistency'>;
 
@@ -187,13 +192,12 @@ function settingsBody(settings: TopicSettings): TopicSettingsBody {
 
 /** Returns the settings that are omitted while they are off. They have the same form in JSON and in the queue. */
 function optionalSettings(
-  given: Pick<PutTopicBody, 'deadLetterTo' | 'lateAcks' | 'dedupStrict' | 'delayMs'>,
+  given: Pick<PutTopicBody, 'deadLetterTo' | SwitchName | 'delayMs'>,
 ): Pick<TopicSettings, keyof typeof given> {
-  const { deadLetterTo: to, lateAcks, dedupStrict, delayMs = 0 } = given;
+  const { deadLetterTo: to, delayMs = 0 } = given;
   return {
     ...(to && { deadLetterTo: { topic: to.topic, restartTtl: to.restartTtl === true } }),
-    ...(lateAcks === true && { lateAcks }),
-    ...(dedupStrict === true && { dedupStrict }),
+    ...Object.fromEntries(switchNames.filter((name) => given[name]).map((name) => [name, true])),
     ...(delayMs > 0 && { delayMs }),
   };
 }
@@ -203,11 +207,38 @@ function retentionBody(retention: Retention): NonNullable<TopicSettingsBody['ret
   return { completedMs, maxMessages, maxBytes };
 }
 
-const retentionOf = (body: NonNullable<PutTopicBody['retention']>): Retention => ({
+const parseRetention = (body: NonNullable<PutTopicBody['retention']>): Retention => ({
   completedMs: body.completedMs ?? undefined,
   maxMessages: body.maxMessages ?? undefined,
   maxBytes: body.maxBytes ?? undefined,
 });
+
+/** Returns whether a tag belongs to the SQS API. Such tags are invisible under `/v1`. */
+const isReserved = ({ name }: Tag): boolean => name.startsWith(RESERVED_TAG_PREFIX);
+
+function tagsBody({ tags = [] }: TopicSettings): { tags?: Record<string, string> } {
+  const pairs = tags.filter((tag) => !isReserved(tag)).map(({ name, value }) => [name, value]);
+  return pairs.length === 0 ? {} : { tags: Object.fromEntries(pairs) as Record<string, string> };
+}
+
+/** Returns the tags of a request, together with the reserved tags of the settings that the request replaces. */
+function parseTags(
+  body: PutTopicBody,
+  before: TopicSettings | undefined,
+): Pick<TopicSettings, 'tags'> | ErrorReply {
+  const own = Object.entries(body.tags ?? {}).map(([name, value]) => ({ name, value }));
+  const reserved = before?.tags?.filter(isReserved) ?? [];
+  const tags = [...own, ...reserved].toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  if (tags.length <= TAGS_MAX && countTagBytes(tags) <= TAGS_BYTES_MAX)
+    return tags.length === 0 ? {} : { tags };
+  const note = reserved.length === 0 ? '' : ' The SQS API uses the rest of the limit.';
+  return invalidBody(
+    `tags must have at most ${TAGS_MAX - reserved.length} entries and ${TAGS_BYTES_MAX - countTagBytes(reserved)} bytes of names and values.${note}`,
+  );
+}
+
+const countTagBytes = (tags: readonly Tag[]): number =>
+  tags.reduce((sum, { name, value }) => sum + Buffer.byteLength(name + value), 0);
 
 /** Converts a request body to topic settings, using defaults for omitted fields. `before` is what they replace. */
 export function settingsOf(
@@ -224,7 +255,7 @@ export function settingsOf(
       `backoff.initialMs (${backoff.initialMs}) must not exceed backoff.maxMs (${backoff.maxMs}). Lower the initial delay, or raise the maximum.`,
     );
   }
-  const tags = tagsOf(body, before);
+  const tags = parseTags(body, before);
   if (tags instanceof ErrorReply) return tags;
   return {
     leaseMs,
@@ -240,8 +271,8 @@ export function settingsOf(
       maxInFlight: limits.maxInFlight,
       overflow: limits.overflow,
     },
-    ...limitsOf(body),
-    ...(body.retention && { retention: retentionOf(body.retention) }),
+    ...parseLimits(body),
+    ...(body.retention && { retention: parseRetention(body.retention) }),
     ...optionalSettings(body),
     ...tags,
   };

@@ -32,33 +32,33 @@ export const withoutDefaultBurst = ({ burst, ...rate }: Rate): RateBody =>
   burst === defaultBurst(rate) ? rate : { ...rate, burst };
 
 /** Reads the limits from a request body. Defaults are omitted, so that nodes on older releases can read the settings. */
-export function limitsOf(body: PutTopicBody): Pick<TopicSettings, Names> {
+export function parseLimits(body: PutTopicBody): Pick<TopicSettings, Names> {
   const { concurrency = null, rate = null, onCopied = 'keep' } = body;
-  const keys = keysOf(body.keys ?? {});
+  const keys = parseKeyLimits(body.keys ?? {});
   return {
     ...(concurrency !== null && { concurrency }),
-    ...(rate !== null && { rate: rateOf(rate) }),
+    ...(rate !== null && { rate: parseRate(rate) }),
     ...(!isDeepStrictEqual(keys, defaultKeySettings) && { keys }),
     ...(onCopied !== 'keep' && { onCopied }),
   };
 }
 
-const rateOf = (rate: RateBody): Rate => ({
+const parseRate = (rate: RateBody): Rate => ({
   limit: rate.limit,
   periodMs: rate.periodMs,
   burst: rate.burst ?? defaultBurst(rate),
 });
 
-function keysOf(body: NonNullable<PutTopicBody['keys']>): KeySettings {
-  const { concurrency = 1, rate = null, exceptions = {} } = body;
+function parseKeyLimits(body: NonNullable<PutTopicBody['keys']>): KeySettings {
+  const { concurrency = defaultKeySettings.concurrency, rate = null, exceptions = {} } = body;
   return {
     concurrency,
-    rate: rate && rateOf(rate),
+    rate: rate && parseRate(rate),
     exceptions: Object.entries(exceptions)
       .map(([key, own]) => ({
         key,
         concurrency: own.concurrency,
-        rate: own.rate && rateOf(own.rate),
+        rate: own.rate && parseRate(own.rate),
       }))
       .toSorted((a, b) => (a.key < b.key ? -1 : 1)),
   };

@@ -1,16 +1,12 @@
-/** Explains why a job feature fails on a cluster of an earlier release, whose nodes report only an invalid request. */
+/** Explains why a feature fails on a cluster of an earlier release, whose nodes report only an invalid request. */
 import type { V1EndpointName, V1ReplyOf } from '@rrmq/contract';
+import { FEATURES, type Feature, has } from '@rrmq/contract/features';
 import { RrmqError, type RrmqErrorCode, invalidCall } from '../error.ts';
 import type { CallOptions } from '../options.ts';
 import type { ApiCaller, V1Request } from './api-caller.ts';
 
-/** The cluster version that introduced retention, progress, retry overrides, follow-up messages and flows. */
-const JOBS_VERSION = 8;
-
-/** The name of a feature that needs `JOBS_VERSION`, or a name and the later cluster version that it needs. */
-export type Feature = string | readonly [name: string, version: number];
-
-export const sinceVersion9 = (name: string): Feature => [name, 9];
+/** A feature that a call needs, and the phrase that describes its use in an error message. */
+export type Requirement = readonly [feature: Feature, usage: string];
 
 /** How earlier releases reject an endpoint, a field or a value that they do not know. */
 const REJECTIONS: ReadonlySet<string> = new Set<RrmqErrorCode>([
@@ -23,31 +19,31 @@ const REJECTIONS: ReadonlySet<string> = new Set<RrmqErrorCode>([
 /** The last version that each client's cluster reported. A cluster version never goes down. */
 const versions = new WeakMap<ApiCaller, number>();
 
-/** Rejects with `member-outdated`, naming `feature`, if the cluster is too old for it. */
-export async function requireJobs(
+/** Rejects with `member-outdated` if the cluster is too old for a feature. */
+export async function requireFeature(
   api: ApiCaller,
-  feature: Feature,
+  [feature, usage]: Requirement,
   { signal, timeoutMs }: CallOptions = {},
 ): Promise<void> {
-  const [name, needed] = typeof feature === 'string' ? [feature, JOBS_VERSION] : feature;
-  if ((versions.get(api) ?? 0) >= needed) return;
+  if (has({ version: versions.get(api) ?? FEATURES.base }, feature)) return;
   const { body } = await api.pending.runUncounted({ signal, timeoutMs }, (scope) =>
     api.call({ name: 'getCluster' }, scope),
   );
   const current = body.clusterVersion?.current;
-  if (current !== undefined && current >= needed) return void versions.set(api, current);
+  if (current !== undefined && has({ version: current }, feature))
+    return void versions.set(api, current);
   const actual = current === undefined ? 'runs an earlier release' : `is at version ${current}`;
-  const text = `Cluster version ${needed} is required for ${name}, but the cluster ${actual}. Upgrade all nodes first.`;
+  const text = `Cluster version ${FEATURES[feature]} is required for ${usage}, but the cluster ${actual}. Upgrade all nodes first.`;
   throw invalidCall('member-outdated', text);
 }
 
-/** Returns the error of `requireJobs` if the cluster is known to be too old. Never rejects. */
+/** Returns the error of `requireFeature` if the cluster is known to be too old. Never rejects. */
 export const outdatedError = (
   api: ApiCaller,
-  feature: Feature,
+  requirement: Requirement,
   options?: CallOptions,
 ): Promise<RrmqError | undefined> =>
-  requireJobs(api, feature, options).then(
+  requireFeature(api, requirement, options).then(
     () => undefined,
     (error: unknown) =>
       error instanceof RrmqError && error.code === 'member-outdated' ? error : undefined,
@@ -56,29 +52,33 @@ export const outdatedError = (
 /** Returns `member-outdated` in place of a node's error if that is the cause. Never rejects. */
 export async function explainOutdated(
   api: ApiCaller,
-  feature: Feature,
+  requirement: Requirement,
   error: unknown,
   options?: CallOptions,
 ): Promise<unknown> {
   const isRejection =
     error instanceof RrmqError && error.status !== undefined && REJECTIONS.has(error.code);
-  return (isRejection ? await outdatedError(api, feature, options) : undefined) ?? error;
+  return (isRejection ? await outdatedError(api, requirement, options) : undefined) ?? error;
 }
 
-/** Sends a request like `ApiCaller.request`. `feature` names the job feature that the request uses, if any. */
+/** Sends a request like `ApiCaller.request`. `requirement` names the feature that the request uses, if any. */
 export async function requestWith<Name extends V1EndpointName>(
   api: ApiCaller,
-  feature: Feature | undefined,
+  requirement: Requirement | undefined,
   request: V1Request<Name>,
   options: CallOptions,
 ): Promise<V1ReplyOf<Name>> {
   try {
     return await api.request(request, options);
   } catch (error) {
-    throw feature === undefined ? error : await explainOutdated(api, feature, error, options);
+    throw requirement === undefined
+      ? error
+      : await explainOutdated(api, requirement, error, options);
   }
 }
 
-/** Names the feature that is needed to select messages in `state`, if any. */
-export const featureOfState = (state: string | undefined): string | undefined =>
-  state === 'completed' || state === 'waiting' ? `${state} messages` : undefined;
+/** Returns the feature that is needed to select messages in `state`, if any. */
+export const stateRequirement = (state: string | undefined): Requirement | undefined =>
+  state === 'completed' || state === 'waiting'
+    ? [state === 'waiting' ? 'flows' : 'jobs', `${state} messages`]
+    : undefined;

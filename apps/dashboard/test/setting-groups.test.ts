@@ -1,0 +1,10 @@
+import { expect, it } from '@jest/globals';
+import { topicSettings } from '@rrmq/contract';
+import { SETTING_GROUPS } from '../src/topics/setting-groups.ts';
+
+it('the settings dialog shows every setting that can be changed exactly once', () => {
+  const grouped = SETTING_GROUPS.flatMap(({ settings }) => settings.map(({ path }) => path));
+  const limitFields = ['concurrency', 'rate', 'keys.concurrency', 'keys.rate', 'keys.exceptions'];
+  const changeable = topicSettings.map(({ path }) => path).filter((path) => path !== 'ordering');
+  expect([...grouped, ...limitFields].toSorted()).toEqual(changeable.toSorted());
+});

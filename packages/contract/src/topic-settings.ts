@@ -1,0 +1,408 @@
+// The table of topic settings. The schemas, the CLI, the SDK's checks and the dashboard's form derive from it. This
+// file must not import Zod, because the dashboard bundles it.
+import { durationText } from './durations.ts';
+import type { Feature } from './features/features.ts';
+import {
+  COMPLETED_MS_MAX,
+  COMPLETED_MS_MIN,
+  DEDUP_MS_MAX,
+  DELAY_MS_MAX,
+  FAILURES_MAX,
+  IN_FLIGHT_MAX,
+  KEY_EXCEPTIONS_MAX,
+  LEASE_MS_MAX,
+  LEASE_MS_MIN,
+  MAX_IN_FLIGHT_DEFAULT,
+  RESERVED_TAG_PREFIX,
+  TAGS_BYTES_MAX,
+  TAGS_MAX,
+  TTL_MS_MAX,
+} from './limits.ts';
+
+/** The values that a setting accepts. `choices` has a label for each value. */
+type Values =
+  | {
+      readonly kind: 'duration' | 'count' | 'size' | 'failures';
+      readonly bounds: readonly [min: number, max?: number];
+    }
+  | { readonly kind: 'choice'; readonly choices: Readonly<Record<string, string>> }
+  | { readonly kind: 'switch'; readonly default: false }
+  | { readonly kind: 'fraction' | 'topic' | 'rate' | 'exceptions' | 'tags' };
+
+/** The CLI's option for a setting. The CLI appends the default to `help`, unless the default is `null` or an object. */
+type Flag = { readonly flag: `--${string}`; readonly help: string } | { readonly flag: null };
+
+interface Definition {
+  readonly default: number | string | boolean | object | null;
+  /** Whether a number can be `null`, for no limit, although that is not its default. */
+  readonly isNullable?: true;
+  /** The feature that a cluster needs for any value other than the default. */
+  readonly feature: Feature;
+  /** The values that need a newer feature. */
+  readonly valueFeatures?: Readonly<Record<string, Feature>>;
+  /** The name in the dashboard. */
+  readonly label: string;
+  /** The text in the API reference. */
+  readonly description: string;
+}
+
+/** Every topic setting by its path in the HTTP API, in the order in which the CLI lists them. */
+export const TOPIC_SETTINGS = {
+  ordering: {
+    kind: 'choice',
+    choices: { fifo: 'FIFO' },
+    default: 'fifo',
+    feature: 'base',
+    label: 'Ordering',
+    flag: null,
+    description: 'Delivery order. `fifo` is the only option.',
+  },
+  leaseMs: {
+    kind: 'duration',
+    bounds: [LEASE_MS_MIN, LEASE_MS_MAX],
+    default: 30_000,
+    feature: 'base',
+    label: 'Lease duration',
+    flag: '--lease',
+    help: `Time a consumer has to process a message, ${durationText(LEASE_MS_MIN)} to ${durationText(LEASE_MS_MAX)}`,
+    description:
+      'Lease duration (visibility timeout) for receive requests that do not specify a duration.',
+  },
+  maxFailures: {
+    kind: 'failures',
+    bounds: [1, FAILURES_MAX],
+    default: 10,
+    feature: 'base',
+    valueFeatures: { unlimited: 'retryControl' },
+    label: 'Max failures',
+    flag: '--max-failures',
+    help: `Number of failures before a message is dead-lettered, 1 to ${FAILURES_MAX} or "unlimited"`,
+    description:
+      'Number of failures after which a message becomes a dead letter. With `null` or `unlimited`, messages are retried forever.',
+  },
+  'backoff.initialMs': {
+    kind: 'duration',
+    bounds: [0, DELAY_MS_MAX],
+    default: 1000,
+    feature: 'base',
+    label: 'Initial backoff',
+    flag: '--backoff',
+    help: 'Delay before the first retry; doubles with each failure',
+    description:
+      'Retry delay after the first failure. The delay doubles with each further failure.',
+  },
+  'backoff.maxMs': {
+    kind: 'duration',
+    bounds: [0, DELAY_MS_MAX],
+    default: 60_000,
+    feature: 'base',
+    label: 'Max backoff',
+    flag: '--backoff-max',
+    help: 'Maximum delay between retries',
+    description: 'Maximum retry delay.',
+  },
+  'backoff.jitter': {
+    kind: 'fraction',
+    default: 0,
+    feature: 'retryControl',
+    label: 'Jitter (%)',
+    flag: '--jitter',
+    help: 'Shorten each retry delay by a random share of up to this, 0 to 1',
+    description:
+      'Largest fraction by which a retry delay is randomly shortened, from 0 to 1 in steps of 0.001.',
+  },
+  ttlMs: {
+    kind: 'duration',
+    bounds: [1, TTL_MS_MAX],
+    default: null,
+    feature: 'base',
+    label: 'Time to live',
+    flag: '--ttl',
+    help: 'Time to live for messages, e.g. 7d (default: none)',
+    description:
+      'Time to live for messages that do not set their own. With `null`, those messages never expire.',
+  },
+  onExpiry: {
+    kind: 'choice',
+    choices: { 'dead-letter': 'Dead-letter', discard: 'Discard' },
+    default: 'dead-letter',
+    feature: 'base',
+    label: 'On expiry',
+    flag: '--on-expiry',
+    help: 'What to do with an expired message',
+    description: 'What to do with a message when its time to live expires.',
+  },
+  dedupMs: {
+    kind: 'duration',
+    bounds: [0, DEDUP_MS_MAX],
+    default: 300_000,
+    feature: 'base',
+    label: 'Deduplication window',
+    flag: '--dedup',
+    help: `Deduplication window, up to ${durationText(DEDUP_MS_MAX)}`,
+    description:
+      'How long a `dedupId` is remembered after the message is published. Unless `dedupStrict` is set, the ID is also remembered while the message is still in the topic.',
+  },
+  'limits.maxMessages': {
+    kind: 'count',
+    bounds: [1],
+    default: null,
+    feature: 'base',
+    label: 'Max messages',
+    flag: '--max-messages',
+    help: 'Maximum number of messages in the topic (default: no limit)',
+    description: 'Maximum number of waiting, delayed, ready and leased messages.',
+  },
+  'limits.maxBytes': {
+    kind: 'size',
+    bounds: [1],
+    default: null,
+    feature: 'base',
+    label: 'Max topic size',
+    flag: '--max-bytes',
+    help: 'Maximum total size of message bodies, e.g. 1GiB (default: no limit)',
+    description: 'Maximum total size of the bodies of waiting, delayed, ready and leased messages.',
+  },
+  'limits.maxMessageBytes': {
+    kind: 'size',
+    bounds: [1],
+    default: null,
+    feature: 'base',
+    label: 'Max message size',
+    flag: '--max-message-bytes',
+    help: 'Maximum size of one message body, e.g. 256KiB (default: no topic limit)',
+    description: 'Maximum size of one message body.',
+  },
+  'limits.maxInFlight': {
+    kind: 'count',
+    bounds: [1, IN_FLIGHT_MAX],
+    default: MAX_IN_FLIGHT_DEFAULT,
+    feature: 'base',
+    label: 'Max in flight',
+    flag: '--max-in-flight',
+    help: `Maximum number of leased messages, up to ${IN_FLIGHT_MAX}`,
+    description: 'Maximum number of messages leased at a time.',
+  },
+  'limits.overflow': {
+    kind: 'choice',
+    choices: {
+      reject: 'Reject publishes',
+      'drop-oldest': 'Drop oldest',
+      'dead-letter': 'Dead-letter oldest',
+    },
+    default: 'reject',
+    feature: 'base',
+    label: 'When the topic is full',
+    flag: '--overflow',
+    help: 'What to do when a message is published to a full topic',
+    description: 'What to do when a publish would exceed `maxMessages` or `maxBytes`.',
+  },
+  'retention.completedMs': {
+    kind: 'duration',
+    bounds: [COMPLETED_MS_MIN, COMPLETED_MS_MAX],
+    default: null,
+    feature: 'jobs',
+    label: 'Retention period',
+    flag: '--retention',
+    help: 'Keep acked messages and their results for this long, e.g. 7d (default: none)',
+    description: 'How long a message is kept after it completes.',
+  },
+  'retention.maxMessages': {
+    kind: 'count',
+    bounds: [1],
+    default: null,
+    feature: 'jobs',
+    label: 'Max retained messages',
+    flag: '--retention-messages',
+    help: 'Keep up to this many acked messages (default: none)',
+    description: 'Maximum number of completed messages.',
+  },
+  'retention.maxBytes': {
+    kind: 'size',
+    bounds: [1],
+    default: null,
+    feature: 'jobs',
+    label: 'Max retained size',
+    flag: '--retention-bytes',
+    help: 'Keep acked messages up to this total size, e.g. 1GiB (default: none)',
+    description: 'Maximum total size of their bodies and results.',
+  },
+  concurrency: {
+    kind: 'count',
+    bounds: [1, IN_FLIGHT_MAX],
+    default: null,
+    feature: 'deliveryLimits',
+    label: 'Concurrency',
+    flag: '--concurrency',
+    help: 'Maximum number of messages processed concurrently (default: no limit)',
+    description:
+      'Maximum number of messages leased at a time across the topic. With `null`, only `limits.maxInFlight` applies.',
+  },
+  rate: {
+    kind: 'rate',
+    default: null,
+    feature: 'deliveryLimits',
+    label: 'Rate',
+    flag: '--rate',
+    help: 'Maximum delivery rate, e.g. 100/min or 10/15s (default: no limit)',
+    description: 'Delivery rate limit for the whole topic, or `null` for no limit.',
+  },
+  'keys.concurrency': {
+    kind: 'count',
+    bounds: [1, IN_FLIGHT_MAX],
+    isNullable: true,
+    default: 1,
+    feature: 'deliveryLimits',
+    label: 'Concurrency',
+    flag: '--key-concurrency',
+    help: 'Maximum number of messages processed concurrently per key, or "none"; messages stay in order only if this is 1',
+    description:
+      'Maximum number of messages leased at a time per key, or `null` for no limit. Order within a key is guaranteed only with the default of 1.',
+  },
+  'keys.rate': {
+    kind: 'rate',
+    default: null,
+    feature: 'deliveryLimits',
+    label: 'Rate',
+    flag: '--key-rate',
+    help: 'Maximum delivery rate per key, e.g. 5/min or 1/10s (default: no limit)',
+    description: 'Delivery rate limit per key, or `null` for no limit.',
+  },
+  'keys.exceptions': {
+    kind: 'exceptions',
+    default: {},
+    feature: 'deliveryLimits',
+    label: 'Exceptions for specific keys',
+    flag: '--for-key',
+    help: 'Apply the --key-* options to this key only, as an exception to the limits for other keys (repeatable)',
+    description: `Overrides of the per-key limits for up to ${KEY_EXCEPTIONS_MAX} keys, such as \`{"acme":{"concurrency":10}}\`.`,
+  },
+  onCopied: {
+    kind: 'choice',
+    choices: {
+      keep: 'Keep the original',
+      remove: 'Remove the original',
+      'remove-all': 'Remove every message',
+    },
+    default: 'keep',
+    feature: 'subscriptions',
+    valueFeatures: { 'remove-all': 'removeUncopied' },
+    label: 'After fan-out',
+    flag: '--on-copied',
+    help: 'What to do with the original message after it is copied to a subscriber; remove-all also removes messages that no subscriber takes',
+    description:
+      'What to do with a message after it is copied to a subscriber. With `remove`, the topic keeps only the messages that no subscriber takes. `remove-all` removes those too.',
+  },
+  'deadLetterTo.topic': {
+    kind: 'topic',
+    default: null,
+    feature: 'deadLetterTopics',
+    label: 'Dead-letter topic',
+    flag: '--dead-letter-to',
+    help: 'Move messages that run out of attempts or are rejected to this topic (default: none)',
+    description: 'Name of another topic, which must exist.',
+  },
+  'deadLetterTo.restartTtl': {
+    kind: 'switch',
+    default: false,
+    feature: 'deadLetterTopics',
+    label: 'Restart TTL there',
+    flag: '--restart-ttl',
+    help: "Count the dead-letter topic's TTL from the move instead of the first publish",
+    description:
+      "Whether the target's `ttlMs` counts from the move instead of the first publish. Default: `false`.",
+  },
+  lateAcks: {
+    kind: 'switch',
+    default: false,
+    feature: 'lateAcks',
+    label: 'Late acks',
+    flag: '--late-acks',
+    help: 'Accept an ack after its lease has ended, until the next delivery',
+    description:
+      'Whether a delivery can be acked or extended after its lease has ended, as long as the message has not been delivered again.',
+  },
+  dedupStrict: {
+    kind: 'switch',
+    default: false,
+    feature: 'dedupStrict',
+    label: 'Strict deduplication',
+    flag: '--dedup-strict',
+    help: 'End the deduplication window even if the message is still in the topic',
+    description:
+      'Whether a `dedupId` is forgotten after `dedupMs`, even if its message is still in the topic. Messages then do not show their `dedupId`.',
+  },
+  delayMs: {
+    kind: 'duration',
+    bounds: [0, DELAY_MS_MAX],
+    default: 0,
+    feature: 'defaultDelay',
+    label: 'Default delay',
+    flag: '--delay',
+    help: 'Delay for new messages that set none, e.g. 30s',
+    description: 'Delay for new messages that set neither `delayMs` nor `deliverAt`.',
+  },
+  tags: {
+    kind: 'tags',
+    default: {},
+    feature: 'tags',
+    label: 'Tags (JSON)',
+    flag: '--tag',
+    help: 'Add a tag or change its value (repeatable)',
+    description: `String labels by name, at most ${TAGS_MAX} entries and ${TAGS_BYTES_MAX} bytes. Names must not start with \`${RESERVED_TAG_PREFIX}\`.`,
+  },
+} as const satisfies Record<string, Definition & Values & Flag>;
+
+export type SettingPath = keyof typeof TOPIC_SETTINGS;
+
+export type TopicSetting = Definition & Values & Flag & { readonly path: SettingPath };
+
+export const topicSettings: readonly TopicSetting[] = Object.entries(TOPIC_SETTINGS).map(
+  ([path, setting]) => ({ ...setting, path: path as SettingPath }),
+);
+
+export type SwitchName = Exclude<
+  {
+    [Path in SettingPath]: (typeof TOPIC_SETTINGS)[Path]['kind'] extends 'switch' ? Path : never;
+  }[SettingPath],
+  `${string}.${string}`
+>;
+
+/** The boolean settings at the top level. They are off by default, and responses omit them while they are off. */
+export const switchNames: readonly SwitchName[] = topicSettings
+  .filter(({ kind, path }) => kind === 'switch' && !path.includes('.'))
+  .map(({ path }) => path as SwitchName);
+
+/** Builds an object in the form of the HTTP API from a value for each setting. It omits `undefined` values. */
+export function buildSettings(
+  getValue: (setting: TopicSetting) => unknown,
+): Record<string, unknown> {
+  const built: Record<string, unknown> = {};
+  for (const setting of topicSettings) {
+    const [name = '', field] = setting.path.split('.');
+    const value = getValue(setting);
+    if (value === undefined) continue;
+    built[name] = field === undefined ? value : { ...(built[name] as object), [field]: value };
+  }
+  return built;
+}
+
+/** The feature that a field of a request needs, either always or only for one value. */
+export type FieldFeature = readonly [path: string, feature: Feature, value?: string];
+
+/** Lists the features that topic settings need. An object such as `retention` is listed once if its fields agree. */
+export function listSettingFeatures(): FieldFeature[] {
+  const whole = new Map<string, Feature>();
+  const [fields, values]: [FieldFeature[], FieldFeature[]] = [[], []];
+  for (const setting of topicSettings) {
+    const { path, feature, valueFeatures = {} } = setting;
+    const [name = ''] = path.split('.');
+    const choices = setting.kind === 'choice' ? setting.choices : undefined;
+    for (const value of Object.keys(choices ?? valueFeatures))
+      values.push([path, valueFeatures[value] ?? feature, value]);
+    if (choices !== undefined) continue;
+    if (!whole.has(name)) whole.set(name, feature);
+    if (whole.get(name) !== feature) fields.push([path, feature]);
+  }
+  return [...whole, ...fields, ...values];
+}
