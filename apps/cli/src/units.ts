@@ -1,4 +1,4 @@
-import { durationText, readDuration, readRate, readSize } from '@rrmq/contract';
+import { FAILURES_MAX, durationText, readDuration, readRate, readSize } from '@rrmq/contract';
 import { InvalidArgumentError } from 'commander';
 
 /** Longest delay that a Node.js timer supports. */
@@ -86,7 +86,9 @@ export function parseInteger(min: number, max: number): (text: string) => number
 export function parseMaxFailures(text: string): number | 'unlimited' {
   if (text === 'unlimited') return text;
   if (/^\d{1,15}$/.test(text) && Number(text) >= 1) return Number(text);
-  throw new InvalidArgumentError('It must be a whole number from 1 to 1000, or "unlimited".');
+  throw new InvalidArgumentError(
+    `It must be a whole number from 1 to ${FAILURES_MAX}, or "unlimited".`,
+  );
 }
 
 /** Parses a backoff jitter, which is a fraction from 0 to 1. */

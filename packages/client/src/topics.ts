@@ -141,13 +141,7 @@ export class TopicsClient {
     options: ChangeTopicOptions = {},
   ): Promise<TopicInfo> {
     checkOptions('topics.put()', options, OPTIONS.changeTopic);
-    const request = {
-      name: 'putTopic',
-      params: { topic: name },
-      query: dryRunQuery(options),
-      headers: ifMatchHeader(options),
-      body: settings,
-    } as const;
+    const request = { name: 'putTopic', ...changeRequest(name, options), body: settings } as const;
     return requestWith(this.#api, settingsRequirement(settings), request, options).catch(
       (error: unknown) => this.#recoverLostChange(error, request, options),
     );
@@ -181,13 +175,7 @@ export class TopicsClient {
     options: ChangeTopicOptions = {},
   ): Promise<TopicInfo> {
     checkOptions('topics.update()', options, OPTIONS.changeTopic);
-    const request = {
-      name: 'patchTopic',
-      params: { topic: name },
-      query: dryRunQuery(options),
-      headers: ifMatchHeader(options),
-      body: patch,
-    } as const;
+    const request = { name: 'patchTopic', ...changeRequest(name, options), body: patch } as const;
     return requestWith(this.#api, settingsRequirement(patch, true), request, options).catch(
       (error: unknown) => this.#recoverLostChange(error, request, options),
     );
@@ -199,12 +187,7 @@ export class TopicsClient {
    */
   async delete(name: string, options: ChangeTopicOptions = {}): Promise<{ messages: number }> {
     checkOptions('topics.delete()', options, OPTIONS.changeTopic);
-    const request = {
-      name: 'deleteTopic',
-      params: { topic: name },
-      query: dryRunQuery(options),
-      headers: ifMatchHeader(options),
-    } as const;
+    const request = { name: 'deleteTopic', ...changeRequest(name, options) } as const;
     try {
       const body = await this.#api.request(request, options);
       return { messages: body.messages };
@@ -382,6 +365,12 @@ export function dryRunQuery({ dryRun }: Pick<DryRunOptions, 'dryRun'>): {
   return dryRun === true ? { dryRun: 'true' } : {};
 }
 
-function ifMatchHeader({ ifMatch }: ChangeTopicOptions): Record<string, string> {
-  return ifMatch === undefined ? {} : { 'if-match': `"${ifMatch.number}-${ifMatch.version}"` };
+/** Returns the parts that all conditional changes of a topic share. */
+function changeRequest(
+  topic: string,
+  { dryRun, ifMatch }: ChangeTopicOptions,
+): Pick<V1Request<'putTopic'>, 'params' | 'query' | 'headers'> {
+  const condition =
+    ifMatch === undefined ? {} : { 'if-match': `"${ifMatch.number}-${ifMatch.version}"` };
+  return { params: { topic }, query: dryRunQuery({ dryRun }), headers: condition };
 }

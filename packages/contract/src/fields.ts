@@ -114,6 +114,12 @@ export const integer = z.number().int();
 export const anyString = z.string();
 export const anyBoolean = z.boolean();
 
+/** The field that links a page of a list to the next page. */
+export const nextCursor = [
+  anyString.nullable(),
+  'Pass this as `cursor` to get the next page. `null` on the last page.',
+] as const;
+
 /** Creates a schema for a non-empty, well-formed Unicode string of at most `bytesMax` UTF-8 bytes. */
 export function shortText(bytesMax: number) {
   const tooLong = `must be at most ${bytesMax} bytes in UTF-8`;

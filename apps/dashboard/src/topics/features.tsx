@@ -1,5 +1,6 @@
 import { TOPIC_SETTINGS, type TopicSettingsBody, durationText, switchNames } from '@rrmq/contract';
 import { Name } from '../components/name.tsx';
+import { Pairs } from '../components/pairs.tsx';
 import { topicHref } from '../route.ts';
 
 /** Lists the optional settings that are on, and the tags. */
@@ -21,12 +22,7 @@ export function Features(settings: TopicSettingsBody) {
     <section class="card" aria-labelledby="features">
       <h2 id="features">Options and tags</h2>
       <dl class="pairs">
-        {features.map(([title, value]) => (
-          <>
-            <dt>{title}</dt>
-            <dd>{value}</dd>
-          </>
-        ))}
+        <Pairs fields={Object.fromEntries(features)} />
         {Object.entries(tags).map(([name, value]) => (
           <>
             <dt>

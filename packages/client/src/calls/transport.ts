@@ -7,7 +7,7 @@ import { type SecureContext, createSecureContext } from 'node:tls';
 import { BYTES_CODING, headers as names, splitPayload } from '@rrmq/contract';
 import { type Got, type Request, type Response, RequestError, got } from 'got';
 import { asSentence, RrmqError, plainCause, reasonOf } from '../error.ts';
-import type { RequestReport, Settings } from '../options.ts';
+import { type RequestReport, type Settings, TIMER_MS_MAX } from '../options.ts';
 import { decodeUtf8, encodeUtf8 } from '../platform/bytes.ts';
 import type { CallScope } from './call-scope.ts';
 import { ConnectionPool, SOCKETS_MAX } from './connection-pool.ts';
@@ -35,9 +35,6 @@ const JOINED_CHARS_MAX = 4096;
  * arrives first.
  */
 const STREAM_IDLE_MS = 90_000;
-
-/** Maximum delay of a Node.js timer. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Nodes treat `rrmq-client` without a version as an earlier SDK, which cannot read an unlimited `maxFailures`. */
 const USER_AGENT = 'rrmq-client/2';

@@ -4,6 +4,7 @@ import {
   allMessageStates,
   anyString,
   integer,
+  nextCursor,
   object,
   strictObject,
   timeSchema,
@@ -108,10 +109,7 @@ export const messagePageSchema = object({
     'Messages in publish order. Completed messages are listed by completion time, newest first.',
   ],
   /** A page can be short or empty even if more pages follow. */
-  nextCursor: [
-    anyString.nullable(),
-    'Pass this as `cursor` to get the next page. `null` on the last page.',
-  ],
+  nextCursor,
 });
 
 export const messageIdsSchema = z

@@ -5,6 +5,7 @@ import {
   anyBoolean,
   anyString,
   integer,
+  nextCursor,
   object,
   oneOf,
   shortText,
@@ -168,10 +169,7 @@ export type ScheduleBody = z.infer<typeof scheduleSchema>;
 
 export const schedulePageSchema = object({
   schedules: [z.array(object(summaryFields)), 'Schedules sorted by name.'],
-  nextCursor: [
-    anyString.nullable(),
-    'Pass this as `cursor` to get the next page. `null` on the last page.',
-  ],
+  nextCursor,
 });
 
 export type SchedulePage = z.infer<typeof schedulePageSchema>;

@@ -3,8 +3,8 @@ import type { V1Endpoint } from '../endpoint.ts';
 import {
   allMessageStates,
   anyBoolean,
-  anyString,
   integer,
+  nextCursor,
   object,
   oneOf,
   strictObject,
@@ -30,10 +30,7 @@ export const topicPageSchema = object({
     integer.exactOptional(),
     'Number of topics across all pages. Present when `search`, `filter`, `sort` or `reverse` is given.',
   ],
-  nextCursor: [
-    anyString.nullable(),
-    'Pass this as `cursor` to get the next page. `null` on the last page.',
-  ],
+  nextCursor,
 });
 
 export type TopicPage = z.infer<typeof topicPageSchema>;
