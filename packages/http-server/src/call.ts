@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { type Access, type Endpoint, type V1Endpoint, headers } from '@rrmq/contract';
+import type { AccessRequest } from './access/guard.ts';
 import { NO_ACCESS } from './access/tokens.ts';
 import { withEpoch } from './cluster-epoch.ts';
 import { Deadlines, type DeadlineEntry } from './deadlines.ts';
@@ -119,6 +120,8 @@ export class Call implements DeadlineEntry {
   #late: MaybeReply | ((call: Call) => Reply);
   #hasResponded = false;
   #wasReforwarded = false;
+  /** Identifies the tokens that this node knew when the request arrived. */
+  readonly #tokensVersion: object;
 
   constructor(node: ServingNode, route: Route, response: LinkedResponse, params: PathParams) {
     this.node = node;
@@ -126,6 +129,7 @@ export class Call implements DeadlineEntry {
     this.request = response.req;
     this.response = response;
     this.params = params;
+    this.#tokensVersion = node.queue.tokens.version;
     if (!route.api.outlivesClient) response[CALL] = this;
   }
 
@@ -140,6 +144,19 @@ export class Call implements DeadlineEntry {
   get target(): string {
     const { url = '' } = this.request;
     return url.startsWith('/') ? url : url.replace(/^[a-z]+:\/\/[^/?]*/i, '');
+  }
+
+  get accessRequest(): AccessRequest {
+    const { request, route, params } = this;
+    return { request, access: route.access, topic: params.topic, fullAccess: route.row.access };
+  }
+
+  /** Returns an error if the client has lost access in the entries that were applied since the request arrived. */
+  recheckAccess(): ErrorReply | undefined {
+    const { queue, guard } = this.node;
+    if (queue.tokens.version === this.#tokensVersion) return undefined;
+    const verdict = guard.authorize(this.accessRequest);
+    return verdict instanceof ErrorReply ? verdict : undefined;
   }
 
   get hasResponded(): boolean {

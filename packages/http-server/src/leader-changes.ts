@@ -18,6 +18,8 @@ export class LeaderChanges {
    * The current term, and when this node first noticed that the term has no leader. Set only while there is no leader.
    */
   #leaderless: { readonly term: number; readonly sinceMs: number } | undefined;
+  /** The last term in which this node was seen to be a ready leader. */
+  #readyTerm: number | undefined;
 
   constructor(group: Group<unknown>, retryMs: number) {
     this.#group = group;
@@ -31,6 +33,14 @@ export class LeaderChanges {
     const { id, leader } = this.#group.status();
     // This node may have been elected since it rejected the request.
     return leader?.id === id || this.isElectionLikely;
+  }
+
+  /** Whether this node is the leader and has applied every entry that earlier leaders committed. */
+  get isUpToDateLeader(): boolean {
+    const { role, term, ready } = this.#group.status();
+    if (role !== 'leader') return false;
+    if (ready) this.#readyTerm = term;
+    return term === this.#readyTerm;
   }
 
   /** Whether this node lost its leader so recently that an election is probably in progress. */

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import { type AccessRequest, UNKNOWN_TOKEN, UNIDENTIFIED, type Verdict } from './access/guard.ts';
+import { UNIDENTIFIED, UNKNOWN_TOKEN, type Verdict } from './access/guard.ts';
 import { NO_ACCESS } from './access/tokens.ts';
 import { Call, type PathParams, type Route } from './call.ts';
 import { checkEpoch } from './cluster-epoch.ts';
@@ -34,12 +34,12 @@ export class RequestPipeline {
     const call = new Call(this.#node, route, response, params);
     const superseded = checkEpoch(this.#node, call.request);
     if (superseded !== undefined) return call.respond(superseded);
-    const verdict = guard.authorize(accessRequestOf(call));
+    const verdict = guard.authorize(call.accessRequest);
     if (verdict !== UNIDENTIFIED) this.#chooseNode(call, verdict);
     else
       void guard
         .identifyClient(call.request)
-        .then(() => this.#chooseNode(call, guard.authorize(accessRequestOf(call))));
+        .then(() => this.#chooseNode(call, guard.authorize(call.accessRequest)));
   }
 
   /**
@@ -86,7 +86,7 @@ export class RequestPipeline {
   /** Serves a request on this node. `buffered` is the request body, if the forwarder has already read the body. */
   #admit(call: Call, buffered?: Buffer): void {
     if (call.grant !== NO_ACCESS) return this.#read(call, buffered);
-    this.#node.guard.authorizeConfirmed(accessRequestOf(call), (verdict) => {
+    this.#node.guard.authorizeConfirmed(call.accessRequest, (verdict) => {
       if (verdict instanceof ErrorReply) return call.respond(verdict);
       call.grant = verdict;
       this.#read(call, buffered);
@@ -143,10 +143,6 @@ function fail(call: Call, error: unknown): void {
     'request failed with an unexpected error',
   );
   call.respond(INTERNAL_ERROR);
-}
-
-function accessRequestOf({ request, route, params }: Call): AccessRequest {
-  return { request, access: route.access, topic: params.topic, fullAccess: route.row.access };
 }
 
 const mayForward = (call: Call): boolean =>

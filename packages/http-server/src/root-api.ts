@@ -12,6 +12,7 @@ import {
 import type { ProducerStep } from '@rrmq/queue';
 import { forbidden } from './access/guard.ts';
 import type { MaybeReply, Call, ApiStyle, Route } from './call.ts';
+import { whenAuthorized } from './calls/shared/proposals.ts';
 import { toAscii } from './error-text.ts';
 import { contentOf } from './json/content.ts';
 import { isObject, parseJson, stripBom } from './json/parse-json.ts';
@@ -106,7 +107,7 @@ export function rootRoutes(handlers: RootHandlers, limits: HttpLimits): Route[] 
         const earlier = timedOut.take(call);
         earlier?.reopen(call.response);
         (earlier ?? call).setDeadline(commitTimeoutMs, timedOut.expire);
-        return earlier === undefined ? handler(call, input) : undefined;
+        return earlier === undefined ? whenAuthorized(call, () => handler(call, input)) : undefined;
       },
     };
   });

@@ -15,6 +15,7 @@ import {
 } from '@rrmq/contract';
 import type { MaybeReply, Call, ApiStyle, Route } from './call.ts';
 import { parseReceiveBody, parseSettleBody } from './calls/consuming/ack-fast-path.ts';
+import { whenAuthorized } from './calls/shared/proposals.ts';
 import { quote } from './error-text.ts';
 import { EVENTS_TYPE, forEventSource } from './event-stream.ts';
 import {
@@ -144,7 +145,8 @@ function v1Route<Name extends V1EndpointName>(
       if (worker instanceof ErrorReply) return worker;
       const waitMs = Math.min(timeoutMs, V1_TIMEOUT_MS);
       if (supportsTimeout) call.setDeadline(waitMs, NOT_COMMITTED_IN_TIME);
-      return handler(call, { topic, query, body: parsed, timeoutMs, waitMs } as Input<Name>);
+      const input = { topic, query, body: parsed, timeoutMs, waitMs } as Input<Name>;
+      return whenAuthorized(call, () => handler(call, input));
     },
   };
 }

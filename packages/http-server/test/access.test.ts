@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { tokenCreatedSchema } from '@rrmq/contract';
+import type { Command } from '@rrmq/queue';
+import { term } from '@rrmq/raft';
 import { leaderElsewhere } from './support/test-group.ts';
 import { type Answer, type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 
@@ -43,7 +45,7 @@ const calls = (topic: string): [scope: string, method: string, path: string, bod
   ['publish', 'POST', `/v1/topics/${topic}/messages`, { body: 1 }],
   ['publish', 'PUT', '/message', { topic, message: 'x' }],
   ['receive', 'POST', `/v1/topics/${topic}/receive`, noWait],
-  ['receive', 'POST', `/v1/topics/${topic}/ack`, { tokens: ['x'.repeat(38)] }],
+  ['receive', 'POST', `/v1/topics/${topic}/ack`, { tokens: ['A'.repeat(38)] }],
   ['receive', 'GET', `/v1/topics/${topic}/messages`],
   ['receive', 'GET', `/message/${topic}`],
   ['manage', 'PATCH', `/v1/topics/${topic}`, { maxFailures: 3 }],
@@ -256,4 +258,74 @@ describe('a follower', () => {
     const asked = await node.call('POST', '/v1/cluster/members', add, { ...headers, ...never });
     expect(seen(asked)).toBe('403 forbidden');
   });
+});
+
+describe('a node that has not applied the whole log', () => {
+  const leaderCalls = [
+    ...calls('mail').filter(([, method, path]) => method !== 'GET' || !path.startsWith('/v1')),
+    ['receive', 'GET', '/v1/topics/mail/messages?consistency=leader'],
+    ['admin', 'POST', '/v1/tokens', { name: 'another', scopes: ['admin'] }],
+  ].map(
+    ([, method, path, body]) =>
+      ({ method, path, body }) as { method: string; path: string; body?: object },
+  );
+
+  /** Sends a request to a new leader, which applies `command` from an earlier term only after the request has arrived. */
+  async function whileCatchingUp(
+    node: NodeUnderTest,
+    send: () => Promise<Answer>,
+    command: Command,
+  ) {
+    const { group } = node;
+    group.overrides = { term: term(4), ready: false };
+    const waits = jest.spyOn(group, 'watchProgress');
+    let hasResponded = false;
+    const answer = send().finally(() => (hasResponded = true));
+    await until(() => hasResponded || waits.mock.calls.length > 0);
+    await group.run(command);
+    group.overrides = { term: term(4) };
+    return seen(await answer);
+  }
+
+  it.each(leaderCalls)(
+    'rejects $method $path with a token that the log revokes',
+    async ({ method, path, body }) => {
+      await using node = await startWithTopics();
+      const { id, headers } = await create(node, ['admin', 'publish:*', 'receive:*', 'manage:*']);
+      const { appliedIndex } = node.group.machine;
+      const send = () => node.call(method, path, body, headers);
+      expect(await whileCatchingUp(node, send, { kind: 'delete-token', id })).toBe(
+        '401 unauthorized',
+      );
+      expect(node.group.machine.appliedIndex).toBe(appliedIndex + 1);
+    },
+  );
+
+  it.each([
+    ['rejects an anonymous publish', false, '401 unauthorized'],
+    ['serves a publish with a token', true, '200 '],
+  ])('%s if the log requires tokens', async (_, hasToken, expected) => {
+    await using node = await startWithTopics();
+    const { headers } = await create(node, ['publish:*']);
+    const send = () =>
+      node.call('PUT', '/message', { topic: 'mail', message: 'x' }, hasToken ? headers : {});
+    expect(await whileCatchingUp(node, send, { kind: 'require-tokens', required: true })).toBe(
+      expected,
+    );
+  });
+
+  it.each(['messages', 'export'])(
+    'checks the token for GET %s after the read barrier',
+    async (path) => {
+      await using node = await startWithTopics();
+      const { id, headers } = await create(node, ['receive:*']);
+      node.group.behaviour = 'hang';
+      const answer = node.call('GET', `/v1/topics/mail/${path}`, undefined, headers);
+      await until(() => node.group.held === 1);
+      node.group.behaviour = 'commit';
+      await node.group.run({ kind: 'delete-token', id });
+      node.group.release();
+      expect(seen(await answer)).toBe('401 unauthorized');
+    },
+  );
 });

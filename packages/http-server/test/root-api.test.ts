@@ -270,7 +270,7 @@ describe('a failing group', () => {
   describe.each(troubles)('%s: %i %s', (behaviour, status, code) => {
     it('for every request that needs the leader', async () => {
       await using node = await startWithMessage(impatient);
-      node.group.overrides = { role: 'follower', leader: leaderElsewhere };
+      if (behaviour === 'not-leader') node.group.follow();
       node.group.behaviour = behaviour;
       const answers = await Promise.all(writes.map((write) => node.call(...write)));
       expect(answers).toMatchObject(writes.map(() => failed(status)));

@@ -3,6 +3,7 @@ import { V1_TIMEOUT_MS, headers } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
 import type { WebPages } from '../access/web-pages.ts';
 import type { ApiStyle, Route } from '../call.ts';
+import { whenAuthorized } from '../calls/shared/proposals.ts';
 import { checkFeature, willHaveSoon } from '../cluster-version.ts';
 import { INTERNAL_ERROR, NO_LEADER, NOT_COMMITTED_IN_TIME } from '../errors.ts';
 import { ErrorReply, type Reply, headOf } from '../reply.ts';
@@ -157,11 +158,13 @@ function awsRoute(name: string, dialect: AwsDialect, bodyBytesMax: number): Rout
     isStreamed: () => false,
     checkHead: () => undefined,
     decode: (_, bytes) => ({ kind: 'raw', bytes, contentType: '' }),
-    async handle(call) {
+    handle(call) {
       if (call.content?.kind !== 'raw') throw new TypeError('The request body was not read.');
       call.setDeadline(V1_TIMEOUT_MS, NOT_COMMITTED_IN_TIME);
       const awsCall = new AwsCall(call, call.content.bytes);
-      return awsCall.respond(toReply(await dialect.serve(awsCall)));
+      return whenAuthorized(call, async () =>
+        awsCall.respond(toReply(await dialect.serve(awsCall))),
+      );
     },
   };
 }

@@ -40,7 +40,10 @@ export function backupSaver(): Handlers['saveBackup'] {
     if (active >= BACKUPS_MAX) return TOO_MANY;
     active++;
     try {
-      return await streamBackup(call, await call.node.admin.openBackup());
+      const view = await call.node.admin.openBackup();
+      const denied = call.recheckAccess();
+      if (denied !== undefined) view.close();
+      return denied ?? (await streamBackup(call, view));
     } catch (error) {
       if (!isBackupRefused(error)) throw error;
       return new ErrorReply(

@@ -22,6 +22,28 @@ import { requestHashOf } from '../../request-hash.ts';
 
 export type Success<Kind> = Extract<QueueResult, { readonly ok: true; readonly kind: Kind }>;
 
+/**
+ * Runs a handler once the request has been authorized against current tokens. After a restart or an election, a leader
+ * accepts proposals before it has applied the log, so it may not know yet that a token was revoked. Requests that any
+ * node can serve are checked again after their read barrier instead.
+ */
+export function whenAuthorized(
+  call: Call,
+  handle: () => MaybeReply | Promise<MaybeReply>,
+): MaybeReply | Promise<MaybeReply> {
+  const { group, leaderChanges } = call.node;
+  if (call.route.row.answeredBy !== 'leader') return handle();
+  call.waitReason = undefined;
+  if (leaderChanges.isUpToDateLeader) return call.recheckAccess() ?? handle();
+  const reason = group.status().role === 'leader' ? 'unconfirmed' : 'not-leader';
+  const retry = new Promise<void>((resolve) =>
+    retryOrFail(call, reason, (): undefined => {
+      resolve();
+    }),
+  );
+  return retry.then(() => whenAuthorized(call, handle));
+}
+
 /** If the request has an idempotency key, wraps the command so that the command runs only once. */
 export function withIdempotencyKey(call: Call, command: PlainCommand): Command {
   const { idempotencyKey: key, node } = call;
@@ -151,8 +173,10 @@ export function confirm(call: Call, then: () => MaybeReply): undefined {
   call.node.group.read((outcome) => {
     // Do not start new work for a request that already has its response.
     if (call.hasResponded) call.onLateOutcome?.();
-    else if (outcome.kind === 'ready') call.respond(then());
-    else retryOrFail(call, outcome.reason, () => confirm(call, then));
+    else if (outcome.kind !== 'ready') retryOrFail(call, outcome.reason, () => confirm(call, then));
+    // A write may already have taken effect, so only a read can still be denied.
+    else if (call.route.row.answeredBy === 'leader') call.respond(then());
+    else call.respond(call.recheckAccess() ?? then());
   });
 }
 

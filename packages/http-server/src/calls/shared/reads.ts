@@ -92,6 +92,7 @@ function whenFresh(call: Call, { query, waitMs }: ReadInput, then: () => undefin
 
 /** Calls `read`, and calls it again if a snapshot is replacing the state. The request fails if that takes until `endsMs`. */
 function readState(call: Call, endsMs: number, read: () => void): undefined {
+  call.respond(call.recheckAccess());
   if (call.isDone) return;
   try {
     read();
