@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { RESULT_BYTES_MAX, dependencyPageSchema, flowPageSchema, flowSchema } from '@rrmq/contract';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
@@ -30,6 +30,22 @@ async function list(t: TopicCalls, query: string, head: object = {}) {
 }
 
 describe('a flow', () => {
+  it('counts the steps of a deleted topic as soon as it shows them as removed', async () => {
+    await using t = await start();
+    await publish(t, PAIR);
+    const { machine } = t.node.group;
+    jest.spyOn(machine, 'nextDue').mockReturnValue(undefined); // Holds back the background work.
+    await t.node.call('DELETE', '/v1/topics/orders');
+    expect(await flowOf(t)).toMatchObject({ state: 'running', failed: 1 });
+    await t.node.call('DELETE', '/v1/topics/mails');
+    expect(await flowOf(t)).toMatchObject({
+      state: 'failed',
+      failed: 2,
+      finishedAt: expect.any(String),
+    });
+    expect(machine.flows.find(1)?.failed).toBe(0);
+  });
+
   it('runs its steps in order, and passes bodies, progress and results on as sent', async () => {
     await using t = await start();
     const mails = new TopicCalls(t.node, 'mails');

@@ -183,10 +183,18 @@ function stepText(step: FlowStep, steps: readonly (FlowStep | undefined)[]): str
   return identityText(step) + fields + storedText('progress', progress);
 }
 
+/** Counts the failures from the steps. The steps of a deleted topic are removed at once, but counted in the background. */
+function recount(flow: Flow, steps: readonly (FlowStep | undefined)[], { time }: QueueView): Flow {
+  const failed = steps.filter((step) => step?.state === 'dead' || step?.state === 'removed').length;
+  if (failed <= flow.failed) return flow;
+  const isFinished = flow.completed + failed === flow.size;
+  return { ...flow, failed, ...(isFinished && { state: 'failed', finishedAt: time }) };
+}
+
 function flowReply(queue: QueueView, flow: Flow): Reply {
   const steps = stepsOf(queue, flow);
   const texts = steps.flatMap((step) => (step === undefined ? [] : `${stepText(step, steps)}}`));
-  const summary = JSON.stringify(summaryOf(flow, queue)).slice(0, -1);
+  const summary = JSON.stringify(summaryOf(recount(flow, steps, queue), queue)).slice(0, -1);
   return jsonTextReply(200, `${summary},"steps":[${texts.join(',')}]}`);
 }
 
