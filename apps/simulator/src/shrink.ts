@@ -124,8 +124,8 @@ export function readRegressions(folder: string): Regression[] {
 export async function replay({ seed, length, families, keep }: Regression, worker: Worker) {
   const all = Array.from({ length: DRAWN_MAX }, (_, number) => number);
   const without = new Set(all.filter((number) => keep[number] === undefined));
-  const job = { seed, length, families, without, withTimeline: true };
-  const { ok, timeline } = await worker.run(job);
+  const request = { seed, length, families, without, withTimeline: true };
+  const { ok, timeline } = await worker.run(request);
   if (!ok) return 'failed';
   const drawn = timeline.filter(({ who }) => who.startsWith('fault ')).map(({ what }) => what);
   const isSame = Object.entries(keep).every(([number, name]) => drawn[Number(number)] === name);

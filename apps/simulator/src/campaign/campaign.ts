@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import type { Report } from '../report.ts';
 import { firstLine, showStatus } from '../timeline.ts';
-import { type SeedRequest, Worker, runJob } from './worker.ts';
+import { type SeedRequest, Worker, runRequest } from './worker.ts';
 
 /** Interval between progress updates. On a terminal, each update overwrites the last. Otherwise each prints a new line. */
 const PROGRESS_MS = process.stderr.isTTY ? 500 : 30_000;
@@ -37,16 +37,16 @@ export async function runCampaign(options: CampaignOptions): Promise<boolean> {
   const work = async (): Promise<void> => {
     using worker = new Worker();
     while (next < from + seeds && !shouldStop()) {
-      const job = { seed: next++, length, families };
+      const request = { seed: next++, length, families };
       // With one worker, run in this process so that a debugger or profiler can attach.
-      const result = await (workers === 1 ? runJob(job) : worker.run(job));
+      const result = await (workers === 1 ? runRequest(request) : worker.run(request));
       if (result.ok) {
         tally.addReport(result.report);
       } else {
-        tally.addFailure(job.seed, result.error);
+        tally.addFailure(request.seed, result.error);
         // Print failures immediately, because running all the seeds can take hours.
         showStatus('');
-        console.error(`seed ${job.seed}: ${firstLine(result.error)}`);
+        console.error(`seed ${request.seed}: ${firstLine(result.error)}`);
       }
     }
   };

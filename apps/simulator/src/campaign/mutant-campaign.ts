@@ -6,7 +6,7 @@ import type { Mutant } from '../mutants/mutant.ts';
 import { hasJobs, hasMoves, workflowSeed } from '../seeds.ts';
 import { firstLine, showStatus } from '../timeline.ts';
 import { MutantBuilder } from './mutant-builder.ts';
-import { type JobResult, Worker } from './worker.ts';
+import { type SeedResult, Worker } from './worker.ts';
 
 /** The repository root, relative to `dist`. */
 const ROOT = join(import.meta.dirname, '../../..');
@@ -103,7 +103,7 @@ class MutantCampaign implements Disposable {
    * most mutants.
    */
   readonly #control = new Worker();
-  readonly #controlResults = new Map<string, Promise<JobResult>>();
+  readonly #controlResults = new Map<string, Promise<SeedResult>>();
   /** The current seed of each running mutant. */
   readonly #running = new Map<Mutant, number>();
   readonly #verdicts = new Map<Mutant, Verdict>();
@@ -144,15 +144,16 @@ class MutantCampaign implements Disposable {
     const tried = { mutant, seeds: 0, cpuMs: 0 };
     for (const seed of this.#seedsFor(mutant)) {
       this.#showProgress(mutant, seed);
-      const job = { seed, length, families: mutant.families } as const;
-      const result = await worker.run(job);
+      const request = { seed, length, families: mutant.families } as const;
+      const result = await worker.run(request);
       tried.seeds += 1;
       tried.cpuMs += result.cpuMs;
       if (result.ok) continue;
       const { error } = result;
       if (!VIOLATIONS.test(error)) return { ...tried, kind: 'broken', text: `BROKEN: ${error}` };
-      const control = this.#controlResults.get(JSON.stringify(job)) ?? this.#control.run(job);
-      this.#controlResults.set(JSON.stringify(job), control);
+      const control =
+        this.#controlResults.get(JSON.stringify(request)) ?? this.#control.run(request);
+      this.#controlResults.set(JSON.stringify(request), control);
       if ((await control).ok) {
         if (this.#flags.record) recordSeed(mutant, seed);
         return { ...tried, kind: 'caught', text: error };

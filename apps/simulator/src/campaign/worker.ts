@@ -20,13 +20,17 @@ export interface SeedRequest extends Omit<RunOptions, 'log'> {
 }
 
 /** The outcome of a seed, with the CPU time used and, if the request asked for it, the seed's timeline. */
-export type JobResult = { readonly cpuMs: number; readonly timeline: readonly TimelineEvent[] } & (
+export type SeedResult = { readonly cpuMs: number; readonly timeline: readonly TimelineEvent[] } & (
   | { readonly ok: true; readonly report: Report }
   | { readonly ok: false; readonly error: string }
 );
 
 /** Runs a request in this process. */
-export async function runJob({ seed, withTimeline, ...options }: SeedRequest): Promise<JobResult> {
+export async function runRequest({
+  seed,
+  withTimeline,
+  ...options
+}: SeedRequest): Promise<SeedResult> {
   const before = process.cpuUsage();
   const timeline: TimelineEvent[] = [];
   const log = withTimeline ? (event: TimelineEvent) => void timeline.push(event) : undefined;
@@ -42,7 +46,7 @@ export async function runJob({ seed, withTimeline, ...options }: SeedRequest): P
 export function serveParent(): void {
   process.on(
     'message',
-    (request: SeedRequest) => void runJob(request).then((result) => process.send?.(result)),
+    (request: SeedRequest) => void runRequest(request).then((result) => process.send?.(result)),
   );
   // Ignore Ctrl-C. The parent handles it and waits for running seeds to finish.
   process.on('SIGINT', () => undefined);
@@ -60,16 +64,16 @@ process.once('exit', () => {
 export class Worker implements Disposable {
   readonly #program: string;
   #child: ChildProcess | undefined;
-  #lastJob: Promise<unknown> = Promise.resolve();
+  #lastRequest: Promise<unknown> = Promise.resolve();
 
   /** @param program Path of a simulator build. Defaults to the running program. */
   constructor(program = process.argv[1] ?? '') {
     this.#program = program;
   }
 
-  run(request: SeedRequest): Promise<JobResult> {
-    const result = this.#lastJob.then(() => send(this.#connect(), request));
-    this.#lastJob = result;
+  run(request: SeedRequest): Promise<SeedResult> {
+    const result = this.#lastRequest.then(() => send(this.#connect(), request));
+    this.#lastRequest = result;
     return result;
   }
 
@@ -90,10 +94,10 @@ export class Worker implements Disposable {
   }
 }
 
-function send(child: ChildProcess, request: SeedRequest): Promise<JobResult> {
+function send(child: ChildProcess, request: SeedRequest): Promise<SeedResult> {
   return new Promise((resolve) => {
     const timer = setTimeout(() => child.kill('SIGKILL'), SEED_MS_MAX);
-    const finish = (result: JobResult): void => {
+    const finish = (result: SeedResult): void => {
       clearTimeout(timer);
       child.off('message', finish).off('exit', exited);
       resolve(result);
