@@ -1,3 +1,4 @@
+import { ApplyFailed } from '@rrmq/raft';
 import type { Searched } from './linearizability/lease-monitor.ts';
 
 /** Thrown when a simulator check fails, for example because a message was lost, duplicated or delivered out of order. */
@@ -15,7 +16,9 @@ export class SeedFailed extends Error {
   readonly drawn: readonly string[];
 
   constructor(atMs: number, drawn: readonly string[], cause: unknown) {
-    const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+    // The name of the error tells a violated guarantee from a broken mutant, and `ApplyFailed` can wrap either.
+    const error = cause instanceof ApplyFailed ? cause.cause : cause;
+    const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     super(what, { cause });
     this.atMs = atMs;
     this.drawn = drawn;

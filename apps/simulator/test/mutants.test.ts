@@ -5,7 +5,7 @@ import { MUTANTS } from '../src/mutants.ts';
 
 const program = join(import.meta.dirname, '../dist/main.js');
 
-/** Mutants that are caught within a few seeds. The first 16 cover every area. `pnpm mutants` runs the full set. */
+/** Mutants that are caught within a few seeds. The first 17 cover every area. `pnpm mutants` runs the full set. */
 const QUICK = [
   'rule-changed-without-version',
   'forget-vote-on-restart',
@@ -23,6 +23,7 @@ const QUICK = [
   'repeated-ack-publishes',
   'step-starts-after-one-dependency',
   'late-ack-after-redelivery',
+  'leases-end-by-local-clock',
   'snapshot-without-its-configuration',
   'old-half-not-counted',
   'snapshot-of-uncommitted-configuration',
@@ -43,7 +44,6 @@ const QUICK = [
   'leases-not-put-off',
   'count-own-entries-before-sync',
   'snapshot-of-two-transfers',
-  'leases-end-by-local-clock',
   'keep-conflicting-entries',
   'commit-beyond-match',
   'write-not-awaited',
@@ -63,8 +63,8 @@ const QUICK = [
   'follower-reads-its-own-commit',
 ];
 
-/** The mutants to run. Set `RRMQ_MUTANTS` to run more than 16. */
-const RUN = QUICK.slice(0, Number(process.env['RRMQ_MUTANTS'] ?? 16));
+/** The mutants to run. Set `RRMQ_MUTANTS` to run more than 17. */
+const RUN = QUICK.slice(0, Number(process.env['RRMQ_MUTANTS'] ?? 17));
 
 /** Number of seeds to search when a mutant's known seed does not catch it. */
 const SEEDS = 100;
