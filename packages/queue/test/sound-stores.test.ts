@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { walkStore } from '../src/verify/store-walk.ts';
-import { openMachine } from './support/commands.ts';
+import { chunksOf, create, machineAfter, openMachine, restoreOf, run } from './support/commands.ts';
 import { HistoryRun, firstStep, someHistoryStep } from './support/histories.ts';
 import { newMemory, runStep } from './support/history.ts';
 import { MachineTarget } from './support/machine-target.ts';
@@ -19,6 +19,11 @@ async function problemOf(host: MemoryStoreHost): Promise<string | undefined> {
 }
 
 const someFlushes = fc.array(fc.constantFrom(false, false, true), { minLength: 1, maxLength: 20 });
+
+const PARAMETERS = {
+  seed: Number(process.env['RRMQ_SEED'] ?? 1_246_313_950),
+  numRuns: Number(process.env['RRMQ_MODEL_RUNS'] ?? 200),
+};
 
 describe('store verification', () => {
   it('finds no problem for any history and any flush points', async () => {
@@ -44,7 +49,7 @@ describe('store verification', () => {
           expect(await problemOf(host)).toBeUndefined();
         },
       ),
-      { numRuns: 200 },
+      PARAMETERS,
     );
   });
 
@@ -62,7 +67,42 @@ describe('store verification', () => {
         await machine.flush();
         expect(await problemOf(host)).toBeUndefined();
       }),
-      { numRuns: 200 },
+      PARAMETERS,
     );
+  });
+});
+
+describe('a step whose dependency failed just before its topic was deleted', () => {
+  it.each([
+    ['rejects', 10, false],
+    ['accepts', 11, true],
+  ])('is sound, and a restore %s it at version %i', async (_, version, isRestored) => {
+    const host = new MemoryStoreHost();
+    const step = { runAnyway: false, message: { contentType: '', body: 'm' } };
+    const steps = [
+      { ...step, name: 'first', topic: 'u', after: [] },
+      { ...step, name: 'second', topic: 't', after: [0] },
+      { ...step, name: 'third', topic: 't', after: [1] },
+    ];
+    const source = await machineAfter(
+      [
+        { kind: 'raise-version', version: 10 },
+        { kind: 'set-budget', limits: { steps: 1, bytes: 1000, resultBytes: 0 } },
+        create('u'),
+        create('t'),
+        { kind: 'publish-flow', steps, retentionMs: 1000 },
+        { kind: 'remove', topic: 'u', topicNumber: 1, sequences: [1], state: 'all' },
+        { kind: 'delete-topic', topic: 't' },
+        { kind: 'advance' },
+      ],
+      { host },
+    );
+    await source.flush();
+    const commands = restoreOf(await chunksOf(source));
+    expect(await problemOf(host)).toBeUndefined();
+    const target = await machineAfter([{ kind: 'raise-version', version }]);
+    expect(commands.every((command) => run(target, command).ok)).toBe(isRestored);
+    run(target, { kind: 'advance' });
+    expect(target.flows.find(1)?.failed).toBe(isRestored ? 3 : undefined);
   });
 });

@@ -90,6 +90,8 @@ export const FEATURES = {
   chargedCopies: 11,
   /** A request that is repeated with its idempotency key gets its whole original response. */
   repeatedResponses: 11,
+  /** A restore accepts a backup in which the steps of a deleted topic have not been ended yet. */
+  orphanedSteps: 11,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

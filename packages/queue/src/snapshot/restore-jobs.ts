@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { CompletedIndex, pagesInBlock } from '../state/jobs/completed-index.ts';
 import type { CompletedMessage } from '../state/jobs/completed-page.ts';
 import { Flows } from '../state/jobs/flows.ts';
@@ -33,6 +34,7 @@ export class JobRestorer {
       rows,
       flows,
       topicsCreated: progress.source.topicsCreated,
+      allowsOrphans: has(this.#state, 'orphanedSteps'),
       topic: (number) => {
         this.#numbers ??= new Map(
           [...topics.values()].map(({ record }) => [record.number, record]),

@@ -50,10 +50,16 @@ const awaitedBy = ({ after, runAnyway }: StepRow, steps: readonly StepRow[]): St
     .flatMap((position) => steps[position] ?? [])
     .filter(({ status, hasFinished }) => (runAnyway ? !hasFinished : status !== 'completed'));
 
-/** Returns whether a step has yet to learn that one of its dependencies has finished. */
-export const needsNotification = (steps: readonly StepRow[]): boolean =>
+/**
+ * Returns whether a step has yet to learn that one of its dependencies has finished. A notification cannot fail a step
+ * whose topic was deleted, so such an orphan stays live until another task ends it.
+ */
+export const needsNotification = (
+  steps: readonly StepRow[],
+  isOrphan: (step: StepRow) => boolean,
+): boolean =>
   steps.some((step) => {
     const awaited = awaitedBy(step, steps);
     const mustFail = step.status === 'live' && awaited.some(({ hasFinished }) => hasFinished);
-    return mustFail || step.waitingFor > awaited.length;
+    return (mustFail && !isOrphan(step)) || step.waitingFor > awaited.length;
   });

@@ -42,6 +42,8 @@ export interface JobContext {
   readonly rows: Rows;
   readonly flows: Flows;
   readonly topicsCreated: number;
+  /** Whether a step of a deleted topic may still be live after a dependency has failed. */
+  readonly allowsOrphans: boolean;
   topic(number: number): TopicRecord | undefined;
   liveMessage(slot: number, sequence: number): Message | undefined;
   /** Replaces a sum, which starts at 0. */
@@ -142,7 +144,10 @@ export class JobChecker {
     const positions = Array.from({ length: flow.size }, (_, position) => position);
     const steps = positions.flatMap((position) => flows.step({ ...id, position }) ?? []);
     checkSteps(id.flow, flow, steps);
-    if (needsNotification(steps)) this.#context.updateSum('tasks that notify flow steps', () => 1);
+    const isOrphan = ({ topicNumber }: StepRow): boolean =>
+      this.#context.allowsOrphans && this.#context.topic(topicNumber) === undefined;
+    if (needsNotification(steps, isOrphan))
+      this.#context.updateSum('tasks that notify flow steps', () => 1);
   }
 
   #checkMessage(id: StepId, { name, topic, topicNumber, sequence, ...step }: StepRow): void {

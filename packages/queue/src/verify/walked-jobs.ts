@@ -23,6 +23,7 @@ export class WalkedJobs {
       rows,
       flows: new Flows(rows, flows),
       topicsCreated,
+      allowsOrphans: true,
       topic: (number) => this.#topics.get(number),
       liveMessage(slot, sequence) {
         const key = messageKey(slot, sequence);
