@@ -14,7 +14,10 @@ const SLOW = [
   'apps/simulator/test/{campaign,mutants,simulator}',
   'packages/http-server/test/{fuzz,slow-clients,v1-backup,v1-errors}',
   'packages/queue/test/{crafted-backups,every-row,job-records,key-histories,model,sound-stores}',
-  'packages/raft/test/replica/{errors,upgrades}',
+  'packages/queue/test/{changed-messages,flushing,packed-dedup,planted-damage,ready-times,write-back}',
+  'packages/raft/test/log/log-crash',
+  'packages/raft/test/replica/{cluster,errors,simulate,upgrades}',
+  'packages/raft/test/scenarios/*',
 ];
 
 /** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters. */
