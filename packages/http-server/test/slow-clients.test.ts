@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { request as requestTls } from 'node:https';
-import type { Socket } from 'node:net';
+import { type Socket, connect } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { headers, receivedSchema } from '@rrmq/contract';
@@ -100,6 +100,25 @@ describe.each(['the leader', 'a follower'])('a response from %s in transit', (as
       expect(statsOf(calls)).toMatchObject({ leased: 0, failed: 0 });
     },
   );
+});
+
+it('leases nothing to the abandoned long poll of a client that has just received a large response', async () => {
+  await using calls = await TopicCalls.start();
+  const { server, port } = calls.node;
+  await calls.publish({ body: 'x'.repeat(20_000) });
+  const accepted = once(server.external.server, 'connection');
+  const client = connect(port, '127.0.0.1');
+  const [socket] = (await accepted) as [Socket];
+  const receive = 'POST /v1/topics/orders/receive HTTP/1.1\r\nHost: localhost\r\n\r\n';
+  client.write(receive);
+  await once(client, 'data');
+  client.write(receive);
+  await until(() => server.waitingReceives === 1);
+  client.destroy();
+  await once(socket, 'end');
+  await calls.publish({ body: 2 });
+  await until(() => server.waitingReceives === 0);
+  expect(statsOf(calls)).toMatchObject({ ready: 1, leased: 1 });
 });
 
 describe('the leases of a response in transit', () => {

@@ -120,6 +120,8 @@ export class ResponseTracker {
     if (tracked === undefined) return void socket.end();
     const now = performance.now();
     tracked.clientClosedMs = now;
+    // Waiting for responses that the client has read would keep its abandoned long poll open to new messages.
+    this.#dropRead(tracked, now);
     // A slow response has probably only just reached the client, so report its progress one more time to renew the
     // leases of the messages in that response.
     for (const response of tracked.responses) {
@@ -163,12 +165,8 @@ export class ResponseTracker {
     this.#isWatching = false;
   }
 
-  /**
-   * Stops tracking delivered responses and returns whether the oldest remaining response is slow. If the client sends
-   * more data after a response is written, the client must have read that response, so the response counts as
-   * delivered.
-   */
-  #isSlow(tracked: TrackedConnection, now: number): boolean {
+  /** Stops tracking the responses that the client has read. A client that sends more data has read the earlier responses. */
+  #dropRead(tracked: TrackedConnection, now: number): void {
     const { clientClosedMs, socket } = tracked;
     const hasRead = clientClosedMs !== undefined && now - clientClosedMs > SLOW_MS;
     this.#keep(
@@ -176,6 +174,12 @@ export class ResponseTracker {
       ({ endsAt, readBytes }) =>
         endsAt === undefined || (!hasRead && socket.bytesRead === readBytes),
     );
+  }
+
+  /** Stops tracking delivered responses and returns whether the oldest remaining response is slow. */
+  #isSlow(tracked: TrackedConnection, now: number): boolean {
+    const { clientClosedMs, socket } = tracked;
+    this.#dropRead(tracked, now);
     const [first] = tracked.responses;
     if (first === undefined || clientClosedMs !== undefined) return false;
     // A stream is not slow if the client has received everything written so far.
