@@ -8,11 +8,11 @@ import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 /** A well-formed lease token that was never issued. */
 const FORGED = 'A'.repeat(38);
 
-/** Waits until the given number of receives are waiting, based on their requests to the group. */
+/** Waits until the given number of receives are waiting. */
 async function waiting(calls: TopicCalls, begin: () => Promise<unknown>[]): Promise<void> {
-  const before = calls.node.group.reads;
+  const before = calls.node.server.waitingReceives;
   const { length } = begin();
-  await until(() => calls.node.group.reads === before + length);
+  await until(() => calls.node.server.waitingReceives === before + length);
   await new Promise((resolve) => setImmediate(resolve));
 }
 

@@ -146,6 +146,7 @@ export class WaitingReceives {
     if (waitMs > 0 && !waitsForever(request)) {
       waiter.cancelTimer = this.#options.timers.after(waitMs, () => {
         waitList.overdue.add(waiter);
+        if (waiter.state === 'waiting') this.#confirm(waiter);
         this.#maybeEnd(waiter);
       });
     }
@@ -275,9 +276,14 @@ export class WaitingReceives {
     if (waiter.waitList.overdue.size > 0) this.#pollSoon(waiter.waitList);
   }
 
-  /** Confirms leadership with a quorum, which is required before reporting that a topic is empty. */
+  /**
+   * Confirms leadership with a quorum, which is required before reporting that a topic is empty or refuses a receive. A
+   * wait that may still end with a delivery needs no confirmation yet, because its command will prove leadership.
+   */
   #confirm(waiter: Waiter): void {
     if (waiter.confirmed || waiter.confirming) return;
+    const { overdue, topic } = waiter.waitList;
+    if (!overdue.has(waiter) && this.#queueRefusal(topic) === undefined) return;
     waiter.confirming = true;
     this.#options.group.read((outcome) => {
       waiter.confirming = false;
@@ -325,8 +331,9 @@ export class WaitingReceives {
     }
     // Reject only after confirming leadership. A new leader may not have applied the topic's creation or resumption yet.
     for (const waiter of code === 'paused' ? waitList.timed : waitList.all()) {
-      const isConfirmed = waiter.state === 'waiting' && waiter.confirmed;
-      if (isConfirmed && waiter.settled !== undefined) this.#deny(waiter, code);
+      if (waiter.state !== 'waiting' || waiter.settled === undefined) continue;
+      if (waiter.confirmed) this.#deny(waiter, code);
+      else this.#confirm(waiter);
     }
   }
 

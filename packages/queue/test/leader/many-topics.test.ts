@@ -179,6 +179,7 @@ describe('an idle waiter', () => {
     const receive = world.receive(WAIT);
     rest(world);
     world.run({ kind: 'delete-topic', topic: 't' });
+    world.answerReads();
     expect(receive.outcome).toEqual({ kind: 'refused', code: 'unknown-topic' });
   });
 

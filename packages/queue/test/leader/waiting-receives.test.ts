@@ -31,13 +31,14 @@ describe('a receive', () => {
     expect(world.batches).toEqual([['publish', 'receive']]);
   });
 
-  test('returns empty when it times out, and writes no entry', async () => {
+  test('confirms leadership only when it times out, and then returns empty without an entry', async () => {
     const world = await MachineWorld.start();
     const receive = world.receive({ waitMs: 500 });
-    world.settle();
     world.pass(499);
-    expect(receive.outcome).toBeUndefined();
+    expect(world.reads).toEqual([]);
     world.pass(1);
+    expect(receive.outcome).toBeUndefined();
+    world.answerReads();
     expect(receive.outcome).toEqual({ kind: 'empty', settled: [] });
     expect([world.entries, world.receives.count]).toEqual([[], 0]);
   });
@@ -59,6 +60,7 @@ describe('a receive', () => {
     world.settle();
     expect(world.receives.count).toBe(2);
     world.run({ kind: 'pause-topic', topic: 't', receiving: true });
+    world.answerReads();
     expect(waiting.map(({ outcome }) => outcome)).toEqual([
       { kind: 'empty', settled: [{ ok: true, already: false }] },
       { kind: 'refused', code: 'paused' },
@@ -81,6 +83,7 @@ describe('a receive', () => {
     const receive = world.receive();
     world.settle();
     world.run({ kind: 'delete-topic', topic: 't' });
+    world.answerReads();
     expect(receive.outcome).toEqual({ kind: 'refused', code: 'unknown-topic' });
   });
 
@@ -238,6 +241,7 @@ describe('Waiting', () => {
     }
     expect([world.entries, world.receives.count]).toEqual([[], 1000]);
     world.pass(10_000);
+    world.answerReads();
     expect(waiting.every(({ outcome }) => outcome?.kind === 'empty')).toBe(true);
     expect([world.entries, world.timersWaiting]).toEqual([[], 0]);
   });
