@@ -112,6 +112,18 @@ describe('the key cache', () => {
     expect(host.readsOf(() => run(machine, publishOf(100, 100)))).toBe(each.reads);
   });
 
+  it('needs no reads for the new keys of a topic that has become empty', async () => {
+    const { host, machine } = await flushedAfter([publishOf(1, 1)], { keyCacheBytes: 0 });
+    run(machine, { kind: 'pop', topic: 't' });
+    expect(host.readsOf(() => run(machine, publishOf(100, 100)))).toBe(0);
+  });
+
+  it('finds an evicted key whose only message is leased', async () => {
+    const { machine } = await flushedAfter([publishOf(1, 1), receive(1)], { keyCacheBytes: 0 });
+    run(machine, publishOf(1, 1));
+    expect(machine.available('t')).toBe(0);
+  });
+
   it('is not filled by browsing', async () => {
     const { host, machine } = await flushedAfter([publishOf(100, 100)], { keyCacheBytes: 0 });
     machine.peek('t', { state: 'ready', after: 0, limit: 100 });

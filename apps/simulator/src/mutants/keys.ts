@@ -73,6 +73,11 @@ export const KEY_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'evicted-key-not-loaded',
+    what: 'a topic that was once empty ignores the keys that have since left the cache',
+    patches: [{ file: KEY_TABLE, find: 'this.#isComplete = false;', replace: '' }],
+  },
+  {
     name: 'deleted-key-keeps-its-row',
     what: 'the row of a key stays in the store after its last message is gone',
     patches: [

@@ -17,7 +17,7 @@ import type { ProducerStep } from '../state/dedup/producers.ts';
 import { findRerunWith } from '../state/jobs/job-lookup.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
-import type { Topic } from '../state/topics/topic.ts';
+import { type Topic, liveCount } from '../state/topics/topic.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 
 export interface Publish {
@@ -109,6 +109,7 @@ function addToTopic(
   messages: readonly IncomingMessage[],
   run: NewRun | undefined,
 ): Refused | undefined {
+  noteIfEmpty(topic);
   const refusal = freeCapacity(state, topic, run?.bodies ?? loadOf(messages));
   if (refusal !== undefined) return refused(refusal);
   if (run !== undefined) addRun(state, topic, run);
@@ -125,7 +126,13 @@ function addWithFanOut(
 ): Refused | undefined {
   const routes = routesOf(state, topic, messages);
   if (makesTooManyCopies(routes)) return refused('too-many-copies');
+  for (const share of routes.shares) noteIfEmpty(share.topic);
   return addWithCopies(state, routes, run);
+}
+
+/** Lets an empty topic skip the lookups for new keys. No message may be between two states, because it would not be counted. */
+function noteIfEmpty(topic: Topic): void {
+  if (liveCount(topic) === 0) topic.ready.keys.noteNoKeys();
 }
 
 interface Deduplicated {

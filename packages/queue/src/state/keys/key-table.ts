@@ -105,6 +105,8 @@ export class KeyTable implements Flushable {
   /** Whether any ring had entries when the topic was loaded. */
   readonly #hadTurns: boolean;
   #isChanged = false;
+  /** Whether every key is known to be in memory, so that a new key needs no lookup in the store. */
+  #isComplete = false;
 
   constructor(cache: KeyCache, slot: number, hasTurns: boolean) {
     const { rows, mayPack } = cache;
@@ -119,6 +121,11 @@ export class KeyTable implements Flushable {
   /** Whether no key is in memory. */
   get isEmpty(): boolean {
     return this.#keys.size === 0;
+  }
+
+  /** Records that the topic has no keys. Every later key stays in memory until `evict`. */
+  noteNoKeys(): void {
+    this.#isComplete = true;
   }
 
   /** Returns a key for reading. The key is not cached, so reads alone never use up memory. */
@@ -202,6 +209,7 @@ export class KeyTable implements Flushable {
 
   /** Removes all unchanged keys from memory. No flush may be running. */
   evict(): void {
+    this.#isComplete = false;
     this.#keys = new Map(this.#changed.map((key) => [key.name, key]));
     for (const key of this.#changed) {
       this.#cache.dirtyBytes -= weightOf(key);
@@ -242,6 +250,7 @@ export class KeyTable implements Flushable {
   }
 
   #load(name: string): KeyQueue | undefined {
+    if (this.#isComplete) return undefined;
     const rowKey = this.#rowKeyOf(name);
     const value = this.#cache.rows.get(rowKey);
     if (value === undefined) return undefined;

@@ -94,6 +94,11 @@ export class KeyedMessages {
     return this.#table.find(name)?.messages.findUnpacked(sequence)?.history ?? NEVER_DELIVERED;
   }
 
+  /** Records that the topic has no live messages, and therefore no keys. */
+  noteNoKeys(): void {
+    this.#table.noteNoKeys();
+  }
+
   /** Adds a newly published message. `cost` is the `attributeCostOf` its attributes. */
   append(name: string, meta: MessageMeta, cost: number): void {
     const { sequence: number, priority, bytes, expiresAt, dedupId } = meta;
