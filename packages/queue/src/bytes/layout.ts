@@ -157,9 +157,11 @@ export interface Part<Value> {
   readonly isPresent?: (value: Value) => boolean;
 }
 
-export const hasPart = <Value>(value: Value, { fields, isPresent }: Part<Value>): boolean =>
-  isPresent?.(value) ??
-  Object.keys(fields).some((name) => value[name as keyof Value] !== undefined);
+export function hasPart<Value>(value: Value, { fields, isPresent }: Part<Value>): boolean {
+  if (isPresent !== undefined) return isPresent(value);
+  for (const name in fields) if (value[name] !== undefined) return true;
+  return false;
+}
 
 /**
  * Encodes the optional parts at the end of a record, in groups of eight: `| u8 bits | the present parts |`. The first
@@ -186,7 +188,8 @@ export function trailingParts<Value extends object>(
       }
     },
     read(from) {
-      const value = { ...absent };
+      // Adding properties to a spread copy would be about ten times slower.
+      const value = Object.assign({}, absent);
       for (let group = 0; group === 0 || (from.left > 0 && !from.failed); group += 1) {
         const flags = from.u8();
         const stored = all.filter((part) => part.group === group && (flags & part.flag) !== 0);

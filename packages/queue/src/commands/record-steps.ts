@@ -172,7 +172,7 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   if (refusal !== undefined) return refusal;
   const owner = { topic, sequence, flow: ownFlow ?? createOwnFlow(state, topic, sequence) };
   // Making room can evict an earlier child, so this is read afterward.
-  const lastOrder = state.flows.find(owner.flow)?.job?.lastOrder;
+  const lastOrder = command.suspend && state.flows.find(owner.flow)?.job?.lastOrder;
   const ids = planned.map((update) => applyUpdate(state, owner, update));
   state.dirty.touched(topic);
   state.outcomes?.changed?.(0, owner.flow);
@@ -220,7 +220,7 @@ function plan({ flows }: QueueState, flow: number | undefined, update: Update): 
   const position = flow === undefined ? undefined : flows.positionOf(flow, digest);
   const id = flow === undefined || position === undefined ? undefined : { flow, position };
   const step = id && flows.step(id);
-  return { ...update, digest, known: id && step && { id, step } };
+  return { digest, known: id && step && { id, step }, ...update };
 }
 
 /** Returns whether an update takes the job further than any earlier attempt has. */
@@ -249,8 +249,7 @@ const admitChildren = (state: QueueState, planned: readonly Planned[]): Refused 
 
 function applyUpdate(state: QueueState, owner: Owner, update: Planned): StepId {
   const { kind, known, result, failure, durationMs = 0 } = update;
-  const id = known?.id ?? addStep(state, owner, update);
-  const step = kind === 'run' || failure !== undefined ? state.flows.step(id) : undefined;
+  const { id, step, reservedIn } = openStep(state, owner, update);
   if (step?.durable === undefined || (kind === 'run' && step.status === 'completed')) return id;
   const isCaught = failure?.isCaught === true;
   const durable = {
@@ -271,9 +270,29 @@ function applyUpdate(state: QueueState, owner: Owner, update: Planned): StepId {
   };
   if (known !== undefined) changeStep(state, id, { before: step, after: live });
   if (result !== undefined) state.flows.addResult(id, result);
-  const end = { status: failure ? 'removed' : 'completed', reason: failure?.reason } as const;
+  const end = {
+    status: failure ? 'removed' : 'completed',
+    reason: failure?.reason,
+    reservedIn,
+  } as const;
   finishStep(state, id, { ...live, hasResult: result !== undefined }, end);
   return id;
+}
+
+/** Finds or adds a step, and returns its row if the update can change it. A new `run` is stored only once it has finished. */
+function openStep(
+  state: QueueState,
+  owner: Owner,
+  update: Planned,
+): { readonly id: StepId; readonly step: StepRow | undefined; readonly reservedIn?: FlowRow } {
+  const { name, kind, digest, known, failure } = update;
+  if (kind === 'run' && known === undefined) {
+    const { id, row } = state.flows.reserve(owner.flow, digest);
+    const step = newDurableStep(name, owner.topic, owner.sequence, { kind, startedAt: state.at });
+    return { id, step, reservedIn: row };
+  }
+  const id = known?.id ?? addStep(state, owner, update);
+  return { id, step: kind === 'run' || failure !== undefined ? state.flows.step(id) : undefined };
 }
 
 function addStep(state: QueueState, owner: Owner, update: Planned): StepId {
@@ -282,7 +301,7 @@ function addStep(state: QueueState, owner: Owner, update: Planned): StepId {
   const target = child && state.topics.get(child.topic);
   if (child !== undefined && target !== undefined)
     return addChild(state, owner, update, { target, ...child });
-  const until = kind === 'run' || durationMs === undefined ? undefined : at + durationMs;
+  const until = durationMs === undefined ? undefined : at + durationMs;
   const step = newDurableStep(name, owner.topic, owner.sequence, { kind, startedAt: at, until });
   const id = flows.append(owner.flow, step, digest);
   if (until !== undefined)

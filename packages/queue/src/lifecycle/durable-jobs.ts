@@ -20,6 +20,8 @@ export interface StepChange {
   readonly isRetained?: boolean;
   /** Whether the step has moved into a dead-letter topic. */
   readonly isParked?: boolean;
+  /** The flow that `Flows.reserve` returned, if the step has not been stored yet. */
+  readonly reservedIn?: FlowRow | undefined;
 }
 
 /**

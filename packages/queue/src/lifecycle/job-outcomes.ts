@@ -129,7 +129,7 @@ export function reopenStep(
   changeStep(state, id, { before: step, after, isParked: isParked(topic.number, job) });
 }
 
-interface StepEnd extends Pick<StepChange, 'isCancelled' | 'isRetained'> {
+interface StepEnd extends Pick<StepChange, 'isCancelled' | 'isRetained' | 'reservedIn'> {
   readonly status: Exclude<StepStatus, 'live'>;
   readonly reason?: string | undefined;
   /** For a failure, what happened to the message. */

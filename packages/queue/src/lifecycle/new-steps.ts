@@ -71,7 +71,6 @@ export const newDurableStep = (
   sequence: number,
   fields: NewDurableStep,
 ): StepRow => ({
-  ...NEW_STEP,
   name,
   topic: topic.name,
   topicNumber: topic.number,
@@ -80,6 +79,8 @@ export const newDurableStep = (
   waitingFor: 0,
   after: NO_POSITIONS,
   dependents: NO_POSITIONS,
+  timer: undefined,
+  ...NEW_STEP,
   durable: {
     finishedAt: undefined,
     order: 0,

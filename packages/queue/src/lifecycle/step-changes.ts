@@ -17,7 +17,7 @@ const isFailed = ({ status }: StepRow): boolean => status !== 'completed' && sta
 
 export function changeStep(state: QueueState, id: StepId, change: StepChange): void {
   const { flows, at } = state;
-  const flow = flows.find(id.flow);
+  const flow = change.reservedIn ?? flows.find(id.flow);
   if (flow === undefined) return;
   const delta = (test: (step: StepRow) => boolean): number =>
     Number(test(change.after)) - Number(test(change.before));
@@ -35,7 +35,7 @@ export function changeStep(state: QueueState, id: StepId, change: StepChange): v
     change,
   );
   const finishedAt = flowStateOf(row) === 'running' ? undefined : (flow.finishedAt ?? at);
-  flows.updateStep(id, step);
+  flows.updateStep(id, step, change.reservedIn !== undefined);
   storeFlow(state, id.flow, flow, { ...row, finishedAt });
   hashEffect(
     state,

@@ -60,11 +60,12 @@ export const ATTEMPT: Layout<Attempt> = {
     if (attempt.firstDeliveredAt !== undefined) to.u64(attempt.firstDeliveredAt);
     if (attempt.ownFlow !== undefined) OWN_FLOW.write(to, attempt.ownFlow);
   },
-  read: (from) => ({
-    ...FIELDS.read(from),
-    ...(from.left > 0 && from.left !== OWN_FLOW_BYTES && { firstDeliveredAt: from.u64() }),
-    ...(from.left > 0 && { ownFlow: OWN_FLOW.read(from) }),
-  }),
+  read: (from) =>
+    Object.assign(
+      FIELDS.read(from),
+      from.left > 0 && from.left !== OWN_FLOW_BYTES && { firstDeliveredAt: from.u64() },
+      from.left > 0 && { ownFlow: OWN_FLOW.read(from) },
+    ),
 };
 
 const NO_ATTEMPT: Attempt = { progress: undefined, start: undefined, ack: undefined };

@@ -87,7 +87,7 @@ function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
     ...(durable && { durable }),
   };
   if (status === 'completed' || status === 'removed')
-    return { ...step, state: status, progress: undefined };
+    return { state: status, progress: undefined, ...step };
   if (!hasMessage(row)) return { ...step, state: 'waiting', progress: undefined };
   const owner = topicByNumber(state, topicNumber);
   // The steps of a deleted topic are ended in the background.

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { type Layout, fromBytes, toBytes } from '../../bytes/layout.ts';
 import { ensure } from '../../store/store-map.ts';
 import type { Flow, FlowIdentity, StepKind } from '../../views/job-view.ts';
@@ -55,10 +55,7 @@ const namespaceOf = (kind: StepKind): string =>
   kind === 'signal' || kind === 'job' ? kind : 'step';
 
 export const nameDigest = (kind: StepKind, name: string): Buffer =>
-  createHash('sha256')
-    .update(`${namespaceOf(kind)}:${name}`)
-    .digest()
-    .subarray(0, DIGEST_BYTES);
+  hash('sha256', `${namespaceOf(kind)}:${name}`, 'buffer').subarray(0, DIGEST_BYTES);
 
 /** Returns the index entries of a published flow. Its dedup ID belongs to the topic of its first step. */
 export function flowIndexRows(
@@ -179,24 +176,29 @@ export class Flows {
     return at === -1 ? undefined : at / DIGEST_BYTES;
   }
 
-  /** Appends a live step to the flow of a durable job. */
-  append(flow: number, step: StepRow, digest: Buffer): StepId {
+  /** Assigns a position to a new live step of a durable job. The caller must store the step and the returned flow. */
+  reserve(flow: number, digest: Buffer): { readonly id: StepId; readonly row: FlowRow } {
     const row = this.find(flow);
     ensure(row !== undefined, `flow ${flow} is missing from the store`);
-    const [first, id] = [
-      { flow, position: 0 },
-      { flow, position: row.size },
-    ];
-    this.update(flow, row, { ...row, size: row.size + 1, open: row.open + 1 });
-    this.#add(this.#stepKey(id, StepPart.step), toBytes(STEP_ROW, step));
-    this.#rows.put(
-      this.#stepKey(first, StepPart.names),
-      Buffer.concat([this.namesOf(flow), digest]),
-    );
+    const key = this.#stepKey({ flow, position: 0 }, StepPart.names);
+    this.#rows.put(key, Buffer.concat([this.namesOf(flow), digest]));
+    this.record.rows += 1;
+    return {
+      id: { flow, position: row.size },
+      row: { ...row, size: row.size + 1, open: row.open + 1 },
+    };
+  }
+
+  /** Appends a live step to the flow of a durable job. */
+  append(flow: number, step: StepRow, digest: Buffer): StepId {
+    const { id, row } = this.reserve(flow, digest);
+    // The flow has the state of its job, which a new step does not change.
+    this.update(flow, row, row);
+    this.updateStep(id, step, true);
     const topics = hasMessage(step) ? this.topicsOf(flow) : undefined;
     if (topics?.includes(step.topic) === false)
       this.#rows.put(
-        this.#stepKey(first, StepPart.topics),
+        this.#stepKey({ flow, position: 0 }, StepPart.topics),
         toBytes(FLOW_TOPICS, [...topics, step.topic]),
       );
     return id;
@@ -215,8 +217,8 @@ export class Flows {
     return all.filter((step) => step !== undefined);
   }
 
-  updateStep(id: StepId, step: StepRow): void {
-    this.#rows.put(this.#stepKey(id, StepPart.step), toBytes(STEP_ROW, step));
+  updateStep(id: StepId, step: StepRow, isNew = false): void {
+    this.#rows.put(this.#stepKey(id, StepPart.step), toBytes(STEP_ROW, step), isNew);
   }
 
   deleteStep(id: StepId, { hasResult }: StepRow): void {

@@ -110,9 +110,9 @@ export function describeCompleted(completed: CompletedMessage): PeekedMessage {
   const { message, history, completion, progress } = completed;
   const { ownFlow } = message.job?.links ?? {};
   return {
-    ...describe(message, 'completed', history),
     completion,
     progress,
+    ...describe(message, 'completed', history),
     ...(ownFlow !== undefined && { ownFlow }),
   };
 }
