@@ -208,3 +208,6 @@ export const STEP_ERROR_BYTES_MAX = 8192;
 
 /** Maximum number of jobs and flows that one request can wait for. */
 export const WAITS_PER_CALL_MAX = 1000;
+
+/** Maximum number of jobs in a request that records the steps or gets the results of several jobs. */
+export const JOBS_PER_BATCH_MAX = 100;

@@ -51,6 +51,7 @@ describe('The OpenAPI document', () => {
       'FlowStep.result',
       'FollowUp.body',
       'GetDependenciesReply.result',
+      'GetResultsReply.result',
       'ListStepsReply.data',
       'ListStepsReply.result',
       'Message.body',

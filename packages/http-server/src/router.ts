@@ -35,6 +35,8 @@ const DIRECT: readonly (V1EndpointName | `seed.${EndpointName}`)[] = [
   'progress',
   'streamMessages',
   'recordSteps',
+  'recordStepBatch',
+  'getResults',
 ];
 
 /** Reads that bypass Express only for the SDKs. Other clients may be browsers, which need the headers that Helmet adds. */

@@ -23,6 +23,7 @@ export const supportChecks: Partial<Record<V1EndpointName, Route['checkSupport']
   subscribe: preconditions,
   unsubscribe: preconditions,
   recordSteps: needs('durableSteps', () => true),
+  recordStepBatch: needs('durableSteps', () => true),
   sendSignal: needs('durableSteps', () => true),
   restoreBackup: needs('pausedRestores', (call) => readParameter(call, 'restorePaused') === 'true'),
 };

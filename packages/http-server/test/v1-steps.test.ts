@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { RESULT_BYTES_MAX, STEP_ERROR_BYTES_MAX, v1Endpoints } from '@rrmq/contract';
 import { EventClient } from './support/event-client.ts';
 import { CALL, JOB, JobCalls, RUN, SIGNAL, SLEEP } from './support/job-calls.ts';
@@ -279,6 +279,55 @@ describe('a signal', () => {
     await signal(t);
     await t.complete(1);
     expect(await signal(t)).toEqual({ duplicate: true });
+  });
+});
+
+describe('recording the steps of several jobs', () => {
+  const recordAll = (t: JobCalls, jobs: readonly object[], head?: object) =>
+    t.send('POST', 'topics/orders/steps/batch', { jobs }, head);
+
+  it('gives each job its own outcome, and can be repeated', async () => {
+    await using t = await JobCalls.start();
+    const jobs = [
+      { token: await leaseNew(t), steps: [RUN, CALL] },
+      { token: await leaseNew(t), steps: [RUN] },
+      { token: await leaseNew(t), steps: [SIGNAL], ...SUSPEND },
+    ];
+    await t.ok('DELETE', 'topics/orders/messages/1-2');
+    const first = await recordAll(t, jobs);
+    expect(first['jobs']).toMatchObject([
+      { recorded: { suspended: false, steps: [{ order: 1 }, { state: 'pending' }] } },
+      { error: { code: 'cancelled' } },
+      { recorded: { suspended: true } },
+    ]);
+    expect(await recordAll(t, jobs)).toEqual(first);
+    expect((await listSteps(t)).steps[0]?.result).toBe(12);
+    expect(await t.get('topics/mails')).toMatchObject({ stats: { published: 1 } });
+  });
+
+  it('does not claim that nothing was recorded if the log takes only some of the jobs', async () => {
+    await using t = await JobCalls.start();
+    const jobs = [await leaseNew(t), await leaseNew(t)].map((token) => ({ token, steps: [RUN] }));
+    jest
+      .spyOn(t.node.group, 'propose')
+      .mockImplementationOnce((_, done) => done({ kind: 'refused', reason: 'overloaded' }));
+    expect(await recordAll(t, jobs)).toMatchObject({
+      jobs: [{ error: { code: 'overloaded', outcome: 'none' } }, { recorded: { lastOrder: 1 } }],
+    });
+  });
+
+  it.each([
+    [CALL, 'forbidden', 'mails'],
+    [{ ...RUN, result: 'x'.repeat(RESULT_BYTES_MAX) }, 'invalid-body', 'jobs.1.steps.0.result'],
+  ])('records nothing if one item is not allowed (%#)', async (step, code, named) => {
+    await using t = await JobCalls.start();
+    const jobs = [
+      { token: await leaseNew(t), steps: [RUN] },
+      { token: await leaseNew(t), steps: [step] },
+    ];
+    const reply = await recordAll(t, jobs, await bearerOf(t.node, 'receive:orders'));
+    expect(reply).toMatchObject({ code, detail: expect.stringContaining(named) });
+    expect((await listSteps(t)).steps).toEqual([]);
   });
 });
 

@@ -13,12 +13,15 @@ import {
 } from '../fields.ts';
 import {
   DELAY_MS_MAX,
+  JOBS_PER_BATCH_MAX,
   JOB_STEPS_MAX,
+  MESSAGES_PER_CALL_MAX,
   RECORDED_STEPS_MAX,
   RESULT_BYTES_MAX,
   STEP_ERROR_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
 } from '../limits.ts';
+import { problemSchema } from '../problems.ts';
 import { stepName, stepState } from './flows.ts';
 import { checkMessage, newMessageFields, targetTopicField } from './publishing.ts';
 import { singleToken } from './settling.ts';
@@ -156,6 +159,30 @@ const total = {
 };
 const approved = { name: 'approved', kind: 'signal', state: 'pending', startedAt };
 
+const recordedSchema = object({
+  suspended: [anyBoolean, 'Whether the job is suspended. If so, do not settle the delivery.'],
+  lastOrder,
+  steps: [
+    z.array(jobStepSchema),
+    'One item per step, in request order. The list is empty if the job is suspended.',
+  ],
+});
+
+/** `POST /v1/topics/{topic}/steps/batch` */
+const stepBatchSchema = strictObject({
+  jobs: [
+    z
+      .array(recordStepsBodySchema, 'must be an array')
+      .min(1, 'must not be empty')
+      .max(JOBS_PER_BATCH_MAX, `must have at most ${JOBS_PER_BATCH_MAX} items`)
+      .refine(
+        (jobs) => jobs.reduce((sum, { steps }) => sum + steps.length, 0) <= MESSAGES_PER_CALL_MAX,
+        `must have at most ${MESSAGES_PER_CALL_MAX} steps in total`,
+      ),
+    `The steps of each job, with at most ${MESSAGES_PER_CALL_MAX} steps in total.`,
+  ],
+});
+
 /** Endpoints for the durable steps of a job. */
 export const stepEndpoints = {
   recordSteps: {
@@ -168,16 +195,7 @@ export const stepEndpoints = {
     answeredBy: 'leader',
     parameters: ['worker', 'timeoutMs'],
     body: recordStepsBodySchema,
-    replies: {
-      200: object({
-        suspended: [anyBoolean, 'Whether the job is suspended. If so, do not settle the delivery.'],
-        lastOrder,
-        steps: [
-          z.array(jobStepSchema),
-          'One item per step, in request order. The list is empty if the job is suspended.',
-        ],
-      }),
-    },
+    replies: { 200: recordedSchema },
     errors: [
       'unknown-topic',
       'unknown-target',
@@ -204,6 +222,46 @@ export const stepEndpoints = {
           suspend: true,
         },
         answer: { suspended: true, lastOrder: 1, steps: [] },
+      },
+    ],
+  },
+  recordStepBatch: {
+    method: 'POST',
+    path: '/v1/topics/:topic/steps/batch',
+    title: 'Record the steps of several jobs',
+    summary: 'Combines several requests to [record steps](#record-steps) into one.',
+    notes:
+      'Each job succeeds or fails independently. If one item is malformed or needs a scope that the client lacks, the whole request fails and records nothing. You can safely repeat the request or any of its items.',
+    access: 'receive',
+    answeredBy: 'leader',
+    parameters: ['worker', 'timeoutMs'],
+    body: stepBatchSchema,
+    replies: {
+      200: object({
+        jobs: [
+          z.array(
+            object({
+              recorded: [recordedSchema.exactOptional(), 'The response, if the job succeeded.'],
+              error: [problemSchema.exactOptional(), 'The error, if the job failed.'],
+            }),
+          ),
+          'One item per job, in request order.',
+        ],
+      }),
+    },
+    errors: ['unknown-topic', 'member-outdated', 'disk-full'],
+    examples: [
+      {
+        params: { topic: 'invoices' },
+        body: {
+          jobs: [
+            {
+              token: DOCUMENT_TOKEN,
+              steps: [{ name: 'total', kind: 'run', result: { cents: 1250 } }],
+            },
+          ],
+        },
+        answer: { jobs: [{ recorded: { suspended: false, lastOrder: 1, steps: [total] } }] },
       },
     ],
   },

@@ -1,7 +1,19 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
-import { shortText, strictObject, topicNameSchema } from '../fields.ts';
-import { KEY_BYTES_MAX, WAITS_PER_CALL_MAX } from '../limits.ts';
+import {
+  anyString,
+  object,
+  shortText,
+  strictObject,
+  topicNameSchema,
+  wholeNumber,
+} from '../fields.ts';
+import {
+  JOBS_PER_BATCH_MAX,
+  KEY_BYTES_MAX,
+  RECEIVE_WAIT_MS_MAX,
+  WAITS_PER_CALL_MAX,
+} from '../limits.ts';
 import type { Problem } from '../problems.ts';
 import type { FlowBody } from './flows.ts';
 import type { PeekedBody } from './messages.ts';
@@ -54,7 +66,7 @@ const stream = {
   replies: { 200: 'events' },
 } as const;
 
-/** Endpoints that stream the changes and outcomes of jobs and flows. */
+/** Endpoints that wait for the changes and outcomes of jobs and flows. */
 export const watchingEndpoints = {
   watchJob: {
     ...stream,
@@ -96,5 +108,61 @@ export const watchingEndpoints = {
       ],
     }),
     errors: ['not-committed-in-time'],
+  },
+  getResults: {
+    method: 'POST',
+    path: '/v1/topics/:topic/results',
+    title: 'Get the results of several jobs',
+    summary:
+      'Returns the results of completed jobs, and can wait until the first of the jobs has finished.',
+    notes:
+      'This is the cheapest way to wait for short jobs. The leader responds from its own state without contacting other nodes. A job appears in neither list if it has failed, is unknown or has moved to a topic that the client may not read. [Get the message](#get-a-message) to learn the reason.',
+    access: 'receive',
+    answeredBy: 'any-node',
+    parameters: ['timeoutMs'],
+    body: strictObject({
+      ids: [
+        z
+          .array(shortText(2 * KEY_BYTES_MAX), 'must be an array')
+          .min(1, 'must not be empty')
+          .max(JOBS_PER_BATCH_MAX, `must have at most ${JOBS_PER_BATCH_MAX} items`),
+        'The ID of each job, or `dedup:` followed by its dedup ID.',
+      ],
+      waitMs: [
+        wholeNumber(0, RECEIVE_WAIT_MS_MAX).exactOptional(),
+        'How long to wait while all of the jobs are unfinished. By default, the request does not wait.',
+      ],
+    }),
+    replies: {
+      200: object({
+        completed: [
+          z.array(
+            object({
+              id: [anyString, 'The ID as it was given in the request.'],
+              result: [z.unknown().exactOptional(), 'The result, if the job has one.'],
+            }),
+          ),
+          'The completed jobs.',
+        ],
+        unfinished: [z.array(anyString), 'The IDs of the jobs that have not finished yet.'],
+      }),
+    },
+    errors: [
+      'unknown-topic',
+      'no-retention',
+      'overloaded',
+      'shutting-down',
+      'not-committed-in-time',
+    ],
+    examples: [
+      {
+        params: { topic: 'invoices' },
+        body: { ids: ['3-1'], waitMs: 1000 },
+        answer: {
+          completed: [{ id: '3-1', result: { url: '/invoices/4711.pdf' } }],
+          unfinished: [],
+        },
+      },
+    ],
   },
 } as const satisfies Record<string, V1Endpoint>;

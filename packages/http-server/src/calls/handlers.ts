@@ -6,6 +6,7 @@ import { backupSaver } from './backups/backup.ts';
 import { stepCalls } from './flows/job-steps.ts';
 import { diagnoseMessage } from './diagnosis/job-diagnosis.ts';
 import { diagnoseTopic } from './diagnosis/topic-diagnosis.ts';
+import { recordingCalls } from './flows/record-steps.ts';
 import { rootCauseLister } from './messages/root-causes.ts';
 import { searchCluster } from './search/search.ts';
 import { bulkCalls } from './messages/bulk.ts';
@@ -35,6 +36,7 @@ import { streamMessages } from './consuming/stream.ts';
 import { subscriptionCalls } from './topics/subscriptions.ts';
 import { tokenCalls } from './cluster/tokens.ts';
 import { topicCalls } from './topics/topics.ts';
+import { getResults } from './watching/results.ts';
 import { watchingCalls } from './watching/streams.ts';
 
 interface Watching {
@@ -64,6 +66,8 @@ export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
   ...moveCalls,
   ...flowCalls,
   ...stepCalls,
+  ...recordingCalls,
+  getResults,
   ...watchingCalls,
   ...subscriptionCalls,
   ...scheduleCalls,

@@ -20,19 +20,21 @@ const shapeOf = (properties: Record<string, Shape | 'kept'>): Shape =>
 
 const ACK = { result: 'kept', publish: shapeOf({ body: 'kept' }) } as const;
 const SETTLE = { progress: shapeOf({ progress: 'kept' }), ack: shapeOf(ACK) };
+const STEPS = shapeOf({
+  steps: shapeOf({
+    result: 'kept',
+    error: shapeOf({ data: 'kept' }),
+    message: shapeOf({ body: 'kept' }),
+  }),
+});
 
 /** The shape of the request body of each endpoint that stores results or progress. */
 export const settleShapes: Readonly<Record<string, Shape>> = {
   ack: shapeOf(ACK),
   progress: shapeOf({ progress: 'kept' }),
   settle: shapeOf(SETTLE),
-  recordSteps: shapeOf({
-    steps: shapeOf({
-      result: 'kept',
-      error: shapeOf({ data: 'kept' }),
-      message: shapeOf({ body: 'kept' }),
-    }),
-  }),
+  recordSteps: STEPS,
+  recordStepBatch: shapeOf({ jobs: STEPS }),
   sendSignal: shapeOf({ payload: 'kept' }),
   receive: shapeOf({ settle: shapeOf(SETTLE) }),
 };

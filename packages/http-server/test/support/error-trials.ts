@@ -208,6 +208,14 @@ const reads: Trials = {
   'index-not-reached': { query: 'minIndex=999999', headers: { 'RRMQ-Timeout-Ms': '20' } },
 };
 
+const onFollower = (trial: Trial = {}): Trial => ({
+  ...trial,
+  prepare(node) {
+    node.group.follow();
+    return trial.prepare?.(node);
+  },
+});
+
 const conditional = { 'member-outdated': { prepare: outdated, headers: { 'If-Match': '*' } } };
 
 const subscribersOf =
@@ -258,6 +266,12 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   watchJob: reads,
   watchFlow: reads,
   waitForMany: reads,
+  getResults: {
+    ...unjudged,
+    'internal-error': onFollower(broken),
+    'shutting-down': onFollower(common['shutting-down']),
+    'not-committed-in-time': onFollower(common['not-committed-in-time']),
+  },
   patchTopic: { 'member-outdated': { prepare: outdated, body: { concurrency: 2 } } },
   patchMessage: {
     'unknown-message': { params: { id: '1-99' } },

@@ -65,11 +65,13 @@ export const jobSamples = {
   getDependencies: { params: { id: '1-1' }, prepare: withFlow },
   cancelFlow: { params, prepare: withFlow },
   recordSteps: { body: { token, steps: [RUN, child] }, lease: withSteps },
+  recordStepBatch: { body: { jobs: [{ token, steps: [RUN] }] } },
   listSteps: { params: job, prepare: withSteps },
   sendSignal: { params: job, body: { name: 'approved' }, prepare: withJob },
   watchJob: { params: job, prepare: withCompleted },
   watchFlow: { params, prepare: (node) => withFlow(node).then(() => completeAll(node)) },
   waitForMany: { body: { waits: [{ topic: 'orders', ...job }] }, prepare: withCompleted },
+  getResults: { body: { ids: [job.id] }, prepare: withCompleted },
 } satisfies Partial<Record<V1EndpointName, Trial>>;
 
 type Trials = Readonly<Partial<Record<ProblemCode, Trial>>>;
@@ -161,4 +163,5 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   },
   watchJob: unknownMessage,
   watchFlow: unknownFlow,
+  getResults: { 'no-retention': { prepare: patched({ retention: null }) } },
 };

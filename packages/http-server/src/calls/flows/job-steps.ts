@@ -1,116 +1,21 @@
-import {
-  type JobStepBody,
-  RESULT_BYTES_MAX,
-  STEP_ERROR_BYTES_MAX,
-  type StepUpdateBody,
-} from '@rrmq/contract';
-import { type FlowStep, type QueueResult, type StepUpdate, bufferOf } from '@rrmq/queue';
+import { type JobStepBody, RESULT_BYTES_MAX } from '@rrmq/contract';
+import { type FlowStep, bufferOf } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
-import { checkTransfer } from '../../access/transfers.ts';
 import type { Call, MaybeReply } from '../../call.ts';
 import { storedText } from '../../json/job-text.ts';
 import { timeText } from '../../json/message-text.ts';
-import { JsonBytes } from '../../json/parse-json.ts';
 import { queueError } from '../../queue-errors.ts';
-import { ErrorReply, type Reply, invalidBody, jsonReply, jsonTextReply } from '../../reply.ts';
+import { ErrorReply, type Reply, jsonReply, jsonTextReply } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
-import { parseLeaseToken, storedJson, truncateReason } from '../consuming/settlements.ts';
+import { storedJson } from '../consuming/settlements.ts';
 import { changeJob, findJob, idText } from '../messages/job-lookup.ts';
-import { checkDeliverAt, newMessage } from '../publishing/new-messages.ts';
-import { propose, withTopic } from '../shared/proposals.ts';
 import { serveRead } from '../shared/reads.ts';
 
-/** Handlers for the durable steps of a job. */
+/** Handlers that list the durable steps of a job and send signals to it. */
 export const stepCalls = {
-  recordSteps,
   listSteps: (call, input) => serveRead(call, input, () => listSteps(call, input)),
   sendSignal,
 } satisfies Partial<Handlers>;
-
-/** The length of the reason that lists show for a failed step. The whole error is stored beside it. */
-const STEP_REASON_BYTES = 512;
-
-function recordSteps(call: Call, { topic, body }: Input<'recordSteps'>): MaybeReply {
-  const steps: StepUpdate[] = [];
-  for (const [at, given] of body.steps.entries()) {
-    const step = parseUpdate(call, given, `steps.${at}.`);
-    if (step instanceof ErrorReply) return step;
-    steps.push(step);
-  }
-  const { token, part } = parseLeaseToken(body.token);
-  const command = {
-    kind: 'record-steps',
-    topic,
-    token: Buffer.from(token),
-    steps,
-    ...(part && { part: part.first }),
-    ...(body.suspend === true && { suspend: true as const }),
-    ...(body.lastOrder !== undefined && { lastOrder: body.lastOrder }),
-  } as const;
-  return withTopic(call, topic, () =>
-    propose(call, command, (result) => {
-      if (result.ok && result.kind === 'steps-recorded')
-        call.node.workers.recordedSteps(call, topic, token, result.suspended);
-      return recordedReply(call, topic, result);
-    }),
-  );
-}
-
-function parseUpdate(call: Call, given: StepUpdateBody, path: string): StepUpdate | ErrorReply {
-  const { name, kind, result, error, caught = false, message } = given;
-  const durationMs = given.runMs ?? given.timeoutMs ?? given.sleepMs;
-  const step = { name, kind, ...(durationMs !== undefined && { durationMs }) };
-  if (result !== undefined) {
-    const json = storedJson(result, `${path}result`, RESULT_BYTES_MAX);
-    return json instanceof ErrorReply ? json : { ...step, result: bufferOf(json) };
-  }
-  if (error !== undefined) {
-    const { data, ...texts } = error;
-    const rest = data instanceof JsonBytes ? `,"data":${bufferOf(data).toString()}` : '';
-    const json = `${JSON.stringify(texts).slice(0, -1)}${rest}}`;
-    if (Buffer.byteLength(json) > STEP_ERROR_BYTES_MAX)
-      return invalidBody(
-        `${path}error must be at most ${STEP_ERROR_BYTES_MAX} bytes of JSON. Shorten its stack trace.`,
-      );
-    return {
-      ...step,
-      failure: {
-        error: json,
-        reason: truncateReason(error.message, STEP_REASON_BYTES),
-        isCaught: caught,
-      },
-    };
-  }
-  if (message === undefined) return step;
-  const { topic, ...fields } = message;
-  const parsed = checkTransfer(call.grant, { to: topic }) ?? newMessage(fields, `${path}message.`);
-  if (parsed instanceof ErrorReply) return parsed;
-  return checkDeliverAt(call.node, [parsed]) ?? { ...step, child: { topic, message: parsed } };
-}
-
-function recordedReply(call: Call, topic: string, result: QueueResult): Reply {
-  if (!result.ok) {
-    const { code, topic: to, step: name = '' } = result;
-    return queueError(code === 'unknown-topic' && to !== undefined ? 'unknown-target' : code, {
-      topic: to ?? topic,
-      to,
-      name,
-    });
-  }
-  if (result.kind !== 'steps-recorded')
-    throw new TypeError(`Unexpected result "${result.kind}" for durable steps.`);
-  const { flows } = call.node.queue;
-  const { flow, positions, suspended } = result;
-  const { lastOrder } = flows.find(flow) ?? {};
-  if (suspended) return jsonReply(200, { suspended, lastOrder: lastOrder ?? 0, steps: [] });
-  // A later entry may already have removed the job.
-  if (lastOrder === undefined) return queueError('lease-lost', { topic });
-  const topics = flows.topicsOf(flow);
-  const steps = positions.map((position) =>
-    describeJobStep(call, flows.step(flow, position), topics),
-  );
-  return jsonReply(200, { suspended, lastOrder, steps });
-}
 
 /** Returns whether a step is a child that an operator has moved to a topic that the client may not read. */
 const isHidden = (

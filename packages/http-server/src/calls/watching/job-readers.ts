@@ -19,7 +19,7 @@ import { ErrorReply } from '../../reply.ts';
 import { targetsOfFlow } from '../flows/flow-lookup.ts';
 import { describeJobStep } from '../flows/job-steps.ts';
 import { currentIdOf, idText, lookUpJob, originalIdOf } from '../messages/job-lookup.ts';
-import type { Reader } from './long-polls.ts';
+import type { Reader, Reading } from './long-polls.ts';
 
 /** A job as its publisher sees it. */
 interface SeenJob extends FoundJob {
@@ -65,7 +65,7 @@ function jobFollower(
     const mayRead = call.grant.may('receive', found.topic);
     if (!mayRead && !(isWaiting && origin)) return forbidden('receive', found.topic);
     const isOutcomeOnly = stored === undefined || !mayRead;
-    if (origin === undefined) return { ...found, isOutcomeOnly };
+    if (origin === undefined) return { isOutcomeOnly, ...found };
     const reason = mayRead || call.grant.may('receive', origin.topic) ? origin.reason : '';
     const peeked = asFailed(found.peeked, { ...origin, reason }, mayRead);
     return { topic: found.topic, topicNumber: found.topicNumber, peeked, isOutcomeOnly };
@@ -96,8 +96,17 @@ function asFailed(
 
 const isFinished = ({ state }: PeekedMessage): boolean => state === 'completed' || state === 'dead';
 
+interface JobReading extends Reading {
+  readonly peeked: PeekedMessage;
+}
+
 /** Creates a reader that returns a job in the format of `peekedSchema`. */
-export function jobReader(call: Call, topic: string, id: string, isWaiting: boolean): Reader {
+export function jobReader(
+  call: Call,
+  topic: string,
+  id: string,
+  isWaiting: boolean,
+): () => JobReading | ErrorReply {
   const { queue } = call.node;
   const follow = jobFollower(call, topic, id, isWaiting);
   return () => {
@@ -119,6 +128,7 @@ export function jobReader(call: Call, topic: string, id: string, isWaiting: bool
       ...(isOutcomeOnly && { removed: true as const }),
     };
     return {
+      peeked,
       isFinished: isFinished(peeked),
       targets: [currentIdOf(found)],
       toJson: () => new JsonText(queue).addJob(topicNumber, peeked, location).finish(),

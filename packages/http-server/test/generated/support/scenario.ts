@@ -68,6 +68,7 @@ export const EXCLUDED: Readonly<Record<string, string>> = {
   watchJob: WAITING,
   watchFlow: WAITING,
   waitForMany: WAITING,
+  getResults: WAITING,
   streamMessages: 'Its response never ends, and it writes the same command as `receive`.',
   saveBackup: 'The scripted group has no backups. Scenarios install snapshots instead.',
   restoreBackup: 'The scripted group does not apply restores. Scenarios install snapshots instead.',
@@ -90,6 +91,7 @@ const WEIGHTS: Readonly<Record<string, readonly number[]>> = {
   ack: [20, 40, 80],
   nack: [0, 10, 20],
   recordSteps: [0, 30, 80],
+  recordStepBatch: [0, 20],
   sendSignal: [0, 10, 20],
   reject: [0, 10, 20],
   redrive: [10, 30],
@@ -229,7 +231,9 @@ function requestsOf(place: Place, values: Values, leasesMin: number): fc.Arbitra
       body: schema === undefined ? fc.constant(undefined) : values.field(operationId, schema),
       contentType: fc.constantFrom(...Array<string>(10).fill('application/json'), ...types),
       isForced: fc.nat(19).map((number) => number === 0),
-      leasesMin: fc.constant(['receive', 'recordSteps'].includes(operationId) ? 0 : leasesMin),
+      leasesMin: fc.constant(
+        ['receive', 'recordSteps', 'recordStepBatch'].includes(operationId) ? 0 : leasesMin,
+      ),
       overlapsNext: fc.nat(4).map((number) => number === 0),
     })
     .map(withProducerHeaders)

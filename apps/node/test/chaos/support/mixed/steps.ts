@@ -40,11 +40,11 @@ async function record(actor: Actor, delivery: Delivery, suspend: boolean): Promi
   const { topic, token } = delivery;
   const job = jobIdOf(delivery);
   const steps = someSteps(actor, job);
-  const { body } = await actor.call('recordSteps', {
-    params: { topic },
-    body: { token, steps, suspend },
-    isRepeatable: true,
-  });
+  const request = { params: { topic }, body: { token, steps, suspend }, isRepeatable: true };
+  const batch = { ...request, body: { jobs: [request.body, request.body] } };
+  const body = actor.random.chance(0.3)
+    ? (await actor.call('recordStepBatch', batch)).body?.jobs[0]?.recorded
+    : (await actor.call('recordSteps', request)).body;
   if (body === undefined) return false;
   for (const { name, kind } of steps) actor.era.ledger.steps.recorded(job, name, kind);
   await checkSteps(actor, delivery);

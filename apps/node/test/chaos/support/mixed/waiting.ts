@@ -62,7 +62,28 @@ async function awaitJob(actor: Actor, endpoint: 'watchJob' | 'waitForMany'): Pro
     );
 }
 
+/** Acks a job while a request waits for its result. */
+async function pollResult(actor: Actor): Promise<void> {
+  const { ledger, history } = actor.era;
+  const [delivery] = await receive(actor, actor.topic(), { body: { max: 1, leaseMs: 2_000 } });
+  if (delivery === undefined) return;
+  const { topic, id, tag } = delivery;
+  const result = resultOf(tag);
+  const [{ body }] = await Promise.all([
+    actor.call('getResults', { params: { topic }, body: { ids: [id], waitMs: 500 } }),
+    settle(actor, topic, [{ ...plainAck(delivery), options: { result } }]),
+  ]);
+  const [job] = body?.completed ?? [];
+  if (job !== undefined && ledger.hasResult(id) && job.result !== result)
+    history.violate(
+      'a waiter gets the outcome',
+      `${id} was acked, but getResults got ${brief(job)}.`,
+      [id],
+    );
+}
+
 export const WAITING: readonly Action[] = [
+  { weight: 6, run: pollResult },
   { weight: 6, run: (actor) => awaitJob(actor, 'watchJob') },
   { weight: 6, run: (actor) => awaitJob(actor, 'waitForMany') },
 ];
