@@ -54,6 +54,8 @@ const retainingTopics = new WeakMap<ApiCaller, Map<string, number>>();
 export const forgetRetention = (api: ApiCaller, topic: string): void =>
   void retainingTopics.get(api)?.delete(topic);
 
+export type Publish = (signal: AbortSignal) => Promise<PublishReceipt>;
+
 /** Waits for the results of one topic's messages. */
 export class JobResults<Result> {
   readonly #topic: string;
@@ -83,20 +85,25 @@ export class JobResults<Result> {
       });
   }
 
-  /** Checks for retention, calls `publish`, and waits for the result of the published message. */
+  /** Checks for retention, publishes with the function that `prepare` returns, and waits for the message's result. */
   async publishAndWait(
-    publish: (signal: AbortSignal) => Promise<PublishReceipt>,
+    prepare: (isDeferred: boolean) => Publish,
     options: CallOptions,
   ): Promise<Result> {
     let id: string | undefined;
     try {
       return await this.#polls.run(options, async (wait) => {
         const seenMs = retainingTopics.get(this.#api)?.get(this.#topic) ?? -Infinity;
-        if (performance.now() - seenMs > RETENTION_TRUST_MS)
+        const isStale = performance.now() - seenMs > RETENTION_TRUST_MS;
+        const publish = prepare(isStale || this.#check !== undefined);
+        if (isStale)
           this.#check ??= this.#checkRetention().finally(() => (this.#check = undefined));
         if (this.#check !== undefined) await wait.scope.race(this.#check);
         ({ id } = await publish(wait.scope.signal));
-        return this.#resultOf(id, wait);
+        const completed = await this.#polls.untilCompleted(this.#topic, id, wait);
+        if (completed === undefined) return this.#resultOf(id, wait);
+        this.#noteRetention();
+        return this.#validate(completed.result, wait);
       });
     } catch (error) {
       if (error instanceof RrmqError) forgetRetention(this.#api, this.#topic);
@@ -131,8 +138,12 @@ export class JobResults<Result> {
     );
     this.#noteRetention();
     if (message.state === 'dead') throw new JobFailed(this.#topic, storedMessage(message));
-    if (this.#schema === undefined) return message.result as Result;
-    const validated = Promise.resolve(this.#schema.validate(message.result, 'result'));
+    return this.#validate(message.result, wait);
+  }
+
+  async #validate(result: unknown, wait: Wait): Promise<Result> {
+    if (this.#schema === undefined) return result as Result;
+    const validated = Promise.resolve(this.#schema.validate(result, 'result'));
     return validBody(await wait.scope.race(validated));
   }
 

@@ -27,7 +27,7 @@ import { createReporter } from './consuming/error-reporting.ts';
 import { DeadLetters } from './dead-letters.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
 import { type JobRef, encodeRef } from './job-ref.ts';
-import { JobResults } from './job-results.ts';
+import { JobResults, type Publish } from './job-results.ts';
 import { ManualReceiver, type ReceiveOptions } from './manual-receiver.ts';
 import {
   type MessageFields,
@@ -199,11 +199,15 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    */
   async publishAndWait(body: Input, options: PublishOptions = {}): Promise<Result> {
     checkOptions('publishAndWait()', options, OPTIONS.publish);
-    // The publish starts later, so it gets a copy that is safe from changes by the caller.
-    const { sent } = asReceived(body, options.contentType, 'body');
-    const fields = { ...options };
-    const publish = (signal: AbortSignal) => this.publish(sent as Input, { ...fields, signal });
-    return this.#results.publishAndWait(publish, options);
+    const prepare = (isDeferred: boolean): Publish => {
+      // A publish that starts later gets a copy that is safe from changes by the caller.
+      const sent = isDeferred
+        ? (asReceived(body, options.contentType, 'body').sent as Input)
+        : body;
+      const fields = { ...options };
+      return (signal) => this.publish(sent, { ...fields, signal });
+    };
+    return this.#results.publishAndWait(prepare, options);
   }
 
   /**

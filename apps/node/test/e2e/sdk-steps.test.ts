@@ -417,3 +417,29 @@ describe('job identity', () => {
     await expect(paused.next()).rejects.toMatchObject({ code: 'closed' });
   });
 });
+
+describe('the steps of concurrent jobs', () => {
+  it('share a request, and a cancelled job does not affect the others', async () => {
+    const calls: string[] = [];
+    await using worker = connect(queue.url, { onRequest: ({ call }) => calls.push(call) });
+    const [cancelled, ...others] = await topic.publishMany([0, 1, 2].map((body) => ({ body })));
+    const gate = until('three steps', () => log.length === 3 || undefined).then(() =>
+      topic.cancel(cancelled?.id ?? ''),
+    );
+    worker.topic(topic.name).consume(
+      (job) =>
+        job.step('work', async () => {
+          log.push(job.body);
+          await gate;
+          return job.body;
+        }),
+      { concurrency: 3, onError },
+    );
+    expect(await Promise.all(others.map(({ id }) => topic.waitFor(id)))).toEqual([1, 2]);
+    await worker.close();
+    expect(calls.filter((call) => call.startsWith('record'))).toEqual([
+      'recordStepBatch',
+      'recordSteps',
+    ]);
+  });
+});

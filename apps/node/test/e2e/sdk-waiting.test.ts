@@ -56,6 +56,42 @@ describe('waiting for a job', () => {
     expect(calls.filter((call) => call === 'getMessage').length).toBeLessThan(1000);
   });
 
+  it('shares requests between calls, and gives each call its own outcome', async () => {
+    const topic = await newTopic();
+    const calls: string[] = [];
+    await using other = connect(queue.url, { onRequest: ({ call }) => calls.push(call) });
+    await using _ = topic.consume(
+      ({ body }) => (body === 7 ? Promise.reject(new Error('no')) : body),
+      { onError: () => undefined },
+    );
+    const bodies = Array.from({ length: 150 }, (_item, body) => body);
+    const runAll = () =>
+      Promise.all(
+        bodies.map((body) =>
+          errorOf(other.topic(topic.name).publishAndWait(body, { dedupId: `${body}` })),
+        ),
+      );
+    const expected = (bodies as unknown[]).with(7, expect.any(JobFailed));
+    expect(await runAll()).toEqual(expected);
+    // The duplicates have already finished, so the number of requests does not depend on timing.
+    calls.length = 0;
+    expect(await runAll()).toEqual(expected);
+    expect(
+      calls.filter((call) => call === 'getResults' || call === 'getMessage').toSorted(),
+    ).toEqual(['getMessage', 'getResults', 'getResults']);
+  });
+
+  it('publishes the body as it was at the call, with and without a retention check', async () => {
+    const topic = client.topic<number[]>((await newTopic()).name);
+    await using _ = topic.consume(({ body }) => body);
+    for (const value of [1, 2]) {
+      const body = [value];
+      const result = topic.publishAndWait(body);
+      body.pop();
+      expect(await result).toEqual([value]);
+    }
+  });
+
   it('reads the topic once for many calls, and again after changing it', async () => {
     const topic = await newTopic();
     await using _ = topic.consume(() => 1);

@@ -8,6 +8,13 @@ import { topicNameProblem } from './api-schemas.ts';
 import { CallScope } from './call-scope.ts';
 import type { EventStreams } from './event-streams.ts';
 import { DEDUP_REFS, explainOutdated, outdatedError, requireFeature } from './feature-support.ts';
+import { JobBatcher } from './job-batcher.ts';
+import {
+  type CompletedJob,
+  type PolledResult,
+  RESULT_POLL_MS,
+  pollResults,
+} from './result-poll.ts';
 import { SharedWaits } from './shared-waits.ts';
 
 /** Duration of a long poll, and about the time in which every wait gets a turn if there are too many for one round. */
@@ -18,6 +25,9 @@ const POLL_MS_MIN = 100;
 
 /** Number of polls above which new waits share a stream. Opening more connections at once would delay other calls. */
 const POLL_SLOTS = Math.min(LONG_POLLS_MAX, 32);
+
+/** Maximum number of shared polls for one job. Each poll reads all of its jobs, so slow jobs must leave it. */
+const RESULT_POLLS_MAX = 3;
 
 const FEATURE = ['jobs', 'waiting for a job or a flow'] as const;
 
@@ -56,6 +66,7 @@ export class LongPolls {
   readonly #scopes = new Set<CallScope>();
   /** Callbacks that start the next poll of a call, oldest first. */
   readonly #queued = new Set<() => void>();
+  readonly #results = new JobBatcher((topic, ids) => this.#pollResults(topic, ids));
   #polls = 0;
   #isClosed = false;
 
@@ -82,6 +93,21 @@ export class LongPolls {
         this.#scopes.delete(scope);
       }
     });
+  }
+
+  /** Waits briefly for a new job to complete, in a request that other jobs share. If the job does not, use `until`. */
+  async untilCompleted(
+    topic: string,
+    id: string,
+    { scope }: Wait,
+  ): Promise<CompletedJob | undefined> {
+    if (this.#api.isRawJson) return undefined;
+    for (let polls = 0; polls < RESULT_POLLS_MAX; polls++) {
+      const polled = await scope.race(this.#results.add(topic, id)).catch(() => undefined);
+      if (scope.end !== undefined) throw ended();
+      if (polled !== 'later') return polled;
+    }
+    return undefined;
   }
 
   /** Polls until the resource has finished. If the wait ends first, rejects with `aborted`, which `run` translates. */
@@ -171,6 +197,21 @@ export class LongPolls {
     const timeoutMs = Math.min(waitMs + pending.timeoutMs, TIMER_MS_MAX);
     const limits = { signal, timeoutMs, isSoftDeadline: true };
     return (await pending.runUncounted(limits, (scope) => this.#api.call(request, scope))).body;
+  }
+
+  async #pollResults(topic: string, ids: readonly string[]): Promise<(PolledResult | undefined)[]> {
+    if (this.#polls >= POLL_SLOTS || this.#isClosed) return [];
+    // `until` handles outages, so this attempt gives up early.
+    const scope = new CallScope({ timeoutMs: 4 * RESULT_POLL_MS, isSoftDeadline: true });
+    this.#scopes.add(scope);
+    this.#polls++;
+    try {
+      return await pollResults(this.#api, topic, ids, scope);
+    } finally {
+      this.#endTurn();
+      this.#scopes.delete(scope);
+      scope.dispose();
+    }
   }
 
   async #takeTurn(scope: CallScope): Promise<void> {

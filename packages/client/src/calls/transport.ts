@@ -61,6 +61,8 @@ const HOT_CALLS: ReadonlySet<RawRequest['name']> = new Set(
         'receive',
         'settle',
         'recordSteps',
+        'recordStepBatch',
+        'getResults',
         'listSteps',
         'getMessage',
         'getFlow',

@@ -68,7 +68,7 @@ export class StepJournal {
         ? `,"suspend":true,"lastOrder":${this.lastOrder}`
         : '';
     const text = `{"token":${JSON.stringify(this.#job.token)},"steps":[${list.join(',')}]${rest}}`;
-    const reply = await recordSteps(this.#parts.api, this.#parts.topic, text);
+    const reply = await recordSteps(this.#parts, text, batch.length);
     this.updates.splice(0, batch.length);
     for (const [index, step] of reply.steps.entries()) {
       const outcome = batch[index]?.outcome;

@@ -1,7 +1,9 @@
-import type { V1ReplyOf } from '@rrmq/contract';
-import type { ApiCaller } from '../calls/api-caller.ts';
+import { JOBS_PER_BATCH_MAX, MESSAGES_PER_CALL_MAX, type V1ReplyOf } from '@rrmq/contract';
+import type { ApiCaller, DataRequest } from '../calls/api-caller.ts';
 import type { CallScope } from '../calls/call-scope.ts';
+import { JobBatcher } from '../calls/job-batcher.ts';
 import { parseJson } from '../calls/reply.ts';
+import type { JobParts } from '../consuming/job.ts';
 import { isBlockedCode } from '../consuming/settle-errors.ts';
 import type { JobStep } from './step-types.ts';
 
@@ -31,20 +33,55 @@ export async function fetchSteps(
 
 type RecordReply = V1ReplyOf<'recordSteps'>;
 
-/** Sends a serialized request to record steps. This is a hot path, so the response is checked only briefly. */
-export const recordSteps = (api: ApiCaller, topic: string, text: string): Promise<RecordReply> =>
-  api.pending.runUncounted({}, (scope) =>
-    api.send<RecordReply>(
-      {
-        name: 'recordSteps',
-        topic,
-        encode: () => ({ text, waitMs: 0 }),
-        decode: ({ body }) => {
-          const reply = parseJson(body) as RecordReply | undefined;
-          return Array.isArray(reply?.steps) ? reply : undefined;
-        },
-        shouldRetry: ({ retryable, code }) => retryable && !isBlockedCode(code),
-      },
-      scope,
-    ),
-  );
+/** A request with more steps or characters is sent alone. These limits keep a full batch within the limits of a node. */
+const BATCHED_STEPS_MAX = MESSAGES_PER_CALL_MAX / JOBS_PER_BATCH_MAX;
+const BATCHED_CHARS_MAX = 8192;
+
+const batchers = new WeakMap<ApiCaller, JobBatcher<RecordReply>>();
+
+/**
+ * Sends a serialized request to record `count` steps, together with those of other jobs if possible. Recording is
+ * idempotent, so a job that fails in a batch repeats its request alone and gets the usual retries and errors.
+ */
+export async function recordSteps(
+  { api, topic }: JobParts,
+  text: string,
+  count: number,
+): Promise<RecordReply> {
+  const isSmall = count <= BATCHED_STEPS_MAX && text.length <= BATCHED_CHARS_MAX;
+  const batched = isSmall ? await batcherOf(api).add(topic, text) : undefined;
+  return batched ?? send(api, { name: 'recordSteps', topic, text }, 'steps');
+}
+
+function batcherOf(api: ApiCaller): JobBatcher<RecordReply> {
+  let batcher = batchers.get(api);
+  if (batcher === undefined) {
+    batcher = new JobBatcher(async (topic, texts) => {
+      if (texts.length === 1) return [];
+      const text = `{"jobs":[${texts.join(',')}]}`;
+      const { jobs } = await send(api, { name: 'recordStepBatch', topic, text }, 'jobs');
+      return jobs.map(({ recorded }) => recorded);
+    });
+    batchers.set(api, batcher);
+  }
+  return batcher;
+}
+
+/** Sends a request with retries. This is a hot path, so it checks only that the response has the array `list`. */
+function send<Name extends 'recordSteps' | 'recordStepBatch'>(
+  api: ApiCaller,
+  { name, topic, text }: { readonly name: Name; readonly topic: string; readonly text: string },
+  list: keyof V1ReplyOf<Name>,
+): Promise<V1ReplyOf<Name>> {
+  const request: DataRequest<V1ReplyOf<Name>> = {
+    name,
+    topic,
+    encode: () => ({ text, waitMs: 0 }),
+    decode: ({ body }) => {
+      const reply = parseJson(body) as V1ReplyOf<Name> | undefined;
+      return Array.isArray(reply?.[list]) ? reply : undefined;
+    },
+    shouldRetry: ({ retryable, code }) => retryable && !isBlockedCode(code),
+  };
+  return api.pending.runUncounted({}, (scope) => api.send(request, scope));
+}
