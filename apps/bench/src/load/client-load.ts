@@ -42,8 +42,8 @@ export interface ClientJob extends ClientTarget {
 const SINGLES = 20_000;
 
 /** The `latency` workload publishes slowly enough that no system builds a backlog. */
-const LATENCY_PACE = { perSecond: 200, spacing: 'poisson' } as const;
-/** Maximum number of unhandled messages in the `latency` workload, which allows for a latency of five seconds. */
+const LATENCY_PACE = { perSecond: 100, spacing: 'poisson' } as const;
+/** Maximum number of unhandled messages in the `latency` workload, which allows for a latency of ten seconds. */
 const LATENCY_PENDING_MAX = 1000;
 
 /** Runs a job, and calls `onStart` once its clients are connected. */

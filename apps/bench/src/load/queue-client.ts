@@ -16,6 +16,8 @@ export interface ClientTarget {
   readonly messages: MessageKind | number;
   /** Number of distinct keys to spread the messages across (RRMQ and pg-boss only). */
   readonly keys?: number | undefined;
+  /** Whether each message has a new key, instead of one of `keys` (RRMQ only). */
+  readonly uniqueKeys?: boolean | undefined;
   /** Whether each message has attributes (RRMQ only). */
   readonly attributes?: boolean | undefined;
   /** Whether each message has a unique deduplication ID (RRMQ only). */
@@ -81,7 +83,7 @@ export async function openRrmq(target: ClientTarget): Promise<QueueClient> {
   const { keys, attributes, dedup } = target;
   const messages = messagesOf(target.messages);
   const random = createRandom(SEED + 1);
-  const nextKey = keys ? randomKeys(keys) : undefined;
+  const nextKey = target.uniqueKeys ? randomUUID : keys ? randomKeys(keys) : undefined;
   const fields = () => ({
     ...(nextKey ? { key: nextKey() } : {}),
     ...(attributes ? { attributes: { region: random.pick(REGIONS), attempt: '1' } } : {}),

@@ -26,6 +26,7 @@ const VARIANTS = {
   plain: { hasKey: false, attributes: false, dedup: false },
   attributes: { hasKey: false, attributes: true, dedup: false },
   keys: { hasKey: true, attributes: false, dedup: false },
+  'unique-keys': { hasKey: true, attributes: false, dedup: false, uniqueKeys: true },
   'keys-attributes': { hasKey: true, attributes: true, dedup: false },
   'keys-attributes-dedup': { hasKey: true, attributes: true, dedup: true },
   dedup: { hasKey: false, attributes: false, dedup: true },
