@@ -102,7 +102,7 @@ const BUGS: readonly Mutant[] = [
         file: 'queue/src/commands/record-steps.ts',
         find: 'const id = known?.id ?? addStep(state, owner, update);',
         replace:
-          'const id = known?.id ?? addStep(state, owner, update);\nif (known && result) state.flows.addResult(id, result);',
+          'const id = known?.id ?? addStep(state, owner, update);\nif (known && update.result) state.flows.addResult(id, update.result);',
       },
     ],
   },
