@@ -305,6 +305,18 @@ describe('recording the steps of several jobs', () => {
     expect(await t.get('topics/mails')).toMatchObject({ stats: { published: 1 } });
   });
 
+  it.each(['transferring', 'unconfirmed'] as const)(
+    'waits while the leader is %s',
+    async (reason) => {
+      await using t = await JobCalls.start();
+      const jobs = [{ token: await leaseNew(t), steps: [RUN] }];
+      jest
+        .spyOn(t.node.group, 'propose')
+        .mockImplementationOnce((_, done) => done({ kind: 'refused', reason }));
+      expect(await recordAll(t, jobs)).toMatchObject({ jobs: [{ recorded: { lastOrder: 1 } }] });
+    },
+  );
+
   it('does not claim that nothing was recorded if the log takes only some of the jobs', async () => {
     await using t = await JobCalls.start();
     const jobs = [await leaseNew(t), await leaseNew(t)].map((token) => ({ token, steps: [RUN] }));

@@ -23,7 +23,7 @@ import { ErrorReply, invalidBody, jsonReply, jsonTextReply } from '../../reply.t
 import type { Handlers, Input } from '../../v1-api.ts';
 import { parseLeaseToken, storedJson, truncateReason } from '../consuming/settlements.ts';
 import { checkDeliverAt, newMessage } from '../publishing/new-messages.ts';
-import { propose, withTopic } from '../shared/proposals.ts';
+import { propose, retryOrFail, withTopic } from '../shared/proposals.ts';
 import { describeJobStep } from './job-steps.ts';
 
 /** The length of the reason that lists show for a failed step. The whole error is stored beside it. */
@@ -45,10 +45,6 @@ function recordSteps(call: Call, { topic, body }: Input<'recordSteps'>): MaybeRe
   );
 }
 
-/**
- * Proposes one command per job. Once any is in the log, every error belongs to one job, because an error for the whole
- * request would claim that no job was recorded.
- */
 function recordStepBatch(call: Call, { topic, body }: Input<'recordStepBatch'>): MaybeReply {
   const commands: RecordSteps[] = [];
   for (const [at, job] of body.jobs.entries()) {
@@ -56,25 +52,31 @@ function recordStepBatch(call: Call, { topic, body }: Input<'recordStepBatch'>):
     if (command instanceof ErrorReply) return command;
     commands.push(command);
   }
+  return withTopic(call, topic, () => proposeEach(call, commands));
+}
+
+/**
+ * Proposes one command per job. Once any is in the log, every error belongs to one job, because an error for the whole
+ * request would claim that no job was recorded.
+ */
+function proposeEach(call: Call, commands: readonly RecordSteps[]): undefined {
   const items = commands.map(() => '');
   let left = commands.length;
   let isAllRefused = true;
-  return withTopic(call, topic, (): undefined => {
-    for (const [at, command] of commands.entries()) {
-      proposeWhole(call.node, command, commandEffect(command), (outcome) => {
-        const item = handleOutcome(call, command, outcome);
-        items[at] =
-          item instanceof ErrorReply
-            ? `{"error":${item.body}}`
-            : JSON.stringify({ recorded: item });
-        left -= 1;
-        isAllRefused &&= outcome.kind === 'refused';
-        if (left > 0) return;
-        if (isAllRefused && item instanceof ErrorReply) call.respond(item);
-        else call.respond(jsonTextReply(200, `{"jobs":[${items.join(',')}]}`));
-      });
-    }
-  });
+  call.waitReason = undefined;
+  for (const [at, command] of commands.entries()) {
+    proposeWhole(call.node, command, commandEffect(command), (outcome) => {
+      const item = handleOutcome(call, command, outcome);
+      items[at] =
+        item instanceof ErrorReply ? `{"error":${item.body}}` : JSON.stringify({ recorded: item });
+      left -= 1;
+      isAllRefused &&= outcome.kind === 'refused';
+      if (left > 0) return;
+      if (isAllRefused && outcome.kind === 'refused')
+        retryOrFail(call, outcome.reason, () => proposeEach(call, commands));
+      else call.respond(jsonTextReply(200, `{"jobs":[${items.join(',')}]}`));
+    });
+  }
 }
 
 function parseCommand(

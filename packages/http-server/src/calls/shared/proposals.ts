@@ -242,7 +242,7 @@ export function retrySoon(call: Call, again: () => MaybeReply, waitReason?: Repl
  * Handles a request that the Raft group rejected without appending anything to the log. Retries after a leadership
  * change if that can help, and otherwise responds with the error.
  */
-function retryOrFail(call: Call, reason: RefusalReason, again: () => MaybeReply): void {
+export function retryOrFail(call: Call, reason: RefusalReason, again: () => MaybeReply): void {
   const error = groupError(call, reason);
   if (call.node.leaderChanges.isRetryable(reason)) retrySoon(call, again, error);
   else call.respond(error);
