@@ -119,7 +119,7 @@ export const watchingEndpoints = {
       'This is the cheapest way to wait for short jobs. The leader responds from its own state without contacting other nodes. A job appears in neither list if it has failed, is unknown or has moved to a topic that the client may not read. [Get the message](#get-a-message) to learn the reason.',
     access: 'receive',
     answeredBy: 'any-node',
-    parameters: ['timeoutMs'],
+    parameters: ['minIndex', 'timeoutMs'],
     body: strictObject({
       ids: [
         z
@@ -150,6 +150,9 @@ export const watchingEndpoints = {
     errors: [
       'unknown-topic',
       'no-retention',
+      'not-leader',
+      'leader-unreachable',
+      'index-not-reached',
       'overloaded',
       'shutting-down',
       'not-committed-in-time',

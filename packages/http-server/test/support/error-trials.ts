@@ -267,6 +267,14 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   watchFlow: reads,
   waitForMany: reads,
   getResults: {
+    'leader-unreachable': {
+      ...common['leader-unreachable'],
+      async prepare(node) {
+        node.group.behaviour = 'not-leader';
+        (await followFaithless(node)).close();
+      },
+    },
+    'index-not-reached': { ...reads['index-not-reached'] },
     ...unjudged,
     'internal-error': onFollower(broken),
     'shutting-down': onFollower(common['shutting-down']),

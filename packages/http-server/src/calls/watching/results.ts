@@ -11,7 +11,7 @@ export function getResults(call: Call, input: Input<'getResults'>): MaybeReply {
   const { ids, waitMs = 0 } = input.body;
   // A completion is final, so it needs no read barrier. A follower uses one because it may not have a new job yet.
   const consistency = call.node.leaderChanges.isUpToDateLeader ? 'local' : 'linearizable';
-  const query = { waitMs, consistency } as const;
+  const query = { waitMs, consistency, ...input.query } as const;
   return serveLongPoll(call, { ...input, query }, resultsReader(call, input.topic, ids));
 }
 
