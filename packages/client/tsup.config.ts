@@ -10,6 +10,7 @@ import { defineConfig, type Options } from 'tsup';
 import {
   endpoints,
   listSettingFeatures,
+  problemCodes,
   problemSchema,
   v1Endpoints,
 } from '../contract/src/index.ts';
@@ -176,6 +177,7 @@ export default defineConfig([
         routes: summarize(v1Endpoints),
         rootRoutes: summarize(endpoints),
         settingFeatures: listSettingFeatures(),
+        problemCodes: Object.keys(problemCodes),
         problemFields: requiredFields(problemSchema),
       }),
     },

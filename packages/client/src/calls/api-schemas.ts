@@ -24,6 +24,8 @@ import {
 export type Route = Pick<V1Endpoint, 'method' | 'path' | 'access' | 'answeredBy'>;
 export type RootRoute = Pick<Endpoint, 'method' | 'path'>;
 
+export { isProblemCode } from '@rrmq/contract';
+
 export const routes: Readonly<Record<V1EndpointName, Route>> = v1Endpoints;
 export const rootRoutes: Readonly<Record<EndpointName, RootRoute>> = endpoints;
 export const settingFeatures: readonly FieldFeature[] = listSettingFeatures();

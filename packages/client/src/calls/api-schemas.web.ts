@@ -8,6 +8,7 @@ import {
   KEY_BYTES_MAX,
   type ParsedBody,
   type Problem,
+  type ProblemCode,
   TOPIC_NAME_BYTES_MAX,
   type V1BodyOf,
   type V1EndpointName,
@@ -25,6 +26,7 @@ declare const API_SUMMARY: {
   readonly routes: Readonly<Record<V1EndpointName, Route & Replies>>;
   readonly rootRoutes: Readonly<Record<EndpointName, RootRoute & Replies>>;
   readonly settingFeatures: readonly FieldFeature[];
+  readonly problemCodes: readonly string[];
   readonly problemFields: readonly string[];
 };
 
@@ -42,6 +44,9 @@ export function replyParser(name: V1EndpointName, status: number): ReplyParser |
 
 export const parseRootBody = (name: EndpointName, json: unknown): unknown =>
   withFields(json, rootRoutes[name].replies[200] ?? []);
+
+export const isProblemCode = (code: string): code is ProblemCode =>
+  API_SUMMARY.problemCodes.includes(code);
 
 export const parseProblem = (json: unknown): Problem | undefined =>
   withFields(json, API_SUMMARY.problemFields) as Problem | undefined;

@@ -5,13 +5,12 @@ import {
   type V1ReplyOf,
   errorCodes,
   headers,
-  isProblemCode,
   outcomeOfStatus,
   parseErrorHeader,
 } from '@rrmq/contract';
 import { asSentence, RrmqError } from '../error.ts';
 import { concatBytes, decodeUtf8 } from '../platform/bytes.ts';
-import { parseProblem, parseRootBody, replyParser } from './api-schemas.ts';
+import { isProblemCode, parseProblem, parseRootBody, replyParser } from './api-schemas.ts';
 
 export interface ReplyBody {
   readonly body: string;
