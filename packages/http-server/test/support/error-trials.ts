@@ -268,7 +268,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   waitForMany: reads,
   getResults: {
     'leader-unreachable': {
-      ...common['leader-unreachable'],
+      headers: { 'RRMQ-Forward': 'always', 'RRMQ-Hops': '1' },
       async prepare(node) {
         node.group.behaviour = 'not-leader';
         (await followFaithless(node)).close();
