@@ -48,7 +48,11 @@ export async function runCatchUp(
     const published = publishWhile(() => isPublishing);
     const elapsedMs = stopwatch();
     await follower.start();
-    await poll('the follower to catch up', async () => (await indexesOf(follower)).applied >= last);
+    await poll('the follower to catch up', async () => {
+      // A starting node can still refuse connections. If the node has exited, `pid` throws with its log.
+      const indexes = await indexesOf(follower).catch(() => undefined);
+      return follower.pid > 0 && indexes !== undefined && indexes.applied >= last;
+    });
     const ms = elapsedMs();
     isPublishing = false;
     await published;
