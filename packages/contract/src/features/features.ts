@@ -107,6 +107,9 @@ export const FEATURES = {
   durableSteps: 12,
   /** A flow can have a name, a key, attributes and a dedup ID. */
   flowIdentity: 12,
+
+  /** A restore or a forced new cluster skips the IDs that the lost cluster may have used. */
+  skippedIds: 13,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
