@@ -75,6 +75,10 @@ export function startMoveAdmin(client: Client): void {
     if (random.chance(isMoving ? 0.5 : 0.02)) return { kind: 'cancel-move', topic };
     if (random.chance(0.3)) {
       const to = random.chance(0.5) && { to: otherThan(topic) };
+      if (to && has(view, 'parkedRedrives') && view.appliedIndex % 2 === 0) {
+        const sequences = [0, 1, 3, 6].map((back) => Math.max(view.lastSequence(topic) - back, 1));
+        return { kind: 'redrive', topic, ...to, sequences, parked: true };
+      }
       return { kind: 'start-move', topic, ...to, ...(random.chance(0.5) && { ratePerSecond: 3 }) };
     }
     const messages = Array.from({ length: random.between(1, 4) }, message);

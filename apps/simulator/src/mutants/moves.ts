@@ -22,6 +22,17 @@ const BUGS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'redrive-takes-leased-job',
+    what: 'a redrive takes a job from the consumer of a dead-letter topic',
+    patches: [
+      {
+        file: 'queue/src/commands/redrive.ts',
+        find: "if (stateOf(topic, sequence) !== 'ready') continue;",
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'moved-message-duplicated',
     what: 'a message reaches its dead-letter topic twice',
     patches: [

@@ -108,6 +108,12 @@ export const FEATURES = {
   /** A flow can have a name, a key, attributes and a dedup ID. */
   flowIdentity: 12,
 
+  /** A redrive can move selected jobs out of a dead-letter topic. */
+  parkedRedrives: 13,
+  /** Cancelling a message or a flow has a dry run. */
+  cancelPreviews: 13,
+  /** Each client token has its own idempotency keys. */
+  keysPerClient: 13,
   /** A restore or a forced new cluster skips the IDs that the lost cluster may have used. */
   skippedIds: 13,
 } as const;

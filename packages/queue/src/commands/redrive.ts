@@ -1,15 +1,18 @@
-import { listOf, optional, u32Within, u64From } from '../bytes/layout.ts';
+import { listOf, oneOf, optional, u32Within, u64From } from '../bytes/layout.ts';
 import { budgetOfList, chargeMessage, sizeOf } from '../lifecycle/budget.ts';
 import { republishDeadLetter } from '../lifecycle/dead-letter.ts';
 import { checkAdmission } from '../lifecycle/capacity.ts';
+import { moveMessage } from '../lifecycle/moves.ts';
+import { leaveState } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, hasBudget, hasBytes } from '../limits.ts';
+import { metaOf } from '../message/message.ts';
 import type { OngoingView } from '../views/queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
 import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import { type RedriveTask, remainingOf } from '../state/topics/topic-record.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
-import type { Topic } from '../state/topics/topic.ts';
+import { type Topic, stateOf } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
 
 /** Republishes dead letters in sequence order. */
@@ -27,12 +30,14 @@ export interface Redrive {
   readonly to?: string;
   /** Maximum messages per second, at least 1. Unlimited by default. Mutually exclusive with `sequences`. */
   readonly ratePerSecond?: number;
+  /** Makes `sequences` refer to ready messages, which is how a dead-letter topic holds failed jobs. Requires another topic in `to`. */
+  readonly parked?: true;
 }
 
 export const REDRIVE = defineCommand<Redrive>({
   kind: 'redrive',
   number: 12,
-  feature: () => 'base',
+  feature: ({ parked }) => (parked ? 'parkedRedrives' : 'base'),
   effect: 'grows',
   selectsByState: () => true,
   fields: {
@@ -41,9 +46,12 @@ export const REDRIVE = defineCommand<Redrive>({
     max: optional(2, u64From(1)),
     to: optional(4, TOPIC_NAME),
     ratePerSecond: optional(8, u64From(1)),
+    parked: optional(16, oneOf([true])),
   },
-  isValid: ({ sequences, max, ratePerSecond }) =>
-    sequences === undefined || (max === undefined && ratePerSecond === undefined),
+  isValid: ({ topic, to = topic, sequences, max, ratePerSecond, parked }) =>
+    sequences === undefined
+      ? parked === undefined
+      : max === undefined && ratePerSecond === undefined && (parked === undefined || to !== topic),
   apply: onTopic(redrive),
 });
 
@@ -51,7 +59,8 @@ function redrive(state: QueueState, topic: Topic, command: Redrive): QueueResult
   const target = state.topics.get(command.to ?? command.topic);
   if (target === undefined) return refused('unknown-target');
   if (command.sequences !== undefined) {
-    return redriven(topic, moveChosen(state, topic, target, command.sequences), 0);
+    const move = command.parked ? moveParked : moveChosen;
+    return redriven(topic, move(state, topic, target, command.sequences), 0);
   }
   if (topic.redrive !== undefined) return refused('in-progress');
   const { max = Infinity, ratePerSecond } = command;
@@ -201,6 +210,31 @@ function moveChosen(
     if (admission === 'later') break;
     if (admission === 'now') moved += 1;
     budget.bytes += letter.message.body.length;
+  }
+  return moved;
+}
+
+/** Moves ready messages like a move task. A message that a consumer has received in the meantime stays. */
+function moveParked(
+  state: QueueState,
+  topic: Topic,
+  target: Topic,
+  sequences: readonly number[],
+): number {
+  let moved = 0;
+  for (const sequence of new Set(sequences.toSorted((a, b) => a - b))) {
+    if (!hasBytes(state.budget)) break;
+    const message = topic.live.find(sequence)?.read();
+    if (message === undefined) continue;
+    chargeMessage(state, topic, message);
+    if (stateOf(topic, sequence) !== 'ready') continue;
+    const meta = metaOf(message);
+    const verdict = admissionOf(target, meta.bytes);
+    if (verdict === 'later') break;
+    if (verdict === 'never') continue;
+    leaveState(state, topic, meta);
+    moveMessage(state, topic, target, { meta, message, origin: undefined });
+    moved += 1;
   }
   return moved;
 }

@@ -194,7 +194,7 @@ function moveAll(state: ReferenceState, chosen: readonly ModelMessage[], route: 
 
 type Admission = 'now' | 'later' | 'never';
 
-function admissionOf(topic: ReferenceTopic, bytes: number): Admission {
+export function admissionOf(topic: ReferenceTopic, bytes: number): Admission {
   const { maxMessageBytes = Infinity, maxBytes = Infinity } = topic.settings.limits;
   if (topic.paused.publishing) return 'later';
   if (bytes > maxMessageBytes || bytes > maxBytes) return 'never';

@@ -1,11 +1,12 @@
 // Dead-letter topics and move tasks.
 import type { CancelMove, StartMove } from '../commands/moves.ts';
+import type { Redrive } from '../commands/redrive.ts';
 import { MOVES_KEPT_MAX } from '../limits.ts';
 import type { Origin } from '../message/job-fields.ts';
 import type { MoveTask } from '../views/queue-view.ts';
 import { type CapacityRefusal, type QueueResult, refused } from '../results/result.ts';
-import { paceOf } from './background-tasks.ts';
-import { charge, hasBudget, sizeOf } from './budget.ts';
+import { admissionOf, paceOf } from './background-tasks.ts';
+import { charge, hasBudget, mustStop, sizeOf } from './budget.ts';
 import { nextToDeliver } from './delivery-order.ts';
 import { hasDeadChildren } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
@@ -67,6 +68,28 @@ export function moveToDeadLetterTopic(
   from.counts.deadLettered += 1;
   move(state, held, { from, to, origin, ageMs: restartTtl ? 0 : state.at - origin.publishedAt });
   return true;
+}
+
+/** Moves the listed ready messages until the target is full, and skips those that are too large. */
+export function redriveParked(
+  state: ReferenceState,
+  from: ReferenceTopic,
+  command: Redrive,
+): QueueResult {
+  const to = otherTopic(state, from, command.to);
+  if (to === undefined) return refused('unknown-target');
+  const before = to.lastSequence;
+  for (const held of from
+    .live()
+    .filter(({ message }) => command.sequences?.includes(message.sequence))) {
+    if (mustStop(state)) break;
+    charge(state, from, held);
+    const admission = held.status.state === 'ready' && admissionOf(to, held.message.body.length);
+    if (admission === 'later') break;
+    if (admission === 'now') move(state, held, { from, to });
+  }
+  const moved = to.lastSequence - before;
+  return { ok: true, kind: 'redriven', topicNumber: from.number, moved, remaining: 0 };
 }
 
 export const runningMove = ({ moves }: ReferenceTopic): MoveTask | undefined =>

@@ -34,7 +34,7 @@ import { changeMessage } from './changing.ts';
 import { cancelRedrive, describeTasks, purge, redrive } from './background-tasks.ts';
 import { replay } from './completing.ts';
 import { cancelFlow, endStepsOf, finishFlowTasks, publishFlow, runFlowTasks } from './flows.ts';
-import { cancelMove, startMove } from './moving.ts';
+import { cancelMove, redriveParked, startMove } from './moving.ts';
 import { publish } from './publishing.ts';
 import { pop, receive, settleAll } from './receiving.ts';
 import { remove } from './removing.ts';
@@ -242,7 +242,7 @@ export class ReferenceModel {
         return { ok: true, kind: 'settled', topicNumber: topic.number, settled };
       }
       case 'redrive':
-        return redrive(state, topic, command);
+        return (command.parked ? redriveParked : redrive)(state, topic, command);
       case 'cancel-redrive':
         return cancelRedrive(topic);
       case 'start-move':

@@ -34,6 +34,20 @@ describeRules('dead-letter topics', (start) => {
     });
   });
 
+  it('redrives only the listed jobs that are still ready', async () => {
+    const t = await startWithTarget(start);
+    for (const text of ['a', 'b', 'c']) {
+      t.publish({ text, key: 'k' });
+      t.receive();
+      t.nack(text);
+    }
+    t.receive(1, { topic: 'dead' });
+    const command = { kind: 'redrive', topic: 'dead', to: 't', parked: true } as const;
+    expect(t.run({ ...command, sequences: [3, 1, 3, 9] })).toMatchObject({ moved: 1 });
+    expect([t.states(), t.states('dead')]).toEqual([{ c: 'ready' }, { a: 'leased', b: 'ready' }]);
+    expect(t.message('c').message.job?.origin).toBeUndefined();
+  });
+
   it('moves a message whose last lease expires, and unblocks its key', async () => {
     const t = await startWithTarget(start);
     t.publish({ text: 'a', key: 'k' }, { text: 'b', key: 'k' });

@@ -165,6 +165,11 @@ export const goldenMoveCommands: Row[] = [
     '01 0a 0100 01000000 74 02000000 00000000 00000000',
     { ...receive, leaseMs: 0 },
   ],
+  [
+    'redrive of parked jobs',
+    '01 0c 1500 01000000 74 01000000 0200000000000000 01000000 75 00',
+    { kind: 'redrive', topic: 't', sequences: [2], to: 'u', parked: true },
+  ],
   ['start-move', '01 24 0000 01000000 74', { kind: 'start-move', topic: 't' }],
   [
     'start-move with a target and a rate',

@@ -141,6 +141,14 @@ const someIntervention: fc.Arbitrary<Act> = fc.oneof(
         topic: someTopic,
         to: someTopic,
       }),
+      joined(
+        fc.constantFrom({ topic: 't', to: 'u' }, { topic: 'u', to: 't' }),
+        fc.record({
+          kind: is('redrive'),
+          parked: YES,
+          sequences: fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 8, maxLength: 20 }),
+        }),
+      ),
       fc.record({ kind: is('cancel-flow'), flow: fc.integer({ min: 1, max: 6 }) }),
     )
     .map(run),
