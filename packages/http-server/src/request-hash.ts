@@ -1,7 +1,8 @@
 // Identifies a request that has an idempotency key by what the client sent. See `Once.request` in `@rrmq/queue`.
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import { type V1Parameter, headers, v1Parameters } from '@rrmq/contract';
-import { REQUEST_HASH_BYTES } from '@rrmq/queue';
+import { has } from '@rrmq/contract/features';
+import { type QueueView, REQUEST_HASH_BYTES } from '@rrmq/queue';
 import type { Call } from './call.ts';
 import { queryOf } from './parameters.ts';
 
@@ -35,4 +36,18 @@ export function requestHashOf({ route, params, request, bodyHash }: Call): Buffe
   const named = [...query, ...fields].map((each) => JSON.stringify(each)).toSorted();
   const text = JSON.stringify([route.name, params, named, bodyHash]);
   return createHash('sha256').update(text).digest().subarray(0, REQUEST_HASH_BYTES);
+}
+
+/** Returns the name under which the cluster stores a client's idempotency key, so that no other client can use it. */
+export function toStoredKey({ node: { queue }, grant }: Call, key: string): string {
+  // A request from before the upgrade keeps its plain key, so that its retry does not run again.
+  if (!has(queue, 'keysPerClient') || queue.request(key) !== undefined) return key;
+  // A header cannot contain a line break, so no plain key equals this name.
+  return `\n${hash('sha256', `${grant.identity}\n${key}`, 'base64url')}`;
+}
+
+/** Returns what is stored under the idempotency key of a request. */
+export function findStoredRequest(call: Call): ReturnType<QueueView['request']> {
+  const { idempotencyKey: key, node } = call;
+  return key === undefined ? undefined : node.queue.request(toStoredKey(call, key));
 }

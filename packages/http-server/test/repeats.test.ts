@@ -1,6 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
+import { FEATURES } from '@rrmq/contract/features';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
-import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
+import { JobCalls } from './support/job-calls.ts';
+import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const ORDERS = '/v1/topics/orders';
 const KEY = { 'Idempotency-Key': 'k' };
@@ -167,4 +169,36 @@ describe('a request that is repeated with its idempotency key', () => {
     await t.publish({ body: 1 }, KEY);
     expect(await refusal(t.post(path, body, { ...head, ...KEY }))).toEqual([422, 'key-reused']);
   });
+});
+
+describe('two tokens that use the same idempotency key', () => {
+  it('each redrive their own topic', async () => {
+    await using t = await JobCalls.start();
+    for (const topic of ['orders', 'mails']) {
+      await t.ok('POST', `topics/${topic}/messages`, { body: 1 });
+      await t.fail(topic);
+      const head = { ...KEY, ...(await bearerOf(t.node, `manage:${topic}`)) };
+      const step = await t.ok('POST', 'bulk', { action: 'redrive', state: 'dead' }, head);
+      expect(step['topics']).toEqual([{ topic, matched: 1, changed: 1 }]);
+    }
+  });
+
+  it('share a response only if one replaces the other', async () => {
+    await using t = await JobCalls.start();
+    const ids = [];
+    for (const scope of ['receive:*', 'receive:orders', undefined, 'receive:*']) {
+      await t.publish();
+      const bearer = scope === undefined ? {} : await bearerOf(t.node, scope);
+      ids.push((await t.receive('orders', { ...KEY, ...bearer }))?.id);
+    }
+    expect(ids).toEqual(['1-1', '1-2', '1-3', '1-1']);
+  });
+});
+
+it('recognizes a retry after the upgrade that gives each token its own keys', async () => {
+  await using t = await JobCalls.start({}, {}, FEATURES.keysPerClient - 1);
+  const publish = () => t.ok('POST', 'topics/orders/messages', { body: 1 }, KEY);
+  const first = await publish();
+  await t.node.group.run({ kind: 'raise-version', version: FEATURES.keysPerClient });
+  expect(await publish()).toEqual(first);
 });

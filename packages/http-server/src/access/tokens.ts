@@ -51,6 +51,8 @@ export interface AccessKey {
 export interface Grant {
   /** False if access was granted only because no token is required. */
   readonly hasToken: boolean;
+  /** Owns the client's idempotency keys. A token keeps its identity if it is replaced by one with the same name and scopes. */
+  readonly identity: string;
   /** When the grant expires, in ms since the Unix epoch, or `Infinity` if it never does. */
   readonly expiresAt: number;
   /** The same permissions that `may` checks, expressed as token scopes. */
@@ -64,6 +66,7 @@ export interface Grant {
  */
 export const ANONYMOUS: Grant = {
   hasToken: false,
+  identity: 'anonymous',
   expiresAt: Infinity,
   scopes: scopeKinds.map((kind) => `${kind}:*`),
   may: (access) => access !== 'admin',
@@ -75,13 +78,15 @@ export const NO_ACCESS: Grant = { ...ANONYMOUS, scopes: [], may: () => false };
 /** The grant for a client on the node's own machine when no admin token is set. */
 export const LOCAL_OPERATOR: Grant = { ...ANONYMOUS, scopes: ['admin'], may: () => true };
 
-export const OPERATOR: Grant = { ...LOCAL_OPERATOR, hasToken: true };
+export const OPERATOR: Grant = { ...LOCAL_OPERATOR, hasToken: true, identity: 'operator' };
 
-export function grantOf({ scopes, expiresAt = Infinity }: ClientToken): Grant {
+export function grantOf({ name, scopes, expiresAt = Infinity }: ClientToken): Grant {
+  const identity = JSON.stringify([name, ...scopes.toSorted()]);
   const parsed = scopes.map((text) => parseScope(text)).filter((scope) => scope !== undefined);
-  if (parsed.some(({ kind }) => kind === 'admin')) return { ...OPERATOR, expiresAt };
+  if (parsed.some(({ kind }) => kind === 'admin')) return { ...OPERATOR, identity, expiresAt };
   return {
     hasToken: true,
+    identity,
     expiresAt,
     scopes,
     may: (access, topic) => parsed.some((scope) => allows(scope, access, topic)),

@@ -7,6 +7,7 @@ import type { MaybeReply, Call } from '../../call.ts';
 import { quote } from '../../error-text.ts';
 import { queueError, unknownTopic } from '../../queue-errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
+import { findStoredRequest } from '../../request-hash.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
 import { commit, confirm, retrySoon } from '../shared/proposals.ts';
 import {
@@ -232,8 +233,7 @@ function describeRepeated(
   const counts = { matched: changed, changed };
   const topic = findTopic(queue, result.topicNumber)?.name;
   // If that attempt was the first step, the operation started then, and the jobs that it redrove may have failed since.
-  const attemptedAt =
-    body.cursor === undefined ? queue.request(call.idempotencyKey ?? '')?.at : undefined;
+  const attemptedAt = body.cursor === undefined ? findStoredRequest(call)?.at : undefined;
   return {
     ...counts,
     ...(coversAllTopics && { topics: topic === undefined ? [] : [{ topic, ...counts }] }),

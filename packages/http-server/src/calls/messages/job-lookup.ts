@@ -12,6 +12,7 @@ import { forbidden } from '../../access/guard.ts';
 import type { Call, MaybeReply } from '../../call.ts';
 import { unknownMessage, unknownTopic } from '../../queue-errors.ts';
 import { ErrorReply } from '../../reply.ts';
+import { findStoredRequest } from '../../request-hash.ts';
 import { confirm, propose, withIdempotencyKey } from '../shared/proposals.ts';
 import { findResult } from '../shared/repeats.ts';
 
@@ -101,8 +102,7 @@ export function changeJob(call: Call, change: JobChange): MaybeReply {
     const repeated = findResult(call);
     if (repeated !== undefined) return change.replyTo(repeated, location);
     // An older cluster version recognizes a repeated request only by its command, even if the topic has been deleted.
-    const mayRepeat =
-      call.idempotencyKey !== undefined && queue.request(call.idempotencyKey) !== undefined;
+    const mayRepeat = findStoredRequest(call) !== undefined;
     if (found === undefined && !mayRepeat && queue.restoring() === undefined)
       return queue.has(topic) ? unknownMessage(topic, id) : unknownTopic(topic);
     const command = call.grant.may(scope, location.topic)

@@ -15,7 +15,7 @@ import { checkFeature, willHaveSoon } from '../../cluster-version.ts';
 import { commandError, unknownTopic } from '../../queue-errors.ts';
 import { NOT_COMMITTED_IN_TIME, groupError, leadershipMoved } from '../../errors.ts';
 import type { Reply } from '../../reply.ts';
-import { requestHashOf } from '../../request-hash.ts';
+import { requestHashOf, toStoredKey } from '../../request-hash.ts';
 
 // The building blocks of handlers. Each takes a `then` callback, and any reply that `then` returns is sent to the
 // client. Callbacks are used because promises would add several microtasks to each request.
@@ -49,7 +49,7 @@ export function withIdempotencyKey(call: Call, command: PlainCommand): Command {
   const { idempotencyKey: key, node } = call;
   if (key === undefined) return command;
   const request = has(node.queue, 'repeatedResponses') && { request: requestHashOf(call) };
-  return { kind: 'once', key, command, ...request };
+  return { kind: 'once', key: toStoredKey(call, key), command, ...request };
 }
 
 /**

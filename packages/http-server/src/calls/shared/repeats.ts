@@ -4,7 +4,7 @@ import { type PlainCommand, type QueueResult, continueOnce } from '@rrmq/queue';
 import type { Call, MaybeReply } from '../../call.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../errors.ts';
 import { commandError } from '../../queue-errors.ts';
-import { requestHashOf } from '../../request-hash.ts';
+import { findStoredRequest, requestHashOf, toStoredKey } from '../../request-hash.ts';
 import { type Success, propose, proposeAfterEffect, withIdempotencyKey } from './proposals.ts';
 
 /**
@@ -20,8 +20,7 @@ export function findRepeated<Kind extends Success<string>['kind']>(
 }
 
 export function findResult(call: Call): QueueResult | undefined {
-  const { idempotencyKey: key, node } = call;
-  return key === undefined ? undefined : node.queue.request(key)?.resultFor(requestHashOf(call));
+  return findStoredRequest(call)?.resultFor(requestHashOf(call));
 }
 
 const storeCommand = (value: object): PlainCommand => ({
@@ -29,8 +28,8 @@ const storeCommand = (value: object): PlainCommand => ({
   response: Buffer.from(JSON.stringify(value)),
 });
 
-const afterCommand = ({ node }: Call, key: string, command: PlainCommand) =>
-  continueOnce(node.queue, { kind: 'once', key }, 'response', command);
+const afterCommand = (call: Call, key: string, command: PlainCommand) =>
+  continueOnce(call.node.queue, { kind: 'once', key: toStoredKey(call, key) }, 'response', command);
 
 const valueOf = (result: QueueResult | undefined): object | undefined =>
   result?.ok === true && result.kind === 'response-stored'
