@@ -43,6 +43,10 @@ it.each<[unknown, RegExp]>([
   [[{ 'anything-but': { exists: true } }], /anything-but/],
   [Array.from({ length: 151 }, () => 1), /150 values/],
   ['x'.repeat(8192), /8192 bytes/],
+  ['é'.repeat(4096), /8192 bytes/],
+  // The size is checked first, so the compiler never sees the unsupported operator.
+  [[{ cidr: 'x'.repeat(8192) }], /8192 bytes/],
+  [JSON.parse(`${'['.repeat(30_000)}${']'.repeat(30_000)}`), /8192 bytes/],
   [JSON.parse(`${'{"a":'.repeat(8)}1${'}'.repeat(8)}`), /8 levels/],
 ])('explains invalid pattern %#', (a, problem) => {
   expect(findMatchProblem({ body: { a } })).toMatch(problem);

@@ -165,14 +165,33 @@ export function findMatchProblem(match: Match): string | undefined {
     Object.keys(others).length > 0
   )
     return 'Give a pattern for "attributes", for "body" or for both.';
+  if (isClearlyTooLarge(match)) return TOO_LARGE;
   try {
     compileMatch(match);
   } catch (error) {
     if (error instanceof InvalidPattern) return error.message;
     throw error;
   }
-  const fits = Buffer.byteLength(JSON.stringify(match)) <= MATCH_BYTES_MAX;
-  return fits ? undefined : `Patterns are limited to ${MATCH_BYTES_MAX} bytes of JSON in total.`;
+  return Buffer.byteLength(JSON.stringify(match)) <= MATCH_BYTES_MAX ? undefined : TOO_LARGE;
+}
+
+const TOO_LARGE = `Patterns are limited to ${MATCH_BYTES_MAX} bytes of JSON in total.`;
+
+/** Adds up a lower bound of the size, and stops at the limit. `JSON.stringify` would overflow the stack on deep input. */
+function isClearlyTooLarge(match: Match): boolean {
+  const values: unknown[] = [match];
+  let length = 0;
+  for (const value of values) {
+    const parts: readonly unknown[] = isObject(value)
+      ? Object.keys(value)
+      : Array.isArray(value)
+        ? value
+        : [];
+    length += typeof value === 'string' ? value.length : parts.length;
+    if (length > MATCH_BYTES_MAX) return true;
+    values.push(...parts, ...(isObject(value) ? Object.values(value) : []));
+  }
+  return false;
 }
 
 /** Returns the attribute names that the patterns mention. */
