@@ -198,6 +198,7 @@ export {
   /** @internal */ type Rate,
 } from './settings/limit-settings.ts';
 export { /** @internal */ PatternMatcher } from './message/pattern-matcher.ts';
+export { /** @internal */ findPathProblem } from './message/pattern-paths.ts';
 export {
   /** @internal */ attributeNamesIn,
   /** @internal */ findMatchProblem,

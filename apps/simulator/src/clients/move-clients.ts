@@ -55,7 +55,7 @@ export function startMoveAdmin(client: Client): void {
     const typedAttributes = [{ name: 'n', type: 'Number', value: Buffer.from(`${written}`) }];
     return {
       contentType: '',
-      body: `payment-${written}`,
+      body: JSON.stringify(written % 2 === 0 ? { 'pay.n': written } : { pay: { n: written } }),
       ...(random.chance(0.7) && { key: random.pick(['ann', 'bob', 'cem']) }),
       ...(random.chance(0.2) && { dedupId: `id-${random.between(1, 2)}` }),
       ...(random.chance(0.3) && { job: { typedAttributes } }),

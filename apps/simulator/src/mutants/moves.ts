@@ -98,6 +98,17 @@ const BUGS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'dotted-name-is-literal',
+    what: 'a dotted name in a body pattern does not match nested objects',
+    patches: [
+      {
+        file: 'queue/src/message/pattern-matcher.ts',
+        find: 'this.#readsPaths ? nestedBody : literalBody',
+        replace: 'literalBody',
+      },
+    ],
+  },
+  {
     name: 'late-extension-ignores-key',
     what: 'a late extension leases a message whose key is blocked',
     patches: [

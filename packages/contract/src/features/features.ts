@@ -114,6 +114,8 @@ export const FEATURES = {
   cancelPreviews: 13,
   /** Each client token has its own idempotency keys. */
   keysPerClient: 13,
+  /** A dot separates the parts of a path, in a body pattern and in the field names of a body. */
+  patternPaths: 13,
   /** A restore or a forced new cluster skips the IDs that the lost cluster may have used. */
   skippedIds: 13,
 } as const;

@@ -179,7 +179,7 @@ export function routesOf(
   const copies: Routes['copies'][number][] = [];
   const arrivals = [{ share: first, messages: all }];
   const matcher = new MessageFilter(all);
-  const patterns = new PatternMatcher();
+  const patterns = new PatternMatcher(state);
   const orphans: Routes['orphans'][number][] = [];
   for (const { share: from, messages } of arrivals) {
     for (const subscriber of from.topic.subscribers) {

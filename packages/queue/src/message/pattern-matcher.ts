@@ -1,3 +1,4 @@
+import { type Versioned, has } from '@rrmq/contract/features';
 import { bufferOf } from '../bytes/byte-writer.ts';
 import { MATCH_WORK_MAX } from '../limits.ts';
 import { EncodedAttributes } from './attributes.ts';
@@ -23,6 +24,14 @@ interface Parsed {
   readonly isEmpty: boolean;
 }
 
+/** An object that holds fields of the current path. The field `b` of the path `a` can be `a.b` in an outer object. */
+interface Holder {
+  readonly fields: JsonObject;
+  readonly prefix: string;
+}
+
+const toHolder = (fields: JsonObject): Holder => ({ fields, prefix: '' });
+
 const [BRACE, BRACKET, COLON] = [0x7b, 0x5b, 0x3a];
 
 /** The work of visiting a value or making a comparison. */
@@ -46,7 +55,13 @@ export class PatternMatcher {
     attributes: new Map<Candidate, Parsed>(),
     body: new Map<Candidate, Parsed>(),
   };
+  readonly #isDotted = new Map<JsonObject, boolean>();
+  readonly #readsPaths: boolean;
   #readsTextAsNumber = false;
+
+  constructor(cluster: Versioned) {
+    this.#readsPaths = has(cluster, 'patternPaths');
+  }
 
   /** Whether the matcher has stopped. Its results are then meaningless. */
   get isExhausted(): boolean {
@@ -59,7 +74,8 @@ export class PatternMatcher {
   ): readonly Message[] {
     if (match === undefined) return all;
     if (this.isExhausted) return [];
-    const { attributes, body } = compileMatch(match);
+    const { attributes, body: literalBody, nestedBody } = compileMatch(match);
+    const body = this.#readsPaths ? nestedBody : literalBody;
     const isStrict = match.strict === true;
     return all.filter(
       (message) =>
@@ -101,7 +117,7 @@ export class PatternMatcher {
     }
     if (parsed.fields === undefined || (isStrict && parsed.isEmpty)) return false;
     this.#readsTextAsNumber = part === 'attributes' && !isStrict;
-    return this.#matches(pattern, parsed.fields);
+    return this.#matches(pattern, [toHolder(parsed.fields)]);
   }
 
   #parseBody(message: Candidate): JsonObject | undefined {
@@ -128,22 +144,16 @@ export class PatternMatcher {
     return Object.fromEntries(fields);
   }
 
-  #matches(pattern: Pattern, fields: JsonObject): boolean {
-    return pattern.every((condition) => this.#spend(STEP_WORK) && this.#holds(condition, fields));
+  #matches(pattern: Pattern, holders: readonly Holder[]): boolean {
+    return pattern.every((condition) => this.#spend(STEP_WORK) && this.#holds(condition, holders));
   }
 
-  #holds(condition: Condition, fields: JsonObject): boolean {
+  #holds(condition: Condition, holders: readonly Holder[]): boolean {
     if (condition.kind === 'or')
-      return condition.patterns.some((each) => this.#matches(each, fields));
-    const values = Object.hasOwn(fields, condition.name)
-      ? this.#flatten(fields[condition.name])
-      : [];
-    if (condition.kind === 'nested') {
-      const objects = values.filter(isObject);
-      return (objects.length === 0 ? [{}] : objects).some((each) =>
-        this.#matches(condition.pattern, each),
-      );
-    }
+      return condition.patterns.some((each) => this.#matches(each, holders));
+    const found = this.#lookUp(condition.name, holders);
+    if (condition.kind === 'nested') return this.#holdsInside(condition, holders, found);
+    const values = this.#flattenAll(found);
     const leaves = values.filter((value) => !isObject(value));
     return condition.tests.some(
       (test) =>
@@ -152,6 +162,49 @@ export class PatternMatcher {
           ? leaves.length === 0
           : leaves.some((value) => this.#passes(test, value))),
     );
+  }
+
+  /** Checks a nested pattern against the objects at its path, together with one element of an array at that path. */
+  #holdsInside(
+    { name, pattern }: Extract<Condition, { kind: 'nested' }>,
+    outer: readonly Holder[],
+    found: readonly unknown[],
+  ): boolean {
+    const holders = found.filter(isObject).map(toHolder);
+    for (const { fields, prefix } of outer)
+      if (this.#readsPaths && this.#hasDottedName(fields))
+        holders.push({ fields, prefix: `${prefix}${name}.` });
+    const elements = this.#flattenAll(found.filter((each) => Array.isArray(each))).filter(isObject);
+    if (elements.length === 0) return this.#matches(pattern, holders);
+    return elements.some((each) =>
+      this.#matches(pattern, this.#spend(holders.length) ? [toHolder(each), ...holders] : []),
+    );
+  }
+
+  /** Examines each object only once, so the charge for parsing covers the work. */
+  #hasDottedName(fields: JsonObject): boolean {
+    let isDotted = this.#isDotted.get(fields);
+    if (isDotted === undefined) {
+      isDotted = Object.keys(fields).some((name) => name.includes('.'));
+      this.#isDotted.set(fields, isDotted);
+    }
+    return isDotted;
+  }
+
+  /** Returns the values of a field. There are several if the body spells the same path in different ways. */
+  #lookUp(name: string, holders: readonly Holder[]): unknown[] {
+    const found: unknown[] = [];
+    if (holders.length > 1) this.#spend(STEP_WORK * holders.length);
+    for (const { fields, prefix } of holders) {
+      const key = prefix + name;
+      if (prefix !== '' && !this.#spend(4 * STEP_WORK + (key.length >> 1))) break;
+      if (Object.hasOwn(fields, key)) found.push(fields[key]);
+    }
+    return found;
+  }
+
+  #flattenAll(values: unknown[]): unknown[] {
+    return values.length === 0 ? values : this.#flatten(values.length === 1 ? values[0] : values);
   }
 
   /** Returns a value, or the elements of an array at any depth. A loop avoids a stack overflow on deep arrays. */

@@ -30,6 +30,8 @@ export type Pattern = readonly Condition[];
 interface Compiled {
   readonly attributes: Pattern | undefined;
   readonly body: Pattern | undefined;
+  /** The body pattern with its dotted names read as paths. */
+  readonly nestedBody: Pattern | undefined;
 }
 
 export const isObject = (value: unknown): value is JsonObject =>
@@ -137,6 +139,41 @@ function compileRange(name: string, operands: readonly unknown[]): Test {
   );
 }
 
+/** Matching recurses once per part of a path, and the nodes would not all overflow their stacks at the same depth. */
+export const PATH_PARTS_MAX = 32;
+
+/** Rewrites dotted names as nested patterns. Paths with the same start are merged, so they test the same array element. */
+function nestPaths(pattern: Pattern, depth = 1): Pattern {
+  if (depth === PATH_PARTS_MAX) return pattern;
+  const merged: Condition[] = [];
+  const inside = new Map<string, Condition[]>();
+  for (const condition of pattern.map(splitAtFirstDot)) {
+    if (condition.kind !== 'nested') merged.push(condition);
+    else {
+      const inner = inside.get(condition.name) ?? [];
+      if (inner.length === 0) merged.push({ ...condition, pattern: inner });
+      inner.push(...condition.pattern);
+      inside.set(condition.name, inner);
+    }
+  }
+  return merged.map((each) => {
+    if (each.kind === 'or')
+      return { ...each, patterns: each.patterns.map((one) => nestPaths(one, depth)) };
+    return each.kind === 'field' ? each : { ...each, pattern: nestPaths(each.pattern, depth + 1) };
+  });
+}
+
+function splitAtFirstDot(condition: Condition): Condition {
+  if (condition.kind === 'or' || !condition.name.includes('.')) return condition;
+  const { name } = condition;
+  const dot = name.indexOf('.');
+  return {
+    kind: 'nested',
+    name: name.slice(0, dot),
+    pattern: [{ ...condition, name: name.slice(dot + 1) }],
+  };
+}
+
 /** An empty pattern for the attributes or the body matches every message. */
 export const isBlank = (pattern: unknown = {}): boolean =>
   isObject(pattern) && Object.keys(pattern).length === 0;
@@ -149,9 +186,10 @@ export function compileMatch(match: Match): Compiled {
   const known = COMPILED.get(match);
   if (known !== undefined) return known;
   const compiler = new Compiler();
-  const compile = (part: keyof Compiled) =>
+  const compile = (part: 'attributes' | 'body') =>
     isBlank(match[part]) ? undefined : compiler.pattern(part, match[part], part === 'body');
-  const compiled = { attributes: compile('attributes'), body: compile('body') };
+  const [attributes, body] = [compile('attributes'), compile('body')];
+  const compiled = { attributes, body, nestedBody: body && nestPaths(body) };
   COMPILED.set(match, compiled);
   return compiled;
 }

@@ -1,23 +1,49 @@
-// Interprets the JSON of valid patterns directly. The model has no limit on the work.
+// Interprets the JSON of valid patterns directly. The model has no limit on the work or on the length of a path.
+import { type Versioned, has } from '@rrmq/contract/features';
 import { bufferOf } from '../bytes/byte-writer.ts';
 import { type JsonObject, type Match, isBlank, isObject, parseJson } from '../message/patterns.ts';
 import type { NewMessage } from '../message/message.ts';
 
 export function matchesPatterns(
+  cluster: Versioned,
   { attributes, body, strict = false }: Match,
   message: NewMessage,
 ): boolean {
-  const check = (pattern: JsonObject | undefined, fields: unknown, isLoose: boolean) =>
+  const check = (pattern: JsonObject | undefined, fields: unknown, rules: Rules) =>
     pattern === undefined ||
     isBlank(pattern) ||
     (isObject(fields) &&
       !(strict && Object.keys(fields).length === 0) &&
-      matches(pattern, fields, isLoose));
+      matches(toEntries(pattern, rules), toEntries(fields, rules), rules));
+  const json = body && parseJson(bufferOf(message.body).toString());
   return (
-    check(attributes, attributesOf(message), !strict) &&
-    check(body, body && parseJson(bufferOf(message.body).toString()), false)
+    check(attributes, attributesOf(message), { isLoose: !strict, splits: false }) &&
+    check(body, json, { isLoose: false, splits: has(cluster, 'patternPaths') })
   );
 }
+
+interface Rules {
+  readonly isLoose: boolean;
+  readonly splits: boolean;
+}
+
+/** A value that is not an object, with its full path. */
+interface Entry {
+  readonly path: readonly string[];
+  readonly value: unknown;
+  readonly isOr: boolean;
+}
+
+const toEntries = (json: JsonObject, rules: Rules, start: readonly string[] = []): Entry[] =>
+  Object.entries(json).flatMap(([name, value]) => {
+    const path = [...start, ...(rules.splits ? name.split('.') : [name])];
+    return isObject(value) ? toEntries(value, rules, path) : { path, value, isOr: name === '$or' };
+  });
+
+const below = (all: readonly Entry[], name: string | undefined): Entry[] =>
+  all
+    .filter(({ path }) => path.length > 1 && path[0] === name)
+    .map((each) => ({ ...each, path: each.path.slice(1) }));
 
 const toNumber = (text: string): number => (/^[\d.e+-]+$/i.test(text) ? Number(text) : NaN);
 
@@ -35,18 +61,24 @@ function attributesOf({ attributes = [], job }: NewMessage): JsonObject {
 const flatten = (value: unknown): unknown[] =>
   Array.isArray(value) ? value.flatMap(flatten) : [value];
 
-function matches(pattern: JsonObject, fields: JsonObject, isLoose: boolean): boolean {
-  return Object.entries(pattern).every(([name, wanted]) => {
-    if (name === '$or')
-      return flatten(wanted).some((each) => isObject(each) && matches(each, fields, isLoose));
-    const values = Object.hasOwn(fields, name) ? flatten(fields[name]) : [];
+function matches(pattern: readonly Entry[], fields: readonly Entry[], rules: Rules): boolean {
+  return pattern.every(({ path: [name, ...rest], value: wanted, isOr }) => {
+    const values = fields
+      .filter(({ path }) => path.length === 1 && path[0] === name)
+      .flatMap(({ value }) => flatten(value));
     const [objects, leaves] = [values.filter(isObject), values.filter((each) => !isObject(each))];
-    if (isObject(wanted))
-      return (objects.length > 0 ? objects : [{}]).some((each) => matches(wanted, each, isLoose));
+    if (rest.length > 0)
+      return (objects.length > 0 ? objects : [{}]).some((each) =>
+        matches(below(pattern, name), [...below(fields, name), ...toEntries(each, rules)], rules),
+      );
+    if (isOr)
+      return flatten(wanted).some(
+        (each) => isObject(each) && matches(toEntries(each, rules), fields, rules),
+      );
     return flatten(wanted).some((test) =>
       isObject(test) && test['exists'] === false
         ? leaves.length === 0
-        : leaves.some((value) => passes(test, value, isLoose)),
+        : leaves.some((value) => passes(test, value, rules.isLoose)),
     );
   });
 }

@@ -308,7 +308,7 @@ function addArrived(
   fitsAll: boolean,
 ): CapacityRefusal | undefined {
   const isCopied = state.subscriptions.some(
-    (by) => by.source === topic.name && passes(by, message) && exists(state, by.topic),
+    (by) => by.source === topic.name && passes(state, by, message) && exists(state, by.topic),
   );
   const { onCopied } = topic.settings;
   const isRemoved = onCopied === 'remove-all' || (isCopied && onCopied === 'remove');

@@ -75,8 +75,12 @@ export interface Arrival {
   readonly by: Subscription | undefined;
 }
 
-export const passes = ({ filter, match }: Subscription, message: NewMessage): boolean =>
-  (match === undefined || matchesPatterns(match, message)) &&
+export const passes = (
+  state: ReferenceState,
+  { filter, match }: Subscription,
+  message: NewMessage,
+): boolean =>
+  (match === undefined || matchesPatterns(state, match, message)) &&
   filter.every(({ name, values }) =>
     values.some((value) =>
       message.attributes?.some((pair) => pair[0] === name && pair[1] === value),
@@ -100,7 +104,9 @@ export function arrivalsOf(
       if (isMissing && by.deadLetterTo === undefined) continue;
       const next = wave
         .filter(({ position }) => isMissing || !seen.has(`${position} ${topic}`))
-        .filter(({ position }) => messages.slice(position, position + 1).some((m) => passes(by, m)))
+        .filter(({ position }) =>
+          messages.slice(position, position + 1).some((m) => passes(state, by, m)),
+        )
         .map(({ position }) => ({ topic, position, by }));
       for (const { position } of next) seen.add(`${position} ${topic}`);
       if (next.length > 0) waves.push(next);

@@ -213,6 +213,23 @@ describeRules('subscription options', (start) => {
     [[{ exists: false }], [undefined, []], ['x']],
     [{ b: [1], c: [2] }, [[{}, { b: 1, c: 2 }]], [[{ b: 1 }, { c: 2 }], 1]],
     [{ $or: [{ b: [1] }, { c: [2] }] }, [{ b: 1 }, { c: 2 }], [{ b: 2 }]],
+    [
+      { 'b.c.d': [1] },
+      [{ b: { c: { d: 1 } } }, { 'b.c.d': 1 }, { 'b.c': { d: 1 } }, { b: [{ 'c.d': 1 }] }],
+      [{ b: { c: { d: 2 } } }, { b: { d: 1 } }, { 'b.c': 1 }],
+    ],
+    [
+      { b: { c: [1], d: [2] } },
+      [
+        { 'b.c': 1, 'b.d': 2 },
+        { 'b.c': 1, b: { d: 2 } },
+      ],
+      [{ 'b.c': 1 }],
+    ],
+    [{ 'b.c': [1], 'b.d': [2] }, [{ b: [{ c: 1, d: 2 }] }], [{ b: [{ c: 1 }, { d: 2 }] }]],
+    [{ 'b.c': [{ exists: false }] }, [{ b: 1 }, { b: { d: 1 } }], [{ b: { c: 1 } }, { 'b.c': 1 }]],
+    [{ $or: [{ 'b.c': [1] }, { d: [2] }] }, [{ b: { c: 1 } }], [{ b: { c: 2 } }]],
+    [{ ['.'.repeat(100)]: [1] }, [{ ['.'.repeat(100)]: 1 }], [{ '.': 1 }]],
   ])('match bodies against %j', async (pattern, matching, others) => {
     const t = await start();
     subscribe(t, 'u', { match: { body: { a: pattern } } });

@@ -34,6 +34,8 @@ const someMatch = fc
       { attributes: { $or: [{ a }, { b }] } },
       { body: { a }, strict },
       { attributes: { b }, body: { a: { a } } },
+      { body: { 'a.a': a }, strict },
+      { body: { 'a.a': a, a: { b } } },
     ),
   );
 
@@ -55,7 +57,15 @@ const someSubscribe: fc.Arbitrary<PlainCommand> = fc
 const someMessage = fc.record(
   {
     contentType: fc.constant(''),
-    body: fc.constantFrom('x', '{}', '{"a":1}', '{"a":["aB",2]}', '{"a":[{"a":"Ab"},null]}'),
+    body: fc.constantFrom(
+      'x',
+      '{}',
+      '{"a":1}',
+      '{"a":["aB",2]}',
+      '{"a":[{"a":"Ab"},null]}',
+      '{"a.a":"Ab","a":{"b":2}}',
+      '{"a":[{"a":1},{"b":2}]}',
+    ),
     attributes: fc.constantFrom('Ab', 'aB', '1', '2').map((value) => [['a', value] as const]),
     job: fc
       .constantFrom(['Number', '2'], ['String.Array', '["Ab",1]'], ['Binary', 'Ab'])

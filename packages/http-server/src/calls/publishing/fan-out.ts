@@ -36,7 +36,7 @@ export function filteredNames(queue: QueueView, topic: string): Set<string> {
 /** Returns the positions of the messages that would be copied to `subscriber`. */
 function positionsReaching(queue: QueueView, { topic, messages }: Publish, subscriber: string) {
   const edges = subscriptionsTo(queue, topic);
-  const patterns = new PatternMatcher();
+  const patterns = new PatternMatcher(queue);
   const known = new Map([[topic, [...messages.keys()]]]);
   // The recursion ends because subscriptions cannot form a cycle.
   const reaching = (target: string): number[] => {

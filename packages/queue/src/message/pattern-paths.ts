@@ -1,0 +1,21 @@
+import { FEATURES, type Versioned, has } from '@rrmq/contract/features';
+import { PATH_PARTS_MAX, type Match, type Pattern, compileMatch } from './patterns.ts';
+
+const pathsIn = (pattern: Pattern): string[][] =>
+  pattern.flatMap((each) => {
+    if (each.kind === 'or') return each.patterns.flatMap(pathsIn);
+    return each.kind === 'field'
+      ? [[each.name]]
+      : pathsIn(each.pattern).map((path) => [each.name, ...path]);
+  });
+
+/** Returns a sentence that says why a cluster cannot read the dotted names of valid patterns as paths, if it cannot. */
+export function findPathProblem(match: Match, cluster: Versioned): string | undefined {
+  const dotted = pathsIn(compileMatch(match).body ?? []).filter((path) =>
+    path.join('').includes('.'),
+  );
+  if (dotted.length > 0 && !has(cluster, 'patternPaths'))
+    return `A name with a dot needs cluster version ${FEATURES.patternPaths}. Upgrade all nodes, or use nested objects.`;
+  const isTooLong = dotted.some((path) => path.join('.').split('.').length > PATH_PARTS_MAX);
+  return isTooLong ? `A path can have at most ${PATH_PARTS_MAX} parts.` : undefined;
+}
