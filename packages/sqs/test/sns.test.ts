@@ -9,6 +9,8 @@ process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 const DUMMY = { accessKeyId: 'test', secretAccessKey: 'test' };
 const RAW = { RawMessageDelivery: 'true' };
 
+const onBody = (FilterPolicy: string) => ({ FilterPolicyScope: 'MessageBody', FilterPolicy });
+
 const clientOf = ({ url }: TestNode, credentials = DUMMY): SNS =>
   new SNS({ endpoint: url, region: 'us-east-1', credentials, maxAttempts: 1 });
 
@@ -81,6 +83,26 @@ describe('topics', () => {
       Policy: '{"a":"<&>"}',
       SubscriptionsConfirmed: '0',
     });
+  });
+
+  it('refuse tags and attributes that would be lost, with the error codes of SNS', async () => {
+    const [Name, tag] = ['tagged', { Key: 'a', Value: '1' }];
+    const { TopicArn: ResourceArn } = await sns.createTopic({ Name, Tags: [tag] });
+    const many = Array.from({ length: 50 }, (_, n) => ({ Key: `k${n}`, Value: '' }));
+    const missing = { ResourceArn: `${ResourceArn}-missing` };
+    const calls: [() => Promise<unknown>, string][] = [
+      [() => sns.createTopic({ Name, Tags: [tag] }), 'no error'],
+      [() => sns.createTopic({ Name }), 'no error'],
+      [() => sns.createTopic({ Name, Tags: [{ ...tag, Value: '2' }] }), 'InvalidParameter:'],
+      [() => sns.tagResource({ ResourceArn, Tags: [tag, tag] }), 'InvalidParameter:'],
+      [() => sns.tagResource({ ResourceArn, Tags: many }), 'TagLimitExceeded:'],
+      [() => sns.tagResource({ ...missing, Tags: [tag] }), 'ResourceNotFound:'],
+      [() => sns.untagResource({ ...missing, TagKeys: ['a'] }), 'ResourceNotFound:'],
+      [() => sns.listTagsForResource(missing), 'ResourceNotFound:'],
+      [() => createTopic({ ContentBasedDeduplication: 'true' }), 'Only a FIFO topic'],
+      [() => createTopic({ ContentBasedDeduplication: 'false' }), 'no error'],
+    ];
+    for (const [call, outcome] of calls) expect(await failureOf(call())).toContain(outcome);
   });
 
   it('are listed in pages of 100', async () => {
@@ -192,10 +214,10 @@ describe('delivery', () => {
     expect(bodies(await queue.receive())).toEqual(['queue']);
   });
 
-  it('orders and deduplicates a batch for a FIFO topic, and reports its invalid entries', async () => {
+  it('orders and deduplicates a batch for a FIFO topic', async () => {
     const TopicArn = await createTopic({ FifoTopic: 'true', ContentBasedDeduplication: 'true' });
     const { queue } = await subscribe(TopicArn, RAW, { FifoQueue: 'true' });
-    const entries = ['a', 'b', 'a', ''].map((Message, i) => ({
+    const entries = ['a', 'b', 'a'].map((Message, i) => ({
       Id: `n${i}`,
       Message,
       MessageGroupId: 'g',
@@ -204,12 +226,30 @@ describe('delivery', () => {
     const [first = '', second = '', repeated] =
       result.Successful?.map((each) => each.SequenceNumber) ?? [];
     expect([first < second, repeated]).toEqual([true, first]);
-    expect(result.Failed).toMatchObject([
-      { Id: 'n3', Code: 'InvalidParameter', SenderFault: true },
-    ]);
+    expect(result.Failed).toEqual([]);
     const received = await queue.receive();
     expect(bodies(received)).toEqual(['a', 'b']);
     expect(received[0]?.Attributes).toMatchObject({ MessageGroupId: 'g' });
+  });
+
+  it('carries text and attribute names that only SQS forbids in an envelope', async () => {
+    const TopicArn = await createTopic();
+    const { queue } = await subscribe(TopicArn);
+    const [Message, name] = ['\u001B[31m\uFFFF', 'AWS.SNS.SMS.MaxPrice'];
+    await sns.publish({
+      TopicArn,
+      Message,
+      MessageAttributes: { [name]: MessageAttributes.cents },
+    });
+    await sns.publish({ TopicArn, Message: '{"default":""}', MessageStructure: 'json' });
+    const envelopes = bodies(await queue.receive());
+    expect(envelopes.join()).toMatch(/^[ -~]+$/);
+    expect(envelopes.map((each): unknown => JSON.parse(each))).toMatchObject([
+      { Message, MessageAttributes: { [name]: { Value: '12' } } },
+      { Message: '' },
+    ]);
+    await subscribe(TopicArn, RAW);
+    expect(await failureOf(sns.publish({ TopicArn, Message }))).toMatch(/raw delivery/);
   });
 
   it('delivers nothing if one subscriber cannot accept the message', async () => {
@@ -236,6 +276,17 @@ describe('filter policies', () => {
     for (const [Message, StringValue] of Object.entries({ matching, other }))
       await sns.publish({ TopicArn, Message, MessageAttributes: { a: { DataType, StringValue } } });
     expect(bodies(await queue.receive())).toEqual(['matching']);
+  });
+
+  it('read a dotted name as a path, and keep its spelling', async () => {
+    const [TopicArn, wanted] = [await createTopic(), { ...RAW, ...onBody('{"a.b":[1]}') }];
+    const { queue, SubscriptionArn } = await subscribe(TopicArn, wanted);
+    const matching = ['{"a":{"b":1}}', '{"a.b":1}'];
+    for (const Message of ['{"a":{"b":2}}', ...matching]) await sns.publish({ TopicArn, Message });
+    expect(bodies(await queue.receive())).toEqual(matching);
+    expect((await sns.getSubscriptionAttributes({ SubscriptionArn })).Attributes).toMatchObject(
+      wanted,
+    );
   });
 
   it('match the body if the scope is set first, and survive concurrent changes', async () => {
@@ -319,6 +370,7 @@ describe('subscriptions', () => {
     const add = ({ arn }: TestQueue, Attributes = {}) =>
       client.subscribe({ TopicArn, Protocol: 'sqs', Endpoint: arn, Attributes });
     expect(await failureOf(add(raw, { FilterPolicy: '{"a":[1]}' }))).toMatch(/Upgrade all nodes/);
+    expect(await failureOf(add(raw, onBody('{"a.b":[1]}')))).toMatch(/needs cluster version 13/);
     await add(raw, { ...RAW, FilterPolicy: '{"a":["b"]}' });
     await add(wrapped);
     const { MessageId } = await client.publish({
@@ -358,6 +410,40 @@ describe('subscriptions', () => {
 });
 
 describe('unsupported and malformed requests', () => {
+  it.each<[object, string]>([
+    [{ Message: '' }, 'InvalidParameter'],
+    [{ Subject: '' }, 'InvalidParameter'],
+    [{ MessageGroupId: undefined }, 'InvalidParameter'],
+    [{ MessageDeduplicationId: undefined }, 'InvalidParameter'],
+    [{ MessageStructure: 'json', Message: '{}' }, 'InvalidParameter'],
+    [{ MessageAttributes: { a: text('') } }, 'ParameterValueInvalid'],
+    [{ MessageAttributes: { 'a..b': text('x') } }, 'ParameterValueInvalid'],
+    [
+      { MessageAttributes: { a: { DataType: 'String.', StringValue: 'x' } } },
+      'ParameterValueInvalid',
+    ],
+    [{ MessageAttributes: { a: { StringValue: 'x' } } }, 'ValidationError'],
+  ])('PublishBatch publishes nothing in case %#', async (change, code) => {
+    const TopicArn = await createTopic({ FifoTopic: 'true' });
+    const { queue } = await subscribe(TopicArn);
+    const PublishBatchRequestEntries = ['a', 'b', 'c'].map((Id) => ({
+      Id,
+      Message: Id,
+      MessageGroupId: 'g',
+      MessageDeduplicationId: Id,
+      ...(Id === 'b' && change),
+    }));
+    const failure = await failureOf(sns.publishBatch({ TopicArn, PublishBatchRequestEntries }));
+    expect(failure).toMatch(new RegExp(`^${code}: .*entry b`));
+    expect(await queue.receive()).toEqual([]);
+  });
+
+  it('Subscribe fails above the limit on subscribers', async () => {
+    const TopicArn = await createTopic();
+    await Promise.all(Array.from({ length: 100 }, () => subscribe(TopicArn)));
+    expect(await failureOf(subscribe(TopicArn))).toMatch(/^SubscriptionLimitExceeded: /);
+  });
+
   it.each<[object, RegExp]>([
     [{ Protocol: 'https', Endpoint: 'https://example.invalid' }, /only the protocol "sqs"/],
     [{ Endpoint: 'queue' }, /SQS endpoint ARN/],
@@ -368,6 +454,12 @@ describe('unsupported and malformed requests', () => {
     [{ Attributes: { FilterPolicy: `{"a":["${'x'.repeat(9000)}"]}` } }, /limited to/],
     [{ Attributes: { FilterPolicyScope: 'Body' } }, /does not support/],
     [{ Attributes: { RedrivePolicy: '{"deadLetterTargetArn":1}' } }, /ARN of a queue/],
+    [{ Attributes: onBody('{"a":{"prefix":"x"}}') }, /must be in the array/],
+    [
+      { Attributes: onBody('{"a":{"$or":[{"numeric":[">",1]},{"b":[1]}]}}') },
+      /must be in the array/,
+    ],
+    [{ Attributes: onBody(`{"${'a.'.repeat(32)}a":[1]}`) }, /at most 32 parts/],
   ])('Subscribe fails in case %#', async (change, message) => {
     const [TopicArn, queue] = [await createTopic(), await TestQueue.create(node)];
     const given = { TopicArn, Protocol: 'sqs', Endpoint: queue.arn, ...change };
@@ -386,6 +478,8 @@ describe('unsupported and malformed requests', () => {
     [{ MessageAttributes: { 'AWS.Notification': text('x') } }, /^ParameterValueInvalid: /],
     [{ TopicArn: undefined, PhoneNumber: '+15555550100' }, /only to a topic/],
     [{ TopicArn: 'topic' }, /^InvalidParameter: .*TopicArn/],
+    [{ PhoneNumber: '+15555550100' }, /only to a topic/],
+    [{ TargetArn: 'other' }, /either TopicArn or TargetArn/],
   ])('Publish fails in case %#', async (change, message) => {
     const TopicArn = await createTopic();
     const { queue } = await subscribe(TopicArn);

@@ -11,7 +11,7 @@ type Tags = ReadonlyMap<string, string>;
 
 export const tagMap: Shape<Tags> = map(string, { flatName: 'Tag', key: 'Key', value: 'Value' });
 
-const USER_TAGS_MAX = 50;
+export const USER_TAGS_MAX = 50;
 const KEY_LENGTH_MAX = 128;
 const VALUE_LENGTH_MAX = 256;
 

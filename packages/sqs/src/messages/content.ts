@@ -49,6 +49,9 @@ export const ENCODING_ATTRIBUTE = 'rrmq.bodyEncoding';
 /** The prefix of the typed attributes that hold this package's data. SQS forbids the prefix in user attributes. */
 const OWN_PREFIX = 'AWS.';
 
+/** Matches the reserved attribute names that SNS lets a publisher set, for SMS and push notifications. */
+export const isSnsOption = (name: string): boolean => /^AWS\.(?:SNS|MM)\./.test(name);
+
 /** Matches the start of a JSON object, array or string. A bare number stays text, because parsing can lose digits. */
 const JSON_START = /^\s*["[{]/;
 
@@ -97,7 +100,10 @@ export const ownValueOf = ({ job }: Pick<Message, 'job'>, name: string): string 
   job?.typedAttributes?.find((each) => each.name === OWN_PREFIX + name)?.value.toString();
 
 /** Converts any message. If SQS forbids the bytes as text, a body becomes base64 and an attribute becomes binary. */
-export function contentOf(message: Pick<Message, 'body' | 'attributes' | 'job'>): Content {
+export function contentOf(
+  message: Pick<Message, 'body' | 'attributes' | 'job'>,
+  text: string | undefined = textOf(message.body),
+): Content {
   const attributes = new Map<string, AttributeValue>();
   for (const [name, value] of message.attributes) {
     const isText = !FORBIDDEN_CHARACTER.test(value);
@@ -108,11 +114,10 @@ export function contentOf(message: Pick<Message, 'body' | 'attributes' | 'job'>)
   }
   for (const each of message.job?.typedAttributes ?? []) {
     const isSource = each.name === SOURCE_ATTRIBUTE && each.type === 'JSON';
-    if (!isSource && !each.name.startsWith(OWN_PREFIX))
+    if (!isSource && (!each.name.startsWith(OWN_PREFIX) || isSnsOption(each.name)))
       attributes.set(each.name, typedValueOf(each));
   }
   for (const name of attributes.keys()) if (FORBIDDEN_CHARACTER.test(name)) attributes.delete(name);
-  const text = textOf(message.body);
   if (text === undefined)
     attributes.set(ENCODING_ATTRIBUTE, { DataType: 'String', StringValue: 'base64' });
   return { body: text ?? message.body.toString('base64'), attributes };

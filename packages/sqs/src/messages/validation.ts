@@ -62,20 +62,26 @@ export function sizeOf({ body, attributes }: Content): number {
 }
 
 /** Throws if SQS forbids the body or the attributes. The caller checks the size. */
-export function checkContent(
-  { body, attributes }: Content,
-  attributesMax: number = ATTRIBUTES_MAX,
-): void {
+export function checkContent({ body, attributes }: Content): void {
   if (body === '') throw sqsErrors.missing('MessageBody');
   const problem = characterProblem(body, 'message body');
   if (problem !== undefined) throw awsError('InvalidMessageContents', problem);
+  checkAttributes(attributes, ATTRIBUTES_MAX);
+}
+
+/** Applies the rules for attributes that SQS and SNS share. `allows` selects the reserved names that are valid. */
+export function checkAttributes(
+  attributes: MessageAttributes,
+  attributesMax: number,
+  allows?: (name: string) => boolean,
+): void {
   if (attributes.size > attributesMax) {
     throw invalid(
       `Number of message attributes [${attributes.size}] exceeds the allowed maximum [${attributesMax}].`,
     );
   }
   for (const [name, value] of attributes) {
-    checkName(name);
+    checkName(name, allows?.(name) === true);
     checkValue(name, value);
   }
 }
@@ -110,12 +116,12 @@ function characterProblem(text: string, place: string): string | undefined {
   return `Invalid binary character '#x${code}' was found in the ${place}, the set of allowed characters is ${ALLOWED_CHARACTERS}`;
 }
 
-function checkName(name: string): void {
+function checkName(name: string, mayBeReserved: boolean): void {
   if (name.length > NAME_LENGTH_MAX)
     throw invalid(
       `Message (user) attribute name must be at most ${NAME_LENGTH_MAX} characters long.`,
     );
-  if (RESERVED_NAME.test(name)) {
+  if (!mayBeReserved && RESERVED_NAME.test(name)) {
     throw invalid(
       "You can't use message attribute names beginning with 'AWS.' or 'Amazon.'. These strings are reserved for internal use.",
     );

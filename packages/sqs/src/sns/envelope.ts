@@ -1,4 +1,5 @@
 // All copies of a message have the same content, so a receive builds the JSON envelope that SNS delivers by default.
+import { isUtf8 } from 'node:buffer';
 import { type Message, readCopySource } from '@rrmq/queue';
 import { isFifo } from '../actions/queue-lookup.ts';
 import { sequenceNumberOf } from '../actions/send.ts';
@@ -61,9 +62,11 @@ export function deliveredContentOf(
   message: Message,
   queueNumber: number,
 ): Content {
-  const content = contentOf(message);
   const header = headerOf(context, message, queueNumber);
-  if (header === undefined) return content;
+  if (header === undefined) return contentOf(message);
+  // The envelope escapes the characters that SQS forbids.
+  const isText = /^(?:text\/|application\/json)/.test(message.contentType) && isUtf8(message.body);
+  const content = contentOf(message, isText ? message.body.toString() : undefined);
   const { MessageId, SequenceNumber, TopicArn, Subject, Timestamp } = header;
   const attributes = Array.from(content.attributes, ([name, value]) => {
     const Value = bytesOf(value).toString(isBinary(value) ? 'base64' : 'utf8');
@@ -79,5 +82,8 @@ export function deliveredContentOf(
     Timestamp,
     MessageAttributes: attributes.length === 0 ? undefined : Object.fromEntries(attributes),
   };
-  return { body: JSON.stringify(envelope), attributes: NO_ATTRIBUTES };
+  const body = JSON.stringify(envelope)
+    .replaceAll('\uFFFE', '\\ufffe')
+    .replaceAll('\uFFFF', '\\uffff');
+  return { body, attributes: NO_ATTRIBUTES };
 }

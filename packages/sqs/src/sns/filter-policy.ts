@@ -1,9 +1,11 @@
 // Converts between SNS filter policies and the patterns of a subscription, which have the same syntax.
+import type { Versioned } from '@rrmq/contract/features';
 import {
   FILTER_BYTES_MAX,
   FILTER_VALUES_MAX,
   type Subscription,
   findMatchProblem,
+  findPathProblem,
 } from '@rrmq/queue';
 import { type JsonObject, parseJsonObject } from '../actions/policies.ts';
 import { FORBIDDEN_CHARACTER } from '../messages/content.ts';
@@ -38,6 +40,31 @@ export function toPatterns({ policy, scope }: FilterPolicy): Selection {
   const problem = findMatchProblem(match);
   if (problem !== undefined) throw invalidParameter(`FilterPolicy: ${problem}`);
   return { filter: [], match };
+}
+
+const OPERATOR = /^(?:prefix|suffix|equals-ignore-case|anything-but|numeric|exists|cidr|wildcard)$/;
+
+/** Finds an operator that a valid pattern would read as a field name, although SNS does not read it that way. */
+function findStrayOperator(pattern: object, place: 'top' | 'nested' | 'or'): string | undefined {
+  return Object.entries(pattern)
+    .flatMap(([name, given]: [string, unknown]) => {
+      const isScalar = typeof given !== 'object' || given === null;
+      if (OPERATOR.test(name) && (place === 'or' || (place === 'nested' && isScalar))) return name;
+      if (!Array.isArray(given)) return isScalar ? [] : findStrayOperator(given, 'nested');
+      return name === '$or' ? given.map((each: object) => findStrayOperator(each, 'or')) : [];
+    })
+    .find((name) => name !== undefined);
+}
+
+/** Throws if a policy would not mean what it means on AWS. */
+export function checkMeaning(filter: FilterPolicy, cluster: Versioned): void {
+  const { match } = toPatterns(filter);
+  const stray = findStrayOperator(filter.policy, 'top');
+  const problem =
+    stray === undefined
+      ? match && findPathProblem(match, cluster)
+      : `The operator "${stray}" must be in the array of a field, as in {"name": [{"${stray}": ...}]}.`;
+  if (problem !== undefined) throw invalidParameter(`FilterPolicy: ${problem}`);
 }
 
 const isText = (value: unknown): value is string =>

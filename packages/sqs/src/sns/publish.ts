@@ -1,14 +1,27 @@
 import { randomUUID } from 'node:crypto';
 import type { NewMessage, TopicView } from '@rrmq/queue';
 import { type Action, action } from '../action.ts';
-import { checkBatch, runBatch } from '../actions/batch.ts';
+import { checkBatch } from '../actions/batch.ts';
 import { isFifo } from '../actions/queue-lookup.ts';
 import { publishAll } from '../actions/send.ts';
 import type { Context } from '../context.ts';
 import { AwsError } from '../errors.ts';
-import { FORBIDDEN_CHARACTER, NO_ATTRIBUTES, toQueueMessage } from '../messages/content.ts';
+import {
+  FORBIDDEN_CHARACTER,
+  type MessageAttributes,
+  NO_ATTRIBUTES,
+  forbiddenCharacterIn,
+  isSnsOption,
+  toQueueMessage,
+} from '../messages/content.ts';
 import { sha256, uuidOf } from '../messages/identifiers.ts';
-import { checkContent, checkIdentifier, sizeOf, traceHeaderOf } from '../messages/validation.ts';
+import {
+  checkAttributes,
+  checkIdentifier,
+  shown,
+  sizeOf,
+  traceHeaderOf,
+} from '../messages/validation.ts';
 import {
   type Values,
   blob,
@@ -20,7 +33,7 @@ import {
   structure,
 } from '../protocol/shapes.ts';
 import type { Notification } from './envelope.ts';
-import { invalidParameter, withSnsErrors } from './sns-errors.ts';
+import { invalidParameter, snsError, withSnsErrors } from './sns-errors.ts';
 import { hasOptions, subscriptionsTo, upgradeSubscriptions } from './subscription-store.ts';
 import { topicArn, topicInArn } from './topic-lookup.ts';
 import { dedupsByContent, dedupsByGroup } from './topics.ts';
@@ -69,6 +82,35 @@ function bodyOf({ Message, MessageStructure }: Given): string {
   if (typeof texts?.default !== 'string')
     throw invalidParameter('Message Structure - No default entry in JSON message body');
   return typeof texts.sqs === 'string' ? texts.sqs : texts.default;
+}
+
+/** SNS takes any text, but without an envelope the text must also be a valid SQS body. */
+function checkBody(context: Context, topic: TopicView, body: string): void {
+  if (body !== '' && forbiddenCharacterIn(body) === undefined) return;
+  if (!body.isWellFormed())
+    throw snsError('ParameterValueInvalid', 'The message is not valid Unicode.');
+  if (!subscriptionsTo(context, topic).some(({ options }) => options.isRaw)) return;
+  if (body === '') throw invalidParameter('Empty message');
+  throw snsError(
+    'ParameterValueInvalid',
+    'The message has a control character that SQS forbids, and a subscriber uses raw delivery. Escape the character, or turn off RawMessageDelivery.',
+  );
+}
+
+function checkSnsAttributes(attributes: MessageAttributes): void {
+  for (const [name, { DataType }] of attributes) {
+    if (DataType === undefined)
+      throw snsError('ValidationError', `The attribute ${shown(name)} needs a DataType.`);
+    if (/^\w+\.$/.test(DataType))
+      throw snsError(
+        'ParameterValueInvalid',
+        `The DataType of the attribute ${shown(name)} needs a label after its dot.`,
+      );
+  }
+  withSnsErrors(
+    () => checkAttributes(attributes, ATTRIBUTES_MAX, isSnsOption),
+    'ParameterValueInvalid',
+  );
 }
 
 function dedupIdOf(topic: TopicView, given: Given): string | undefined {
@@ -126,8 +168,9 @@ async function preparerOf(context: Context, topic: TopicView): Promise<(given: G
     if (Subject !== undefined && (!SUBJECT.test(Subject) || FORBIDDEN_CHARACTER.test(Subject)))
       throw invalidParameter('Subject');
     const content = { body: bodyOf(given), attributes };
-    if (content.body === '') throw invalidParameter('Empty message');
-    withSnsErrors(() => checkContent(content, ATTRIBUTES_MAX), 'ParameterValueInvalid');
+    if (given.Message === '') throw invalidParameter('Empty message');
+    checkBody(context, topic, content.body);
+    checkSnsAttributes(attributes);
     const DeduplicationId = dedupIdOf(topic, given);
     const dedupId =
       DeduplicationId !== undefined && dedupsByGroup(topic)
@@ -164,12 +207,14 @@ function commit(
 }
 
 export const publish: Action = action({
-  input: { TopicArn: string, TargetArn: string, ...messageFields },
+  input: { TopicArn: string, TargetArn: string, PhoneNumber: string, ...messageFields },
   output: publishedFields,
   async run(given, context) {
     const arn = given.TopicArn ?? given.TargetArn;
-    if (arn === undefined)
+    if (arn === undefined || given.PhoneNumber)
       throw invalidParameter('TopicArn Reason: RRMQ can publish only to a topic.');
+    if (given.TargetArn && given.TargetArn !== arn)
+      throw invalidParameter('TargetArn Reason: Set either TopicArn or TargetArn.');
     const topic = await context.topic(topicInArn(context, arn, 'publish'));
     const prepare = await preparerOf(context, topic);
     const [published = {}] = await commit(context, topic.name, [prepare(given)]);
@@ -191,10 +236,19 @@ export const publishBatch: Action = action({
     withSnsErrors(() => checkBatch('PublishBatch', entries));
     if (entries.reduce((sum, entry) => sum + bytesIn(entry), 0) > BYTES_MAX) {
       const message = 'The length of all the messages put together is more than the limit.';
-      throw new AwsError({ code: 'BatchRequestTooLong', status: 400 }, message);
+      throw snsError('BatchRequestTooLong', message);
     }
-    return runBatch(entries, await preparerOf(context, topic), (all) =>
-      commit(context, topic.name, all),
-    );
+    // Unlike SQS, SNS fails the whole request if one entry is invalid.
+    const prepare = await preparerOf(context, topic);
+    const prepared = entries.map((entry) => {
+      try {
+        return prepare(entry);
+      } catch (error) {
+        if (!(error instanceof AwsError)) throw error;
+        throw snsError(error.code, `${error.message} (in entry ${entry.Id})`);
+      }
+    });
+    const published = await commit(context, topic.name, prepared);
+    return { Successful: entries.map(({ Id }, at) => ({ Id, ...published[at] })), Failed: [] };
   },
 });

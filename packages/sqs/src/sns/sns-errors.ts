@@ -4,14 +4,16 @@ import { AwsError, type ServiceErrors } from '../errors.ts';
 export const invalidParameter = (problem: string): AwsError =>
   snsErrors.invalid(`Invalid parameter: ${problem}`);
 
-export const notFound = (message: string): AwsError =>
-  new AwsError({ code: 'NotFound', status: 404 }, message);
+export const snsError = (code: string, message: string, status = 400): AwsError =>
+  new AwsError({ code, status }, message);
+
+export const notFound = (message: string): AwsError => snsError('NotFound', message, 404);
 
 export const snsErrors: ServiceErrors = {
   missing: invalidParameter,
-  invalid: (message) => new AwsError({ code: 'InvalidParameter', status: 400 }, message),
+  invalid: (message) => snsError('InvalidParameter', message),
   notFound: () => notFound('Topic does not exist'),
-  denied: (message) => new AwsError({ code: 'AuthorizationError', status: 403 }, message),
+  denied: (message) => snsError('AuthorizationError', message, 403),
 };
 
 /** Runs code that SNS shares with SQS, and changes the codes of its errors to those of SNS. */
@@ -22,6 +24,6 @@ export function withSnsErrors<Result>(run: () => Result, code = 'InvalidParamete
     if (!(error instanceof AwsError)) throw error;
     const isBatchError = error.code.startsWith('AWS.SimpleQueueService.');
     const own = isBatchError ? error.code.slice(error.code.lastIndexOf('.') + 1) : code;
-    throw new AwsError({ code: own, status: 400 }, error.message);
+    throw snsError(own, error.message);
   }
 }

@@ -1,5 +1,6 @@
 // Stores SNS subscriptions as subscriptions with `keepIfMissing`. Those with `recordSource` deliver envelopes.
 // A cluster without these options marks raw delivery with a tag on the queue instead.
+import { isDeepStrictEqual } from 'node:util';
 import { has } from '@rrmq/contract/features';
 import {
   type Subscribe,
@@ -11,8 +12,14 @@ import {
 import { isQueueName } from '../actions/queue-lookup.ts';
 import { tagOf, updateSettings, withTags } from '../actions/topic-tags.ts';
 import type { Context } from '../context.ts';
-import { type FilterPolicy, policyOf, toExactFilter, toPatterns } from './filter-policy.ts';
-import { invalidParameter, withSnsErrors } from './sns-errors.ts';
+import {
+  type FilterPolicy,
+  checkMeaning,
+  policyOf,
+  toExactFilter,
+  toPatterns,
+} from './filter-policy.ts';
+import { invalidParameter, snsError, withSnsErrors } from './sns-errors.ts';
 
 const RAW_PREFIX = 'aws:raw-from:';
 
@@ -85,13 +92,18 @@ async function replace(
   };
   const { result } = await context.propose(command);
   if (result.ok || result.code === 'version-mismatch') return result.ok;
-  throw context.errorOf(result, command);
+  const error = context.errorOf(result, command);
+  throw result.code === 'too-many-subscriptions'
+    ? snsError('SubscriptionLimitExceeded', error.message, 403)
+    : error;
 }
 
 /** Saves a subscription. Returns false after a concurrent change, so the caller must read the subscription again. */
 export async function save(context: Context, subscription: QueueSubscription): Promise<boolean> {
   const { name: topic, options, stored } = subscription;
-  const [source, { isRaw, deadLetterTo }] = [subscription.source.name, options];
+  const [source, { isRaw, deadLetterTo, ...filter }] = [subscription.source.name, options];
+  // A policy that is already stored must not block a change to another attribute.
+  if (!isDeepStrictEqual(filter, stored && policyOf(stored))) checkMeaning(filter, context.queue);
   const wanted: Omit<Subscribe, 'kind'> = {
     topic,
     source,

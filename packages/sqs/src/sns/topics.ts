@@ -2,13 +2,13 @@
 import { type TopicSettings, type TopicView, defaultTopicSettings } from '@rrmq/queue';
 import { type Action, action, actionWithoutResult } from '../action.ts';
 import { currentQueue, isFifo } from '../actions/queue-lookup.ts';
-import { userTagsOf, withUserTags } from '../actions/tags.ts';
+import { USER_TAGS_MAX, userTagsOf, withUserTags } from '../actions/tags.ts';
 import { tagOf, updateSettings, withTags } from '../actions/topic-tags.ts';
 import type { Context } from '../context.ts';
 import { FORBIDDEN_CHARACTER } from '../messages/content.ts';
 import { shown } from '../messages/validation.ts';
 import { type Values, list, map, required, string, structure } from '../protocol/shapes.ts';
-import { invalidParameter, withSnsErrors } from './sns-errors.ts';
+import { invalidParameter, snsError, withSnsErrors } from './sns-errors.ts';
 import { pageOfTopics, topicArn, topicInArn, topicNamed } from './topic-lookup.ts';
 
 const ATTRIBUTE_PREFIX = 'aws:sns:attribute:';
@@ -34,7 +34,7 @@ const VALUES: ReadonlyMap<string, RegExp> = new Map([
 ]);
 
 function withAttributes(
-  settings: TopicSettings,
+  { name: topic, settings }: Pick<TopicView, 'name' | 'settings'>,
   attributes: readonly (readonly [string, string])[],
 ): TopicSettings {
   const changes = attributes.map(([name, value]) => {
@@ -42,6 +42,8 @@ function withAttributes(
       throw invalidParameter(`AttributeName Reason: ${shown(name)} is not supported.`);
     if (FORBIDDEN_CHARACTER.test(value) || VALUES.get(name)?.test(value) === false)
       throw invalidParameter(name);
+    if (VALUES.has(name) && !isFifo(topic) && !/^(?:false|)$/i.test(value))
+      throw invalidParameter(`Attributes Reason: Only a FIFO topic can have ${name}.`);
     return [ATTRIBUTE_PREFIX + name, value || undefined] as const;
   });
   return withSnsErrors(() => withTags(settings, changes));
@@ -52,6 +54,10 @@ function addTags(
   tags: readonly Values<typeof tagFields>[],
 ): TopicSettings {
   const byKey = new Map(tags.map(({ Key, Value }) => [Key, Value]));
+  if (byKey.size < tags.length)
+    throw invalidParameter('Tags Reason: Each key can appear only once.');
+  if (new Map([...userTagsOf(settings), ...byKey]).size > USER_TAGS_MAX)
+    throw snsError('TagLimitExceeded', `A topic can have at most ${USER_TAGS_MAX} tags.`);
   return withSnsErrors(() => withUserTags(name, settings, byKey));
 }
 
@@ -69,7 +75,10 @@ export const createTopic: Action = action({
     context.require('any-token', name);
     const given = [...Attributes].filter(([attribute]) => attribute !== 'FifoTopic');
     const base = { ...defaultTopicSettings, dedupMs: DEDUP_MS, dedupStrict: true } as const;
-    const forwarding = withAttributes({ ...base, onCopied: 'remove-all' }, given);
+    const forwarding = withAttributes(
+      { name, settings: { ...base, onCopied: 'remove-all' } },
+      given,
+    );
     const settings = addTags({ name, settings: forwarding }, Tags);
     await context.confirm();
     if (!context.queue.has(name)) {
@@ -78,9 +87,14 @@ export const createTopic: Action = action({
       const { result } = await context.propose(command);
       if (!result.ok && result.code !== 'topic-exists') throw context.errorOf(result, command);
     }
-    const stored = attributesOf(context, await context.topic(name));
+    const topic = await context.topic(name);
+    const [stored, storedTags] = [attributesOf(context, topic), userTagsOf(topic.settings)];
     if (given.some(([attribute, value]) => (stored.get(attribute) ?? '') !== value))
       throw invalidParameter('Attributes Reason: Topic already exists with different attributes');
+    if (Tags.some(({ Key, Value }) => storedTags.get(Key) !== Value))
+      throw invalidParameter(
+        'Tags Reason: The topic already exists with other tags. Change them with TagResource.',
+      );
     return { TopicArn: topicArn(context, name) };
   },
 });
@@ -138,16 +152,29 @@ export const getTopicAttributes: Action = action({
 export const setTopicAttributes: Action = actionWithoutResult({
   input: { TopicArn: required(string), AttributeName: required(string), AttributeValue: string },
   run: ({ TopicArn, AttributeName, AttributeValue = '' }, context) =>
-    updateSettings(context, topicInArn(context, TopicArn, 'manage'), ({ settings }) =>
-      withAttributes(settings, [[AttributeName, AttributeValue]]),
+    updateSettings(context, topicInArn(context, TopicArn, 'manage'), (topic) =>
+      withAttributes(topic, [[AttributeName, AttributeValue]]),
     ),
 });
+
+/** Returns the topic of a tag action. These actions have their own error code for a missing topic. */
+async function findResource(
+  context: Context,
+  arn: string,
+  access: 'manage' | 'any-token',
+): Promise<TopicView> {
+  const name = topicInArn(context, arn, access);
+  await context.confirm();
+  const topic = context.queue.topic(name);
+  if (topic === undefined) throw snsError('ResourceNotFound', 'The topic does not exist.', 404);
+  return topic;
+}
 
 export const tagResource: Action = action({
   input: { ResourceArn: required(string), Tags: required(tagList) },
   output: {},
   async run({ ResourceArn, Tags }, context) {
-    const name = topicInArn(context, ResourceArn, 'manage');
+    const { name } = await findResource(context, ResourceArn, 'manage');
     await updateSettings(context, name, (topic) => addTags(topic, Tags));
     return {};
   },
@@ -157,7 +184,8 @@ export const untagResource: Action = action({
   input: { ResourceArn: required(string), TagKeys: required(list(string)) },
   output: {},
   async run({ ResourceArn, TagKeys }, context) {
-    await updateSettings(context, topicInArn(context, ResourceArn, 'manage'), ({ settings }) => {
+    const { name } = await findResource(context, ResourceArn, 'manage');
+    await updateSettings(context, name, ({ settings }) => {
       const own = userTagsOf(settings);
       const removed = TagKeys.filter((key) => own.has(key)).map((key) => [key, undefined] as const);
       return withTags(settings, removed);
@@ -170,7 +198,7 @@ export const listTagsForResource: Action = action({
   input: { ResourceArn: required(string) },
   output: { Tags: tagList },
   async run({ ResourceArn }, context) {
-    const { settings } = await currentQueue(context, topicInArn(context, ResourceArn, 'any-token'));
+    const { settings } = await findResource(context, ResourceArn, 'any-token');
     return { Tags: Array.from(userTagsOf(settings), ([Key, Value]) => ({ Key, Value })) };
   },
 });
