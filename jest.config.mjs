@@ -22,7 +22,8 @@ const SLOW = [
 ];
 
 /** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters. */
-const BASIC = 'apps/node/test/e2e/{first-start,start,root-api-clients,receive,retries,sqs-sdk}';
+const BASIC =
+  'apps/node/test/e2e/{first-start,start,root-api-clients,receive,retries,sdk-steps,sqs-sdk}';
 
 /** @param {string} pattern */
 const include = (pattern) => `**/${pattern}.test.ts`;

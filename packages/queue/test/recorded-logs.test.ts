@@ -1,21 +1,14 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
-import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
+import { brotliCompressSync, constants } from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
 import * as current from '@rrmq/queue';
-import { type Recording, differencesFrom } from '@rrmq/queue/testing';
+import { differencesFrom } from '@rrmq/queue/testing';
 import { type Release, record } from './support/log-recorder.ts';
-
-/** Version 4 was never released. The logs of version 5 contain its command. */
-const VERSIONS = Array.from({ length: current.VERSION_MAX - 2 }, (_, at) => at + 3).filter(
-  (version) => version !== 4,
-);
+import { VERSIONS, fileOf, readRecording } from './support/recordings.ts';
 
 /** See "Recorded logs" in docs/internals/testing.md. */
 const { RRMQ_RECORD_VERSION: toRecord, RRMQ_RECORD_WITH: releaseFile } = process.env;
-
-const fileOf = (version: number) =>
-  new URL(`recorded-logs/version-${version}.json.br`, import.meta.url);
 
 async function recordAs(version: number): Promise<void> {
   const release = releaseFile
@@ -37,8 +30,7 @@ describe('recorded logs', () => {
     'of version %i have the same outcome as in its first release',
     async (version) => {
       if (toRecord === String(version)) await recordAs(version);
-      const text = brotliDecompressSync(readFileSync(fileOf(version))).toString();
-      const recording = JSON.parse(text) as Recording;
+      const recording = readRecording(version);
       expect(recording.logs.length).toBeGreaterThan(100);
       expect(await differencesFrom(recording)).toEqual([]);
     },

@@ -17,15 +17,17 @@ function describeRelease(
   tests: (path: () => string) => void,
 ): void {
   const built = process.env[`RRMQ_RELEASE_${commit}`];
-  const isWanted = process.env[variable] === '1';
-  const canRun = built !== undefined || (isWanted && hasCommit(commit));
-  const lack = isWanted ? 'that commit' : `${variable}=1`;
-  if (!canRun) process.stderr.write(`Upgrades from ${commit} are not tested without ${lack}.\n`);
+  const canRun = built !== undefined || process.env[variable] === '1';
+  if (!canRun)
+    process.stderr.write(`Upgrades from ${commit} are not tested without ${variable}=1.\n`);
   (canRun ? describe : describe.skip)(`from release ${commit}`, () => {
     let folder: TempFolder;
     beforeAll(async () => {
       folder = new TempFolder();
-      if (built === undefined) await buildRelease(commit, folder.path);
+      if (built !== undefined) return;
+      if (!hasCommit(commit))
+        throw new Error(`This clone lacks commit ${commit}. Fetch the full history.`);
+      await buildRelease(commit, folder.path);
     });
     afterAll(() => folder[Symbol.dispose]());
     tests(() => built ?? folder.path);
@@ -78,22 +80,25 @@ async function startUnderLoad(earlier: string) {
 
 const HOLD = ['--hold-version', 'current'];
 
-describeRelease('1c222295', 'RRMQ_TEST_LONG', (earlier) => {
+const heldUpgradeFrom = (version: number) => (earlier: () => string) => {
   it('a held upgrade survives a restart, can be rolled back in place, and can be finalized', async () => {
     await using run = await startUnderLoad(earlier());
     const { cluster } = run;
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
     await run.install(1, THIS_RELEASE, HOLD, 'kill');
-    expect((await cluster.client.cluster.status()).clusterVersion?.current).toBe(10);
+    expect((await cluster.client.cluster.status()).clusterVersion?.current).toBe(version);
     for (const id of IDS) await run.install(id, earlier());
-    await cluster.reaches(10, 'complete');
+    await cluster.reaches(version, 'complete');
 
     for (const id of IDS) await run.install(id, THIS_RELEASE, HOLD);
     await cluster.client.cluster.finalizeUpgrade();
     await cluster.reaches(VERSION_MAX, 'complete');
     await run.expectNoLoss();
   });
-});
+};
+
+describeRelease('6a8e3122', 'RRMQ_TEST_UPGRADE', heldUpgradeFrom(12));
+describeRelease('1c222295', 'RRMQ_TEST_LONG', heldUpgradeFrom(10));
 
 describeRelease('bef936b2', 'RRMQ_TEST_UPGRADE', (earlier) => {
   it('a rolling upgrade with kill -9 raises the version, loses nothing and fails no call', async () => {

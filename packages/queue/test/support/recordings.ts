@@ -1,0 +1,15 @@
+import { readFileSync } from 'node:fs';
+import { brotliDecompressSync } from 'node:zlib';
+import { VERSION_MAX } from '@rrmq/queue';
+import type { Recording } from '@rrmq/queue/testing';
+
+/** Version 4 was never released. The logs of version 5 contain its command. */
+export const VERSIONS = Array.from({ length: VERSION_MAX - 2 }, (_, at) => at + 3).filter(
+  (version) => version !== 4,
+);
+
+export const fileOf = (version: number) =>
+  new URL(`../recorded-logs/version-${version}.json.br`, import.meta.url);
+
+export const readRecording = (version: number): Recording =>
+  JSON.parse(brotliDecompressSync(readFileSync(fileOf(version))).toString()) as Recording;
