@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { FEATURES } from '@rrmq/contract/features';
-import { SECRET_BYTES, encodeCommand } from '@rrmq/queue';
+import { SECRET_BYTES, encodeCommand, planIdSkip } from '@rrmq/queue';
 import { NodeDisk, NodeRandom, forceNewCluster } from '@rrmq/raft';
 import { ExitCode, NodeFailure, explainFailure } from './node-failure.ts';
 import { exitWith } from './run-node.ts';
@@ -24,10 +24,11 @@ export async function forceNewClusterCommand(
       random: new NodeRandom(),
       directory,
       confirm: confirm === CONFIRMATION ? undefined : askForConfirmation,
-      // The new cluster reuses the IDs of lost messages, so the lease tokens of those messages must become invalid.
+      // Clients may still hold the IDs and lease tokens of lost entries, which must not refer to new jobs.
       commands: [
-        encodeCommand({ kind: 'raise-version', version: FEATURES.secretRenewal }),
+        encodeCommand({ kind: 'raise-version', version: FEATURES.skippedIds }),
         encodeCommand({ kind: 'renew-secret', secret: randomBytes(SECRET_BYTES) }),
+        encodeCommand({ kind: 'skip-ids', skip: planIdSkip(Date.now(), Math.random()) }),
       ],
     });
     process.stdout.write(
@@ -63,7 +64,7 @@ function askForConfirmation({ last, lastAt }: { last: number; lastAt: number }):
     'This command makes this node the only member of the cluster. Continue only if a majority of nodes',
     'are permanently lost. Acknowledged messages that exist only on the lost nodes will be lost, and',
     'the other nodes of the old cluster will be rejected if they come back. All current lease tokens',
-    `become invalid. A cluster version below ${FEATURES.secretRenewal} is raised even if it is held, which prevents a rollback.`,
+    `become invalid. A cluster version below ${FEATURES.skippedIds} is raised even if it is held, which prevents a rollback.`,
   ].join('\n');
   throw new NodeFailure(
     message,

@@ -11,7 +11,7 @@ import { someJobSteps } from './support/some-jobs.ts';
 import { someMovingSteps } from './support/some-moves.ts';
 import { someSteps } from './support/some-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
-import { RAISE, withSmallBudget, withUpgrade } from './support/some-upgrades.ts';
+import { RAISE, withSkippedIds, withSmallBudget, withUpgrade } from './support/some-upgrades.ts';
 import { someRecheckSteps, someWorkflowSteps } from './support/some-workflows.ts';
 import { portraitOf } from './support/target.ts';
 
@@ -92,6 +92,12 @@ describe('the machine', () => {
       fc.oneof(
         someJobSteps,
         someJobSteps.map((steps) => [RAISE, ...steps]),
+      ),
+    ],
+    [
+      'any history with jobs and skipped IDs',
+      withSkippedIds(fc.oneof(someSteps, someWorkflowSteps, someMovingSteps, someDurableSteps)).map(
+        (steps) => [RAISE, ...steps],
       ),
     ],
     ['any history with jobs and a small budget', withSmallBudget(someJobSteps)],

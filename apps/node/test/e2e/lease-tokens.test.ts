@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
+import { connect } from '@rrmq/client';
 import { Program } from '../support/program.ts';
 import { rrmq } from '../support/rrmq.ts';
 import { TestCluster } from '../support/test-cluster.ts';
@@ -12,12 +13,20 @@ async function leaderUrl(cluster: TestCluster): Promise<string> {
   return cluster.url((await cluster.leader()).index);
 }
 
-/** Publishes a message and leases it. */
-async function deliver(url: string, body: string): Promise<Delivered> {
+type Job = Delivered & { readonly ids: readonly unknown[] };
+
+/** Publishes a message and leases it. Also publishes a message and a flow to a new topic, and returns all three IDs. */
+async function deliver(url: string, body: string): Promise<Job> {
   await v1(url, 'POST', 'topics/t/messages', { body });
   const [delivery] = await receive(url, 't', { leaseMs: 600_000 });
   assert(delivery?.body === body, `"${body}" must be delivered`);
-  return delivery;
+  await using client = connect(url);
+  await client.topics.create('new');
+  const message = await client.topic('new').publish(body);
+  const flow = await v1(url, 'POST', 'flows', { steps: { only: { topic: 'new', body } } });
+  expect(flow.status).toBe(201);
+  await client.topics.delete('new');
+  return { ...delivery, ids: [delivery.id, message.id, flow.body['id']] };
 }
 
 async function settle(url: string, action: 'ack' | 'extend', token: string): Promise<unknown> {
@@ -30,10 +39,10 @@ async function useTopic(url: string): Promise<void> {
   await settle(url, 'ack', (await deliver(url, 'first')).token);
 }
 
-/** Delivers a message that reuses the ID of an earlier delivery, and checks that only the new token settles it. */
-async function expectOnlyNewToken(url: string, old: Delivered): Promise<Delivered> {
+/** Delivers a message in place of a lost one, and checks that no ID repeats and that only the new token settles it. */
+async function expectOnlyNewToken(url: string, old: Job): Promise<Job> {
   const delivery = await deliver(url, 'new');
-  expect(delivery).toMatchObject({ id: old.id, deliveries: old.deliveries });
+  expect(delivery.ids.filter((id) => old.ids.includes(id))).toEqual([]);
   for (const action of ['extend', 'ack'] as const) {
     expect(await settle(url, action, old.token)).toMatchObject([
       { ok: false, code: 'invalid-token' },
@@ -43,11 +52,11 @@ async function expectOnlyNewToken(url: string, old: Delivered): Promise<Delivere
   return delivery;
 }
 
-describe('the lease token of a lost delivery', () => {
+describe('the ID and the lease token of a lost job', () => {
   it.each([
     ['the current version', []],
     ['a held version', ['--hold-version', '5']],
-  ])('settles nothing after force-new-cluster at %s', async (_, flags) => {
+  ])('refer to no other job after force-new-cluster at %s', async (_, flags) => {
     await using cluster = await TestCluster.start(3, flags);
     const { index: leader } = await cluster.leader();
     const [url, survivor] = [cluster.url(leader), (leader + 1) % 3];
@@ -68,7 +77,7 @@ describe('the lease token of a lost delivery', () => {
     await expectOnlyNewToken(await leaderUrl(cluster), lost);
   });
 
-  it('settles nothing after a restore, into a new cluster and again from the same backup', async () => {
+  it('refer to no other job after a restore, into a new cluster and again from the same backup', async () => {
     await using source = await TestCluster.start(1);
     await using target = await TestCluster.start(1);
     const file = source.folder.file('backup');

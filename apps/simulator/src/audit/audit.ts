@@ -254,6 +254,7 @@ export class Audit {
       return this.#checkAllCounters(machine);
     }
     if (command.kind === 'advance' || command.kind === 'redrive') this.#noteRedriven(machine);
+    if (command.kind === 'skip-ids' && result.ok) this.#skipped(machine, command.skip.floor);
     if (!('topic' in command)) return this.#checkAllCounters(machine);
     if (command.kind === 'create-topic') return this.#created(command, result);
     if (hasOwnAudit(command.topic)) return this.#checkAllCounters(machine);
@@ -297,6 +298,16 @@ export class Audit {
   #noteRedriven(machine: QueueMachine): void {
     for (const topic of this.#topics.values())
       topic.lastSequence = machine.lastSequence(topic.name);
+  }
+
+  #skipped(machine: QueueMachine, floor: number): void {
+    const counters = [
+      machine.topicsCreated,
+      ...machine.topics().map((name) => machine.lastSequence(name)),
+    ];
+    if (Math.min(...counters) < floor) this.#fail(`the IDs up to ${floor} were not skipped`);
+    this.#topicsCreated = machine.topicsCreated;
+    this.#noteRedriven(machine);
   }
 
   #publishRun(name: string, message: DecodedMessage, now: Step): number {

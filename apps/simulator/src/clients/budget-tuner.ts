@@ -13,7 +13,7 @@ import { KEYS, WORKFLOW_TOPICS, deliveryLimits } from './workflow-topics.ts';
 /** Maximum delay between requests. */
 const THINK_MS = 500;
 
-/** Fraction of requests that replace the secret for lease tokens, as `force-new-cluster` does. */
+/** Fraction of requests that replace the secret for lease tokens and skip IDs, as `force-new-cluster` does. */
 const RENEW_CHANCE = 0.08;
 
 const SET_BUDGET_CHANCE = 0.2;
@@ -46,7 +46,10 @@ export class BudgetTuner {
     if (!client.startCall()) return;
     const machine = client.target()?.machine;
     if (machine === undefined || !has(machine, 'entryBudget')) return this.start();
-    client.propose(this.#command(), () => this.start());
+    const command = this.#command();
+    client.propose(command, () => this.start());
+    if (command.kind === 'renew-secret' && has(machine, 'skippedIds'))
+      client.propose({ kind: 'skip-ids', skip: { floor: 2 ** 45, gap: 2 ** 36 } }, () => undefined);
     if (has(machine, 'repeatedResponses') && client.calls % REPEAT_EVERY === 0)
       this.#repeatWithOtherCommand();
     const topic = pick(client.random, WORKFLOW_TOPICS);

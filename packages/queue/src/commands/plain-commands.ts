@@ -26,6 +26,7 @@ import {
 import { SET_BUDGET } from './set-budget.ts';
 import { SETTLE } from './settle.ts';
 import { SIGNAL } from './signal.ts';
+import { SKIP_IDS } from './skip-ids.ts';
 import { STORE_RESPONSE } from './store-response.ts';
 import { SUBSCRIBE, UNSUBSCRIBE } from './subscribe.ts';
 import { UPDATE_TOPIC } from './update-topic.ts';
@@ -62,6 +63,7 @@ export const PLAIN_DEFINITIONS = [
   ADVANCE,
   SET_BUDGET,
   RENEW_SECRET,
+  SKIP_IDS,
   STORE_RESPONSE,
 ] as const;
 

@@ -5,7 +5,7 @@ import { defineCommand } from './definition.ts';
 /**
  * Replaces the secret for signing lease tokens, which invalidates all earlier tokens. Leases stay until they expire.
  *
- * A cluster that has lost entries reuses their sequences and delivery numbers. With the old secret, the token of a lost
+ * A cluster that has lost entries reuses their delivery numbers. With the old secret, the token of a lost
  * delivery would settle an unrelated one.
  */
 export interface RenewSecret {

@@ -16,6 +16,7 @@ import { Flows } from '../state/jobs/flows.ts';
 import { type QueueState, type Restore, abandonSlot, registerTopic } from '../state/queue-state.ts';
 import { liveCount } from '../state/topics/topic.ts';
 import { type CommandDefinition, defineCommand } from './definition.ts';
+import { ID_SKIP, type IdSkip, skipIds } from './skip-ids.ts';
 
 /*
  * A backup is restored through the log, so that every node applies it. The restored topics get new slots and stay
@@ -134,19 +135,21 @@ function readChunk(
 /** Makes the restored data visible if the backup is complete. */
 export interface RestoreEnd {
   readonly kind: 'restore-end';
+  /** Skips the IDs that the original cluster may have used after the backup. */
+  readonly skip?: IdSkip;
 }
 
 export const RESTORE_END = defineCommand<RestoreEnd>({
   kind: 'restore-end',
   number: 6,
-  feature: () => 'base',
+  feature: ({ skip }) => (skip ? 'skippedIds' : 'base'),
   effect: 'grows',
   worksDuringRestore: true,
-  fields: {},
+  fields: { skip: optional(1, ID_SKIP) },
   apply: endRestore,
 });
 
-function endRestore(state: QueueState): QueueResult {
+function endRestore(state: QueueState, { skip }: RestoreEnd): QueueResult {
   const { restore } = state;
   if (restore === undefined) return refused('no-restore');
   const { stream, source } = restore.progress;
@@ -162,8 +165,9 @@ function endRestore(state: QueueState): QueueResult {
     messages += liveCount(topic) + topic.dead.count;
   }
   state.topicsCreated = Math.max(state.topicsCreated, source.topicsCreated);
+  if (skip !== undefined) skipIds(state, skip);
   state.producers.resumeCount(Math.max(state.producers.publishes, source.publishes));
-  // The restored topics reuse sequences and delivery numbers, so no earlier lease token may stay valid. The next
+  // The restored topics reuse delivery numbers, so no earlier lease token may stay valid. The next
   // receive command sets a new secret.
   if (has(state, 'secretRenewal')) state.secret = undefined;
   state.tokens.endRestore();

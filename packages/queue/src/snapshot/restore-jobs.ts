@@ -34,6 +34,7 @@ export class JobRestorer {
       rows,
       flows,
       topicsCreated: progress.source.topicsCreated,
+      allowsSkippedFlows: has(this.#state, 'skippedIds'),
       allowsOrphans: has(this.#state, 'orphanedSteps'),
       allowsDurableJobs: has(this.#state, 'durableSteps'),
       topic: (number) => {

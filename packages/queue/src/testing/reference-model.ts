@@ -39,7 +39,7 @@ import { publish } from './publishing.ts';
 import { pop, receive, settleAll } from './receiving.ts';
 import { remove } from './removing.ts';
 import { once } from './requests.ts';
-import { restoreOwnBackup, resumeRestored } from './restoring.ts';
+import { restoreOwnBackup, resumeRestored, skipIds } from './restoring.ts';
 import { advanceSchedules, onSchedule, putSchedule } from './schedules.ts';
 import { type ReferenceState, nothingSpent } from './state.ts';
 import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
@@ -213,6 +213,7 @@ export class ReferenceModel {
     if (command.kind === 'advance') return advance(this.#state);
     if (command.kind === 'set-budget' || command.kind === 'renew-secret')
       return configure(this.#state, command);
+    if (command.kind === 'skip-ids') return skipIds(this.#state, command);
     if (command.kind === 'create-topic') return this.#create(command);
     if (command.kind === 'put-schedule') return putSchedule(this.#state, command);
     if (command.kind === 'advance-schedules') return advanceSchedules(this.#state, command);

@@ -1,5 +1,6 @@
 import { has } from '@rrmq/contract/features';
 import type { ResumeRestored } from '../commands/resume-restored.ts';
+import type { SkipIds } from '../commands/skip-ids.ts';
 import type { QueueResult } from '../results/result.ts';
 import { leaseEnd } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
@@ -24,6 +25,14 @@ export function restoreOwnBackup(state: ReferenceState, isPaused: boolean): void
       };
     }
   }
+}
+
+export function skipIds(state: ReferenceState, { skip: { floor, gap } }: SkipIds): QueueResult {
+  const skipped = (used: number): number => (used >= floor ? gap : floor - used);
+  state.topicsCreated += skipped(state.topicsCreated);
+  state.flowsCreated += skipped(state.flowsCreated);
+  for (const topic of state.topics) topic.lastSequence += skipped(topic.lastSequence);
+  return { ok: true, kind: 'changed', created: false };
 }
 
 function pauseAll({ topics, schedules }: ReferenceState): void {

@@ -58,6 +58,8 @@ export interface JobContext {
   readonly rows: Rows;
   readonly flows: Flows;
   readonly topicsCreated: number;
+  /** Whether flow numbers may have been used although no flow was ever stored, as after a recovery. */
+  readonly allowsSkippedFlows: boolean;
   /** Whether a step of a deleted topic may still be live after a dependency has failed. */
   readonly allowsOrphans: boolean;
   /** Whether a message that is not a flow step may be waiting. */
@@ -95,8 +97,9 @@ export class JobChecker {
 
   /** Expects the records that the meta record counts. */
   begin(): void {
-    const { slot, ...counters } = this.#context.flows.record;
-    ensure(slot > 0 || Math.max(...Object.values(counters)) === 0, 'the flows have no slot');
+    const { slot, created, ...counters } = this.#context.flows.record;
+    const used = this.#context.allowsSkippedFlows ? 0 : created;
+    ensure(slot > 0 || Math.max(used, ...Object.values(counters)) === 0, 'the flows have no slot');
     this.#expect('flow records', counters.rows);
     for (const state of ['running', 'completed', 'failed', 'cancelled'] as const)
       this.#expect(`${state} flows`, counters[state]);

@@ -24,6 +24,7 @@ export class WalkedJobs {
       rows,
       flows: new Flows(rows, flows),
       topicsCreated,
+      allowsSkippedFlows: true,
       allowsOrphans: true,
       allowsDurableJobs: true,
       topic: (number) => this.#topics.get(number),

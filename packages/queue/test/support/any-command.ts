@@ -22,6 +22,7 @@ import {
   type TopicSettings,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
+import { someSkip } from './some-upgrades.ts';
 import { someFlow, someJobCleaning, someJobSettings } from './some-jobs.ts';
 import { someChange, someLimitedSettings, someSubscribe } from './some-workflows.ts';
 
@@ -180,6 +181,7 @@ const somePlainCommand: fc.Arbitrary<PlainCommand> = fc.oneof(
   someJobCleaning,
   someChange,
   someSubscribe,
+  fc.record({ kind: is('skip-ids'), skip: someSkip }),
   fc.record({ kind: is('renew-secret'), secret: bytesOf(16) }),
   fc.record({
     kind: is('set-budget'),

@@ -15,6 +15,27 @@ export const withUpgrade = (histories: fc.Arbitrary<Step[]>) =>
     .tuple(fc.constantFrom([], [raiseTo(VERSION_7)]), histories, fc.oneof(fc.constant(0), fc.nat()))
     .map(([start, steps, at]) => [...start, ...steps.toSpliced(at % (steps.length + 1), 0, RAISE)]);
 
+/** Generates the skips of a recovery. The second floor lets the following IDs cross 32 bits. */
+export const someSkip = fc.record({
+  floor: fc.constantFrom(0, 2 ** 32 - 2, 899_999_999_999_937),
+  gap: fc.constantFrom(1, 2 ** 40),
+});
+
+/** Skips IDs at up to two random steps of each history. */
+export const withSkippedIds = (histories: fc.Arbitrary<Step[]>) =>
+  fc
+    .tuple(histories, fc.array(fc.tuple(fc.nat(), someSkip), { maxLength: 2 }))
+    .map(([steps, skips]) =>
+      skips.reduce(
+        (all, [at, skip]) =>
+          all.toSpliced(at % (all.length + 1), 0, {
+            wait: 0,
+            act: { kind: 'run', command: { kind: 'skip-ids', skip } },
+          }),
+        steps,
+      ),
+    );
+
 /** Generates budgets that short histories can exhaust. */
 const someLimits = fc.record({
   steps: fc.constantFrom(1, 2, 5),

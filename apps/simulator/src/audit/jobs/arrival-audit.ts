@@ -74,6 +74,7 @@ export class ArrivalAudit {
   }
 
   #checkCount(entry: JobEntry, arrivals: readonly Arrival[]): void {
+    if (entry.command.kind === 'skip-ids') return;
     let added = 0;
     for (const [was, is] of lastingTopics(entry))
       added += is.lastSequence - was.lastSequence - (is.stats.redriven - was.stats.redriven);

@@ -8,6 +8,7 @@ import {
   type BackupPart,
   type ProblemCode,
 } from '@rrmq/contract';
+import { has } from '@rrmq/contract/features';
 import {
   type QueueResult,
   type RestoreBegin,
@@ -15,11 +16,12 @@ import {
   type RestoreEnd,
   aheadMsOf,
   encodeCommand,
+  planIdSkip,
   protocolOfBackup,
 } from '@rrmq/queue';
 import type { CommandEffect, Outcome, ReadOutcome, Term } from '@rrmq/raft';
 import { withPeriod } from '../../error-text.ts';
-import { checkVersion } from '../../cluster-version.ts';
+import { checkVersion, willHaveSoon } from '../../cluster-version.ts';
 import { groupErrors } from '../../errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
 import type { ServingNode } from '../../serving-node.ts';
@@ -61,10 +63,10 @@ const CLOCK_TOLERANCE_MS = 1_000;
 const AHEAD_MS_MAX = 366 * 86_400_000;
 
 /**
- * Maximum time to wait for a new clock offset to take effect. This allows for the 2 s that a new leader needs to learn
- * whether all members support clock offsets.
+ * Maximum time to wait for a new clock offset or cluster version to take effect. This allows for the 2 s that a new
+ * leader needs to learn what all members support.
  */
-const CLOCK_OFFSET_WAIT_MS_MAX = 5_000;
+const NEW_LEADER_WAIT_MS_MAX = 5_000;
 
 /** Maximum time to wait for an election during a restore. This is ten times its duration on a busy machine. */
 const ELECTION_WAIT_MS_MAX = 10_000;
@@ -210,7 +212,7 @@ class Restore {
     const isBehind = (): boolean => aheadMs - queue.aheadMs >= CLOCK_TOLERANCE_MS;
     if (!isBehind()) return;
     if (aheadMs <= AHEAD_MS_MAX) admin.beAhead(aheadMs);
-    const giveUpAtMs = performance.now() + (aheadMs <= AHEAD_MS_MAX ? CLOCK_OFFSET_WAIT_MS_MAX : 0);
+    const giveUpAtMs = performance.now() + (aheadMs <= AHEAD_MS_MAX ? NEW_LEADER_WAIT_MS_MAX : 0);
     while (isBehind() && performance.now() < giveUpAtMs) await setTimeout(limits.retryMs);
     if (isBehind()) {
       admin.beAhead(0);
@@ -222,8 +224,24 @@ class Restore {
     }
   }
 
+  /** Returns the command that ends the restore. A cluster that has just started may need a moment to raise its version. */
+  async #planEnd(): Promise<RestoreEnd> {
+    const { queue, limits, log } = this.#node;
+    const giveUpAtMs = performance.now() + NEW_LEADER_WAIT_MS_MAX;
+    const mustWait = (): boolean =>
+      !has(queue, 'skippedIds') && willHaveSoon(this.#node, 'skippedIds');
+    while (mustWait() && performance.now() < giveUpAtMs) await setTimeout(limits.retryMs);
+    if (has(queue, 'skippedIds'))
+      return { kind: 'restore-end', skip: planIdSkip(Date.now(), Math.random()) };
+    log.warn(
+      { event: 'ids-may-repeat' },
+      `At cluster version ${queue.version}, new jobs can get the IDs of jobs that were published after the backup. To prevent that, finish the upgrade before you restore.`,
+    );
+    return { kind: 'restore-end' };
+  }
+
   async #end(): Promise<Reply> {
-    const failure = await this.#propose({ kind: 'restore-end' });
+    const failure = await this.#propose(await this.#planEnd());
     if (failure !== undefined) return failure;
     this.#hasStarted = false;
     return jsonReply(200, restoredBody(this.#node.queue, this.#isPaused, this.#tokensBefore));

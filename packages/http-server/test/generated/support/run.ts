@@ -160,6 +160,9 @@ class Run implements RunResult {
         await group.run({ kind: 'set-budget', limits });
         return;
       }
+      case 'skip-ids':
+        await group.run({ kind: 'skip-ids', skip: { floor: 9e14, gap: 2 ** 36 } });
+        return;
       case 'store':
         return this.#reopener.perform(step.event, machine);
       case 'flush':

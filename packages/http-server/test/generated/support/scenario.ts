@@ -38,7 +38,7 @@ export type Step =
   | { readonly kind: 'set-budget'; readonly steps: number; readonly bytes: number }
   | { readonly kind: 'store'; readonly event: Restart }
   | { readonly kind: 'flush'; readonly machine: 'responder' | 'follower' }
-  | { readonly kind: 'compare' };
+  | { readonly kind: 'compare' | 'skip-ids' };
 
 /** How the machine that reopens its store differs from the other two. */
 export interface ReopenerOptions {
@@ -189,6 +189,7 @@ function eventsOf(swarm: Swarm): fc.WeightedArbitrary<Step>[] {
     ['store', [5, 15, 30], { event: fc.constantFrom(...swarm.some('store events', RESTARTS)) }],
     ['flush', [0, 3, 15], { machine: fc.constantFrom('responder', 'follower') }],
     ['compare', [0, 2], {}],
+    ['skip-ids', [0, 0, 2], {}],
   ];
   return events.map(([kind, weights, fields]) => ({
     weight: swarm.pick(kind, weights),
