@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { bufferOf } from '../bytes/byte-writer.ts';
 import {
@@ -143,6 +144,8 @@ function toUpdate({ child, ...update }: StepUpdate): Update {
 interface Planned extends Update {
   readonly digest: Buffer;
   readonly known: { readonly id: StepId; readonly step: StepRow } | undefined;
+  /** For a new call that publishes nothing, the sequence of the message that has its dedup ID. */
+  duplicateOf?: number;
 }
 
 /** The job whose steps are being recorded. */
@@ -241,11 +244,31 @@ function checkPlan(planned: readonly Planned[], flow: FlowRow | undefined): Refu
   return (flow?.size ?? 1) - 1 + added > JOB_STEPS_MAX ? refused('too-many-steps') : undefined;
 }
 
-const admitChildren = (state: QueueState, planned: readonly Planned[]): Refused | undefined =>
-  admitSteps(
+function admitChildren(state: QueueState, planned: readonly Planned[]): Refused | undefined {
+  const calls = planned.filter(({ known, child }) => known === undefined && child !== undefined);
+  if (calls.length === 0) return undefined;
+  if (has(state, 'duplicateChildren')) markDuplicates(state, calls);
+  return admitSteps(
     state,
-    planned.flatMap(({ known, child }) => (known === undefined && child) || []),
+    calls.flatMap(({ duplicateOf, child }) => (duplicateOf === undefined && child) || []),
   );
+}
+
+/** Finds the duplicates before any message is evicted, as a publish does. */
+function markDuplicates(state: QueueState, calls: readonly Planned[]): void {
+  const byTopic = new Map<Topic, Planned[]>();
+  for (const call of calls) {
+    const target = call.child && state.topics.get(call.child.topic);
+    if (target && byTopic.get(target)?.push(call) === undefined) byTopic.set(target, [call]);
+  }
+  for (const [target, inTarget] of byTopic) {
+    const messages = inTarget.flatMap(({ child }) => child?.message ?? []);
+    for (const { position, sequence } of deduplicate(state, target, messages).repeated) {
+      const call = inTarget[position];
+      if (call !== undefined) call.duplicateOf = sequence;
+    }
+  }
+}
 
 function applyUpdate(state: QueueState, owner: Owner, update: Planned): StepId {
   const { kind, known, result, failure, durationMs = 0 } = update;
@@ -316,11 +339,13 @@ function addStep(state: QueueState, owner: Owner, update: Planned): StepId {
 function addChild(
   state: QueueState,
   owner: Owner,
-  { name, digest }: Planned,
+  { name, digest, duplicateOf }: Planned,
   { target, message }: { readonly target: Topic; readonly message: IncomingMessage },
 ): StepId {
-  const [duplicate] = deduplicate(state, target, [message]).repeated;
-  const sequence = duplicate?.sequence ?? target.lastSequence + 1;
+  const duplicate = has(state, 'duplicateChildren')
+    ? duplicateOf
+    : deduplicate(state, target, [message]).repeated[0]?.sequence;
+  const sequence = duplicate ?? target.lastSequence + 1;
   const step = newDurableStep(name, target, sequence, { kind: 'call', startedAt: state.at });
   const id = state.flows.append(owner.flow, step, digest);
   if (duplicate === undefined) {

@@ -1,4 +1,5 @@
 // The commands that add steps to a durable job.
+import { has } from '@rrmq/contract/features';
 import type { RecordSteps, StepUpdate } from '../commands/record-steps.ts';
 import type { Signal } from '../commands/signal.ts';
 import { JOB_STEPS_MAX, STEP_NAME_BYTES_MAX } from '../limits.ts';
@@ -18,7 +19,7 @@ import {
 } from './flow-steps.ts';
 import { runFlowTasks } from './flows.ts';
 import { type ModelMessage, originalOf, shortened } from './model-message.ts';
-import { addNew, admitSteps, findDuplicate, scheduleIn } from './publishing.ts';
+import { addNew, admitSteps, deduplicate, findDuplicate, scheduleIn } from './publishing.ts';
 import { inheritSchedule, noteReached } from './scheduled-jobs.ts';
 import { leaseOf, oneByOne, rememberSettlement, saveFirstDelivery } from './settling.ts';
 import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
@@ -69,11 +70,12 @@ export function recordSteps(
       return recorded(before, steps, true);
     return refused(how === 'cancelled' ? how : 'lease-lost');
   }
-  const refusal = admit(state, before, steps);
+  const updates = withDuplicates(state, before, steps);
+  const refusal = admit(state, before, updates);
   if (refusal !== undefined) return refusal;
   const flow = before ?? createFlow(state, { topic, held });
   const isCurrent = command.lastOrder === undefined || command.lastOrder === flow.job?.lastOrder;
-  for (const update of steps) applyUpdate(state, flow, { topic, held }, update);
+  for (const update of updates) applyUpdate(state, flow, { topic, held }, update);
   const suspends = command.suspend === true && isCurrent && mustWait(flow, steps);
   if (suspends && flow.job) {
     flow.job.isSuspended = true;
@@ -101,10 +103,36 @@ function recorded(flow: ModelFlow, updates: readonly Named[], suspended: boolean
   return { ok: true, kind: 'steps-recorded', flow: flow.number, positions, suspended };
 }
 
-function admit(
+type Update = StepUpdate & { readonly duplicateOf?: number | undefined };
+
+/** Marks each new call whose message a publish of all children to the same topic would drop. */
+function withDuplicates(
   state: ReferenceState,
   flow: ModelFlow | undefined,
   updates: readonly StepUpdate[],
+): Update[] {
+  return updates.map((update) => {
+    const target = state.topics.find(({ name }) => name === update.child?.topic);
+    if (target === undefined || !has(state, 'duplicateChildren')) return update;
+    const calls = updates.filter(
+      (each) => each.child?.topic === target.name && !findStep(flow, each),
+    );
+    const { repeated } = deduplicate(
+      state,
+      target,
+      calls.flatMap(({ child }) => child?.message ?? []),
+    );
+    return {
+      ...update,
+      duplicateOf: repeated.find(({ position }) => calls[position] === update)?.sequence,
+    };
+  });
+}
+
+function admit(
+  state: ReferenceState,
+  flow: ModelFlow | undefined,
+  updates: readonly Update[],
 ): Refused | undefined {
   for (const { kind, name, child } of updates) {
     const known = findStep(flow, { kind, name });
@@ -116,12 +144,12 @@ function admit(
     return refused('too-many-steps');
   const children = admitSteps(
     state,
-    added.flatMap(({ child }) => child ?? []),
+    added.flatMap(({ child, duplicateOf }) => (child && !duplicateOf ? child : [])),
   );
   return 'code' in children ? children : undefined;
 }
 
-function applyUpdate(state: ReferenceState, flow: ModelFlow, job: Job, update: StepUpdate): void {
+function applyUpdate(state: ReferenceState, flow: ModelFlow, job: Job, update: Update): void {
   const { kind, result, failure, durationMs = 0 } = update;
   const known = findStep(flow, update);
   if (!failure && (!known || mayRunAgain(known))) job.held.failures = 0;
@@ -142,7 +170,7 @@ function startStep(
   state: ReferenceState,
   flow: ModelFlow,
   job: Job,
-  { name, kind, durationMs, child }: StepUpdate,
+  { name, kind, durationMs, child, duplicateOf }: Update,
 ): ModelStep {
   const until = kind === 'run' || durationMs === undefined ? undefined : state.at + durationMs;
   const step = append(flow, job, name, { kind, startedAt: state.at, until });
@@ -151,7 +179,7 @@ function startStep(
   if (child === undefined || target === undefined) return step;
   step.topic = target;
   flow.topics.add(target.name);
-  const duplicate = findDuplicate(state.at, target, child.message.dedupId);
+  const duplicate = duplicateOf ?? findDuplicate(state.at, target, child.message.dedupId);
   if (duplicate === undefined) {
     const message = inheritSchedule(state, job.topic, job.held, child.message);
     const fields = {

@@ -93,7 +93,7 @@ function rememberProducer(
  * Filters out duplicates. A message is a duplicate if its dedup ID is already known to the topic or is used by an
  * earlier message in the publish.
  */
-function deduplicate(
+export function deduplicate(
   { at }: ReferenceState,
   topic: ReferenceTopic,
   messages: readonly NewMessage[],

@@ -59,6 +59,19 @@ describeRules('a durable job', (start) => {
     expect([resultOf(t, 1), t.stats('u').published]).toEqual(['1', 1]);
   });
 
+  it.each(['drop-oldest', 'dead-letter', 'reject'] as const)(
+    'needs no room for a duplicate child, with overflow %s',
+    async (overflow) => {
+      const t = await leased();
+      t.update({ limits: { maxMessages: 2, overflow } }, 'u');
+      t.publishTo('u', { text: 'old', dedupId: 'a' });
+      const calls = ['a', 'b', 'b'].map((dedupId, at) => call(`child ${at}`, { dedupId }));
+      expect(t.record('job', calls).ok).toBe(true);
+      expect(t.states('u')).toEqual({ old: 'ready', 'child 1': 'ready' });
+      expect(t.flows.step(1, 3)).toMatchObject({ state: 'removed', sequence: 2 });
+    },
+  );
+
   it('records steps only while it holds its lease', async () => {
     const t = await leased({ leaseMs: 1000 });
     expect(t.pass(1000).record('job', [step('a')])).toEqual({ ok: false, code: 'lease-lost' });
