@@ -179,7 +179,7 @@ function startStep(
   if (child === undefined || target === undefined) return step;
   step.topic = target;
   flow.topics.add(target.name);
-  const duplicate = duplicateOf ?? findDuplicate(state.at, target, child.message.dedupId);
+  const duplicate = duplicateOf ?? findDuplicate(state, target, child.message.dedupId);
   if (duplicate === undefined) {
     const message = inheritSchedule(state, job.topic, job.held, child.message);
     const fields = {

@@ -94,7 +94,7 @@ function rememberProducer(
  * earlier message in the publish.
  */
 export function deduplicate(
-  { at }: ReferenceState,
+  state: ReferenceState,
   topic: ReferenceTopic,
   messages: readonly NewMessage[],
 ): { fresh: NewMessage[]; repeated: Repeated[] } {
@@ -103,7 +103,7 @@ export function deduplicate(
   for (const [position, message] of messages.entries()) {
     const { dedupId } = message;
     const earlier = fresh.findIndex((each) => dedupId !== undefined && each.dedupId === dedupId);
-    const known = findDuplicate(at, topic, dedupId);
+    const known = findDuplicate(state, topic, dedupId);
     if (earlier !== -1) {
       repeated.push({ position, sequence: topic.lastSequence + 1 + earlier });
     } else if (known !== undefined) {
@@ -117,7 +117,7 @@ export function deduplicate(
 
 /** Returns the original sequence of the job that reserves a dedup ID. */
 export function findDuplicate(
-  at: number,
+  { at, version }: ReferenceState,
   topic: ReferenceTopic,
   dedupId: string | undefined,
 ): number | undefined {
@@ -128,7 +128,7 @@ export function findDuplicate(
     if (at < known.until)
       return known.sequence > topic.forgottenThrough ? known.sequence : undefined;
   }
-  const [newest] = [...topic.held, ...topic.completed]
+  const [newest] = [...topic.held, ...(has(version, 'reservedReruns') ? [] : topic.completed)]
     .filter(({ message }) => {
       const original = originalOf(topic.number, message);
       return original.topicNumber === topic.number && original.dedupId === dedupId;

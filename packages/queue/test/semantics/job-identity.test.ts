@@ -21,6 +21,25 @@ describeRules('a job', (start) => {
   });
 
   it.each([
+    [12, []],
+    [13, [{ position: 0, sequence: 1 }]],
+  ])(
+    'reserves its dedup ID beside newer completed jobs from version 13 on (version %i)',
+    async (version, repeated) => {
+      const deadLetterTo = { topic: 'u', restartTtl: false };
+      const t = await start({ deadLetterTo, dedupMs: 0, retention: { maxMessages: 9 } }, version);
+      t.create('u');
+      for (const text of [JOB, { ...JOB, text: 'second' }, 'other', { ...JOB, text: 'third' }])
+        t.bury(text);
+      t.run({ kind: 'start-move', topic: 'u' });
+      t.advance();
+      t.receive(4);
+      for (const text of ['second', 'third']) t.ack(text);
+      expect(t.publish(JOB)).toMatchObject({ repeated });
+    },
+  );
+
+  it.each([
     [11, []],
     [12, [{ position: 0, sequence: 1 }]],
   ])(

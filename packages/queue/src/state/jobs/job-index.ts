@@ -127,6 +127,9 @@ const prefixOf = (slot: number, hash: number): string =>
 const keyOf = (slot: number, hash: number, position: number): string =>
   prefixOf(slot, hash) + u64Text(POSITION_END - position);
 
+/** Keeps a search for an unfinished job to a few milliseconds. Changing this number needs a new cluster version. */
+const SEEKS_MAX = 256;
+
 /** The `jobIndex` rows of all slots. */
 export class JobIndex {
   readonly #rows: Rows;
@@ -181,6 +184,23 @@ export class JobIndex {
       after = row.key;
       yield POSITION_END - lastU64Of(row.key);
     }
+  }
+
+  /**
+   * Returns the highest sequence that may match a term and is a live message or a dead letter. The search alternates
+   * between the entries of the term and the lists, so it skips each series of completed messages in one step.
+   */
+  findOpen({ slot }: IndexOwner, term: string): number | undefined {
+    const lists = prefixOf(slot, 0);
+    for (let before = POSITION_END, left = SEEKS_MAX; left > 0; left -= 1) {
+      const [entry] = this.find(slot, term, before);
+      const list = entry && this.#rows.next(keyOf(slot, 0, entry + 1), endOf(lists));
+      if (!list) break;
+      const open = POSITION_END - lastU64Of(list.key);
+      if (open === entry) return open;
+      before = open + 1;
+    }
+    return undefined;
   }
 
   #listOf({ slot, index }: IndexOwner, sequence: number): Buffer | undefined {

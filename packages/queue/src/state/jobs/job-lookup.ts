@@ -1,4 +1,5 @@
 // Finds a job by the ID or the dedup ID that it was published with, wherever it is now.
+import { has } from '@rrmq/contract/features';
 import { ByteReader } from '../../bytes/byte-reader.ts';
 import type { JobId } from '../../message/job-fields.ts';
 import { jobFieldsIn } from '../../message/message-encoding.ts';
@@ -52,7 +53,8 @@ function findByDedupId(state: QueueState, name: string, dedupId: string): JobId 
   const home = state.topics.get(name);
   if (home === undefined) return undefined;
   const { number: topicNumber } = home;
-  const reserved = state.dedup.find(home.slot, dedupId, state.at);
+  const reserved =
+    state.dedup.find(home.slot, dedupId, state.at) ?? findRerunWith(state, home, dedupId);
   if (reserved !== undefined) return { topicNumber, sequence: reserved };
   const term = Term.dedupId(topicNumber, dedupId);
   const stored = locationsOf(state, home).flatMap((topic) => findIndexed(state, topic, term) ?? []);
@@ -70,7 +72,10 @@ export function findRerunWith(
   dedupId: string,
 ): number | undefined {
   if ((topic.index?.linkedThrough ?? 0) === 0) return undefined;
-  const [newest] = state.jobIndex.find(topic.slot, Term.dedupId(topic.number, dedupId));
+  const term = Term.dedupId(topic.number, dedupId);
+  const [newest] = has(state, 'reservedReruns')
+    ? [state.jobIndex.findOpen(topic, term)]
+    : state.jobIndex.find(topic.slot, term);
   if (newest === undefined || !state.jobIndex.isLinked(topic, newest)) return undefined;
   const head = topic.live.find(newest)?.head();
   const job = head === undefined ? topic.dead.find(newest)?.message.job : jobFieldsIn(head);
