@@ -1,4 +1,5 @@
 // Moves live messages to another topic, where they become new messages.
+import { has } from '@rrmq/contract/features';
 import { type DeliveryHistory, withShortReasons } from '../message/delivery-history.ts';
 import { type JobFields, type Origin, hasJobFields } from '../message/job-fields.ts';
 import type { Message, MessageMeta } from '../message/message.ts';
@@ -68,7 +69,9 @@ export function moveToDeadLetterTopic(
     topic: topic.name,
     deliveries: first.deliveries + history.deliveries,
     firstDeliveredAt: first.firstDeliveredAt ?? firstDeliveredAt,
-    reason: withShortReasons(history).events.at(-1)?.reason ?? '',
+    reason:
+      (has(state, 'longOriginReasons') ? history : withShortReasons(history)).events.at(-1)
+        ?.reason ?? '',
   };
   const { ttlMs } = target.settings;
   const ageMs = deadLetterTo?.restartTtl === true ? 0 : Math.max(state.at - origin.publishedAt, 0);

@@ -25,6 +25,7 @@ import {
   JOB_STEPS_MAX,
   KEY_BYTES_MAX,
   REASON_BYTES_MAX,
+  STACK_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
   TYPED_ATTRIBUTES_BYTES_MAX,
 } from '../limits.ts';
@@ -73,7 +74,7 @@ export interface Origin {
   /** Number of deliveries in all earlier topics. */
   readonly deliveries: number;
   readonly firstDeliveredAt: number | undefined;
-  /** The start of the reason for the last failure. May be empty. */
+  /** The reason for the last failure, or only its start without `longOriginReasons`. May be empty. */
   readonly reason: string;
 }
 
@@ -145,7 +146,7 @@ const ORIGIN = struct<Origin>({
   publishedAt: U64,
   deliveries: U64,
   firstDeliveredAt: U64_OR_NONE,
-  reason: textWithin(0, REASON_BYTES_MAX),
+  reason: textWithin(0, STACK_BYTES_MAX),
 });
 
 const STEP_REF = struct<StepRef>({ flow: u64From(1), position: STEP_POSITION, name: STEP_NAME });
@@ -203,6 +204,8 @@ export function messagesFeature(messages: Messages): Feature {
   let newest: Feature = 'base';
   for (const { job } of messages) {
     if (job === undefined) continue;
+    if (job.origin && Buffer.byteLength(job.origin.reason) > REASON_BYTES_MAX)
+      newest = newerFeature(newest, 'longOriginReasons');
     for (const [name, feature] of FIELD_FEATURES) {
       if (job[name] !== undefined) newest = newerFeature(newest, feature);
     }

@@ -404,7 +404,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'message':
       return messagesFeature([value]);
     case 'dead':
-      return value.timing ? 'jobIdentity' : messagesFeature([value.message]);
+      return newerFeature(value.timing ? 'jobIdentity' : 'base', messagesFeature([value.message]));
     case 'completed':
       return messagesFeature(value.map(({ message }) => message));
     case 'attempt':

@@ -1,4 +1,5 @@
 // Dead-letter topics and move tasks.
+import { has } from '@rrmq/contract/features';
 import type { CancelMove, StartMove } from '../commands/moves.ts';
 import type { Redrive } from '../commands/redrive.ts';
 import { MOVES_KEPT_MAX } from '../limits.ts';
@@ -58,12 +59,13 @@ export function moveToDeadLetterTopic(
   if (to === undefined || job?.step !== undefined || checkAdmission(to, held)) return false;
   if (hasDeadChildren(state, held)) return false;
   const first = job?.origin ?? { topicNumber: from.number, sequence, publishedAt };
+  const reason = held.history.at(-1)?.reason ?? '';
   const origin: Origin = {
     ...first,
     topic: from.name,
     deliveries: (job?.origin?.deliveries ?? 0) + held.deliveries,
     firstDeliveredAt: job?.origin?.firstDeliveredAt ?? held.firstDeliveredAt,
-    reason: shortened(held.history.at(-1)?.reason ?? ''),
+    reason: has(state, 'longOriginReasons') ? reason : shortened(reason),
   };
   from.counts.deadLettered += 1;
   move(state, held, { from, to, origin, ageMs: restartTtl ? 0 : state.at - origin.publishedAt });

@@ -40,6 +40,21 @@ describeRules('a job', (start) => {
   );
 
   it.each([
+    [12, 512],
+    [13, 4096],
+  ])(
+    'at version %i, takes %i bytes of its failure reason to a dead-letter topic',
+    async (version, bytes) => {
+      const t = await start({ deadLetterTo: { topic: 'u', restartTtl: false } }, version);
+      t.create('u');
+      t.publish('job');
+      t.receive();
+      t.reject('job', { reason: 'x'.repeat(4096) });
+      expect(t.message('job', 'u').message.job?.origin?.reason).toHaveLength(bytes);
+    },
+  );
+
+  it.each([
     [11, []],
     [12, [{ position: 0, sequence: 1 }]],
   ])(
