@@ -171,11 +171,16 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
     return refused(how === SettledAs.cancelled ? 'cancelled' : 'lease-lost');
   }
   const before = ownFlow === undefined ? undefined : state.flows.find(ownFlow);
-  const refusal = checkPlan(planned, before) ?? admitChildren(state, planned);
+  const calls = planned.filter(({ known, child }) => known === undefined && child !== undefined);
+  const refusal = checkPlan(planned, before) ?? admitChildren(state, calls);
   if (refusal !== undefined) return refusal;
   const owner = { topic, sequence, flow: ownFlow ?? createOwnFlow(state, topic, sequence) };
   // Making room can evict an earlier child, so this is read afterward.
   const lastOrder = command.suspend && state.flows.find(owner.flow)?.job?.lastOrder;
+  state.flows.addTopics(
+    owner.flow,
+    calls.flatMap(({ child }) => child?.topic ?? []),
+  );
   const ids = planned.map((update) => applyUpdate(state, owner, update));
   state.dirty.touched(topic);
   state.outcomes?.changed?.(0, owner.flow);
@@ -244,8 +249,7 @@ function checkPlan(planned: readonly Planned[], flow: FlowRow | undefined): Refu
   return (flow?.size ?? 1) - 1 + added > JOB_STEPS_MAX ? refused('too-many-steps') : undefined;
 }
 
-function admitChildren(state: QueueState, planned: readonly Planned[]): Refused | undefined {
-  const calls = planned.filter(({ known, child }) => known === undefined && child !== undefined);
+function admitChildren(state: QueueState, calls: readonly Planned[]): Refused | undefined {
   if (calls.length === 0) return undefined;
   if (has(state, 'duplicateChildren')) markDuplicates(state, calls);
   return admitSteps(

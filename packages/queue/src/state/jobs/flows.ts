@@ -29,7 +29,6 @@ import {
   type TaskId,
   failuresOf,
   flowStateOf,
-  hasMessage,
 } from './flow-rows.ts';
 import { type IndexRow, JobIndex, Term, indexEntry } from './job-index.ts';
 
@@ -189,19 +188,25 @@ export class Flows {
     };
   }
 
-  /** Appends a live step to the flow of a durable job. */
+  /** Appends a live step to the flow of a durable job. For a child, the caller must also call `addTopics`. */
   append(flow: number, step: StepRow, digest: Buffer): StepId {
     const { id, row } = this.reserve(flow, digest);
     // The flow has the state of its job, which a new step does not change.
     this.update(flow, row, row);
     this.updateStep(id, step, true);
-    const topics = hasMessage(step) ? this.topicsOf(flow) : undefined;
-    if (topics?.includes(step.topic) === false)
+    return id;
+  }
+
+  /** Adds the topics of new children. This rewrites the whole list, so pass all children of a command at once. */
+  addTopics(flow: number, added: readonly string[]): void {
+    if (added.length === 0) return;
+    const known = this.topicsOf(flow);
+    const all = [...new Set([...known, ...added])];
+    if (all.length > known.length)
       this.#rows.put(
         this.#stepKey({ flow, position: 0 }, StepPart.topics),
-        toBytes(FLOW_TOPICS, [...topics, step.topic]),
+        toBytes(FLOW_TOPICS, all),
       );
-    return id;
   }
 
   topicsOf(flow: number): readonly string[] {
