@@ -6,7 +6,11 @@ import { brokenPromises } from './support/job-rules.ts';
 import { Life, type LifeEvent } from './support/life.ts';
 import { someLongHistories } from './support/some-completions.ts';
 import { someConditionalSteps } from './support/some-conditions.ts';
-import { someDurableHistories, someDurableSteps } from './support/some-durable-jobs.ts';
+import {
+  someDurableHistories,
+  someDurableSteps,
+  someResumedSteps,
+} from './support/some-durable-jobs.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someMovingSteps } from './support/some-moves.ts';
 import { someSteps } from './support/some-steps.ts';
@@ -126,7 +130,7 @@ describe('the machine', () => {
   );
 
   it('matches the model for conditional changes and paused restores', async () => {
-    const histories = someLife(someConditionalSteps);
+    const histories = someLife(fc.oneof(someConditionalSteps, someResumedSteps));
     await fc.assert(
       fc.asyncProperty(histories, async ([steps, events]) =>
         compare([RAISE, ...steps], events, true),

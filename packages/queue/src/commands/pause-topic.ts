@@ -1,3 +1,4 @@
+import { releaseTimers } from '../lifecycle/step-timers.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 
@@ -40,6 +41,7 @@ export const PAUSE_TOPIC: CommandDefinition<PauseTopic> = {
   apply: onTopic((state, topic, command) => {
     const { publishing = topic.paused.publishing, receiving = topic.paused.receiving } = command;
     // An explicit pause or resume of receiving replaces the pause of a restore.
+    if (topic.paused.byRestore && command.receiving !== undefined) releaseTimers(state, [topic]);
     topic.paused =
       command.receiving === undefined ? { ...topic.paused, publishing } : { publishing, receiving };
     state.dirty.touched(topic);

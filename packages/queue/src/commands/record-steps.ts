@@ -23,6 +23,7 @@ import { finishStep } from '../lifecycle/job-outcomes.ts';
 import { admitSteps, createOwnFlow, newDurableStep } from '../lifecycle/new-steps.ts';
 import { inheritSchedule } from '../lifecycle/scheduled-jobs.ts';
 import { changeStep } from '../lifecycle/step-changes.ts';
+import { startTimer } from '../lifecycle/step-timers.ts';
 import {
   addMessage,
   delayMessage,
@@ -331,11 +332,7 @@ function addStep(state: QueueState, owner: Owner, update: Planned): StepId {
   const until = durationMs === undefined ? undefined : at + durationMs;
   const step = newDurableStep(name, owner.topic, owner.sequence, { kind, startedAt: at, until });
   const id = flows.append(owner.flow, step, digest);
-  if (until !== undefined)
-    flows.updateStep(id, {
-      ...step,
-      timer: flows.queue(until, { kind: 'timer', flow: id.flow, next: id.position }),
-    });
+  startTimer(state, id, step);
   return id;
 }
 

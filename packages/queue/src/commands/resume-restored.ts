@@ -1,8 +1,10 @@
 import { U64, listOf, struct, u32Within } from '../bytes/layout.ts';
+import { releaseTimers } from '../lifecycle/step-timers.ts';
 import { RESUMED_MAX } from '../limits.ts';
 import type { QueueResult } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { SCHEDULE_NAME, TIME_OR_NONE } from '../state/schedules.ts';
+import type { Topic } from '../state/topics/topic.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { defineCommand } from './definition.ts';
 import type { PauseSchedule } from './schedules.ts';
@@ -38,14 +40,16 @@ export const RESUME_RESTORED = defineCommand<ResumeRestored>({
 });
 
 function resumeRestored(state: QueueState, { topics, schedules }: ResumeRestored): QueueResult {
-  let steps = 0;
+  const resumed: Topic[] = [];
   for (const name of topics) {
     const topic = state.topics.get(name);
     if (topic?.paused.byRestore !== true) continue;
     topic.paused = { publishing: topic.paused.publishing, receiving: false };
     state.dirty.touched(topic);
-    steps += 1;
+    resumed.push(topic);
   }
+  releaseTimers(state, resumed);
+  let steps = resumed.length;
   for (const { name, version, nextAt } of schedules) {
     const found = state.schedules.find(name);
     if (found?.pausedByRestore !== true || found.version !== version) continue;

@@ -2,6 +2,7 @@ import { findOpen } from '../lifecycle/cancellation.ts';
 import { runFlowTasks } from '../lifecycle/flow-tasks.ts';
 import { completeStep } from '../lifecycle/job-outcomes.ts';
 import { createOwnFlow, newDurableStep } from '../lifecycle/new-steps.ts';
+import { isTimerHeld } from '../lifecycle/step-timers.ts';
 import { JOB_STEPS_MAX } from '../limits.ts';
 import { JOB_ID, STEP_NAME } from '../message/job-fields.ts';
 import { type QueueResult, refused } from '../results/result.ts';
@@ -49,8 +50,9 @@ function signal(
     ownFlow === undefined || position === undefined ? undefined : { flow: ownFlow, position };
   const step = known && state.flows.step(known);
   if (step?.hasResult === true) return { ok: true, kind: 'changed', created: false };
-  if (completed !== undefined || (step?.durable?.until ?? Infinity) <= state.at)
-    return refused('signal-too-late');
+  const hasTimedOut =
+    step && (step.durable?.until ?? Infinity) <= state.at && !isTimerHeld(state, step);
+  if (completed !== undefined || hasTimedOut) return refused('signal-too-late');
   const flow = ownFlow ?? createOwnFlow(state, topic, sequence);
   if (known === undefined && (state.flows.find(flow)?.size ?? 0) > JOB_STEPS_MAX)
     return refused('too-many-steps');

@@ -13,6 +13,7 @@ import { chargeMessage } from './budget.ts';
 import { cancelMessage } from './cancellation.ts';
 import { republishDeadLetter } from './dead-letter.ts';
 import { finishStep } from './job-outcomes.ts';
+import { endTimer } from './step-timers.ts';
 import { endWait } from './transitions.ts';
 
 /** Runs a task until the budget is used up, and returns its remaining work. */
@@ -58,13 +59,6 @@ function visitSteps(
     }
     visit(id, step);
   }
-}
-
-/** Completes a sleep, or a wait for a signal, without a result. */
-function endTimer(state: QueueState, id: StepId): undefined {
-  const step = state.flows.step(id);
-  if (step?.status === 'live')
-    finishStep(state, id, { ...step, timer: undefined }, { status: 'completed' });
 }
 
 /** Makes a suspended job ready. */

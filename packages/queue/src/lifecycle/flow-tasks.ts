@@ -13,6 +13,7 @@ import { holdStep, releaseHeldSteps } from './held-steps.ts';
 import { removeStep } from './job-outcomes.ts';
 import { pendingTimingOf } from './reruns.ts';
 import { endRetention } from './step-changes.ts';
+import { isTimerHeld, startTimer } from './step-timers.ts';
 import { endWait, leaveState } from './transitions.ts';
 import { keepFlow } from './waiters.ts';
 
@@ -46,7 +47,7 @@ function run(state: QueueState, task: FlowTask): FlowTask | undefined {
     case 'delete':
       return deleteFlow(state, task);
     case 'scan':
-      return endStepsOfDeletedTopics(state, task);
+      return scanSteps(state, task);
     default:
       return runDurableTask(state, task);
   }
@@ -115,8 +116,8 @@ function deleteFlow(state: QueueState, task: FlowTask): FlowTask | undefined {
   }
 }
 
-/** Visits every step of every flow that may have a stored message. Topics with steps are rarely deleted, so there is no index. */
-function endStepsOfDeletedTopics(state: QueueState, task: FlowTask): FlowTask | undefined {
+/** Visits every step of every flow that may be open. Topics with steps are rarely deleted or restored, so there is no index. */
+function scanSteps(state: QueueState, task: FlowTask): FlowTask | undefined {
   const { flows, budget } = state;
   const flow = flows.before(task.flow + 1);
   if (flow === undefined) return undefined;
@@ -130,6 +131,7 @@ function endStepsOfDeletedTopics(state: QueueState, task: FlowTask): FlowTask | 
     budget.left -= position > first ? 1 : 0;
     const id = { flow: number, position };
     const step = flows.step(id);
+    if (step !== undefined && !isTimerHeld(state, step)) startTimer(state, id, step);
     if (step === undefined || !hasMessage(step) || topicByNumber(state, step.topicNumber)) continue;
     removeStep(state, id, 'topic-deleted');
     if (position === 0) endRetention(state, number);

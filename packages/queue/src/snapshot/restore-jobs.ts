@@ -35,6 +35,7 @@ export class JobRestorer {
       flows,
       topicsCreated: progress.source.topicsCreated,
       allowsSkippedFlows: has(this.#state, 'skippedIds'),
+      allowsHeldTimers: has(this.#state, 'heldTimers'),
       allowsOrphans: has(this.#state, 'orphanedSteps'),
       allowsDurableJobs: has(this.#state, 'durableSteps'),
       topic: (number) => {

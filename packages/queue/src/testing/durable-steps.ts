@@ -12,6 +12,7 @@ import {
   completeStep,
   countSteps,
   failStep,
+  isHeld,
   ownStepOf,
   queueTask,
   setStatus,
@@ -249,7 +250,10 @@ export function signal(state: ReferenceState, topic: ReferenceTopic, command: Si
   const before = ownStepOf(state, held)?.flow;
   const known = findStep(before, command);
   if (known?.result !== undefined) return { ok: true, kind: 'changed', created: false };
-  if ('completion' in held || (known?.durable?.until ?? Infinity) <= state.at)
+  if (
+    'completion' in held ||
+    (known && !isHeld(state, known) && (known.durable?.until ?? Infinity) <= state.at)
+  )
     return refused('signal-too-late');
   const flow = before ?? createFlow(state, { topic, held });
   if (!known && flow.steps.length > JOB_STEPS_MAX) return refused('too-many-steps');

@@ -133,7 +133,14 @@ export function queueRelease(state: ReferenceState, flow: ModelFlow): void {
     queueTask(state, { at: state.at, kind: 'release', flow });
 }
 
-const findTask = ({ flowTasks }: ReferenceState, kind: 'timer' | 'wake', step: ModelStep) =>
+/** Returns whether a paused restore keeps the sleep or the timeout of a step from ending. */
+export const isHeld = (state: ReferenceState, { status, topic }: ModelStep): boolean =>
+  has(state, 'heldTimers') &&
+  status === 'live' &&
+  state.topics.includes(topic) &&
+  topic.paused.byRestore === true;
+
+export const findTask = ({ flowTasks }: ReferenceState, kind: 'timer' | 'wake', step: ModelStep) =>
   flowTasks.find((task) => task.kind === kind && task.step === step);
 
 export function cancelTask(state: ReferenceState, kind: 'timer' | 'wake', step: ModelStep): void {

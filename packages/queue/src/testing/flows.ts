@@ -9,8 +9,10 @@ import {
   completeStep,
   countSteps,
   endRetention,
+  findTask,
   hasMessage,
   isDeadChild,
+  isHeld,
   isOpen,
   ownStepOf,
   queueRelease,
@@ -98,6 +100,13 @@ export function cancelFlow(state: ReferenceState, command: CancelFlow): QueueRes
 export function endStepsOf(state: ReferenceState, { hasSteps }: ReferenceTopic): void {
   if (!hasSteps || state.flows.size + state.flowTasks.length === 0) return;
   queueTask(state, { at: state.at, kind: 'scan', flow: state.flowsCreated, position: 0 });
+}
+
+/** Starts the search for held timers. Call this before the topics are resumed. */
+export function releaseTimers(state: ReferenceState, topics: readonly ReferenceTopic[]): void {
+  if (!has(state, 'heldTimers') || state.flows.size + state.flowTasks.length === 0) return;
+  if (topics.some(({ hasSteps, paused }) => hasSteps && paused.byRestore))
+    queueTask(state, { at: 0, kind: 'scan', flow: state.flowsCreated, position: 0 });
 }
 
 /** Runs the tasks that are due until the budget is used up. */
@@ -200,7 +209,7 @@ function runDurableTask(state: ReferenceState, task: Extract<FlowTask, { step: M
   if (next && (kind === 'close' || kind === 'redrive-children'))
     state.flowTasks.unshift({ ...task, step: next });
   const exists = state.topics.includes(step.topic);
-  if (kind === 'timer') completeStep(state, step);
+  if (kind === 'timer' && !isHeld(state, step)) completeStep(state, step);
   if (kind === 'close' && isOpen(step))
     closeStep(state, step, exists && own.status !== 'completed');
   if (kind === 'redrive-parent' && exists && own.isSkipped) redriveStep(state, own);
@@ -232,6 +241,14 @@ function scan(state: ReferenceState, task: TaskOf<'scan'>): boolean {
     state.flowTasks.unshift({ ...task, flow: number, position: position + 1 });
   else if (number > 1) state.flowTasks.unshift({ ...task, flow: number - 1, position: 0 });
   const step = steps[position];
+  const at = step?.durable?.until;
+  if (
+    at !== undefined &&
+    step?.status === 'live' &&
+    !isHeld(state, step) &&
+    !findTask(state, 'timer', step)
+  )
+    queueTask(state, { at, kind: 'timer', step });
   if (step === undefined || !hasMessage(step) || state.topics.includes(step.topic)) return true;
   if (isOpen(step)) removeStep(state, step, 'was deleted with its topic');
   if (position === 0) endRetention(state, flow);

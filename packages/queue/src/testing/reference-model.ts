@@ -33,7 +33,14 @@ import { stepOfReview } from './key-review.ts';
 import { changeMessage } from './changing.ts';
 import { cancelRedrive, describeTasks, purge, redrive } from './background-tasks.ts';
 import { replay } from './completing.ts';
-import { cancelFlow, endStepsOf, finishFlowTasks, publishFlow, runFlowTasks } from './flows.ts';
+import {
+  cancelFlow,
+  endStepsOf,
+  finishFlowTasks,
+  publishFlow,
+  releaseTimers,
+  runFlowTasks,
+} from './flows.ts';
 import { cancelMove, redriveParked, startMove } from './moving.ts';
 import { publish } from './publishing.ts';
 import { pop, receive, settleAll } from './receiving.ts';
@@ -231,6 +238,7 @@ export class ReferenceModel {
       case 'delete-topic':
         return this.#delete(topic, command);
       case 'pause-topic':
+        if (command.receiving !== undefined) releaseTimers(state, [topic]);
         return pause(topic, command);
       case 'publish':
         return publish(state, topic, command);

@@ -2,6 +2,7 @@ import { has } from '@rrmq/contract/features';
 import type { ResumeRestored } from '../commands/resume-restored.ts';
 import type { SkipIds } from '../commands/skip-ids.ts';
 import type { QueueResult } from '../results/result.ts';
+import { releaseTimers } from './flows.ts';
 import { leaseEnd } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -46,6 +47,7 @@ export function resumeRestored(state: ReferenceState, command: ResumeRestored): 
   const topics = state.topics.filter(
     ({ name, paused }) => paused.byRestore && command.topics.includes(name),
   );
+  releaseTimers(state, topics);
   for (const topic of topics)
     topic.paused = { publishing: topic.paused.publishing, receiving: false };
   let steps = topics.length;

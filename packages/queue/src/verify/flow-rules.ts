@@ -42,7 +42,7 @@ function areDurableStepsValid({ job }: FlowRow, steps: readonly StepRow[]): bool
     durable !== undefined &&
     (durable.kind === 'job') === (position === 0) &&
     durable.order <= job.lastOrder &&
-    timer?.at === (status === 'live' ? durable.until : undefined);
+    (timer === undefined || (status === 'live' && timer.at === durable.until));
   const status = steps[0]?.status;
   return (
     steps.every(isValid) &&

@@ -60,6 +60,7 @@ export interface JobContext {
   readonly topicsCreated: number;
   /** Whether flow numbers may have been used although no flow was ever stored, as after a recovery. */
   readonly allowsSkippedFlows: boolean;
+  readonly allowsHeldTimers: boolean;
   /** Whether a step of a deleted topic may still be live after a dependency has failed. */
   readonly allowsOrphans: boolean;
   /** Whether a message that is not a flow step may be waiting. */
@@ -244,6 +245,7 @@ export class JobChecker {
     if (id.position < flow.size - 1) return;
     const steps = flows.steps(id.flow, flow);
     checkSteps(id.flow, flow, steps);
+    for (const each of steps) this.#checkTimer(id.flow, each);
     const isOrphan = ({ topicNumber }: StepRow): boolean =>
       this.#context.allowsOrphans && this.#context.topic(topicNumber) === undefined;
     if (needsNotification(steps, isOrphan))
@@ -297,6 +299,14 @@ export class JobChecker {
     if (task.kind !== 'notify' && task.kind !== 'scan') return;
     const verb = task.kind === 'notify' ? 'notify' : 'end';
     this.#context.updateSum(`tasks that ${verb} flow steps`, () => 0);
+  }
+
+  /** Checks that a step with a deadline has a timer, or will get one when its topic is resumed or scanned. */
+  #checkTimer(flow: number, { status, durable, timer, topicNumber }: StepRow): void {
+    if (status !== 'live' || durable?.until === undefined || timer !== undefined) return;
+    ensure(this.#context.allowsHeldTimers, `a step of flow ${flow} has no timer`);
+    if (!this.#context.topic(topicNumber)?.paused.byRestore)
+      this.#expect('tasks that end flow steps', 1);
   }
 
   #isTaskValid(task: FlowTask, id: TaskId): boolean {

@@ -24,6 +24,7 @@ export class WalkedJobs {
       rows,
       flows: new Flows(rows, flows),
       topicsCreated,
+      allowsHeldTimers: true,
       allowsSkippedFlows: true,
       allowsOrphans: true,
       allowsDurableJobs: true,

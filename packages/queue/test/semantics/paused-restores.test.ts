@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Command, VERSION_10, VERSION_5, VERSION_9 } from '@rrmq/queue';
+import { type Command, VERSION_10, VERSION_5, VERSION_9, VERSION_MAX } from '@rrmq/queue';
 import { ReferenceModel } from '@rrmq/queue/testing';
 import { chunkOf, recordsOf } from '../support/chunk-records.ts';
 import { chunksOf, machineAfter, restoreOf, run } from '../support/commands.ts';
@@ -51,6 +51,18 @@ const resumeAll = (t: Script) =>
     schedules: t.schedules().map(({ name, version }) => ({ name, version, nextAt: LATER })),
   });
 
+const APPROVE: Command = {
+  kind: 'signal',
+  topic: 't',
+  topicNumber: 1,
+  sequence: 1,
+  name: 'approval',
+  payload: Buffer.from('true'),
+};
+
+const finishOrder = (t: Script) =>
+  [1, 2, 3].map((position) => t.flows.step(1, position)?.durable?.order);
+
 const pausedSchedules = (t: Script) =>
   t.schedules().flatMap(({ name, paused }) => (paused ? name : []));
 
@@ -66,7 +78,7 @@ async function inMachine() {
     return chunksOf(target.machine);
   };
   const restore = async (isPaused: boolean) => {
-    const moment = { time: target.machine.time, version: VERSION_10, aheadMs: 0 };
+    const moment = { time: target.machine.time, version: target.machine.version, aheadMs: 0 };
     target.restore(await machineAfter([]), await backup(), moment, isPaused);
   };
   return { target, restore, backup };
@@ -83,6 +95,48 @@ describe.each([
     await restore(true);
     return { t, target, restore };
   }
+
+  /** Restores a job that waits for a signal and two sleeps, and lets all three deadlines pass. */
+  async function startOverdue() {
+    const started = await start((t) => {
+      t.run(raise(VERSION_MAX));
+      t.receive(2, { leaseMs: 1000 });
+      t.ack('b');
+      const steps = [
+        { kind: 'signal', name: 'approval', durationMs: 3000 },
+        { kind: 'sleep', name: 'long', durationMs: 2000 },
+        { kind: 'sleep', name: 'short', durationMs: 1000 },
+      ] as const;
+      t.record('a', steps, { suspend: true });
+    });
+    started.t.pass(60_000).advance();
+    return started;
+  }
+
+  it('holds sleeps and signal timeouts without any work, so that a lost signal can be sent again', async () => {
+    const { t, restore } = await startOverdue();
+    await restore(true);
+    expect([t.states(), t.nextDue()]).toEqual([{ a: 'waiting' }, undefined]);
+    expect(t.run(APPROVE)).toMatchObject({ created: true });
+    resumeAll(t);
+    t.advance();
+    expect(finishOrder(t)).toEqual([1, 3, 2]);
+    expect(t.flows.result(1, 1)?.toString()).toBe('true');
+  });
+
+  it.each([
+    ['everything', resumeAll],
+    ['their topic', (t: Script) => t.run({ kind: 'pause-topic', topic: 't', receiving: false })],
+  ])(
+    'ends overdue timers in the order of their deadlines when %s is resumed',
+    async (_name, resume) => {
+      const { t } = await startOverdue();
+      resume(t);
+      expect(t.run(APPROVE)).toEqual({ ok: false, code: 'signal-too-late' });
+      t.advance();
+      expect([finishOrder(t), t.receive()]).toEqual([[3, 2, 1], ['a']]);
+    },
+  );
 
   it('delivers nothing and runs no schedule, but accepts messages', async () => {
     const { t } = await start();

@@ -241,3 +241,16 @@ export const someDurableHistories = fc.oneof(
   someDurableSteps.map((steps) => [RAISE, ...steps]),
   withSmallBudget(someDurableSteps),
 );
+
+/** Histories that regularly resume the topics that a restore has paused. */
+export const someResumedSteps: fc.Arbitrary<Step[]> = fc
+  .tuple(someDurableHistories, fc.integer({ min: 2, max: 9 }))
+  .map(([steps, every]) =>
+    steps.flatMap((step, at): Step[] => {
+      const act: Act =
+        at % 3 === 0
+          ? run({ kind: 'pause-topic', topic: 't', receiving: false })
+          : { kind: 'resume-restored', topics: TOPICS, nextAt: undefined };
+      return at % every === 1 ? [step, { wait: 1000, act: ADVANCE }, { wait: 0, act }] : [step];
+    }),
+  );

@@ -177,7 +177,7 @@ const STATUSES = ['live', 'completed', 'dead', 'skipped', 'removed'] as const;
 export type StepStatus = (typeof STATUSES)[number];
 
 interface StepParts extends Pick<FlowStep, 'original' | 'durable'> {
-  /** The task that ends a sleep or a wait for a signal. */
+  /** The task that ends a sleep or a wait for a signal. An overdue step has none while it is held. */
   readonly timer?: TaskId | undefined;
 }
 
@@ -316,7 +316,7 @@ export type FlowTask =
   | DurableTask
   /** Deletes a flow whose retention has ended. */
   | { readonly kind: 'delete'; readonly flow: number; readonly next: number }
-  /** Ends the steps whose topic was deleted, in `flow` and all older flows. */
+  /** Ends the steps whose topic was deleted and restarts held timers, in `flow` and all older flows. */
   | { readonly kind: 'scan'; readonly flow: number; readonly next: number };
 
 /** Work on the flow of a durable job. See `lifecycle/durable-tasks.ts`. */

@@ -1,0 +1,42 @@
+// Ends sleeps and signal timeouts, unless a paused restore holds them so that lost signals can be sent again.
+import { has } from '@rrmq/contract/features';
+import type { StepRow } from '../state/jobs/flow-rows.ts';
+import type { StepId } from '../state/jobs/flows.ts';
+import { type QueueState, topicByNumber } from '../state/queue-state.ts';
+import type { Topic } from '../state/topics/topic.ts';
+import { finishStep } from './job-outcomes.ts';
+
+export const isTimerHeld = (state: QueueState, { status, topicNumber }: StepRow): boolean =>
+  status === 'live' &&
+  has(state, 'heldTimers') &&
+  topicByNumber(state, topicNumber)?.paused.byRestore === true;
+
+/** Queues the timer of a live step that has a deadline but no timer. */
+export function startTimer({ flows }: QueueState, id: StepId, step: StepRow): void {
+  const until = step.durable?.until;
+  if (until === undefined || step.status !== 'live' || step.timer !== undefined) return;
+  const timer = flows.queue(until, { kind: 'timer', flow: id.flow, next: id.position });
+  flows.updateStep(id, { ...step, timer });
+}
+
+/** Completes a sleep, or a wait for a signal, without a result. A held step only loses its timer. */
+export function endTimer(state: QueueState, id: StepId): undefined {
+  const step = state.flows.step(id);
+  if (step?.status !== 'live') return;
+  if (isTimerHeld(state, step)) state.flows.updateStep(id, { ...step, timer: undefined });
+  else finishStep(state, id, { ...step, timer: undefined }, { status: 'completed' });
+}
+
+/**
+ * Starts the search for held timers, because a restore has stopped pausing these topics. The search precedes all other
+ * tasks, so that the timers end in the order of their deadlines.
+ */
+export function releaseTimers(state: QueueState, topics: readonly Topic[]): void {
+  const { flows } = state;
+  if (
+    has(state, 'heldTimers') &&
+    flows.record.rows > 0 &&
+    topics.some(({ jobs }) => jobs?.hasSteps)
+  )
+    flows.queue(0, { kind: 'scan', flow: flows.record.created, next: 0 });
+}
