@@ -145,8 +145,12 @@ export class MoveAudit {
   #checkOrder(topic: string, deliveries: readonly Delivery[], sameKey: boolean): void {
     for (const key of new Set(deliveries.flatMap(({ message }) => message.key ?? []))) {
       const all = this.#before.filter((each) => each.topic === topic && each.message.key === key);
-      if (all.some(isHolder)) this.#fail(`the blocked key ${key} delivered a message`);
-      const ready = all.filter(({ state }) => state === 'ready').map(bodyOf);
+      // A retry may precede the rest of its batch, but no message may overtake a holder.
+      const end = all.findIndex(isHolder);
+      const ready = (end === -1 ? all : all.slice(0, end))
+        .filter(({ state }) => state === 'ready')
+        .map(bodyOf);
+      if (ready.length === 0) this.#fail(`the blocked key ${key} delivered a message`);
       const taken = deliveries.filter(({ message }) => message.key === key).map(bodyOf);
       const isLast = deliveries.at(-1)?.message.key === key;
       const countOfSameKey = isLast ? taken.length : ready.length;

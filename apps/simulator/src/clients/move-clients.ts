@@ -112,6 +112,7 @@ export function startMoveWorker(client: Client): void {
       max: random.between(1, 4),
       settle: [],
       ...(random.chance(0.6) && { sameKey: true }),
+      ...(has(view, 'batchRetries') && view.appliedIndex % 2 === 0 && { retryInBatch: true }),
       ...(random.chance(0.6) && { leaseMs: 0 }),
       ...(!view.hasSecret && { secret: Buffer.alloc(SECRET_BYTES, client.name) }),
     };

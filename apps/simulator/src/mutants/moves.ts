@@ -121,8 +121,8 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: LEASE,
-        find: 'if (terms.sameKey) lastKey',
-        replace: 'if (topic.settings.dedupStrict) lastKey',
+        find: 'if (terms.sameKey) last',
+        replace: 'if (topic.settings.dedupStrict) last',
       },
     ],
   },

@@ -40,6 +40,8 @@ export interface Receive {
   readonly leaseMs?: number;
   /** Leases the following messages of a key before those of other keys, regardless of the key's concurrency. */
   readonly sameKey?: true;
+  /** With `sameKey`, lets a message be delivered again while only later messages of its key are leased. */
+  readonly retryInBatch?: true;
   /** Marks the messages as prefetched. If their leases expire, the messages are requeued without a failure. */
   readonly prefetch?: true;
   /** Settlements for at most `MESSAGES_PER_COMMAND_MAX` earlier deliveries. */
@@ -58,10 +60,11 @@ export const RECEIVE: CommandDefinition<Receive, DecodedReceive> = {
   kind: 'receive',
   number: 10,
   effect: 'shrinks',
-  feature({ prefetch, settle, sameKey, leaseMs }) {
+  feature({ prefetch, settle, sameKey, retryInBatch, leaseMs }) {
     let feature = settlementsFeature(settle);
     if (prefetch) feature = newerFeature(feature, 'prefetchFlag');
     if (sameKey) feature = newerFeature(feature, 'sameKeyReceives');
+    if (retryInBatch) feature = newerFeature(feature, 'batchRetries');
     return leaseMs === 0 ? newerFeature(feature, 'zeroLeases') : feature;
   },
   encode: encodeReceive,
@@ -202,11 +205,11 @@ const continues = (last: MessageRun, next: MessageRun): boolean =>
   next.sequence === last.last + 1 && next.isLike(last);
 
 /** These numbers are stored on disk, so never reuse one. */
-const ReceiveFlag = { leaseMs: 1, secret: 2, prefetch: 4, sameKey: 8 } as const;
+const ReceiveFlag = { leaseMs: 1, secret: 2, prefetch: 4, sameKey: 8, retryInBatch: 16 } as const;
 
-/** Encodes `| field topic | u32 max | settlements (see settle.ts) | [flag 1: u32 lease ms] | [flag 2: secret] |`. Flags 4 and 8 have no fields. */
+/** Encodes `| field topic | u32 max | settlements (see settle.ts) | [flag 1: u32 lease ms] | [flag 2: secret] |`. The other flags have no fields. */
 function encodeReceive(command: Receive): Buffer {
-  const { topic, max, leaseMs, prefetch, sameKey, settle, secret } = command;
+  const { topic, max, leaseMs, prefetch, sameKey, retryInBatch, settle, secret } = command;
   assert(
     secret === undefined || secret.length === SECRET_BYTES,
     'a secret must be SECRET_BYTES long',
@@ -215,7 +218,8 @@ function encodeReceive(command: Receive): Buffer {
     (leaseMs === undefined ? 0 : ReceiveFlag.leaseMs) |
     (secret === undefined ? 0 : ReceiveFlag.secret) |
     (prefetch === undefined ? 0 : ReceiveFlag.prefetch) |
-    (sameKey === undefined ? 0 : ReceiveFlag.sameKey);
+    (sameKey === undefined ? 0 : ReceiveFlag.sameKey) |
+    (retryInBatch === undefined ? 0 : ReceiveFlag.retryInBatch);
   return encodeAs(RECEIVE.number, flags, (to) => {
     writeSettlements(to.field(topic).u32(max), settle);
     if (leaseMs !== undefined) to.u32(leaseMs);
@@ -227,7 +231,7 @@ type Draft = { -readonly [Field in keyof DecodedReceive]: DecodedReceive[Field] 
 
 function readReceive(reader: ByteReader, flags: number): DecodedReceive {
   const topic = TOPIC_NAME.read(reader);
-  if (flags >= 2 * ReceiveFlag.sameKey) reader.fail();
+  if (flags >= 2 * ReceiveFlag.retryInBatch) reader.fail();
   const max = reader.u32Within(0, MESSAGES_PER_COMMAND_MAX);
   const settle = readSettlements(reader);
   const command: Draft = { kind: 'receive', topic, max, settle };
@@ -238,5 +242,6 @@ function readReceive(reader: ByteReader, flags: number): DecodedReceive {
   if ((flags & ReceiveFlag.secret) !== 0) command.secret = reader.view(SECRET_BYTES);
   if ((flags & ReceiveFlag.prefetch) !== 0) command.prefetch = true;
   if ((flags & ReceiveFlag.sameKey) !== 0) command.sameKey = true;
+  if ((flags & ReceiveFlag.retryInBatch) !== 0) command.retryInBatch = true;
   return command;
 }

@@ -11,6 +11,8 @@ export interface ReceiveRequest {
   readonly leaseMs?: number;
   /** See `Receive.sameKey`. */
   readonly sameKey?: boolean;
+  /** See `Receive.retryInBatch`. It is ignored if the cluster version lacks the feature. */
+  readonly retryInBatch?: boolean;
   /**
    * Whether the consumer is prefetching. If it does not start processing a prefetched message in time, the message is
    * released without counting a failure.

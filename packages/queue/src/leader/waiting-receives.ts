@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import {
   type Group,
   type GroupStatus,
@@ -197,6 +198,8 @@ export class WaitingReceives {
       settle,
       ...leaseTerms(queue.version, leaseMs, isAhead),
       ...(waiter.request.sameKey === true && { sameKey: true }),
+      ...(waiter.request.retryInBatch === true &&
+        has(queue, 'batchRetries') && { retryInBatch: true }),
       ...(queue.hasSecret ? {} : { secret: newSecret() }),
     };
     waiter.waitList.proposed(waiter, max);

@@ -8,6 +8,7 @@ import {
   delivered,
   failed,
 } from '../message/delivery-history.ts';
+import type { MessageMeta } from '../message/message.ts';
 import type { Grant, Lease, LeaseTerms } from '../state/leases/lease-run.ts';
 import { SETTLED, leaseEnd } from '../state/leases/leases.ts';
 import { leasableIn, spendKeyRate, spendTopicRate } from '../state/limits/delivery-limits.ts';
@@ -50,10 +51,10 @@ export function leaseMessages(
   const grant = grantOf(state, topic, terms);
   const bytesMax = state.budget.limits.bytes;
   let [touched, count, bytes] = [0, 0, 0];
-  let lastKey: string | undefined;
+  let last: MessageMeta | undefined;
   while (touched < MESSAGES_PER_COMMAND_MAX && count < countMax && bytes < bytesMax) {
     const batchMax = Math.min(countMax - count, MESSAGES_PER_COMMAND_MAX - touched);
-    const sibling = lastKey === undefined ? undefined : nextOfKey(state, topic, lastKey);
+    const sibling = last && nextOfKey(state, topic, last, terms);
     const run = sibling ? undefined : topic.ready.serveRun(batchMax, bytesMax - bytes);
     if (run !== undefined) {
       leased.push(leaseRun(state, topic, grant, run));
@@ -69,7 +70,7 @@ export function leaseMessages(
     if (found === undefined) continue;
     if (found === 'nothing') break;
     leased.push(leaseOne(state, topic, grant, found));
-    if (terms.sameKey) lastKey = found.meta.key;
+    if (terms.sameKey) last = found.meta;
     count += 1;
     bytes += sizeOfReady(state, found);
   }
@@ -104,9 +105,20 @@ export function nextDeliverable(
 }
 
 /** Returns the next message of a key that the command has just delivered, ignoring the key's concurrency. */
-function nextOfKey(state: QueueState, topic: Topic, key: string): ReadyMessage | undefined {
+function nextOfKey(
+  state: QueueState,
+  topic: Topic,
+  { key, sequence }: MessageMeta,
+  { retryInBatch }: LeaseTerms,
+): ReadyMessage | undefined {
+  if (key === undefined) return undefined;
   const found = topic.keyRates.find(key)?.waits === true ? undefined : topic.ready.nextOfKey(key);
   if (found === undefined || (found.meta.expiresAt ?? Infinity) <= state.at) return undefined;
+  const { keys } = topic.ready;
+  // A retry must not take along the messages that follow the rest of its batch.
+  if (keys.find(key)?.batch?.some((each) => each > sequence && each < found.meta.sequence))
+    return undefined;
+  if (retryInBatch) keys.beginBatch(key, sequence);
   // Only a topic with limits may have several holders of one key.
   topic.limiting ??= { bucket: undefined, review: undefined };
   return found;

@@ -48,6 +48,9 @@ export class KeyRestorer {
     const blocker = ready.keys.find(name);
     ensure(key.keyNumber <= backupKeyNumbers(record), 'a key number is out of range');
     ensure(key.holders === (blocker?.holders ?? 0), 'a key has the wrong number of holders');
+    const isHolder = (sequence: number): boolean =>
+      topic.live.find(sequence)?.readHead().key === name && stateOf(topic, sequence) !== 'ready';
+    ensure(key.batch?.every(isHolder) !== false, 'a batch contains a message that is not a holder');
     this.#ledger.section.count += key.count - 1;
     if (key.turn > 0) this.#ledger.addToBalance(slot, Balance.waitingKeys, 1);
     if (key.blocked) {

@@ -410,6 +410,8 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'attempt':
       if (value.ownFlow !== undefined) return 'durableSteps';
       return value.firstDeliveredAt === undefined ? 'jobs' : 'firstDeliveryTimes';
+    case 'key':
+      return value.batch ? 'batchRetries' : 'base';
     case 'jobIndex':
       return 'jobIndex';
     case 'flow':

@@ -1,4 +1,5 @@
 import { has } from '@rrmq/contract/features';
+import type { Message } from '../message/message.ts';
 import { charge, expire, mayCopyMessage } from './budget.ts';
 import { reviewInUse } from './key-review.ts';
 import type { ModelMessage } from './model-message.ts';
@@ -7,17 +8,17 @@ import type { ReferenceTopic } from './topic.ts';
 
 /**
  * Returns the next message to deliver, after removing the expired messages and blocking the keys at a changed limit that
- * precede it. The messages of `key` come first. Reduces `left` accordingly.
+ * precede it. The messages with the key of `last` come first. Reduces `left` accordingly.
  */
 export function firstAlive(
   state: ReferenceState,
   topic: ReferenceTopic,
   left: { messages: number; bytes: number },
-  key?: string,
+  last?: Message,
 ): ModelMessage | undefined {
   while (left.messages > 0 && left.bytes > 0) {
     left.messages -= 1;
-    const sibling = key === undefined ? undefined : firstOfKey(state, topic, key);
+    const sibling = last && firstOfKey(state, topic, last);
     if (sibling !== undefined) return sibling;
     const { held, isEmpty, expiredBytes = 0 } = nextToDeliver(state, topic);
     if (held !== undefined || isEmpty) return held;
@@ -27,9 +28,13 @@ export function firstAlive(
 }
 
 /** Returns the first ready message of a key, unless it has expired or the key has reached its rate limit. */
-function firstOfKey({ at }: ReferenceState, topic: ReferenceTopic, key: string) {
-  if (topic.keyUses.get(key)?.waits === true) return undefined;
+function firstOfKey({ at }: ReferenceState, topic: ReferenceTopic, { key, sequence }: Message) {
+  if (key === undefined || topic.keyUses.get(key)?.waits === true) return undefined;
   const held = topic.held.find((each) => each.message.key === key && each.status.state === 'ready');
+  const overtaken = topic
+    .holders(key)
+    .filter((each) => each > sequence && each < (held?.message.sequence ?? 0));
+  if (topic.batchKeys.has(key) && overtaken.length > 0) return undefined;
   return (held?.message.expiresAt ?? Infinity) > at ? held : undefined;
 }
 

@@ -34,7 +34,7 @@ export function receive(
 function lease(
   state: ReferenceState,
   topic: ReferenceTopic,
-  { max, leaseMs = topic.settings.leaseMs, prefetch, sameKey }: Receive,
+  { max, leaseMs = topic.settings.leaseMs, prefetch, sameKey, retryInBatch }: Receive,
 ): Delivery[] {
   const { at, gaps, secret } = state;
   if (secret === undefined) return [];
@@ -42,8 +42,12 @@ function lease(
   const leased: ModelMessage[] = [];
   const left = { messages: MESSAGES_PER_COMMAND_MAX, bytes: state.limits.bytes };
   while (leased.length < max && topic.leasable(at) > 0) {
-    const held = firstAlive(state, topic, left, sameKey && leased.at(-1)?.message.key);
+    const last = sameKey && leased.at(-1)?.message;
+    const held = firstAlive(state, topic, left, last);
     if (held === undefined) break;
+    const { key } = held.message;
+    if (retryInBatch && key !== undefined && key === last?.key && topic.holders(key).length === 1)
+      topic.batchKeys.add(key);
     left.bytes -= sizeOf(state, held);
     topic.use(at, 1);
     topic.useKey(held.message.key, at, held.message.sequence);

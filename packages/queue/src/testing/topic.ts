@@ -129,6 +129,8 @@ export class ReferenceTopic {
   reviewing: { sequence: number; key: string; nextAt: number } | undefined;
   /** The keys that had reached a limit when they were last checked. */
   readonly #blocked = new Set<string>();
+  /** The keys whose holders include a batch that was received with `retryInBatch`. */
+  readonly batchKeys = new Set<string | undefined>();
   readonly #turns = new Map<string, number>();
   #turn = 0;
   readonly #cluster: Cluster;
@@ -149,6 +151,7 @@ export class ReferenceTopic {
     const message = { ...content, sequence: this.lastSequence };
     const held = { message, status, deliveries: 0, failures: 0, history: [] };
     this.held.push(held);
+    if (this.batchKeys.has(message.key)) this.updateBlocked(message.key);
     this.#giveTurns();
     return held;
   }
@@ -176,7 +179,8 @@ export class ReferenceTopic {
   move(held: ModelMessage, status: MessageStatus): void {
     const didBlock = blocksKey(held);
     held.status = status;
-    if (didBlock !== blocksKey(held)) this.updateBlocked(held.message.key);
+    if (didBlock !== blocksKey(held) || this.batchKeys.has(held.message.key))
+      this.updateBlocked(held.message.key);
     this.#giveTurns();
   }
 
@@ -190,7 +194,8 @@ export class ReferenceTopic {
     for (const each of this.remembered.filter(({ id }) => id === dedupId))
       if (each.sequence === sequence && each.until <= this.#cluster.at) each.isDropped = true;
     this.remembered = this.remembered.filter((each) => each.isDue || each.sequence !== sequence);
-    if (blocksKey(held)) this.updateBlocked(held.message.key);
+    if (blocksKey(held) || this.batchKeys.has(held.message.key))
+      this.updateBlocked(held.message.key);
     this.#giveTurns();
   }
 
@@ -200,11 +205,23 @@ export class ReferenceTopic {
    */
   updateBlocked(key: string | undefined): void {
     if (key === undefined) return;
-    const holders = this.held.filter((held) => held.message.key === key && blocksKey(held)).length;
+    if (this.holders(key).length === 0) this.batchKeys.delete(key);
+    const next = this.held.find(
+      ({ message, status }) => message.key === key && status.state === 'ready',
+    );
+    const before = next && this.batchKeys.has(key) ? next.message.sequence : Infinity;
+    const holders = this.holders(key).filter((sequence) => sequence < before).length;
     const isAtConcurrency = holders >= (limitsOf(this.settings, key).concurrency ?? Infinity);
     if (isAtConcurrency || this.keyUses.get(key)?.waits === true) this.#blocked.add(key);
     else this.#blocked.delete(key);
     this.#giveTurns();
+  }
+
+  /** Returns the sequences of the messages that count toward a key's concurrency. */
+  holders(key: string): number[] {
+    return this.held.flatMap((held) =>
+      held.message.key === key && blocksKey(held) ? held.message.sequence : [],
+    );
   }
 
   isBlocked(key: string | undefined): boolean {

@@ -188,10 +188,11 @@ export function areResultsValid(
 
 /** Returns whether a key record is consistent with itself and with its topic. */
 function isKeyRecordValid(record: KeyRecord, { ready, limiting }: TopicRecord): boolean {
-  const { keyNumber, count, holders, blocked, turn, first, priority } = record;
+  const { keyNumber, count, holders, batch, blocked, turn, first, priority } = record;
   const { turns, keys } = ready;
   return (
     (count > 0 || holders > 0) &&
+    (batch === undefined || (limiting !== undefined && batch.length === holders)) &&
     (limiting !== undefined || holders === Number(blocked)) &&
     turn > 0 === (count > 0 && !blocked) &&
     turn <= turns &&

@@ -69,6 +69,7 @@ export interface Take {
   readonly leaseMs?: number;
   readonly prefetch?: true | undefined;
   readonly sameKey?: true;
+  readonly retryInBatch?: true;
   readonly settle: readonly SettleStep[];
 }
 

@@ -79,6 +79,7 @@ const someReceive = (topic: fc.Arbitrary<string>): fc.Arbitrary<Act> =>
           max: fc.integer({ min: 1, max: 5 }),
           leaseMs: fc.constantFrom(0, 0, 1000),
           sameKey: YES,
+          retryInBatch: YES,
           settle: fc.oneof({ weight: 4, arbitrary: fc.constant([]) }, someSettlements),
         },
         { requiredKeys: ['topic', 'max', 'settle'] },

@@ -182,7 +182,8 @@ export const receiveMessage: Action = action({
       const repeated = await repeatAttempt(context, topic, attempt, leaseMs);
       if (repeated !== undefined) return { Messages: present(repeated) };
     }
-    const request = { topic: name, max, leaseMs, waitMs, settle: [], sameKey: isFifo(name) };
+    const groups = { sameKey: isFifo(name), retryInBatch: isFifo(name) };
+    const request = { topic: name, max, leaseMs, waitMs, settle: [], ...groups };
     const Messages = await context.receive(request, ({ deliveries }) => {
       if (attempt !== undefined) rememberAttempt(context, attempt, deliveries);
       return present(deliveries, deliveries[0] && deliveries[0].leaseExpiresAt - leaseMs);

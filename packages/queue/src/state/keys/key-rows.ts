@@ -8,6 +8,7 @@
 import { isUtf8 } from 'node:buffer';
 import { ByteReader } from '../../bytes/byte-reader.ts';
 import { type ByteSink, encode } from '../../bytes/byte-writer.ts';
+import { U32, U64, listOf } from '../../bytes/layout.ts';
 import { KEY_BYTES_MAX } from '../../limits.ts';
 import {
   type DeliveryHistory,
@@ -33,6 +34,8 @@ export interface KeyRecord {
    * concurrency of 1 when the message was nacked.
    */
   holders: number;
+  /** The sequences of the holders, while they include a batch that was received with `Receive.retryInBatch`. */
+  batch: readonly number[] | undefined;
   /** Whether the key has reached its concurrency limit or rate limit. */
   blocked: boolean;
   /** The key's position in the round-robin order of its priority, or 0 if the key has nothing to deliver or is blocked. */
@@ -48,6 +51,7 @@ export const newKeyRecord = (keyNumber: number): KeyRecord => ({
   count: 0,
   bytes: 0,
   holders: 0,
+  batch: undefined,
   blocked: false,
   turn: 0,
   first: 0,
@@ -80,18 +84,23 @@ export interface KeyRow extends KeyRecord {
   readonly ends: ListEnds<KeyedEntry>;
 }
 
+const KeyFlag = { blocked: 1, batch: 2 } as const;
+const BATCH = listOf(U32, U64);
+
 /**
  * Encodes a `key` row. If `holders` is omitted, its value is 1 for a blocked key and 0 for any other key.
  *
- *     | u64 key number | u32 count | u64 bytes | u8 blocked | u64 turn | u64 first | u8 priority | [u32 holders]
- *     | [u8 head count | packed messages] |
+ *     | u64 key number | u32 count | u64 bytes | u8 `KeyFlag` | u64 turn | u64 first | u8 priority | [batch]
+ *     | [u32 holders] | [u8 head count | packed messages] |
  */
 export function encodeKeyRow(record: KeyRecord, ends?: ListEnds<KeyedEntry>): Buffer {
-  const { keyNumber, count, bytes, holders, blocked, turn, first, priority } = record;
+  const { keyNumber, count, bytes, holders, batch, blocked, turn, first, priority } = record;
   const isPacked = ends !== undefined && ends.entries.length > 0;
   return encode((to) => {
-    to.u64(keyNumber).u32(count).u64(bytes).u8(Number(blocked));
+    to.u64(keyNumber).u32(count).u64(bytes);
+    to.u8((blocked ? KeyFlag.blocked : 0) | (batch ? KeyFlag.batch : 0));
     to.u64(turn).u64(first).u8(priority);
+    if (batch) BATCH.write(to, batch);
     if (isPacked || holders !== Number(blocked)) to.u32(holders);
     if (isPacked) writeMessages(to.u8(ends.headCount), ends.entries);
   });
@@ -99,15 +108,17 @@ export function encodeKeyRow(record: KeyRecord, ends?: ListEnds<KeyedEntry>): Bu
 
 export function readKeyRow(reader: ByteReader): KeyRow {
   const [keyNumber, count, bytes] = [reader.u64(), reader.u32(), reader.u64()];
-  const blocked = reader.u8() === 1;
+  const flags = reader.u8();
+  const blocked = (flags & ~KeyFlag.batch) === KeyFlag.blocked;
   const [turn, first, priority] = [reader.u64(), reader.u64(), reader.u8()];
+  const batch = (flags & ~KeyFlag.blocked) === KeyFlag.batch ? BATCH.read(reader) : undefined;
   const holders = reader.left === 0 ? Number(blocked) : reader.u32();
   const isPacked = reader.left > 0;
   const headCount = isPacked ? reader.u8() : 0;
   const entries = isPacked ? readMessages(reader) : [];
   if (headCount > entries.length || entries.length > count) reader.fail();
   const ends = { entries, headCount };
-  return { keyNumber, count, bytes, holders, blocked, turn, first, priority, ends };
+  return { keyNumber, count, bytes, holders, batch, blocked, turn, first, priority, ends };
 }
 
 /** The first byte of a packed `keyed` or `turn` row. It is neither a priority nor valid in UTF-8. */

@@ -261,7 +261,7 @@ export class KeyTable implements Flushable {
   }
 
   #open(name: string, record: KeyRecord, { entries, headCount }: ListEnds<KeyedEntry>): KeyQueue {
-    const { keyNumber, count, bytes, holders, blocked, turn, first, priority } = record;
+    const { keyNumber, count, bytes, holders, batch, blocked, turn, first, priority } = record;
     const storedCount = count - entries.length;
     const floor = headCount === 0 ? Math.max(first - 1, 0) : (entries[headCount - 1]?.number ?? 0);
     const state = { entries, headCount, storedCount, floor };
@@ -272,6 +272,7 @@ export class KeyTable implements Flushable {
       count,
       bytes,
       holders,
+      batch,
       blocked,
       turn,
       first,

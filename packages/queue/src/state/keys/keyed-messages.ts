@@ -34,6 +34,10 @@ export interface KeysOrigin {
   readonly blocks: (key: string, holders: number) => boolean;
 }
 
+/** Returns how many holders count against a key's first ready message. The later messages of a batch do not. */
+const countBlockers = ({ holders, batch, count, first }: KeyRecord): number =>
+  batch === undefined || count === 0 ? holders : batch.filter((each) => each <= first).length;
+
 /**
  * A topic's ready messages that have keys. Each key has a queue of its messages. Keys are served round-robin, and each
  * priority has its own rotation, called a *ring*. A key joins the ring when the key is unblocked and has a ready
@@ -137,6 +141,7 @@ export class KeyedMessages {
   remove(name: string, message: MessageMeta): void {
     const key = this.#existing(name);
     this.#removeFrom(key, message);
+    if (key.batch) this.#updateBlocked(key);
     this.#settle(key);
   }
 
@@ -149,14 +154,22 @@ export class KeyedMessages {
     this.#leaveRing(key);
     this.#removeFrom(key, message);
     if (blocks) key.holders += 1;
+    if (blocks && key.batch) key.batch = [...key.batch, message.sequence];
     this.#updateBlocked(key);
     this.#settle(key);
   }
 
-  unblock(name: string): void {
+  /** Starts to track the holders of a key, if the message with this sequence is the only one. */
+  beginBatch(name: string, sequence: number): void {
+    const key = this.#existing(name);
+    if (key.holders === 1) key.batch = [sequence];
+  }
+
+  unblock(name: string, sequence: number): void {
     const key = this.#existing(name);
     ensure(key.holders > 0, 'a key that is unblocked has no holder');
     key.holders -= 1;
+    key.batch = key.holders === 0 ? undefined : key.batch?.filter((each) => each !== sequence);
     this.#updateBlocked(key);
     this.#settle(key);
   }
@@ -164,7 +177,7 @@ export class KeyedMessages {
   /** Blocks or unblocks a key after its limits or its rate usage have changed. */
   review(name: string): void {
     const known = this.#table.find(name);
-    if (known === undefined || known.blocked === this.#blocks(name, known.holders)) return;
+    if (known === undefined || known.blocked === this.#blocks(name, countBlockers(known))) return;
     const key = this.#existing(name);
     this.#updateBlocked(key);
     this.#settle(key);
@@ -183,6 +196,7 @@ export class KeyedMessages {
     if (key.count === 0 || message.number < key.first) this.#setFirst(key, message);
     else this.#countHistory(key, message);
     this.#count(key, 1, message.bytes);
+    if (key.batch) this.#updateBlocked(key);
     this.#settle(key);
   }
 
@@ -220,7 +234,7 @@ export class KeyedMessages {
   }
 
   #updateBlocked(key: KeyQueue): void {
-    const blocked = this.#blocks(key.name, key.holders);
+    const blocked = this.#blocks(key.name, countBlockers(key));
     if (blocked === key.blocked) return;
     if (blocked) this.#leaveRing(key);
     const sign = blocked ? 1 : -1;

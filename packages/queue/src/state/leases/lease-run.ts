@@ -21,6 +21,7 @@ export interface LeaseTerms {
   readonly prefetch?: true | undefined;
   /** See `Receive.sameKey`. */
   readonly sameKey?: true | undefined;
+  readonly retryInBatch?: true | undefined;
 }
 
 /** The lease on one message. */

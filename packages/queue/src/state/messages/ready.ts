@@ -199,8 +199,8 @@ export class Ready {
   }
 
   /** Stops counting a message toward its key's concurrency. Does nothing if the message has no key. */
-  unblock({ key }: Pick<MessageMeta, 'key'>): void {
-    if (key !== undefined) this.keys.unblock(key);
+  unblock({ key, sequence }: Pick<MessageMeta, 'key' | 'sequence'>): void {
+    if (key !== undefined) this.keys.unblock(key, sequence);
   }
 
   /** Returns the delivery history of a ready message. */
