@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import { FAILURE_REASON_BYTES_MAX } from '@rrmq/contract';
@@ -20,7 +21,29 @@ function circular(): Error {
 
 const UNKNOWN = 'A value was thrown that cannot be converted to text.';
 
+/** The Python SDK is tested with the same table. Each error is caused by the next one. */
+const SHARED = JSON.parse(readFileSync('test/failure-reasons.json', 'utf8')) as {
+  title: string;
+  errors: { message: string; isReject?: true }[];
+  reason: string;
+}[];
+
 describe('describeFailure', () => {
+  it.each(SHARED)('describes an error with $title', ({ errors, reason }) => {
+    const thrown = errors.reduceRight<unknown>(
+      (cause, fields) => Object.assign(new Error(fields.message, { cause }), fields, { stack: '' }),
+      undefined,
+    );
+    expect(describeFailure(thrown, errors[0]?.isReject)).toBe(reason);
+  });
+
+  it.each([{ message: `${'x'.repeat(10_000)} late` }, { id: 1n }])(
+    'keeps the code of value %#',
+    (fields) => {
+      expect(describeFailure({ ...fields, code: 'late' })).toContain('[code: late]');
+    },
+  );
+
   it.each<[string, () => unknown, string]>([
     ['a string', () => 'two\nlines', 'two\nlines'],
     ['an empty string', () => '', 'unknown error'],

@@ -4,10 +4,16 @@ import { decodeUtf8, encodeUtf8, utf8Length } from '../platform/bytes.ts';
 /** Maximum number of errors to describe, including causes. With more, too little of each would fit in a reason. */
 const ERRORS_MAX = 6;
 
+/** A longer `code` is not an error code. Some libraries use this property for source code. */
+const CODE = /^[^\r\n]{1,100}$/;
+
+/** The part of a title that is never shortened. A code that appears there is not repeated. */
+const TITLE_START_CHARS = 100;
+
 const ELLIPSIS = '…';
 
 /**
- * Describes a thrown value with its stack trace and causes, in at most `FAILURE_REASON_BYTES_MAX` bytes. Never throws,
+ * Describes a thrown value with its code, stack trace and causes, in at most `FAILURE_REASON_BYTES_MAX` bytes. Never throws,
  * whatever the value is. If `isExpected` is true, the value's own name and stack trace are left out.
  */
 export function describeFailure(thrown: unknown, isExpected = false): string {
@@ -15,13 +21,24 @@ export function describeFailure(thrown: unknown, isExpected = false): string {
   const pieces = errors.flatMap((error, index) => {
     const prefix = index === 0 ? '' : '\nCaused by: ';
     const message = propertyOf(error, 'message');
-    if (typeof message !== 'string') return [prefix + valueText(error)];
-    if (index === 0 && isExpected && message !== '') return [message];
+    if (typeof message !== 'string') return withCode(prefix, valueText(error), error);
+    if (index === 0 && isExpected && message !== '') return withCode(prefix, message, error);
     const name = propertyOf(error, 'name');
     const title = [typeof name === 'string' ? name : '', message].filter(Boolean).join(': ');
-    return [prefix + title, framesOf(error, title)];
+    return [...withCode(prefix, title, error), framesOf(error, title)];
   });
   return fit(pieces).trim() || 'unknown error';
+}
+
+/** Adds an error's code to the first line of its title, as a piece of its own that a long title cannot push out. */
+function withCode(prefix: string, title: string, error: unknown): string[] {
+  const value = propertyOf(error, 'code');
+  const code = typeof value === 'string' || Number.isInteger(value) ? String(value) : '';
+  const [line = ''] = title.split(/[\r\n]/, 1);
+  const words = line.slice(0, TITLE_START_CHARS).split(/[^\w-]/);
+  // A number in a message could be anything, so a numeric code is always added.
+  if (!CODE.test(code) || (/^[a-z]/i.test(code) && words.includes(code))) return [prefix + title];
+  return [prefix + line.trimEnd(), ` [code: ${code}]`, title.slice(line.length)];
 }
 
 /** Returns the value, followed by its causes and the members of any `AggregateError`. Each error is listed once. */
