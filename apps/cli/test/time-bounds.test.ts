@@ -7,6 +7,7 @@ const local = (day: number, hours: number, minutes = 0): Date =>
 describe('--since and --until', () => {
   it.each([
     ['15:00', local(20, 15)],
+    ['yesterday 3pm', local(19, 15)],
     ['9:05', local(20, 9, 5)],
     ['23:00', local(19, 23)],
     ['1h30m', local(20, 14)],
@@ -19,7 +20,7 @@ describe('--since and --until', () => {
     expect(parseTimeBound(formatInstant(at).replace(/ \(.*/, '')).at).toEqual(expected);
   });
 
-  it.each(['', '15', '24:00', '-2h', 'yesterday', '2027-02-30'])('reject "%s"', (text) => {
+  it.each(['', '15', '24:00', '-2h', 'soon', '2027-02-30'])('reject "%s"', (text) => {
     expect(() => parseTimeBound(text)).toThrow(/must be|does not exist/);
   });
 });

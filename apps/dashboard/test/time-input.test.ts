@@ -7,6 +7,7 @@ describe('a time filter', () => {
   it.each([
     ['15:00', '2026-12-18T15:00'],
     [' 9:05:07 ', '2026-12-18T09:05:07'],
+    ['yesterday 3pm', '2026-12-17T15:00'],
     ['23:00', '2026-12-17T23:00'],
     ['1h30m', '2026-12-18T15:00'],
     ['2026-12-01', '2026-12-01T00:00'],
@@ -25,6 +26,12 @@ describe('a time filter', () => {
     expect(resolveRange({ since: formatTimeInput(since), until: '' }, { since })).toEqual({
       since,
     });
+  });
+
+  it('ends a range later today if the time of day has not come yet', () => {
+    expect(resolveTime('5pm', NOW_MS, '2026-12-18T15:00')).toBe(
+      new Date('2026-12-18T17:00').toISOString(),
+    );
   });
 
   it('rejects a range that ends before it starts', () => {

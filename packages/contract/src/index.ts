@@ -259,6 +259,11 @@ export {
   /** @internal */ hasDeliveryLimits,
 } from './delivery-limits.ts';
 export {
+  /** @internal */ type PastTime,
+  /** @internal */ readPastTime,
+  /** @internal */ resolveRangeEnd,
+} from './past-times.ts';
+export {
   /** @internal */ durationText,
   /** @internal */ readDuration,
   /** @internal */ readRate,

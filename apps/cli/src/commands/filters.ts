@@ -1,15 +1,16 @@
 // The filters of every command that lists, exports, redrives or deletes messages.
 import type { JobFilter } from '@rrmq/client';
+import { type PastTime, resolveRangeEnd } from '@rrmq/contract';
 import { InvalidArgumentError } from 'commander';
 import { type RrmqCommand, defined } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import type { Io } from '../io.ts';
-import { type TimeBound, formatInstant, parseTimeBound } from '../time-bounds.ts';
+import { formatInstant, parseTimeBound } from '../time-bounds.ts';
 import { parseKey } from './topic-limits.ts';
 
 export interface FilterOptions extends Omit<JobFilter, 'since' | 'until'> {
-  readonly since?: TimeBound;
-  readonly until?: TimeBound;
+  readonly since?: PastTime;
+  readonly until?: PastTime;
   readonly allTopics?: true;
 }
 
@@ -35,7 +36,7 @@ export function addFilters(command: RrmqCommand): RrmqCommand {
     )
     .option(
       '--since <time>',
-      'Only include messages that failed, completed or (if unfinished) were published since this time, e.g. 15:00, 2h or 2027-01-31T09:00Z (default: any time)',
+      'Only include messages that failed, completed or (if unfinished) were published since this time, e.g. 3pm, yesterday, "2h ago" or 2027-01-31T09:00Z (default: any time)',
       (text) => parseTimeBound(text),
     )
     .option(
@@ -45,7 +46,7 @@ export function addFilters(command: RrmqCommand): RrmqCommand {
     )
     .option(
       '--reason <text>',
-      'Only include messages whose last failure contains this text (default: any reason)',
+      'Only include messages whose last failure contains this text outside its stack frames (default: any reason)',
       parseText,
     )
     .option(
@@ -78,9 +79,7 @@ export function resolveFilter(io: Io, options: FilterOptions): JobFilter {
   if (options.in !== undefined && search === undefined)
     throw usageFailure('--in can only be used with --search.', 'Add --search, or remove --in.');
   const since = options.since?.at;
-  const { at, nextDay = at } = options.until ?? {};
-  // At 15:30, `--since 15:00 --until 16:00` ends today, although the most recent 16:00 was yesterday.
-  const until = since && at && at < since ? nextDay : at;
+  const until = options.until && resolveRangeEnd(since, options.until);
   if (since && until && until < since) {
     const what = `--since (${since.toISOString()}) is later than --until (${until.toISOString()}).`;
     throw usageFailure(what, 'Pass the earlier time to --since. A duration counts back from now.');
