@@ -22,6 +22,9 @@ const LAST_LINE_MAX = 200;
 /** How much of the end of a handler's standard error is kept. With the last line, it fits in a failure reason. */
 const TAIL_BYTES_MAX = 3000;
 
+/** The first line of an error in a crash report of Node.js. */
+const ERROR_TITLE = /^(?:<ref \*\d+> )?(?:\w*(?:Error|Exception)\b|error: ).*/gm;
+
 /** Everything needed to run a handler for one message. */
 export interface HandlerOptions {
   readonly command: readonly string[];
@@ -116,9 +119,13 @@ export class HandlerProcess {
     stdin.on('error', () => undefined).end(input);
     const flow: Flow = { forwarded: 0, pending: 0 };
     let tail: Buffer = Buffer.alloc(0);
+    let lastError: string | undefined;
     const forward = (stream: 'stdout' | 'stderr') => async (lines: Buffer) => {
       flow.pending += 1;
-      if (stream === 'stderr') tail = Buffer.concat([tail, lines]).subarray(-TAIL_BYTES_MAX);
+      if (stream === 'stderr') {
+        tail = Buffer.concat([tail, lines]).subarray(-TAIL_BYTES_MAX);
+        lastError = lines.toString().match(ERROR_TITLE)?.at(-1) ?? lastError;
+      }
       await onOutput(stream, lines).finally(() => (flow.pending -= 1));
       flow.forwarded += 1;
     };
@@ -130,7 +137,7 @@ export class HandlerProcess {
     const [code, signal] = (await exited) as [number | null, NodeJS.Signals | null];
     this.#hasExited = true;
     await this.#drain(read, flow);
-    return { code, signal, ...lastLinesOf(tail) };
+    return { code, signal, ...lastLinesOf(tail, lastError) };
   }
 
   /**
@@ -196,10 +203,16 @@ async function forwardLines(
 }
 
 /** Decodes the end of a handler's standard error. */
-function lastLinesOf(end: Buffer): Pick<HandlerExit, 'lastLine' | 'tail'> {
+function lastLinesOf(
+  end: Buffer,
+  lastError: string | undefined,
+): Pick<HandlerExit, 'lastLine' | 'tail'> {
   const lines = end.toString('utf8').trimEnd().split(/\r?\n/);
   // If earlier output was discarded, the first line may be incomplete.
   if (end.length === TAIL_BYTES_MAX && lines.length > 1) lines.shift();
   const last = lines.at(-1)?.trim() ?? '';
+  // Node.js ends a crash report with its version. The properties of the error can push its title out of the tail.
+  if (lastError !== undefined && /^Node\.js v\d/.test(last))
+    return { lastLine: lastError.slice(0, LAST_LINE_MAX).trim(), tail: lines.join('\n') };
   return { lastLine: last === '' ? undefined : last.slice(-LAST_LINE_MAX), tail: lines.join('\n') };
 }
