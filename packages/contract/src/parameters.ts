@@ -179,7 +179,7 @@ export const v1Parameters = {
     name: 'in',
     schema: oneOf(['anywhere', 'body', 'reason', 'key', 'attribute']),
     summary:
-      'Which part of a message to search. `anywhere` (the default) searches all parts, including the current and the original ID, the dedup ID, the result and the worker. `reason` searches failure and dead-letter reasons. With `key`, the key must match exactly. With `attribute`, the search text must be an exact `name` or `name=value`.',
+      'Which part of a message to search. `anywhere` (the default) searches all parts, including the current and the original ID, the dedup ID, the result and the worker. `reason` searches the full reasons of all failed attempts. With `key`, the key must match exactly. With `attribute`, the search text must be an exact `name` or `name=value`.',
   },
   since: {
     in: 'query',
@@ -198,14 +198,15 @@ export const v1Parameters = {
     in: 'query',
     name: 'reason',
     schema: shortText(SEARCH_BYTES_MAX),
-    summary: 'Select only messages whose last failure contains this text, ignoring case.',
+    summary:
+      'Select only messages whose last failure contains this text, ignoring case and stack frames.',
   },
   cause: {
     in: 'query',
     name: 'cause',
     schema: shortText(SEARCH_BYTES_MAX),
     summary:
-      'Select only messages whose last failure has this first line, apart from IDs and numbers. Pass the `reason` of a group of dead letters to select that group.',
+      'Select only the group of dead letters that has exactly this `reason`. A text without `*` never selects failures with other IDs or numbers.',
   },
   messageKey: {
     in: 'query',

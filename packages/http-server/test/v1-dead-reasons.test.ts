@@ -47,7 +47,7 @@ describe('GET /v1/topics/:topic/dead/reasons', () => {
       '<b>&"',
       'overflow',
       'rejected',
-      `x${'é'.repeat(255)}`,
+      expect.stringMatching(/^xé{247}… #\w{12}$/),
     ]);
     for (const { reason, exampleId } of reasons) {
       const page = await calls.peek(`state=dead&in=reason&search=${encodeURIComponent(reason)}`);

@@ -2,7 +2,7 @@ import type { RootCauses } from '@rrmq/client';
 import { type RrmqCommand, isEmpty } from '../command.ts';
 import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
-import { colorsOf, warn } from '../terminal/text.ts';
+import { colorsOf, onOneLine, warn } from '../terminal/text.ts';
 import { formatQuantity, formatSince } from '../units.ts';
 import {
   type FilterOptions,
@@ -20,9 +20,11 @@ export function addCauses(dead: RrmqCommand): void {
   addFilters(addAllTopics(dead.command('causes [topic]')))
     .description('Show the root causes of dead letters, by default in all topics')
     .details(`
-Reasons that differ only in IDs or numbers form one group. A job that failed
-because of a dependency or a child is counted as blocked by that cause, and
-continues after the cause is redriven and completes.
+Failures are grouped by their innermost error and its status or error code. A *
+stands for IDs and other values that differ. Jobs in a dead-letter topic count
+under the topic that they failed in. A job that failed because of a dependency
+or a child is counted as blocked by that cause, and continues after the cause is
+redriven and completes.
 
 Examples:
   $ rrmq dead causes --since 2h
@@ -66,9 +68,12 @@ async function showCauses(
     );
   }
   const [heading, ...rows] = output.tableLines(causes, columns);
-  const lines = causes.flatMap(({ reason }, index) => [
+  const lines = causes.flatMap(({ reason, parked = [] }, index) => [
     rows[index],
     ...reasonLines(reason, colorsOf(io)),
+    ...parked.map((each) =>
+      onOneLine(`  ${formatQuantity(each.count, 'job')} in dead-letter topic "${each.topic}"`),
+    ),
   ]);
   await output.text(`${[heading, ...lines].join('\n')}\n`);
   return output.note("To retry one group, run `rrmq dead redrive TOPIC --cause 'REASON'`.");

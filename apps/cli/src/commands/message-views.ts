@@ -24,6 +24,13 @@ export const timeOfState = (message: StoredMessage): string =>
 export const lastReasonOf = ({ history, origin }: StoredMessage): string =>
   history.findLast((failure) => failure.reason !== '')?.reason ?? origin?.reason ?? '';
 
+/** Describes the failure that `--reason` and `--cause` select by. An earlier attempt's reason is marked as such. */
+function describeLastFailure(message: StoredMessage): string {
+  const [last, reason] = [message.history.at(-1), lastReasonOf(message)];
+  if (last?.reason !== '') return reason;
+  return reason === '' ? last.kind : `${last.kind}\nEarlier attempt: ${reason}`;
+}
+
 const spanOf = (start: string | undefined, end: string | undefined): string | undefined =>
   start === undefined || end === undefined ? undefined : formatSpan(start, end);
 
@@ -71,7 +78,7 @@ export function showMessageTable(
   const colors = colorsOf(io);
   const hasOrigins = rows.some(({ origin }) => origin !== undefined);
   const [heading = '', ...lines] = output.tableLines<StoredMessage>(rows, [
-    ...(rows[0]?.topic === undefined ? [] : [field('topic')]),
+    ...(rows.every(({ topic }) => topic === undefined) ? [] : [field('topic')]),
     ...columnsOf(state, hasOrigins),
   ]);
   // Many messages often fail with the same stack trace, so print each multi-line reason only once.
@@ -80,7 +87,7 @@ export function showMessageTable(
     const { id, result, progress } = message;
     const row = lines[index] ?? '';
     if (message.state === 'completed') return [row, ...valueLines(io, 'result', result)];
-    const reason = lastReasonOf(message);
+    const reason = describeLastFailure(message);
     const [first, ...rest] = reasonLines(reason, colors);
     const firstId = firstIds.get(reason) ?? id;
     firstIds.set(reason, firstId);

@@ -172,7 +172,7 @@ export async function* findMessages(
   const { key } = selection.filter;
   let count = 0;
   for await (const message of readCandidates(session, selection)) {
-    if (message.sequence > through) return;
+    if (message.topic === undefined && message.sequence > through) return;
     if (key !== undefined && message.key !== key) continue;
     yield message;
     count += 1;
@@ -184,9 +184,19 @@ async function* readCandidates(
   { client, call }: Session,
   { topic, state, filter }: Selection,
 ): AsyncGenerator<StoredMessage> {
-  if (topic === undefined) {
-    for await (const { job } of client.jobs.search({ ...call, ...filter, state, only: 'jobs' }))
-      if (job !== undefined) yield job;
+  // The jobs of a cause can be parked in a dead-letter topic, where only a search finds them.
+  if (topic === undefined || (state === 'dead' && filter.cause !== undefined)) {
+    for await (const { job } of client.jobs.search({
+      ...call,
+      ...filter,
+      topic,
+      state,
+      only: 'jobs',
+    })) {
+      if (job === undefined) continue;
+      const { topic: holder, ...local } = job;
+      yield holder === topic ? local : job;
+    }
     return;
   }
   // Earlier releases have no key filter, so the key is sent as the search, or else left for the caller to check.

@@ -65,10 +65,10 @@ async function fetchDead(cache: CauseCache, signal: AbortSignal): Promise<DeadSu
   const page = await fetchTopics({ sort: 'dead', filter: 'dead' }, signal);
   // The choice of topics may be a few seconds older than their counts.
   const topics = page.topics.filter(({ stats }) => stats.dead > 0);
-  const { value: found } =
-    page.topics.length > 0 && may('receive')
-      ? await attempt(fetchCauses(cache, page, signal))
-      : { value: undefined };
+  // Jobs in a dead-letter topic have causes too, although no topic counts them as dead.
+  const { value: found } = may('receive')
+    ? await attempt(fetchCauses(cache, page, signal))
+    : { value: undefined };
   const causes = found?.causes.map((cause) => ({ ...cause, isPartial: !found.complete })) ?? [];
   const unexplained = topics
     .filter(({ name }) => found === undefined || !may('receive', name))

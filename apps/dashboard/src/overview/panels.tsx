@@ -77,7 +77,15 @@ export function DeadLetters({ dead, total, onRedrive }: DeadProps) {
   );
 }
 
-function DeadItem({ topic, reason, count, blocked = 0, lastAt, isPartial }: DeadGroup) {
+function DeadItem({
+  topic,
+  reason,
+  count,
+  blocked = 0,
+  parked = [],
+  lastAt,
+  isPartial,
+}: DeadGroup) {
   const href =
     reason === undefined
       ? topicHref(topic, { state: 'dead' })
@@ -92,6 +100,12 @@ function DeadItem({ topic, reason, count, blocked = 0, lastAt, isPartial }: Dead
         <p class="muted">
           <Name text={topic} />
           {blocked > 0 && <b> · blocks {plural(blocked, 'other job')}</b>}
+          {parked.map((each) => (
+            <span key={each.topic}>
+              {` · ${formatCount(each.count)} in `}
+              <Name text={each.topic} />
+            </span>
+          ))}
           {lastAt !== undefined && ` · latest ${formatAge(lastAt)} ago`}
         </p>
       </div>

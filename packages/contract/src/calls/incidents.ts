@@ -88,7 +88,7 @@ export const incidentEndpoints = {
     title: 'Search all topics',
     summary: 'Finds messages and flows in every topic that your token can receive from.',
     notes:
-      'Results from the indexes of IDs, dedup IDs and keys come first, and a scan finds the rest. A page ends shortly after its first result, or after half a second, so keep paging with the same filters until `nextCursor` is `null`. A cursor works on every node. A job that changes its state during the search can be missed or appear twice.\n\nA flow matches by its ID, name, key, dedup ID, attributes and creation time. The state `dead` selects failed flows, `completed` selects completed flows, `all` selects the flows that have not completed, and any other state selects running flows. A durable job is returned as a message.',
+      'Results from the indexes of IDs, dedup IDs and keys come first, and a scan finds the rest. A page ends shortly after its first result, or after half a second, so keep paging with the same filters until `nextCursor` is `null`. A cursor works on every node. A job that changes its state during the search can be missed or appear twice.\n\nA flow matches by its ID, name, key, dedup ID, attributes and creation time. The state `dead` selects failed flows, `completed` selects completed flows, `all` selects the flows that have not completed, and any other state selects running flows. A durable job is returned as a message.\n\nWith `cause`, the state `dead` also selects the jobs that `deadLetterTo` has moved to a dead-letter topic.',
     access: 'receive',
     answeredBy: 'any-node',
     parameters: [
@@ -118,7 +118,7 @@ export const incidentEndpoints = {
     summary:
       'Groups the dead letters that failed by themselves by topic and reason, and counts the jobs that they block.',
     notes:
-      'A flow step whose dependency failed, and a durable job whose child failed, are counted as `blocked`. They run again when their cause is redriven and completes. The response covers the topics that your token can receive from. The scan alternates between topics, and stops after 200,000 dead letters or two seconds.',
+      'A flow step whose dependency failed, and a durable job whose child failed, are counted as `blocked`. They run again when their cause is redriven and completes. A job that is ready in a dead-letter topic is counted under the topic that it failed in. The response covers the topics that your token can receive from. The scan alternates between topics, and stops after 200,000 dead letters or two seconds.',
     access: 'receive',
     answeredBy: 'any-node',
     parameters: [...FILTER_PARAMETERS, 'ofTopic', 'consistency', 'minIndex', 'timeoutMs'],

@@ -62,11 +62,15 @@ export type HistoryBody = z.infer<typeof historySchema>;
 export const deadReasonFields = {
   reason: [
     anyString,
-    'First line of the last failure. If the lines differ, `*` replaces their IDs and numbers. Use this text as `cause` to select the messages.',
+    'Root cause of the last failure, on one line. If the lines differ, `*` replaces their IDs, numbers and other values. Use this text as `cause` to select the messages.',
   ],
   count: integer,
   lastAt: [timeSchema, 'Time the latest of these messages became a dead letter.'],
   exampleId: [anyString, 'ID of that message.'],
+  parked: [
+    z.array(object({ topic: anyString, count: integer })).exactOptional(),
+    'How many of these messages are ready in each dead-letter topic, because `deadLetterTo` moved them there.',
+  ],
 } as const;
 
 const deadReasonSchema = object(deadReasonFields);
@@ -159,9 +163,9 @@ export const observationEndpoints = {
     method: 'GET',
     path: '/v1/topics/:topic/dead/reasons',
     title: 'Group dead letters by reason',
-    summary: 'Counts the dead letters of a topic by the first line of their last failure.',
+    summary: 'Counts the dead letters of a topic by the root cause of their last failure.',
     notes:
-      'Lines that differ only in IDs or numbers form one group. A failure without a reason is counted under its kind, such as `lease-expired`. Expired and evicted messages are counted under `expired` and `overflow`. The scan starts with the lowest ID and stops after 10,000 dead letters or 32 MiB.',
+      'Causes that differ only in IDs, numbers or other values form one group, but each status or error code has its own. Jobs in a dead-letter topic are included if your token can receive from it. A failure without a reason is counted under its kind, such as `lease-expired`. Expired and evicted messages are counted under `expired` and `overflow`. The scan starts with the lowest ID and stops after 10,000 dead letters or 32 MiB.',
     access: 'receive',
     answeredBy: 'any-node',
     parameters: ['consistency', 'minIndex', 'timeoutMs'],

@@ -1,10 +1,12 @@
 import type { DeadReasons } from '@rrmq/contract';
 import type { PeekedMessage, QueueView, TopicView } from '@rrmq/queue';
+import type { Call } from '../../call.ts';
 import { unknownTopic } from '../../queue-errors.ts';
 import { type Reply, jsonReply } from '../../reply.ts';
 import type { Handlers } from '../../v1-api.ts';
-import { serveRead } from '../shared/reads.ts';
-import { ReasonGroup, failureLine, toPattern } from './reason-groups.ts';
+import { asParked, findReadableHolders, fingerprintHolder, parkedFrom } from './parked-jobs.ts';
+import { ReasonGroup, findCause } from './reason-groups.ts';
+import { type Scan, serveScan, stillExists } from './scanning.ts';
 import { SCAN_BATCH } from './selection.ts';
 
 /** Limits of one scan. There is no index of reasons, so every dead letter is read together with its body. */
@@ -19,74 +21,85 @@ const CACHED_MAX = 64;
 /** Creates the handler that groups dead letters by reason for one node. */
 export function deadReasonLister(): Handlers['listDeadReasons'] {
   const cache = new Map<string, Reply>();
-  return (call, input) => {
+  function* list(call: Call, name: string): Scan<Reply> {
     const { queue } = call.node;
-    let scan: ReasonScan | undefined;
-    return serveRead(call, input, () => {
-      const topic = queue.topic(input.topic);
-      if (topic === undefined) return unknownTopic(input.topic);
-      if (scan?.topic.number !== topic.number) scan = new ReasonScan(queue, topic);
-      const cached = cache.get(scan.fingerprint);
-      if (cached !== undefined || !scan.step()) return cached;
-      const reply = jsonReply(200, scan.result());
-      if (cache.size === CACHED_MAX) cache.clear();
-      cache.set(scan.fingerprint, reply);
-      return reply;
-    });
-  };
+    const topic = queue.topic(name);
+    if (topic === undefined) return unknownTopic(name);
+    const holders = findReadableHolders(call, topic);
+    const { dead, deadLettered } = queue.stats(name) ?? {};
+    const parked = holders.map((holder) => fingerprintHolder(queue, holder));
+    const fingerprint = [
+      topic.number,
+      topic.createdAt,
+      deadLettered,
+      dead,
+      queue.aheadMs,
+      ...parked,
+    ].join(' ');
+    const cached = cache.get(fingerprint);
+    if (cached !== undefined) return cached;
+    const scan = new ReasonScan(queue, topic);
+    const reply = jsonReply(200, yield* scan.run(holders));
+    if (!stillExists(queue, topic)) return yield* list(call, name);
+    if (cache.size === CACHED_MAX) cache.clear();
+    if (!scan.dependsOnFlows) cache.set(fingerprint, reply);
+    return reply;
+  }
+  return (call, input) => serveScan(call, input, () => list(call, input.topic));
 }
 
 class ReasonScan {
-  readonly topic: TopicView;
-  /** Changes whenever a dead letter is added to the topic or removed from it. */
-  readonly fingerprint: string;
+  /** Whether a change in another topic can alter the groups, by deciding whether a dead letter is blocked. */
+  dependsOnFlows = false;
   readonly #queue: QueueView;
+  readonly #topic: TopicView;
   readonly #groups = new Map<string, ReasonGroup>();
-  /** The last sequence scanned, or `undefined` after the last dead letter. */
-  #next: number | undefined = 0;
   #scanned = 0;
   #bytes = 0;
 
   constructor(queue: QueueView, topic: TopicView) {
-    const { dead, deadLettered } = queue.stats(topic.name) ?? {};
-    this.topic = topic;
-    this.fingerprint = `${topic.number} ${topic.createdAt} ${deadLettered} ${dead}`;
     this.#queue = queue;
+    this.#topic = topic;
   }
 
-  /** Scans one batch and returns whether the scan is finished. */
-  step(): boolean {
-    const limit = Math.min(SCAN_BATCH.limit, SCAN_MESSAGES_MAX - this.#scanned);
-    const page = this.#queue.peek(this.topic.name, {
-      state: 'dead',
-      after: this.#next ?? 0,
-      limit,
-    });
-    for (const peeked of page?.messages ?? []) this.#count(peeked);
-    this.#next = page?.next;
-    const isSpent = this.#scanned >= SCAN_MESSAGES_MAX || this.#bytes >= SCAN_BYTES_MAX;
-    return this.#next === undefined || isSpent;
-  }
-
-  result(): DeadReasons {
-    const { name } = this.topic;
+  *run(holders: readonly TopicView[]): Scan<DeadReasons> {
+    let isScanned = yield* this.#read(this.#topic, 'dead');
+    for (const holder of holders) isScanned &&= yield* this.#read(holder, 'ready');
     const reasons = [...this.#groups.values()]
       .toSorted((a, b) => b.count - a.count || b.lastAt - a.lastAt)
       .slice(0, REASONS_MAX)
       .map((group) => group.describe(this.#queue));
-    const isScanned = this.#next === undefined || this.#scanned === this.#queue.stats(name)?.dead;
     const complete = isScanned && this.#groups.size <= REASONS_MAX;
     return { reasons, scanned: this.#scanned, complete };
   }
 
-  #count(peeked: PeekedMessage): void {
-    const { body } = peeked.message;
-    const line = failureLine(peeked);
-    const pattern = toPattern(line);
-    const group = this.#groups.get(pattern) ?? new ReasonGroup(this.topic.number, pattern);
-    this.#groups.set(pattern, group);
-    group.add(peeked, line);
+  /** Scans the messages in one state, and returns whether it has reached their end. */
+  *#read(holder: TopicView, state: 'dead' | 'ready'): Scan<boolean> {
+    const before = this.#scanned;
+    for (let after = 0; stillExists(this.#queue, holder); yield) {
+      const limit = Math.min(SCAN_BATCH.limit, SCAN_MESSAGES_MAX - this.#scanned);
+      if (limit === 0 || this.#bytes >= SCAN_BYTES_MAX)
+        return this.#scanned - before === this.#queue.stats(holder.name)?.[state];
+      const page = this.#queue.peek(holder.name, { state, after, limit });
+      for (const peeked of page?.messages ?? []) {
+        this.#count(holder, state === 'dead' ? peeked : asParked(peeked));
+        yield;
+      }
+      if (page?.next === undefined) break;
+      after = page.next;
+    }
+    return true;
+  }
+
+  #count(holder: TopicView, peeked: PeekedMessage): void {
+    const { state, history, ownFlow, message } = peeked;
     this.#scanned += 1;
-    this.#bytes += peeked.history.reduce((sum, each) => sum + each.reason.length, body.length);
+    this.#bytes += history.reduce((sum, each) => sum + each.reason.length, message.body.length);
+    if (state !== 'dead' && parkedFrom(peeked, holder.number) !== this.#topic.name) return;
+    this.dependsOnFlows ||= (ownFlow ?? message.job?.step) !== undefined;
+    const cause = findCause(peeked, this.#queue);
+    const group = this.#groups.get(cause.pattern) ?? new ReasonGroup();
+    this.#groups.set(cause.pattern, group);
+    group.add(peeked, holder, cause);
   }
 }

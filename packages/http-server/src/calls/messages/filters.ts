@@ -1,12 +1,13 @@
 // The filters that listing, searching, exporting and bulk changes share.
 import { isUtf8 } from 'node:buffer';
-import type { Attributes, PeekRange, PeekedMessage } from '@rrmq/queue';
-import type { Clocks } from '../../json/message-text.ts';
+import type { Attributes, PeekRange, PeekedMessage, QueueView } from '@rrmq/queue';
 import { type ErrorReply, invalidParameter } from '../../reply.ts';
 import type { Input } from '../../v1-api.ts';
 import { idText } from './job-lookup.ts';
 import { unescapeJson } from './json-escapes.ts';
-import { failureLine, toPattern } from './reason-groups.ts';
+import { findCause, findLabel, lastReason } from './reason-groups.ts';
+import { withAnyCode } from './reason-patterns.ts';
+import { withoutFrames } from './reason-summary.ts';
 
 type Query = Omit<Input<'exportMessages'>['query'], 'state'>;
 export type FilterFields = { readonly [Name in keyof Query]?: Query[Name] | undefined };
@@ -60,19 +61,19 @@ export const filterTime = ({ completion, death, message }: PeekedMessage): numbe
 const isWithin = ({ since = -Infinity, until = Infinity }: Filter['bounds'], at: number): boolean =>
   at >= since && at < until;
 
-export function createFilter(fields: FilterFields, { aheadMs }: Clocks): Filter {
+export function createFilter(fields: FilterFields, queue: QueueView): Filter {
   const { search, searchIn, messageKey, attribute, reason, cause } = fields;
   const [since, until] = [fields.since, fields.until].map((time) =>
-    time === undefined ? undefined : Date.parse(time) + aheadMs,
+    time === undefined ? undefined : Date.parse(time) + queue.aheadMs,
   );
   const bounds = { since, until, key: messageKey ?? (searchIn === 'key' ? search : undefined) };
   const tests: Matcher[] = [];
   if ((since ?? until) !== undefined) tests.push((peeked) => isWithin(bounds, filterTime(peeked)));
-  if (messageKey !== undefined) tests.push(matchText(messageKey, 'key'));
-  if (attribute !== undefined) tests.push(matchText(attribute, 'attribute'));
-  if (reason !== undefined) tests.push(matchFailures(reason, 1));
-  if (cause !== undefined) tests.push(matchCause(cause));
-  if (search !== undefined) tests.push(matchText(search, searchIn));
+  if (messageKey !== undefined) tests.push(matchText(queue, messageKey, 'key'));
+  if (attribute !== undefined) tests.push(matchText(queue, attribute, 'attribute'));
+  if (reason !== undefined) tests.push(matchLastFailure(queue, reason));
+  if (cause !== undefined) tests.push(matchCause(queue, cause));
+  if (search !== undefined) tests.push(matchText(queue, search, searchIn));
   return { bounds, tests };
 }
 
@@ -98,36 +99,69 @@ export const hasId = (
 export const originalDedupId = ({ message }: PeekedMessage): string | undefined =>
   message.job?.links?.original?.dedupId ?? message.dedupId;
 
-function matchCause(cause: string): Matcher {
-  const patterns = new Set([cause, toPattern(cause)].filter((each) => each !== ''));
-  return (peeked) => patterns.has(toPattern(failureLine(peeked)));
+/** Matches the pattern of a group, or one exact line. A cause without `*` therefore never selects other IDs or numbers. */
+function matchCause(queue: QueueView, cause: string): Matcher {
+  const isPattern = cause.includes('*');
+  return (peeked) => {
+    const { line, pattern } = findCause(peeked, queue);
+    return cause === pattern || cause === (isPattern ? withAnyCode(pattern) : line);
+  };
 }
 
-/** Searches the last `count` failures. The pattern of a group of reasons finds that group. */
-function matchFailures(search: string, count: number): Matcher {
+/** Lets a text search find a group by its name, which need not be a part of any reason. Plain words skip this work. */
+const matchGroupName = (queue: QueueView, search: string): Matcher =>
+  /[*:;(…]/.test(search) ? matchCause(queue, search) : () => false;
+
+/** Searches the messages, codes and causes of the last failure. */
+function matchLastFailure(queue: QueueView, search: string): Matcher {
   const has = containing(search);
-  const mayBePattern = search.includes('*');
-  return (peeked) =>
-    has(peeked.death?.reason) ||
-    peeked.history.slice(-count).some(({ kind, reason }) => has(kind) || has(reason)) ||
-    (peeked.history.length < count && has(peeked.message.job?.origin?.reason)) ||
-    (mayBePattern && toPattern(failureLine(peeked)) === search);
+  const isGroup = matchGroupName(queue, search);
+  // A search with several lines is a pasted reason, which includes its frames.
+  const isPasted = search.includes('\n');
+  return (peeked, topicNumber) => {
+    const reason = lastReason(peeked);
+    return (
+      (has(reason) && (isPasted || has(withoutFrames(reason)))) ||
+      has(findLabel(peeked)) ||
+      isGroup(peeked, topicNumber)
+    );
+  };
 }
 
-function matchText(search: string, part: FilterFields['searchIn'] = 'anywhere'): Matcher {
+/** Searches the full text of every failure. */
+function matchFailures(queue: QueueView, search: string): Matcher {
   const has = containing(search);
+  const isGroup = matchGroupName(queue, search);
+  return (peeked, topicNumber) =>
+    peeked.history.some(({ reason }) => has(reason)) ||
+    has(peeked.message.job?.origin?.reason) ||
+    has(findLabel(peeked)) ||
+    isGroup(peeked, topicNumber);
+}
+
+function matchText(
+  queue: QueueView,
+  search: string,
+  part: FilterFields['searchIn'] = 'anywhere',
+): Matcher {
+  const has = containing(search);
+  // Only a search with a backslash can mean an escape. Otherwise, "nice" would match `"on\nice"`.
   const inJson = (text: string): boolean =>
-    has(text) || (text.includes('\\') && has(unescapeJson(text)));
+    text.includes('\\')
+      ? has(unescapeJson(text)) || (search.includes('\\') && has(text))
+      : has(text);
   const inBody: Matcher = ({ message: { body, contentType } }) => {
     if (!isUtf8(body)) return false;
     const text = body.toString();
     // SQS and the root API carry JSON as plain text.
-    return /json/i.test(contentType) || /^\s*[[{]/.test(text) ? inJson(text) : has(text);
+    const isJson =
+      /json/i.test(contentType) || /^\s*(?:\{\s*"|\[\s*(?:["[{]|[\w.-]+\s*,))/.test(text);
+    return isJson ? inJson(text) : has(text);
   };
   const inCompletion: Matcher = ({ completion }) =>
     has(completion?.worker) ||
     (completion?.result !== undefined && inJson(completion.result.toString()));
-  const inReason = matchFailures(search, Infinity);
+  const inReason = matchFailures(queue, search);
   const inFields: Matcher = (peeked, topicNumber) =>
     hasId(peeked, topicNumber, search) ||
     has(peeked.message.key) ||

@@ -1,6 +1,7 @@
 // Selects the jobs that `deadLetterTo` has moved out of a topic. They are parked as ready messages of the dead-letter
 // topic. Once a consumer of that topic has received one, the job is that consumer's work.
 import { type PeekedMessage, type QueueView, type TopicView, isParked } from '@rrmq/queue';
+import type { Call } from '../../call.ts';
 import { type Filter, passes } from './filters.ts';
 
 /** Returns the dead-letter topics of a topic and of its subscriptions, in creation order. */
@@ -11,6 +12,18 @@ export function findDeadLetterTopics(queue: QueueView, { name, settings }: Topic
     .flatMap((each) => (each === undefined ? [] : (queue.topic(each) ?? [])))
     .toSorted((a, b) => a.number - b.number);
 }
+
+/** Returns the dead-letter topics in which the client may see a topic's parked jobs. It needs access to both topics. */
+export const findReadableHolders = ({ node, grant }: Call, topic: TopicView): TopicView[] =>
+  grant.may('receive', topic.name)
+    ? findDeadLetterTopics(node.queue, topic).filter(({ name }) => grant.may('receive', name))
+    : [];
+
+/** Returns a text that changes whenever the parked jobs in a dead-letter topic do. */
+export const fingerprintHolder = (
+  queue: QueueView,
+  { name, number, createdAt }: TopicView,
+): string => JSON.stringify([number, createdAt, queue.stats(name)]);
 
 /** Returns the name of the topic that a parked job failed in, or `undefined` for any other message. */
 export const parkedFrom = (

@@ -1,29 +1,52 @@
-// Groups failure reasons that differ only in IDs and numbers.
+// Decides which group a failure belongs to. Listing a group and selecting it both use `findCause`, so they agree.
+import { createHash } from 'node:crypto';
 import { type DeadReason, SEARCH_BYTES_MAX } from '@rrmq/contract';
-import { type PeekedMessage, messageId } from '@rrmq/queue';
+import { type PeekedMessage, type QueueView, type TopicView, messageId } from '@rrmq/queue';
 import { type Clocks, timeText } from '../../json/message-text.ts';
+import { toPattern } from './reason-patterns.ts';
+import { summarizeReason } from './reason-summary.ts';
 
-/** Returns the first line of a message's last failure, or an empty string if the message has never failed. */
-export function failureLine({ death, history, message }: PeekedMessage): string {
-  const last = history.at(-1);
+/** Returns the reason that a consumer gave for the last failure, or an empty string. */
+export const lastReason = ({ history, message }: PeekedMessage): string =>
+  history.at(-1)?.reason ?? message.job?.origin?.reason ?? '';
+
+/** Returns the word that lists show instead of a consumer's reason, if they show one. */
+export function findLabel(peeked: PeekedMessage): string | undefined {
+  const { death, history, message } = peeked;
   if (death?.reason === 'expired' || death?.reason === 'overflow') return death.reason;
-  const text = last?.reason ?? death?.reason ?? message.job?.origin?.reason ?? '';
-  // A pattern is shorter than its line, so more than `SEARCH_BYTES_MAX` characters can matter.
-  const [line = last?.kind ?? ''] = /\S.{0,1023}/.exec(text) ?? [];
-  return line.trimEnd();
+  if (lastReason(peeked).trim() !== '') return undefined;
+  return history.at(-1)?.kind ?? death?.reason ?? (message.job?.origin ? NO_REASON : '');
 }
 
-/** A word with a digit, a hexadecimal ID, or a prefixed ID such as `cus_NffrFeUfNVbHib`. */
-const VARIABLE_WORD = /\d|^[a-f]{7,}$|^[a-z]+_(?=[a-z]*[A-Z])[A-Za-z]{12,}$/;
+const NO_REASON = 'no reason given';
 
-const searchBytes = Buffer.alloc(SEARCH_BYTES_MAX);
+/** Both texts are short enough for a filter. They are empty if the message has never failed. */
+export interface Cause {
+  readonly line: string;
+  /** The line without its variable parts, which identifies the group. */
+  readonly pattern: string;
+}
 
-/** Replaces the IDs, numbers and timestamps in a line with `*`. The result is short enough to search for. */
-export function toPattern(line: string): string {
-  const masked = line
-    .replaceAll(/[\w-]+/g, (word) => (VARIABLE_WORD.test(word) ? '*' : word))
-    .replaceAll(/\*(?:[.,:+]\*)+/g, '*');
-  return searchBytes.toString('utf8', 0, searchBytes.write(masked)).trimEnd();
+/** The latest result. In an outage, long runs of dead letters have the same reason. */
+let latest = { reason: '', line: '', pattern: '' };
+
+export function findCause(peeked: PeekedMessage, { obstacles }: QueueView): Cause {
+  const reason = findLabel(peeked) ?? lastReason(peeked);
+  if (reason !== latest.reason) {
+    const line = reason && (summarizeReason(reason) || NO_REASON);
+    latest = { reason, line, pattern: toPattern(line) };
+  }
+  // A parent can fail with the same text as its child, but it is not counted in the child's group.
+  const mark = peeked.state === 'dead' && obstacles.isConsequence(peeked) ? ' (blocked)' : '';
+  return { line: shorten(latest.line + mark), pattern: shorten(latest.pattern + mark) };
+}
+
+/** Replaces the end of a long text with a checksum, so that different texts stay different. */
+function shorten(text: string): string {
+  if (Buffer.byteLength(text) <= SEARCH_BYTES_MAX) return text;
+  const end = `… #${createHash('sha256').update(text).digest('hex').slice(0, 12)}`;
+  const start = Buffer.allocUnsafe(SEARCH_BYTES_MAX - Buffer.byteLength(end));
+  return start.toString('utf8', 0, start.write(text)) + end;
 }
 
 /** The dead letters of one topic whose reasons have the same pattern. */
@@ -31,33 +54,35 @@ export class ReasonGroup {
   count = 0;
   firstAt = Infinity;
   lastAt = 0;
-  readonly #topicNumber: number;
-  readonly #pattern: string;
-  /** The line that all of the dead letters share, if there is one. */
+  /** The line that all of the dead letters share, or else their pattern. */
   #reason: string | undefined;
-  #lastSequence = 0;
+  #lastId = '';
+  /** The number of parked jobs in each dead-letter topic. */
+  readonly #parked = new Map<string, number>();
 
-  constructor(topicNumber: number, pattern: string) {
-    this.#topicNumber = topicNumber;
-    this.#pattern = pattern;
-  }
-
-  add({ death, message }: PeekedMessage, line: string): void {
-    const at = death?.at ?? 0;
-    const isShared =
-      this.count === 0 ? Buffer.byteLength(line) <= SEARCH_BYTES_MAX : line === this.#reason;
-    this.#reason = isShared ? line : undefined;
+  add({ death, message }: PeekedMessage, holder: TopicView, { line, pattern }: Cause): void {
+    const at = death?.at ?? message.publishedAt;
+    // A line with a `*` of its own could equal the pattern of another group.
+    this.#reason = line === (this.#reason ?? line) && !line.includes('*') ? line : pattern;
     this.count += 1;
     this.firstAt = Math.min(this.firstAt, at);
-    if (at >= this.lastAt) [this.lastAt, this.#lastSequence] = [at, message.sequence];
+    // The topic that a parked job failed in knows the job by its original ID.
+    const original = death === undefined ? message.job?.links?.original : undefined;
+    const { topicNumber = holder.number, sequence = message.sequence } = original ?? {};
+    if (at >= this.lastAt) [this.lastAt, this.#lastId] = [at, messageId(topicNumber, sequence)];
+    if (death === undefined)
+      this.#parked.set(holder.name, (this.#parked.get(holder.name) ?? 0) + 1);
   }
 
   describe(clocks: Clocks): DeadReason {
     return {
-      reason: this.#reason ?? this.#pattern,
+      reason: this.#reason ?? '',
       count: this.count,
       lastAt: timeText(this.lastAt, clocks),
-      exampleId: messageId(this.#topicNumber, this.#lastSequence),
+      exampleId: this.#lastId,
+      ...(this.#parked.size > 0 && {
+        parked: Array.from(this.#parked, ([topic, count]) => ({ topic, count })),
+      }),
     };
   }
 }

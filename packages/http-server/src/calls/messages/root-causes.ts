@@ -6,7 +6,14 @@ import { timeText } from '../../json/message-text.ts';
 import { type Reply, jsonReply } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
 import { type Filter, checkFilter, createFilter, passes } from './filters.ts';
-import { ReasonGroup, failureLine, toPattern } from './reason-groups.ts';
+import {
+  asParked,
+  findReadableHolders,
+  fingerprintHolder,
+  parkedFilter,
+  parkedFrom,
+} from './parked-jobs.ts';
+import { ReasonGroup, findCause } from './reason-groups.ts';
 import { type Scan, checkScannedTopic, serveScan, stillExists, topicsFrom } from './scanning.ts';
 import { SCAN_BATCH } from './selection.ts';
 
@@ -28,12 +35,12 @@ export function rootCauseLister(): Handlers['listRootCauses'] {
     const endsMs = performance.now() + Math.min(SCAN_MS_MAX, waitMs / 2);
     const denied = checkScannedTopic(call, query.ofTopic);
     if (denied !== undefined) return denied;
-    const { topics, fingerprint } = yield* findFailedTopics(call, query);
+    const { places, fingerprint } = yield* findFailedTopics(call, query);
     const cached = cache.get(fingerprint);
     if (cached !== undefined) return cached;
     const reply = jsonReply(
       200,
-      yield* new CauseScan(call).run(topics, createFilter(query, call.node.queue), endsMs),
+      yield* new CauseScan(call).run(places, createFilter(query, call.node.queue), endsMs),
     );
     if (cache.size === CACHED_MAX) cache.clear();
     if (performance.now() < endsMs) cache.set(fingerprint, reply);
@@ -43,12 +50,23 @@ export function rootCauseLister(): Handlers['listRootCauses'] {
     checkFilter(input.query) ?? serveScan(call, input, () => list(call, input));
 }
 
-/** Returns the topics to scan, and a fingerprint of the request and of the state that its response depends on. */
+/** The dead letters of a topic or, with `sources`, the jobs of those topics that are parked in it. */
+interface Place {
+  readonly topic: TopicView;
+  readonly sources?: Set<string>;
+}
+
+/** Returns the places to scan, and a fingerprint of the request and of the state that its response depends on. */
 function* findFailedTopics(
-  { node: { queue }, grant }: Call,
+  call: Call,
   query: Input<'listRootCauses'>['query'],
-): Scan<{ topics: TopicView[]; fingerprint: string }> {
-  const topics: TopicView[] = [];
+): Scan<{ places: Place[]; fingerprint: string }> {
+  const {
+    node: { queue },
+    grant,
+  } = call;
+  const places: Place[] = [];
+  const holders = new Map<number, Required<Place>>();
   const { failed, cancelled } = queue.flows.counts;
   const hash = createHash('sha256').update(
     JSON.stringify([{ ...query, minIndex: 0 }, grant.scopes, queue.aheadMs, failed, cancelled]),
@@ -58,10 +76,17 @@ function* findFailedTopics(
     const { dead = 0, deadLettered } = queue.stats(name) ?? {};
     if (dead > 0) hash.update(`${number} ${createdAt} ${deadLettered} ${dead},`);
     if (dead > 0 && name === (query.ofTopic ?? name) && grant.may('receive', name))
-      topics.push(topic);
+      places.push({ topic });
+    for (const holder of findReadableHolders(call, topic)) {
+      if (![name, holder.name].includes(query.ofTopic ?? name)) continue;
+      const place = holders.get(holder.number) ?? { topic: holder, sources: new Set<string>() };
+      holders.set(holder.number, place);
+      place.sources.add(name);
+      hash.update(`${number} ${fingerprintHolder(queue, holder)},`);
+    }
     yield;
   }
-  return { topics, fingerprint: hash.digest('base64') };
+  return { places: [...places, ...holders.values()], fingerprint: hash.digest('base64') };
 }
 
 interface Cause {
@@ -84,48 +109,55 @@ class CauseScan {
 
   /** Reads one batch from each topic in turn, so that a large dead-letter queue cannot hide the others. */
   *run(
-    topics: readonly TopicView[],
+    places: readonly Place[],
     filter: Filter,
     endsMs: number,
   ): Scan<V1ReplyOf<'listRootCauses'>> {
     const { queue } = this.#call.node;
-    const batches = topics.map((topic) => ({ topic, after: 0 }));
-    for (const { topic, after } of batches) {
+    const batches = places.map((place) => ({ ...place, after: 0 }));
+    for (const { topic, sources, after } of batches) {
       if (this.#scanned >= SCAN_MESSAGES_MAX) return this.#describe(false);
-      const range = { state: 'dead', after, ...SCAN_BATCH, ...filter.bounds } as const;
+      const range = {
+        state: sources ? 'ready' : 'dead',
+        after,
+        ...SCAN_BATCH,
+        ...filter.bounds,
+      } as const;
       const page = stillExists(queue, topic) ? queue.peek(topic.name, range) : undefined;
-      const matches = page?.messages.filter((letter) => passes(filter, letter, topic.number)) ?? [];
-      for (const letter of matches) {
-        this.#count(topic, letter);
+      const wanted = sources ? parkedFilter(filter, (name) => sources.has(name)) : filter;
+      for (const letter of page?.messages ?? []) {
+        if (passes(wanted, letter, topic.number))
+          this.#count(topic, sources ? asParked(letter) : letter);
         yield;
       }
       this.#scanned += page?.messages.length ?? 0;
-      if (page?.next !== undefined) batches.push({ topic, after: page.next });
+      if (page?.next !== undefined)
+        batches.push({ topic, ...(sources && { sources }), after: page.next });
       if (performance.now() >= endsMs) return this.#describe(false);
       yield;
     }
     return this.#describe(true);
   }
 
-  #count({ name: topic, number }: TopicView, letter: PeekedMessage): void {
+  #count(holder: TopicView, letter: PeekedMessage): void {
     const { grant, node } = this.#call;
     const { obstacles } = node.queue;
     if (obstacles.isConsequence(letter)) {
       this.#consequences += 1;
       return;
     }
-    const line = failureLine(letter);
-    const pattern = toPattern(line);
-    const id = `${number} ${pattern}`;
+    const topic = parkedFrom(letter, holder.number) ?? holder.name;
+    const found = findCause(letter, node.queue);
+    const id = `${topic}\n${found.pattern}`;
     if (this.#causes.size === GROUPS_MAX && !this.#causes.has(id)) return;
     const cause = this.#causes.get(id) ?? {
       topic,
-      group: new ReasonGroup(number, pattern),
+      group: new ReasonGroup(),
       seen: new Set<string>(),
       blocked: 0,
     };
     this.#causes.set(id, cause);
-    cause.group.add(letter, line);
+    cause.group.add(letter, holder, found);
     cause.blocked += obstacles
       .blockedBy(letter, cause.seen)
       .filter((each) => grant.may('receive', each)).length;

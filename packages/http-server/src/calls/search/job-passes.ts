@@ -2,6 +2,7 @@
 import type { FoundJob, PeekRange, PeekedMessage, TopicView } from '@rrmq/queue';
 import { type Filter, hasId, narrow, originalDedupId, passes } from '../messages/filters.ts';
 import { currentIdOf, idText, parseMessageId } from '../messages/job-lookup.ts';
+import { findReadableHolders, parkedFilter } from '../messages/parked-jobs.ts';
 import { type Scan, findTopic, topicsFrom } from '../messages/scanning.ts';
 import { Selection, isInState } from '../messages/selection.ts';
 import type { Pass, Position, SearchPage } from './search-page.ts';
@@ -64,16 +65,29 @@ function isLeftForScan(page: SearchPage, peeked: PeekedMessage, topicNumber: num
 
 function* scanTopics(
   page: SearchPage,
-  [from, start]: Position,
+  from: Position,
   state: PeekRange['state'],
   filter: Filter,
 ): Scan<Position | undefined> {
-  const { queue } = page.call.node;
   const remaining = narrow(filter, (peeked, number) => isLeftForScan(page, peeked, number));
+  return yield* scanEach(page, from, state, ({ name }) =>
+    covers(page, name) ? remaining : undefined,
+  );
+}
+
+/** Scans every topic for which `filterFor` returns a filter. */
+function* scanEach(
+  page: SearchPage,
+  [from, start]: Position,
+  state: PeekRange['state'],
+  filterFor: (topic: TopicView) => Filter | undefined,
+): Scan<Position | undefined> {
+  const { queue } = page.call.node;
   for (const topic of topicsFrom(queue, from)) {
-    if (covers(page, topic.name)) {
+    const filter = filterFor(topic);
+    if (filter !== undefined) {
       const range = { state, after: topic.number === from ? start : 0, limit: page.room };
-      const selection = new Selection(queue, topic, range, remaining);
+      const selection = new Selection(queue, topic, range, filter);
       yield* selection.scan(() => page.isOver(selection.messages.length));
       for (const peeked of selection.messages) {
         page.addJob({ topic: topic.name, topicNumber: topic.number, peeked });
@@ -107,6 +121,29 @@ export const unfinishedJobs: Pass = function* unfinishedJobs(page, from) {
   return anyState === 'completed'
     ? undefined
     : yield* scanTopics(page, from, anyState, page.filter);
+};
+
+/** Completes the dead letters of a cause with its parked jobs, which the root causes count too. */
+export const parkedByCause: Pass = function* parkedByCause(page, from) {
+  const { call, query, filter, term = '' } = page;
+  if (query.cause === undefined || query.anyState !== 'dead') return undefined;
+  const sources = new Map<number, Set<string>>();
+  for (const topic of topicsFrom(call.node.queue, 1)) {
+    for (const { number } of covers(page, topic.name) ? findReadableHolders(call, topic) : [])
+      sources.set(number, (sources.get(number) ?? new Set<string>()).add(topic.name));
+    yield;
+  }
+  const wanted = narrow(
+    filter,
+    (peeked, number) =>
+      query.exact !== 'true' ||
+      hasId(peeked, number, term) ||
+      [peeked.message.key, originalDedupId(peeked)].includes(term),
+  );
+  return yield* scanEach(page, from, 'ready', ({ number }) => {
+    const names = sources.get(number);
+    return names && parkedFilter(wanted, (name) => names.has(name));
+  });
 };
 
 export const otherCompleted: Pass = function* otherCompleted(page, from) {

@@ -10,6 +10,7 @@ import {
   jobById,
   jobsByDedupId,
   otherCompleted,
+  parkedByCause,
   unfinishedJobs,
 } from './job-passes.ts';
 import { type Pass, SearchPage } from './search-page.ts';
@@ -25,6 +26,7 @@ const PASSES: readonly (readonly ['jobs' | 'flows', Pass])[] = [
   ['jobs', unfinishedJobs],
   ['flows', flowsFrom('scan')],
   ['jobs', otherCompleted],
+  ['jobs', parkedByCause],
 ];
 
 export const searchCluster: Handlers['searchCluster'] = (call, input) => {
