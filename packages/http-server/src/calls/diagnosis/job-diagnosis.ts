@@ -5,7 +5,8 @@ import { flowId } from '../../json/job-text.ts';
 import { unknownTopic } from '../../queue-errors.ts';
 import { ErrorReply, jsonReply } from '../../reply.ts';
 import type { Handlers } from '../../v1-api.ts';
-import { findJob } from '../messages/job-lookup.ts';
+import { findJob, idText } from '../messages/job-lookup.ts';
+import { findDeadLetterTopics } from '../messages/parked-jobs.ts';
 import { serveRead } from '../shared/reads.ts';
 import {
   type Subject,
@@ -25,20 +26,41 @@ export const diagnoseMessage: Handlers['diagnoseMessage'] = (call, input) =>
     if (found instanceof ErrorReply) return found;
     const [topic, stats] = [queue.topic(found.topic), queue.stats(found.topic)];
     if (topic === undefined || stats === undefined) return unknownTopic(found.topic);
+    const subject = { call, topic, stats };
+    const { peeked } = found;
+    const diagnosis = explainJob(subject, peeked);
+    // A dead-letter topic usually has no consumer, so the advice to start one would mislead.
     const hasFailedOver =
-      found.topic !== input.topic && isParked(topic.number, found.peeked.message.job);
-    return jsonReply(
-      200,
-      hasFailedOver ? explainParked(topic.name) : explainJob({ call, topic, stats }, found.peeked),
-    );
+      isParked(topic.number, peeked.message.job) &&
+      (found.topic !== input.topic || diagnosis.cause === 'no-consumer');
+    return jsonReply(200, hasFailedOver ? explainParked(subject, peeked) : diagnosis);
   });
 
-const explainParked = (topic: string): Diagnosis => ({
-  cause: 'failed',
-  summary: `The job failed and was moved to the dead-letter topic ${quote(topic)}.`,
-  advice: 'Fix the cause of the failure, and then move the messages of that topic back.',
-  command: `rrmq move start ${shellWord(topic)}`,
-});
+function explainParked({ call, topic }: Subject, { state, message }: PeekedMessage): Diagnosis {
+  const { queue } = call.node;
+  const id = messageId(topic.number, message.sequence);
+  const summary = `The job failed and was moved to the dead-letter topic ${quote(topic.name)}`;
+  if (state !== 'ready') {
+    return {
+      cause: 'failed',
+      summary: `${summary}, where it is ${state}.`,
+      advice: 'Check what the consumer of that topic has done with the job.',
+      command: `rrmq show ${shellWord(topic.name)} ${id}`,
+    };
+  }
+  const source = queue.topic(message.job?.origin?.topic ?? '');
+  const isLinked =
+    source !== undefined &&
+    findDeadLetterTopics(queue, source).some(({ name }) => name === topic.name);
+  return {
+    cause: 'failed',
+    summary: `${summary}.`,
+    advice: `Fix the cause of the failure, and then ${isLinked ? 'redrive the job' : 'move the messages of that topic back'}.`,
+    command: isLinked
+      ? `rrmq dead redrive ${shellWord(source.name)} ${idText(message.job?.links?.original ?? { topicNumber: topic.number, sequence: message.sequence })}`
+      : `rrmq move start ${shellWord(topic.name)}`,
+  };
+}
 
 function explainJob(subject: Subject, peeked: PeekedMessage): Diagnosis {
   switch (peeked.state) {

@@ -1,8 +1,11 @@
 import type { Diagnosis } from '@rrmq/contract';
+import type { TopicView } from '@rrmq/queue';
 import { quote } from '../../error-text.ts';
 import { unknownTopic } from '../../queue-errors.ts';
 import { jsonReply } from '../../reply.ts';
 import type { Handlers } from '../../v1-api.ts';
+import { findReadableHolders, parkedFrom } from '../messages/parked-jobs.ts';
+import { SCAN_BATCH } from '../messages/selection.ts';
 import { serveRead } from '../shared/reads.ts';
 import {
   type Subject,
@@ -65,7 +68,8 @@ function explainReady(subject: Subject): Diagnosis | undefined {
   // More workers would not help with a backlog that is mostly held by keys.
   const isKeyBound =
     held === stats.ready || (held * 2 > stats.ready && consumers.cause !== 'no-consumer');
-  if (!isKeyBound) return consumers;
+  if (!isKeyBound)
+    return consumers.cause === 'no-consumer' ? (explainHolder(subject) ?? consumers) : consumers;
   const key = obstacles.blockedKey(topic.name);
   if (key !== undefined) return explainKey(subject, key, held);
   const kind = topic.settings.keys?.rate ? 'rate' : 'concurrency';
@@ -91,7 +95,47 @@ function explainRetries(subject: Subject): Diagnosis | undefined {
   };
 }
 
-function describeHealthy({ stats: { leased, delayed, waiting = 0, dead } }: Subject): Diagnosis {
+/** Returns where each of a topic's first ready messages failed, or `undefined` for a message that is not parked. */
+function sampleOrigins({ call }: Subject, { name, number }: TopicView): (string | undefined)[] {
+  const page = call.node.queue.peek(name, { state: 'ready', after: 0, ...SCAN_BATCH });
+  return page?.messages.map((peeked) => parkedFrom(peeked, number)) ?? [];
+}
+
+/** Explains the backlog of a dead-letter topic, which needs a redrive instead of a consumer. */
+function explainHolder(subject: Subject): Diagnosis | undefined {
+  const { call, topic, stats } = subject;
+  const origins = call.grant.may('receive', topic.name) ? sampleOrigins(subject, topic) : [];
+  if (origins.length === 0 || origins.includes(undefined)) return undefined;
+  return {
+    cause: 'no-consumer',
+    summary: `This dead-letter topic has no consumer, and holds jobs that failed in other topics (${formatCount(stats.ready, 'ready message')}).`,
+    advice: FIX_AND_REDRIVE,
+    command: `rrmq dead causes ${shellWord(topic.name)}`,
+  };
+}
+
+const FIX_AND_REDRIVE = 'Fix the causes of the failures, and then redrive the jobs.';
+
+/** Returns a clause about the topic's parked jobs, without which a topic whose jobs all fail would look healthy. */
+function describeParked(subject: Subject): string | undefined {
+  const { call, topic } = subject;
+  for (const holder of findReadableHolders(call, topic).slice(0, HOLDERS_MAX)) {
+    const { ready = 0 } = call.node.queue.stats(holder.name) ?? {};
+    const origins = sampleOrigins(subject, holder);
+    const count = origins.filter((origin) => origin === topic.name).length;
+    const name = `its dead-letter topic ${quote(holder.name)}`;
+    if (origins.length < ready) return `${name} has ${formatCount(ready, 'ready message')}`;
+    if (count > 0) return `${name} holds ${formatCount(count, 'failed job')} from it`;
+  }
+  return undefined;
+}
+
+/** Each subscription can have its own dead-letter topic, and a diagnosis reads them without a pause. */
+const HOLDERS_MAX = 8;
+
+function describeHealthy(subject: Subject): Diagnosis {
+  const { leased, delayed, waiting = 0, dead } = subject.stats;
+  const parked = describeParked(subject);
   const counts = Object.entries({
     'in flight': leased,
     'scheduled for later': delayed,
@@ -102,6 +146,10 @@ function describeHealthy({ stats: { leased, delayed, waiting = 0, dead } }: Subj
     .map(([state, count]) => `${formatNumber(count)} ${state}`);
   return {
     cause: 'none',
-    summary: `The topic has no backlog${counts.length === 0 ? '' : ` (${counts.join(', ')})`}.`,
+    summary: `The topic has no backlog${counts.length === 0 ? '' : ` (${counts.join(', ')})`}${parked === undefined ? '' : `, but ${parked}`}.`,
+    ...(parked !== undefined && {
+      advice: FIX_AND_REDRIVE,
+      command: `rrmq dead causes ${shellWord(subject.topic.name)}`,
+    }),
   };
 }
