@@ -3,6 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import { FAILURE_REASON_BYTES_MAX } from '@rrmq/contract';
 import { describeFailure } from '../src/consuming/failure-text.ts';
+import { recordError, restoreError } from '../src/steps/step-errors.ts';
 
 /** Creates an error with one stack frame. */
 const errorAt = (place: string, message: string, cause?: unknown): Error =>
@@ -78,6 +79,14 @@ describe('describeFailure', () => {
     ],
   ])('describes %s', (_, thrown, text) => {
     expect(describeFailure(thrown())).toBe(text);
+  });
+
+  it('keeps the codes and the cause of an error that a durable step has recorded', () => {
+    const cause = Object.assign(errorAt('b', 'two'), { code: 'B' });
+    const thrown = Object.assign(errorAt('a', 'one', cause), { code: 'A' });
+    expect(describeFailure(restoreError(recordError(thrown)))).toBe(
+      'Error: one [code: A]\n    at a\nCaused by: Error: two [code: B]',
+    );
   });
 
   it('keeps the stack trace of an error from another realm', () => {

@@ -1,5 +1,5 @@
 /** Converts errors to and from their recorded form. A handler sees only restored errors, so every run sees the same. */
-import { describeFailure, propertyOf } from '../consuming/failure-text.ts';
+import { describeFailure, propertyOf, withCauses } from '../consuming/failure-text.ts';
 import { Reject, RetryLater } from '../consuming/handler-errors.ts';
 import { JobFailed } from '../job-results.ts';
 import { JSON_TYPE } from '../messages/detached-bodies.ts';
@@ -25,6 +25,19 @@ function shorten(text: string, bytesMax: number): string {
   return short.toWellFormed();
 }
 
+/** Five causes of this size leave half of the stack's limit for its frames. */
+const CAUSE_BYTES_MAX = 240;
+
+/** Appends the first line of each cause to a stack trace, so that the job's failure reason names its root cause. */
+function appendCauses(stack: string, thrown: unknown): string {
+  const causes = withCauses(thrown)
+    .slice(1)
+    .map((cause) => `\nCaused by: ${describeFailure(cause).split('\n', 1).join('')}`)
+    .map((line) => shorten(line, CAUSE_BYTES_MAX))
+    .join('');
+  return shorten(stack, BYTES_MAX.stack - utf8Length(JSON.stringify(causes))) + causes;
+}
+
 /** Keeps the name, message and stack trace of a thrown value, and those of its own properties that are small JSON values. */
 export function recordError(thrown: unknown): StepError {
   const read = (part: 'name' | 'message' | 'stack'): string | undefined => {
@@ -47,7 +60,7 @@ export function recordError(thrown: unknown): StepError {
   return {
     name: thrown instanceof Reject ? 'Reject' : (read('name') ?? 'Error'),
     message: read('message') ?? shorten(describeFailure(thrown), BYTES_MAX.message),
-    stack: read('stack') ?? '',
+    stack: appendCauses(read('stack') ?? '', thrown),
     ...(members.length > 0 && { data: JSON.parse(`{${members.join(',')}}`) as unknown }),
   };
 }
