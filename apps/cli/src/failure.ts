@@ -38,9 +38,17 @@ export class Failure extends Error {
   override readonly name = 'Failure';
   readonly exitCode: ExitCode;
   readonly hint: string;
+  /** The lines of the message. Any line break within one of them comes from user text, and is escaped. */
+  readonly lines: readonly string[];
 
-  constructor(message: string, hint: string, exitCode: ExitCode = exitCodes.failure) {
-    super(message);
+  constructor(
+    message: string | readonly string[],
+    hint: string,
+    exitCode: ExitCode = exitCodes.failure,
+  ) {
+    const lines = [message].flat();
+    super(lines.join('\n'));
+    this.lines = lines;
     this.hint = hint;
     this.exitCode = exitCode;
   }

@@ -91,11 +91,12 @@ export class Output {
   }
 
   /**
-   * Starts a streamed list of message bodies, which may span several lines. Piped bodies are written unmodified. On a
-   * terminal, control characters are escaped and each body is prefixed with `head`.
+   * Starts a streamed list of message bodies, which may span several lines. Piped bodies are written unmodified,
+   * except with `-o table`. On a terminal, control characters are escaped and each body is prefixed with `head`.
    */
   messages<Row>(text: (row: Row) => string, head?: (row: Row) => string): RecordList<Row> {
-    if (!this.#io.isTerminal.stdout) return this.#list(text);
+    if (!this.#io.isTerminal.stdout)
+      return this.#list(this.isTable ? (row) => printable(text(row)) : text);
     const headOf = (row: Row): string =>
       head === undefined ? '' : `${this.#colors.dim(onOneLine(head(row)))} `;
     return this.#list((row) => headOf(row) + printable(text(row)));
@@ -146,11 +147,7 @@ export class Output {
   /** Renders a table as a header line followed by one line per row. */
   tableLines<Row>(rows: readonly Row[], columns: readonly Column<Row>[]): string[] {
     const width = this.#io.isTerminal.stdout ? this.#io.size().columns : Number.POSITIVE_INFINITY;
-    const singleLines = columns.map((column) => ({
-      ...column,
-      text: (row: Row) => onOneLine(column.text(row)),
-    }));
-    return gridLines(rows, singleLines, { colors: this.#colors, width });
+    return gridLines(rows, columns, { colors: this.#colors, width });
   }
 }
 

@@ -34,7 +34,7 @@ import { type ExitCode, Failure, exitCodes, exitCodesHelp, toFailure } from './f
 import type { Invocation } from './hints.ts';
 import { type Io, OutputClosed, tryWrite } from './io.ts';
 import { outputFormats } from './output.ts';
-import { printable, asSentence } from './terminal/text.ts';
+import { onOneLine, asSentence } from './terminal/text.ts';
 import { parseDuration } from './units.ts';
 
 /**
@@ -219,7 +219,7 @@ async function fail(io: Io, error: unknown, help: HelpText): Promise<ExitCode> {
   const failure = toFailure(error, help.invocation);
   const isQuiet = failure.exitCode !== exitCodes.unknown && !(error instanceof Failure);
   if (io.stop.aborted && isQuiet) return exitCodes.interrupted;
-  await report(io, failure.message, failure.hint);
+  await report(io, failure.lines, failure.hint);
   return failure.exitCode;
 }
 
@@ -239,14 +239,14 @@ async function endParsing(io: Io, error: CommanderError, help: HelpText): Promis
       .join(' ')
       .trim()
       .replaceAll('\n', ' ');
-    await report(io, what, `Run \`${help.command} --help\` for usage.`);
+    await report(io, [what], `Run \`${help.command} --help\` for usage.`);
   }
   return exitCodes.usage;
 }
 
-/** Writes the error and its hint to standard error, one line each. Ignores write failures. */
-async function report(io: Io, message: string, hint: string): Promise<void> {
-  const text = printable(`error: ${message}\nnext: ${hint}\n`);
+/** Writes the error and its hint to standard error. Ignores write failures. */
+async function report(io: Io, lines: readonly string[], hint: string): Promise<void> {
+  const text = `error: ${lines.map(onOneLine).join('\n')}\nnext: ${onOneLine(hint)}\n`;
   await tryWrite(io.stderr, text);
 }
 

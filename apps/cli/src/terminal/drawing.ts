@@ -1,4 +1,4 @@
-import { type Colors, truncate, pad, widthOf } from './text.ts';
+import { type Colors, onOneLine, truncate, pad, widthOf } from './text.ts';
 
 /** Describes one column of a table. */
 export interface Column<Row> {
@@ -39,14 +39,15 @@ const GAP = '  ';
 /** Columns are never truncated below this width, so that they stay recognizable. */
 const WIDTH_MIN = 8;
 
-/** Renders a table as a header line followed by one line per row. Cell text must not contain line feeds. */
+/** Renders a table as a header line followed by one line per row. Control characters in titles and cells are escaped. */
 export function gridLines<Row>(
   rows: readonly Row[],
   columns: readonly Column<Row>[],
   { colors, width }: GridOptions,
 ): string[] {
-  const cells = rows.map((row) => columns.map(({ text }) => text(row)));
-  const natural = columns.map(({ title }, i) =>
+  const cells = rows.map((row) => columns.map(({ text }) => onOneLine(text(row))));
+  const titles = columns.map(({ title }) => onOneLine(title));
+  const natural = titles.map((title, i) =>
     Math.max(widthOf(title), ...cells.map((line) => widthOf(line[i] ?? ''))),
   );
   const keepIntact = columns.map((column) => column.keepIntact === true);
@@ -54,7 +55,7 @@ export function gridLines<Row>(
   const widths = fittingWidths(natural, keepIntact, available);
   const toCell = (text: string, i: number): string =>
     pad(truncate(text, widths[i] ?? 0), widths[i] ?? 0, columns[i]?.align);
-  const heading = columns.map(({ title }, i) => colors.bold(toCell(title, i)));
+  const heading = titles.map((title, i) => colors.bold(toCell(title, i)));
   const body = rows.map((row, at) =>
     columns.map(({ color }, i) => {
       const cell = toCell(cells[at]?.[i] ?? '', i);

@@ -70,7 +70,7 @@ export class InvalidFiles extends Failure {
     const shown = lines.length < problems.length ? ` These are the first ${lines.length}.` : '';
     const summary = `The configuration has ${formatQuantity(problems.length, 'error')}, so nothing was changed.${shown}`;
     const hint = `Correct the ${files.length === 1 ? 'file' : 'files'}, and run the command again.`;
-    super([summary, ...lines].join('\n'), hint);
+    super([summary, ...lines], hint);
     this.problems = problems;
   }
 }
