@@ -103,9 +103,9 @@ export {
 export { /** @internal */ StateComparer } from './leader/state-comparer.ts';
 export {
   /** @internal */ DueWorkRunner,
-  /** @internal */ ScheduleRunner,
   /** @internal */ PrefetchReleaser,
 } from './leader/timed-tasks.ts';
+export { /** @internal */ ScheduleRunner } from './leader/schedule-runner.ts';
 export {
   /** @internal */ VersionRaiser,
   /** @internal */ silentMembers,
@@ -266,11 +266,13 @@ export type { /** @deprecated */ StateComparerOptions } from './leader/state-com
 export {
   /** @deprecated */ DueWorkRunner as DueKeeper,
   /** @deprecated */ type DueWorkRunnerOptions as DueKeeperOptions,
-  /** @deprecated */ ScheduleRunner as ScheduleKeeper,
-  /** @deprecated */ type ScheduleRunnerOptions as ScheduleKeeperOptions,
   /** @deprecated */ PrefetchReleaser as UnbegunKeeper,
   /** @deprecated */ type PrefetchReleaserOptions as UnbegunKeeperOptions,
 } from './leader/timed-tasks.ts';
+export {
+  /** @deprecated */ ScheduleRunner as ScheduleKeeper,
+  /** @deprecated */ type ScheduleRunnerOptions as ScheduleKeeperOptions,
+} from './leader/schedule-runner.ts';
 export type { /** @deprecated */ WaitingReceivesOptions } from './leader/waiting-receives.ts';
 export {
   /** @deprecated */ PREFETCH_RESERVE_MS as AHEAD_RESERVE_MS,

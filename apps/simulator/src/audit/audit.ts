@@ -249,7 +249,11 @@ export class Audit {
     this.#jobs.applied(command, result, now);
     this.#moves.applied(command, result, now);
     this.#durableJobs.applied(command, result, now);
-    if (('name' in command && command.kind !== 'signal') || 'due' in command) {
+    if (
+      ('name' in command && command.kind !== 'signal') ||
+      'due' in command ||
+      'plans' in command
+    ) {
       this.#schedules.applied(command, result, now);
       return this.#checkAllCounters(machine);
     }

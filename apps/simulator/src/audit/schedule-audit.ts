@@ -14,10 +14,13 @@ import { InvariantViolated } from '../report.ts';
 import type { Step } from './rules.ts';
 
 type ScheduleCommand = Exclude<
-  Extract<DecodedPlainCommand, { name: string } | { due: unknown }>,
+  Extract<DecodedPlainCommand, { name: string } | { due: unknown } | { plans: unknown }>,
   { kind: 'signal' }
 >;
-type Conditional = Exclude<ScheduleCommand, { kind: 'advance-schedules' | 'run-schedule' }>;
+type Conditional = Exclude<
+  ScheduleCommand,
+  { kind: 'advance-schedules' | 'replan-schedules' | 'run-schedule' }
+>;
 type Put = Extract<ScheduleCommand, { kind: 'put-schedule' }>;
 
 /**
@@ -75,6 +78,8 @@ export class ScheduleAudit {
       const idleMs = now.at - this.#lastRunAt;
       for (const { name } of command.due) this.#advanced(name, now, idleMs);
       this.#wereClocksSet = false;
+    } else if (command.kind === 'replan-schedules') {
+      for (const { name, nextAt } of command.plans) this.#replanned(name, nextAt, now);
     } else if (result.ok) this.#changed(command, now);
     if (now.view.schedules.size !== this.#known.size) fail(now, 'count', 'does not match the log');
     for (const [name, { nextAt, runs }] of this.#known) {
@@ -96,7 +101,17 @@ export class ScheduleAudit {
     this.#coverage.add(isMet ? 'condition-met' : 'condition-failed');
   }
 
-  #changed(command: Exclude<ScheduleCommand, { due: unknown }>, now: Step): void {
+  /** Checks that a run moves only to another run time of its schedule. */
+  #replanned(name: string, nextAt: number, now: Step): void {
+    const known = this.#known.get(name);
+    if (known === undefined || known.nextAt === nextAt || find(name, now).nextAt !== nextAt) return;
+    if (((known.nextAt ?? nextAt) - nextAt) % intervalOf(known.put.timing) !== 0)
+      fail(now, name, `was moved to ${nextAt}, which is not one of its run times`);
+    known.nextAt = nextAt;
+    known.lastAt = Math.min(known.lastAt, nextAt - 1, now.at - this.#aheadMs);
+  }
+
+  #changed(command: Extract<ScheduleCommand, { name: string }>, now: Step): void {
     const { name } = command;
     const known = this.#known.get(name);
     if (command.kind === 'put-schedule') return this.#put(command, known, now);
@@ -143,7 +158,8 @@ export class ScheduleAudit {
     const lateMs = now.at - this.#aheadMs - dueAt;
     if (lateMs < 0) fail(now, name, `ran ${-lateMs} ms too early`);
     if (dueAt > lastAt) this.#ran(known, dueAt, now);
-    const outageMs = Math.max(Math.min(lateMs, idleMs), schedule.createdAt - dueAt);
+    const unbornMs = schedule.createdAt - dueAt;
+    const outageMs = Math.max(Math.min(lateMs, idleMs), unbornMs > lateMs ? 0 : unbornMs);
     const done = { put: known.put, dueAt, lateMs, outageMs, run, nextAt: schedule.nextAt };
     const wrong =
       timingViolation(done) ?? (this.#wereClocksSet ? undefined : latenessViolation(done));

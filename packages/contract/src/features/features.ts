@@ -118,6 +118,8 @@ export const FEATURES = {
   patternPaths: 13,
   /** A restore or a forced new cluster skips the IDs that the lost cluster may have used. */
   skippedIds: 13,
+  /** The leader can move the next run of a schedule after the clocks were corrected. */
+  replannedSchedules: 13,
   /** A message that was received with others of its key can be retried while the later ones are leased. */
   batchRetries: 13,
   /** The sleeps and signal timeouts of durable jobs do not end while a restore has paused their topic. */

@@ -15,6 +15,7 @@ import { RECORD_STEPS } from './record-steps.ts';
 import { REDRIVE } from './redrive.ts';
 import { REMOVE } from './remove.ts';
 import { RENEW_SECRET } from './renew-secret.ts';
+import { REPLAN_SCHEDULES } from './replan-schedules.ts';
 import { REPLAY } from './replay.ts';
 import {
   ADVANCE_SCHEDULES,
@@ -60,6 +61,7 @@ export const PLAIN_DEFINITIONS = [
   PAUSE_SCHEDULE,
   RUN_SCHEDULE,
   ADVANCE_SCHEDULES,
+  REPLAN_SCHEDULES,
   ADVANCE,
   SET_BUDGET,
   RENEW_SECRET,

@@ -23,12 +23,57 @@ export function planRun(
   outageEndedAt = now,
 ): DueSchedule {
   const { name, version, timing, catchUp, createdAt } = schedule;
-  // The time before a schedule was created also counts as an outage.
-  const wasOutage = Math.max(outageEndedAt, createdAt) - dueAt > OUTAGE_MS;
+  // The time before a schedule was created also counts as an outage, unless a wrong clock has dated its creation.
+  const wasOutage = Math.max(outageEndedAt, createdAt > now ? 0 : createdAt) - dueAt > OUTAGE_MS;
   const skipsOverdueRuns = wasOutage || now - dueAt > BACKLOG_MS_MAX;
   const after = Math.max(skipsOverdueRuns ? now : dueAt, intendedTime(schedule, dueAt));
   const nextAt = nextTime(timing, after, dueAt);
   return { name, version, dueAt, isMissed: wasOutage && !catchUp, nextAt };
+}
+
+/** A schedule waits for the clocks to catch up if they were set back by less than this. */
+const CORRECTION_MS_MIN = 60_000;
+
+/**
+ * Returns the time to which the next run must move because the clocks were set back, if it must move. `aheadMs` is the
+ * cluster's clock offset. Times that are in the schedule's history are not run again.
+ */
+export function findEarlierTime(
+  schedule: Schedule,
+  now: number,
+  aheadMs: number,
+): number | undefined {
+  const { timing, nextAt, doneThrough, createdAt, runs } = schedule;
+  // Without this evidence, an unexpected time comes from a leader with other time zone data.
+  if (aheadMs === 0 && Math.max(createdAt, runs.at(-1)?.at ?? 0) <= now) return undefined;
+  const firstAfter = (after: number): number | undefined => {
+    const time = nextTime(timing, after, nextAt);
+    return time !== undefined && runs.some(({ scheduledAt }) => scheduledAt === time)
+      ? firstAfter(time)
+      : time;
+  };
+  const isTooLate =
+    'at' in timing
+      ? nextAt === undefined && timing.at < doneThrough
+      : (firstAfter(now + CORRECTION_MS_MIN) ?? Infinity) < (nextAt ?? 0);
+  return isTooLate ? firstAfter(now) : undefined;
+}
+
+/**
+ * Returns the time to which a due run must move because the schedule has already passed it. This happens when the
+ * clocks return after they were set back by mistake, which must not cause a catch-up run.
+ */
+export function findLaterTime(
+  { timing, nextAt, createdAt, runs }: Schedule,
+  now: number,
+): number | undefined {
+  if (nextAt === undefined || 'at' in timing) return undefined;
+  const passed = runs.flatMap(({ scheduledAt = 0, at }) =>
+    scheduledAt >= nextAt ? [scheduledAt, at] : [],
+  );
+  if (createdAt - nextAt > CORRECTION_MS_MIN) passed.push(createdAt);
+  const latest = Math.max(...passed.filter((time) => time <= now));
+  return latest < nextAt ? undefined : nextTime(timing, latest, nextAt);
 }
 
 /** The amounts by which two versions of the time zone data can disagree about an offset, most common first. */

@@ -1,103 +1,10 @@
-import type { Group, LogTime, Outcome, Ports } from '@rrmq/raft';
+import type { LogTime, Outcome } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
-import type { DueSchedule } from '../commands/schedules.ts';
 import type { Settlement } from '../commands/settlement.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import type { QueueView } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
-import { planRun } from './schedule-times.ts';
-
-/** The longest delay that a Node.js timer supports, about 24 days. */
-const TIMER_MS_MAX = 2_147_483_647;
-
-interface TimedTaskOptions<Reads extends keyof QueueView> {
-  readonly group: Pick<Group<QueueResult>, 'propose' | 'logTime' | 'watchProgress'>;
-  readonly queue: Pick<QueueView, Reads | 'timeSetAt'>;
-  readonly timers: Pick<Ports['timers'], 'after'>;
-}
-
-/** A task that the leader performs at specific log times. */
-interface TimedTask {
-  /** Minimum timer delay, which keeps repeated checks from overloading the node. */
-  readonly delayMsMin: number;
-  /** Returns a shorter minimum delay while the task needs more precise timing. Retries still use `delayMsMin`. */
-  precisionMs?(): number;
-  nextAt(): number | undefined;
-  /** Performs the task. Must call `LogTimeAlarm.done` when the task finishes. */
-  act(now: LogTime, due: number): void;
-}
-
-/**
- * Runs a task whenever it is due in log time, as long as this node is the leader. No timer is set while nothing is
- * pending.
- */
-class LogTimeAlarm {
-  readonly #options: TimedTaskOptions<never>;
-  readonly #task: TimedTask;
-  #timer: { readonly at: number; readonly cancel: () => void } | undefined;
-  #timeSetAt = 0;
-  /** Whether the task is running, or is waiting after an attempt that made no progress. */
-  #isBusy = false;
-  #endWatch: (() => void) | undefined;
-
-  constructor(options: TimedTaskOptions<never>, task: TimedTask) {
-    this.#options = options;
-    this.#task = task;
-  }
-
-  start(): void {
-    this.#endWatch ??= this.#options.group.watchProgress(() => this.#check());
-    this.#check();
-  }
-
-  stop(): void {
-    this.#endWatch?.();
-    this.#endWatch = undefined;
-    this.#cancel();
-  }
-
-  /**
-   * Ends the current attempt. If the attempt made progress, `watchProgress` triggers the next check. Otherwise, a timer
-   * triggers the check.
-   */
-  done(madeProgress: boolean): void {
-    if (madeProgress || this.#endWatch === undefined) this.#isBusy = false;
-    else this.#checkAfter(this.#task.delayMsMin, 0);
-  }
-
-  #check(): void {
-    if (this.#isBusy) return;
-    const { group, queue } = this.#options;
-    const [now, due] = [group.logTime(), this.#task.nextAt()];
-    if (now === undefined || due === undefined) return this.#cancel();
-    if (due <= now) {
-      this.#cancel();
-      this.#isBusy = true;
-      return this.#task.act(now, due);
-    }
-    // Keep the existing timer if it fires early enough, unless log time has jumped since the timer was set.
-    const delayMsMin = Math.min(this.#task.delayMsMin, this.#task.precisionMs?.() ?? Infinity);
-    const at = Math.max(due, now + delayMsMin);
-    if (queue.timeSetAt === this.#timeSetAt && (this.#timer?.at ?? Infinity) <= at) return;
-    this.#timeSetAt = queue.timeSetAt;
-    this.#checkAfter(Math.min(at - now, TIMER_MS_MAX), at);
-  }
-
-  #checkAfter(delayMs: number, at: number): void {
-    this.#cancel();
-    const cancel = this.#options.timers.after(delayMs, () => {
-      this.#timer = undefined;
-      this.#isBusy = false;
-      this.#check();
-    });
-    this.#timer = { at, cancel };
-  }
-
-  #cancel(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
-  }
-}
+import { LogTimeAlarm, type TimedTaskOptions } from './log-time-alarm.ts';
 
 /** Maximum number of `advance` commands in flight. */
 const PIPELINE_MAX = 16;
@@ -219,55 +126,5 @@ export class PrefetchReleaser {
     const settle = unstarted.tokens.map((token): Settlement => ({ action: 'release', token }));
     const command = encodeCommand({ kind: 'settle', topic: unstarted.topic, settle });
     group.propose(command, ({ kind }) => this.#alarm.done(kind === 'committed'), 'shrinks');
-  }
-}
-
-/** Maximum number of schedule runs planned per command. Computing each next run time takes up to 0.1 ms. */
-const PLANS_MAX = 200;
-
-export type ScheduleRunnerOptions = TimedTaskOptions<'schedules' | 'aheadMs' | 'restoring'>;
-
-/**
- * Runs on the leader and proposes a command whenever schedules are due. A new leader may propose a schedule run that
- * its predecessor has already proposed, in which case the state machine ignores the duplicate.
- */
-export class ScheduleRunner {
-  readonly #alarm: LogTimeAlarm;
-
-  constructor(options: ScheduleRunnerOptions) {
-    const { queue } = options;
-    this.#alarm = new LogTimeAlarm(options, {
-      delayMsMin: 50,
-      nextAt() {
-        const { nextAt } = queue.schedules;
-        const isIdle = nextAt === undefined || queue.restoring() !== undefined;
-        return isIdle ? undefined : nextAt + queue.aheadMs;
-      },
-      act: (now, due) => {
-        const outageEndedAt = queue.schedules.outageEndedAt(due, now);
-        this.#run(options, now - queue.aheadMs, outageEndedAt - queue.aheadMs);
-      },
-    });
-  }
-
-  start(): void {
-    this.#alarm.start();
-  }
-
-  stop(): void {
-    this.#alarm.stop();
-  }
-
-  #run({ group, queue }: ScheduleRunnerOptions, now: number, outageEndedAt: number): void {
-    const due: DueSchedule[] = [];
-    for (const schedule of queue.schedules.coming()) {
-      const { nextAt = Infinity } = schedule;
-      if (nextAt > now || due.length === PLANS_MAX) break;
-      due.push(planRun(schedule, nextAt, now, outageEndedAt));
-    }
-    group.propose(encodeCommand({ kind: 'advance-schedules', due }), (outcome) => {
-      const result = outcome.kind === 'committed' ? outcome.result : undefined;
-      this.#alarm.done(result?.ok === true && result.kind === 'advanced' && result.steps > 0);
-    });
   }
 }

@@ -273,6 +273,7 @@ export function setClocks(state: QueueState, step: ClockStep): void {
   state.steppedMs += step.steppedMs;
   state.aheadMs = step.aheadMs;
   state.tokens.clocksSet();
+  state.schedules.clocksSet();
 }
 
 /** Tracks which topics the next flush must write. Rows and producers track their own changes. */

@@ -66,6 +66,7 @@ export class Schedules implements SchedulesView {
   readonly #etags = new Map<string, string>();
   readonly #isAwaited: () => boolean;
   readonly failed: Partial<Record<ScheduleRun['outcome'], number>> = {};
+  readonly unchecked = new Set<string>();
   #lastRunAt = 0;
   #outageEndedAt = 0;
 
@@ -150,6 +151,8 @@ export class Schedules implements SchedulesView {
 
   /** Adds a schedule to the in-memory indexes without writing its row. */
   load(schedule: Schedule): void {
+    if (this.#byName.get(schedule.name)?.version !== schedule.version)
+      this.unchecked.add(schedule.name);
     this.#forget(schedule.name);
     this.#byName.set(schedule.name, schedule);
     this.#names.add(schedule.name);
@@ -161,7 +164,12 @@ export class Schedules implements SchedulesView {
   delete(name: string): void {
     this.#rows.delete(keyOf(name));
     this.#etags.delete(name);
+    this.unchecked.delete(name);
     this.#forget(name);
+  }
+
+  clocksSet(): void {
+    for (const name of this.#byName.keys()) this.unchecked.add(name);
   }
 
   clear(): void {

@@ -47,7 +47,7 @@ import { pop, receive, settleAll } from './receiving.ts';
 import { remove } from './removing.ts';
 import { once } from './requests.ts';
 import { restoreOwnBackup, resumeRestored, skipIds } from './restoring.ts';
-import { advanceSchedules, onSchedule, putSchedule } from './schedules.ts';
+import { advanceSchedules, onSchedule, putSchedule, replanSchedules } from './schedules.ts';
 import { type ReferenceState, nothingSpent } from './state.ts';
 import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
 import { ReferenceTopic } from './topic.ts';
@@ -224,6 +224,7 @@ export class ReferenceModel {
     if (command.kind === 'create-topic') return this.#create(command);
     if (command.kind === 'put-schedule') return putSchedule(this.#state, command);
     if (command.kind === 'advance-schedules') return advanceSchedules(this.#state, command);
+    if (command.kind === 'replan-schedules') return replanSchedules(this.#state, command);
     if (command.kind === 'publish-flow') return publishFlow(this.#state, command);
     if (command.kind === 'cancel-flow') return cancelFlow(this.#state, command);
     if (command.kind === 'subscribe') return subscribe(this.#state, command);

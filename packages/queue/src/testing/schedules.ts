@@ -8,6 +8,7 @@ import type {
   PutSchedule,
   RunSchedule,
 } from '../commands/schedules.ts';
+import type { ReplanSchedules } from '../commands/replan-schedules.ts';
 import { type JobId, withLinks } from '../message/job-fields.ts';
 import type { Conditional } from '../settings/etags.ts';
 import { MESSAGES_PER_COMMAND_MAX, RUNS_KEPT_MAX, SCHEDULES_MAX } from '../limits.ts';
@@ -112,6 +113,19 @@ export function advanceSchedules(state: ReferenceState, { due }: AdvanceSchedule
     const { body, attributes = [], job } = known.message;
     state.spent.chargedBytes +=
       (1 + reach) * sizeOf(state, { message: { body: bufferOf(body), attributes, job } });
+  }
+  return { ok: true, kind: 'advanced', steps };
+}
+
+export function replanSchedules(state: ReferenceState, { plans }: ReplanSchedules): QueueResult {
+  let steps = 0;
+  for (const { name, version, dueAt, nextAt } of plans) {
+    const known = state.schedules.get(name);
+    if (known?.schedule.version !== version || known.schedule.nextAt !== dueAt) continue;
+    change(known, { nextAt, version: version + 1 });
+    for (const limit of [Math.max(state.at - state.aheadMs, 0), nextAt - 1])
+      if (known.schedule.doneThrough > limit) change(known, { doneThrough: limit });
+    steps += 1;
   }
   return { ok: true, kind: 'advanced', steps };
 }

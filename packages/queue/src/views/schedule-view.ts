@@ -87,6 +87,11 @@ export interface SchedulesView {
   readonly nextAt: number | undefined;
   /** The finished one-off schedule that would give up its place to a new schedule. */
   readonly firstFinished: Schedule | undefined;
+  /**
+   * The names of the schedules that may have been planned with a wrong clock, because they or the clocks have changed.
+   * The set is not replicated. The leader removes each name that it has checked.
+   */
+  readonly unchecked: Set<string>;
   find(name: string): Schedule | undefined;
   /** Returns the message that a schedule publishes. The schedule must exist. */
   messageOf(name: string): DecodedMessage;

@@ -53,6 +53,8 @@ export type Act =
       readonly laterMs: number | undefined;
       readonly isMissed: boolean;
     }
+  /** Moves the next run of every schedule. */
+  | { readonly kind: 'replan-schedules'; readonly nextAt: number }
   /** Resumes the listed topics, and all schedules if `nextAt` is given, after a paused restore. */
   | {
       readonly kind: 'resume-restored';
@@ -133,7 +135,10 @@ export function runStep(target: Target, step: Step, memory: Memory): QueueResult
     return undefined;
   }
   const isPlanned =
-    act.kind === 'run-schedules' || act.kind === 'resume-restored' || act.kind === 'on-message';
+    act.kind === 'run-schedules' ||
+    act.kind === 'replan-schedules' ||
+    act.kind === 'resume-restored' ||
+    act.kind === 'on-message';
   const command = isPlanned ? planOf(target, act) : commandOf(act, memory);
   if (command === undefined) return undefined;
   const result = target.run(command, memory.at);
@@ -149,7 +154,7 @@ export function runStep(target: Target, step: Step, memory: Memory): QueueResult
 }
 
 /** The actions whose command depends on the state of the queue. */
-type PlannedKind = 'run-schedules' | 'resume-restored' | 'on-message';
+type PlannedKind = 'run-schedules' | 'replan-schedules' | 'resume-restored' | 'on-message';
 
 function planOf(target: Target, act: Extract<Act, { kind: PlannedKind }>): Command | undefined {
   if (act.kind === 'on-message') {
@@ -165,6 +170,15 @@ function planOf(target: Target, act: Extract<Act, { kind: PlannedKind }>): Comma
     const { kind, topics, nextAt } = act;
     const all = target.schedules().map(({ name, version }) => ({ name, version, nextAt }));
     return { kind, topics, schedules: nextAt === undefined ? [] : all };
+  }
+  if (act.kind === 'replan-schedules') {
+    const { kind, nextAt } = act;
+    return {
+      kind,
+      plans: target
+        .schedules()
+        .map(({ name, version, nextAt: dueAt }) => ({ name, version, dueAt, nextAt })),
+    };
   }
   const { laterMs, isMissed } = act;
   const due = target.schedules().flatMap(({ name, version, nextAt: dueAt }) => {

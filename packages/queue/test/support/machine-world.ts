@@ -75,6 +75,17 @@ export class MachineWorld extends LeaderWorld {
     return result;
   }
 
+  /** Moves the wall clocks. Log time follows them forward, but never back. */
+  moveClocks(ms: number): void {
+    const steppedMs = Math.max(ms - this.machine.aheadMs, 0);
+    const aheadMs = Math.max(this.machine.aheadMs - ms, 0);
+    this.nowMs += steppedMs;
+    this.#index += 1;
+    this.machine.clocksSet(logTime(this.nowMs), { steppedMs, aheadMs }, logIndex(this.#index));
+    this.progress();
+    this.settle();
+  }
+
   /** Loses leadership while the first command is in flight, and reports its outcome later. */
   loseLead(): { readonly commit: () => void; readonly replace: () => void } {
     const [offered] = this.offered;

@@ -52,6 +52,10 @@ const someAct: fc.Arbitrary<Act> = fc.oneof(
     }),
   },
   fc.record({
+    kind: fc.constant('replan-schedules' as const),
+    nextAt: fc.constantFrom(1_000_500, 1_031_000),
+  }),
+  fc.record({
     kind: fc.constant('resume-restored' as const),
     topics: fc.subarray(['t', 'u', 'nowhere']),
     nextAt: fc.constantFrom(undefined, 1_001_000, 1_031_000),
