@@ -28,6 +28,8 @@ function describe(event: NodeEvent): Line {
       return ['warn', `The process stalled for ${Math.round(event.gapMs)} ms`];
     case 'clocks-differ':
       return describeClocks(event);
+    case 'clock-jumped':
+      return describeJump(event.jumpMs);
     case 'peer-gone':
       return ['info', `Node ${event.peer} is not accepting connections`];
     case 'hello-refused':
@@ -86,6 +88,14 @@ function describeClocks({ clocks }: Extract<NodeEvent, { kind: 'clocks-differ' }
     return `node ${id} is ${Math.round(Math.abs(aheadMs) / 1000)} s ${where}`;
   });
   return ['warn', `Clock skew detected: ${each.join(', ')}. Synchronize the clocks with NTP.`];
+}
+
+function describeJump(jumpMs: number): Line {
+  const jump = `${jumpMs > 0 ? 'forward' : 'back'} by ${Math.round(Math.abs(jumpMs) / 1000)} s`;
+  return [
+    'warn',
+    `The cluster's clock jumped ${jump}. If the new time is wrong, correct the system clocks and check NTP.`,
+  ];
 }
 
 function describeConfiguration({

@@ -21,6 +21,7 @@ import { newClockWatch, tickClocks } from './wall-clocks.ts';
 export function becomeLeader(core: CoreState, voterWallMs: number): void {
   assert(core.role.kind === 'candidate', 'only a candidate can become leader');
   const { log, settings, now } = core;
+  const hasResumed = !core.clock.isRunning && log.lastAt > voterWallMs;
   const gapMs = core.clock.lead(log.lastAt, voterWallMs, now.monotonicMs);
   const next = logIndex(log.last + 1);
   const progress = new Map(
@@ -40,7 +41,7 @@ export function becomeLeader(core: CoreState, voterWallMs: number): void {
     unhealthySinceMs: undefined,
     noticeAtMs: undefined,
     transfer: undefined,
-    clocks: newClockWatch(next),
+    clocks: newClockWatch(next, hasResumed),
   };
   core.role = leader;
   core.wallOffsetMs = undefined;

@@ -25,6 +25,11 @@ export class LogClock {
     this.#monotonicMs = monotonicMs;
   }
 
+  /** Whether this node has seen a leader since startup. */
+  get isRunning(): boolean {
+    return this.#heard;
+  }
+
   /** Sets a follower's clock to the time that the leader reported. */
   follow(now: LogTime, monotonicMs: number): void {
     this.#valueMs = now;

@@ -38,7 +38,7 @@ import {
 import { type CoreStart, CoreState, type MachineStatus, type Now } from './state.ts';
 import { type TransferResult, transfer } from './transfer.ts';
 import { type GroupVersions, type VersionOffer, viewVersions } from './versions.ts';
-import { beAhead, takeDifferingClocks } from './wall-clocks.ts';
+import { beAhead, takeClockJump, takeDifferingClocks } from './wall-clocks.ts';
 
 /**
  * The Raft algorithm as a pure, deterministic state machine, in the style of etcd/raft. Inputs are method calls, and
@@ -157,6 +157,7 @@ export class Raft {
       reads: drain(outbox.reads),
       readRefusals: drain(outbox.readRefusals),
       differingClocks: takeDifferingClocks(core),
+      clockJumpMs: takeClockJump(core),
     };
   }
 

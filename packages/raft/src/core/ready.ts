@@ -109,6 +109,8 @@ export interface Ready {
    * changed since the last `Ready`.
    */
   readonly differingClocks: readonly DifferingClock[] | undefined;
+  /** How far the group's wall time has just jumped, if it has. The value is negative if the clocks were set back. */
+  readonly clockJumpMs?: number | undefined;
 }
 
 /** A member whose wall clock differs from the group's wall time. `aheadMs` is negative if the clock is behind. */

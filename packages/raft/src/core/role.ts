@@ -59,6 +59,10 @@ interface ClockWatch {
   stepMs: number;
   /** The offset requested through `beAhead`, or 0 if no request is pending. */
   wantedAheadMs: number;
+  /** Whether log time has resumed from the last entry after a restart, and has not been compared with wall time yet. */
+  hasResumed: boolean;
+  /** A jump of the group's wall time that has not been passed to the driver yet. */
+  jumpMs: number | undefined;
   /** Wall clocks that are known to differ from the group's wall time. */
   differing: readonly DifferingClock[];
   /** Whether `differing` has changed since it was last passed to the driver. */

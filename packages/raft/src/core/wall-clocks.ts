@@ -30,11 +30,13 @@ const CLOCK_TOLERANCE_MS = 1_000;
 const SKEW_WARNING_MS = 5_000;
 
 /** Returns the initial clock monitoring state for a leader whose first entry is at `termStart`. */
-export const newClockWatch = (termStart: LogIndex): Leader['clocks'] => ({
+export const newClockWatch = (termStart: LogIndex, hasResumed: boolean): Leader['clocks'] => ({
   askedAtMs: Number.NEGATIVE_INFINITY,
   newest: termStart,
   stepMs: 0,
   wantedAheadMs: 0,
+  hasResumed,
+  jumpMs: undefined,
   differing: [],
   changed: false,
   suspects: { ids: '', sinceMs: 0 },
@@ -123,6 +125,14 @@ export function takeDifferingClocks({ role }: CoreState): readonly DifferingCloc
   return role.clocks.differing;
 }
 
+/** Returns how far the group's wall time has jumped since the last call, or `undefined` if it has not. */
+export function takeClockJump({ role }: CoreState): number | undefined {
+  if (role.kind !== 'leader') return undefined;
+  const { jumpMs } = role.clocks;
+  role.clocks.jumpMs = undefined;
+  return jumpMs;
+}
+
 /** Implements `GroupAdmin.beAhead`. The request stays pending until the cluster version allows clock entries. */
 export function beAhead({ role, machine }: CoreState, aheadMs: number): void {
   if (role.kind !== 'leader') return;
@@ -140,12 +150,16 @@ function maybeAppendClockEntry(core: CoreState, leader: Leader): void {
   if (leader.transfer !== undefined || !isConfirmed(core, leader)) return;
   const time = clock.peek(now.monotonicMs, slewTargetMs(core, now.monotonicMs));
   const wallMs = Math.floor(now.monotonicMs + wallOffsetMs);
-  const isOnTime = Math.abs(wallMs + machine.aheadMs - time) < CLOCK_TOLERANCE_MS;
+  const lagMs = wallMs + machine.aheadMs - time;
+  const isOnTime = Math.abs(lagMs) < CLOCK_TOLERANCE_MS;
+  // Log time must make up for a restart. A lag near the offset is more likely the correction of a clock that was behind.
+  const isDowntime = clocks.hasResumed && lagMs > 0 && lagMs < machine.aheadMs / 2;
+  clocks.hasResumed = false;
   if (isOnTime && clocks.wantedAheadMs === 0) return;
   const isKnown = mayWriteClockEntries(core);
   if (isOnTime && !isKnown) return;
   const wantedAheadMs = isKnown ? clocks.wantedAheadMs : 0;
-  const steppedMs = Math.max(0, wallMs + wantedAheadMs - time);
+  const steppedMs = Math.max(isDowntime ? lagMs : 0, wallMs + wantedAheadMs - time);
   // Without clock entries, record a forward step as a period without a leader instead. That extends each lease by at
   // most the lease's original duration. There is then no way to record that log time is ahead.
   if (!isKnown && steppedMs === 0) return;
@@ -155,6 +169,7 @@ function maybeAppendClockEntry(core: CoreState, leader: Leader): void {
   core.append(encodeLeaderEntries(core, EntryType.noOp, [payload], steppedMs));
   clocks.newest = core.log.last;
   clocks.stepMs = steppedMs;
+  if (!isOnTime && !isDowntime) clocks.jumpMs = lagMs;
   clocks.wantedAheadMs = 0;
   replicate(core, leader);
 }

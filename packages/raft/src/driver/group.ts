@@ -252,6 +252,8 @@ export type NodeEvent =
    * means that all clocks agree again.
    */
   | { readonly kind: 'clocks-differ'; readonly clocks: readonly DifferingClock[] }
+  /** The leader found that the wall clocks of a majority have jumped. `jumpMs` is negative if they were set back. */
+  | { readonly kind: 'clock-jumped'; readonly jumpMs: number }
   | { readonly kind: 'peer-gone'; readonly peer: NodeId }
   | SnapshotEvent
   | DiskEvent

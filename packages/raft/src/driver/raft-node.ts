@@ -260,6 +260,7 @@ export class RaftNode<Result> implements Group<Result> {
 
   #handle(ready: Ready): void {
     if (ready.differingClocks) this.#emit({ kind: 'clocks-differ', clocks: ready.differingClocks });
+    if (ready.clockJumpMs) this.#emit({ kind: 'clock-jumped', jumpMs: ready.clockJumpMs });
     // Send RPCs before starting the local write, because the slowest member of a quorum is usually a follower.
     this.#peers.send(ready);
     if (ready.write !== undefined) this.#write(ready.write);

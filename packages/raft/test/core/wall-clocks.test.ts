@@ -196,17 +196,31 @@ describe('wall clocks', () => {
     expect(network.steps).toEqual([]);
   });
 
-  it('the offset of log time survives a restart of all nodes', () => {
+  it.each([
+    [
+      'counts the downtime',
+      600_000,
+      { steppedMs: expect.closeTo(600_000, -4), aheadMs: about(HOUR_MS) },
+    ],
+    ['does not count a correction of the clocks', HOUR_MS, { steppedMs: 0, aheadMs: 0 }],
+  ])('log time that is ahead %s during a restart of all nodes', (_, movedMs, step) => {
     const network = new ClockNetwork();
     network.tick(3_000);
     network.setClocks(-HOUR_MS, 1, 2, 3);
     network.tick(3_000);
+    network.setClocks(movedMs, 1, 2, 3);
     for (const node of network.nodes) node.restart();
     network.tick(10_000);
-    // Log time did not advance between the last entry and the next leader.
-    const { aheadMs = 0 } = network.steps.at(-1) ?? {};
-    expect(HOUR_MS - aheadMs).toBeLessThan(5_000);
-    network.propose(network.leader, 'a');
-    expect(HOUR_MS + network.aheadMs).toEqual(about(aheadMs));
+    expect(network.steps.at(-1)).toEqual(step);
+  });
+
+  it('the leader reports each jump once', () => {
+    const network = new ClockNetwork();
+    const jumps = [HOUR_MS, -HOUR_MS, HOUR_MS / 2];
+    for (const ms of [0, ...jumps]) {
+      network.setClocks(ms, 1, 2, 3);
+      network.tick(3_000);
+    }
+    expect(network.node(1).clockJumps).toEqual(jumps.map(about));
   });
 });

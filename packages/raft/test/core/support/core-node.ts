@@ -40,6 +40,7 @@ export class CoreNode {
   /** Peers whose bulk stream the core asked to reopen. */
   readonly reopened: NodeId[] = [];
   /** Each report of skewed clocks. */
+  readonly clockJumps: number[] = [];
   readonly differingClocks: (readonly DifferingClock[])[] = [];
   /** Commands that the state machine has applied. */
   commands: string[] = [];
@@ -114,6 +115,7 @@ export class CoreNode {
       const ready = this.core.ready();
       const { messages, write, loads } = ready;
       this.reopened.push(...ready.reopen);
+      if (ready.clockJumpMs !== undefined) this.clockJumps.push(ready.clockJumpMs);
       if (ready.differingClocks !== undefined) this.differingClocks.push(ready.differingClocks);
       for (const rpc of messages) this.#network.send(rpc);
       if (write !== undefined) this.#writes.push(write);
