@@ -189,6 +189,7 @@ export {
   /** @internal */ aheadMsOf,
   /** @internal */ protocolOfBackup,
 } from './snapshot/snapshot-transfer.ts';
+export { /** @internal */ toLogTime, /** @internal */ toWallTime } from './views/clock-offsets.ts';
 export { /** @internal */ planIdSkip } from './commands/skip-ids.ts';
 export type { /** @internal */ ProducerStep } from './state/dedup/producers.ts';
 export { /** @internal */ REQUEST_HASH_BYTES } from './state/dedup/requests.ts';

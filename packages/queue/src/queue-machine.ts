@@ -42,7 +42,7 @@ import type { QueueResult } from './results/result.ts';
 import { hashClocksSet, hashResult, hashTermStart } from './results/state-hash.ts';
 import { StoreSink, openView } from './snapshot/snapshot-transfer.ts';
 import { dirtyBytesOf, flushState } from './state/persistence/flush.ts';
-import { type QueueState, setClocks } from './state/queue-state.ts';
+import { type QueueState, noteJump, setClocks } from './state/queue-state.ts';
 import { StoreCorrupt, ensureSupported } from './store/store-map.ts';
 import type { Store, StoreHost } from './store/store.ts';
 import { findViolations } from './verify/invariants.ts';
@@ -110,6 +110,7 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   termStart(at: LogTime, gapMs: number, index: LogIndex): void {
     const state = this.#advance(at, index);
     state.gapMs += gapMs;
+    noteJump(state, gapMs);
     this.#timeSetAt = index;
     hashTermStart(state.hash, index, gapMs);
     state.recentHashes.note(index, state.hash.value);
@@ -198,6 +199,10 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   get aheadMs(): number {
     return this.#state().aheadMs;
+  }
+
+  get pastOffsets(): QueueState['pastOffsets'] {
+    return this.#state().pastOffsets;
   }
 
   get flows(): FlowsView {

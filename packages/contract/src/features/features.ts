@@ -118,6 +118,8 @@ export const FEATURES = {
   patternPaths: 13,
   /** A restore or a forced new cluster skips the IDs that the lost cluster may have used. */
   skippedIds: 13,
+  /** The times from before a forward jump of the clocks keep their meaning when the clocks are corrected. */
+  pastClockOffsets: 13,
   /** The leader can move the next run of a schedule after the clocks were corrected. */
   replannedSchedules: 13,
   /** A message that was received with others of its key can be retried while the later ones are leased. */

@@ -9,6 +9,7 @@ import {
   type PeekedMessage,
   type QueueView,
   messageId,
+  toWallTime,
 } from '@rrmq/queue';
 import type { BodyPieces } from '../reply.ts';
 import { BodyWriter, combinePieces } from './body-writer.ts';
@@ -270,11 +271,11 @@ const cachedMs = new Float64Array(TIMES_CACHED).fill(Number.NaN);
 const cachedTexts = Array.from({ length: TIMES_CACHED }, () => '');
 
 /** The offset of the log time from the wall clock, used to report wall-clock times to clients. */
-export type Clocks = Pick<QueueView, 'aheadMs'>;
+export type Clocks = Pick<QueueView, 'aheadMs' | 'pastOffsets'>;
 
 /** Formats a log time as an RFC 3339 wall-clock timestamp. Formatting is slow, so the results are cached. */
-export function timeText(logMs: number, { aheadMs }: Clocks): string {
-  const ms = logMs - aheadMs;
+export function timeText(logMs: number, clocks: Clocks): string {
+  const ms = toWallTime(clocks, logMs);
   const at = ms & (TIMES_CACHED - 1);
   if (cachedMs[at] !== ms) {
     cachedTexts[at] = new Date(ms).toISOString();

@@ -98,7 +98,7 @@ export class Metrics {
       gauge('rrmq_topics', 'Number of topics.', queue.topicCount),
       ...scheduleMetrics(queue.schedules, Math.max(queue.time - queue.aheadMs, Date.now())),
       flowMetric(queue.flows),
-      ...topicMetrics(topics, now),
+      ...topicMetrics(topics, now - queue.aheadMs),
       ...timings.metrics(queue),
       counts.histogram(),
       this.#eventLoop.histogram(),

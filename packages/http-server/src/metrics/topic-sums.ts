@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { hasDeliveryLimits } from '@rrmq/contract';
-import type { QueueView, TopicStats } from '@rrmq/queue';
+import { type QueueView, type TopicStats, toWallTime } from '@rrmq/queue';
 import { type Sample, counter, gauge } from './exposition.ts';
 
 /** Maximum number of topics that get their own `topic` label in the metrics. Each such topic produces about 20 samples. */
@@ -126,10 +126,14 @@ export class TopicSums {
       sums.push({
         topic,
         counts: countsOf(stats),
-        oldestPublishedAt,
+        oldestPublishedAt: oldestPublishedAt && toWallTime(this.#queue, oldestPublishedAt),
         heldBack,
         available,
-        readyAge: oldestReadyAt === undefined ? undefined : Math.max(0, now - oldestReadyAt) / 1000,
+        readyAge:
+          oldestReadyAt === undefined
+            ? undefined
+            : Math.max(0, now - this.#queue.aheadMs - toWallTime(this.#queue, oldestReadyAt)) /
+              1000,
         deadLetterTarget: Number(targets.has(topic)),
         limited: settings && Number(hasDeliveryLimits(settings)),
         copied: hasSubscribers

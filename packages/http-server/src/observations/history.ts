@@ -127,7 +127,8 @@ export class History {
     const points: HistoryPoint[] = [];
     for (let step = last; step >= first; step -= 1) {
       points.push({
-        at: timeText(step * STEP_MS, this.#options.queue),
+        // One offset for all points keeps them evenly spaced.
+        at: timeText(step * STEP_MS, { aheadMs: this.#options.queue.aheadMs }),
         published: series.get(step, 'published'),
         acked: series.get(step, 'acked'),
         failed: series.get(step, 'failed'),

@@ -207,6 +207,7 @@ class RecordRestorer {
     // With `secretRenewal`, the backup's secret is never used. See `endRestore`.
     if (secret !== undefined && !has(this.#state, 'secretRenewal')) this.#state.secret = secret;
     this.#state.steppedMs = clocks.steppedMs;
+    this.#state.pastOffsets = clocks.pastOffsets;
     const tokensRequired = access?.required ?? false;
     progress.source = { topicsCreated, slotsUsed, publishes, gapMs, tokensRequired };
     if (has(meta, 'schedules')) recordUse(this.#state, 'schedules');

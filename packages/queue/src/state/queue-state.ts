@@ -8,6 +8,7 @@ import { RowKind, slotPrefix } from '../store/keys.ts';
 import type { Store } from '../store/store.ts';
 import { VERSION_MAX } from '../versions.ts';
 import { ClientTokens } from './client-tokens.ts';
+import { type PastOffset, endingBy, withJump } from '../views/clock-offsets.ts';
 import { Dedup } from './dedup/dedup.ts';
 import { JobIndex } from './jobs/job-index.ts';
 import { RecentOutcomes } from './jobs/recent-outcomes.ts';
@@ -63,6 +64,7 @@ export interface QueueState {
   steppedMs: number;
   /** How far log time is ahead of wall-clock time, in ms. */
   aheadMs: number;
+  pastOffsets: readonly PastOffset[];
   /** The secret for signing lease tokens, `SECRET_BYTES` long. */
   secret: Buffer | undefined;
   /** Topics by name, in creation order. */
@@ -213,6 +215,7 @@ export function emptyState(
     gapMs: 0,
     steppedMs: 0,
     aheadMs: 0,
+    pastOffsets: [],
     secret: undefined,
     topics: new Map(),
     slots: new Map(),
@@ -272,8 +275,15 @@ export const wallTime = ({ at, aheadMs }: Pick<QueueState, 'at' | 'aheadMs'>): n
 export function setClocks(state: QueueState, step: ClockStep): void {
   state.steppedMs += step.steppedMs;
   state.aheadMs = step.aheadMs;
+  noteJump(state, step.steppedMs);
+  state.pastOffsets = endingBy(state.pastOffsets, wallTime(state));
   state.tokens.clocksSet();
   state.schedules.clocksSet();
+}
+
+/** Records that log time has jumped forward to the time of the current entry. */
+export function noteJump(state: QueueState, jumpMs: number): void {
+  if (has(state, 'pastClockOffsets')) state.pastOffsets = withJump(state, state.at, jumpMs);
 }
 
 /** Tracks which topics the next flush must write. Rows and producers track their own changes. */

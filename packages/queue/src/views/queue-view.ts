@@ -7,15 +7,14 @@ import type { KeyLimits } from '../settings/limit-settings.ts';
 import type { SchedulesView } from './schedule-view.ts';
 import type { Subscriber } from '../settings/subscribers.ts';
 import type { TopicSettings } from '../settings/topic-settings.ts';
+import type { ClockOffsets } from './clock-offsets.ts';
 
 /** Read-only access to the queue state that this node has applied so far. */
-export interface QueueView {
+export interface QueueView extends ClockOffsets {
   /** Index of the last log entry applied on this node. Reads include its effects. */
   readonly appliedIndex: number;
   /** Log time of the last applied entry, in ms since the Unix epoch. */
   readonly time: number;
-  /** How far log time is ahead of wall-clock time, in ms. Subtract this from a log time before showing it to users. */
-  readonly aheadMs: number;
   /**
    * Index of the latest entry that may have caused a forward jump in log time. The index is 0 if this process has not
    * applied such an entry.

@@ -1,4 +1,4 @@
-import type { TopicView } from '@rrmq/queue';
+import { type TopicView, toWallTime } from '@rrmq/queue';
 import { type Action, action, actionWithoutResult } from '../action.ts';
 import type { Context } from '../context.ts';
 import { sqsErrors } from '../errors.ts';
@@ -20,7 +20,7 @@ const epochSeconds = (ms: number): string => String(Math.max(Math.floor(ms / 100
 function allAttributes(context: Context, topic: TopicView): Map<string, string | undefined> {
   const { name, settings, createdAt } = topic;
   const { ready = 0, leased = 0, delayed = 0 } = context.queue.stats(name) ?? {};
-  const created = epochSeconds(createdAt - context.queue.aheadMs);
+  const created = epochSeconds(toWallTime(context.queue, createdAt));
   return new Map([
     ['QueueArn', queueArn(context, name)],
     ['ApproximateNumberOfMessages', String(ready)],

@@ -1,6 +1,6 @@
 // Moves the messages of a dead-letter queue in the background.
 import { ANY_TOPIC } from '@rrmq/http-server';
-import { MOVES_KEPT_MAX, type MoveTask, type TopicView } from '@rrmq/queue';
+import { MOVES_KEPT_MAX, type MoveTask, type TopicView, toWallTime } from '@rrmq/queue';
 import { type Action, action } from '../action.ts';
 import type { Context } from '../context.ts';
 import { awsError } from '../errors.ts';
@@ -143,7 +143,7 @@ export const listMessageMoveTasks: Action = action({
       ApproximateNumberOfMessagesMoved: task.moved,
       ApproximateNumberOfMessagesToMove: task.total,
       FailureReason: task.failure && FAILURE_REASONS[task.failure],
-      StartedTimestamp: task.startedAt - context.queue.aheadMs,
+      StartedTimestamp: toWallTime(context.queue, task.startedAt),
     }));
     return { Results };
   },

@@ -1,4 +1,4 @@
-import type { TopicView } from '@rrmq/queue';
+import { type TopicView, toWallTime } from '@rrmq/queue';
 import { type Action, action } from '../action.ts';
 import type { Context } from '../context.ts';
 import {
@@ -60,7 +60,7 @@ interface Received extends Delivered {
 
 type SystemAttribute = (received: Received) => string | undefined;
 
-const timestamp = ({ queue }: Context, logMs: number): string => String(logMs - queue.aheadMs);
+const timestamp = ({ queue }: Context, logMs: number): string => String(toWallTime(queue, logMs));
 
 function firstDeliveredAt({
   context: { queue },

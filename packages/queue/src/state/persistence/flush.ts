@@ -109,7 +109,7 @@ function metaChange(state: QueueState): Change {
   const { publishes } = state.producers;
   const counters = { topicsCreated, slotsUsed, discardedThrough, publishes, gapMs };
   const { isUnused, required, size: tokens, lastOrder } = state.tokens;
-  const { allLeases, aheadMs, dueByClock } = state;
+  const { allLeases, aheadMs, pastOffsets, dueByClock } = state;
   const steppedMs = allLeases.first === undefined ? 0 : state.steppedMs;
   return encodeMeta({
     index,
@@ -118,7 +118,7 @@ function metaChange(state: QueueState): Change {
     secret,
     requests,
     access: isUnused ? undefined : { required, tokens, lastOrder },
-    clocks: { steppedMs, aheadMs, hasRows: dueByClock.first !== undefined },
+    clocks: { steppedMs, aheadMs, pastOffsets, hasRows: dueByClock.first !== undefined },
     version: state.version,
     budgetLimits: state.budgetLimits,
     schedules: state.schedules.size,

@@ -46,11 +46,12 @@ export async function loadState(source: LoadSource): Promise<QueueState> {
   const meta = decodeMeta(value);
   const state = emptyState(store, source, meta.requests);
   const { index, at, topicsCreated, slotsUsed, discardedThrough, gapMs, secret } = meta;
-  const { steppedMs, aheadMs } = meta.clocks;
+  const { steppedMs, aheadMs, pastOffsets } = meta.clocks;
   Object.assign(state, { index, at, topicsCreated, slotsUsed, discardedThrough, gapMs, secret });
   Object.assign(state, {
     steppedMs,
     aheadMs,
+    pastOffsets,
     version: meta.version,
     budgetLimits: meta.budgetLimits,
   });

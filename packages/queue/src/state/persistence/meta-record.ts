@@ -13,6 +13,7 @@ import { META_KEY, RESTORE_KEY } from '../../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
 import { StoreCorrupt, type StoreEntry, ensureSupported } from '../../store/store-map.ts';
 import { FLOWS, type FlowsRecord, NO_FLOWS } from '../jobs/flow-rows.ts';
+import { PAST_OFFSETS, type PastOffset } from '../../views/clock-offsets.ts';
 
 /**
  * The meta record holds the global fields of the state, little-endian. It is stored on disk and is exchanged between
@@ -29,6 +30,7 @@ import { FLOWS, type FlowsRecord, NO_FLOWS } from '../jobs/flow-rows.ts';
  *     format 6 adds | u32 steps | u32 bytes | u64 result bytes |, which are the budget limits
  *     format 8 adds | `FLOWS` |
  *    format 12 adds | u64 cancelled flows |
+ *    format 13 adds | `PAST_OFFSETS` |
  *
  * The format also determines which keys and values the store may contain, and an unknown format is rejected. The lowest
  * sufficient format is written, so that older releases can read the store whenever possible:
@@ -84,6 +86,7 @@ interface StoredClocks {
   /** See `QueueState`. */
   readonly steppedMs: number;
   readonly aheadMs: number;
+  readonly pastOffsets: readonly PastOffset[];
   /** Whether the store may contain `dueByClock` rows. */
   readonly hasRows: boolean;
 }
@@ -120,6 +123,7 @@ export function encodeMeta(meta: StoreMeta): StoreEntry {
     if (has(version, 'entryBudget')) BUDGET_LIMITS.write(to, meta.budgetLimits);
     if (has(version, 'flows')) FLOWS.write(to, meta.flows);
     if (has(version, 'flowOutcomes')) to.u64(meta.flows.cancelled);
+    if (has(version, 'pastClockOffsets')) PAST_OFFSETS.write(to, clocks.pastOffsets);
   });
 }
 
@@ -157,10 +161,11 @@ export function decodeMeta(value: Buffer): StoreMeta {
     ...(has(version, 'flows') ? FLOWS.read(reader) : NO_FLOWS),
     cancelled: has(version, 'flowOutcomes') ? reader.u64() : 0,
   };
+  const pastOffsets = has(version, 'pastClockOffsets') ? PAST_OFFSETS.read(reader) : [];
   ensureComplete(reader, META_KEY);
   const secret = bytes.length === 0 ? undefined : Buffer.from(bytes);
   const counters = { topicsCreated, slotsUsed, discardedThrough, publishes, schedules, flows };
-  const clocks = { steppedMs, aheadMs, hasRows };
+  const clocks = { steppedMs, aheadMs, pastOffsets, hasRows };
   const rules = { version, budgetLimits };
   return { index, at, hash, ...counters, gapMs, requests, secret, access, clocks, ...rules };
 }
