@@ -113,6 +113,8 @@ export class Call implements DeadlineEntry {
   onLateOutcome: (() => void) | undefined;
   /** When the deadline first passed, as a `performance.now()` timestamp. */
   expiredMs: number | undefined;
+  /** The length of the latest deadline. */
+  timeoutMs = 0;
   dueAtMs = 0;
   previous: DeadlineEntry | undefined;
   next: DeadlineEntry | undefined;
@@ -212,6 +214,7 @@ export class Call implements DeadlineEntry {
     if (this.#wasReforwarded && this.#deadline !== undefined) return;
     this.clearDeadline();
     this.#late = late;
+    this.timeoutMs = delayMs;
     const shared = this.node.deadlines.get(delayMs);
     shared?.enter(this);
     // The client's connection keeps the process alive, so the timer does not need to.

@@ -318,8 +318,16 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   }
 
   isPurging(topic: string): boolean {
-    const state = this.#state().topics.get(topic)?.purge?.state;
-    return state === 'all' || state === 'ready';
+    const found = this.#state().topics.get(topic);
+    const state = found?.purge?.state;
+    return (
+      state === 'all' || state === 'ready' || (found?.jobs?.hasSteps === true && this.isCancelling)
+    );
+  }
+
+  get isCancelling(): boolean {
+    const { flows, at } = this.#state();
+    return this.#read(() => flows.isCancelling(at));
   }
 
   purged(topic: string): number | undefined {

@@ -47,7 +47,7 @@ function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic)
   abandonSlot(state, slot);
   const { flows, at } = state;
   if (topic.jobs?.hasSteps === true && flows.record.rows > 0)
-    flows.queue(at, { kind: 'scan', flow: flows.record.created, next: 0 });
+    flows.queueCancellation(at, { kind: 'scan', flow: flows.record.created, next: 0 });
   state.outcomes?.all();
   return { ok: true, kind: 'topic-deleted', topicNumber, messages };
 }

@@ -328,6 +328,8 @@ export class WaitingReceives {
     if (waitList.waiting === 0) return;
     const code = this.#queueRefusal(waitList.topic);
     if (code === undefined) {
+      // A cancellation can end in an entry that does not change this topic.
+      if (this.#options.queue.isPurging(waitList.topic)) this.#topics.update(waitList);
       this.#serve(waitList);
       for (const waiter of waitList.overdue) this.#maybeEnd(waiter);
       return;

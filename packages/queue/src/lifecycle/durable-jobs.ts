@@ -82,7 +82,11 @@ function followJob(
 ): FlowJob {
   const { before, after, isRetained = false } = change;
   if (job.wake !== undefined) flows.cancelTask(job.wake);
-  if (!isOpenStep(after) && open > 0) flows.queue(at, { kind: 'close', flow, next: 1 });
+  if (!isOpenStep(after) && open > 0) {
+    const close = { kind: 'close', flow, next: 1 } as const;
+    if (after.status === 'completed') flows.queue(at, close);
+    else flows.queueCancellation(at, close);
+  }
   // A redriven job waits until its children are live again, so that it does not see their old failures.
   const isSuspended = before.status !== 'live' && after.status === 'live' && job.deadChildren > 0;
   if (isSuspended) flows.queue(at, { kind: 'redrive-children', flow, next: 1 });

@@ -87,10 +87,12 @@ export interface QueueView extends ClockOffsets {
    */
   poppable(topic: string): boolean;
   /**
-   * Returns whether a purge of ready messages is running. Messages that the purge has not reached yet are still stored
-   * but must not be delivered. Returns false if the topic does not exist.
+   * Returns whether a purge of ready messages is running, or whether `isCancelling` may concern the topic. The remaining
+   * messages are still stored but must not be delivered. Returns false if the topic does not exist.
    */
   isPurging(topic: string): boolean;
+  /** Whether later entries may still have to cancel the children of a job that was removed. */
+  readonly isCancelling: boolean;
   /**
    * Returns how many messages the topic's latest purge has discarded so far. Returns `undefined` if the topic does not
    * exist or if this process did not apply the command that started the purge.

@@ -111,7 +111,10 @@ export function propose(
     if (!result.ok && result.code === 'dependents-pending')
       return call.isDone ? undefined : propose(call, command, then);
     const first = result.ok && command.kind === 'once' ? queue.request(command.key) : undefined;
-    return then(result, first === undefined ? at : logTime(first.at));
+    const firstAt = first === undefined ? at : logTime(first.at);
+    return hasRemovedJobs(result)
+      ? afterCancellations(call, () => then(result, firstAt))
+      : then(result, firstAt);
   };
   const end = (outcome: Outcome<QueueResult>): void => {
     if (outcome.kind === 'committed') call.respond(committed(outcome.result, outcome.at));
@@ -125,6 +128,29 @@ export function propose(
   else proposeWhole(call.node, command, commandEffect(command), publishes.afterEvictions(end));
   const plain = command.kind === 'once' ? command.command : command;
   if (plain.kind === 'publish') receives.publishing(plain.topic, undelayedCount(plain));
+}
+
+const hasRemovedJobs = (result: QueueResult): boolean =>
+  result.ok &&
+  (result.kind === 'purged'
+    ? !result.goesOn
+    : result.kind === 'flow-cancelled' || result.kind === 'topic-deleted');
+
+/**
+ * Calls `then` once the children of all removed jobs are cancelled, or after half of the request's timeout. A very large
+ * cascade therefore does not turn a success into a timeout. No child is delivered until the cascade has ended.
+ */
+function afterCancellations(call: Call, then: () => MaybeReply): MaybeReply {
+  const { queue } = call.node;
+  const untilMs = performance.now() + call.timeoutMs / 2;
+  const next = (): MaybeReply => {
+    if (!queue.isCancelling || performance.now() > untilMs) return then();
+    proposeLaterPart(call.node, { kind: 'advance' }, 'shrinks', ({ kind }) =>
+      call.respond(kind === 'committed' ? next() : then()),
+    );
+    return undefined;
+  };
+  return next();
 }
 
 /**

@@ -74,6 +74,8 @@ export class Flows {
   readonly #rows: Rows;
   readonly #index: JobIndex;
   readonly #tasks: OrderedRows;
+  /** No task that cancels children is due after this time. The value is not replicated, and is unknown after loading. */
+  #cancelsThrough: number | undefined;
 
   constructor(rows: Rows, record: Readonly<FlowsRecord> = NO_FLOWS) {
     this.record = { ...record };
@@ -252,6 +254,20 @@ export class Flows {
     this.record.rows += 1;
     this.#tasks.add(u64Text(at) + u64Text(this.record.queued), toBytes(FLOW_TASK, task));
     return { at, number: this.record.queued };
+  }
+
+  /** Queues a task that can cancel the children of a removed job. */
+  queueCancellation(at: number, task: FlowTask): void {
+    this.queue(at, task);
+    this.#cancelsThrough = at;
+  }
+
+  /** See `QueueView.isCancelling`. `now` is the time of the last applied entry. */
+  isCancelling(now: number): boolean {
+    this.#cancelsThrough ??= now;
+    if (this.#cancelsThrough > 0 && (this.firstTask?.at ?? Infinity) > this.#cancelsThrough)
+      this.#cancelsThrough = 0;
+    return this.#cancelsThrough > 0;
   }
 
   /** Deletes a task that is not running. */
