@@ -14,6 +14,7 @@ import { MOVE_MUTANTS } from './mutants/moves.ts';
 import type { Mutant } from './mutants/mutant.ts';
 import { QUEUE_MUTANTS } from './mutants/queue.ts';
 import { READ_MUTANTS } from './mutants/reads.ts';
+import { RECOVERY_MUTANTS } from './mutants/recoveries.ts';
 import { REPLICATION_MUTANTS } from './mutants/replication.ts';
 import { SNAPSHOT_MUTANTS } from './mutants/snapshots.ts';
 import { VERSION_MUTANTS } from './mutants/versions.ts';
@@ -34,6 +35,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DEDUP_MUTANTS,
   ...WORKFLOW_MUTANTS,
   ...CONDITION_MUTANTS,
+  ...RECOVERY_MUTANTS,
   ...BUDGET_MUTANTS,
   ...JOB_MUTANTS,
   ...FLOW_MUTANTS,

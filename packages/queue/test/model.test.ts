@@ -12,7 +12,7 @@ import {
   someResumedSteps,
 } from './support/some-durable-jobs.ts';
 import { someJobSteps } from './support/some-jobs.ts';
-import { someMovingSteps } from './support/some-moves.ts';
+import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { someSteps } from './support/some-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
 import { RAISE, withSkippedIds, withSmallBudget, withUpgrade } from './support/some-upgrades.ts';
@@ -106,6 +106,10 @@ describe('the machine', () => {
     ],
     ['any history with jobs and a small budget', withSmallBudget(someJobSteps)],
     ['any history with jobs and moves', someMovingSteps.map((steps) => [RAISE, ...steps])],
+    [
+      'any history with jobs that are retried within a batch',
+      someBatchSteps.map((steps) => [RAISE, ...steps]),
+    ],
     ['any history with jobs, moves and a small budget', withSmallBudget(someMovingSteps)],
     [
       'any history with durable steps',

@@ -16,6 +16,7 @@ import {
   goldenVersion10Commands,
   goldenVersion11Commands,
   goldenVersion12Commands,
+  goldenVersion13Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -82,6 +83,12 @@ describe('the cluster version', () => {
   it.each(goldenVersion12Commands)('that %s needs is 12', async (_, _hex, command) => {
     expect(commandVersion(command)).toBe(12);
     const machine = await machineAfter([raise(11), create('t')]);
+    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
+  });
+
+  it.each(goldenVersion13Commands)('that %s needs is 13', async (_, _hex, command) => {
+    expect(commandVersion(command)).toBe(13);
+    const machine = await machineAfter([raise(12), create('t')]);
     expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
   });
 

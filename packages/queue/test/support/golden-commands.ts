@@ -13,6 +13,7 @@ import {
   goldenVersion10Commands,
   goldenVersion11Commands,
   goldenVersion12Commands,
+  goldenVersion13Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -546,6 +547,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion10Commands,
   ...goldenVersion11Commands,
   ...goldenVersion12Commands,
+  ...goldenVersion13Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

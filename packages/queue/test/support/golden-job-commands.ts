@@ -165,11 +165,6 @@ export const goldenMoveCommands: Row[] = [
     '01 0a 0100 01000000 74 02000000 00000000 00000000',
     { ...receive, leaseMs: 0 },
   ],
-  [
-    'redrive of parked jobs',
-    '01 0c 1500 01000000 74 01000000 0200000000000000 01000000 75 00',
-    { kind: 'redrive', topic: 't', sequences: [2], to: 'u', parked: true },
-  ],
   ['start-move', '01 24 0000 01000000 74', { kind: 'start-move', topic: 't' }],
   [
     'start-move with a target and a rate',
@@ -328,5 +323,32 @@ export const goldenVersion12Commands: Row[] = [
       steps: [{ name: 'x', topic: 't', after: [], runAnyway: false, message }],
       identity: { name: 'n', key: 'k', dedupId: 'd', attributes: [['a', 'b']] },
     },
+  ],
+];
+
+const SKIP = { floor: 2 ** 32, gap: 7 };
+
+/** The commands and fields of cluster version 13. Add rows but never change one. */
+export const goldenVersion13Commands: Row[] = [
+  [
+    'redrive of parked jobs',
+    '01 0c 1500 01000000 74 01000000 0200000000000000 01000000 75 00',
+    { kind: 'redrive', topic: 't', sequences: [2], to: 'u', parked: true },
+  ],
+  ['skip-ids', '01 2a 0000 0000000001000000 0700000000000000', { kind: 'skip-ids', skip: SKIP }],
+  [
+    'restore-end with a skip',
+    '01 06 0100 0000000001000000 0700000000000000',
+    { kind: 'restore-end', skip: SKIP },
+  ],
+  [
+    'receive with retries in a batch',
+    '01 0a 1800 01000000 74 02000000 00000000',
+    { ...receive, sameKey: true, retryInBatch: true },
+  ],
+  [
+    'replan-schedules',
+    '01 2b 0000 01000000 01000000 73 0200000000000000 0900000000000000 0700000000000000',
+    { kind: 'replan-schedules', plans: [{ name: 's', version: 2, dueAt: 9, nextAt: 7 }] },
   ],
 ];

@@ -60,8 +60,12 @@ function* inDurableJob(
   const isStep = own && machine.message(own.topic, own.sequence)?.message.job?.step;
   if (own?.state === 'waiting' && !isStep && !steps.some(isLive))
     yield `the job of flow ${flow} waits forever`;
-  for (const { name, state, durable } of steps)
-    if (state === 'waiting' && (durable?.until ?? Infinity) <= machine.time)
+  for (const { name, state, durable, topic } of steps)
+    if (
+      state === 'waiting' &&
+      (durable?.until ?? Infinity) <= machine.time &&
+      !machine.topic(topic)?.paused.byRestore
+    )
       yield `"${name}" of flow ${flow} has missed its time`;
 }
 

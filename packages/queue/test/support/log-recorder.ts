@@ -16,12 +16,12 @@ import { LARGE_JOB_LOGS } from './large-job-logs.ts';
 import { MachineTarget } from './machine-target.ts';
 import { type Settings, Script, publishOf, receiveOf } from './script.ts';
 import { someConditionalSteps } from './some-conditions.ts';
-import { someDurableSteps } from './some-durable-jobs.ts';
+import { someDurableSteps, someResumedSteps } from './some-durable-jobs.ts';
 import { someJobSteps } from './some-jobs.ts';
 import { someMovingSteps } from './some-moves.ts';
 import { someSteps } from './some-steps.ts';
 import { someSubscriptionSteps } from './some-subscriptions.ts';
-import { withSmallBudget } from './some-upgrades.ts';
+import { withSkippedIds, withSmallBudget } from './some-upgrades.ts';
 import { someRecheckSteps, someWorkflowSteps } from './some-workflows.ts';
 
 /** The `@rrmq/queue` package of this release or of an earlier one. */
@@ -168,11 +168,48 @@ const REPEAT_AND_CHARGE_LOGS: Record<string, (script: Script) => void> = {
   },
 };
 
+/** Logs for the rules of version 13 that the random logs rarely reach. */
+const DUPLICATE_AND_RETRY_LOGS: Record<string, (script: Script) => void> = {
+  'a duplicate child in a full topic'(script) {
+    script.create('u', { limits: { maxMessages: 1, overflow: 'drop-oldest' } });
+    script.publishTo('u', { text: 'old', dedupId: 'd' });
+    script.publish('job');
+    script.receive();
+    const child = { topic: 'u', message: { contentType: '', body: 'child', dedupId: 'd' } };
+    script.record('job', [{ kind: 'call', name: 'child', child }]);
+  },
+  'jobs that return with one dedup ID'(script) {
+    script.create('u');
+    script.update({
+      deadLetterTo: { topic: 'u', restartTtl: false },
+      dedupMs: 0,
+      retention: { maxMessages: 9 },
+    });
+    for (const text of ['older', 'newer']) script.bury({ text, dedupId: 'd' });
+    script.run({ kind: 'start-move', topic: 'u' });
+    script.advance();
+    script.receive(2);
+    script.ack('newer');
+    script.publish({ text: 'duplicate', dedupId: 'd' });
+    script.reject('older', { reason: 'x'.repeat(4096) });
+  },
+  'a retry within a batch'(script) {
+    script.publish(...many(3, { key: 'k' }));
+    script.receive(2, { sameKey: true, retryInBatch: true });
+    script.release('m0');
+    script.receive(3, { sameKey: true, retryInBatch: true });
+  },
+};
+
 const RESTORE_LOGS = 30;
 
 /** Returns logs that restore the backup of a random history paused, and then continue with another history. */
 async function pausedRestores(version: number): Promise<((recorder: Recorder) => void)[]> {
-  const pairs = fc.tuple(someConditionalSteps, someConditionalSteps);
+  const conditional = fc.tuple(someConditionalSteps, someConditionalSteps);
+  const pairs =
+    version < FEATURES.heldTimers
+      ? conditional
+      : fc.oneof(conditional, fc.tuple(someDurableSteps, someResumedSteps));
   const samples = fc.sample(pairs, { seed: version, numRuns: RESTORE_LOGS, unbiased: true });
   return Promise.all(
     samples.map(async ([before, after]) => {
@@ -204,6 +241,7 @@ export async function record(release: Release, version: number): Promise<Recordi
     ...LARGE_LOGS,
     ...(hasJobs && LARGE_JOB_LOGS),
     ...(version >= FEATURES.finalOutcomes && REPEAT_AND_CHARGE_LOGS),
+    ...(version >= FEATURES.batchRetries && DUPLICATE_AND_RETRY_LOGS),
   })) {
     await add(name, (recorder) => {
       const script = new Script(recorder);
@@ -234,6 +272,7 @@ export async function record(release: Release, version: number): Promise<Recordi
           ...conditions,
           ...options,
           ...durable,
+          ...(version < FEATURES.skippedIds ? [] : [withSkippedIds(someDurableSteps)]),
         );
   const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });
   for (const [number, steps] of samples.entries()) {

@@ -158,3 +158,40 @@ export const someMovingSteps: fc.Arbitrary<Step[]> = fc
     fc.array(fc.tuple(someWait, someMovingActs), { maxLength: 80, size: 'max' }),
   )
   .map(([creations, groups]) => [...creations, ...stepsOf(groups)]);
+
+/** Histories in which the messages of a batch end one by one, in any order, among other actions. */
+export const someBatchSteps: fc.Arbitrary<Step[]> = fc
+  .tuple(
+    someMovingSettings,
+    fc.array(
+      fc.tuple(
+        fc.constantFrom(0, 0, 0, 600),
+        fc.oneof<fc.Arbitrary<Act[]>[]>(
+          someMovingActs,
+          fc
+            .tuple(fc.constantFrom('k', 'l'), fc.integer({ min: 1, max: 4 }))
+            .map(([key, max]) => [
+              run({
+                kind: 'publish',
+                topic: 't',
+                producer: undefined,
+                messages: ['a', 'b', 'c'].map((body) => ({ contentType: '', body, key })),
+              }),
+              {
+                kind: 'receive',
+                take: { topic: 't', max, settle: [], sameKey: true, retryInBatch: true },
+              },
+            ]),
+          fc
+            .record({
+              action: fc.constantFrom('ack', 'nack', 'release', 'release', 'reject'),
+              delivery: fc.nat(3),
+              anywhere: fc.constant(false),
+            })
+            .map((settle) => [{ kind: 'settle', topic: 't', settle: [settle] }]),
+        ),
+      ),
+      { maxLength: 40, size: 'max' },
+    ),
+  )
+  .map(([settings, groups]) => [createStep('t', settings), ...stepsOf(groups)]);

@@ -1,6 +1,12 @@
 // The filters that listing, searching, exporting and bulk changes share.
 import { isUtf8 } from 'node:buffer';
-import type { Attributes, PeekRange, PeekedMessage, QueueView } from '@rrmq/queue';
+import {
+  type Attributes,
+  type PeekRange,
+  type PeekedMessage,
+  type QueueView,
+  toLogTime,
+} from '@rrmq/queue';
 import { type ErrorReply, invalidParameter } from '../../reply.ts';
 import type { Input } from '../../v1-api.ts';
 import { idText } from './job-lookup.ts';
@@ -64,7 +70,7 @@ const isWithin = ({ since = -Infinity, until = Infinity }: Filter['bounds'], at:
 export function createFilter(fields: FilterFields, queue: QueueView): Filter {
   const { search, searchIn, messageKey, attribute, reason, cause } = fields;
   const [since, until] = [fields.since, fields.until].map((time) =>
-    time === undefined ? undefined : Date.parse(time) + queue.aheadMs,
+    time === undefined ? undefined : toLogTime(queue, Date.parse(time)),
   );
   const bounds = { since, until, key: messageKey ?? (searchIn === 'key' ? search : undefined) };
   const tests: Matcher[] = [];
