@@ -13,8 +13,8 @@ import { type DeadGroup, type DeadSummary, PANEL_ITEMS } from './overview.ts';
 
 interface PanelProps {
   readonly title: string;
-  /** A link to the full list. */
-  readonly more: { readonly href: string; readonly text: string };
+  /** A link to the full list, if there is one. */
+  readonly more: { readonly href: string; readonly text: string } | false;
   /** The text to show if there are no items. */
   readonly allClear: string;
   readonly footer?: ComponentChildren;
@@ -28,7 +28,7 @@ function Panel({ title, more, allClear, footer, children }: PanelProps) {
     <section class="card flush panel" aria-labelledby={id}>
       <header>
         <h2 id={id}>{title}</h2>
-        {!isEmpty && <a href={more.href}>{more.text}</a>}
+        {!isEmpty && more && <a href={more.href}>{more.text}</a>}
       </header>
       {isEmpty ? <p class="all-clear">{allClear}</p> : <ul>{children}</ul>}
       {!isEmpty && footer && <div class="pager">{footer}</div>}
@@ -59,10 +59,12 @@ export function DeadLetters({ dead, total, onRedrive }: DeadProps) {
   return (
     <Panel
       title="Dead letters by root cause"
-      more={{
-        href: topicsHref({ filter: 'dead', sort: 'dead' }),
-        text: total === undefined ? topics : `${formatCount(total)} in ${topics}`,
-      }}
+      more={
+        dead.topics > 0 && {
+          href: topicsHref({ filter: 'dead', sort: 'dead' }),
+          text: total === undefined ? topics : `${formatCount(total)} in ${topics}`,
+        }
+      }
       allClear={
         dead.consequences > 0
           ? `No root cause is left. Other jobs still block ${plural(dead.consequences, 'dead letter')}.`
