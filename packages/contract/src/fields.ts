@@ -75,13 +75,13 @@ export function byName<Value extends z.ZodType>(
   return schema.superRefine((given, context) => {
     const add = (message: string, ...path: PropertyKey[]) =>
       context.addIssue({ code: 'custom', message, path, continue: false });
-    const all = Object.entries(given);
-    if (all.length > entriesMax) return add(`must have at most ${entriesMax} entries`);
-    for (const [name, each] of all) {
+    const names = Object.keys(given);
+    if (names.length > entriesMax) return add(`must have at most ${entriesMax} entries`);
+    for (const name of names) {
       if (name === '' || !isWellFormed(name) || !fitsBytes(name, nameBytesMax)) {
         return add(`must have names that are 1 to ${nameBytesMax} bytes of valid UTF-8`);
       }
-      const [issue] = value.safeParse(each).error?.issues ?? [];
+      const [issue] = value.safeParse(given[name]).error?.issues ?? [];
       if (issue !== undefined) return add(issue.message, name, ...issue.path);
     }
     return undefined;

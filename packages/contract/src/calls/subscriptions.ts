@@ -28,7 +28,10 @@ const filterSchema = byName(values, FILTER_VALUES_MAX, FILTER_BYTES_MAX).refine(
 
 const whenFull = oneOf(['refuse', 'dead-letter']);
 
-const pattern = byName(z.unknown(), Infinity, FILTER_BYTES_MAX);
+/** Each field needs a value, and patterns are limited to this many values. */
+const PATTERN_FIELDS_MAX = 150;
+
+const pattern = byName(z.unknown(), PATTERN_FIELDS_MAX, FILTER_BYTES_MAX);
 
 const matchSchema = partialObject({
   attributes: [pattern, 'Pattern for the attributes, such as `{"type":[{"prefix":"order."}]}`.'],
