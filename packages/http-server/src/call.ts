@@ -4,9 +4,11 @@ import type { AccessRequest } from './access/guard.ts';
 import { NO_ACCESS } from './access/tokens.ts';
 import { withEpoch } from './cluster-epoch.ts';
 import { Deadlines, type DeadlineEntry } from './deadlines.ts';
+import { FastHttpResponse } from './fast-http/response.ts';
 import type { Content } from './json/content.ts';
 import { ErrorReply, type Reply } from './reply.ts';
 import type { ServingNode } from './serving-node.ts';
+import { LARGE_RESPONSE_BYTES_MIN, endWhenIdle } from './slow-clients/send-queues.ts';
 
 /** The result of a handler step: a reply, or `undefined` if the response will be sent later. */
 export type MaybeReply = Reply | undefined;
@@ -185,9 +187,24 @@ export class Call implements DeadlineEntry {
   /** Sends a reply without adding headers. */
   relay(reply: Reply): void {
     if (this.isDone) return this.onLateOutcome?.();
-    this.route.api.send(this.request, this.response, reply);
+    const { api } = this.route;
+    // The root API is exempt from the budget, because closing its connection would lose a popped message.
+    if (reply.body.length < LARGE_RESPONSE_BYTES_MIN || api.outlivesClient)
+      api.send(this.request, this.response, reply);
+    else this.#sendLarge(reply);
     this.#hasResponded = true;
     this.clearDeadline();
+  }
+
+  /** Sends a body from outside the heap, and counts it until the client has read it. */
+  #sendLarge({ status, head, body: given }: Reply): void {
+    const { request, response, node } = this;
+    const body = typeof given === 'string' ? Buffer.from(given) : given;
+    this.route.api.send(request, response, { status, head, body });
+    if (request.socket.writableLength === 0 && response.writableLength === 0) return;
+    const release = node.sendBudget.hold(request.socket, body);
+    if (release !== undefined) this.onDone(release);
+    if (!(response instanceof FastHttpResponse)) endWhenIdle(response, node.limits.streamIdleMs);
   }
 
   /**

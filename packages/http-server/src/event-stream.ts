@@ -1,7 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { PROBLEM_MEDIA_TYPE, type Problem } from '@rrmq/contract';
 import { hopsOf } from './forwarding/hop-headers.ts';
-import type { ErrorReply, Reply } from './reply.ts';
+import type { HttpLimits } from './limits.ts';
+import { BodyPieces, type ErrorReply, type Reply, type ReplyBody } from './reply.ts';
+import type { SendBudget } from './slow-clients/send-budget.ts';
 import { endWhenIdle } from './slow-clients/send-queues.ts';
 
 /** How long an `EventSource` waits before reconnecting. An election normally takes less time. */
@@ -18,20 +20,28 @@ const HEAD = {
   'X-Accel-Buffering': 'no',
 };
 
+interface NodeParts {
+  readonly keepAlives: KeepAlives;
+  readonly limits: HttpLimits;
+  readonly sendBudget: SendBudget;
+}
+
 /** A response that streams server-sent events. */
 export class EventStream {
   readonly #response: ServerResponse;
+  readonly #sendBudget: SendBudget;
   readonly #stopKeepAlives: () => void;
   /** Number of body bytes written so far. */
   writtenBytes = 0;
 
-  /** Sends the headers immediately. A client that reads nothing for `idleMs` is disconnected. */
-  constructor(response: ServerResponse, keepAlives: KeepAlives, idleMs: number) {
+  /** Sends the headers immediately. A client that reads nothing for `streamIdleMs` is disconnected. */
+  constructor(response: ServerResponse, { keepAlives, limits, sendBudget }: NodeParts) {
+    this.#sendBudget = sendBudget;
     this.#response = response;
     response.shouldKeepAlive = false; // the connection is not reused after the stream ends
     response.writeHead(200, HEAD);
     this.write(RETRY);
-    endWhenIdle(response, idleMs);
+    endWhenIdle(response, limits.streamIdleMs);
     this.#stopKeepAlives = keepAlives.join(this);
     response.once('close', this.#stopKeepAlives);
   }
@@ -42,7 +52,9 @@ export class EventStream {
   write(events: Buffer | string, done?: () => void): void {
     const { socket } = this.#response;
     this.writtenBytes += Buffer.byteLength(events);
+    const release = this.#sendBudget.hold(this.#response.req.socket, events);
     this.#response.write(events, () => {
+      release?.();
       // Node.js calls this callback without an error even if the connection broke while the data was still pending.
       if (socket?.destroyed === false) done?.();
     });
@@ -77,6 +89,27 @@ export class EventStream {
 }
 
 const eventText = (event: string, data: string): string => `event: ${event}\ndata: ${data}\n\n`;
+
+const EVENT_END = Buffer.from('\n\n');
+
+/**
+ * Encodes the parts of a JSON text as an event. Line breaks are replaced by spaces, because a line break would end the
+ * `data` field. That is safe because a raw line break in JSON is always whitespace between tokens.
+ */
+export function encodeEvent(name: string, ...json: readonly ReplyBody[]): Buffer {
+  const start = Buffer.from(`event: ${name}\ndata: `);
+  const pieces: Buffer[] = [start];
+  for (const part of json) {
+    if (part instanceof BodyPieces) pieces.push(...part.pieces);
+    else pieces.push(typeof part === 'string' ? Buffer.from(part) : part);
+  }
+  const event = Buffer.concat([...pieces, EVENT_END]);
+  const data = event.subarray(start.length, -EVENT_END.length);
+  for (const end of ['\r', '\n']) {
+    for (let at = data.indexOf(end); at !== -1; at = data.indexOf(end, at + 1)) data.write(' ', at);
+  }
+  return event;
+}
 
 /**
  * Converts a retryable error into an event stream that ends with that error, if the client is an `EventSource`. An

@@ -6,6 +6,8 @@ export interface HttpLimits {
   readonly bodyBytesMax: number;
   /** Maximum total size of the request bodies being received. Above this limit, requests fail with `overloaded`. */
   readonly arrivingBytesMax: number;
+  /** Maximum total size of the large responses that clients have not read yet. See `SendBudget`. */
+  readonly unsentBytesMax: number;
   /** How long a root API request may take after it has fully arrived. The node then responds with 408. */
   readonly commitTimeoutMs: number;
   /** Delay before the node retries a request after a transient error. */
@@ -33,6 +35,8 @@ export interface HttpLimits {
   readonly forwardsMax: number;
   /** Maximum number of requests that wait for a message or a flow to finish. */
   readonly outcomeWaitsMax: number;
+  /** Maximum number of messages and flows that those requests cover. */
+  readonly waitTargetsMax: number;
   /** Grace period at shutdown, during which clients can send one more request on an open connection. */
   readonly farewellMs: number;
   /** Maximum total duration of a shutdown, including finishing requests in progress. */
@@ -46,6 +50,8 @@ export const defaultHttpLimits: HttpLimits = {
    * bodies themselves are allocated outside the heap.
    */
   arrivingBytesMax: 32 * BODY_BYTES_MAX,
+  /** Enough to admit 64 receive requests of the maximum size. These bytes are also outside the heap. */
+  unsentBytesMax: 512 * 1024 * 1024,
   commitTimeoutMs: ROOT_COMMIT_TIMEOUT_MS,
   /** A new leader commits its first entry within a few ms, and retrying every 20 ms costs almost nothing. */
   retryMs: 20,
@@ -77,6 +83,8 @@ export const defaultHttpLimits: HttpLimits = {
   forwardsMax: 4_000,
   /** Half of the connections stay free for the consumers that these requests are waiting for. */
   outcomeWaitsMax: 5_000,
+  /** Each one uses about 1 KB of the heap. */
+  waitTargetsMax: 200_000,
   /** This is long enough for an active client to send many requests. An idle client just sees its connections close. */
   farewellMs: 400,
   /** Longer than `commitTimeoutMs`, and well below the 5 s that supervisors allow after SIGTERM. */

@@ -1,4 +1,5 @@
 import type { OutcomeWatcher, QueueView } from '@rrmq/queue';
+import type { HttpLimits } from './limits.ts';
 
 /** A message, or a flow. A flow has the topic number 0, which no topic has, and its number as the sequence. */
 export interface WaitTarget {
@@ -19,20 +20,18 @@ export interface Wait {
 /** Longest time spent on waking requests per event loop iteration. Deleting a topic wakes all of them. */
 const WAKE_MS_MAX = 5;
 
-/** No request is admitted while this many targets are watched. They use about 150 MB. */
-const TARGETS_MAX = 200_000;
-
 /** Wakes the long polls and streams for jobs and flows. The queue reports changes only while a request is waiting. */
 export class OutcomeWaits {
   readonly #queue: Pick<QueueView, 'watchOutcomes'>;
-  readonly #requestsMax: number;
+  readonly #limits: HttpLimits;
   /** For each open request, the callback that ends it when the node stops. */
   readonly #requests = new Set<() => void>();
   readonly #all = new Map<Wait, readonly WaitTarget[]>();
   /** The waits by topic number and sequence. */
   readonly #targets = new Map<number, Map<number, Set<Wait>>>();
   readonly #changed = new Set<Wait>();
-  #targetCount = 0;
+  readonly #reservations = new Map<object, number>();
+  #reserved = 0;
   #isWaking = false;
   #isStopped = false;
 
@@ -51,9 +50,9 @@ export class OutcomeWaits {
     all: () => this.#all.forEach((_, wait) => this.schedule(wait)),
   };
 
-  constructor(queue: Pick<QueueView, 'watchOutcomes'>, requestsMax: number) {
+  constructor(queue: Pick<QueueView, 'watchOutcomes'>, limits: HttpLimits) {
     this.#queue = queue;
-    this.#requestsMax = requestsMax;
+    this.#limits = limits;
   }
 
   /** Number of open requests. */
@@ -64,12 +63,27 @@ export class OutcomeWaits {
   /** Admits a request and returns a function that ends it, or returns why the request cannot wait. */
   admit(onStop: () => void): (() => void) | 'stopping' | 'too-many' {
     if (this.#isStopped) return 'stopping';
-    if (this.count >= this.#requestsMax || this.#targetCount >= TARGETS_MAX) return 'too-many';
+    if (this.count >= this.#limits.outcomeWaitsMax) return 'too-many';
     this.#requests.add(onStop);
     return () => this.#requests.delete(onStop);
   }
 
-  /** Starts a wait, or replaces its targets. */
+  /** Sets the number of targets that `owner` is charged for. Returns false, and changes nothing, if they do not fit. */
+  reserve(owner: object, count: number): boolean {
+    const total = this.#reserved + count - (this.#reservations.get(owner) ?? 0);
+    if (total > this.#limits.waitTargetsMax) return false;
+    this.#reserved = total;
+    if (count === 0) this.#reservations.delete(owner);
+    else this.#reservations.set(owner, count);
+    return true;
+  }
+
+  /** Returns whether a wait is about to be woken. */
+  isScheduled(wait: Wait): boolean {
+    return this.#changed.has(wait);
+  }
+
+  /** Starts a wait, or replaces its targets. The caller must have reserved them. */
   watch(wait: Wait, targets: readonly WaitTarget[]): void {
     this.remove(wait);
     for (const { topicNumber, sequence } of targets) {
@@ -77,7 +91,6 @@ export class OutcomeWaits {
       inTopic.set(sequence, (inTopic.get(sequence) ?? new Set<Wait>()).add(wait));
       this.#targets.set(topicNumber, inTopic);
     }
-    this.#targetCount += targets.length;
     if (this.#all.set(wait, targets).size === 1) this.#queue.watchOutcomes(this.#watcher);
   }
 
@@ -92,7 +105,6 @@ export class OutcomeWaits {
       if (waits?.size === 0) inTopic?.delete(sequence);
       if (inTopic?.size === 0) this.#targets.delete(topicNumber);
     }
-    this.#targetCount -= targets.length;
     this.#all.delete(wait);
     if (this.#all.size === 0) this.#queue.watchOutcomes(undefined);
   }

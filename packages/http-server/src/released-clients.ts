@@ -30,7 +30,7 @@ export function readableMessage(
 }
 
 /** SDKs from before cluster version 12 know a cancelled flow as failed. */
-const knowsCancelledFlows = ({ headers }: IncomingMessage): boolean =>
+export const knowsCancelledFlows = ({ headers }: IncomingMessage): boolean =>
   headers['user-agent'] !== `${EARLIER_SDK_AGENT}/2`;
 
 /** Returns the states of the flows that the client sees in `state`. */

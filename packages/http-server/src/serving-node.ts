@@ -21,9 +21,11 @@ import { Timings } from './observations/timings.ts';
 import { Workers } from './observations/workers.ts';
 import { OutcomeWaits } from './outcome-waits.ts';
 import { ProducerOrder } from './producer-order.ts';
+import { ReadPacer } from './read-pacer.ts';
 import type { BodyBudget } from './request-body.ts';
 import { LeaseRenewer } from './slow-clients/lease-renewer.ts';
 import { ResponseTracker } from './slow-clients/response-tracker.ts';
+import { SendBudget } from './slow-clients/send-budget.ts';
 
 /** Information that a node reports about itself. */
 export interface NodeInfo {
@@ -85,7 +87,9 @@ export function newServingNode(parts: NodeParts) {
     responses,
     bodyBudget,
     publishes: new PublishBatcher(group, queue),
-    outcomeWaits: new OutcomeWaits(queue, limits.outcomeWaitsMax),
+    outcomeWaits: new OutcomeWaits(queue, limits),
+    readPacer: new ReadPacer(),
+    sendBudget: new SendBudget(limits.unsentBytesMax),
     producerOrder: new ProducerOrder(timers),
     leaderChanges: new LeaderChanges(group, limits.retryMs),
     openCalls: new OpenCalls({ guard, group, queue }),

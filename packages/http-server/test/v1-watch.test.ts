@@ -195,7 +195,7 @@ describe('waiting for many jobs', () => {
     using slow = await t.waitForMany(waits);
     slow.response.pause();
     const { outcome } = await t.wait(JOB);
-    const writes = jest.spyOn(EventStream.prototype, 'send');
+    const writes = jest.spyOn(EventStream.prototype, 'write');
     await t.settle('ack', token);
     // Waits are woken in order, so each wait of the stream has had its turn by now.
     expect((await outcome)['state']).toBe('completed');

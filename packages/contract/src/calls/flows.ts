@@ -27,7 +27,10 @@ const newStepSchema = strictObject({
   name: [stepName, `Step name of at most ${STEP_NAME_BYTES_MAX} bytes, unique within the flow.`],
   topic: targetTopicField,
   after: [
-    z.array(stepName, 'must be an array of step names').exactOptional(),
+    z
+      .array(stepName, 'must be an array of step names')
+      .max(FLOW_DEPENDENCIES_MAX, `must have at most ${FLOW_DEPENDENCIES_MAX} dependencies`)
+      .exactOptional(),
     'Names of the steps that must complete before this step runs.',
   ],
   runAnyway: [
@@ -161,6 +164,10 @@ const stepFields = {
 export const flowSchema = object({
   ...summaryFields,
   steps: [z.array(object(stepFields)), 'Steps in the order in which they were published.'],
+  truncated: [
+    z.boolean().exactOptional(),
+    'Set only in a [watch event](#watch-a-flow) whose steps exceed 1 MiB.',
+  ],
 });
 
 export type FlowBody = z.infer<typeof flowSchema>;

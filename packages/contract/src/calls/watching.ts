@@ -34,6 +34,8 @@ export interface JobStatusBody {
   readonly result?: unknown;
   /** The durable steps, without their results. */
   readonly steps: readonly JobStepBody[];
+  /** Set if the steps exceed 1 MiB. Their reasons are then shortened, and the last steps may be missing. */
+  readonly truncated?: boolean;
 }
 
 /** The data of an `outcome` event. `index` is the position of the wait in the request. */
@@ -57,7 +59,7 @@ const waitSchema = strictObject({
 const ENDING =
   'A stream that ends early sends an `end` event whose data is an error object. If that error is `retryable`, or the connection breaks, send the request again to any node. A comment arrives every two seconds, so a longer silence indicates a broken connection.';
 
-const WATCHING = `The first event has the current state, and changes that follow each other closely are combined. A \`done\` event follows the last change. Close an \`EventSource\` when it arrives.\n\n${ENDING}`;
+const WATCHING = `The first event has the current state, and changes that follow each other closely are combined. A \`done\` event follows the last change. Close an \`EventSource\` when it arrives.\n\nIf the steps exceed 1 MiB, the event has \`truncated: true\`. The steps then have shortened reasons and no progress, and any that still do not fit are left out.\n\n${ENDING}`;
 
 const stream = {
   access: 'receive',

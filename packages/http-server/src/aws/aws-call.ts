@@ -16,6 +16,7 @@ import { NOT_COMMITTED_IN_TIME, leadershipMoved } from '../errors.ts';
 import { type ErrorSubject, commandError } from '../queue-errors.ts';
 import { type ErrorReply, type Reply, lengthOf } from '../reply.ts';
 import type { NodeInfo, Scheme } from '../serving-node.ts';
+import { SEND_BUDGET_EXCEEDED } from '../slow-clients/send-budget.ts';
 
 /** How long a receive command may take after the long poll has ended. */
 const GRACE_MS = 10_000;
@@ -57,7 +58,7 @@ export class AwsCall {
   readonly body: Buffer;
   readonly #call: Call;
   /** Starts renewing the leases in a response that has just been written. */
-  #onSent: ((reply: Reply) => void) | undefined;
+  #onSent: ((bytes: number) => void) | undefined;
 
   constructor(call: Call, body: Buffer) {
     this.#call = call;
@@ -134,6 +135,7 @@ export class AwsCall {
     const { node } = call;
     const { topic, waitMs } = request;
     return new Promise((resolve, reject) => {
+      if (!node.sendBudget.admitsReceives) call.respond(SEND_BUDGET_EXCEEDED);
       if (call.isDone) return;
       node.workers.opened(call, topic);
       call.setDeadline(waitMs + GRACE_MS, NOT_COMMITTED_IN_TIME);
@@ -167,21 +169,29 @@ export class AwsCall {
     });
   }
 
+  /** Runs `work` in the node's time slices for reads. */
+  paced<Value>(work: () => Value): Promise<Value> {
+    return new Promise((resolve) =>
+      // The inner promise turns an exception into a rejection.
+      this.#call.node.readPacer.run(() => resolve(new Promise((done) => done(work())))),
+    );
+  }
+
   /** Sends the response, and renews the leases of any received messages until the response has reached the client. */
   respond(reply: Reply): undefined {
     this.#call.respond(reply);
-    this.#onSent?.(reply);
+    this.#onSent?.(lengthOf(reply.body));
   }
 
   #track({ topic, leaseMs }: ReceiveRequest, { deliveries }: LeasedBatch): void {
     const { node } = this.#call;
     node.workers.delivered(this.#call, topic, deliveries);
-    this.#onSent = ({ body }) =>
-      node.leaseRenewer.sent(this.request, body.length, {
+    this.#onSent = (bytes) =>
+      node.leaseRenewer.sent(this.request, bytes, {
         topic,
         leaseMs,
         handles: () => deliveries,
-        endsAt: () => lengthOf(body),
+        endsAt: () => bytes,
       });
   }
 }

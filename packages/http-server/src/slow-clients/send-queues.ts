@@ -9,6 +9,9 @@ import { endianness } from 'node:os';
  */
 export const LARGE_RESPONSE_BYTES_MIN = 16 * 1024;
 
+/** Thousands of clients can stall together, and each copy of the socket tables would then take a megabyte. */
+let sharedRead: Promise<SendQueues> | undefined;
+
 /**
  * Detects whether a client is still reading a response. Node.js alone sees no progress for long periods, because the
  * kernel buffers megabytes and accepts more data only after much of that buffer has drained.
@@ -26,7 +29,8 @@ export class ClientProgress {
     const socket = this.#socket;
     if (socket.destroyed) return false;
     const connection = connectionOf(socket);
-    const queue = (await SendQueues.read()).of(connection);
+    sharedRead ??= SendQueues.read().finally(() => (sharedRead = undefined));
+    const queue = (await sharedRead).of(connection);
     const before = this.#arrivedBytes;
     this.#arrivedBytes = socket.bytesWritten - socket.writableLength - (queue?.unackedBytes ?? 0);
     // Any change counts as progress. The estimate can decrease, because Node.js does not report the progress of a

@@ -58,7 +58,7 @@ export class ClusterEvents {
     if (this.#stopped) return groupErrors.stopping;
     if (this.#streams.size >= WATCHERS_MAX) return TOO_MANY;
     const status = JSON.stringify(clusterView(node));
-    const stream = new EventStream(call.response, node.keepAlives, node.limits.streamIdleMs);
+    const stream = new EventStream(call.response, node);
     this.#stopWatching ??= node.admin.watch((event) => this.#broadcast(node, event));
     this.#streams.add(stream);
     const unwatch = node.openCalls.add(call.request, (why) => stream.end(why));

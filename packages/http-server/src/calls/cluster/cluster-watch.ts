@@ -91,7 +91,7 @@ export class ClusterWatch {
     const { node, request } = call;
     if (this.#stopped) return groupErrors.stopping;
     if (this.#watchers.size >= WATCHERS_MAX) return TOO_MANY;
-    const stream = new EventStream(call.response, node.keepAlives, node.limits.streamIdleMs);
+    const stream = new EventStream(call.response, node);
     this.#watchers.set(stream, { request, isNew: true });
     const unwatch = node.openCalls.add(request, (why) => this.#end(stream, why));
     call.onDone(() => {

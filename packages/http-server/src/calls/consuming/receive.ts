@@ -33,6 +33,7 @@ import { commandError, queueError } from '../../queue-errors.ts';
 import { NOT_COMMITTED_IN_TIME, groupError, leadershipMoved } from '../../errors.ts';
 import { ErrorReply, type Reply, jsonTextReply, lengthOf } from '../../reply.ts';
 import { newSecret } from '../../serving-node.ts';
+import { SEND_BUDGET_EXCEEDED } from '../../slow-clients/send-budget.ts';
 import type { Input } from '../../v1-api.ts';
 import { afterPurge, commit, propose } from '../shared/proposals.ts';
 import { maxFailuresBody } from '../shared/retry-fields.ts';
@@ -60,7 +61,8 @@ interface Receive extends ReceiveRequest {
 /** Applies any settlements in the request, then leases messages. */
 export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply {
   const { max = 1, waitMs = RECEIVE_WAIT_MS_DEFAULT, settle = {}, sameKey, ...lease } = input.body;
-  const { queue, workers } = call.node;
+  const { queue, workers, sendBudget } = call.node;
+  if (!sendBudget.admitsReceives) return SEND_BUDGET_EXCEEDED;
   const { topic } = input;
   const settlements = settlementsOf(call, { topic, body: settle, path: 'settle.' });
   if (settlements instanceof ErrorReply) return settlements;

@@ -2,10 +2,11 @@ import { STREAM_CREDIT_DEFAULT } from '@rrmq/contract';
 import type { Delivery, MessageStream, StreamEnd, StreamRequest, StreamSink } from '@rrmq/queue';
 import type { MaybeReply, Call } from '../../call.ts';
 import { quote } from '../../error-text.ts';
-import { EventStream } from '../../event-stream.ts';
-import { type Clocks, JsonText } from '../../json/message-text.ts';
+import { EventStream, encodeEvent } from '../../event-stream.ts';
+import { JsonText } from '../../json/message-text.ts';
 import { leadershipMoved } from '../../errors.ts';
-import { BodyPieces, ErrorReply } from '../../reply.ts';
+import { ErrorReply } from '../../reply.ts';
+import { SEND_BUDGET_EXCEEDED } from '../../slow-clients/send-budget.ts';
 import type { Input } from '../../v1-api.ts';
 import { withTopic } from '../shared/proposals.ts';
 import { receiveError } from './receive.ts';
@@ -40,13 +41,14 @@ class MessageFeed implements StreamSink {
   }
 
   open(): MaybeReply {
-    const { keepAlives, limits, streams, openCalls } = this.#call.node;
+    const { streams, openCalls } = this.#call.node;
     if (this.#call.isDone) return undefined;
+    if (!this.#call.node.sendBudget.admitsReceives) return SEND_BUDGET_EXCEEDED;
     const stream = streams.open(this.#request, this);
     if (this.#end !== undefined) return this.#reasonOf(this.#end);
     this.#stream = stream;
     this.#call.node.workers.opened(this.#call, this.#request.topic);
-    this.#events = new EventStream(this.#call.response, keepAlives, limits.streamIdleMs);
+    this.#events = new EventStream(this.#call.response, this.#call.node);
     const unwatch = openCalls.add(this.#call.request, (why) => this.#revoke(why));
     this.#call.onDone(() => {
       unwatch();
@@ -57,7 +59,10 @@ class MessageFeed implements StreamSink {
 
   deliver(topicNumber: number, deliveries: readonly Delivery[]): void {
     const events = deliveries.map((delivery) =>
-      eventOf(topicNumber, delivery, this.#call.node.queue),
+      encodeEvent(
+        'message',
+        new JsonText(this.#call.node.queue).addDelivery(topicNumber, delivery).finish(),
+      ),
     );
     const text = Buffer.concat(events);
     this.#isBusy = true;
@@ -112,22 +117,4 @@ class MessageFeed implements StreamSink {
 function endsOf(events: readonly Buffer[], bytes: number): number[] {
   let left = bytes;
   return events.map((event) => (left -= event.length));
-}
-
-const EVENT_START = Buffer.from('event: message\ndata: ');
-const EVENT_END = Buffer.from('\n\n');
-
-/**
- * Formats a delivery as a server-sent event. Line breaks are replaced by spaces, because a line break would end the
- * `data` field. That is safe because a raw line break in JSON is always whitespace between tokens.
- */
-function eventOf(topicNumber: number, delivery: Delivery, clocks: Clocks): Buffer {
-  const json = new JsonText(clocks).addDelivery(topicNumber, delivery).finish();
-  const pieces = json instanceof BodyPieces ? json.pieces : [json];
-  const event = Buffer.concat([EVENT_START, ...pieces, EVENT_END]);
-  const data = event.subarray(EVENT_START.length, -EVENT_END.length);
-  for (const end of ['\r', '\n']) {
-    for (let at = data.indexOf(end); at !== -1; at = data.indexOf(end, at + 1)) data.write(' ', at);
-  }
-  return event;
 }

@@ -7,9 +7,10 @@ import { quote } from '../../error-text.ts';
 import { flowId, parseFlowId } from '../../json/job-text.ts';
 import { type WaitTarget, flowTarget } from '../../outcome-waits.ts';
 import { queueError } from '../../queue-errors.ts';
+import { knowsCancelledFlows } from '../../released-clients.ts';
 import { ErrorReply } from '../../reply.ts';
 import { parseDedupId } from '../messages/job-lookup.ts';
-import type { Reader } from '../watching/long-polls.ts';
+import type { Reader, Reading, Watchable } from '../watching/long-polls.ts';
 import { flowText } from './flow-text.ts';
 
 type Scope = 'receive' | 'manage';
@@ -83,6 +84,26 @@ export const targetsOfFlow = ({ flow, steps }: FlowSnapshot): WaitTarget[] => [
     .map(({ topicNumber, sequence }) => ({ topicNumber, sequence })),
 ];
 
+/** A wait does not read the steps of a larger flow until it responds. Only then are the scopes for moved steps checked. */
+const EAGER_STEPS_MAX = 16;
+
+/** Finds a flow without reading its steps. Use `findFlow` to learn why there is none. */
+function findSummary(call: Call, id: string): Flow | undefined {
+  const { queue } = call.node;
+  const number = queue.restoring() === undefined ? resolve(call, id, 'receive') : undefined;
+  const flow = number === undefined ? undefined : queue.flows.find(number);
+  return flow && deniedOrigin(call, 'receive', flow) === undefined ? flow : undefined;
+}
+
+export function watchableFlow(call: Call, reference: string): Watchable {
+  const flow = findSummary(call, reference);
+  const id = flow === undefined ? reference : flowId(flow.number);
+  return {
+    key: `flow ${knowsCancelledFlows(call.request)} ${id}`,
+    read: flowReader(call, id, 'watch'),
+  };
+}
+
 /** Creates a reader for a flow. It stays with the first flow that it finds, even if a dedup ID is used again. */
 export function flowReader(
   call: Call,
@@ -90,12 +111,30 @@ export function flowReader(
   purpose: 'get' | 'wait' | 'watch',
 ): Reader {
   let id = reference;
-  return () => {
+  const readAll = (): Reading | ErrorReply => {
     const found = findFlow(call, 'receive', id, purpose !== 'get');
     if (found instanceof ErrorReply) return found;
     const { number, state } = found.flow;
     id = flowId(number);
     const targets = purpose === 'watch' ? targetsOfFlow(found) : [flowTarget(number)];
-    return { isFinished: state !== 'running', targets, toJson: () => flowText(call, found) };
+    return {
+      isFinished: state !== 'running',
+      targets,
+      toJson: () => flowText(call, found, purpose === 'watch'),
+    };
+  };
+  if (purpose !== 'wait') return readAll;
+  return () => {
+    const flow = findSummary(call, id);
+    if (flow?.state !== 'running' || flow.size <= EAGER_STEPS_MAX) return readAll();
+    id = flowId(flow.number);
+    return {
+      isFinished: false,
+      targets: [flowTarget(flow.number)],
+      toJson() {
+        const reading = readAll();
+        return reading instanceof ErrorReply ? reading : reading.toJson();
+      },
+    };
   };
 }

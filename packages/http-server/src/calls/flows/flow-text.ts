@@ -5,6 +5,7 @@ import { fieldsText, flowId, storedText } from '../../json/job-text.ts';
 import { timeText } from '../../json/message-text.ts';
 import { readableFlow } from '../../released-clients.ts';
 import { idText } from '../messages/job-lookup.ts';
+import { encodeBoundedSteps } from '../watching/status-text.ts';
 
 export function summaryOf({ request, node: { queue: clocks } }: Call, flow: Flow): FlowSummary {
   const { number, name, state, createdAt, finishedAt, size, completed, failed, cancelled } =
@@ -60,9 +61,12 @@ function recount({ flow, steps }: FlowSnapshot, { time }: QueueView): Flow {
   return { ...flow, failed, ...(isFinished && { state: 'failed', finishedAt: time }) };
 }
 
-export function flowText(call: Call, snapshot: FlowSnapshot): string {
+export function flowText(call: Call, snapshot: FlowSnapshot, isBounded = false): string {
   const { steps } = snapshot;
-  const texts = steps.map((step) => `${stepText(step, steps)}}`);
+  const encode = (step: FlowStep): string => `${stepText(step, steps)}}`;
+  const list = isBounded
+    ? encodeBoundedSteps(steps, encode)
+    : `"steps":[${steps.map(encode).join(',')}]`;
   const summary = JSON.stringify(summaryOf(call, recount(snapshot, call.node.queue))).slice(0, -1);
-  return `${summary},"steps":[${texts.join(',')}]}`;
+  return `${summary},${list}}`;
 }

@@ -2,7 +2,8 @@ import { PAGE_LIMIT_DEFAULT } from '@rrmq/contract';
 import { NotInLog } from '@rrmq/raft';
 import type { MaybeReply, Call } from '../../call.ts';
 import { notLeader } from '../../errors.ts';
-import { ErrorReply } from '../../reply.ts';
+import { ErrorReply, type Reply } from '../../reply.ts';
+import { SEND_BUDGET_EXCEEDED } from '../../slow-clients/send-budget.ts';
 import type { Input } from '../../v1-api.ts';
 import { confirm, retrySoon } from './proposals.ts';
 
@@ -29,9 +30,14 @@ export function serveRead(call: Call, input: ReadInput, buildReply: () => MaybeR
     readState(call, endsMs, () => {
       const reply = buildReply();
       if (reply === undefined) setImmediate(attempt);
-      else call.respond(reply);
+      else respondToRead(call, reply);
     });
   return whenFresh(call, input, attempt);
+}
+
+/** Sends the reply to a request that had no effect, unless the reply is large and the node has no room for it. */
+export function respondToRead(call: Call, reply: Reply): void {
+  call.respond(call.node.sendBudget.admitsRead(reply.body) ? reply : SEND_BUDGET_EXCEEDED);
 }
 
 /** Calls `then` once this node's state is as fresh as the request requires. */
@@ -53,6 +59,10 @@ export function whenFresh(
 
 /** Calls `read`, and calls it again if a snapshot is replacing the state. The request fails if that takes until `endsMs`. */
 export function readState(call: Call, endsMs: number, read: () => void): undefined {
+  return call.node.readPacer.run(() => readNow(call, endsMs, read));
+}
+
+function readNow(call: Call, endsMs: number, read: () => void): void {
   call.respond(call.recheckAccess());
   if (call.isDone) return;
   try {

@@ -19,7 +19,8 @@ import { ErrorReply } from '../../reply.ts';
 import { targetsOfFlow } from '../flows/flow-lookup.ts';
 import { describeJobStep } from '../flows/job-steps.ts';
 import { currentIdOf, idText, lookUpJob, originalIdOf } from '../messages/job-lookup.ts';
-import type { Reader, Reading } from './long-polls.ts';
+import type { Reader, Reading, Watchable } from './long-polls.ts';
+import { encodeBoundedSteps } from './status-text.ts';
 
 /** A job as its publisher sees it. */
 interface SeenJob extends FoundJob {
@@ -142,9 +143,16 @@ const noRetention = (topic: string): ErrorReply =>
     `Topic ${quote(topic)} does not keep completed messages, so a request cannot wait for one. Set "retention" with PATCH ${topicPath(topic)}.`,
   );
 
-/** Creates a reader that returns the job in the request's path as a `JobStatusBody`. */
-export function jobStatusReader(call: Call, topic: string): Reader {
+/** Finds the job in the request's path, without reading its steps. */
+export function watchableJob(call: Call, topic: string): Watchable | ErrorReply {
   const follow = jobFollower(call, topic, call.params.id ?? '', true);
+  const found = follow();
+  if (found instanceof ErrorReply) return found;
+  return { key: `job ${idText(originalIdOf(found))} ${topic}`, read: statusReader(call, follow) };
+}
+
+/** Creates a reader that returns a job as a `JobStatusBody`. */
+function statusReader(call: Call, follow: () => SeenJob | ErrorReply): Reader {
   return () => {
     const found = follow();
     if (found instanceof ErrorReply) return found;
@@ -154,15 +162,18 @@ export function jobStatusReader(call: Call, topic: string): Reader {
     const flow =
       ownFlow === undefined ? undefined : (flows.snapshot(ownFlow) ?? flows.recent(ownFlow));
     const toJson = (): string => {
-      const status: JobStatusBody = {
+      const status: Omit<JobStatusBody, 'steps'> = {
         id: idText(originalIdOf(found)),
         topic: found.topic,
         state: removal === undefined ? peeked.state : 'removed',
         failures,
         ...(peeked.state === 'dead' && { reason: reasonOf(found) }),
-        steps: flow?.steps.flatMap((step) => describeJobStep(call, step, flow.topics) ?? []) ?? [],
       };
-      return `${JSON.stringify(status).slice(0, -1)}${storedText('progress', progress)}${storedText('result', completion?.result)}}`;
+      const steps = encodeBoundedSteps(flow?.steps ?? [], (step) => {
+        const body = describeJobStep(call, step, flow?.topics ?? []);
+        return body && JSON.stringify(body);
+      });
+      return `${JSON.stringify(status).slice(0, -1)},${steps}${storedText('progress', progress)}${storedText('result', completion?.result)}}`;
     };
     return {
       isFinished: isFinished(peeked),

@@ -1,21 +1,27 @@
 import type { Call, MaybeReply } from '../../call.ts';
 import { groupErrors } from '../../errors.ts';
 import type { Wait, WaitTarget } from '../../outcome-waits.ts';
-import { type BodyPieces, ErrorReply, jsonTextReply } from '../../reply.ts';
+import { ErrorReply, type ReplyBody, jsonTextReply } from '../../reply.ts';
 import type { Input } from '../../v1-api.ts';
-import { readState, whenFresh } from '../shared/reads.ts';
+import { readState, respondToRead, whenFresh } from '../shared/reads.ts';
 
 /** The current state of a job or a flow that a request waits for. */
 export interface Reading {
   readonly isFinished: boolean;
   /** The messages and flows whose changes affect this state. */
   readonly targets: readonly WaitTarget[];
-  toJson(): string | Buffer | BodyPieces;
+  toJson(): ReplyBody | ErrorReply;
 }
 
 export type Reader = () => Reading | ErrorReply;
 
-const TOO_MANY_WAITS = new ErrorReply(
+/** A job or a flow that can be watched. Requests with the same `key` and the same scopes read the same status. */
+export interface Watchable {
+  readonly key: string;
+  readonly read: Reader;
+}
+
+export const TOO_MANY_WAITS = new ErrorReply(
   'overloaded',
   'Too many requests are waiting for messages or flows to finish on this node. Retry shortly, or send the request to another node.',
 );
@@ -51,24 +57,29 @@ export function serveLongPoll(
   const untilMs = performance.now() + waitMs;
   const wait: Wait = { seesChanges: false, wake: () => attempt(true) };
   let isAdmitted = false;
-  const admit = (): void => {
+  const admit = (targets: number): void => {
     const leave = admitWaiter(call, (why) => call.respond(why));
     if (leave instanceof ErrorReply) return call.respond(leave);
     isAdmitted = true;
     const timer = setTimeout(() => attempt(false), Math.max(untilMs - performance.now(), 0));
-    return call.onDone(() => {
+    call.onDone(() => {
       clearTimeout(timer);
       outcomeWaits.remove(wait);
+      outcomeWaits.reserve(wait, 0);
       leave();
     });
+    return call.respond(outcomeWaits.reserve(wait, targets) ? undefined : TOO_MANY_WAITS);
   };
   const attempt = (mayWait: boolean): undefined =>
     readState(call, performance.now() + input.waitMs, () => {
       const reading = read();
       if (reading instanceof ErrorReply) return call.respond(reading);
-      if (reading.isFinished || !mayWait) return call.respond(jsonTextReply(200, reading.toJson()));
+      if (reading.isFinished || !mayWait) {
+        const json = reading.toJson();
+        return respondToRead(call, json instanceof ErrorReply ? json : jsonTextReply(200, json));
+      }
       if (isAdmitted) call.clearDeadline();
-      else admit();
+      else admit(reading.targets.length);
       return call.isDone ? undefined : outcomeWaits.watch(wait, reading.targets);
     });
   return whenFresh(call, input, () => attempt(waitMs > 0));

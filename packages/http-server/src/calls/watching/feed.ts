@@ -1,0 +1,116 @@
+import { NotInLog } from '@rrmq/raft';
+import type { Call } from '../../call.ts';
+import { EventStream } from '../../event-stream.ts';
+import type { Wait } from '../../outcome-waits.ts';
+import { ErrorReply } from '../../reply.ts';
+import { LARGE_RESPONSE_BYTES_MIN } from '../../slow-clients/send-queues.ts';
+import { REPLACED } from '../shared/reads.ts';
+import { admitWaiter } from './long-polls.ts';
+
+/** How often a stream sends a keep-alive, checks that its node still has a leader, and retries its large events. */
+const CHECK_MS = 2000;
+
+/** After this long, a stream lets the other waiting requests go first. */
+const TURN_MS = 1;
+
+const CUT_OFF = new ErrorReply(
+  'no-leader',
+  'This node has lost contact with the leader, so it cannot report changes. Send the request to another node.',
+);
+
+/** A job or a flow that a stream reports on. */
+export interface Source {
+  /** Reads the current state, and sends an event if there is one. */
+  report(): void;
+}
+
+/** The event stream of one request. It never queues events, but asks its sources whenever its client can take more data. */
+export class Feed implements Wait {
+  readonly seesChanges = false;
+  readonly #call: Call;
+  readonly #events: EventStream;
+  readonly #due = new Set<Source>();
+  /** The sources whose events did not fit into the node's send budget. */
+  readonly #blocked = new Set<Source>();
+  readonly #check: NodeJS.Timeout;
+  #hadLeader = true;
+  #isOver = false;
+
+  /** Starts the response. Returns `undefined` if the request has been rejected or its client is gone. */
+  static open(call: Call): Feed | undefined {
+    if (call.isDone) return undefined;
+    const leave = admitWaiter(call, (why) => feed.end(why));
+    if (leave instanceof ErrorReply) {
+      call.respond(leave);
+      return undefined;
+    }
+    const feed = new Feed(call);
+    call.onDone(leave);
+    return feed;
+  }
+
+  private constructor(call: Call) {
+    this.#call = call;
+    this.#events = new EventStream(call.response, call.node);
+    this.#check = setInterval(() => this.#runChecks(), CHECK_MS);
+    call.onDone(() => this.#release());
+  }
+
+  /** Asks a source to report as soon as the client can take more data. */
+  request(source: Source): void {
+    if (this.#isOver) return;
+    this.#blocked.delete(source);
+    this.#due.add(source);
+    this.#resume();
+  }
+
+  wake(): void {
+    const untilMs = performance.now() + TURN_MS;
+    try {
+      for (const source of this.#due) {
+        if (this.#events.backlogBytes >= LARGE_RESPONSE_BYTES_MIN) return;
+        this.#due.delete(source);
+        source.report();
+        if (performance.now() >= untilMs) break;
+      }
+      this.#resume();
+    } catch (error) {
+      if (!(error instanceof NotInLog)) throw error;
+      this.end(REPLACED);
+    }
+  }
+
+  /** Sends an event. Returns false if the node has no room for it, in which case the source is asked again later. */
+  send(source: Source, event: Buffer): boolean {
+    const fits = this.#call.node.sendBudget.admitsRead(event);
+    if (fits) this.#events.write(event, this.#resume);
+    else this.#blocked.add(source);
+    return fits;
+  }
+
+  end(why?: ErrorReply): void {
+    if (this.#isOver) return;
+    this.#release();
+    if (why === undefined) this.#events.send('done', '{}');
+    this.#events.end(why);
+  }
+
+  readonly #resume = (): void => {
+    if (this.#due.size > 0) this.#call.node.outcomeWaits.schedule(this);
+  };
+
+  #runChecks(): void {
+    const { group, sendBudget } = this.#call.node;
+    const hasLeader = group.status().leader !== undefined;
+    if (hasLeader || this.#hadLeader) this.#events.keepAlive();
+    else this.end(CUT_OFF);
+    this.#hadLeader = hasLeader;
+    if (sendBudget.admitsLargeReads) for (const source of this.#blocked) this.request(source);
+  }
+
+  #release(): void {
+    this.#isOver = true;
+    clearInterval(this.#check);
+    this.#due.clear();
+  }
+}
