@@ -159,6 +159,11 @@ export class Context {
     return polled.kind === 'received' ? polled.value : undefined;
   }
 
+  /** Runs `work` at once, or in a later iteration of the event loop if other requests have used up this one. */
+  paced<Value>(work: () => Value): Promise<Value> {
+    return this.#call.paced(work);
+  }
+
   /** Waits about 20 ms. A loop around this method ends when the request times out or the client disconnects. */
   pause(): Promise<void> {
     return this.#call.pause();

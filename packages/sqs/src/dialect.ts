@@ -21,6 +21,8 @@ const sqs: Service = {
 
 const TARGET_PREFIX = 'AmazonSQS.';
 const RECEIVE = 'ReceiveMessage';
+/** A long poll keeps its request in memory. This size fits a hundred attribute names of the maximum length. */
+const RECEIVE_BYTES_MAX = 32_768;
 const NO_FIELDS = structure({});
 
 /** The names of requests in metrics, by `X-Amz-Target`. */
@@ -75,6 +77,10 @@ async function serve(call: AwsCall): Promise<AwsReply> {
     const form = target === undefined ? formOf(request, body) : undefined;
     const name = form === undefined ? actionInTarget(target) : valueOf(form, 'Action');
     if (name === undefined) throw awsError('MissingAction', 'The request must contain an action.');
+    if (name === RECEIVE && body.length > RECEIVE_BYTES_MAX)
+      throw sqsErrors.invalid(
+        `A ${RECEIVE} request can have at most ${RECEIVE_BYTES_MAX} bytes. Ask for fewer attribute names.`,
+      );
     const service = form === undefined ? sqs : serviceOf(name, valueOf(form, 'Version'));
     if (service !== sqs) replies = xmlReplies(service.namespace);
     const context = new Context(call, caller, service.errors);

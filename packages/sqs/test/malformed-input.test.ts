@@ -103,3 +103,9 @@ describe('a request with one awkward value', () => {
     expect(problems).toEqual([]);
   }, 60_000);
 });
+
+it('refuses a long poll that would keep a large request in memory', async () => {
+  const queue = await TestQueue.create(node);
+  const MessageAttributeNames = ['x'.repeat(40_000)];
+  await expect(queue.receive({ MessageAttributeNames })).rejects.toThrow(/at most 32768 bytes/);
+});

@@ -111,7 +111,14 @@ function selectorOf(names: readonly string[]): (all: MessageAttributes) => Messa
   return (all) => (all.size === 0 ? all : new Map([...all].filter(([name]) => isWanted(name))));
 }
 
-type Presenter = (deliveries: readonly Delivered[], at?: number) => Values<typeof messageFields>[];
+/** Converts the content of a message, without reading the state of the queue. */
+type Draft = () => Values<typeof messageFields>;
+
+type Presenter = (deliveries: readonly Delivered[], at?: number) => Draft[];
+
+/** One commit can serve hundreds of requests, and the text of all their messages would not fit into the heap together. */
+const finish = (context: Context, drafts: readonly Draft[] = []) =>
+  context.paced(() => ({ Messages: drafts.map((draft) => draft()) }));
 
 function presenterOf(context: Context, topic: TopicView, given: Values<typeof input>): Presenter {
   const {
@@ -137,16 +144,18 @@ function presenterOf(context: Context, topic: TopicView, given: Values<typeof in
         const value = read(received);
         if (value !== undefined) Attributes.set(name, value);
       }
-      const content = deliveredContentOf(context, message, topicNumber);
-      const attributes = select(content.attributes);
-      return {
-        MessageId: id,
-        ReceiptHandle: handleOf(token),
-        MD5OfBody: md5(content.body),
-        Body: content.body,
-        Attributes,
-        MD5OfMessageAttributes: md5OfAttributes(attributes),
-        MessageAttributes: attributes,
+      return () => {
+        const content = deliveredContentOf(context, message, topicNumber);
+        const attributes = select(content.attributes);
+        return {
+          MessageId: id,
+          ReceiptHandle: handleOf(token),
+          MD5OfBody: md5(content.body),
+          Body: content.body,
+          Attributes,
+          MD5OfMessageAttributes: md5OfAttributes(attributes),
+          MessageAttributes: attributes,
+        };
       };
     });
 }
@@ -180,14 +189,14 @@ export const receiveMessage: Action = action({
     const attempt = attemptId === undefined ? undefined : `${number} ${attemptId}`;
     if (attempt !== undefined) {
       const repeated = await repeatAttempt(context, topic, attempt, leaseMs);
-      if (repeated !== undefined) return { Messages: present(repeated) };
+      if (repeated !== undefined) return finish(context, present(repeated));
     }
     const groups = { sameKey: isFifo(name), retryInBatch: isFifo(name) };
     const request = { topic: name, max, leaseMs, waitMs, settle: [], ...groups };
-    const Messages = await context.receive(request, ({ deliveries }) => {
+    const drafts = await context.receive(request, ({ deliveries }) => {
       if (attempt !== undefined) rememberAttempt(context, attempt, deliveries);
       return present(deliveries, deliveries[0] && deliveries[0].leaseExpiresAt - leaseMs);
     });
-    return { Messages };
+    return finish(context, drafts);
   },
 });
