@@ -170,10 +170,12 @@ export class PatternMatcher {
     outer: readonly Holder[],
     found: readonly unknown[],
   ): boolean {
+    if (outer.length === 0) return this.#matches(pattern, outer);
     const holders = found.filter(isObject).map(toHolder);
     for (const { fields, prefix } of outer)
       if (this.#readsPaths && this.#hasDottedName(fields))
         holders.push({ fields, prefix: `${prefix}${name}.` });
+    if (!found.some(Array.isArray)) return this.#matches(pattern, holders);
     const elements = this.#flattenAll(found.filter((each) => Array.isArray(each))).filter(isObject);
     if (elements.length === 0) return this.#matches(pattern, holders);
     return elements.some((each) =>
@@ -185,7 +187,9 @@ export class PatternMatcher {
   #hasDottedName(fields: JsonObject): boolean {
     let isDotted = this.#isDotted.get(fields);
     if (isDotted === undefined) {
-      isDotted = Object.keys(fields).some((name) => name.includes('.'));
+      const names = Object.keys(fields);
+      if (names.length === 0) return false;
+      isDotted = names.some((name) => name.includes('.'));
       this.#isDotted.set(fields, isDotted);
     }
     return isDotted;

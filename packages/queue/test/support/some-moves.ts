@@ -168,20 +168,18 @@ export const someBatchSteps: fc.Arbitrary<Step[]> = fc
         fc.constantFrom(0, 0, 0, 600),
         fc.oneof<fc.Arbitrary<Act[]>[]>(
           someMovingActs,
-          fc
-            .tuple(fc.constantFrom('k', 'l'), fc.integer({ min: 1, max: 4 }))
-            .map(([key, max]) => [
-              run({
-                kind: 'publish',
-                topic: 't',
-                producer: undefined,
-                messages: ['a', 'b', 'c'].map((body) => ({ contentType: '', body, key })),
-              }),
-              {
-                kind: 'receive',
-                take: { topic: 't', max, settle: [], sameKey: true, retryInBatch: true },
-              },
-            ]),
+          fc.tuple(fc.constantFrom('k', 'l'), fc.integer({ min: 1, max: 4 })).map(([key, max]) => [
+            run({
+              kind: 'publish',
+              topic: 't',
+              producer: undefined,
+              messages: ['a', 'b', 'c'].map((body) => ({ contentType: '', body, key })),
+            }),
+            {
+              kind: 'receive',
+              take: { topic: 't', max, settle: [], sameKey: true, retryInBatch: true },
+            },
+          ]),
           fc
             .record({
               action: fc.constantFrom('ack', 'nack', 'release', 'release', 'reject'),
