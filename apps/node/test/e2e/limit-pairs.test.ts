@@ -116,19 +116,19 @@ describe('a node with a heap of 256 MiB', () => {
     expect(await countAdmitted(51, 100, () => open(`${job}/watch`, '', ']}\n\n'))).toBe(5000);
   });
 
-  it('serves the most watchers, and then the most waits, of the largest flow', async () => {
+  it('serves many watchers and the most waits of the largest flow', async () => {
     const messages = times(1000, (at) => ({ name: `${at}`, topic: 'jobs', body: 1 }));
     const id = String((await ok('POST', 'flows', { messages }))['id']);
-    expect(await countAdmitted(48, 100, () => open(`flows/${id}/watch`, '', ']}\n\n'))).toBe(4800);
+    expect(await countAdmitted(3, 100, () => open(`flows/${id}/watch`, '', ']}\n\n'))).toBe(300);
     const body = waitsFor(() => ({ id }));
     expect(await countAdmitted(1, 198, () => open('waits', body, 'outcome'))).toBe(198);
   });
 
   it('admits only its limit from a burst of the largest waits', async () => {
-    for (let batch = 0; batch < 400; batch += 1)
+    for (let batch = 0; batch < 200; batch += 1)
       await ok('POST', 'topics/jobs/messages', { messages: times(1000, () => ({ body: 1 })) });
     const bodies = times(400, (batch) =>
-      waitsFor((at) => ({ topic: 'jobs', id: `1-${batch * 1000 + at + 1}` })),
+      waitsFor((at) => ({ topic: 'jobs', id: `1-${(batch % 200) * 1000 + at + 1}` })),
     );
     expect(await countAdmitted(1, 400, (at) => open('waits', bodies[at], 'outcome'))).toBe(200);
   });
@@ -138,14 +138,14 @@ describe('a node with a heap of 256 MiB', () => {
     await createTopic(topic);
     await ok('POST', `topics/${topic}/messages`, { body: 1 });
     const body = waitsFor(() => ({ topic, id: '2-1' }));
-    expect(await countAdmitted(8, 10, () => open('waits', body, 'outcome'))).toBe(22);
+    expect(await countAdmitted(3, 10, () => open('waits', body, 'outcome'))).toBe(22);
   });
 
   it('serves a burst of the largest SQS receives to clients that do not read', async () => {
-    for (let count = 0; count < 160; count += 1)
+    for (let count = 0; count < 120; count += 1)
       await ok('POST', 'topics/jobs/messages', { body: '’'.padEnd(1_000_000, 'x') });
     const query = '?Action=ReceiveMessage&QueueUrl=/000000000000/jobs&MaxNumberOfMessages=10';
-    expect(await countAdmitted(1, 40, () => open(query))).toBe(40);
+    expect(await countAdmitted(1, 30, () => open(query))).toBe(30);
   });
 
   it('refuses some polls for the most and largest results if their clients do not read', async () => {

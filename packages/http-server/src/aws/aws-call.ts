@@ -169,8 +169,9 @@ export class AwsCall {
     });
   }
 
-  /** Runs `work` in the node's time slices for reads. */
+  /** Builds a response in the node's time slices for reads. The request has taken effect, so it no longer times out. */
   paced<Value>(work: () => Value): Promise<Value> {
+    this.#call.clearDeadline();
     return new Promise((resolve) =>
       // The inner promise turns an exception into a rejection.
       this.#call.node.readPacer.run(() => resolve(new Promise((done) => done(work())))),
