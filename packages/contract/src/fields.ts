@@ -145,6 +145,8 @@ export const base64Schema = z
 /** An RFC 3339 timestamp such as `2026-03-01T12:00:00.000Z`. */
 export const timeSchema = z.iso.datetime({
   offset: true,
+  // Later checks would parse invalid text of any length.
+  abort: true,
   error: 'must be a timestamp such as 2026-03-01T12:00:00Z',
 });
 
