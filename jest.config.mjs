@@ -10,9 +10,9 @@ const UNIT = [
 const SLOW = [
   'apps/node/test/{chaos,e2e}/*',
   'apps/bench/test/programs',
-  'apps/cli/test/{config,incidents,many-subscribers,reference,topic-losses,work}',
+  'apps/cli/test/{config,control-characters,incidents,many-subscribers,reference,topic-losses,work}',
   'apps/simulator/test/{campaign,mutants,simulator}',
-  'packages/http-server/test/{fuzz,slow-clients,v1-backup,v1-errors}',
+  'packages/http-server/test/{fuzz,reason-grouping,slow-clients,v1-backup,v1-errors,wait-costs}',
   'packages/queue/test/{crafted-backups,every-row,job-records,key-histories,model,sound-stores}',
   'packages/queue/test/{changed-messages,flushing,packed-dedup,planted-damage,ready-times,write-back}',
   'packages/queue/test/{job-footprint,recorded-logs,watched-jobs}',

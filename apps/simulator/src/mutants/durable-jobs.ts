@@ -130,7 +130,7 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/signal.ts',
-        find: '(step?.durable?.until ?? Infinity) <= state.at',
+        find: '(step.durable?.until ?? Infinity) <= state.at',
         replace: 'false',
       },
     ],
