@@ -75,6 +75,7 @@ export type {
   /** @internal */ OutcomeWatcher,
   /** @internal */ Removal,
 } from './views/job-view.ts';
+export type { /** @internal */ RelatedStep } from './views/relations-view.ts';
 export type { /** @internal */ BlockedKey, /** @internal */ FoundJob } from './views/queue-view.ts';
 export {
   /** @internal */ continueOnce,

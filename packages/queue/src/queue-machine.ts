@@ -24,6 +24,8 @@ import { leaseEndsAt } from './lifecycle/lease.ts';
 import { obstaclesViewOf } from './lifecycle/obstacles.ts';
 import { findUnstartedMessages, nextRelease } from './lifecycle/prefetch.ts';
 import type * as View from './views/queue-view.ts';
+import { createRelationsView } from './state/jobs/relations.ts';
+import type { RelationsView } from './views/relations-view.ts';
 import type { SchedulesView } from './views/schedule-view.ts';
 import { flowsViewOf } from './state/jobs/flows-view.ts';
 import { KEY_CACHE_BYTES } from './state/keys/key-table.ts';
@@ -215,6 +217,10 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   get obstacles(): View.ObstaclesView {
     return obstaclesViewOf(this.#state(), (read) => this.#read(read));
+  }
+
+  get relations(): RelationsView {
+    return createRelationsView(this.#state(), (read) => this.#read(read));
   }
 
   get appliedIndex(): LogIndex {

@@ -4,6 +4,7 @@ import type { FailureEvent } from '../message/delivery-history.ts';
 import type { Message, MessageState } from '../message/message.ts';
 import type { QueueResult } from '../results/result.ts';
 import type { KeyLimits } from '../settings/limit-settings.ts';
+import type { RelationsView } from './relations-view.ts';
 import type { SchedulesView } from './schedule-view.ts';
 import type { Subscriber } from '../settings/subscribers.ts';
 import type { TopicSettings } from '../settings/topic-settings.ts';
@@ -29,6 +30,8 @@ export interface QueueView extends ClockOffsets {
   readonly jobs: JobsView;
   /** Explains why messages do not run. Read this property again after an entry is applied. */
   readonly obstacles: ObstaclesView;
+  /** Shows how jobs depend on each other. Read this property again after an entry is applied. */
+  readonly relations: RelationsView;
   /** Sets the watcher for the outcomes of jobs, or removes the current watcher if `watcher` is `undefined`. */
   watchOutcomes(watcher: OutcomeWatcher | undefined): void;
   /** Returns what is stored under an idempotency key, unless the key has expired. */

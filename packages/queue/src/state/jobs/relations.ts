@@ -1,0 +1,38 @@
+import type { RelatedStep, RelationsView } from '../../views/relations-view.ts';
+import { type QueueState, topicByNumber } from '../queue-state.ts';
+import { hasMessage, isDeadChild, isOpenStep } from './flow-rows.ts';
+import type { Read } from './flows-view.ts';
+import type { StepId } from './flows.ts';
+
+export const createRelationsView = (state: QueueState, read: Read): RelationsView => ({
+  get isSettled() {
+    return read(() => (state.flows.firstTask?.at ?? Infinity) > state.at);
+  },
+  hasSteps: (topic) => state.topics.get(topic)?.jobs?.hasSteps === true,
+  step: (id) => read(() => describeStep(state, id)),
+});
+
+function describeStep(state: QueueState, id: StepId): RelatedStep | undefined {
+  const row = state.flows.step(id);
+  if (row === undefined) return undefined;
+  const { topic, topicNumber, sequence, status, hasFinished } = row;
+  const owner = hasMessage(row) && isOpenStep(row) ? topicByNumber(state, topicNumber) : undefined;
+  return {
+    flow: id.flow,
+    position: id.position,
+    topic,
+    topicNumber,
+    sequence,
+    status,
+    hasFinished,
+    isStored: owner !== undefined,
+    isChild: row.durable?.kind === 'call',
+    isDeadChild: isDeadChild(row),
+    needsDependency: status === 'live' && row.waitingFor > 0 && !row.runAnyway,
+    mayWake:
+      (row.runAnyway || row.durable?.kind === 'job') &&
+      owner?.delayed.find(sequence)?.waits === true,
+    dependents: row.dependents.toArray(),
+    ownFlow: owner && state.attempts.find(owner, sequence)?.ownFlow,
+  };
+}

@@ -1,0 +1,36 @@
+import type { FlowStep } from './job-view.ts';
+
+interface StepId {
+  readonly flow: number;
+  readonly position: number;
+}
+
+/** Shows how jobs depend on each other, so that a caller can predict what a change takes with it. Each read is bounded. */
+export interface RelationsView {
+  /** Whether the children and dependents of every changed job have been updated. */
+  readonly isSettled: boolean;
+  /** Returns whether a topic has ever held a flow step or a durable job. */
+  hasSteps(topic: string): boolean;
+  /** Returns `undefined` after the last step of a flow. */
+  step(id: StepId): RelatedStep | undefined;
+}
+
+export interface RelatedStep extends StepId, Pick<FlowStep, 'topic' | 'topicNumber' | 'sequence'> {
+  /** `skipped` is a dead letter that failed only because of a dependency or a child. */
+  readonly status: 'live' | 'completed' | 'dead' | 'skipped' | 'removed';
+  /** Whether the step has ever finished, even if it has been redriven since. */
+  readonly hasFinished: boolean;
+  /** Whether the step is a live message or a dead letter. */
+  readonly isStored: boolean;
+  /** Whether the step is a child of the durable job at position 0. */
+  readonly isChild: boolean;
+  /** Whether the step is a dead child whose failure the parent has not caught. */
+  readonly isDeadChild: boolean;
+  /** Whether the step waits for a dependency, and becomes a dead letter if that dependency fails. */
+  readonly needsDependency: boolean;
+  /** Whether the step is waiting, and can become ready if a child or a dependency fails. */
+  readonly mayWake: boolean;
+  readonly dependents: readonly number[];
+  /** The flow with the step's own durable steps. */
+  readonly ownFlow: number | undefined;
+}
