@@ -130,6 +130,18 @@ export {
   /** @internal */ listsBytesCoding,
   /** @internal */ splitPayload,
 } from './bytes-coding.ts';
+export {
+  /** @internal */ type BulkProgress,
+  /** @internal */ type BulkRun,
+  /** @internal */ type BulkTotals,
+  /** @internal */ runBulkSteps,
+} from './bulk-steps.ts';
+export {
+  /** @internal */ type CascadeCounts,
+  /** @internal */ type Cascading,
+  /** @internal */ describeCascade,
+  /** @internal */ sumCascades,
+} from './cascades.ts';
 export type { /** @internal */ BulkBody, /** @internal */ BulkStep } from './calls/bulk.ts';
 export type { /** @internal */ Diagnosis } from './calls/incidents.ts';
 export {

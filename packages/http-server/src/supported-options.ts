@@ -15,7 +15,11 @@ const preconditions = needs(
   ({ headers }) => (headers['if-match'] ?? headers['if-none-match']) !== undefined,
 );
 
+const cancelPreviews = needs('cancelPreviews', (call) => readParameter(call, 'dryRun') === 'true');
+
 export const supportChecks: Partial<Record<V1EndpointName, Route['checkSupport']>> = {
+  cancelMessage: cancelPreviews,
+  cancelFlow: cancelPreviews,
   putSchedule: preconditions,
   pauseSchedule: preconditions,
   resumeSchedule: preconditions,

@@ -83,6 +83,12 @@ function acceptedHeadersOf({ parameters = [] }: V1Endpoint): V1ParameterName[] {
   return accepted;
 }
 
+const DRY_RUN_HEADER = /^(?:x-|rrmq-)?dry[-_]?run$/;
+
+const MISPLACED_DRY_RUN = invalidParameter(
+  'A header cannot request a dry run, so the request was not executed. Use the query parameter "dryRun" instead.',
+);
+
 const unsupportedHeader = (name: string): ErrorReply =>
   invalidParameter(
     `This endpoint does not support the ${quote(name)} header, so the request was not executed. Send the request without that header.`,
@@ -108,6 +114,7 @@ export function headerCheckOf(
   const takesAttributes = accepted.has(headers.key);
   return (request) => {
     for (const given in request.headers) {
+      if (DRY_RUN_HEADER.test(given)) return MISPLACED_DRY_RUN;
       if (rejected.has(given) || (!takesAttributes && given.startsWith(ATTRIBUTE_PREFIX)))
         return unsupportedHeader(rejected.get(given) ?? given);
     }

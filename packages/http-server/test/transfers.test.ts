@@ -159,7 +159,7 @@ describe('a token reads only what it may receive and writes only where it may pu
     const receive = (topic: string) =>
       refusal(new TopicCalls(t.node, topic).post('receive', { waitMs: 0, max: 100 }, head));
     expect(await receive('orders')).toEqual([403, 'forbidden']);
-    expect(await receive('mails')).toEqual([422, 'key-reused']);
+    expect((await new TopicCalls(t.node, 'mails').receive({}, head)).messages).toEqual([]);
   });
 });
 

@@ -13,6 +13,7 @@ import {
 import { MESSAGES_PER_CALL_MAX, REASON_BYTES_MAX } from '../limits.ts';
 import { FILTER_PARAMETERS, v1Parameters } from '../parameters.ts';
 import { messageIdsSchema } from './messages.ts';
+import { cascadeFields } from './cascades.ts';
 
 const { state, search, searchIn, since, until, reason, cause, messageKey, attribute } =
   v1Parameters;
@@ -64,7 +65,7 @@ const bulkFields = {
   cursor: [
     anyString
       .regex(
-        /^\d{1,15}-\d{1,15}-\d{1,15}(?:(?:-\d{1,15}){3})?$/,
+        /^\d{1,15}-\d{1,15}-\d{1,15}(?:(?:-\d{1,15}){3,4})?$/,
         'must be the nextCursor of a previous step',
       )
       .exactOptional(),
@@ -123,6 +124,10 @@ const countFields = {
     integer.exactOptional(),
     'Number of selected dead letters that a redrive skips because they wait for another job, if there are any.',
   ],
+  stranded: [
+    integer.exactOptional(),
+    'Number of the blocked dead letters that stay dead, because they depend on a job that was deleted or is not selected, if there are any.',
+  ],
   refusal: [
     z.enum(['paused', 'topic-full', 'message-too-large']).exactOptional(),
     'Why the target topic does not accept some of the messages.',
@@ -131,6 +136,7 @@ const countFields = {
 
 const stepFields = {
   ...countFields,
+  ...cascadeFields,
   progress: [z.number(), 'Estimated fraction scanned so far, from 0 to 1.'],
   nextCursor: [
     anyString.nullable(),
@@ -138,7 +144,7 @@ const stepFields = {
   ],
   firstCursor: [
     anyString.exactOptional(),
-    'Returned by a dry run. Pass this as `cursor` in the first real step to leave out messages that were published after the dry run started.',
+    'Returned by a dry run. Pass this as `cursor` in the first real step to leave out messages that were published, or that failed or completed, after the dry run started.',
   ],
 } as const;
 
@@ -177,7 +183,7 @@ export const bulkEndpoints = {
     summary:
       'Deletes, rejects, redrives or replays all matching messages in steps. Each request runs one step.',
     notes:
-      'A step scans the topic for at most half a second and changes up to 1,000 messages. Repeat the request with `cursor` set to the `nextCursor` from the previous response, until `nextCursor` is `null`. To end the operation early, stop sending requests. Messages published after the first step are not affected. A step is safe to retry, except that a repeated `replay` step publishes its copies again.\n\nIf an affected message is leased, the consumer gets the code `cancelled` when trying to settle the message. Deleted messages are counted as `purged` in the topic statistics. To select by anything other than ID, key, state or time, a client token also needs the `receive` scope.',
+      'A step scans the topic for at most half a second and changes up to 1,000 messages. Repeat the request with `cursor` set to the `nextCursor` from the previous response, until `nextCursor` is `null`. To end the operation early, stop sending requests. Messages published after the first step are not affected. A step is safe to retry, except that a repeated `replay` step publishes its copies again.\n\nA redrive also selects the jobs that `deadLetterTo` has moved out of the topic, if they are ready in the dead-letter topic and your token can manage that topic. A delete selects those jobs only if it has the state `dead` and `filter.cause`.\n\nIf an affected message is leased, the consumer gets the code `cancelled` when trying to settle the message. Deleted messages are counted as `purged` in the topic statistics. To select by anything other than ID, key, state or time, a client token also needs the `receive` scope.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],
@@ -220,7 +226,7 @@ export const bulkEndpoints = {
     summary:
       'Runs one step of a bulk operation on every topic for which your token has the required scopes.',
     notes:
-      'This works like the [bulk endpoint of a topic](#delete-reject-or-redrive-messages-in-bulk). A step changes one topic, and a step of a dry run counts as many messages as it can in half a second. A cursor stays valid after a leader change.\n\nA redrive selects only the jobs that failed before its first step, so a job that fails again is not retried twice. It skips the jobs that failed because of a dependency or a child, because they continue when that job completes. Messages that a paused or full topic does not accept are skipped too.',
+      'This works like the [bulk endpoint of a topic](#delete-reject-or-redrive-messages-in-bulk). A step changes one topic, and a step of a dry run counts as many messages as it can in half a second. A cursor stays valid after a leader change.\n\nA redrive selects only the jobs that failed before its first step, so a job that fails again is not retried twice. It skips the jobs that failed because of a dependency or a child, because they continue when that job completes. If a dead child is not selected, its selected parent is redriven together with that child. Messages that a paused or full topic does not accept are skipped too.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],

@@ -19,6 +19,7 @@ import {
   STEP_NAME_BYTES_MAX,
 } from '../limits.ts';
 import { checkMessage, newMessageFields, targetTopicField } from './publishing.ts';
+import { cascadeFields } from './cascades.ts';
 
 export const stepName = shortText(STEP_NAME_BYTES_MAX);
 const { dedupId, ...stepMessageFields } = newMessageFields;
@@ -336,10 +337,14 @@ export const flowEndpoints = {
     summary: 'Discards all messages of a flow that have not completed, including dead letters.',
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['timeoutMs'],
+    parameters: ['dryRun', 'timeoutMs'],
     body: undefined,
     replies: {
-      200: object({ id: flowId, cancelled: [integer, 'Number of messages discarded.'] }),
+      200: object({
+        id: flowId,
+        cancelled: [integer, 'Number of messages discarded.'],
+        ...cascadeFields,
+      }),
     },
     errors: ['forbidden', 'unknown-flow'],
     examples: [{ params, answer: { id: 'flow-1', cancelled: 1 } }],

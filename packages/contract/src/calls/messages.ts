@@ -15,6 +15,7 @@ import { FILTER_PARAMETERS } from '../parameters.ts';
 import { attributesSchema, checkMessage, newMessageFields } from './publishing.ts';
 import { responseRetryFields } from './retries.ts';
 import { typedAttributesField } from './typed-attributes.ts';
+import { cascadeFields } from './cascades.ts';
 
 /** Fields shared by peeked and delivered messages. */
 export const messageFields = {
@@ -165,7 +166,7 @@ export const redriveBodySchema = strictObject({
 });
 
 /** The progress of a redrive. */
-export const redrivenSchema = object({
+const redrivenFields = {
   /**
    * The number of messages that this request moved. In the response to a cancellation, it is the number that the
    * canceled redrive moved. A redrive by `ids` stops when the target topic is full or 4 MiB have been moved.
@@ -173,6 +174,17 @@ export const redrivenSchema = object({
   moved: [integer, 'Number of messages republished so far.'],
   /** For a canceled redrive, this is the number of messages that the redrive left in the dead-letter queue. */
   remaining: [integer, 'Number of messages not yet moved.'],
+} as const;
+
+export const redrivenSchema = object(redrivenFields);
+
+const redriveStartedSchema = object({
+  ...redrivenFields,
+  ...cascadeFields,
+  parkedCursor: [
+    anyString.exactOptional(),
+    'Set if a dead-letter topic may hold failed jobs of this topic, which this endpoint does not move. To move them, pass this as the `cursor` of a bulk redrive.',
+  ],
 });
 
 export const exampleMessage = {
@@ -357,9 +369,9 @@ export const messageEndpoints = {
       'If the message is leased, the consumer gets the code `cancelled` when trying to settle the message or extend the lease. The message is counted as `purged` in the topic statistics. To cancel all messages with a given key, use the [bulk endpoint](#delete-reject-or-redrive-messages-in-bulk) with `"in":"key"`.',
     access: 'manage',
     answeredBy: 'leader',
-    parameters: ['freeDedupId', 'idempotencyKey', 'timeoutMs'],
+    parameters: ['dryRun', 'freeDedupId', 'idempotencyKey', 'timeoutMs'],
     body: undefined,
-    replies: { 200: object({ id: [anyString, 'ID of the deleted message.'] }) },
+    replies: { 200: object({ id: [anyString, 'ID of the deleted message.'], ...cascadeFields }) },
     errors: ['unknown-topic', 'unknown-message', 'member-outdated', 'key-reused', 'restoring'],
     examples: [{ params: { id: '1-4' }, answer: { id: '1-4' } }],
   },
@@ -374,7 +386,7 @@ export const messageEndpoints = {
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],
     body: redriveBodySchema,
-    replies: { 200: redrivenSchema },
+    replies: { 200: redriveStartedSchema },
     errors: [
       'unknown-topic',
       'unknown-target',

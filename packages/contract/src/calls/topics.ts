@@ -17,6 +17,7 @@ import {
   putTopicBodySchema,
   topicSchema,
 } from './topic-body.ts';
+import { cascadeFields } from './cascades.ts';
 
 /** `GET /v1/topics`: one page of topics. */
 export const topicPageSchema = object({
@@ -39,6 +40,7 @@ export type TopicPage = z.infer<typeof topicPageSchema>;
 export const topicDeletedSchema = object({
   number: [integer, 'Topic number of the deleted topic.'],
   messages: [integer, 'Number of messages deleted, including dead letters.'],
+  ...cascadeFields,
 });
 
 /** `POST /v1/topics/{topic}/pause` and `/resume`. An empty object selects both publishing and receiving. */
@@ -77,6 +79,7 @@ export const purgedSchema = object({
     anyBoolean,
     'True if the purge is still running. The topic has a `purge` field until the purge finishes.',
   ],
+  ...cascadeFields,
 });
 
 /** Endpoints that manage topics. An `ETag` identifies a topic and the version of its settings. */

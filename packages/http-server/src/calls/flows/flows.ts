@@ -8,6 +8,8 @@ import { commandError, queueError } from '../../queue-errors.ts';
 import { statesShownAs } from '../../released-clients.ts';
 import { ErrorReply, type Reply, jsonReply, jsonTextReply } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
+import { selectListed, withCascade } from '../cascades/cascade-counts.ts';
+import { readSteps } from '../cascades/cascade-walk.ts';
 import { findJob } from '../messages/job-lookup.ts';
 import { serveRead } from '../shared/reads.ts';
 import { confirm, propose } from '../shared/proposals.ts';
@@ -28,19 +30,30 @@ export const flowCalls = {
     ),
   getFlowStep: (call, input) => serveRead(call, input, () => getFlowStep(call)),
   getDependencies: (call, input) => serveRead(call, input, () => getDependencies(call, input)),
-  cancelFlow: (call) => confirm(call, () => cancelFlow(call)),
+  cancelFlow: (call, input) => confirm(call, () => cancelFlow(call, input)),
 } satisfies Partial<Handlers>;
 
-function cancelFlow(call: Call): MaybeReply {
+function cancelFlow(call: Call, { query, waitMs }: Input<'cancelFlow'>): MaybeReply {
+  const { queue } = call.node;
   const found = findFlow(call, 'manage');
   if (found instanceof ErrorReply) return found;
   const { flow } = found;
   const id = flowId(flow.number);
-  return propose(call, { kind: 'cancel-flow', flow: flow.number }, (result) => {
-    if (!result.ok) return commandError(result, { id });
-    if (result.kind !== 'flow-cancelled')
-      throw new TypeError(`Unexpected result "${result.kind}" for the cancellation of a flow.`);
-    return jsonReply(200, { id, cancelled: result.cancelled });
+  const open = [...readSteps(queue, flow.number)].filter(({ isStored }) => isStored);
+  return withCascade(call, waitMs, selectListed(queue, 'delete', open), (cascade) => {
+    if (query.dryRun === 'true') return jsonReply(200, { id, cancelled: open.length, ...cascade });
+    return propose(call, { kind: 'cancel-flow', flow: flow.number }, (result) => {
+      if (!result.ok) return commandError(result, { id });
+      if (result.kind !== 'flow-cancelled')
+        throw new TypeError(`Unexpected result "${result.kind}" for the cancellation of a flow.`);
+      // The result omits the children that exceed the budget of one entry, although they are cancelled too.
+      const hasMore =
+        flow.lastOrder !== undefined && result.cancelled > 0 && result.cancelled < open.length;
+      const cancelled = hasMore
+        ? open.filter((step) => queue.relations.step(step)?.status !== 'completed').length
+        : result.cancelled;
+      return jsonReply(200, { id, cancelled, ...cascade });
+    });
   });
 }
 

@@ -1,118 +1,70 @@
 // Selects the messages for one command of a bulk operation, and predicts what the command does to them.
 import type { BulkBody } from '@rrmq/contract';
-import {
-  MESSAGES_PER_COMMAND_MAX,
-  type PeekedMessage,
-  type QueueView,
-  type TopicView,
-  chargeMaxOf,
-} from '@rrmq/queue';
-import { Admission, type Admitted, NOTHING_ADMITTED, type Refusal } from './admission.ts';
-import { type FilterFields, createFilter, filterTime, narrow } from './filters.ts';
+import { MESSAGES_PER_COMMAND_MAX, type QueueView, type TopicView, chargeMaxOf } from '@rrmq/queue';
+import type { Call } from '../../call.ts';
+import { Admission, NOTHING_ADMITTED } from './admission.ts';
+import type { BulkCursor } from './bulk-cursor.ts';
+import { type Forecast, Forecaster } from './bulk-forecast.ts';
+import { type BulkRequest, BulkScope, findHolders, nextHolderCursor } from './bulk-scope.ts';
+import { narrow } from './filters.ts';
 import { resolveIds, sortDistinct } from './id-lists.ts';
-import type { Scan } from './scanning.ts';
-import { Selection } from './selection.ts';
+import { parkedFilter } from './parked-jobs.ts';
+import { type Scan, stillExists } from './scanning.ts';
+import { SEARCH_MS_MAX, Selection } from './selection.ts';
 
-/** The position of a bulk operation. It refers only to replicated state, so any leader can continue from it. */
-export interface BulkCursor {
-  readonly topicNumber: number;
-  /** The position of the last message scanned. */
-  readonly after: number;
-  /** The topic's highest sequence number when the operation reached the topic. */
-  readonly through: number;
-  /** The log time at which the operation started, or 0 if `through` is enough to exclude later messages. */
-  readonly startedAt: number;
-  readonly admitted: Admitted;
-}
-
-export function parseCursor(text: string): BulkCursor {
-  const [topicNumber = 0, after = 0, through = 0, startedAt = 0, count = 0, bytes = 0] = text
-    .split('-')
-    .map(Number);
-  return { topicNumber, after, through, startedAt, admitted: { count, bytes } };
-}
-
-/** Formats a cursor. Earlier releases understand the short form. */
-export function formatCursor({
-  topicNumber,
-  after,
-  through,
-  startedAt,
-  admitted: { count, bytes },
-}: BulkCursor): string {
-  const short = `${topicNumber}-${after}-${through}`;
-  return startedAt === 0 && count === 0 ? short : `${short}-${startedAt}-${count}-${bytes}`;
-}
-
-export const cursorAtTopic = (
-  topicNumber: number,
-  through: number,
-  startedAt: number,
-): BulkCursor => ({ topicNumber, after: 0, through, startedAt, admitted: NOTHING_ADMITTED });
-
-export function toFilterFields({
-  search,
-  in: searchIn,
-  filter: { key, ...rest } = {},
-}: BulkBody): FilterFields {
-  return { search, searchIn, messageKey: key, ...rest };
-}
-
-export interface BulkRequest {
-  readonly body: BulkBody;
-  readonly isDryRun: boolean;
-  readonly coversAllTopics: boolean;
-  /** When the step must stop scanning, in the time of `performance.now()`. */
-  readonly endsMs: number;
-}
-
-export interface BulkPlan {
+export interface BulkPlan extends Forecast {
   readonly topic: TopicView;
-  /** The matches that are not blocked. */
-  readonly sequences: readonly number[];
-  readonly matched: number;
-  readonly blocked: number;
-  readonly wouldChange: number;
-  readonly refusal: Refusal['code'] | undefined;
+  /** The topic that holds the messages, which is either `topic` or one of its dead-letter topics. */
+  readonly holder: TopicView;
+  /** The state that the messages must still have when the command is applied. */
+  readonly state: BulkBody['state'];
   readonly progress: number;
-  /** The position after these messages, or `undefined` at the end of the topic. */
+  /** The position after these messages, or `undefined` at the end of the topic and its dead-letter topics. */
   readonly next: BulkCursor | undefined;
 }
 
 /** Plans one command. The caller must check afterward that the topic still exists. */
 export function* planCommand(
-  queue: QueueView,
+  call: Call,
   request: BulkRequest,
   topic: TopicView,
   cursor: BulkCursor,
 ): Scan<BulkPlan> {
-  const { body, isDryRun, coversAllTopics } = request;
-  const selection = yield* select(queue, request, topic, cursor);
-  const matches = selection.messages.filter(
-    ({ state }) => state !== 'dead' || body.action !== 'reject',
-  );
-  const chosen: PeekedMessage[] = [];
-  for (const peeked of matches) {
-    // Redriving a durable parent also redrives its children, so an operation on all topics could retry them twice.
-    const isBlocked =
-      body.action === 'redrive' &&
-      (queue.obstacles.awaitsDependency(peeked) ||
-        (coversAllTopics && queue.obstacles.isConsequence(peeked)));
-    if (!isBlocked) chosen.push(peeked);
-    yield;
-  }
+  const { queue } = call.node;
+  const { body, isDryRun } = request;
+  const { scope, holder, selection } = yield* select(call, request, topic, cursor);
+  const { messages } = selection;
   const target = queue.topic(body.to ?? topic.name) ?? topic;
   const admission = new Admission(queue, target, isDryRun ? cursor.admitted : NOTHING_ADMITTED);
-  const prediction = predict(body, chosen, admission);
-  const admitted = isDryRun ? admission.admitted : NOTHING_ADMITTED;
+  const forecaster = new Forecaster(call, request, { scope, holder, messages, admission });
+  const endsMs = performance.now() + SEARCH_MS_MAX;
+  for (const peeked of messages) {
+    yield* forecaster.add(peeked);
+    yield;
+    if (performance.now() < endsMs) continue;
+    // The cascades are large, so the rest of the page is left to the next step.
+    selection.next = peeked.cursor ?? peeked.message.sequence;
+    break;
+  }
+  const forecast = yield* forecaster.finish();
+  if (holder !== topic && !stillExists(queue, holder))
+    return yield* planCommand(call, request, topic, cursor);
+  const reached = { ...cursor, admitted: isDryRun ? admission.admitted : NOTHING_ADMITTED };
+  const next =
+    selection.next === undefined
+      ? nextHolderCursor(call, body, topic, reached)
+      : { ...reached, after: selection.next };
+  if (forecast.matched === 0 && next !== undefined && next.holder !== cursor.holder)
+    return yield* planCommand(call, request, topic, next);
+  const progress = estimateProgress(queue, holder.name, selection, cursor.through);
+  const ownState = messages.every((each) => each.state === body.state) ? body.state : 'all';
   return {
+    ...forecast,
     topic,
-    sequences: chosen.map(({ message }) => message.sequence),
-    matched: matches.length,
-    blocked: matches.length - chosen.length,
-    ...prediction,
-    progress: estimateProgress(queue, topic.name, selection, cursor.through),
-    next: selection.next === undefined ? undefined : { ...cursor, after: selection.next, admitted },
+    holder,
+    state: holder === topic ? ownState : 'ready',
+    progress,
+    next,
   };
 }
 
@@ -127,46 +79,40 @@ function stepLimit({ body, isDryRun, coversAllTopics }: BulkRequest): number {
 }
 
 function* select(
-  queue: QueueView,
+  call: Call,
   request: BulkRequest,
   topic: TopicView,
-  { after, through, startedAt }: BulkCursor,
-): Scan<Selection> {
+  cursor: BulkCursor,
+): Scan<{ scope: BulkScope; holder: TopicView; selection: Selection }> {
+  const { queue } = call.node;
   const { body, endsMs } = request;
-  const { state, ids } = body;
-  const only = ids && sortDistinct(yield* resolveIds(queue, topic.name, ids));
+  const { after, through } = cursor;
+  function* resolve({ name }: TopicView): Scan<number[] | undefined> {
+    return body.ids && sortDistinct(yield* resolveIds(queue, topic.name, body.ids, name));
+  }
+  const only = yield* resolve(topic);
+  const scope = new BulkScope(call, request, cursor, only);
   // The cursor moves past the selected messages, so one entry must be able to change all of them.
   const budget = { bytesMax: queue.budgetBytes, sizeOf: chargeMaxOf };
-  const filter = createFilter(toFilterFields(body), queue);
-  const wasSelectable = (peeked: PeekedMessage): boolean =>
-    (state === 'all' ? peeked.message.publishedAt : filterTime(peeked)) <= startedAt;
-  const range = { state, after, through, only, limit: stepLimit(request), budget };
-  const selection = new Selection(
-    queue,
-    topic,
-    range,
-    startedAt === 0 ? filter : narrow(filter, wasSelectable),
-  );
+  const holder = findHolders(call, body, topic).find(({ number }) => number === cursor.holder);
+  const state = holder === undefined ? body.state : 'ready';
+  const hasWoken = scope.woken?.isEmpty === false;
+  const range = {
+    state: hasWoken && state === 'waiting' ? 'all' : state,
+    after,
+    through,
+    only,
+    limit: stepLimit(request),
+    budget,
+  };
+  // A cursor in a topic that is no longer a dead-letter topic of this one selects nothing.
+  if (cursor.holder !== 0) range.only = holder === undefined ? [] : yield* resolve(holder);
+  let { filter } = scope;
+  if (holder !== undefined) filter = parkedFilter(filter, (name) => name === topic.name);
+  if (hasWoken) filter = narrow(filter, (peeked, number) => scope.hasState(peeked, number, state));
+  const selection = new Selection(queue, holder ?? topic, range, filter);
   yield* selection.scan(() => performance.now() >= endsMs);
-  return selection;
-}
-
-function predict(
-  { action }: BulkBody,
-  messages: readonly PeekedMessage[],
-  admission: Admission,
-): Pick<BulkPlan, 'wouldChange' | 'refusal'> {
-  if (action === 'delete' || action === 'reject')
-    return { wouldChange: messages.length, refusal: undefined };
-  let wouldChange = 0;
-  let last: Refusal | undefined;
-  for (const { message } of messages) {
-    const refusal = admission.admit(message.body.length);
-    last = refusal ?? last;
-    if (refusal === undefined) wouldChange += 1;
-    else if (refusal.isTemporary || action === 'replay') break;
-  }
-  return { wouldChange, refusal: last?.code };
+  return { scope, holder: holder ?? topic, selection };
 }
 
 /** Estimates the fraction of the messages that has been scanned. */
@@ -177,7 +123,9 @@ function estimateProgress(
   through: number,
 ): number {
   if (next === undefined) return 1;
-  if (next <= through) return next / through;
+  // A recovery skips sequences, so the scan does not start at 0.
+  const span = Math.max(Math.min(queue.stats(topic)?.published ?? through, through), 1);
+  if (next <= through) return Math.max(span - (through - next), 0) / span;
   // The cursor of completed messages is not a sequence. They are scanned backward in time.
   const { time } = queue;
   const { oldestCompletedAt = time } = queue.activity(topic, time) ?? {};

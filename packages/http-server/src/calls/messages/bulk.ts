@@ -1,7 +1,7 @@
 // Runs one step of a bulk operation, in one topic or in all topics. A step proposes at most one change.
-import type { BulkBody, BulkStep, V1ReplyOf } from '@rrmq/contract';
+import { type BulkBody, type BulkStep, type V1ReplyOf, sumCascades } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
-import type { Redrive, Remove, Replay } from '@rrmq/queue';
+import type { QueueView, Redrive, Remove, Replay } from '@rrmq/queue';
 import { checkRepublish, checkTransfer } from '../../access/transfers.ts';
 import type { MaybeReply, Call } from '../../call.ts';
 import { quote } from '../../error-text.ts';
@@ -9,6 +9,7 @@ import { queueError, unknownTopic } from '../../queue-errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
 import { findStoredRequest } from '../../request-hash.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
+import { afterCascades, countDeadline } from '../cascades/cascade-counts.ts';
 import { commit, confirm, retrySoon } from '../shared/proposals.ts';
 import {
   findFirstResponse,
@@ -17,16 +18,9 @@ import {
   withOnlyResponse,
 } from '../shared/repeats.ts';
 import { checkProposal } from '../topics/dry-runs.ts';
-import {
-  type BulkCursor,
-  type BulkPlan,
-  type BulkRequest,
-  cursorAtTopic,
-  formatCursor,
-  parseCursor,
-  planCommand,
-  toFilterFields,
-} from './bulk-plan.ts';
+import { type BulkCursor, cursorAtTopic, formatCursor, parseCursor } from './bulk-cursor.ts';
+import { type BulkPlan, planCommand } from './bulk-plan.ts';
+import { type BulkRequest, mayChange, toFilterFields } from './bulk-scope.ts';
 import { commitRemoval } from './cancel.ts';
 import { readsContent } from './filters.ts';
 import { checkIds } from './id-lists.ts';
@@ -46,11 +40,11 @@ const topicDeleted = (topic: string): ErrorReply =>
 const reply = (step: object): Reply => jsonReply(200, step);
 
 export const bulkCalls = {
-  changeMessages: (call, { topic, query, body }) =>
+  changeMessages: (call, { topic, query, body, waitMs }) =>
     checkRepublish(call.grant, topic, body.to) ??
     (readsContent(toFilterFields(body)) ? checkTransfer(call.grant, { from: topic }) : undefined) ??
     checkIds(body.ids) ??
-    startStep(call, { query, body }, topic),
+    startStep(call, { query, body, waitMs }, topic),
   changeAllTopics: (call, input) => startStep(call, input),
 } satisfies Partial<Handlers>;
 
@@ -69,7 +63,7 @@ type Selected = Step | ErrorReply | 'purging';
 
 function startStep(
   call: Call,
-  { query, body }: Pick<Input<'changeMessages'>, 'query' | 'body'>,
+  { query, body, waitMs }: Pick<Input<'changeMessages'>, 'query' | 'body' | 'waitMs'>,
   topic?: string,
 ): MaybeReply {
   // An older version cannot recognize a repeated step, because each attempt selects other messages.
@@ -81,6 +75,7 @@ function startStep(
       isDryRun: query.dryRun === 'true',
       coversAllTopics: topic === undefined,
       endsMs,
+      cascadeEndsMs: countDeadline(waitMs),
     };
     const step = yield* topic === undefined
       ? selectInAllTopics(call, request)
@@ -91,90 +86,111 @@ function startStep(
   }
   return confirm(call, () => {
     const first = findFirstResponse(call);
-    return first ? reply(first) : scanAsLeader(call, run());
+    return first ? reply(first) : afterCascades(call, waitMs, () => scanAsLeader(call, run()));
   });
 }
 
-function* selectInTopic(
-  { node: { queue } }: Call,
-  request: BulkRequest,
-  name: string,
-): Scan<Selected> {
+function* selectInTopic(call: Call, request: BulkRequest, name: string): Scan<Selected> {
+  const { queue } = call.node;
   const { to, cursor } = request.body;
   const topic = queue.topic(name);
   if (topic === undefined) return unknownTopic(name);
   if (to !== undefined && !queue.has(to)) return queueError('unknown-target', { to });
   if (queue.ongoing(name)?.purge !== undefined) return 'purging';
+  // A leader from before filters cannot read a cursor with a start time.
+  const startedAt = has(queue, 'jobIndex') ? queue.time : 0;
   const current =
     cursor === undefined
-      ? cursorAtTopic(topic.number, queue.lastSequence(name), 0)
+      ? cursorAtTopic(topic.number, queue.lastSequence(name), startedAt)
       : parseCursor(cursor);
   if (current.topicNumber !== topic.number) return topicDeleted(name);
-  const plan = yield* planCommand(queue, request, topic, current);
+  const plan = yield* planCommand(call, request, topic, current);
   if (!stillExists(queue, topic)) return topicDeleted(name);
-  const first = cursorAtTopic(topic.number, current.through, current.startedAt);
+  const through = current.holder === 0 ? current.through : queue.lastSequence(name);
+  const first = cursorAtTopic(topic.number, through, current.startedAt);
   return { plans: [plan], progress: plan.progress, first, current, next: plan.next };
 }
 
 /** Visits the topics in creation order. A cursor whose `through` is 0 has not entered its topic yet. */
-function* selectInAllTopics(
-  { node: { queue }, grant }: Call,
-  request: BulkRequest,
-): Scan<Selected> {
+function* selectInAllTopics(call: Call, request: BulkRequest): Scan<Selected> {
+  const { queue } = call.node;
   const { body, isDryRun, endsMs } = request;
   const current =
     body.cursor === undefined ? cursorAtTopic(1, 0, queue.time) : parseCursor(body.cursor);
-  const needsReceive = readsContent(toFilterFields(body));
   const plans: BulkPlan[] = [];
   const step = { plans, first: cursorAtTopic(1, 0, current.startedAt), current };
   for (let next = current, fraction = 0; ; yield) {
     const [topic] = topicsFrom(queue, next.topicNumber);
     if (topic === undefined) return { ...step, progress: 1, next: undefined };
     const { name, number } = topic;
-    const stop = { ...step, progress: (number - 1 + fraction) / queue.topicsCreated, next };
+    const stopAt = (position: BulkCursor, part: number): Step => ({
+      ...step,
+      progress: (countTopicsBefore(queue, number) + part) / queue.topicCount,
+      next: position,
+    });
+    const [start, scanned] = [next, fraction];
     if (plans.length === PLANS_MAX || (next !== current && performance.now() >= endsMs))
-      return stop;
+      return stopAt(start, scanned);
     const isEntered = next.topicNumber === number && next.through > 0;
     const cursor = isEntered
       ? next
       : cursorAtTopic(number, queue.lastSequence(name), current.startedAt);
     [next, fraction] = [cursorAtTopic(number + 1, 0, current.startedAt), 0];
-    if (!grant.may('manage', name) || (needsReceive && !grant.may('receive', name))) continue;
-    if (queue.ongoing(name)?.purge !== undefined) return plans.length === 0 ? 'purging' : stop;
-    const plan = yield* planCommand(queue, request, topic, cursor);
+    if (!mayChange(call, body, name)) continue;
+    if (queue.ongoing(name)?.purge !== undefined)
+      return plans.length === 0 ? 'purging' : stopAt(start, scanned);
+    const plan = yield* planCommand(call, request, topic, cursor);
     if (!stillExists(queue, topic)) continue;
     if (plan.next !== undefined) [next, fraction] = [plan.next, plan.progress];
     if (plan.matched > 0) plans.push(plan);
-    if (plan.matched > 0 && !isDryRun)
-      return { ...step, progress: (number - 1 + plan.progress) / queue.topicsCreated, next };
+    if (plan.matched > 0 && (!isDryRun || body.limit !== undefined))
+      return stopAt(next, plan.progress);
   }
 }
+
+function countTopicsBefore(queue: QueueView, number: number): number {
+  let count = 0;
+  for (const topic of queue.topicsAfter(0)) {
+    if (topic.number >= number) break;
+    count += 1;
+  }
+  return count;
+}
+
+type CountName = 'matched' | 'changed' | 'wouldChange' | 'blocked' | 'stranded';
+type Counts = Partial<Record<CountName, number> & Pick<BulkPlan, 'refusal'>>;
 
 function describeStep(
   { isDryRun, coversAllTopics }: BulkRequest,
   step: Step,
   changed: number,
 ): BulkStep | V1ReplyOf<'changeAllTopics'> {
-  const count = (plans: readonly BulkPlan[]) => {
-    const sum = (field: 'matched' | 'blocked' | 'wouldChange'): number =>
-      plans.reduce((total, plan) => total + plan[field], 0);
-    const { refusal } = plans.find((plan) => plan.refusal !== undefined) ?? {};
+  const count = (rows: readonly Counts[]) => {
+    const sum = (field: CountName): number =>
+      rows.reduce((total, row) => total + (row[field] ?? 0), 0);
+    const { refusal } = rows.find((row) => row.refusal !== undefined) ?? {};
     return {
       matched: sum('matched'),
-      changed,
+      changed: isDryRun ? 0 : sum('changed'),
       ...(isDryRun && { wouldChange: sum('wouldChange') }),
       ...(sum('blocked') > 0 && { blocked: sum('blocked') }),
+      ...(sum('stranded') > 0 && { stranded: sum('stranded') }),
       ...(refusal !== undefined && { refusal }),
     };
   };
-  const byTopic = new Map<string, BulkPlan[]>();
-  for (const plan of step.plans)
-    byTopic.set(plan.topic.name, [...(byTopic.get(plan.topic.name) ?? []), plan]);
+  const byTopic = new Map<string, Counts[]>();
+  const add = (topic: string, row: Counts) =>
+    byTopic.set(topic, [...(byTopic.get(topic) ?? []), row]);
+  for (const plan of step.plans) add(plan.topic.name, { ...plan, changed });
+  const effective = isDryRun || changed > 0 ? step.plans : [];
+  for (const [topic, matched] of effective.flatMap(({ overtaken }) => [...overtaken]))
+    add(topic, { matched, changed: matched, wouldChange: matched });
   return {
-    ...count(step.plans),
+    ...count([...byTopic.values()].flat()),
     ...(coversAllTopics && {
-      topics: Array.from(byTopic, ([topic, plans]) => ({ topic, ...count(plans) })),
+      topics: Array.from(byTopic, ([topic, rows]) => ({ topic, ...count(rows) })),
     }),
+    ...sumCascades(effective.map(({ cascade }) => cascade)),
     progress: step.progress,
     nextCursor: step.next === undefined ? null : formatCursor(step.next),
     ...(isDryRun && { firstCursor: formatCursor(step.first) }),
@@ -243,9 +259,12 @@ function describeRepeated(
 }
 
 function toCommand(
-  { action, state, to, reason = '', freeDedupId }: BulkBody,
-  { topic: { name: topic, number: topicNumber }, sequences }: BulkPlan,
+  { action, to, reason = '', freeDedupId }: BulkBody,
+  { topic: source, holder: { name: topic, number: topicNumber }, sequences, state }: BulkPlan,
 ): Redrive | Remove | Replay {
+  const isParked = topicNumber !== source.number;
+  if (action === 'redrive' && isParked)
+    return { kind: 'redrive', topic, sequences, to: to ?? source.name, parked: true };
   const target = to === undefined ? {} : { to };
   if (action === 'replay') return { kind: 'replay', topic, topicNumber, sequences, ...target };
   if (action === 'redrive') return { kind: 'redrive', topic, sequences, ...target };

@@ -1,14 +1,51 @@
+import type { Cascading } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
 import type { Remove } from '@rrmq/queue';
+import { forbidden } from '../../access/guard.ts';
 import type { MaybeReply, Call } from '../../call.ts';
 import { quote, topicPath } from '../../error-text.ts';
-import { queueError, unknownMessage } from '../../queue-errors.ts';
+import { queueError, unknownMessage, unknownTopic } from '../../queue-errors.ts';
 import { ErrorReply, jsonReply } from '../../reply.ts';
-import type { Handlers } from '../../v1-api.ts';
-import { commit } from '../shared/proposals.ts';
-import { type JobLocation, changeJob } from './job-lookup.ts';
+import type { Handlers, Input } from '../../v1-api.ts';
+import { replyWith, selectListed, withCascade } from '../cascades/cascade-counts.ts';
+import { commit, confirm } from '../shared/proposals.ts';
+import { type JobLocation, changeJob, currentIdOf, lookUpJob } from './job-lookup.ts';
 
-export const cancelMessage: Handlers['cancelMessage'] = (call, { topic, query }) => {
+export const cancelMessage: Handlers['cancelMessage'] = (call, input) => {
+  const { queue } = call.node;
+  const { topic, query, waitMs } = input;
+  const { id = '' } = call.params;
+  const locate = (): JobLocation | undefined => {
+    const found = lookUpJob(queue, topic, id);
+    return found && { topic: found.topic, ...currentIdOf(found) };
+  };
+  const count = (job: JobLocation | undefined, then: (cascade: Cascading) => MaybeReply) => {
+    const mayCascade = job !== undefined && queue.relations.hasSteps(job.topic);
+    return withCascade(
+      call,
+      waitMs,
+      mayCascade ? selectListed(queue, 'delete', [job]) : undefined,
+      then,
+    );
+  };
+  if (query.dryRun !== 'true') return count(locate(), (cascade) => cancel(call, input, cascade));
+  return confirm(call, () => {
+    if (queue.restoring() !== undefined) return queueError('restoring', {});
+    const job = locate();
+    if (job === undefined)
+      return queue.has(topic) ? unknownMessage(topic, id) : unknownTopic(topic);
+    if (!call.grant.may('manage', job.topic)) return forbidden('manage', job.topic);
+    if (queue.message(job.topic, job.sequence)?.state === 'completed')
+      return notCancelled(call, job, id);
+    return count(job, (cascade) => jsonReply(200, { id, ...cascade }));
+  });
+};
+
+function cancel(
+  call: Call,
+  { topic, query }: Input<'cancelMessage'>,
+  cascade: Cascading,
+): MaybeReply {
   const { queue } = call.node;
   const { id = '' } = call.params;
   return changeJob(call, {
@@ -26,10 +63,10 @@ export const cancelMessage: Handlers['cancelMessage'] = (call, { topic, query })
       if (!result.ok && result.code !== 'unknown-message')
         return queueError(result.code, { topic, id, idempotencyKey: call.idempotencyKey });
       const isCancelled = result.ok && result.kind === 'purged' && result.purged === 1;
-      return isCancelled ? jsonReply(200, { id }) : notCancelled(call, location, id);
+      return isCancelled ? replyWith(call, { id }, cascade) : notCancelled(call, location, id);
     },
   });
-};
+}
 
 function notCancelled({ node }: Call, { topic, sequence }: JobLocation, id: string): ErrorReply {
   if (node.queue.message(topic, sequence)?.state !== 'completed') return unknownMessage(topic, id);

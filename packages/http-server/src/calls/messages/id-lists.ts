@@ -13,11 +13,12 @@ export function checkIds(ids: readonly string[] = []): ErrorReply | undefined {
       );
 }
 
-/** Returns the current sequences of the listed jobs. Ignores jobs in other topics, including a deleted topic of the same name. */
+/** Returns the current sequences of the listed jobs. Ignores jobs outside `holder`, even in a deleted topic of that name. */
 export function* resolveIds(
   queue: QueueView,
   topic: string,
   references: readonly string[],
+  holder = topic,
 ): Scan<number[]> {
   const ids = [];
   for (const reference of references) {
@@ -27,7 +28,7 @@ export function* resolveIds(
     yield;
   }
   // A request with an idempotency key reaches this point even if the topic has been deleted.
-  const number = queue.topic(topic)?.number ?? ids[0]?.topicNumber;
+  const number = queue.topic(holder)?.number ?? ids[0]?.topicNumber;
   return ids.flatMap((id) =>
     id && id.topicNumber === number && id.sequence > 0 ? [id.sequence] : [],
   );

@@ -1,4 +1,3 @@
-import type { MessageState, PeekedMessage, QueueView } from '@rrmq/queue';
 import type { MaybeReply, Call } from '../../call.ts';
 import { JsonText } from '../../json/message-text.ts';
 import { unknownMessage, unknownTopic } from '../../queue-errors.ts';
@@ -47,36 +46,4 @@ export function getMessage(call: Call, input: Input<'getMessage'>): MaybeReply {
   const { id = '' } = call.params;
   if (!isJobReference(id)) return unknownMessage(topic, id);
   return serveLongPoll(call, input, jobReader(call, topic, id, query.waitMs !== undefined));
-}
-
-/**
- * Maximum number of pages that `countMessages` scans. With the largest message bodies, scanning this many takes about a
- * second.
- */
-const PAGES_MAX = 100;
-const PAGE_MESSAGES = 1000;
-
-/**
- * Counts matching messages, scanning one page per event loop iteration. `match` can return `stop` to skip the remaining
- * messages in the current state. `isComplete` is false if the scan reached `PAGES_MAX` before it finished.
- */
-export async function countMessages(
-  queue: QueueView,
-  topic: string,
-  states: readonly MessageState[],
-  match: (peeked: PeekedMessage) => 'yes' | 'no' | 'stop',
-): Promise<{ readonly count: number; readonly isComplete: boolean }> {
-  let count = 0;
-  let pages = 0;
-  for (const state of states) {
-    for (let after: number | undefined = 0; after !== undefined; pages += 1) {
-      if (pages === PAGES_MAX) return { count, isComplete: false };
-      const page = queue.peek(topic, { state, after, limit: PAGE_MESSAGES });
-      const verdicts = page?.messages.map(match) ?? [];
-      count += verdicts.filter((verdict) => verdict === 'yes').length;
-      after = verdicts.includes('stop') ? undefined : page?.next;
-      await new Promise((resolve) => setImmediate(resolve));
-    }
-  }
-  return { count, isComplete: true };
 }

@@ -1,12 +1,14 @@
-import type { MessageState, Purge } from '@rrmq/queue';
+import type { Cascading } from '@rrmq/contract';
+import type { MessageState, PeekedMessage, Purge, QueueView } from '@rrmq/queue';
 import type { MaybeReply, Call } from '../../call.ts';
-import { queueError } from '../../queue-errors.ts';
+import { queueError, unknownTopic } from '../../queue-errors.ts';
 import { type Reply, jsonReply } from '../../reply.ts';
 import type { ServingNode } from '../../serving-node.ts';
 import type { Handlers } from '../../v1-api.ts';
-import { serveDryRun, commit, propose, withTopic } from '../shared/proposals.ts';
-import { findFirstResponse, findRepeated, withFirstResponse } from '../shared/repeats.ts';
-import { countMessages } from './peek.ts';
+import { replyWith, selectInState, withCascade } from '../cascades/cascade-counts.ts';
+import { commit, confirm, propose, withTopic } from '../shared/proposals.ts';
+import { findRepeated, withFirstResponse } from '../shared/repeats.ts';
+import { type Scan, scanAsLeader } from './scanning.ts';
 import { checkProposal } from '../topics/dry-runs.ts';
 import { UNFINISHED_STATES, logTimeOf, messagesIn } from '../topics/topic-body.ts';
 
@@ -18,25 +20,49 @@ const WAIT_FRACTION = 0.8;
 
 export const purgeTopic: Handlers['purgeTopic'] = (call, { topic, query, body, waitMs }) => {
   const command: Purge = { kind: 'purge', topic, state: 'all', ...body };
-  if (query.dryRun === 'true')
-    return serveDryRun(
-      call,
+  const { node } = call;
+  const { state, olderThanMs = 0 } = command;
+  const select = () =>
+    selectInState(
+      node.queue,
       topic,
-      async () => checkProposal(call, command) ?? previewPurge(call.node, command),
+      state,
+      olderThanMs === 0 ? Infinity : logTimeOf(node) - olderThanMs + 1,
     );
+  if (query.dryRun === 'true') {
+    const preview = (cascade: Cascading) =>
+      scanAsLeader(call, previewPurge(node, command, cascade));
+    return confirm(call, () =>
+      node.queue.has(topic)
+        ? (checkProposal(call, command) ?? withCascade(call, waitMs, select(), preview))
+        : unknownTopic(topic),
+    );
+  }
   const untilMs = performance.now() + waitMs * WAIT_FRACTION;
-  const purge = () =>
-    commit(call, command, 'purged', ({ topicNumber, purged, goesOn }) =>
-      goesOn
-        ? respondWhenPurged(call, topic, { topicNumber, purged, untilMs })
-        : jsonReply(200, { purged, goesOn }),
-    );
-  const first = findFirstResponse(call);
-  if (first !== undefined) return jsonReply(200, first);
-  // A repeated request must not cancel a redrive that has started since.
-  if (findRepeated(call, 'purged') !== undefined) return purge();
-  return withTopic(call, topic, () => withoutRedrive(call, command, purge));
+  return withCascade(call, waitMs, select(), (cascade, selected) => {
+    // The topic's counter also includes the children that are deleted from this topic while the purge runs.
+    const sharesTopic =
+      cascade.cascade?.some((row) => row.topic === topic && row.deleted > 0) === true;
+    const purgedMax = sharesTopic && !cascade.cascadeIncomplete ? selected : Infinity;
+    const purge = () =>
+      commit(call, command, 'purged', ({ topicNumber, purged, goesOn }) =>
+        goesOn
+          ? respondWhenPurged(call, topic, { topicNumber, purged, purgedMax, untilMs, cascade })
+          : replyWith(call, { purged, goesOn }, cascade),
+      );
+    // A repeated request must not cancel a redrive that has started since.
+    if (findRepeated(call, 'purged') !== undefined) return purge();
+    return withTopic(call, topic, () => withoutRedrive(call, command, purge));
+  });
 };
+
+interface RunningPurge {
+  readonly topicNumber: number;
+  readonly purged: number;
+  readonly purgedMax: number;
+  readonly untilMs: number;
+  readonly cascade: Cascading;
+}
 
 /**
  * Cancels any running redrive if the purge will remove all dead letters. Otherwise, the redrive could republish some of
@@ -55,25 +81,20 @@ function withoutRedrive(call: Call, purge: Purge, then: () => MaybeReply): Maybe
  * Responds when the purge has finished, so that no purged message is visible after the response. A purge takes one log
  * entry per thousand messages.
  */
-function respondWhenPurged(
-  call: Call,
-  topic: string,
-  first: { readonly topicNumber: number; readonly purged: number; readonly untilMs: number },
-): undefined {
+function respondWhenPurged(call: Call, topic: string, first: RunningPurge): undefined {
   const { queue, group } = call.node;
   let { purged } = first;
   let hasEnded = false;
   const check = (isTimeUp: boolean): void => {
     const exists = queue.topic(topic)?.number === first.topicNumber;
-    if (exists) purged = queue.purged(topic) ?? purged;
+    if (exists) purged = Math.min(queue.purged(topic) ?? purged, first.purgedMax);
     const goesOn = exists && queue.ongoing(topic)?.purge !== undefined;
     if (hasEnded || (goesOn && !isTimeUp)) return;
     hasEnded = true;
-    const reply = (body: object): Reply => jsonReply(200, body);
+    const reply = (value: object): Reply => jsonReply(200, value);
+    const body = { purged, goesOn, ...first.cascade };
     // A client waits for a running purge by repeating its request, so only the final response is stored.
-    call.respond(
-      goesOn ? reply({ purged, goesOn }) : withFirstResponse(call, { purged, goesOn }, reply),
-    );
+    call.respond(goesOn ? reply(body) : withFirstResponse(call, body, reply));
   };
   const endWatch = group.watchProgress(() => check(false));
   const timer = setTimeout(() => check(true), first.untilMs - performance.now());
@@ -88,26 +109,58 @@ function respondWhenPurged(
  * Counts the messages that a purge would discard, for a dry run. In the reply, `goesOn: true` means that the count is
  * incomplete.
  */
-async function previewPurge(node: ServingNode, purge: Purge): Promise<Reply> {
+function* previewPurge(node: ServingNode, purge: Purge, cascade: Cascading): Scan<Reply> {
   const { queue } = node;
   const { topic, state, olderThanMs = 0 } = purge;
   if (queue.ongoing(topic)?.purge !== undefined) return queueError('in-progress', purge);
   const states: readonly MessageState[] = state === 'all' ? UNFINISHED_STATES : [state];
   if (olderThanMs === 0) {
-    return jsonReply(200, { purged: messagesIn(queue, topic, states), goesOn: false });
+    return jsonReply(200, { purged: messagesIn(queue, topic, states), goesOn: false, ...cascade });
   }
   const cutoff = logTimeOf(node) - olderThanMs;
   if (state === 'completed') {
     // Completed messages are listed newest first, so count those that stay. An incomplete count is then too high.
-    const kept = await countMessages(queue, topic, states, ({ completion }) =>
+    const kept = yield* countMessages(queue, topic, states, ({ completion }) =>
       (completion?.at ?? 0) > cutoff ? 'yes' : 'stop',
     );
     const purged = Math.max(messagesIn(queue, topic, states) - kept.count, 0);
     return jsonReply(200, { purged, goesOn: !kept.isComplete });
   }
   // Sequence numbers increase with publish time, so the scan can stop at the first message that is too new.
-  const { count, isComplete } = await countMessages(queue, topic, states, ({ message }) =>
+  const { count, isComplete } = yield* countMessages(queue, topic, states, ({ message }) =>
     message.publishedAt <= cutoff ? 'yes' : 'stop',
   );
-  return jsonReply(200, { purged: count, goesOn: !isComplete });
+  return jsonReply(200, { purged: count, goesOn: !isComplete, ...cascade });
+}
+
+/**
+ * Maximum number of pages that `countMessages` scans. With the largest message bodies, scanning this many takes about a
+ * second.
+ */
+const PAGES_MAX = 100;
+const PAGE_MESSAGES = 1000;
+
+/**
+ * Counts matching messages, one page at a time. `match` can return `stop` to skip the remaining
+ * messages in the current state. `isComplete` is false if the scan reached `PAGES_MAX` before it finished.
+ */
+function* countMessages(
+  queue: QueueView,
+  topic: string,
+  states: readonly MessageState[],
+  match: (peeked: PeekedMessage) => 'yes' | 'no' | 'stop',
+): Scan<{ readonly count: number; readonly isComplete: boolean }> {
+  let count = 0;
+  let pages = 0;
+  for (const state of states) {
+    for (let after: number | undefined = 0; after !== undefined; pages += 1) {
+      if (pages === PAGES_MAX) return { count, isComplete: false };
+      const page = queue.peek(topic, { state, after, limit: PAGE_MESSAGES });
+      const verdicts = page?.messages.map(match) ?? [];
+      count += verdicts.filter((verdict) => verdict === 'yes').length;
+      after = verdicts.includes('stop') ? undefined : page?.next;
+      yield;
+    }
+  }
+  return { count, isComplete: true };
 }

@@ -1,14 +1,24 @@
+import type { Cascading } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
-import { type QueueView, type Redrive, budgetSizeOf } from '@rrmq/queue';
+import { type PeekedMessage, type QueueView, type Redrive, budgetSizeOf } from '@rrmq/queue';
 import { checkRepublish } from '../../access/transfers.ts';
 import type { Call, MaybeReply } from '../../call.ts';
 import { queueError, unknownTopic } from '../../queue-errors.ts';
 import { EARLIER_SDK_AGENT } from '../../released-clients.ts';
-import { type Reply, jsonReply } from '../../reply.ts';
+import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
 import type { Handlers } from '../../v1-api.ts';
-import { findRepeated } from '../shared/repeats.ts';
+import {
+  afterCascades,
+  countCascade,
+  countDeadline,
+  replyWith,
+  selectListed,
+} from '../cascades/cascade-counts.ts';
+import { findFirstResponse, findRepeated } from '../shared/repeats.ts';
 import { afterPurge, commit, confirm, withTopic } from '../shared/proposals.ts';
 import { Admission } from './admission.ts';
+import { cursorAtTopic, formatCursor } from './bulk-cursor.ts';
+import { nextHolderCursor } from './bulk-scope.ts';
 import { checkIds, resolveIds, sortDistinct } from './id-lists.ts';
 import { type Scan, scanAsLeader } from './scanning.ts';
 import { SCAN_BATCH } from './selection.ts';
@@ -16,7 +26,7 @@ import { SCAN_BATCH } from './selection.ts';
 /** How long a dry run examines dead letters, so that it responds before the request times out. */
 const PREVIEW_MS_MAX = 2000;
 
-export const redriveDead: Handlers['redrive'] = (call, { topic, query, body }) => {
+export const redriveDead: Handlers['redrive'] = (call, { topic, query, body, waitMs }) => {
   const { queue } = call.node;
   const { ids, ...rest } = body;
   const refused = checkRepublish(call.grant, topic, body.to) ?? checkIds(ids);
@@ -27,14 +37,32 @@ export const redriveDead: Handlers['redrive'] = (call, { topic, query, body }) =
     return state === 'all' || state === 'dead';
   };
   function* run(): Scan<MaybeReply> {
+    const first = findFirstResponse(call);
+    if (first !== undefined) return jsonReply(200, first);
     const sequences = ids && (yield* resolveIds(queue, topic, ids));
-    if (isPurging()) return start();
     const command: Redrive = { kind: 'redrive', topic, ...rest, ...(sequences && { sequences }) };
-    if (isDryRun) return yield* previewRedrive(call, command);
-    if (sequences?.length !== 0) return commit(call, command, 'redriven', progress);
-    return confirm(call, () => finished(findRepeated(call, 'redriven')?.moved ?? 0));
+    const repeated = findRepeated(call, 'redriven');
+    const needsPreview = isDryRun || (repeated === undefined && queue.relations.hasSteps(topic));
+    const preview = needsPreview
+      ? yield* previewRedrive(call, command, countDeadline(waitMs))
+      : undefined;
+    if (isPurging()) return start();
+    const parked = findParked(call, command);
+    if (isDryRun)
+      return preview instanceof ErrorReply
+        ? preview
+        : jsonReply(200, { ...preview?.counts, ...preview?.cascade, ...parked });
+    if (sequences?.length === 0)
+      return confirm(call, () =>
+        jsonReply(200, { ...finished(findRepeated(call, 'redriven')?.moved ?? 0), ...parked }),
+      );
+    const cascade = preview instanceof ErrorReply ? {} : preview?.cascade;
+    return commit(call, command, 'redriven', ({ moved, remaining }) =>
+      replyWith(call, { moved, remaining }, { ...cascade, ...(repeated === undefined && parked) }),
+    );
   }
-  const start = (): MaybeReply => afterPurge(call, isPurging, () => scanAsLeader(call, run()));
+  const start = (): MaybeReply =>
+    afterPurge(call, isPurging, () => afterCascades(call, waitMs, () => scanAsLeader(call, run())));
   return isDryRun ? confirm(call, start) : withTopic(call, topic, start);
 };
 
@@ -43,23 +71,61 @@ export const cancelRedrive: Handlers['cancelRedrive'] = (call, { topic }) =>
     commit(call, { kind: 'cancel-redrive', topic }, 'redriven', progress),
   );
 
-const progress = ({ moved, remaining }: { moved: number; remaining: number }): Reply =>
-  jsonReply(200, { moved, remaining });
+interface Counts {
+  readonly moved: number;
+  readonly remaining: number;
+}
 
-const finished = (moved: number): Reply => progress({ moved, remaining: 0 });
+const progress = ({ moved, remaining }: Counts): Reply => jsonReply(200, { moved, remaining });
+
+const finished = (moved: number): Counts => ({ moved, remaining: 0 });
+
+/** Returns the cursor at which a bulk redrive finds the jobs that `deadLetterTo` has moved out of the topic. */
+function findParked(call: Call, { topic, to }: Redrive): { readonly parkedCursor?: string } {
+  const { queue } = call.node;
+  const source = queue.topic(topic);
+  const body = { action: 'redrive', state: 'dead', ...(to !== undefined && { to }) } as const;
+  const cursor =
+    source && nextHolderCursor(call, body, source, cursorAtTopic(source.number, 0, queue.time));
+  return cursor === undefined ? {} : { parkedCursor: formatCursor(cursor) };
+}
+
+/** What a preview needs in addition to its command. */
+interface Trial {
+  readonly admission: Admission;
+  readonly endsMs: number;
+  /** Receives each dead letter that the redrive moves, now or once the target has room. */
+  onMove(letter: PeekedMessage): void;
+}
 
 /** Predicts the result of a redrive, assuming that the dead letters and the target topic do not change. */
-function* previewRedrive(call: Call, command: Redrive): Scan<Reply> {
+function* previewRedrive(
+  call: Call,
+  command: Redrive,
+  endsMs: number,
+): Scan<{ readonly counts: Counts; readonly cascade: Cascading } | ErrorReply> {
   const { queue } = call.node;
   const { topic, to = topic, sequences } = command;
   const target = queue.topic(to);
   if (!queue.has(topic)) return unknownTopic(topic);
   if (target === undefined) return queueError('unknown-target', { to });
-  const admission = new Admission(queue, target);
-  if (sequences !== undefined)
-    return finished(yield* countByIds(queue, command, admission, checksExistence(call, command)));
-  if (queue.ongoing(topic)?.redrive !== undefined) return queueError('in-progress', command);
-  return yield* previewTask(queue, command, admission);
+  if (sequences === undefined && queue.ongoing(topic)?.redrive !== undefined)
+    return queueError('in-progress', command);
+  const related: { topic: string; sequence: number }[] = [];
+  const trial: Trial = {
+    admission: new Admission(queue, target),
+    endsMs: Math.min(endsMs, performance.now() + PREVIEW_MS_MAX),
+    onMove({ ownFlow, message: { job, sequence } }) {
+      if ((ownFlow ?? job?.step) !== undefined) related.push({ topic, sequence });
+    },
+  };
+  const counts =
+    sequences === undefined
+      ? yield* previewTask(queue, command, trial)
+      : finished(yield* countByIds(queue, command, trial, checksExistence(call, command)));
+  const isCut = performance.now() >= trial.endsMs && queue.relations.hasSteps(topic);
+  const [cascade] = yield* countCascade(call, selectListed(queue, 'redrive', related), endsMs);
+  return { counts, cascade: isCut ? { ...cascade, cascadeIncomplete: true } : cascade };
 }
 
 /** The CLI from before cluster version 12 sends a dry run without a target to learn which IDs exist, even in a paused topic. */
@@ -70,31 +136,33 @@ const checksExistence = ({ headers }: Call, { to }: Redrive): boolean =>
 function* previewTask(
   queue: QueueView,
   { topic, max = Infinity }: Redrive,
-  admission: Admission,
-): Scan<Reply> {
-  const endsMs = performance.now() + PREVIEW_MS_MAX;
-  const { dead = 0, waiting } = queue.stats(topic) ?? {};
-  // A topic without a count of waiting messages has never held a flow step.
-  if (admission.isUnlimited && waiting === undefined) return finished(Math.min(dead, max));
-  let [moved, unvisited] = [0, dead];
-  const remaining = (): number => Math.min(max - moved, unvisited);
+  trial: Trial,
+): Scan<Counts> {
+  const { admission, endsMs } = trial;
+  const { dead = 0 } = queue.stats(topic) ?? {};
+  const hasSteps = queue.relations.hasSteps(topic);
+  if (admission.isUnlimited && !hasSteps) return finished(Math.min(dead, max));
+  let [moved, waiting, unvisited] = [0, 0, dead];
+  const left = (): number => Math.min(max - moved - waiting, unvisited);
   for (let after = 0; performance.now() < endsMs; yield) {
+    if (waiting > 0 && !hasSteps) break;
     const page = queue.peek(topic, { state: 'dead', after, ...SCAN_BATCH });
     const { obstacles } = queue;
     for (const letter of page?.messages ?? []) {
-      if (remaining() === 0) return finished(moved);
-      if (!obstacles.awaitsDependency(letter)) {
-        const refusal = admission.admit(letter.message.body.length);
-        if (refusal === undefined) moved += 1;
-        else if (refusal.isTemporary) return progress({ moved, remaining: remaining() });
-      }
+      if (left() === 0) return { moved, remaining: waiting };
       unvisited -= 1;
+      if (obstacles.awaitsDependency(letter)) continue;
+      const refusal = admission.admit(letter.message.body.length);
+      if (refusal?.isTemporary === false) continue;
+      if (refusal === undefined && waiting === 0) moved += 1;
+      else waiting += 1;
+      trial.onMove(letter);
     }
-    if (page?.next === undefined) return finished(moved);
+    if (page?.next === undefined) return { moved, remaining: waiting };
     after = page.next;
   }
-  const assumed = Math.min(remaining(), admission.room);
-  return progress({ moved: moved + assumed, remaining: remaining() - assumed });
+  const assumed = waiting === 0 ? Math.min(left(), admission.room) : 0;
+  return { moved: moved + assumed, remaining: waiting + left() - assumed };
 }
 
 /**
@@ -104,7 +172,7 @@ function* previewTask(
 function* countByIds(
   queue: QueueView,
   { topic, sequences = [] }: Redrive,
-  admission: Admission,
+  trial: Trial,
   ignoresCapacity: boolean,
 ): Scan<number> {
   let count = 0;
@@ -118,7 +186,8 @@ function* countByIds(
     const { length } = message.body;
     bytes += has(queue, 'chargedCopies') ? budgetSizeOf(queue, message) : length;
     if (queue.obstacles.awaitsDependency(peeked)) continue;
-    const refusal = admission.admit(length);
+    const refusal = trial.admission.admit(length);
+    if (refusal === undefined) trial.onMove(peeked);
     if (refusal === undefined || (ignoresCapacity && refusal.isTemporary)) count += 1;
     else if (refusal.isTemporary) break;
   }

@@ -1,4 +1,4 @@
-import type { V1BodyOf } from '@rrmq/contract';
+import type { Cascading, V1BodyOf } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
 import {
   type Command,
@@ -14,6 +14,7 @@ import { type Precondition, isMet, parsePrecondition } from '../../preconditions
 import { commandError, queueError, unknownTopic } from '../../queue-errors.ts';
 import { ErrorReply, invalidBody, jsonReply } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
+import { replyWith, selectInState, withCascade } from '../cascades/cascade-counts.ts';
 import { type Success, commit, confirm, propose, withTopic } from '../shared/proposals.ts';
 import { serveRead } from '../shared/reads.ts';
 import { findRepeated } from '../shared/repeats.ts';
@@ -33,7 +34,10 @@ export const topicCalls = {
     serveRead(call, input, () => topicReply(200, call, input.topic, input.query.consistency)),
   putTopic,
   patchTopic,
-  deleteTopic,
+  deleteTopic: (call, input) =>
+    withCascade(call, input.waitMs, selectInState(call.node.queue, input.topic, 'all'), (cascade) =>
+      deleteTopic(call, input, cascade),
+    ),
   pauseTopic: (call, { topic, body }) => setPaused(call, topic, body, true),
   resumeTopic: (call, { topic, body }) => setPaused(call, topic, body, false),
 } satisfies Partial<Handlers>;
@@ -123,16 +127,24 @@ function checked(
   return denied ?? (queue.has(to) ? settings : queueError('unknown-target', { to }));
 }
 
-function deleteTopic(call: Call, { topic, query }: Input<'deleteTopic'>): MaybeReply {
+function deleteTopic(
+  call: Call,
+  { topic, query }: Input<'deleteTopic'>,
+  cascade: Cascading,
+): MaybeReply {
   const isDryRun = query.dryRun === 'true';
   const reply = ({ topicNumber, messages }: Success<'topic-deleted'>) =>
-    jsonReply(200, { number: topicNumber, messages });
+    replyWith(call, { number: topicNumber, messages }, cascade);
   const remove = (condition: { readonly expected?: TopicVersion }) =>
     commit(call, { kind: 'delete-topic', topic, ...condition }, 'topic-deleted', reply);
   const removeIfMatching = () =>
     withMatchingTopic(call, topic, (found, precondition) =>
       isDryRun
-        ? jsonReply(200, { number: found.number, messages: messagesIn(call.node.queue, topic) })
+        ? jsonReply(200, {
+            number: found.number,
+            messages: messagesIn(call.node.queue, topic),
+            ...cascade,
+          })
         : remove(expectedBy(precondition, found)),
     );
   if (call.idempotencyKey === undefined || isDryRun) return removeIfMatching();

@@ -1,0 +1,160 @@
+// Counts a cascade immediately before its command is proposed. A dry run and a real request use the same count.
+import { type Cascading, sumCascades } from '@rrmq/contract';
+import type { PeekRange, PeekedMessage, QueueView, RelatedStep } from '@rrmq/queue';
+import type { Grant } from '../../access/tokens.ts';
+import type { Call, MaybeReply } from '../../call.ts';
+import { type Reply, jsonReply } from '../../reply.ts';
+import { type Scan, scanAsLeader } from '../messages/scanning.ts';
+import { SCAN_BATCH, isInState } from '../messages/selection.ts';
+import { findFirstResponse, findResult, withFirstResponse } from '../shared/repeats.ts';
+import { CascadeWalk, type Change, type Effect } from './cascade-walk.ts';
+
+/** Bounds the delay of a request, and the memory that its count needs. */
+const COUNT_MS_MAX = 5000;
+/** How long a count waits for earlier cascades. A busy cluster may never be without one. */
+const SETTLE_MS_MAX = 500;
+
+/** Returns when a count must end, so that the request keeps most of its timeout for the change itself. */
+export const countDeadline = (waitMs: number): number =>
+  performance.now() + Math.min(waitMs / 3, COUNT_MS_MAX);
+
+export class CascadeTally {
+  readonly #topics = new Map<string, Record<Effect, number>>();
+
+  add(topic: string, effect: Effect): void {
+    const counts = this.#topics.get(topic) ?? { deleted: 0, failed: 0, redriven: 0 };
+    counts[effect] += 1;
+    this.#topics.set(topic, counts);
+  }
+
+  /** Returns the fields of a response, in which all topics that the client may not see share one row. */
+  describe(grant: Grant, isComplete: boolean): Cascading {
+    const cascade = Array.from(this.#topics, ([topic, counts]) => ({
+      topic: grant.may('any-token', topic) ? topic : null,
+      ...counts,
+    }));
+    return sumCascades([{ cascade, ...(!isComplete && { cascadeIncomplete: true }) }]);
+  }
+}
+
+/** Calls `then` once earlier changes have reached their children and dependents, so that none is counted again. */
+export function afterCascades(call: Call, waitMs: number, then: () => MaybeReply): MaybeReply {
+  const { queue, group } = call.node;
+  if (queue.relations.isSettled) return then();
+  const stop = (): void => {
+    endWatch();
+    clearTimeout(timer);
+  };
+  const resume = (): void => {
+    stop();
+    setImmediate(() => call.isDone || call.respond(call.recheckAccess() ?? then()));
+  };
+  const endWatch = group.watchProgress(() => {
+    if (group.status().role !== 'leader' || queue.relations.isSettled) resume();
+  });
+  const timer = setTimeout(resume, Math.min(waitMs / 10, SETTLE_MS_MAX));
+  call.onDone(stop);
+  return undefined;
+}
+
+/** The jobs that a request changes directly. */
+export interface Selected {
+  readonly change: Change;
+  /** An `undefined` item only gives other requests their turn. */
+  readonly messages: Iterable<PeekedMessage | undefined>;
+  includes(step: RelatedStep): boolean;
+}
+
+/** The result of a count, with the number of selected jobs that it has visited. */
+type Counted = [cascade: Cascading, visited: number];
+
+export function* countCascade(
+  { node, grant }: Call,
+  selected: Selected,
+  endsMs: number,
+): Scan<Counted> {
+  const tally = new CascadeTally();
+  const walk = new CascadeWalk(node.queue, {
+    change: selected.change,
+    endsMs,
+    onEffect(step, effect) {
+      if (!selected.includes(step)) tally.add(step.topic, effect);
+    },
+  });
+  let visited = 0;
+  for (const peeked of selected.messages) {
+    if (!walk.hasTime()) break;
+    if (peeked !== undefined) {
+      visited += 1;
+      yield* walk.add(peeked);
+    }
+    yield;
+  }
+  return [tally.describe(grant, walk.isComplete), visited];
+}
+
+/** Counts the cascade of a request, unless the request is a repetition. `selected` is `undefined` if there can be none. */
+export function withCascade(
+  call: Call,
+  waitMs: number,
+  selected: Selected | undefined,
+  then: (...counted: Counted) => MaybeReply,
+): MaybeReply {
+  const first = findFirstResponse(call);
+  if (first !== undefined) return reply(first);
+  if (selected === undefined || findResult(call) !== undefined) return then({}, 0);
+  function* run(jobs: Selected): Scan<MaybeReply> {
+    return then(...(yield* countCascade(call, jobs, countDeadline(waitMs))));
+  }
+  return afterCascades(call, waitMs, () => scanAsLeader(call, run(selected)));
+}
+
+const reply = (body: object): Reply => jsonReply(200, body);
+
+/** Responds to a committed change. Any `additions` to its result are stored, because a repetition cannot count them again. */
+export const replyWith = (call: Call, result: object, additions: object): MaybeReply =>
+  Object.keys(additions).length === 0
+    ? reply(result)
+    : withFirstResponse(call, { ...result, ...additions }, reply);
+
+/** Selects the messages of a topic in `state` for deletion, if they were published before `until`. */
+export function selectInState(
+  queue: QueueView,
+  topic: string,
+  state: PeekRange['state'],
+  until = Infinity,
+): Selected | undefined {
+  if (state === 'completed' || !queue.relations.hasSteps(topic)) return undefined;
+  function* read(): Generator<PeekedMessage | undefined> {
+    for (let after: number | undefined = 0; after !== undefined; yield) {
+      const page = queue.peek(topic, { state, after, until, ...SCAN_BATCH });
+      yield* page?.messages ?? [];
+      after = page?.next;
+    }
+  }
+  return {
+    change: 'delete',
+    messages: read(),
+    includes(step) {
+      const peeked = step.topic === topic ? queue.message(topic, step.sequence) : undefined;
+      return peeked !== undefined && isInState(peeked, state) && peeked.message.publishedAt < until;
+    },
+  };
+}
+
+type Location = Pick<RelatedStep, 'topic' | 'sequence'>;
+
+const formatLocation = ({ topic, sequence }: Location): string => `${sequence} ${topic}`;
+
+export function selectListed(
+  queue: QueueView,
+  change: Change,
+  jobs: readonly Location[],
+): Selected {
+  const locations = new Set<string>();
+  function* read(): Generator<PeekedMessage | undefined> {
+    for (const job of jobs) yield void locations.add(formatLocation(job));
+    for (const { topic, sequence } of jobs) yield queue.message(topic, sequence);
+  }
+  return { change, messages: read(), includes: (step) => locations.has(formatLocation(step)) };
+}

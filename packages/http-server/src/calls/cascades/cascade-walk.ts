@@ -1,0 +1,163 @@
+// Predicts which other jobs a delete, a reject or a redrive changes. See `docs/reference/semantics.md#cascades`.
+import type { PeekedMessage, QueueView, RelatedStep } from '@rrmq/queue';
+import type { Scan } from '../messages/scanning.ts';
+
+export type Change = 'delete' | 'reject' | 'redrive';
+export type Effect = 'deleted' | 'failed' | 'redriven';
+export type StepTest = (step: RelatedStep) => Scan<boolean>;
+
+/** Yields the steps of a flow. This stays valid while entries are applied. */
+export function* readSteps(queue: QueueView, flow: number): Generator<RelatedStep> {
+  for (let position = 0; ; position += 1) {
+    const step = queue.relations.step({ flow, position });
+    if (step === undefined) return;
+    yield step;
+  }
+}
+
+export const findStep = (
+  queue: QueueView,
+  peeked: PeekedMessage | undefined,
+): RelatedStep | undefined =>
+  peeked?.message.job?.step && queue.relations.step(peeked.message.job.step);
+
+const followsParent = (change: Change, step: RelatedStep): boolean =>
+  step.isStored && (change === 'delete' ? step.isChild : change === 'redrive' && step.isDeadChild);
+
+/** Returns the direct and indirect dependents of `first` that pass `test`. Skips and extends the positions in `seen`. */
+export function* findDependents(
+  queue: QueueView,
+  first: RelatedStep,
+  seen: Set<number>,
+  test: (step: RelatedStep) => boolean,
+): Scan<RelatedStep[]> {
+  const found = [first];
+  for (const { flow, dependents } of found) {
+    for (const position of dependents) {
+      if (seen.has(position)) continue;
+      const step = queue.relations.step({ flow, position });
+      if (step?.isStored === true && test(step)) {
+        seen.add(position);
+        found.push(step);
+      }
+      yield;
+    }
+  }
+  return found.slice(1);
+}
+
+/** Creates a test for whether a change reaches a job through an ancestor that passes `isChanged`. */
+export function createAncestorTest(
+  queue: QueueView,
+  change: Change,
+  isChanged: StepTest,
+): StepTest {
+  const answers = new Map<number, boolean>();
+  return function* (first) {
+    const flows: number[] = [];
+    let [step, answer]: [RelatedStep | undefined, boolean | undefined] = [first, undefined];
+    while (answer === undefined && step !== undefined && followsParent(change, step)) {
+      flows.push(step.flow);
+      answer = answers.get(step.flow);
+      const parent: RelatedStep | undefined =
+        answer === undefined ? queue.relations.step({ flow: step.flow, position: 0 }) : undefined;
+      if (parent?.isStored !== true) break;
+      if (yield* isChanged(parent)) answer = true;
+      else step = findStep(queue, queue.message(parent.topic, parent.sequence));
+      yield;
+    }
+    for (const flow of flows) answers.set(flow, answer === true);
+    return answer === true;
+  };
+}
+
+interface WalkOptions {
+  readonly change: Change;
+  /** When the walk gives up, in the time of `performance.now()`. */
+  readonly endsMs: number;
+  /** Finds the jobs that an earlier step of a dry run has counted, although they are still stored. */
+  readonly wasChanged?: StepTest | undefined;
+  /** Called once for each job that the change reaches, even if that job is selected too. */
+  onEffect(step: RelatedStep, effect: Effect): void;
+}
+
+/** Follows a change from the selected jobs to their children and dependents. */
+export class CascadeWalk {
+  isComplete = true;
+  readonly #queue: QueueView;
+  readonly #options: WalkOptions;
+  /** The flows of the durable jobs whose children have been visited. */
+  readonly #parents = new Set<number>();
+  /** For each published flow, the positions of the steps that have ended before this walk, and until now. */
+  readonly #ended = new Map<number, Record<'before' | 'now', Set<number>>>();
+
+  constructor(queue: QueueView, options: WalkOptions) {
+    this.#queue = queue;
+    this.#options = options;
+  }
+
+  /** Returns whether the walk may continue. If not, it is incomplete. */
+  hasTime(): boolean {
+    this.isComplete &&= performance.now() < this.#options.endsMs;
+    return this.isComplete;
+  }
+
+  /** Follows the change of one selected job. */
+  *add(peeked: PeekedMessage): Scan<void> {
+    const { change } = this.#options;
+    if (peeked.state === 'completed') return;
+    if (change !== 'reject' && peeked.ownFlow !== undefined)
+      yield* this.#addChildren(peeked.ownFlow);
+    const step = change === 'redrive' ? undefined : findStep(this.#queue, peeked);
+    if (step === undefined || step.dependents.length === 0) return;
+    const { now } = yield* this.#findEnded(step.flow);
+    for (const dependent of yield* this.#fail(step, now)) {
+      this.#options.onEffect(dependent, 'failed');
+      yield;
+    }
+  }
+
+  /** Returns whether an earlier step of a dry run has made a waiting step fail. */
+  *hasFailedBefore({ needsDependency, flow, position }: RelatedStep): Scan<boolean> {
+    return needsDependency && (yield* this.#findEnded(flow)).before.has(position);
+  }
+
+  *#addChildren(first: number): Scan<void> {
+    const { change, wasChanged } = this.#options;
+    const flows = [first];
+    for (const flow of flows) {
+      if (this.#parents.has(flow)) continue;
+      if (!this.hasTime()) return;
+      this.#parents.add(flow);
+      for (const step of readSteps(this.#queue, flow)) {
+        yield;
+        if (!followsParent(change, step) || (wasChanged && (yield* wasChanged(step)))) continue;
+        this.#options.onEffect(step, change === 'delete' ? 'deleted' : 'redriven');
+        if (step.ownFlow !== undefined) flows.push(step.ownFlow);
+      }
+    }
+  }
+
+  *#fail(step: RelatedStep, ended: Set<number>): Scan<RelatedStep[]> {
+    // The dependents of a step react only to its first failure.
+    if (step.hasFinished || ended.has(step.position)) return [];
+    ended.add(step.position);
+    return yield* findDependents(this.#queue, step, ended, (each) => each.needsDependency);
+  }
+
+  *#findEnded(flow: number): Scan<Record<'before' | 'now', Set<number>>> {
+    const known = this.#ended.get(flow);
+    if (known !== undefined) return known;
+    const { wasChanged } = this.#options;
+    const before = new Set<number>();
+    if (wasChanged !== undefined) {
+      for (const step of readSteps(this.#queue, flow)) {
+        if (yield* wasChanged(step)) yield* this.#fail(step, before);
+        yield;
+      }
+    }
+    const ended = { before, now: new Set(before) };
+    this.#ended.set(flow, ended);
+    return ended;
+  }
+}

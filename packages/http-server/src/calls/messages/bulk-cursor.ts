@@ -1,0 +1,48 @@
+import { type Admitted, NOTHING_ADMITTED } from './admission.ts';
+
+/** The position of a bulk operation. It refers only to replicated state, so any leader can continue from it. */
+export interface BulkCursor {
+  readonly topicNumber: number;
+  /** The number of the dead-letter topic that `after` and `through` refer to, or 0 for the topic itself. */
+  readonly holder: number;
+  /** The position of the last message scanned. */
+  readonly after: number;
+  /** The topic's highest sequence number when the operation reached the topic. */
+  readonly through: number;
+  /** The log time at which the operation started, or 0 in the cursor of an earlier release. */
+  readonly startedAt: number;
+  readonly admitted: Admitted;
+}
+
+export function parseCursor(text: string): BulkCursor {
+  const [topicNumber = 0, after = 0, through = 0, startedAt = 0, count = 0, bytes = 0, holder = 0] =
+    text.split('-').map(Number);
+  return { topicNumber, holder, after, through, startedAt, admitted: { count, bytes } };
+}
+
+/** Formats a cursor. Earlier releases understand the short form. */
+export function formatCursor({
+  topicNumber,
+  holder,
+  after,
+  through,
+  startedAt,
+  admitted: { count, bytes },
+}: BulkCursor): string {
+  const short = `${topicNumber}-${after}-${through}`;
+  if (startedAt === 0 && count === 0 && holder === 0) return short;
+  return `${short}-${startedAt}-${count}-${bytes}${holder === 0 ? '' : `-${holder}`}`;
+}
+
+export const cursorAtTopic = (
+  topicNumber: number,
+  through: number,
+  startedAt: number,
+): BulkCursor => ({
+  topicNumber,
+  holder: 0,
+  after: 0,
+  through,
+  startedAt,
+  admitted: NOTHING_ADMITTED,
+});
