@@ -1,12 +1,14 @@
 import {
   type BulkBody,
   type BulkStep,
+  type BulkTotals,
   MESSAGES_PER_CALL_MAX,
-  type V1ReplyOf,
   headers,
+  runBulkSteps,
 } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
-import { DEDUP_REFS, requireFeature } from './calls/feature-support.ts';
+import { checkBody } from './calls/checked-body.ts';
+import { DEDUP_REFS, outdatedError, requireFeature } from './calls/feature-support.ts';
 import { invalidCall } from './error.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
 import { type JobRef, encodeRef, isDedupRef } from './job-ref.ts';
@@ -26,41 +28,16 @@ export interface BulkOptions extends JobFilter, DryRunOptions {
   readonly max?: number | undefined;
   /** Maximum number of jobs to change per second, at least 1. Default: no limit. */
   readonly ratePerSecond?: number | undefined;
-  /** The `cursor` of a dry run. Jobs that were published after that dry run are then left out. */
+  /** The `cursor` of a dry run. Jobs that were published or that failed after that dry run are then left out. */
   readonly cursor?: string | undefined;
   /** Called with the totals so far after each step. */
   readonly onProgress?: ((totals: BulkResult) => void) | undefined;
 }
 
-interface BulkCounts {
-  readonly matched: number;
-  /** Number of jobs that were changed, or that would be changed in a dry run. */
-  readonly changed: number;
-  /** Number of dead letters that were skipped because they continue when another job completes. */
-  readonly blocked: number;
-  /** Why the target topic did not accept some of the jobs. */
-  readonly refusal?: NonNullable<BulkStep['refusal']>;
-}
-
-export interface BulkResult extends BulkCounts {
-  /** The counts of each topic that has matches. */
-  readonly topics: readonly (BulkCounts & { readonly topic: string })[];
+export interface BulkResult extends BulkTotals {
   /** Returned by a dry run. See `BulkOptions.cursor`. */
   readonly cursor?: string;
 }
-
-const NOTHING: BulkCounts = { matched: 0, changed: 0, blocked: 0 };
-
-/** Small steps keep a limited rate even. */
-const STEPS_PER_SECOND = 10;
-
-const addCounts = (a: BulkCounts, b: BulkCounts): BulkCounts => ({
-  ...a,
-  matched: a.matched + b.matched,
-  changed: a.changed + b.changed,
-  blocked: a.blocked + b.blocked,
-  ...(b.refusal && { refusal: b.refusal }),
-});
 
 /** Runs the steps of a bulk operation until it is complete. */
 export async function runBulk(
@@ -78,47 +55,56 @@ export async function runBulk(
       'invalid-parameter',
       'The options "ids" and "to" require the option "topic".',
     );
+  const body = checkBody('changeMessages', {
+    ...action,
+    search,
+    in: options.in,
+    filter,
+    ids,
+    cursor: options.cursor,
+  });
   if (filter !== undefined || options.topic === undefined)
     await requireFeature(api, FILTERS, options);
   if (ids?.some(isDedupRef)) await requireFeature(api, DEDUP_REFS, options);
   const isDryRun = options.dryRun === true;
-  const topics = new Map<string, BulkResult['topics'][number]>();
-  for (let totals = NOTHING, { cursor } = options; ;) {
-    if (signal?.aborted === true)
-      throw invalidCall('aborted', 'The operation was stopped. Its finished steps are not undone.');
-    const size = Math.min(max - totals.changed, Math.ceil(ratePerSecond / STEPS_PER_SECOND));
-    const limit = isDryRun || size >= MESSAGES_PER_CALL_MAX ? undefined : size;
-    const body = { ...action, search, in: options.in, filter, ids, limit, cursor };
-    const sentMs = performance.now();
-    const step = await sendStep(api, JSON.stringify(body), options);
-    for (const { topic, wouldChange, blocked = 0, ...row } of step.topics) {
-      if (row.matched === 0 || totals.changed === max) continue;
-      // A dry run has no `limit`, so its counts are cut to `max` here.
-      const eligible = isDryRun ? (wouldChange ?? row.matched) : row.changed;
-      const changed = Math.min(eligible, max - totals.changed);
-      const counts = { ...row, matched: row.matched - eligible + changed, changed, blocked };
-      totals = addCounts(totals, counts);
-      topics.set(topic, { topic, ...addCounts(topics.get(topic) ?? NOTHING, counts) });
-    }
-    const { firstCursor } = step;
-    const result = {
-      ...totals,
-      topics: [...topics.values()],
-      ...(firstCursor !== undefined && { cursor: firstCursor }),
-    };
+  const lacksLimit =
+    Math.min(max, ratePerSecond) !== Infinity &&
+    (await outdatedError(api, FILTERS, options)) !== undefined;
+  let sentMs = 0;
+  const steps = runBulkSteps({
+    topic: topicName(options.topic),
+    isDryRun,
+    cursor: options.cursor,
+    max,
+    ratePerSecond,
+    send({ cursor, limit }) {
+      if (signal?.aborted === true)
+        throw invalidCall(
+          'aborted',
+          'The operation was stopped. Its finished steps are not undone.',
+        );
+      sentMs = performance.now();
+      // The earliest releases reject `limit`, which a dry run and a full step can do without.
+      const isOmitted = lacksLimit && (isDryRun || limit === MESSAGES_PER_CALL_MAX);
+      return sendStep(
+        api,
+        JSON.stringify({ ...body, cursor, limit: isOmitted ? undefined : limit }),
+        options,
+      );
+    },
+  });
+  let result: BulkResult = { matched: 0, changed: 0, blocked: 0, topics: [] };
+  for await (const { totals, step, pauseMs } of steps) {
+    const { cursor = step.firstCursor } = result;
+    result = { ...totals, ...(cursor !== undefined && { cursor }) };
     options.onProgress?.(result);
-    if (step.nextCursor === null || totals.changed === max) return result;
-    cursor = step.nextCursor;
-    const pauseMs = sentMs + (step.changed * 1000) / ratePerSecond - performance.now();
-    if (pauseMs > 0) await delay(pauseMs, signal && { signal });
+    const leftMs = sentMs + pauseMs - performance.now();
+    if (leftMs > 0) await delay(leftMs, signal && { signal });
   }
+  return result;
 }
 
-async function sendStep(
-  api: ApiCaller,
-  text: string,
-  options: BulkOptions,
-): Promise<V1ReplyOf<'changeAllTopics'>> {
+function sendStep(api: ApiCaller, text: string, options: BulkOptions): Promise<BulkStep> {
   const request = {
     query: dryRunQuery(options),
     headers: { [headers.idempotencyKey]: randomUUID() },
@@ -126,9 +112,8 @@ async function sendStep(
   };
   // A step is never aborted, so that the caller learns exactly how many jobs were changed.
   const call = { timeoutMs: options.timeoutMs };
-  if (options.topic === undefined)
-    return api.request({ ...request, name: 'changeAllTopics' }, call);
   const topic = topicName(options.topic);
-  const step = await api.request({ ...request, name: 'changeMessages', params: { topic } }, call);
-  return { ...step, topics: [{ ...step, topic }] };
+  return topic === undefined
+    ? api.request({ ...request, name: 'changeAllTopics' }, call)
+    : api.request({ ...request, name: 'changeMessages', params: { topic } }, call);
 }

@@ -6,7 +6,7 @@ import type { LeaderLocator } from './calls/leader-locator.ts';
 import type { Transport } from './calls/transport.ts';
 import { invalidCall } from './error.ts';
 import { readReports } from './member-reports.ts';
-import { checkOptions } from './option-check.ts';
+import { checkOptions, checkStrictly } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import { type CallOptions, parseUrls } from './options.ts';
 
@@ -111,7 +111,7 @@ export class ClusterClient {
 
   /** Removes members in a single membership change and returns the new view of the cluster. */
   async removeMembers(ids: readonly number[], options: CallOptions = {}): Promise<ClusterView> {
-    checkOptions('cluster.removeMembers()', options, OPTIONS.write);
+    checkStrictly('cluster.removeMembers()', options, OPTIONS.write);
     return this.#changeByIds('removeMembers', ids, options);
   }
 

@@ -1,7 +1,9 @@
 import { type DeadReasons, type V1BodyOf, type V1ReplyOf, headers } from '@rrmq/contract';
+import { runBulk } from './bulk.ts';
 import type { ApiCaller } from './calls/api-caller.ts';
+import { checkBody } from './calls/checked-body.ts';
 import { requestWith } from './calls/feature-support.ts';
-import { checkOptions } from './option-check.ts';
+import { checkOptions, checkSelection } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
 import { randomUUID } from './platform/runtime.ts';
@@ -14,7 +16,7 @@ export interface RedriveOptions extends DryRunOptions, Omit<V1BodyOf<'redrive'>,
 }
 
 /** The progress of a redrive: the number of messages `moved` so far and the number `remaining`. */
-export type Redriven = V1ReplyOf<'redrive'>;
+export type Redriven = Omit<V1ReplyOf<'redrive'>, 'parkedCursor'>;
 
 /** A topic's dead-letter queue. To list its messages, use `topic.peek({ state: 'dead' })`. */
 export class DeadLetters {
@@ -26,22 +28,41 @@ export class DeadLetters {
     this.#api = api;
   }
 
-  /** Republishes dead letters, oldest first. A large redrive continues in the background after the call resolves. */
-  async redrive({
-    signal,
-    timeoutMs,
-    dryRun,
-    to,
-    ...which
-  }: RedriveOptions = {}): Promise<Redriven> {
+  /**
+   * Republishes dead letters, oldest first. A large redrive continues in the background after the call resolves. The jobs
+   * that `deadLetterTo` has moved to another topic return before the call resolves, as far as the target accepts them.
+   */
+  async redrive(options: RedriveOptions = {}): Promise<Redriven> {
+    checkSelection('deadLetters.redrive()', options);
+    const { signal, timeoutMs, dryRun, to, ...which } = options;
     const request = {
       name: 'redrive',
       params: { topic: this.#topic },
       query: dryRunQuery({ dryRun }),
       headers: { [headers.idempotencyKey]: randomUUID() },
-      body: to === undefined ? which : { ...which, to: topicName(to) },
+      body: checkBody('redrive', { ...which, to: topicName(to) }),
     } as const;
-    return this.#api.request(request, { signal, timeoutMs });
+    const { parkedCursor: cursor, ...own } = await this.#api.request(request, {
+      signal,
+      timeoutMs,
+    });
+    const max = (which.max ?? Infinity) - own.moved - own.remaining;
+    if (cursor === undefined || max === 0) return own;
+    const action = {
+      action: 'redrive',
+      state: 'dead',
+      ...(to !== undefined && { to: topicName(to) }),
+    } as const;
+    const parked = await runBulk(this.#api, action, {
+      ...which,
+      signal,
+      timeoutMs,
+      dryRun,
+      topic: this.#topic,
+      cursor,
+      max,
+    });
+    return { ...own, moved: own.moved + parked.changed };
   }
 
   /** Groups the dead letters by the first line of their last failure, largest group first. */

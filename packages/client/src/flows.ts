@@ -4,6 +4,7 @@ import {
   type FlowPublished,
   type FlowStepBody,
   type FlowSummary,
+  type V1ReplyOf,
   headers,
 } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
@@ -13,7 +14,7 @@ import { invalidCall } from './error.ts';
 import { type JobRef, encodeRef } from './job-ref.ts';
 import { encodeJson } from './messages/body-json.ts';
 import type { NewMessage } from './messages/message-codec.ts';
-import { checkOptions } from './option-check.ts';
+import { checkOptions, checkStrictly } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
 import { randomUUID } from './platform/runtime.ts';
@@ -25,6 +26,7 @@ import {
   encodeAddressed,
 } from './publishing/addressed-message.ts';
 import { type Publishing, isList } from './publishing/publishing.ts';
+import { type DryRunOptions, cancelQuery } from './topics.ts';
 
 /** Number of flows requested per page. */
 const PAGE_LIMIT = 200;
@@ -197,12 +199,16 @@ export class FlowsClient {
    * Discards the steps that have not completed, including dead letters. If a response is lost, the returned count omits
    * the messages that the lost attempt discarded.
    */
-  async cancel(ref: JobRef, options: CallOptions = {}): Promise<{ id: string; cancelled: number }> {
-    checkOptions('flows.cancel()', options, OPTIONS.write);
+  async cancel(ref: JobRef, options: DryRunOptions = {}): Promise<V1ReplyOf<'cancelFlow'>> {
+    checkStrictly('flows.cancel()', options, OPTIONS.dryRun);
     return requestWith(
       this.#api,
       FEATURE,
-      { name: 'cancelFlow', params: { id: encodeRef(ref) } },
+      {
+        name: 'cancelFlow',
+        params: { id: encodeRef(ref) },
+        query: await cancelQuery(this.#api, options),
+      },
       options,
     );
   }

@@ -29,6 +29,7 @@ export {
   type PublishFlowOptions,
 } from './flows.ts';
 export { type BulkOptions, type BulkResult } from './bulk.ts';
+export type { CascadeCounts, Cascading } from '@rrmq/contract';
 export { type JobFilter } from './job-filter.ts';
 export {
   type CausesOptions,

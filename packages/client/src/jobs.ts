@@ -7,10 +7,9 @@ import {
 import { type BulkOptions, type BulkResult, runBulk } from './bulk.ts';
 import type { ApiCaller } from './calls/api-caller.ts';
 import { requestWith } from './calls/feature-support.ts';
-import { invalidCall } from './error.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
 import { type StoredMessage, storedMessage } from './messages/stored-message.ts';
-import type { OptionRules } from './option-check.ts';
+import { checkSelection, checkStrictly } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
 import { type TopicTarget, topicName } from './topic-definition.ts';
@@ -59,7 +58,7 @@ export class JobsClient {
 
   /** Yields jobs and flows as they are found, starting with exact matches. `timeoutMs` applies to each page. */
   async *search(options: SearchOptions = {}): AsyncGenerator<SearchResult, void, undefined> {
-    refuseUnknown('jobs.search()', options, OPTIONS.searchJobs);
+    checkStrictly('jobs.search()', options, OPTIONS.searchJobs);
     const { state, only, exact } = options;
     const filters = { ...buildQuery(options), state, only, exact: exact?.toString() };
     let limit = PAGE_LIMIT_DEFAULT;
@@ -79,7 +78,7 @@ export class JobsClient {
 
   /** Groups the dead letters that failed by themselves, and counts the jobs that they block. */
   async causes(options: CausesOptions = {}): Promise<RootCauses> {
-    refuseUnknown('jobs.causes()', options, OPTIONS.causes);
+    checkStrictly('jobs.causes()', options, OPTIONS.causes);
     return requestWith(
       this.#api,
       FILTERS,
@@ -90,14 +89,14 @@ export class JobsClient {
 
   /** Retries each matching dead letter once. The operation continues through a leader change. */
   async redrive(options: RedriveJobsOptions = {}): Promise<BulkResult> {
-    refuseUnknown('jobs.redrive()', options, OPTIONS.redriveJobs);
+    checkSelection('jobs.redrive()', options, OPTIONS.redriveJobs);
     const target = options.to === undefined ? {} : { to: topicName(options.to) };
     return runBulk(this.#api, { action: 'redrive', state: 'dead', ...target }, options);
   }
 
   /** Permanently deletes the matching jobs. */
   async delete(options: DeleteJobsOptions): Promise<BulkResult> {
-    refuseUnknown('jobs.delete()', options, OPTIONS.deleteJobs);
+    checkSelection('jobs.delete()', options, OPTIONS.deleteJobs);
     return runBulk(this.#api, { action: 'delete', state: options.state }, options);
   }
 }
@@ -105,14 +104,4 @@ export class JobsClient {
 function buildQuery(options: CausesOptions): Record<string, string | undefined> {
   const { search, topic } = options;
   return { ...encodeFilter(options), search, in: options.in, topic: topicName(topic) };
-}
-
-/** Rejects every unknown option, because ignoring a misspelled filter would select too many jobs. */
-function refuseUnknown(method: string, options: unknown, { known }: OptionRules): void {
-  if (typeof options !== 'object' || options === null || Array.isArray(options))
-    throw invalidCall('invalid-parameter', `${method} expects an object with options.`);
-  const name = Object.keys(options).find((each) => known[each] !== true);
-  if (name === undefined) return;
-  const text = `${method} has no option ${JSON.stringify(name)}. Its options are ${Object.keys(known).join(', ')}.`;
-  throw invalidCall('invalid-parameter', text);
 }

@@ -1,7 +1,8 @@
 import { type V1BodyOf, type V1ReplyOf, headers } from '@rrmq/contract';
 import type { ApiCaller } from './calls/api-caller.ts';
+import { checkBody } from './calls/checked-body.ts';
 import { requestWith } from './calls/feature-support.ts';
-import { checkOptions } from './option-check.ts';
+import { checkOptions, checkStrictly } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
 import { randomUUID } from './platform/runtime.ts';
@@ -28,12 +29,14 @@ export class Moves {
   }
 
   /** Starts a task, which continues in the background. Rejects with `in-progress` if a task is already running. */
-  async start({ signal, timeoutMs, to, ...body }: MoveOptions = {}): Promise<MoveTask> {
+  async start(options: MoveOptions = {}): Promise<MoveTask> {
+    checkStrictly('moves.start()', options);
+    const { signal, timeoutMs, to, ...body } = options;
     const request = {
       name: 'startMove',
       params: this.#params,
       headers: { [headers.idempotencyKey]: randomUUID() },
-      body: to === undefined ? body : { ...body, to: topicName(to) },
+      body: checkBody('startMove', { ...body, to: topicName(to) }),
     } as const;
     return requestWith(this.#api, FEATURE, request, { signal, timeoutMs });
   }

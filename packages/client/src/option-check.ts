@@ -1,6 +1,6 @@
 /**
  * Detects options that the SDK does not know. An option is rejected if ignoring it would change what happens to a
- * message, as with BullMQ's `delay`. Any other unknown option causes one warning.
+ * message, as with BullMQ's `delay`. Any other unknown option causes one warning, except in a destructive call.
  */
 import { invalidCall } from './error.ts';
 import { emitWarning } from './platform/runtime.ts';
@@ -75,12 +75,75 @@ export function checkOptions(method: string, options: object, rules: OptionRules
   }
 }
 
-function checkUnknown(method: string, options: object, name: string, rules: OptionRules): void {
+/** The type of each option that could widen a destructive call, or turn a dry run into a real one. */
+const TYPES: Readonly<Record<string, readonly string[]>> = {
+  dryRun: ['boolean'],
+  freeDedupId: ['boolean'],
+  topic: ['string', 'object'],
+  search: ['string'],
+  ids: ['array'],
+  ifMatch: ['string', 'object'],
+  onProgress: ['function'],
+};
+
+/** The options that narrow a destructive call. */
+const FILTER_NAMES =
+  'topic ids state olderThanMs search since until reason cause key attribute'.split(' ');
+
+/** Works like `typeof`, but tells plain objects from `null`, arrays, promises and other built-in objects. */
+const describeType = (value: unknown): string =>
+  typeof value === 'object'
+    ? Object.prototype.toString.call(value).slice(8, -1).toLowerCase()
+    : typeof value;
+
+/** @throws {RrmqError} `invalid-parameter` if an option is set to a value of another type. */
+export function checkType(name: string, value: unknown): void {
+  const [types, actual] = [TYPES[name], describeType(value)];
+  if (value === undefined || types === undefined || types.includes(actual)) return;
+  throw invalidCall(
+    'invalid-parameter',
+    `The option "${name}" must be of type ${types.join(' or ')}, not ${actual}. Nothing was changed.`,
+  );
+}
+
+/**
+ * Rejects every unknown option and every wrong type, because ignoring one could select too many jobs. Without `rules`,
+ * the caller must pass the options to `checkBody`.
+ * @throws {RrmqError} `invalid-parameter`
+ */
+export function checkStrictly(method: string, options: object, rules?: OptionRules): void {
+  if (describeType(options) !== 'object')
+    throw invalidCall('invalid-parameter', `${method} expects an object with options.`);
+  if (rules === undefined) return;
+  for (const name in options) {
+    if (rules.known[name] === true) checkType(name, Reflect.get(options, name));
+    else checkUnknown(method, options, name, { ...rules, isStrict: true });
+  }
+}
+
+/** Checks the options of a call that deletes or redrives, and warns of each filter that is present but `undefined`. */
+export function checkSelection(method: string, options: object, rules?: OptionRules): void {
+  checkStrictly(method, options, rules);
+  for (const name of FILTER_NAMES) {
+    if (!(name in options) || Reflect.get(options, name) !== undefined) continue;
+    const problem = `The filter "${name}" of ${method} is undefined, so it does not limit the selection.`;
+    warnOnce(problem, `${problem} Omit the filter if you intend this.`, 'RRMQ_UNDEFINED_FILTER');
+  }
+}
+
+function checkUnknown(
+  method: string,
+  options: object,
+  name: string,
+  { isStrict = false, ...rules }: OptionRules & { readonly isStrict?: boolean },
+): void {
   const value: unknown = Reflect.get(options, name);
   // A delivery or a peeked message can be published again as it is, although it has more fields.
-  if (value === undefined || ('sequence' in options && 'publishedAt' in options)) return;
+  if (!isStrict && 'sequence' in options && 'publishedAt' in options) return;
+  // A misspelled filter is a mistake even while it has no value.
+  if (value === undefined && !(isStrict && rules.known['search'])) return;
   const problem = `${method} has no option ${JSON.stringify(name)}.`;
-  if (warned.has(problem)) return;
+  if (!isStrict && warned.has(problem)) return;
   const resembles = (names: string): boolean =>
     names.split(/\s+/).some((other) => isSimilar(stemOf(name), stemOf(other)));
   const known = Object.keys(rules.known).filter((each) => each !== rules.neverSuggested);
@@ -96,13 +159,18 @@ function checkUnknown(method: string, options: object, name: string, rules: Opti
     throw invalidCall('invalid-parameter', `${problem} ${advice}`);
   }
   const suggestion = meant === undefined ? '' : ` Did you mean "${meant}"?`;
+  if (isStrict)
+    throw invalidCall(
+      'invalid-parameter',
+      `${problem} Its options are ${known.join(', ')}.${suggestion}`,
+    );
   warnOnce(problem, `${problem} The option is ignored.${suggestion}`);
 }
 
-function warnOnce(problem: string, text: string): void {
+function warnOnce(problem: string, text: string, code = 'RRMQ_UNKNOWN_OPTION'): void {
   if (warned.has(problem) || warned.size >= WARNINGS_MAX) return;
   warned.add(problem);
-  emitWarning(text, 'RRMQ_UNKNOWN_OPTION');
+  emitWarning(text, code);
 }
 
 /** Removes case, separators and a time unit, so that `delay`, `delayMs` and `DELAY_SECONDS` are equal. */

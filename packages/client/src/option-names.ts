@@ -180,7 +180,7 @@ export const OPTIONS = {
   },
   listFlows: { known: { ...CALL, state: true, key: true } },
   waitForSignal: { known: { timeoutMs: true, schema: true } },
-  cancel: { known: { ...CALL, freeDedupId: true }, unsupported: [NO_DRY_RUN] },
+  cancel: { known: { ...CALL, dryRun: true, freeDedupId: true } },
   replay: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
   observe: { known: { ...CALL, topic: true } },
   ack: { known: { result: true, publish: true } },

@@ -17,7 +17,7 @@ import {
   timeOf,
   withoutUndefined,
 } from './messages/message-codec.ts';
-import { checkOptions } from './option-check.ts';
+import { checkOptions, checkStrictly } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
 import { randomUUID } from './platform/runtime.ts';
@@ -167,7 +167,7 @@ export class SchedulesClient {
    * does not exist.
    */
   async delete(name: string, options: IfMatchOptions = {}): Promise<void> {
-    checkOptions('schedules.delete()', options, OPTIONS.conditionalWrite);
+    checkStrictly('schedules.delete()', options, OPTIONS.conditionalWrite);
     try {
       await this.#change('deleteSchedule', name, options);
     } catch (error) {

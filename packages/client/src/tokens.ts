@@ -7,7 +7,7 @@ import type {
 import type { ApiCaller } from './calls/api-caller.ts';
 import { parseRequest } from './calls/api-schemas.ts';
 import { failedAfterRetry, invalidCall } from './error.ts';
-import { checkOptions } from './option-check.ts';
+import { checkOptions, checkStrictly } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
 
@@ -73,7 +73,7 @@ export class TokensClient {
    * token does not exist.
    */
   async delete(id: string, options: CallOptions = {}): Promise<void> {
-    checkOptions('tokens.delete()', options, OPTIONS.write);
+    checkStrictly('tokens.delete()', options, OPTIONS.write);
     const request = { name: 'deleteToken', params: { id } } as const;
     try {
       await this.#api.request(request, options);

@@ -4,7 +4,10 @@ import {
   type PeekedBody,
   type V1ReplyOf,
   headers,
+  type Cascading,
+  sumCascades,
 } from '@rrmq/contract';
+import { runBulk } from './bulk.ts';
 import {
   explainOutdated,
   stateRequirement,
@@ -42,7 +45,7 @@ import {
 import { encodePayload } from './messages/json-value.ts';
 import { type StoredMessage, storedMessage } from './messages/stored-message.ts';
 import { Moves } from './moves.ts';
-import { checkOptions } from './option-check.ts';
+import { checkOptions, checkStrictly } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
 import { randomUUID } from './platform/runtime.ts';
@@ -67,7 +70,7 @@ import {
   type TopicTarget,
   topicName,
 } from './topic-definition.ts';
-import { DIAGNOSES, type Diagnosis, type DryRunOptions, dryRunQuery } from './topics.ts';
+import { DIAGNOSES, type Diagnosis, type DryRunOptions, cancelQuery } from './topics.ts';
 
 /** The client internals shared by all topic handles. */
 export interface TopicParts extends Omit<ConsumerParts, 'topic'> {
@@ -106,7 +109,7 @@ export interface MessageChange<Body = unknown> extends Omit<
   readonly ttlMs?: number | null | undefined;
 }
 
-export interface CancelOptions extends CallOptions {
+export interface CancelOptions extends DryRunOptions {
   /** Lets the message's `dedupId` be published again immediately. Default: `false`. */
   readonly freeDedupId?: boolean | undefined;
 }
@@ -426,8 +429,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    * Deletes a message that has not completed. Rejects with `unknown-message` if there is no such message. If a consumer
    * holds the message, the consumer's next attempt to extend or settle the lease fails with `cancelled`.
    */
-  async cancel(ref: JobRef, options: CancelOptions = {}): Promise<void> {
-    checkOptions('cancel()', options, OPTIONS.cancel);
+  async cancel(ref: JobRef, options: CancelOptions = {}): Promise<V1ReplyOf<'cancelMessage'>> {
+    checkStrictly('cancel()', options, OPTIONS.cancel);
     const frees = options.freeDedupId === true;
     // Earlier releases would ignore the parameter and cancel the message anyway.
     if (frees)
@@ -435,35 +438,34 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     const request = {
       name: 'cancelMessage',
       params: { topic: this.name, id: encodeRef(ref) },
-      query: frees ? { freeDedupId: 'true' } : {},
+      query: {
+        ...(await cancelQuery(this.#parts.api, options)),
+        ...(frees && { freeDedupId: 'true' }),
+      },
       headers: { [headers.idempotencyKey]: randomUUID() },
     } as const;
-    await requestWith(this.#parts.api, undefined, request, options);
+    return requestWith(this.#parts.api, undefined, request, options);
   }
 
   /**
    * Deletes all messages in the topic that have the given key, including dead letters. The leader scans the topic in
-   * steps, and `timeoutMs` applies to each step. If a step's response is lost, the returned count omits the messages
-   * deleted in that step.
+   * steps, and `timeoutMs` applies to each step.
    */
-  async cancelKey(key: string, options: DryRunOptions = {}): Promise<{ cancelled: number }> {
-    checkOptions('cancelKey()', options, OPTIONS.dryRun);
-    const which = { action: 'delete', state: 'all', search: key, in: 'key' } as const;
-    const request = {
-      name: 'changeMessages',
-      params: { topic: this.name },
-      query: dryRunQuery(options),
+  async cancelKey(
+    key: string,
+    options: DryRunOptions = {},
+  ): Promise<{ cancelled: number } & Cascading> {
+    checkStrictly('cancelKey()', options, OPTIONS.dryRun);
+    const { dryRun, signal, timeoutMs } = options;
+    const selection = {
+      topic: this.name,
+      search: key,
+      in: 'key',
+      dryRun,
+      signal,
+      timeoutMs,
     } as const;
-    let cancelled = 0;
-    for (let cursor: string | null | undefined; cursor !== null;) {
-      const body = cursor === undefined ? which : { ...which, cursor };
-      const step: V1ReplyOf<'changeMessages'> = await this.#parts.api.request(
-        { ...request, body },
-        options,
-      );
-      cancelled += options.dryRun === true ? step.matched : step.changed;
-      cursor = step.nextCursor;
-    }
-    return { cancelled };
+    const result = await runBulk(this.#parts.api, { action: 'delete', state: 'all' }, selection);
+    return { cancelled: result.changed, ...sumCascades([result]) };
   }
 }

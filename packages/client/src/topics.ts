@@ -1,4 +1,5 @@
 import {
+  type Cascading,
   type PutTopicBody,
   type SubscribeBody,
   type SubscriptionBody,
@@ -9,15 +10,18 @@ import {
   type V1ReplyOf,
   fieldAt,
   headers,
+  sumCascades,
 } from '@rrmq/contract';
 import { FEATURES, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
 import type { ApiCaller, V1Request } from './calls/api-caller.ts';
+import { checkBody } from './calls/checked-body.ts';
 import { settingFeatures, topicNameProblem } from './calls/api-schemas.ts';
 import {
   type Requirement,
   explainOutdated,
   stateRequirement,
   requestWith,
+  requireFeature,
 } from './calls/feature-support.ts';
 import {
   type IfMatchOptions,
@@ -26,7 +30,7 @@ import {
 } from './calls/preconditions.ts';
 import { invalidCall, invalidTopicName, RrmqError, failedAfterRetry } from './error.ts';
 import { forgetRetention } from './job-results.ts';
-import { checkOptions } from './option-check.ts';
+import { checkOptions, checkSelection, checkStrictly, checkType } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import type { CallOptions } from './options.ts';
 import { randomUUID } from './platform/runtime.ts';
@@ -255,13 +259,13 @@ export class TopicsClient {
   async delete(
     topic: TopicTarget,
     options: ChangeTopicOptions = {},
-  ): Promise<{ messages: number }> {
-    checkOptions('topics.delete()', options, OPTIONS.changeTopic);
+  ): Promise<{ messages: number } & Cascading> {
+    checkStrictly('topics.delete()', options, OPTIONS.changeTopic);
     forgetRetention(this.#api, topicName(topic));
     const request = { name: 'deleteTopic', ...changeRequest(topic, options) } as const;
     try {
       const body = await this.#api.request(request, options);
-      return { messages: body.messages };
+      return { messages: body.messages, ...sumCascades([body]) };
     } catch (error) {
       // An earlier attempt may have succeeded even though no response arrived.
       if (!failedAfterRetry(error, 'unknown-topic')) throw error;
@@ -285,22 +289,22 @@ export class TopicsClient {
    * Deletes the messages that are currently in a topic, optionally filtered by `state` and `olderThanMs`. If the purge
    * outlasts the timeout, the result has `goesOn: true` and the purge continues in the background.
    */
-  async purge(
-    topic: TopicTarget,
-    { signal, timeoutMs, dryRun, ...which }: PurgeOptions = {},
-  ): Promise<V1ReplyOf<'purgeTopic'>> {
+  async purge(topic: TopicTarget, options: PurgeOptions = {}): Promise<V1ReplyOf<'purgeTopic'>> {
+    checkSelection('topics.purge()', options);
+    const { signal, timeoutMs, dryRun, ...which } = options;
     const request = {
       name: 'purgeTopic',
       params: { topic: topicName(topic) },
       query: dryRunQuery({ dryRun }),
       headers: { [headers.idempotencyKey]: randomUUID() },
-      body: which,
+      body: checkBody('purgeTopic', which),
     } as const;
     return this.#api.pending.run({ signal, timeoutMs }, async (scope) => {
       for (let last: V1ReplyOf<'purgeTopic'> | undefined; ;) {
         const sentMs = performance.now();
         try {
-          last = (await this.#api.call(request, scope)).body;
+          // Only the request that starts the purge can count its cascade.
+          last = { ...last, ...(await this.#api.call(request, scope)).body };
         } catch (error) {
           const feature = stateRequirement(which.state);
           if (last === undefined && feature !== undefined)
@@ -357,7 +361,7 @@ export class TopicsClient {
     source: TopicTarget,
     options: IfMatchOptions = {},
   ): Promise<void> {
-    checkOptions('topics.unsubscribe()', options, OPTIONS.conditionalWrite);
+    checkStrictly('topics.unsubscribe()', options, OPTIONS.conditionalWrite);
     const params = subscriptionParams(topic, source);
     const conditions = await preconditionHeaders(this.#api, options);
     try {
@@ -460,7 +464,18 @@ function serializeDefinition(definition: SubscribeBody | Subscription): string {
 export function dryRunQuery({ dryRun }: Pick<DryRunOptions, 'dryRun'>): {
   readonly dryRun?: 'true';
 } {
+  checkType('dryRun', dryRun);
   return dryRun === true ? { dryRun: 'true' } : {};
+}
+
+/** Works like `dryRunQuery` for a cancellation. An earlier release could ignore the parameter and cancel anyway. */
+export async function cancelQuery(
+  api: ApiCaller,
+  options: DryRunOptions,
+): Promise<{ readonly dryRun?: 'true' }> {
+  if (options.dryRun === true)
+    await requireFeature(api, ['cancelPreviews', 'the dry run of a cancellation'], options);
+  return dryRunQuery(options);
 }
 
 /** Returns the parts that all conditional changes of a topic share. */

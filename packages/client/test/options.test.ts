@@ -67,7 +67,10 @@ const DANGEROUS: [keyof typeof calls, object, string][] = [
   ['consume', { limiter: { max: 1 } }, 'the setting rate'],
   ['a loop', { autoAck: true }, 'must settle each delivery'],
   ['change', { delayMs: 5 }, 'second argument'],
-  ['cancel', { dryRun: true }, 'does not support a dry run'],
+  ['cancelKey', { state: 'dead' }, 'Its options are signal, timeoutMs, dryRun.'],
+  ['cancel', { freeDedupId: 'true' }, 'must be of type boolean'],
+  ['topics.update', { dryRun: 'true' }, 'must be of type boolean'],
+  ['schedules.put', { dryRun: 1 }, 'must be of type boolean'],
   ['cancelKey', { dry_run: true }, 'Did you mean "dryRun"?'],
   ['topics.create', { ttlMs: 5 }, 'second argument'],
   ['topics.update', { etag: '1-1' }, 'Did you mean "ifMatch"?'],
@@ -84,6 +87,62 @@ function spyOnWarnings(): () => unknown[] {
 }
 
 afterEach(() => void jest.restoreAllMocks());
+
+const DESTRUCTIVE: Record<string, Call> = {
+  cancel: calls.cancel,
+  cancelKey: calls.cancelKey,
+  'topics.delete': calls['topics.delete'],
+  'schedules.delete': calls['schedules.delete'],
+  'topics.purge': (client, options) => client.topics.purge('t', options),
+  'topics.unsubscribe': (client, options) => client.topics.unsubscribe('t', 'u', options),
+  'flows.cancel': (client, options) => client.flows.cancel('flow-1', options),
+  'jobs.delete': (client, options) => client.jobs.delete(options as sdk.DeleteJobsOptions),
+  'jobs.redrive': (client, options) => client.jobs.redrive(options),
+  'deadLetters.redrive': (client, options) => client.topic('t').deadLetters.redrive(options),
+  'moves.start': (client, options) => client.topic('t').moves.start(options),
+};
+
+describe('a destructive call', () => {
+  it.each(Object.entries(DESTRUCTIVE))(
+    'sends nothing if %s gets a wrong name or type',
+    async (name, call) => {
+      const onRequest = jest.fn();
+      const client = fixture().connect({ onRequest });
+      const required = name === 'jobs.delete' && { state: 'dead' };
+      const fields = [
+        { dryRun: 'true' },
+        { dryRun: null },
+        { colour: 'red' },
+        { state: null },
+        { topic: null },
+        { key: '' },
+        { ids: '1-1' },
+        { ids: [] },
+        { search: () => 'a' },
+      ];
+      const others: unknown[] = [true, 'dead', null, ['1-1'], Promise.resolve({ dryRun: true })];
+      for (const options of [...fields.map((each) => ({ ...required, ...each })), ...others]) {
+        const { code } = await errorOf(call(client, options as object) as Promise<unknown>);
+        expect([options, code]).toEqual([options, expect.stringMatching(/^invalid-/)]);
+      }
+      expect(onRequest).not.toHaveBeenCalled();
+    },
+  );
+
+  it('warns of a filter that is undefined, and proceeds', async () => {
+    const warnings = spyOnWarnings();
+    const options = {
+      topic: 't',
+      state: 'all',
+      key: undefined,
+      signal: AbortSignal.abort(),
+    } as const;
+    expect(await errorOf(fixture().connect().jobs.delete(options))).toMatchObject({
+      code: 'aborted',
+    });
+    expect(warnings()).toEqual([expect.stringContaining('"key" of jobs.delete() is undefined')]);
+  });
+});
 
 describe('an unknown option', () => {
   it.each(DANGEROUS)('is rejected by %s if it is %j', async (name, options, advice) => {

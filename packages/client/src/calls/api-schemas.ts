@@ -50,10 +50,15 @@ export const parseProblem = (json: unknown): Problem | undefined =>
   problemSchema.safeParse(json).data;
 
 /** Validates a request body before it is sent. */
-export function parseRequest<Name extends 'addMember' | 'createToken'>(
-  name: Name,
-  body: unknown,
-): ParsedBody<V1BodyOf<Name>> {
+export function parseRequest<
+  Name extends
+    | 'addMember'
+    | 'createToken'
+    | 'changeMessages'
+    | 'purgeTopic'
+    | 'redrive'
+    | 'startMove',
+>(name: Name, body: unknown): ParsedBody<V1BodyOf<Name>> {
   return parseBody(v1Endpoints[name].body, body) as ParsedBody<V1BodyOf<Name>>;
 }
 

@@ -51,10 +51,15 @@ export const isProblemCode = (code: string): code is ProblemCode =>
 export const parseProblem = (json: unknown): Problem | undefined =>
   withFields(json, API_SUMMARY.problemFields) as Problem | undefined;
 
-export function parseRequest<Name extends 'addMember' | 'createToken'>(
-  _name: Name,
-  body: unknown,
-): ParsedBody<V1BodyOf<Name>> {
+export function parseRequest<
+  Name extends
+    | 'addMember'
+    | 'createToken'
+    | 'changeMessages'
+    | 'purgeTopic'
+    | 'redrive'
+    | 'startMove',
+>(_name: Name, body: unknown): ParsedBody<V1BodyOf<Name>> {
   return { ok: true, value: body as V1BodyOf<Name> };
 }
 
