@@ -8,6 +8,7 @@ import { field, numeric } from '../terminal/drawing.ts';
 import { Progress, countingTo } from '../terminal/progress.ts';
 import { capitalize, onOneLine, warn } from '../terminal/text.ts';
 import { formatQuantity } from '../units.ts';
+import { reportChange, withCascade } from './cascades.ts';
 
 interface BulkCommand {
   readonly verb: 'move' | 'purge';
@@ -34,16 +35,19 @@ export async function runBulkCommand(session: Session, command: BulkCommand): Pr
     ]);
   }
   const hasWork = !isDryRun && preview.changed > 0;
-  if (hasWork) await command.confirm?.(`${capitalize(verb)} ${describe(preview.changed)}?`);
+  if (hasWork)
+    await command.confirm?.(
+      withCascade(`${capitalize(verb)} ${describe(preview.changed)}?`, preview),
+    );
   const result = hasWork ? await execute(session, command, preview) : preview;
-  const { changed, matched, blocked, topics } = result;
+  const { changed, matched, blocked, stranded, topics } = result;
   const done = `${verb}d`;
-  if (output.isInteractive)
-    await output.note(`${isDryRun ? `Would ${verb}` : capitalize(done)} ${describe(changed)}.`);
-  else {
-    const record = { ...command.fields, [done]: changed, matched, blocked, topics };
-    await output.record(record, [{ title: done, text: () => String(changed) }]);
-  }
+  await reportChange(session, result, {
+    isDryRun,
+    text: `${isDryRun ? `Would ${verb}` : capitalize(done)} ${describe(changed)}.`,
+    record: { ...command.fields, [done]: changed, matched, blocked, stranded, topics },
+    columns: [done],
+  });
   return result;
 }
 
@@ -73,12 +77,17 @@ async function execute(
 /** Explains the dead letters that a redrive skipped. A real redrive fails if a topic did not accept some of them. */
 export function reportSkipped(
   { io }: Session,
-  { blocked, topics }: BulkResult,
+  { blocked, stranded = 0, topics }: BulkResult,
   { to, dryRun }: { readonly to?: string; readonly dryRun?: boolean },
 ): void {
-  if (blocked > 0)
+  if (blocked > stranded)
     io.stderr.write(
-      `${formatQuantity(blocked, 'blocked job')} will continue once the jobs that failed first have completed.\n`,
+      `${formatQuantity(blocked - stranded, 'blocked job')} will continue once the jobs that failed first have completed.\n`,
+    );
+  if (stranded > 0)
+    warn(
+      io,
+      `${formatQuantity(stranded, 'blocked job')} will stay dead, because this command does not redrive the steps that must complete first. Run \`rrmq dead causes\` to find those steps.`,
     );
   const refusing = topics.filter((row) => row.matched > row.changed + row.blocked);
   const problems = refusing.map((row) => {

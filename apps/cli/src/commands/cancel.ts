@@ -1,12 +1,13 @@
 import { RrmqError } from '@rrmq/client';
+import { type Cascading, sumCascades } from '@rrmq/contract';
 import { Option } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import type { Session } from '../session.ts';
-import { field } from '../terminal/drawing.ts';
 import { formatQuantity } from '../units.ts';
 import { type DestroyOptions, confirm } from './purge.ts';
 import { ID_HELP, topicArgument } from '../hints.ts';
+import { reportChange, withCascade } from './cascades.ts';
 
 interface CancelOptions extends DestroyOptions {
   readonly key?: string;
@@ -25,7 +26,7 @@ export function addCancelCommand(program: RrmqCommand): void {
       ).conflicts('key'),
     )
     .option('--yes', 'Skip the confirmation prompt for --key')
-    .option('--dry-run', 'Count the messages that --key would cancel, without canceling them')
+    .option('--dry-run', 'Count the messages and their child jobs without canceling them')
     .details(`
 If a message is leased, the consumer is notified on its next attempt to extend
 the lease or settle the message. \`rrmq work\` then sends SIGTERM to the handler.
@@ -44,20 +45,23 @@ Examples:
           'Pass either message IDs or --key, but not both.',
           `Run \`rrmq peek ${topicArgument(topic)}\` to see message IDs and keys.`,
         );
-      if (key === undefined && dryRun)
+      // Separate previews would count a job twice if it is related to two of the messages.
+      if (new Set(ids).size > 1 && dryRun)
         throw usageFailure(
-          '--dry-run can only be used with --key.',
-          'Remove --dry-run to cancel messages by ID.',
+          '--dry-run can only be used with --key or with one ID.',
+          'Preview one ID at a time.',
         );
-      const { cancelled, missing } =
+      const { cancelled, missing, ...cascade } =
         key === undefined
           ? await cancelIds(session, topic, ids, options)
           : await cancelKey(session, topic, key, options);
-      const { output } = session;
       const what = `${formatQuantity(cancelled, 'message')}${key === undefined ? '' : ` with key "${key}"`} in "${topic}"`;
-      if (output.isInteractive)
-        await output.note(`${dryRun ? 'Would cancel' : 'Canceled'} ${what}.`);
-      else await output.record({ topic, cancelled }, [field('cancelled')]);
+      await reportChange(session, cascade, {
+        isDryRun: dryRun,
+        text: `${dryRun ? 'Would cancel' : 'Canceled'} ${what}.`,
+        record: { topic, cancelled },
+        columns: ['cancelled'],
+      });
       if (missing.length === 0) return;
       // Released versions exit with 1 here instead of 3, and scripts may depend on that code.
       throw new Failure(
@@ -72,19 +76,20 @@ async function cancelIds(
   { client, call }: Session,
   topic: string,
   ids: readonly string[],
-  { freeDedupId }: CancelOptions,
+  { freeDedupId, dryRun }: CancelOptions,
 ) {
   const unique = new Set(ids);
   const missing: string[] = [];
+  const results: Cascading[] = [];
   for (const id of unique) {
     try {
-      await client.topic(topic).cancel(id, { ...call, freeDedupId });
+      results.push(await client.topic(topic).cancel(id, { ...call, freeDedupId, dryRun }));
     } catch (error) {
       if (!(error instanceof RrmqError) || error.code !== 'unknown-message') throw error;
       missing.push(id);
     }
   }
-  return { cancelled: unique.size - missing.length, missing };
+  return { cancelled: results.length, missing, ...sumCascades(results) };
 }
 
 async function cancelKey(
@@ -96,10 +101,9 @@ async function cancelKey(
   const cancel = (isDryRun: boolean) =>
     client.topic(topic).cancelKey(key, { ...call, dryRun: isDryRun });
   if (!dryRun && !yes) {
-    await confirm(
-      io,
-      `Cancel ${formatQuantity((await cancel(true)).cancelled, 'message')} with key "${key}" in "${topic}"?`,
-    );
+    const preview = await cancel(true);
+    const what = `${formatQuantity(preview.cancelled, 'message')} with key "${key}" in "${topic}"`;
+    await confirm(io, withCascade(`Cancel ${what}?`, preview));
   }
   return { ...(await cancel(dryRun === true)), missing: [] };
 }

@@ -1,18 +1,18 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline/promises';
 import type { JobFilter, TopicInfo } from '@rrmq/client';
-import { allMessageStates } from '@rrmq/contract';
+import { type Cascading, allMessageStates } from '@rrmq/contract';
 import { type RrmqCommand, defined, isEmpty } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { type Io, pause } from '../io.ts';
 import { type MessageState, countIn, formatMessages } from '../message-content.ts';
 import type { Session } from '../session.ts';
-import { field } from '../terminal/drawing.ts';
 import { Progress, countingTo } from '../terminal/progress.ts';
 import { onOneLine } from '../terminal/text.ts';
 import { formatDuration, parseLongDuration } from '../units.ts';
 import { runBulkCommand } from './bulk.ts';
 import { type FilterOptions, addFilters, checkScope, resolveFilter } from './filters.ts';
+import { reportChange, withCascade } from './cascades.ts';
 
 export interface DestroyOptions {
   readonly yes?: true;
@@ -67,7 +67,7 @@ export async function purge(
   topic: string | undefined,
   options: PurgeOptions,
 ): Promise<void> {
-  const { io, client, output, call } = session;
+  const { io, client, call } = session;
   checkScope(topic, options);
   const matching = resolveFilter(io, options);
   if (topic === undefined || !isEmpty(matching))
@@ -83,11 +83,14 @@ export async function purge(
   const bound = state === 'completed' ? 'up to ' : 'more than ';
   const what = `${preview.goesOn ? bound : ''}${describe(preview.purged)}`;
   const scope = state === undefined ? ', including any dead letters' : '';
-  if (!dryRun && !yes) await confirm(io, `Purge ${what}${scope}?`);
-  const purged = dryRun ? preview.purged : await runPurge(session, topic, filter, preview.purged);
-  if (output.isInteractive)
-    return output.note(dryRun ? `Would purge ${what}${scope}.` : `Purged ${describe(purged)}.`);
-  return output.record({ topic, purged }, [field('purged')]);
+  if (!dryRun && !yes) await confirm(io, withCascade(`Purge ${what}${scope}?`, preview));
+  const result = dryRun ? preview : await runPurge(session, topic, filter, preview.purged);
+  return reportChange(session, result, {
+    isDryRun: dryRun,
+    text: dryRun ? `Would purge ${what}${scope}.` : `Purged ${describe(result.purged)}.`,
+    record: { topic, purged: result.purged },
+    columns: ['purged'],
+  });
 }
 
 async function purgeMatching(
@@ -106,7 +109,7 @@ async function purgeMatching(
     verb: 'purge',
     isDryRun: options.dryRun === true,
     fields: { topic },
-    run: (step) => session.client.jobs.delete({ ...step, ...filter, topic, state }),
+    run: (step) => session.client.jobs.delete({ ...step, ...filter, ...defined({ topic }), state }),
     describe: (count) =>
       `${formatMessages(count, state)} from ${topic === undefined ? 'all topics' : `"${topic}"`}`,
     confirm: options.yes ? undefined : (question) => confirm(session.io, question),
@@ -119,7 +122,12 @@ interface Filter {
 }
 
 /** Runs the purge and resolves to the number of deleted messages. */
-async function runPurge(session: Session, topic: string, filter: Filter, total: number) {
+async function runPurge(
+  session: Session,
+  topic: string,
+  filter: Filter,
+  total: number,
+): Promise<Cascading & { readonly purged: number }> {
   const { io, client, call } = session;
   // Completed messages have no purge counter, so this counts the acked messages that have left the history.
   const removed = (stats: TopicInfo['stats']): number =>
@@ -128,12 +136,13 @@ async function runPurge(session: Session, topic: string, filter: Filter, total: 
       : stats.discarded.purged;
   const before = removed((await client.topics.get(topic, call)).stats);
   using progress = new Progress(io, countingTo('discarded', total));
-  const { purged, goesOn } = await client.topics.purge(topic, { ...call, ...filter });
-  if (!goesOn) return purged;
+  const started = await client.topics.purge(topic, { ...call, ...filter });
+  if (!started.goesOn) return started;
+  const children = started.cascade?.find((row) => row.topic === topic)?.deleted ?? 0;
   for (;;) {
     const { stats, purge: running } = await client.topics.get(topic, call);
     progress.reach(removed(stats) - before);
-    if (running === undefined) return removed(stats) - before;
+    if (running === undefined) return { ...started, purged: removed(stats) - before - children };
     await pause(POLL_MS, io.stop);
   }
 }

@@ -1,4 +1,4 @@
-import type { JobFilter } from '@rrmq/client';
+import type { Cascading, JobFilter, TopicInfo } from '@rrmq/client';
 import { InvalidArgumentError } from 'commander';
 import { type RrmqCommand, defined, isEmpty } from '../command.ts';
 import { Failure, exitCodes, usageFailure } from '../failure.ts';
@@ -6,7 +6,6 @@ import { topicArgument } from '../hints.ts';
 import { pause } from '../io.ts';
 import { formatMessages } from '../message-content.ts';
 import type { Session } from '../session.ts';
-import { field } from '../terminal/drawing.ts';
 import { Progress, countingTo } from '../terminal/progress.ts';
 import { warn } from '../terminal/text.ts';
 import { parseInteger, parseRate } from '../units.ts';
@@ -20,6 +19,7 @@ import {
 } from './filters.ts';
 import { POLL_MS, confirm } from './purge.ts';
 import { moveByIds } from './redrive-ids.ts';
+import { reportChange } from './cascades.ts';
 
 interface RedriveOptions extends FilterOptions {
   readonly yes?: true;
@@ -50,9 +50,11 @@ export function addRedrive(dead: RrmqCommand): void {
     .option('--yes', 'Skip the confirmation prompt that --all-topics shows on a terminal')
     .option('--dry-run', 'Count the dead letters without moving them')
     .details(`
-The command waits until the redrive finishes. With filters or --all-topics, it
-previews the counts by topic, and Ctrl-C stops the redrive. Otherwise, the
-redrive continues in the cluster until you run \`rrmq dead cancel\`.
+The command waits until the redrive finishes. It also returns the jobs that the
+topic has moved to its dead-letter topic. With such jobs, with filters or with
+--all-topics, it previews the counts by topic, and Ctrl-C stops the redrive.
+Otherwise, the redrive continues in the cluster until you run
+\`rrmq dead cancel\`.
 
 An ID can be a job's original ID, or "dedup:" followed by its deduplication ID.
 If an ID is not a dead letter, the others are still moved, and the command exits
@@ -75,10 +77,12 @@ async function redrive(
 ): Promise<void> {
   checkScope(topic, options);
   const filter = resolveFilter(session.io, options);
-  if (topic !== undefined && isEmpty(filter))
-    return ids.length === 0
-      ? redriveOldest(session, topic, options)
-      : redriveIds(session, topic, [...new Set(ids)], options);
+  if (topic !== undefined && isEmpty(filter)) {
+    if (ids.length > 0) return redriveIds(session, topic, [...new Set(ids)], options);
+    const found = await session.client.topics.get(topic, session.call);
+    if (!(await hasParkedJobs(session, found, options)))
+      return redriveOldest(session, found, options);
+  }
   if (ids.length > 0)
     throw usageFailure('Filters cannot be combined with IDs.', 'Remove the filters or the IDs.');
   if (topic === undefined && options.to !== undefined)
@@ -89,6 +93,23 @@ async function redrive(
   return redriveMatching(session, topic, filter, options);
 }
 
+/** Returns whether a redrive selects jobs in a dead-letter topic, which a background task cannot move. */
+async function hasParkedJobs(
+  { client, call }: Session,
+  { name: topic, settings, stats }: TopicInfo,
+  { to }: RedriveOptions,
+): Promise<boolean> {
+  if (settings.deadLetterTo === undefined) return false;
+  const { matched } = await client.jobs.redrive({
+    ...call,
+    topic,
+    to,
+    max: stats.dead + 1,
+    dryRun: true,
+  });
+  return matched > stats.dead;
+}
+
 async function redriveMatching(
   session: Session,
   topic: string | undefined,
@@ -97,7 +118,13 @@ async function redriveMatching(
 ): Promise<void> {
   const { io, client, output } = session;
   const { to, max, rate, yes, dryRun = false } = options;
-  const selection = { ...filter, topic, to, max, ratePerSecond: rate && Math.floor(rate) };
+  const selection = {
+    ...filter,
+    ...defined({ topic }),
+    to,
+    max,
+    ratePerSecond: rate && Math.floor(rate),
+  };
   // A redrive deletes nothing, so scripts need no --yes.
   const asks =
     topic === undefined &&
@@ -114,6 +141,7 @@ async function redriveMatching(
     confirm: asks ? (question) => confirm(io, question) : undefined,
   });
   reportSkipped(session, result, options);
+  if (!dryRun && result.changed === 0 && result.stranded !== undefined) throw onlyBlocked();
 }
 
 const PER_SECOND_MAX = 1_000_000;
@@ -131,15 +159,23 @@ function describeMove(count: number, topic: string | undefined, to = topic): str
   return `${formatMessages(count, 'dead')} ${where}`;
 }
 
-function report({ output }: Session, topic: string, moved: number, options: RedriveOptions) {
-  const { to = topic, dryRun = false } = options;
-  if (!output.isInteractive) return output.record({ topic, to, moved }, [field('moved')]);
-  return output.note(`${dryRun ? 'Would move' : 'Moved'} ${describeMove(moved, topic, to)}.`);
+function report(
+  session: Session,
+  topic: string,
+  result: Cascading & { readonly moved: number },
+  { to = topic, dryRun }: RedriveOptions,
+): Promise<void> {
+  return reportChange(session, result, {
+    isDryRun: dryRun,
+    text: `${dryRun ? 'Would move' : 'Moved'} ${describeMove(result.moved, topic, to)}.`,
+    record: { topic, to, moved: result.moved },
+    columns: ['moved'],
+  });
 }
 
 async function redriveOldest(
   session: Session,
-  topic: string,
+  { name: topic, stats: before }: TopicInfo,
   options: RedriveOptions,
 ): Promise<void> {
   const { io, client, output, call } = session;
@@ -147,7 +183,6 @@ async function redriveOldest(
   const ratePerSecond = rate && Math.floor(rate);
   if (ratePerSecond !== rate)
     warn(io, `A redrive moves a whole number per second, so --rate becomes ${ratePerSecond}/s.`);
-  const before = (await client.topics.get(topic, call)).stats.redriven;
   const request = { ...call, ...defined({ max, to, ratePerSecond }), dryRun };
   const { deadLetters } = client.topic(topic);
   if (output.isInteractive || dryRun) {
@@ -158,14 +193,19 @@ async function redriveOldest(
         io,
         `Topic "${to ?? topic}" is paused or full, so ${formatMessages(preview.remaining, 'dead')} must wait.`,
       );
-    if (dryRun) return report(session, topic, count, options);
+    if (dryRun) return report(session, topic, { ...preview, moved: count }, options);
     await output.note(`Moving ${describeMove(count, topic, to)}.`);
   }
-  const { moved, remaining } = await deadLetters.redrive(request);
-  const total = moved + remaining;
-  if (remaining === 0) return report(session, topic, total, options);
-  const { redriven } = await untilMoved(session, topic, total);
-  return report(session, topic, redriven - before, options);
+  const started = await deadLetters.redrive(request);
+  if (started.remaining === 0) return report(session, topic, started, options);
+  const { redriven } = await untilMoved(session, topic, started.moved + started.remaining);
+  const children = started.cascade?.find((row) => row.topic === topic)?.redriven ?? 0;
+  return report(
+    session,
+    topic,
+    { ...started, moved: redriven - before.redriven - children },
+    options,
+  );
 }
 
 /** Shows progress until the redrive finishes, then resolves to the topic's statistics. */
@@ -192,7 +232,7 @@ async function redriveIds(
     throw new Failure('--max and --rate cannot be combined with IDs.', hint);
   }
   const { unknown, ...result } = await moveByIds(session, topic, { ids, to, dryRun });
-  await report(session, topic, result.changed, options);
+  await report(session, topic, { ...result, moved: result.changed }, options);
   if (unknown.length > 0) {
     throw new Failure(
       `Topic "${topic}" has no dead letter with ID ${unknown.join(' or ')}.`,
@@ -202,8 +242,11 @@ async function redriveIds(
   }
   reportSkipped(session, result, options);
   if (result.blocked === 0 || result.changed > 0 || dryRun) return;
-  throw new Failure(
+  throw onlyBlocked();
+}
+
+const onlyBlocked = (): Failure =>
+  new Failure(
     'Nothing was moved, because these steps depend on a step that has not completed.',
     'Run `rrmq dead causes` to find the step to redrive.',
   );
-}

@@ -3,11 +3,11 @@ import type { RrmqCommand } from '../command.ts';
 import { tryWrite } from '../io.ts';
 import { formatContents } from '../message-content.ts';
 import type { Session } from '../session.ts';
-import { field } from '../terminal/drawing.ts';
 import { onOneLine } from '../terminal/text.ts';
 import { formatQuantity } from '../units.ts';
 import { type DestroyOptions, confirm } from './purge.ts';
 import { subscriptionsOf } from './subscriptions.ts';
+import { reportChange, withCascade } from './cascades.ts';
 
 /** Adds `rrmq topic delete`. */
 export function addDelete(topic: RrmqCommand): void {
@@ -31,7 +31,7 @@ Examples:
 }
 
 async function deleteOne(session: Session, name: string, options: DestroyOptions): Promise<void> {
-  const { io, client, output, call } = session;
+  const { io, client, call } = session;
   const { yes, dryRun } = options;
   const found = await client.topics.get(name, call);
   const preview = await client.topics.delete(name, { ...call, ifMatch: found, dryRun: true });
@@ -40,15 +40,17 @@ async function deleteOne(session: Session, name: string, options: DestroyOptions
     await tryWrite(io.stderr, `${onOneLine(line)}\n`);
   const what = (count: number): string =>
     `topic "${name}" and its ${formatContents(count, found.stats.completed)}`;
-  if (!dryRun && !yes) await confirm(io, `Delete ${what(preview.messages)}?`);
+  if (!dryRun && !yes) await confirm(io, withCascade(`Delete ${what(preview.messages)}?`, preview));
   // `ifMatch` makes the delete fail if the topic has been recreated or reconfigured since the request above.
   const deleted = dryRun ? preview : await client.topics.delete(name, { ...call, ifMatch: found });
   // The message count is `NaN` if the first response was lost and the request was retried.
-  const messages = Number.isNaN(deleted.messages) ? preview.messages : deleted.messages;
-  if (output.isInteractive)
-    return output.note(`${dryRun ? 'Would delete' : 'Deleted'} ${what(messages)}.`);
-  const record = { topic: name, messages, ...dependents };
-  return output.record(record, [field('topic'), field('messages')]);
+  const result = Number.isNaN(deleted.messages) ? preview : deleted;
+  return reportChange(session, result, {
+    isDryRun: dryRun,
+    text: `${dryRun ? 'Would delete' : 'Deleted'} ${what(result.messages)}.`,
+    record: { topic: name, messages: result.messages, ...dependents },
+    columns: ['topic', 'messages'],
+  });
 }
 
 interface Dependents {

@@ -90,8 +90,8 @@ async function preview({ client, call }: Session, change: Change): Promise<Chang
   if (kind === 'subscription') return change;
   if (after === undefined) {
     if (kind === 'schedule') return change;
-    const { messages } = await client.topics.delete(name, { ...options, ifMatch: before?.info });
-    return { ...change, messages };
+    const losses = await client.topics.delete(name, { ...options, ifMatch: before?.info });
+    return { ...change, ...losses };
   }
   const result =
     kind === 'topic'

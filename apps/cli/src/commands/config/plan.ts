@@ -1,3 +1,4 @@
+import type { Cascading } from '@rrmq/client';
 import { byCodeUnit } from './canonical.ts';
 import {
   type Fields,
@@ -14,12 +15,13 @@ import {
 import { SubscriptionGraph } from './subscription-graph.ts';
 
 /** One write. A creation has no `before`, and a deletion has no `after`. */
-export type Change = Identity & {
-  readonly before: Resource | undefined;
-  readonly after: Fields | undefined;
-  /** Number of messages in a topic that is to be deleted. */
-  readonly messages?: number;
-};
+export type Change = Identity &
+  Cascading & {
+    readonly before: Resource | undefined;
+    readonly after: Fields | undefined;
+    /** Number of messages in a topic that is to be deleted. */
+    readonly messages?: number;
+  };
 
 export type Action = 'create' | 'update' | 'delete';
 

@@ -1,3 +1,4 @@
+import { describeCascade, sumCascades } from '@rrmq/contract';
 import { formatContents } from '../../message-content.ts';
 import type { Session } from '../../session.ts';
 import { type Column, field } from '../../terminal/drawing.ts';
@@ -37,7 +38,7 @@ export function writeRecords(
   const records = changes.map((change, index): ChangeRecord => {
     const { kind, name, source, before, after, messages } = change;
     const head = { status: statusOf(index), action: actionOf(change), kind, name, source };
-    return { ...head, before: before?.fields, after, messages };
+    return { ...head, before: before?.fields, after, messages, ...sumCascades([change]) };
   });
   return output.records(records, columns);
 }
@@ -49,7 +50,8 @@ export function describe(change: Change): string {
     messages === undefined
       ? ''
       : ` and its ${formatContents(messages, before?.info?.stats.completed)}`;
-  return `${actionOf(change)} ${labelOf(change)}${loss}`;
+  const cascade = describeCascade(change, 'preview').join(' ');
+  return `${actionOf(change)} ${labelOf(change)}${loss}${cascade && ` (${cascade})`}`;
 }
 
 /** Writes the changes as a diff. */

@@ -1,4 +1,5 @@
 import {
+  type Cascading,
   type FlowInfo,
   type FlowStep,
   type FlowSummary,
@@ -20,6 +21,7 @@ import { type DestroyOptions, confirm } from '../purge.ts';
 import { parseKey } from '../topic-limits.ts';
 import { type WaitOptions, addWaitTimeout, printResult, unfinished } from '../wait.ts';
 import { flowColumns, rootFailureOf, showFlow, showStep } from './views.ts';
+import { reportChange, withCascade } from '../cascades.ts';
 
 export function addFlowCommands(program: RrmqCommand): void {
   const flow = program
@@ -235,17 +237,36 @@ async function cancel(
   id: string,
   { yes, dryRun }: DestroyOptions,
 ): Promise<void> {
-  const { io, client, output, call } = session;
-  const countOpen = async (): Promise<number> => {
-    const { steps } = await client.flows.get(id, call);
-    const messages = steps.filter(({ kind = 'job' }) => kind === 'job' || kind === 'call');
-    return messages.filter(({ state }) => state !== 'completed' && state !== 'removed').length;
+  const { io, client, call } = session;
+  const describe = ({ cancelled }: Cancelled): string =>
+    `${formatQuantity(cancelled, 'step')} of ${id}`;
+  if (!yes && !dryRun) {
+    const preview = await previewCancel(session, id);
+    await confirm(io, withCascade(`Cancel ${describe(preview)}?`, preview));
+  }
+  const result = dryRun ? await previewCancel(session, id) : await client.flows.cancel(id, call);
+  return reportChange(session, result, {
+    isDryRun: dryRun,
+    text: `${dryRun ? 'Would cancel' : 'Canceled'} ${describe(result)}.`,
+    record: { ...result },
+    columns: ['cancelled'],
+  });
+}
+
+type Cancelled = Cascading & { readonly cancelled: number };
+
+/** Asks for a dry run. On an earlier release, or with a token that can only read the flow, counts the open steps instead. */
+async function previewCancel({ client, call }: Session, id: string): Promise<Cancelled> {
+  try {
+    const { id: _id, ...preview } = await client.flows.cancel(id, { ...call, dryRun: true });
+    return preview;
+  } catch (error) {
+    if (!(error instanceof RrmqError) || !['member-outdated', 'forbidden'].includes(error.code))
+      throw error;
+  }
+  const { steps } = await client.flows.get(id, call);
+  const messages = steps.filter(({ kind = 'job' }) => kind === 'job' || kind === 'call');
+  return {
+    cancelled: messages.filter(({ state }) => state !== 'completed' && state !== 'removed').length,
   };
-  if (!yes && !dryRun)
-    await confirm(io, `Cancel ${formatQuantity(await countOpen(), 'step')} of ${id}?`);
-  const result = dryRun ? { cancelled: await countOpen() } : await client.flows.cancel(id, call);
-  if (!output.isInteractive) return output.record(result, [field('cancelled')]);
-  return output.note(
-    `${dryRun ? 'Would cancel' : 'Canceled'} ${formatQuantity(result.cancelled, 'step')} of ${id}.`,
-  );
 }
