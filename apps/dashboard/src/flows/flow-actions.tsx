@@ -1,5 +1,7 @@
-import type { FlowBody } from '@rrmq/contract';
-import { call, flowPath, idempotent, topicPath } from '../api.ts';
+import { type Cascading, type FlowBody, sumCascades } from '@rrmq/contract';
+import { has } from '@rrmq/contract/features';
+import { type CallOptions, call, flowPath, idempotent, topicPath } from '../api.ts';
+import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';
 import { Dialog, DialogButton, type DialogProps } from '../components/forms.tsx';
 import { formatCount, plural } from '../format.ts';
 import { may } from '../session.ts';
@@ -42,19 +44,28 @@ export function RedriveButton({ label, steps }: { label: string; steps: readonly
 }
 
 function RedriveDialog({ steps, onClose }: DialogProps & { readonly steps: readonly Step[] }) {
-  const submit = async () => {
-    let moved = 0;
+  const redrive = async (options: () => CallOptions) => {
+    const results = [];
     for (const [topic, own] of groupBy(steps, (step) => step.topic)) {
       const body = { ids: own.map(({ id }) => id) };
-      moved += (
-        await call<'redrive'>(`${topicPath(topic)}/dead/redrive`, { ...idempotent(), body })
-      ).moved;
+      results.push(
+        await call<'redrive'>(`${topicPath(topic)}/dead/redrive`, {
+          ...options(),
+          method: 'POST',
+          body,
+        }),
+      );
     }
+    return { moved: results.reduce((sum, { moved }) => sum + moved, 0), ...sumCascades(results) };
+  };
+  const preview = useDryRun((signal) => redrive(() => ({ ...DRY_RUN, signal })));
+  const submit = async () => {
+    const { moved, ...cascade } = await redrive(idempotent);
     const skipped =
       moved < steps.length
         ? ` Skipped ${formatCount(steps.length - moved)}. Check that their dependencies have completed and that their topics are not full.`
         : '';
-    return `Redrove ${plural(moved, 'step')}.${skipped}`;
+    return withCascade(`Redrove ${plural(moved, 'step')}.${skipped}`, cascade);
   };
   const subject = steps.length === 1 ? `step ${steps[0]?.name}` : plural(steps.length, 'step');
   return (
@@ -63,14 +74,22 @@ function RedriveDialog({ steps, onClose }: DialogProps & { readonly steps: reado
         A redriven step runs again, and its original ID keeps working. Once it completes, the steps
         that failed because of it resume automatically.
       </p>
+      <CascadeNotice {...preview} />
     </Dialog>
   );
 }
 
 function CancelDialog({ flow: { id, steps }, onClose }: DialogProps & { readonly flow: FlowBody }) {
+  const preview = useDryRun(async (signal): Promise<Cascading & { cancelled?: number }> => {
+    // An earlier release could ignore `dryRun` and cancel the flow.
+    const { clusterVersion } = await call<'getCluster'>('cluster', { signal });
+    if (!has(clusterVersion?.current ?? 0, 'cancelPreviews')) return {};
+    return call<'cancelFlow'>(flowPath(id), { ...DRY_RUN, method: 'DELETE', signal });
+  });
+  const count = preview.result?.cancelled ?? steps.filter(isUnfinished).length;
   const submit = async () => {
-    const { cancelled } = await call<'cancelFlow'>(flowPath(id), { method: 'DELETE' });
-    return `Cancelled ${plural(cancelled, 'step')}.`;
+    const { cancelled, ...cascade } = await call<'cancelFlow'>(flowPath(id), { method: 'DELETE' });
+    return withCascade(`Cancelled ${plural(cancelled, 'step')}.`, cascade);
   };
   return (
     <Dialog
@@ -78,14 +97,15 @@ function CancelDialog({ flow: { id, steps }, onClose }: DialogProps & { readonly
       action="Cancel flow"
       closeLabel="Keep flow"
       isDangerous
+      isBlocked={preview.result === undefined}
       submit={submit}
       onClose={onClose}
     >
       <p>
-        This permanently discards <b>{plural(steps.filter(isUnfinished).length, 'step')}</b>,
-        including any that are running or in a dead-letter queue. Completed steps keep their
-        results.
+        This permanently discards <b>{plural(count, 'step')}</b>, including any that are running or
+        in a dead-letter queue. Completed steps keep their results.
       </p>
+      <CascadeNotice {...preview} />
     </Dialog>
   );
 }

@@ -1,7 +1,9 @@
 // The dialog that counts the messages of a bulk action, asks for confirmation and runs the action in steps.
-import type { BulkStep } from '@rrmq/contract';
+import type { BulkProgress, BulkTotals } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
-import { type CallOptions, call, read, topicPath } from '../api.ts';
+import { call, read, topicPath } from '../api.ts';
+import { continueFrom, runBulk, startAfter } from '../bulk.ts';
+import { CascadeNotice, DRY_RUN, withCascade } from '../components/cascade.tsx';
 import { Dialog, type DialogProps, Field, editedTextOf, textOf } from '../components/forms.tsx';
 import { Problem, notify } from '../components/notices.tsx';
 import { formatCount, plural } from '../format.ts';
@@ -52,20 +54,10 @@ export type Action = keyof typeof ACTIONS;
 
 const republishes = (action: Action): boolean => action === 'redrive' || action === 'replay';
 
-/** Runs one step of a bulk action. */
-const runStep = (topic: string, body: object, options: CallOptions = {}): Promise<BulkStep> =>
-  call<'changeMessages'>(`${topicPath(topic)}/bulk`, {
-    method: 'POST',
-    body,
-    isRepeatable: true,
-    ...options,
-  });
-
 interface Preview {
   readonly count: number;
   readonly isComplete: boolean;
-  /** The cursor that limits the action to the messages that existed when counting started. */
-  readonly cursor?: string | undefined;
+  readonly counted?: BulkProgress;
   readonly error?: unknown;
 }
 
@@ -73,26 +65,28 @@ interface Preview {
 function usePreview(topic: string, action: Action, chosen: MessageSelection): Preview {
   const [preview, setPreview] = useState<Preview>({ count: 0, isComplete: false });
   useAsyncEffect(async (signal) => {
-    const options = { query: { dryRun: true }, signal };
+    const operation = { topic, isDryRun: true, body: { action, ...chosen } };
+    let mayUseStats = (chosen.search ?? chosen.ids) === undefined && action !== 'redrive';
     try {
-      let step = await runStep(topic, { action, ...chosen }, options);
-      const { firstCursor: cursor } = step;
-      let count = step.matched;
-      if (step.nextCursor !== null && (chosen.search ?? chosen.ids) === undefined) {
-        // Without a search, the statistics give the count, so a large topic does not have to be scanned twice.
+      for await (const counted of runBulk(operation, signal)) {
+        const isComplete = counted.step.nextCursor === null;
+        setPreview({ count: counted.totals.matched, isComplete, counted });
+        if (isComplete || !mayUseStats) continue;
+        // Without a search or a cascade, the statistics give the count, so a large topic does not have to be scanned twice.
         const found = await read<'getTopic'>(topicPath(topic), { signal });
+        const body = { state: chosen.state };
+        const { cascade, cascadeIncomplete } = await call<'purgeTopic'>(
+          `${topicPath(topic)}/purge`,
+          { ...DRY_RUN, method: 'POST', body, signal },
+        );
+        mayUseStats = (cascade ?? cascadeIncomplete) === undefined;
+        if (!mayUseStats) continue;
         const skipped = action === 'reject' && chosen.state === 'all' ? found.stats.dead : 0;
-        const total = countIn(found, chosen.state) - skipped;
-        return setPreview({ count: total, isComplete: true, cursor });
+        setPreview({ count: countIn(found, chosen.state) - skipped, isComplete: true, counted });
+        break;
       }
-      while (step.nextCursor !== null) {
-        setPreview({ count, isComplete: false });
-        step = await runStep(topic, { action, ...chosen, cursor: step.nextCursor }, options);
-        count += step.matched;
-      }
-      return setPreview({ count, isComplete: true, cursor });
     } catch (error) {
-      return setPreview({ count: 0, isComplete: false, error });
+      setPreview({ count: 0, isComplete: false, error });
     }
   }, []);
   return preview;
@@ -120,7 +114,8 @@ function Count({ topic, preview }: { topic: string; preview: Preview }) {
   );
 }
 
-function resultOf(action: Action, { matched, changed, blocked = 0 }: BulkStep): string {
+function resultOf(action: Action, totals: BulkTotals): string {
+  const { matched, changed, blocked } = totals;
   const why = republishes(action)
     ? 'the destination topic is paused or full'
     : 'the message state changed';
@@ -128,14 +123,17 @@ function resultOf(action: Action, { matched, changed, blocked = 0 }: BulkStep): 
   const skipped = refused > 0 ? ` Skipped ${formatCount(refused)} because ${why}.` : '';
   const waiting =
     blocked > 0 ? ` Skipped ${formatCount(blocked)} that must wait for another job.` : '';
-  return `${ACTIONS[action][1]} ${plural(changed, 'message')}.${skipped}${waiting}`;
+  return withCascade(
+    `${ACTIONS[action][1]} ${plural(changed, 'message')}.${skipped}${waiting}`,
+    totals,
+  );
 }
 
 export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) {
   const { topic, action, onGone, onClose } = props;
   const [verb, past, meaning] = ACTIONS[action];
   const chosen = action === 'redrive' ? { ...props.chosen, state: 'dead' } : props.chosen;
-  const [done, setDone] = useState<BulkStep | undefined>(undefined);
+  const [done, setDone] = useState<BulkProgress | undefined>(undefined);
   const lifetime = useLifetime();
   const preview = usePreview(topic, action, chosen);
   const submit = async (form: FormData) => {
@@ -147,28 +145,11 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
       ...(reason && { reason }),
       ...(form.has('freeDedupId') && { freeDedupId: true }),
     };
-    // When the user retries after an error, resume from the last cursor.
-    let sum: BulkStep = done ?? {
-      matched: 0,
-      changed: 0,
-      progress: 0,
-      nextCursor: preview.cursor ?? null,
-    };
-    do {
-      setDone(sum);
-      // Repeating a replay step would publish its copies twice.
-      const step = await runStep(
-        topic,
-        { ...body, cursor: sum.nextCursor ?? undefined },
-        { isRepeatable: action !== 'replay' },
-      );
-      sum = {
-        ...step,
-        matched: sum.matched + step.matched,
-        changed: sum.changed + step.changed,
-        blocked: (sum.blocked ?? 0) + (step.blocked ?? 0),
-      };
-    } while (sum.nextCursor !== null && !lifetime.aborted);
+    let progress = done ?? startAfter(preview.counted);
+    setDone(progress);
+    for await (progress of runBulk({ topic, body, ...continueFrom(progress) }, lifetime))
+      setDone(progress);
+    const { totals: sum } = progress;
     if (lifetime.aborted) {
       noteChange();
       notify(`Stopped. ${resultOf(action, sum)}`);
@@ -188,13 +169,14 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
       onClose={onClose}
     >
       <Count topic={topic} preview={preview} />
+      {preview.counted && <CascadeNotice result={preview.counted.totals} />}
       <p>{meaning}</p>
       <ActionFields {...props} />
       {done && (
         <>
-          <progress aria-label="Progress" value={done.progress} />
+          <progress aria-label="Progress" value={done.step.progress} />
           <p>
-            {past} {plural(done.changed, 'message')} so far. Keep this dialog open until the
+            {past} {plural(done.totals.changed, 'message')} so far. Keep this dialog open until the
             operation finishes.
           </p>
         </>

@@ -1,4 +1,7 @@
+import type { BulkProgress } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
+import { continueFrom, runBulk, startAfter } from '../bulk.ts';
+import { CascadeNotice, withCascade } from '../components/cascade.tsx';
 import { NumberField } from '../components/fields.tsx';
 import { Dialog, type DialogProps, Field, numberOf } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
@@ -9,7 +12,6 @@ import { formatCount, plural } from '../format.ts';
 import { noteChange, pause } from '../polling.ts';
 import type { Query } from '../route.ts';
 import { useAsyncEffect, useLifetime } from '../store.ts';
-import { type Tally, previewRedrive, runRedrive, sumCounts } from './redrive.ts';
 import { TEXT_FILTERS } from './search-filters.tsx';
 import { TIME_EXAMPLES, type TimeRange, formatTimeInput, resolveRange } from './time-input.ts';
 
@@ -20,8 +22,13 @@ type Typed = Record<keyof TimeRange, string>;
 interface Preview {
   readonly typed?: Typed;
   readonly range?: TimeRange;
-  readonly tally?: Tally;
+  readonly tally?: BulkProgress;
   readonly error?: unknown;
+}
+
+function toOperation({ topic, search, since, until, reason, cause, key, attribute }: Query) {
+  const filter = { since, until, reason, cause, key, attribute };
+  return { topic, body: { action: 'redrive', state: 'dead', search, filter } };
 }
 
 function usePreview(query: Query, typed: Typed): Preview {
@@ -31,8 +38,8 @@ function usePreview(query: Query, typed: Typed): Preview {
       await pause(TYPING_PAUSE_MS, signal);
       try {
         const range = resolveRange(typed, query);
-        for await (const tally of previewRedrive({ ...query, ...range }, signal))
-          setPreview({ typed, range, tally });
+        const operation = { ...toOperation({ ...query, ...range }), isDryRun: true };
+        for await (const tally of runBulk(operation, signal)) setPreview({ typed, range, tally });
       } catch (error) {
         if (!signal.aborted) setPreview({ typed, error });
       }
@@ -43,10 +50,11 @@ function usePreview(query: Query, typed: Typed): Preview {
   return preview.typed === typed ? preview : {};
 }
 
-function describeResult(tally: Tally): string {
-  const topics = tally.topics.filter(({ redriven }) => redriven > 0).length;
-  const skipped = sumCounts(tally, 'skipped');
-  return `Redrove ${plural(sumCounts(tally, 'redriven'), 'job')} in ${plural(topics, 'topic')}.${skipped > 0 ? ` Skipped ${formatCount(skipped)}.` : ''}`;
+function describeResult({ totals }: BulkProgress): string {
+  const topics = totals.topics.filter(({ changed }) => changed > 0).length;
+  const skipped = totals.matched - totals.changed - totals.blocked;
+  const text = `Redrove ${plural(totals.changed, 'job')} in ${plural(topics, 'topic')}.`;
+  return withCascade(skipped > 0 ? `${text} Skipped ${formatCount(skipped)}.` : text, totals);
 }
 
 /** Redrives the dead letters that match `query`, in every topic that the user can manage. */
@@ -56,17 +64,18 @@ export function RedriveDialog({ query, onClose }: DialogProps & { readonly query
     until: formatTimeInput(query.until),
   });
   const { range, tally: plan, error } = usePreview(query, typed);
-  const [done, setDone] = useState<Tally | undefined>(undefined);
+  const [done, setDone] = useState<BulkProgress | undefined>(undefined);
   const lifetime = useLifetime();
-  const total = plan?.isComplete ? sumCounts(plan, 'redriven') : 0;
+  const total = plan?.step.nextCursor === null ? plan.totals.changed : 0;
   const submit = async (form: FormData) => {
-    // When the user retries after an error, resume from the last cursor.
-    let tally: Tally = done ?? { topics: [], isComplete: false, cursor: plan?.cursor };
+    let tally = done ?? startAfter(plan);
     setDone(tally);
-    const steps = runRedrive(
-      { ...query, ...range },
-      tally,
-      numberOf(form, 'rate') ?? Infinity,
+    const steps = runBulk(
+      {
+        ...toOperation({ ...query, ...range }),
+        ...continueFrom(tally),
+        ratePerSecond: numberOf(form, 'rate'),
+      },
       lifetime,
     );
     try {
@@ -110,7 +119,7 @@ export function RedriveDialog({ query, onClose }: DialogProps & { readonly query
       {error === undefined ? <Plan plan={plan} /> : <Problem error={error} />}
       {done && (
         <>
-          <progress aria-label="Progress" max={total} value={sumCounts(done, 'redriven')} />
+          <progress aria-label="Progress" max={total} value={done.totals.changed} />
           <p>{describeResult(done)} Keep this dialog open until the redrive finishes.</p>
         </>
       )}
@@ -139,11 +148,13 @@ const REFUSALS = {
   'message-too-large': 'too large',
 };
 
-function Plan({ plan }: { plan: Tally | undefined }) {
-  if (plan === undefined || plan.topics.length === 0) {
+function Plan({ plan }: { plan: BulkProgress | undefined }) {
+  const isComplete = plan?.step.nextCursor === null;
+  const { stranded = 0 } = plan?.totals ?? {};
+  if (plan === undefined || plan.totals.topics.length === 0) {
     return (
       <p class="banner" role="status">
-        {plan?.isComplete ? 'No dead letters match.' : 'Counting…'}
+        {isComplete ? 'No dead letters match.' : 'Counting…'}
       </p>
     );
   }
@@ -158,26 +169,34 @@ function Plan({ plan }: { plan: Tally | undefined }) {
           </tr>
         </thead>
         <tbody>
-          {plan.topics
-            .toSorted((a, b) => b.redriven - a.redriven)
-            .map(({ topic, redriven, blocked, skipped, refusal }) => (
+          {plan.totals.topics
+            .toSorted((a, b) => b.changed - a.changed)
+            .map(({ topic, matched, changed, blocked, refusal }) => (
               <tr key={topic}>
                 <th scope="row">
                   <Name text={topic} />{' '}
-                  {skipped > 0 && (
+                  {matched > changed + blocked && (
                     <small class="pill warn">
-                      {formatCount(skipped)} skipped{refusal && `: ${REFUSALS[refusal]}`}
+                      {formatCount(matched - changed - blocked)} skipped
+                      {refusal && `: ${REFUSALS[refusal]}`}
                     </small>
                   )}
                 </th>
-                <td class="number">{formatCount(redriven)}</td>
+                <td class="number">{formatCount(changed)}</td>
                 <td class="number">{formatCount(blocked)}</td>
               </tr>
             ))}
         </tbody>
       </table>
-      {!plan.isComplete && <p role="status">Counting…</p>}
-      {sumCounts(plan, 'blocked') > 0 && (
+      <CascadeNotice result={plan.totals} />
+      {!isComplete && <p role="status">Counting…</p>}
+      {stranded > 0 && (
+        <p class="banner warn">
+          {plural(stranded, 'blocked job')} will stay dead, because this redrive does not include
+          the steps that must complete first.
+        </p>
+      )}
+      {plan.totals.blocked > stranded && (
         <p class="muted">
           A blocked job continues automatically when the job that it depends on completes.
         </p>

@@ -1,8 +1,8 @@
 import type { SchedulePage, TopicBody } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, read, topicPath } from '../api.ts';
+import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';
 import { Dialog, type DialogProps, Field } from '../components/forms.tsx';
-import { Problem } from '../components/notices.tsx';
 import { plural } from '../format.ts';
 import { go, topicsHref } from '../route.ts';
 import { useAsyncEffect } from '../store.ts';
@@ -62,28 +62,34 @@ export function DeleteDialog({ topic, onClose }: DialogProps & { readonly topic:
     }
   }, []);
   const { schedules = [], subscriptions = [] } = dependents ?? {};
+  const preview = useDryRun((signal) =>
+    call<'deleteTopic'>(topicPath(topic.name), { ...DRY_RUN, method: 'DELETE', signal }),
+  );
   const [typed, setTyped] = useState('');
   // Ask for the word "delete" instead if the topic name is long or hard to type.
   const word = /^[!-~]{1,40}$/.test(topic.name) ? topic.name : 'delete';
   const submit = async () => {
-    const { messages } = await call<'deleteTopic'>(topicPath(topic.name), {
+    const { messages, ...cascade } = await call<'deleteTopic'>(topicPath(topic.name), {
       method: 'DELETE',
       headers: { 'If-Match': etagOf(topic) },
     });
     go(topicsHref());
-    return `Deleted topic “${topic.name}” and its ${plural(messages, 'message')}.`;
+    return withCascade(
+      `Deleted topic “${topic.name}” and its ${plural(messages, 'message')}.`,
+      cascade,
+    );
   };
   return (
     <Dialog
       title={`Delete topic ${topic.name}?`}
       action="Delete"
       isDangerous
-      isBlocked={typed !== word || dependents === undefined}
+      isBlocked={typed !== word || dependents === undefined || preview.result === undefined}
       submit={submit}
       onClose={onClose}
     >
       <p>This permanently deletes the topic and its {plural(countIn(topic, 'all'), 'message')}.</p>
-      <Problem error={error} />
+      <CascadeNotice result={preview.result} error={error ?? preview.error} />
       <DependentList
         title={`Runs of ${plural(schedules.length, 'schedule')} will fail until the topic is created again:`}
         names={schedules}

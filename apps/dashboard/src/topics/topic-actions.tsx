@@ -1,8 +1,9 @@
 import type { TopicBody } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
-import { call, idempotent, topicPath } from '../api.ts';
+import { type CallOptions, call, idempotent, topicPath } from '../api.ts';
 import { plural } from '../format.ts';
 import { PublishDialog } from '../messages/publish-dialog.tsx';
+import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';
 import { Dialog, type DialogProps, Field, DialogButton, textOf } from '../components/forms.tsx';
 import { PageActions } from '../components/page-actions.tsx';
 import { go, schedulesHref, topicHref } from '../route.ts';
@@ -83,18 +84,23 @@ const STATES = ['all', 'ready', 'leased', 'delayed', 'waiting', 'dead', 'complet
 
 function PurgeDialog({ topic, onClose }: Props) {
   const [state, setState] = useState<(typeof STATES)[number]>('all');
-  const submit = async () => {
-    const { purged, goesOn } = await call<'purgeTopic'>(`${topicPath(topic.name)}/purge`, {
-      ...idempotent(),
+  const purge = (options: CallOptions) =>
+    call<'purgeTopic'>(`${topicPath(topic.name)}/purge`, {
+      ...options,
+      method: 'POST',
       body: { state },
     });
-    return `Purged ${plural(purged, 'message')}${goesOn ? ' so far' : ''}.`;
+  const preview = useDryRun((signal) => purge({ ...DRY_RUN, signal }), state);
+  const submit = async () => {
+    const { purged, goesOn, ...cascade } = await purge(idempotent());
+    return withCascade(`Purged ${plural(purged, 'message')}${goesOn ? ' so far' : ''}.`, cascade);
   };
   return (
     <Dialog
       title={`Purge ${topic.name}?`}
       action={`Purge ${plural(countIn(topic, state), 'message')}`}
       isDangerous
+      isBlocked={preview.result === undefined}
       submit={submit}
       onClose={onClose}
     >
@@ -113,6 +119,7 @@ function PurgeDialog({ topic, onClose }: Props) {
         selection. The topic and its settings are kept.
         {state === 'all' && countIn(topic, 'completed') > 0 && ' So are its completed messages.'}
       </p>
+      <CascadeNotice {...preview} />
     </Dialog>
   );
 }
