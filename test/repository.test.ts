@@ -72,6 +72,23 @@ const queueLayers = [
   'index.ts',
 ];
 
+/** The same for the SDK. */
+const clientLayers = [
+  'platform',
+  'common',
+  'transport',
+  'messages',
+  'publishing',
+  'waiting',
+  'handlers',
+  'steps',
+  'consuming',
+  'admin',
+  'topic.ts',
+  'client.ts',
+  'index.ts',
+];
+
 interface Manifest {
   readonly name: string;
   readonly version: string;
@@ -184,9 +201,12 @@ describe('package layers', () => {
     expect([...imports.keys()]).toEqual([]);
   });
 
-  it('the folders of the queue package import only from the folders below them', () => {
-    const layerOf = (file: string) => queueLayers.indexOf(file.split('/')[3] ?? '');
-    const layered = sources.filter((file) => file.startsWith('packages/queue/src/'));
+  it.each([
+    ['queue', queueLayers],
+    ['client', clientLayers],
+  ])('the folders of the %s package import only from the folders below them', (name, layers) => {
+    const layerOf = (file: string) => layers.indexOf(file.split('/')[3] ?? '');
+    const layered = sources.filter((file) => file.startsWith(`packages/${name}/src/`));
     expect(layered.filter((file) => layerOf(file) < 0)).toEqual([]);
     const upward = layered.flatMap((file) =>
       importedBy(file)

@@ -1,45 +1,45 @@
 import type { HistoryBody, NodeStatus, WorkerBody } from '@rrmq/contract';
-import { BackupClient } from './backup.ts';
-import { ApiCaller } from './calls/api-caller.ts';
-import type { CallScope } from './calls/call-scope.ts';
-import { EventStreams } from './calls/event-streams.ts';
-import { requestWith } from './calls/feature-support.ts';
-import { LeaderLocator } from './calls/leader-locator.ts';
-import { LongPolls } from './calls/long-polls.ts';
+import { BackupClient } from './admin/backup.ts';
+import { ApiCaller } from './transport/api-caller.ts';
+import type { CallScope } from './transport/call-scope.ts';
+import { EventStreams } from './waiting/event-streams.ts';
+import { requestWith } from './transport/feature-support.ts';
+import { LeaderLocator } from './transport/leader-locator.ts';
+import { LongPolls } from './waiting/long-polls.ts';
 import { isHttpMocked } from './platform/network.ts';
-import { RetryingCaller } from './calls/retrying-caller.ts';
-import { explainHangUp } from './calls/tls-errors.ts';
-import { Transport } from './calls/transport.ts';
-import { ClusterClient } from './cluster.ts';
+import { RetryingCaller } from './transport/retrying-caller.ts';
+import { explainHangUp } from './transport/tls-errors.ts';
+import { Transport } from './transport/transport.ts';
+import { ClusterClient } from './admin/cluster.ts';
 import { joinEmbeddedQueue } from './consuming/embedded-link.ts';
 import { LeaseThread } from './consuming/lease-thread.ts';
-import { RrmqError, invalidCall } from './error.ts';
-import { FlowsClient } from './flows.ts';
-import { JobsClient } from './jobs.ts';
-import { checkOptions } from './option-check.ts';
-import { OPTIONS } from './option-names.ts';
+import { RrmqError, invalidCall } from './common/error.ts';
+import { FlowsClient } from './admin/flows.ts';
+import { JobsClient } from './admin/jobs.ts';
+import { checkOptions } from './common/option-check.ts';
+import { OPTIONS } from './common/option-names.ts';
 import {
   type CallOptions,
   type ConnectOptions,
   type Settings,
   parseOptions,
   parseUrls,
-} from './options.ts';
+} from './common/options.ts';
 import { performance } from './platform/timers.ts';
 import { Publishing } from './publishing/publishing.ts';
-import { SchedulesClient } from './schedules.ts';
-import { BodySchema, isSchema } from './schema.ts';
-import { TokensClient } from './tokens.ts';
+import { SchedulesClient } from './admin/schedules.ts';
+import { BodySchema, isSchema } from './common/schema.ts';
+import { TokensClient } from './admin/tokens.ts';
 import {
   type TopicDefinition,
   type TopicTarget,
   definedSettings,
   isTopicObject,
   topicName,
-} from './topic-definition.ts';
+} from './common/topic-definition.ts';
 import { Topic, type TopicOptions, type TopicParts } from './topic.ts';
-import { TopicsClient } from './topics.ts';
-import { describeServer } from './tracing.ts';
+import { TopicsClient } from './admin/topics.ts';
+import { describeServer } from './common/tracing.ts';
 
 /** The status of one node, or an error if the node could not be contacted. */
 export type NodeReport =

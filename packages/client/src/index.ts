@@ -10,14 +10,14 @@ export {
 } from './client.ts';
 export { type Consumer } from './consuming/consumer.ts';
 export { type ConsumeOptions, type HandleOptions } from './consuming/consuming.ts';
-export { type DeadLetters, type Redriven, type RedriveOptions } from './dead-letters.ts';
+export { type DeadLetters, type Redriven, type RedriveOptions } from './admin/dead-letters.ts';
 export { type Delivery } from './consuming/delivery.ts';
 export {
   type AckOptions,
   type Dependency,
   type NackOptions,
   type ReleaseOptions,
-} from './consuming/job.ts';
+} from './handlers/job.ts';
 export { type SettleRequest } from './consuming/manual-settling.ts';
 export {
   type FlowInfo,
@@ -27,10 +27,10 @@ export {
   type FlowStepInfo,
   type ListFlowsOptions,
   type PublishFlowOptions,
-} from './flows.ts';
-export { type BulkOptions, type BulkResult } from './bulk.ts';
+} from './admin/flows.ts';
+export { type BulkOptions, type BulkResult } from './admin/bulk.ts';
 export type { CascadeCounts, Cascading } from '@rrmq/contract';
-export { type JobFilter } from './job-filter.ts';
+export { type JobFilter } from './admin/job-filter.ts';
 export {
   type CausesOptions,
   type DeleteJobsOptions,
@@ -39,25 +39,25 @@ export {
   type RootCauses,
   type SearchOptions,
   type SearchResult,
-} from './jobs.ts';
-export { type JobRef } from './job-ref.ts';
+} from './admin/jobs.ts';
+export { type JobRef } from './common/job-ref.ts';
 export {
   type JobStatus,
   type JobStep,
   type Recorded,
   type WaitForSignalOptions,
 } from './steps/step-types.ts';
-export { JobFailed } from './job-results.ts';
-export { type ReceiveOptions } from './manual-receiver.ts';
+export { JobFailed } from './waiting/job-results.ts';
+export { type ReceiveOptions } from './consuming/manual-receiver.ts';
 export { RawJson } from './messages/json-value.ts';
 export { type StoredMessage } from './messages/stored-message.ts';
-export { type MoveOptions, type Moves, type MoveTask } from './moves.ts';
+export { type MoveOptions, type Moves, type MoveTask } from './admin/moves.ts';
 export {
   defineTopic,
   type DefineTopicOptions,
   type TopicDefinition,
   type TopicTarget,
-} from './topic-definition.ts';
+} from './common/topic-definition.ts';
 export { type FollowUp } from './publishing/follow-ups.ts';
 export {
   type Handler,
@@ -83,7 +83,7 @@ export {
   type TopicOptions,
 } from './topic.ts';
 export { type PublishOptions } from './publishing/publishing.ts';
-export { type StandardSchema } from './schema.ts';
+export { type StandardSchema } from './common/schema.ts';
 export {
   type ChangeTopicOptions,
   type CreateTopicOptions,
@@ -100,7 +100,7 @@ export {
   type TopicSummary,
   type TopicVersion,
   type DryRunOptions,
-} from './topics.ts';
+} from './admin/topics.ts';
 export {
   type ListSchedulesOptions,
   type PutScheduleOptions,
@@ -109,8 +109,13 @@ export {
   type SchedulesClient,
   type ScheduleSummary,
   type ScheduleTimes,
-} from './schedules.ts';
-export { type CreatedToken, type NewToken, type TokenInfo, type TokensClient } from './tokens.ts';
+} from './admin/schedules.ts';
+export {
+  type CreatedToken,
+  type NewToken,
+  type TokenInfo,
+  type TokensClient,
+} from './admin/tokens.ts';
 export {
   type BackupClient,
   type BackupOptions,
@@ -118,23 +123,23 @@ export {
   type Resumed,
   type BackupSummary,
   BackupVerifier,
-} from './backup.ts';
+} from './admin/backup.ts';
 export {
   type AddMemberResult,
   type ClusterClient,
   type ClusterStatusOptions,
   type NewMember,
   type TransferOptions,
-} from './cluster.ts';
-export { RrmqError, type RrmqErrorDetails, type RrmqErrorCode } from './error.ts';
+} from './admin/cluster.ts';
+export { RrmqError, type RrmqErrorDetails, type RrmqErrorCode } from './common/error.ts';
 export {
   type CallOptions,
   type ConnectOptions,
   type RequestReport,
   type Retry,
-} from './options.ts';
-export type { IfMatchOptions, PreconditionOptions } from './calls/preconditions.ts';
-export { type ByteSource } from './calls/transport.ts';
+} from './common/options.ts';
+export type { IfMatchOptions, PreconditionOptions } from './admin/preconditions.ts';
+export { type ByteSource } from './transport/transport.ts';
 export {
   type BackupHeader,
   type ClusterVersionView,
@@ -151,7 +156,7 @@ export {
 
 // Internal: only other RRMQ packages use these names, and they may change.
 
-export { /** @internal */ createEnvProxyRequest } from './calls/env-proxy.ts';
+export { /** @internal */ createEnvProxyRequest } from './transport/env-proxy.ts';
 export { /** @internal */ serializeMessage } from './publishing/serialize-message.ts';
 
 // Deprecated: these names remain only for compatibility with earlier releases.
@@ -159,8 +164,8 @@ export { /** @internal */ serializeMessage } from './publishing/serialize-messag
 export {
   /** @deprecated Use {@link DryRunOptions}. */
   type DryRunOptions as TryOptions,
-} from './topics.ts';
+} from './admin/topics.ts';
 export {
   /** @deprecated Use {@link AddMemberResult}. */
   type AddMemberResult as Addition,
-} from './cluster.ts';
+} from './admin/cluster.ts';

@@ -7,14 +7,14 @@ import {
   type Cascading,
   sumCascades,
 } from '@rrmq/contract';
-import { runBulk } from './bulk.ts';
+import { runBulk } from './admin/bulk.ts';
 import {
   explainOutdated,
   stateRequirement,
   requestWith,
   requireFeature,
-} from './calls/feature-support.ts';
-import type { LongPolls } from './calls/long-polls.ts';
+} from './transport/feature-support.ts';
+import type { LongPolls } from './waiting/long-polls.ts';
 import type { Consumer } from './consuming/consumer.ts';
 import {
   type ConsumeOptions,
@@ -27,11 +27,11 @@ import type { Delivery } from './consuming/delivery.ts';
 import type { Handler, HandlerConsumer } from './consuming/handler-consumer.ts';
 import { type SettleRequest, settleTokens } from './consuming/manual-settling.ts';
 import { createReporter } from './consuming/error-reporting.ts';
-import { DeadLetters } from './dead-letters.ts';
-import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
-import { type JobRef, encodeRef } from './job-ref.ts';
-import { JobResults, type Publish } from './job-results.ts';
-import { ManualReceiver, type ReceiveOptions } from './manual-receiver.ts';
+import { DeadLetters } from './admin/dead-letters.ts';
+import { FILTERS, type JobFilter, encodeFilter } from './admin/job-filter.ts';
+import { type JobRef, encodeRef } from './common/job-ref.ts';
+import { JobResults, type Publish } from './waiting/job-results.ts';
+import { ManualReceiver, type ReceiveOptions } from './consuming/manual-receiver.ts';
 import {
   type MessageFields,
   type NewMessage,
@@ -44,15 +44,15 @@ import {
 } from './messages/message-codec.ts';
 import { encodePayload } from './messages/json-value.ts';
 import { type StoredMessage, storedMessage } from './messages/stored-message.ts';
-import { Moves } from './moves.ts';
-import { checkOptions, checkStrictly } from './option-check.ts';
-import { OPTIONS } from './option-names.ts';
-import type { CallOptions } from './options.ts';
+import { Moves } from './admin/moves.ts';
+import { checkOptions, checkStrictly } from './common/option-check.ts';
+import { OPTIONS } from './common/option-names.ts';
+import type { CallOptions } from './common/options.ts';
 import { randomUUID } from './platform/runtime.ts';
 import type { PublishOptions } from './publishing/publishing.ts';
 import { TopicProducer } from './publishing/topic-producer.ts';
-import { validatingResults } from './result-validation.ts';
-import { type BodySchema, type StandardSchema, validBody } from './schema.ts';
+import { validatingResults } from './consuming/result-validation.ts';
+import { type BodySchema, type StandardSchema, validBody } from './common/schema.ts';
 import { DURABLE_STEPS, fetchSteps } from './steps/step-requests.ts';
 import type { JobStatus, JobStep } from './steps/step-types.ts';
 import {
@@ -61,7 +61,7 @@ import {
   tracingHandler,
   validatingHandler,
   wrapLoops,
-} from './topic-consumer.ts';
+} from './consuming/topic-consumer.ts';
 import {
   type DefinedSettings,
   RESULT_SCHEMA,
@@ -69,8 +69,8 @@ import {
   SETTINGS,
   type TopicTarget,
   topicName,
-} from './topic-definition.ts';
-import { DIAGNOSES, type Diagnosis, type DryRunOptions, cancelQuery } from './topics.ts';
+} from './common/topic-definition.ts';
+import { DIAGNOSES, type Diagnosis, type DryRunOptions, cancelQuery } from './admin/topics.ts';
 
 /** The client internals shared by all topic handles. */
 export interface TopicParts extends Omit<ConsumerParts, 'topic'> {

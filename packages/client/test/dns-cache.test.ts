@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, get } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
-import { lookup } from '../src/calls/dns-cache.ts';
+import { lookup } from '../src/transport/dns-cache.ts';
 
 describe('the DNS cache', () => {
   it('reports a cached address only after the request has its socket, so that got starts its connect timeout', async () => {

@@ -1,8 +1,8 @@
 import { inspect } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { type ConnectOptions, type RrmqClient, RrmqError, connect } from '@rrmq/client';
-import { handshakeFailure } from '../src/calls/tls-errors.ts';
-import { plainCause, reasonOf } from '../src/error.ts';
+import { handshakeFailure } from '../src/transport/tls-errors.ts';
+import { plainCause, reasonOf } from '../src/common/error.ts';
 import { testCertificate, testKey } from './support/test-certificate.ts';
 import { type Script, V1Node, json } from './support/v1-node.ts';
 

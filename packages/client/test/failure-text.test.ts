@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import { FAILURE_REASON_BYTES_MAX } from '@rrmq/contract';
-import { describeFailure } from '../src/consuming/failure-text.ts';
+import { describeFailure } from '../src/handlers/failure-text.ts';
 import { recordError, restoreError } from '../src/steps/step-errors.ts';
 
 /** Creates an error with one stack frame. */

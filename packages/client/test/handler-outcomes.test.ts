@@ -69,7 +69,7 @@ describe('an error in a handler', () => {
 
   it('dead-letters the message if it is a Reject from another copy of the SDK', async () => {
     jest.resetModules();
-    const copy = await import('../src/consuming/handler-errors.ts');
+    const copy = await import('../src/handlers/handler-errors.ts');
     expect(copy.Reject).not.toBe(Reject);
     const { node, settled } = await nodeWithOne();
     await using only = node;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { RrmqError } from '@rrmq/client';
-import { JobBatcher } from '../src/calls/job-batcher.ts';
+import { JobBatcher } from '../src/transport/job-batcher.ts';
 
 function failingWith(code: 'unknown-path' | 'disk-full') {
   const sent: string[][] = [];

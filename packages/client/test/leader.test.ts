@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Retry, connect } from '@rrmq/client';
 import type { NodeStatus } from '@rrmq/contract';
-import { LeaderLocator } from '../src/calls/leader-locator.ts';
+import { LeaderLocator } from '../src/transport/leader-locator.ts';
 import { until, useFixture } from './support/fixture.ts';
 import { topicBody } from './support/topic-body.ts';
 import { V1Node, json, redirect } from './support/v1-node.ts';

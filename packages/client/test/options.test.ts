@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import type * as sdk from '@rrmq/client';
 import { type RrmqClient, connect } from '@rrmq/client';
-import { OPTIONS } from '../src/option-names.ts';
+import { OPTIONS } from '../src/common/option-names.ts';
 import { errorOf, useFixture } from './support/fixture.ts';
 
 const fixture = useFixture();

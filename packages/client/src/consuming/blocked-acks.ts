@@ -1,4 +1,4 @@
-import { RrmqError } from '../error.ts';
+import { RrmqError } from '../common/error.ts';
 import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
 import type { SettleItem } from './delivery.ts';
 import type { SharedLeaseTable } from './lease-thread.ts';

@@ -1,11 +1,11 @@
-import { pathOf } from '../calls/api-caller.ts';
-import { RrmqError, amended } from '../error.ts';
+import { pathOf } from '../transport/api-caller.ts';
+import { RrmqError, amended } from '../common/error.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import { performance } from '../platform/timers.ts';
 import { BLOCKED_ACKS_MAX, BlockedAcks } from './blocked-acks.ts';
 import { Delivery, type DeliverySettler, type SettleItem } from './delivery.ts';
-import { describeFailure } from './failure-text.ts';
-import type { JobParts } from './job.ts';
+import { describeFailure } from '../handlers/failure-text.ts';
+import type { JobParts } from '../handlers/job.ts';
 import { LeaseExtender } from './lease-extender.ts';
 import { type LeaseThread, SharedLeaseTable } from './lease-thread.ts';
 import { ProgressReporter } from './progress-reporter.ts';
@@ -16,8 +16,8 @@ import {
   isLeaseCode,
   lostError,
   settleError,
-} from './settle-errors.ts';
-import { describeRiskyFeature } from './settlements.ts';
+} from '../handlers/settle-errors.ts';
+import { describeRiskyFeature } from '../handlers/settlements.ts';
 import { type FailureListener, Settler, type SettlerHooks } from './settler.ts';
 
 /** Minimum size of the lease table. A `for await` loop has no concurrency setting but can hold many messages. */

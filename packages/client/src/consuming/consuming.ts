@@ -1,11 +1,11 @@
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
-import type { RrmqError } from '../error.ts';
-import { TIMER_MS_MAX, wholeNumber } from '../options.ts';
+import type { RrmqError } from '../common/error.ts';
+import { TIMER_MS_MAX, wholeNumber } from '../common/options.ts';
 import { Consumer, type MakePrefetcher } from './consumer.ts';
 import type { Delivery } from './delivery.ts';
 import { type ErrorReporter, createReporter } from './error-reporting.ts';
 import { type Handler, HandlerConsumer } from './handler-consumer.ts';
-import type { JobParts } from './job.ts';
+import type { JobParts } from '../handlers/job.ts';
 import type { LeaseThread } from './lease-thread.ts';
 import { Prefetcher } from './prefetcher.ts';
 

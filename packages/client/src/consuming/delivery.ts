@@ -1,10 +1,10 @@
-import { invalidCall } from '../error.ts';
+import { invalidCall } from '../common/error.ts';
 import { JSON_TYPE, type ReceivedMessage, type RunPosition } from '../messages/detached-bodies.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import { type MessageFields, type ReceivedText, bodyOf } from '../messages/message-codec.ts';
-import { checkOptions } from '../option-check.ts';
-import { OPTIONS } from '../option-names.ts';
-import type { CallOptions } from '../options.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import type { CallOptions } from '../common/options.ts';
 import { copyBytes } from '../platform/bytes.ts';
 import { performance } from '../platform/timers.ts';
 import type { InputOf, TopicTarget } from '../publishing/addressed-message.ts';
@@ -18,11 +18,11 @@ import {
   sleepOperation,
 } from '../steps/operations.ts';
 import type { Recorded, ResultOf, WaitForSignalOptions } from '../steps/step-types.ts';
-import { describeFailure } from './failure-text.ts';
-import type { AckOptions, DeliveryNackOptions, JobParts, ReleaseOptions } from './job.ts';
-import { type Dependency, fetchDependencies, resultsOf } from './job.ts';
+import { describeFailure } from '../handlers/failure-text.ts';
+import type { AckOptions, DeliveryNackOptions, JobParts, ReleaseOptions } from '../handlers/job.ts';
+import { type Dependency, fetchDependencies, resultsOf } from '../handlers/job.ts';
 import type { ProgressReporter } from './progress-reporter.ts';
-import { type LeaseOf, type SettlementOf, releaseOf } from './settlements.ts';
+import { type LeaseOf, type SettlementOf, releaseOf } from '../handlers/settlements.ts';
 
 export type SettleItem = SettlementOf<Delivery>;
 export type Lease = LeaseOf<Delivery>;

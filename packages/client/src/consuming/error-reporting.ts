@@ -1,7 +1,7 @@
-import { type RrmqError, asSentence, reasonOf } from '../error.ts';
+import { type RrmqError, asSentence, reasonOf } from '../common/error.ts';
 import { emitWarning } from '../platform/runtime.ts';
 import type { Delivery } from './delivery.ts';
-import { describeFailure } from './failure-text.ts';
+import { describeFailure } from '../handlers/failure-text.ts';
 
 type OnError<Body> = (error: unknown, delivery: Delivery<Body>) => unknown;
 

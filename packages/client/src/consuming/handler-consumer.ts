@@ -1,8 +1,8 @@
-import { RrmqError } from '../error.ts';
+import { RrmqError } from '../common/error.ts';
 import type { RawJson } from '../messages/json-value.ts';
-import { checkOptions } from '../option-check.ts';
-import { OPTIONS } from '../option-names.ts';
-import { TIMER_MS_MAX } from '../options.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import { TIMER_MS_MAX } from '../common/options.ts';
 import {
   type Timer,
   clearTimeout,
@@ -22,10 +22,10 @@ import {
   isExpected,
   isReturnedError,
   settlementOf,
-} from './handler-errors.ts';
+} from '../handlers/handler-errors.ts';
 import type { Prefetcher } from './prefetcher.ts';
 
-export { Reject, RetryLater, Snooze } from './handler-errors.ts';
+export { Reject, RetryLater, Snooze } from '../handlers/handler-errors.ts';
 
 /**
  * Processes one message, and may be async. The return value becomes the message's result if the topic has retention or

@@ -1,4 +1,4 @@
-import type { RrmqError } from '../error.ts';
+import type { RrmqError } from '../common/error.ts';
 import type { Settlement } from '../messages/message-codec.ts';
 import {
   type Timer,
@@ -10,7 +10,7 @@ import {
 import { Delivery, type Lease } from './delivery.ts';
 import type { SharedLeaseTable } from './lease-thread.ts';
 import type { SettleWaiter } from './settle-batch.ts';
-import { settleError } from './settle-errors.ts';
+import { settleError } from '../handlers/settle-errors.ts';
 import type { Settler } from './settler.ts';
 
 /**

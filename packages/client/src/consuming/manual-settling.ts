@@ -1,16 +1,16 @@
 /** Settles deliveries that no consumer manages, which come from `Topic.receive` or from another process. */
 import { deliveriesOf } from '@rrmq/contract';
-import { explainOutdated } from '../calls/feature-support.ts';
-import { RrmqError } from '../error.ts';
+import { explainOutdated } from '../transport/feature-support.ts';
+import { RrmqError } from '../common/error.ts';
 import { encodeProgress, encodeResult } from '../messages/json-value.ts';
 import type { Settlement } from '../messages/message-codec.ts';
-import type { CallOptions } from '../options.ts';
+import type { CallOptions } from '../common/options.ts';
 import { type AckPayload, FollowUps } from '../publishing/follow-ups.ts';
 import { Delivery, type DeliverySettler, type SettleItem } from './delivery.ts';
 import { warnOfLostValue } from './error-reporting.ts';
-import type { AckOptions, JobParts, NackOptions, ReleaseOptions } from './job.ts';
+import type { AckOptions, JobParts, NackOptions, ReleaseOptions } from '../handlers/job.ts';
 import { ProgressReporter } from './progress-reporter.ts';
-import { isBlockedCode, settleError } from './settle-errors.ts';
+import { isBlockedCode, settleError } from '../handlers/settle-errors.ts';
 import { Settler, settleRequest } from './settler.ts';
 
 interface Leased {

@@ -1,5 +1,5 @@
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
-import { Fifo } from '../fifo.ts';
+import { Fifo } from '../common/fifo.ts';
 import { performance } from '../platform/timers.ts';
 import { Delivery } from './delivery.ts';
 import type { LeaseExtender } from './lease-extender.ts';

@@ -1,6 +1,6 @@
 import { MESSAGES_PER_CALL_MAX, hasDeliveryLimits } from '@rrmq/contract';
-import type { ReplyBody } from '../calls/reply.ts';
-import { RrmqError } from '../error.ts';
+import type { ReplyBody } from '../transport/reply.ts';
+import { RrmqError } from '../common/error.ts';
 import type { ReceivedMessage } from '../messages/detached-bodies.ts';
 import { decodeReceived } from '../messages/message-codec.ts';
 import { delay } from '../platform/delay.ts';
@@ -11,7 +11,7 @@ import { PrefetchBuffer } from './prefetch-buffer.ts';
 import { PrefetchSize, WAITING_MS_MAX } from './prefetch-size.ts';
 import { ReceiveWindow } from './receive-window.ts';
 import { type Receive, type Received, Receiver, type ReceiverOptions } from './receiver.ts';
-import { isBodyRefusal } from './settle-errors.ts';
+import { isBodyRefusal } from '../handlers/settle-errors.ts';
 
 /** Duration of a long poll. Polls are short so that the client quickly detects a node that has died silently. */
 const WAIT_MS = 5000;

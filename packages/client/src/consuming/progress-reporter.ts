@@ -1,5 +1,5 @@
-import type { PendingCalls } from '../calls/pending-calls.ts';
-import { RrmqError } from '../error.ts';
+import type { PendingCalls } from '../transport/pending-calls.ts';
+import { RrmqError } from '../common/error.ts';
 import { encodeProgress } from '../messages/json-value.ts';
 
 export interface ProgressParts {

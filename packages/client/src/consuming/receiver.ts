@@ -1,7 +1,7 @@
 import { type TopicSettingsBody, headers } from '@rrmq/contract';
-import { ACCEPT_BYTES, type ApiCaller } from '../calls/api-caller.ts';
-import type { ReplyBody } from '../calls/reply.ts';
-import { RrmqError } from '../error.ts';
+import { ACCEPT_BYTES, type ApiCaller } from '../transport/api-caller.ts';
+import type { ReplyBody } from '../transport/reply.ts';
+import { RrmqError } from '../common/error.ts';
 import { type ReceivedText, decodeReceived, encodeReceive } from '../messages/message-codec.ts';
 import { performance } from '../platform/timers.ts';
 import type { SettleBatch } from './settle-batch.ts';

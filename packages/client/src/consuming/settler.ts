@@ -1,14 +1,14 @@
 import { DELAY_MS_MAX, LEASE_MS_MAX, LEASE_MS_MIN, headers as headerNames } from '@rrmq/contract';
-import type { ApiCaller, DataRequest } from '../calls/api-caller.ts';
-import { explainOutdated } from '../calls/feature-support.ts';
-import { RrmqError, type RrmqErrorCode } from '../error.ts';
+import type { ApiCaller, DataRequest } from '../transport/api-caller.ts';
+import { explainOutdated } from '../transport/feature-support.ts';
+import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
 import { type Settlement, decodeSettled } from '../messages/message-codec.ts';
-import { wholeNumber } from '../options.ts';
+import { wholeNumber } from '../common/options.ts';
 import { setImmediate } from '../platform/timers.ts';
 import type { SettleItem } from './delivery.ts';
 import { SettleBatch, type SettleWaiter } from './settle-batch.ts';
-import { isBlockedCode, isBodyRefusal, settleError } from './settle-errors.ts';
-import { describeRiskyFeature } from './settlements.ts';
+import { isBlockedCode, isBodyRefusal, settleError } from '../handlers/settle-errors.ts';
+import { describeRiskyFeature } from '../handlers/settlements.ts';
 
 /** Header that marks leases as prefetched. Older nodes ignore the header and grant ordinary leases. */
 export const FETCH_AHEAD = { [headerNames.prefer]: 'fetch=ahead' };

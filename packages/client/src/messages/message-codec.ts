@@ -9,8 +9,8 @@ import {
   type SettledBody,
   tokenOfPart,
 } from '@rrmq/contract';
-import type { Requirement } from '../calls/feature-support.ts';
-import { type ReplyBody, parseJson } from '../calls/reply.ts';
+import type { Requirement } from '../transport/feature-support.ts';
+import { type ReplyBody, parseJson } from '../transport/reply.ts';
 import {
   copyBytes,
   decodeBase64,
@@ -27,7 +27,7 @@ import {
   type ReceivedMessage,
   takeBodies,
 } from './detached-bodies.ts';
-import { encodeJson, isArrayBuffer, isPlain } from './body-json.ts';
+import { encodeJson, isArrayBuffer, isPlain } from '../transport/body-json.ts';
 
 /**
  * This file encodes and decodes the bodies of all requests that carry messages. For speed, requests are concatenated

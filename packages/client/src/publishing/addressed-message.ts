@@ -1,11 +1,11 @@
 /** Encodes messages that name their own topic, which are follow-up messages and flow steps. */
-import { messageProblem, topicNameProblem } from '../calls/api-schemas.ts';
-import { RrmqError, invalidCall, invalidTopicName, reasonOf } from '../error.ts';
+import { messageProblem, topicNameProblem } from '../common/api-schemas.ts';
+import { RrmqError, invalidCall, invalidTopicName, reasonOf } from '../common/error.ts';
 import { encodeInline } from '../messages/detached-bodies.ts';
 import { type NewMessage, asReceived, encodeMessage } from '../messages/message-codec.ts';
-import { type BodySchema, validBody } from '../schema.ts';
-import { SCHEMA, type TopicDefinition, type TopicTarget } from '../topic-definition.ts';
-import { MessagingSpan, isTracing } from '../tracing.ts';
+import { type BodySchema, validBody } from '../common/schema.ts';
+import { SCHEMA, type TopicDefinition, type TopicTarget } from '../common/topic-definition.ts';
+import { MessagingSpan, isTracing } from '../common/tracing.ts';
 import type { Publishing } from './publishing.ts';
 
 export type { TopicTarget };

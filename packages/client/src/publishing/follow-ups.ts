@@ -1,8 +1,8 @@
 import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX, RESULT_BYTES_MAX } from '@rrmq/contract';
-import { RrmqError, invalidCall } from '../error.ts';
+import { RrmqError, invalidCall } from '../common/error.ts';
 import type { NewMessage } from '../messages/message-codec.ts';
-import { checkOptions } from '../option-check.ts';
-import { OPTIONS } from '../option-names.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
 import { utf8Length } from '../platform/bytes.ts';
 import {
   type AddressedMessage,

@@ -1,5 +1,5 @@
-import type { PendingCalls } from '../calls/pending-calls.ts';
-import type { RrmqError } from '../error.ts';
+import type { PendingCalls } from '../transport/pending-calls.ts';
+import type { RrmqError } from '../common/error.ts';
 import type { DetachedBody, MessagesText } from '../messages/detached-bodies.ts';
 import type { PublishReceipt } from '../messages/message-codec.ts';
 

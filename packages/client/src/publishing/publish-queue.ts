@@ -1,5 +1,5 @@
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
-import { Fifo } from '../fifo.ts';
+import { Fifo } from '../common/fifo.ts';
 import type { PendingPublish } from './pending-publish.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { MESSAGES_PER_CALL_MAX, reducedBatchSize } from '@rrmq/contract';
-import type { ApiCaller } from '../calls/api-caller.ts';
-import { RrmqError } from '../error.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { RrmqError } from '../common/error.ts';
 import {
   type Timer,
   clearTimeout,

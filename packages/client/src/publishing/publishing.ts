@@ -4,10 +4,10 @@ import {
   BODY_BYTES_MAX,
   MESSAGES_PER_CALL_MAX,
 } from '@rrmq/contract';
-import type { ApiCaller } from '../calls/api-caller.ts';
-import { amended, asSentence, RrmqError, plainCause, invalidCall } from '../error.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { amended, asSentence, RrmqError, plainCause, invalidCall } from '../common/error.ts';
 import { type MessagesText, NO_DETACHED, charsOf } from '../messages/detached-bodies.ts';
-import { isPlain } from '../messages/body-json.ts';
+import { isPlain } from '../transport/body-json.ts';
 import {
   type MessageFields,
   type NewMessage,
@@ -16,9 +16,9 @@ import {
   encodeMessage,
   encodePublish,
 } from '../messages/message-codec.ts';
-import { checkOptions } from '../option-check.ts';
-import { OPTIONS } from '../option-names.ts';
-import { type CallOptions, type Settings, parseTimeoutMs } from '../options.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import { type CallOptions, type Settings, parseTimeoutMs } from '../common/options.ts';
 import { utf8Length } from '../platform/bytes.ts';
 import { randomUUID } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';

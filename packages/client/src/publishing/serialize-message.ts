@@ -1,6 +1,6 @@
 import type { MessageFields } from '../messages/message-codec.ts';
-import { checkOptions } from '../option-check.ts';
-import { OPTIONS } from '../option-names.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
 import { type TopicTarget, encodeAddressed } from './addressed-message.ts';
 import { withTraceContext } from './publishing.ts';
 

@@ -1,14 +1,14 @@
-import { type Requirement, explainOutdated } from '../calls/feature-support.ts';
-import { RrmqError } from '../error.ts';
+import { type Requirement, explainOutdated } from '../transport/feature-support.ts';
+import { RrmqError } from '../common/error.ts';
 import {
   type NewMessage,
   type PublishReceipt,
   asReceived,
   messageRequirement,
 } from '../messages/message-codec.ts';
-import type { CallOptions } from '../options.ts';
-import { type BodySchema, validBody } from '../schema.ts';
-import { MessagingSpan, isTracing } from '../tracing.ts';
+import type { CallOptions } from '../common/options.ts';
+import { type BodySchema, validBody } from '../common/schema.ts';
+import { MessagingSpan, isTracing } from '../common/tracing.ts';
 import type { Publisher } from './publisher.ts';
 import type { PublishOptions, Publishing } from './publishing.ts';
 

@@ -1,11 +1,11 @@
 import { STEP_NAME_BYTES_MAX } from '@rrmq/contract';
-import { explainOutdated } from '../calls/feature-support.ts';
-import { withCauses } from '../consuming/failure-text.ts';
-import { Reject, Snooze, isExpected, isSnooze } from '../consuming/handler-errors.ts';
-import type { JobParts } from '../consuming/job.ts';
-import { isBlockedCode, isLeaseCode } from '../consuming/settle-errors.ts';
-import { RrmqError, invalidCall } from '../error.ts';
-import { isShortText } from '../job-ref.ts';
+import { explainOutdated } from '../transport/feature-support.ts';
+import { withCauses } from '../handlers/failure-text.ts';
+import { Reject, Snooze, isExpected, isSnooze } from '../handlers/handler-errors.ts';
+import type { JobParts } from '../handlers/job.ts';
+import { isBlockedCode, isLeaseCode } from '../handlers/settle-errors.ts';
+import { RrmqError, invalidCall } from '../common/error.ts';
+import { isShortText } from '../common/job-ref.ts';
 import { createAsyncContext, emitWarning } from '../platform/runtime.ts';
 import { type Timer, clearTimeout, setImmediate, setTimeout } from '../platform/timers.ts';
 import { trackAwaits } from './awaited-promise.ts';

@@ -1,17 +1,22 @@
 /** The four durable operations. Each one says what to record and how to read the recorded step. */
 import { DELAY_MS_MAX } from '@rrmq/contract';
-import { Reject, isReturnedError, isSnooze } from '../consuming/handler-errors.ts';
-import type { JobParts } from '../consuming/job.ts';
-import { invalidCall, reasonOf } from '../error.ts';
+import { Reject, isReturnedError, isSnooze } from '../handlers/handler-errors.ts';
+import type { JobParts } from '../handlers/job.ts';
+import { invalidCall, reasonOf } from '../common/error.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import { type MessageFields, asReceived } from '../messages/message-codec.ts';
-import { checkOptions } from '../option-check.ts';
-import { OPTIONS } from '../option-names.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
 import { performance } from '../platform/timers.ts';
 import { encodeAddressed } from '../publishing/addressed-message.ts';
-import { BodySchema } from '../schema.ts';
-import { RESULT_SCHEMA, type TopicTarget, isTopicObject, topicName } from '../topic-definition.ts';
-import { MessagingSpan, isTracing } from '../tracing.ts';
+import { BodySchema } from '../common/schema.ts';
+import {
+  RESULT_SCHEMA,
+  type TopicTarget,
+  isTopicObject,
+  topicName,
+} from '../common/topic-definition.ts';
+import { MessagingSpan, isTracing } from '../common/tracing.ts';
 import { type StepError, recordError, restoreChildError } from './step-errors.ts';
 import type { JobStep, WaitForSignalOptions } from './step-types.ts';
 

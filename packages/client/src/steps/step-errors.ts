@@ -1,7 +1,7 @@
 /** Converts errors to and from their recorded form. A handler sees only restored errors, so every run sees the same. */
-import { describeFailure, propertyOf, withCauses } from '../consuming/failure-text.ts';
-import { Reject, RetryLater } from '../consuming/handler-errors.ts';
-import { JobFailed } from '../job-results.ts';
+import { describeFailure, propertyOf, withCauses } from '../handlers/failure-text.ts';
+import { Reject, RetryLater } from '../handlers/handler-errors.ts';
+import { JobFailed } from '../waiting/job-results.ts';
 import { JSON_TYPE } from '../messages/detached-bodies.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import type { NewMessage } from '../messages/message-codec.ts';

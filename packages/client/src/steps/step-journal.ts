@@ -1,5 +1,5 @@
 import { RECORDED_STEPS_MAX } from '@rrmq/contract';
-import type { JobParts } from '../consuming/job.ts';
+import type { JobParts } from '../handlers/job.ts';
 import type { Performed } from './operations.ts';
 import { fetchSteps, recordSteps } from './step-requests.ts';
 import type { JobStep } from './step-types.ts';

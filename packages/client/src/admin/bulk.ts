@@ -1,0 +1,119 @@
+import {
+  type BulkBody,
+  type BulkStep,
+  type BulkTotals,
+  MESSAGES_PER_CALL_MAX,
+  headers,
+  runBulkSteps,
+} from '@rrmq/contract';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { checkBody } from './checked-body.ts';
+import { DEDUP_REFS, outdatedError, requireFeature } from '../transport/feature-support.ts';
+import { invalidCall } from '../common/error.ts';
+import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
+import { type JobRef, encodeRef, isDedupRef } from '../common/job-ref.ts';
+import { delay } from '../platform/delay.ts';
+import { randomUUID } from '../platform/runtime.ts';
+import { performance } from '../platform/timers.ts';
+import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+import { type DryRunOptions, dryRunQuery } from './topics.ts';
+
+/** `timeoutMs` applies to each step of the operation, and `signal` stops the operation after the current step. */
+export interface BulkOptions extends JobFilter, DryRunOptions {
+  /** Limits the operation to this topic. Default: all topics that the token can manage. */
+  readonly topic?: TopicTarget | undefined;
+  /** Selects up to 1,000 jobs by ID. Requires `topic`. */
+  readonly ids?: readonly JobRef[] | undefined;
+  /** Maximum number of jobs to change. Default: no limit. */
+  readonly max?: number | undefined;
+  /** Maximum number of jobs to change per second, at least 1. Default: no limit. */
+  readonly ratePerSecond?: number | undefined;
+  /** The `cursor` of a dry run. Jobs that were published or that failed after that dry run are then left out. */
+  readonly cursor?: string | undefined;
+  /** Called with the totals so far after each step. */
+  readonly onProgress?: ((totals: BulkResult) => void) | undefined;
+}
+
+export interface BulkResult extends BulkTotals {
+  /** Returned by a dry run. See `BulkOptions.cursor`. */
+  readonly cursor?: string;
+}
+
+/** Runs the steps of a bulk operation until it is complete. */
+export async function runBulk(
+  api: ApiCaller,
+  action: Pick<BulkBody, 'action' | 'state' | 'to'>,
+  options: BulkOptions,
+): Promise<BulkResult> {
+  const { search, signal, max = Infinity, ratePerSecond = Infinity } = options;
+  if (!(max >= 1 && Math.floor(max) === max))
+    throw new RangeError('max must be a whole number of at least 1.');
+  if (!(ratePerSecond >= 1)) throw new RangeError('ratePerSecond must be at least 1.');
+  const [filter, ids] = [encodeFilter(options), options.ids?.map(encodeRef)];
+  if (options.topic === undefined && (ids ?? action.to) !== undefined)
+    throw invalidCall(
+      'invalid-parameter',
+      'The options "ids" and "to" require the option "topic".',
+    );
+  const body = checkBody('changeMessages', {
+    ...action,
+    search,
+    in: options.in,
+    filter,
+    ids,
+    cursor: options.cursor,
+  });
+  if (filter !== undefined || options.topic === undefined)
+    await requireFeature(api, FILTERS, options);
+  if (ids?.some(isDedupRef)) await requireFeature(api, DEDUP_REFS, options);
+  const isDryRun = options.dryRun === true;
+  const lacksLimit =
+    Math.min(max, ratePerSecond) !== Infinity &&
+    (await outdatedError(api, FILTERS, options)) !== undefined;
+  let sentMs = 0;
+  const steps = runBulkSteps({
+    topic: topicName(options.topic),
+    isDryRun,
+    cursor: options.cursor,
+    max,
+    ratePerSecond,
+    send({ cursor, limit }) {
+      if (signal?.aborted === true)
+        throw invalidCall(
+          'aborted',
+          'The operation was stopped. Its finished steps are not undone.',
+        );
+      sentMs = performance.now();
+      // The earliest releases reject `limit`, which a dry run and a full step can do without.
+      const isOmitted = lacksLimit && (isDryRun || limit === MESSAGES_PER_CALL_MAX);
+      return sendStep(
+        api,
+        JSON.stringify({ ...body, cursor, limit: isOmitted ? undefined : limit }),
+        options,
+      );
+    },
+  });
+  let result: BulkResult = { matched: 0, changed: 0, blocked: 0, topics: [] };
+  for await (const { totals, step, pauseMs } of steps) {
+    const { cursor = step.firstCursor } = result;
+    result = { ...totals, ...(cursor !== undefined && { cursor }) };
+    options.onProgress?.(result);
+    const leftMs = sentMs + pauseMs - performance.now();
+    if (leftMs > 0) await delay(leftMs, signal && { signal });
+  }
+  return result;
+}
+
+function sendStep(api: ApiCaller, text: string, options: BulkOptions): Promise<BulkStep> {
+  const request = {
+    query: dryRunQuery(options),
+    headers: { [headers.idempotencyKey]: randomUUID() },
+    text,
+  };
+  // A step is never aborted, so that the caller learns exactly how many jobs were changed.
+  const call = { timeoutMs: options.timeoutMs };
+  const topic = topicName(options.topic);
+  return topic === undefined
+    ? api.request({ ...request, name: 'changeAllTopics' }, call)
+    : api.request({ ...request, name: 'changeMessages', params: { topic } }, call);
+}

@@ -1,0 +1,81 @@
+import { type DeadReasons, type V1BodyOf, type V1ReplyOf, headers } from '@rrmq/contract';
+import { runBulk } from './bulk.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { checkBody } from './checked-body.ts';
+import { requestWith } from '../transport/feature-support.ts';
+import { checkOptions, checkSelection } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import type { CallOptions } from '../common/options.ts';
+import { randomUUID } from '../platform/runtime.ts';
+import { type DryRunOptions, dryRunQuery } from './topics.ts';
+import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+
+/** Selects which dead letters to republish (`ids` or `max`), the target topic (`to`) and the rate (`ratePerSecond`). */
+export interface RedriveOptions extends DryRunOptions, Omit<V1BodyOf<'redrive'>, 'to'> {
+  readonly to?: TopicTarget | undefined;
+}
+
+/** The progress of a redrive: the number of messages `moved` so far and the number `remaining`. */
+export type Redriven = Omit<V1ReplyOf<'redrive'>, 'parkedCursor'>;
+
+/** A topic's dead-letter queue. To list its messages, use `topic.peek({ state: 'dead' })`. */
+export class DeadLetters {
+  readonly #topic: string;
+  readonly #api: ApiCaller;
+
+  constructor(topic: string, api: ApiCaller) {
+    this.#topic = topic;
+    this.#api = api;
+  }
+
+  /**
+   * Republishes dead letters, oldest first. A large redrive continues in the background after the call resolves. The jobs
+   * that `deadLetterTo` has moved to another topic return before the call resolves, as far as the target accepts them.
+   */
+  async redrive(options: RedriveOptions = {}): Promise<Redriven> {
+    checkSelection('deadLetters.redrive()', options);
+    const { signal, timeoutMs, dryRun, to, ...which } = options;
+    const request = {
+      name: 'redrive',
+      params: { topic: this.#topic },
+      query: dryRunQuery({ dryRun }),
+      headers: { [headers.idempotencyKey]: randomUUID() },
+      body: checkBody('redrive', { ...which, to: topicName(to) }),
+    } as const;
+    const { parkedCursor: cursor, ...own } = await this.#api.request(request, {
+      signal,
+      timeoutMs,
+    });
+    const max = (which.max ?? Infinity) - own.moved - own.remaining;
+    if (cursor === undefined || max === 0) return own;
+    const action = {
+      action: 'redrive',
+      state: 'dead',
+      ...(to !== undefined && { to: topicName(to) }),
+    } as const;
+    const parked = await runBulk(this.#api, action, {
+      ...which,
+      signal,
+      timeoutMs,
+      dryRun,
+      topic: this.#topic,
+      cursor,
+      max,
+    });
+    return { ...own, moved: own.moved + parked.changed };
+  }
+
+  /** Groups the dead letters by the first line of their last failure, largest group first. */
+  async reasons(options: CallOptions = {}): Promise<DeadReasons> {
+    checkOptions('deadLetters.reasons()', options, OPTIONS.read);
+    const request = { name: 'listDeadReasons', params: { topic: this.#topic } } as const;
+    return requestWith(this.#api, ['jobs', 'dead-letter reasons'], request, options);
+  }
+
+  /** Stops the running redrive. Rejects with `no-redrive` if there is none. */
+  async cancel(options: CallOptions = {}): Promise<Redriven> {
+    checkOptions('deadLetters.cancel()', options, OPTIONS.write);
+    const request = { name: 'cancelRedrive', params: { topic: this.#topic } } as const;
+    return this.#api.request(request, options);
+  }
+}

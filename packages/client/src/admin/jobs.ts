@@ -1,0 +1,107 @@
+import {
+  type FlowSummary,
+  MESSAGES_PER_CALL_MAX,
+  PAGE_LIMIT_DEFAULT,
+  type V1ReplyOf,
+} from '@rrmq/contract';
+import { type BulkOptions, type BulkResult, runBulk } from './bulk.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { requestWith } from '../transport/feature-support.ts';
+import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
+import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
+import { checkSelection, checkStrictly } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import type { CallOptions } from '../common/options.ts';
+import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+
+export interface CausesOptions extends JobFilter, CallOptions {
+  /** Limits the result to this topic. Default: all topics that the token can receive from. */
+  readonly topic?: TopicTarget | undefined;
+}
+
+export interface SearchOptions extends CausesOptions {
+  /** Finds only results in this state. `all` omits `completed`. Default: every state. */
+  readonly state?: StoredMessage['state'] | 'all' | undefined;
+  /** Finds only this kind of result. Default: both. */
+  readonly only?: 'jobs' | 'flows' | undefined;
+  /** Requires `search` to equal an ID, a dedup ID or a key, which avoids a scan of the completed jobs. */
+  readonly exact?: boolean | undefined;
+}
+
+export interface RedriveJobsOptions extends BulkOptions {
+  /** Topic to move the jobs to. Requires `topic`. Default: the topic of each job. */
+  readonly to?: TopicTarget | undefined;
+}
+
+export interface DeleteJobsOptions extends BulkOptions {
+  /** State of the jobs to delete. `all` omits `completed`. */
+  readonly state: StoredMessage['state'] | 'all';
+}
+
+type FoundJob = StoredMessage & { readonly topic: string };
+
+/** A result of a search, which is either a job or a flow. */
+export type SearchResult =
+  | { readonly job: FoundJob; readonly flow?: undefined }
+  | { readonly flow: FlowSummary; readonly job?: undefined };
+
+/** Dead letters grouped by topic and reason, with the number of jobs that each group blocks. */
+export type RootCauses = V1ReplyOf<'listRootCauses'>;
+
+/** Finds, redrives and deletes jobs across topics. Available as `client.jobs`. */
+export class JobsClient {
+  readonly #api: ApiCaller;
+
+  constructor(api: ApiCaller) {
+    this.#api = api;
+  }
+
+  /** Yields jobs and flows as they are found, starting with exact matches. `timeoutMs` applies to each page. */
+  async *search(options: SearchOptions = {}): AsyncGenerator<SearchResult, void, undefined> {
+    checkStrictly('jobs.search()', options, OPTIONS.searchJobs);
+    const { state, only, exact } = options;
+    const filters = { ...buildQuery(options), state, only, exact: exact?.toString() };
+    let limit = PAGE_LIMIT_DEFAULT;
+    for (let cursor: string | null | undefined; cursor !== null; limit = MESSAGES_PER_CALL_MAX) {
+      const request = { name: 'searchCluster', query: { ...filters, cursor, limit } } as const;
+      const page: V1ReplyOf<'searchCluster'> = await requestWith(
+        this.#api,
+        FILTERS,
+        request,
+        options,
+      );
+      for (const flow of page.flows) yield { flow };
+      for (const message of page.messages) yield { job: storedMessage(message) as FoundJob };
+      cursor = page.nextCursor;
+    }
+  }
+
+  /** Groups the dead letters that failed by themselves, and counts the jobs that they block. */
+  async causes(options: CausesOptions = {}): Promise<RootCauses> {
+    checkStrictly('jobs.causes()', options, OPTIONS.causes);
+    return requestWith(
+      this.#api,
+      FILTERS,
+      { name: 'listRootCauses', query: buildQuery(options) },
+      options,
+    );
+  }
+
+  /** Retries each matching dead letter once. The operation continues through a leader change. */
+  async redrive(options: RedriveJobsOptions = {}): Promise<BulkResult> {
+    checkSelection('jobs.redrive()', options, OPTIONS.redriveJobs);
+    const target = options.to === undefined ? {} : { to: topicName(options.to) };
+    return runBulk(this.#api, { action: 'redrive', state: 'dead', ...target }, options);
+  }
+
+  /** Permanently deletes the matching jobs. */
+  async delete(options: DeleteJobsOptions): Promise<BulkResult> {
+    checkSelection('jobs.delete()', options, OPTIONS.deleteJobs);
+    return runBulk(this.#api, { action: 'delete', state: options.state }, options);
+  }
+}
+
+function buildQuery(options: CausesOptions): Record<string, string | undefined> {
+  const { search, topic } = options;
+  return { ...encodeFilter(options), search, in: options.in, topic: topicName(topic) };
+}

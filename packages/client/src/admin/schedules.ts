@@ -1,0 +1,199 @@
+import { type ScheduleBody, type SchedulePage, type V1ReplyOf, headers } from '@rrmq/contract';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { scheduleNameProblem } from '../common/api-schemas.ts';
+import { requestWith } from '../transport/feature-support.ts';
+import {
+  type IfMatchOptions,
+  type PreconditionOptions,
+  preconditionHeaders,
+} from './preconditions.ts';
+import { failedAfterRetry, invalidCall } from '../common/error.ts';
+import {
+  type NewMessage,
+  asReceived,
+  bodyOf,
+  contentOf,
+  messageRequirement,
+  timeOf,
+  withoutUndefined,
+} from '../messages/message-codec.ts';
+import { checkOptions, checkStrictly } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import type { CallOptions } from '../common/options.ts';
+import { randomUUID } from '../platform/runtime.ts';
+import type { InputOf } from '../publishing/addressed-message.ts';
+import { validBody } from '../common/schema.ts';
+import { SCHEMA, type TopicTarget, isTopicObject, topicName } from '../common/topic-definition.ts';
+import { type DryRunOptions, dryRunQuery } from './topics.ts';
+
+/** Number of schedules requested per page. */
+const PAGE_LIMIT = 200;
+
+/** When a schedule runs. Set exactly one of `cron`, `everyMs` and `at`. */
+export type ScheduleTimes =
+  | {
+      /** Cron expression with minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`. */
+      readonly cron: string;
+      /** IANA time zone, such as `Europe/Berlin`. Default: `UTC`. */
+      readonly timeZone?: string | undefined;
+    }
+  /** Runs at this interval in milliseconds (1 second to 1 year), starting one interval from now. */
+  | { readonly everyMs: number }
+  /** Runs once at this time. */
+  | { readonly at: string | Date };
+
+/** The definition of a schedule: its timing, topic and message. */
+export type NewSchedule<Body = unknown, Target extends TopicTarget = string> = ScheduleTimes & {
+  readonly topic: Target;
+  /** The message to publish on each run. Its body can be at most 64 KiB. */
+  readonly message: Omit<NewMessage<Body>, 'deliverAt' | 'dedupId'>;
+  /** Whether the schedule runs once after an outage to make up for any missed runs. Default: `true`. */
+  readonly catchUp?: boolean | undefined;
+  /** With `skip`, a run is skipped while the previous run's message is unfinished. Default: `allow`. */
+  readonly overlap?: 'allow' | 'skip' | undefined;
+};
+
+/** A schedule with its next ten run times and its last ten runs. */
+export interface ScheduleInfo extends Omit<ScheduleBody, 'message'> {
+  /** The message that the schedule publishes. A binary body is returned as a `Buffer`. */
+  readonly message: Omit<ScheduleBody['message'], 'bodyBase64'>;
+}
+
+/** A schedule as returned by `list`. Only the most recent run is included. */
+export type ScheduleSummary = SchedulePage['schedules'][number];
+
+export interface PutScheduleOptions extends DryRunOptions, PreconditionOptions {}
+
+export interface ListSchedulesOptions extends CallOptions {
+  /** Lists only schedules that publish to this topic. */
+  readonly topic?: TopicTarget | undefined;
+}
+
+/** Manages schedules. The cluster publishes a schedule's message once at each run time. Available as `client.schedules`. */
+export class SchedulesClient {
+  readonly #api: ApiCaller;
+
+  constructor(api: ApiCaller) {
+    this.#api = api;
+  }
+
+  /** Creates or replaces a schedule. The call is idempotent, so you can make it every time your application starts. */
+  async put<Body, Target extends TopicTarget = string>(
+    name: string,
+    schedule: NewSchedule<Body, Target> & { readonly message: { readonly body: InputOf<Target> } },
+    options: PutScheduleOptions = {},
+  ): Promise<ScheduleInfo> {
+    checkOptions('schedules.put()', options, OPTIONS.putSchedule);
+    const { body: content, contentType, backoff, ...fields } = schedule.message;
+    const given = withoutUndefined({ ...fields, backoff: backoff && withoutUndefined(backoff) });
+    const message = { ...given, ...contentOf(content, contentType) };
+    const at = 'at' in schedule ? timeOf(schedule.at) : undefined;
+    const body = {
+      ...withoutUndefined({ ...schedule, at }),
+      topic: topicName(schedule.topic),
+      message,
+    };
+    const schema = isTopicObject(schedule.topic) ? schedule.topic[SCHEMA] : undefined;
+    if (schema !== undefined)
+      validBody(await schema.validate(asReceived(content, contentType, 'body').received));
+    const request = {
+      name: 'putSchedule',
+      params: named(name),
+      query: dryRunQuery(options),
+      headers: await preconditionHeaders(this.#api, options),
+      body,
+    } as const;
+    const overlap =
+      schedule.overlap && (['scheduleOverlap', 'the schedule option overlap'] as const);
+    const feature = messageRequirement(message) ?? overlap;
+    try {
+      return infoOf(await requestWith(this.#api, feature, request, options));
+    } catch (error) {
+      // An earlier attempt may have saved this definition even though no response arrived.
+      const mayBeOurs =
+        failedAfterRetry(error, 'version-mismatch') || failedAfterRetry(error, 'schedule-exists');
+      if (!mayBeOurs) throw error;
+      const call = { signal: options.signal, timeoutMs: options.timeoutMs };
+      const trial = { ...request, query: dryRunQuery({ dryRun: true }), headers: {} };
+      const [wanted, current] = await Promise.all([
+        this.#api.request(trial, call),
+        this.get(name, call),
+      ]).catch(() => Promise.reject(error));
+      if (wanted.etag !== current.etag) throw error;
+      return current;
+    }
+  }
+
+  /** Returns a schedule. Rejects with `unknown-schedule` if the schedule does not exist. */
+  async get(name: string, options: CallOptions = {}): Promise<ScheduleInfo> {
+    checkOptions('schedules.get()', options, OPTIONS.read);
+    return infoOf(await this.#api.request({ name: 'getSchedule', params: named(name) }, options));
+  }
+
+  /** Iterates over all schedules in name order, fetching pages as needed. */
+  async *list(
+    options: ListSchedulesOptions = {},
+  ): AsyncGenerator<ScheduleSummary, void, undefined> {
+    checkOptions('schedules.list()', options, OPTIONS.listSchedules);
+    for (let cursor: string | null | undefined; cursor !== null;) {
+      const query = { limit: PAGE_LIMIT, cursor, topic: topicName(options.topic) };
+      const page: SchedulePage = await this.#api.request({ name: 'listSchedules', query }, options);
+      yield* page.schedules;
+      cursor = page.nextCursor;
+    }
+  }
+
+  /** Pauses a schedule. Runs that fall due before `resume` is called are skipped. */
+  async pause(name: string, options: IfMatchOptions = {}): Promise<ScheduleInfo> {
+    checkOptions('schedules.pause()', options, OPTIONS.conditionalWrite);
+    return infoOf(await this.#change('pauseSchedule', name, options));
+  }
+
+  /** Resumes a paused schedule, starting with its next future run time. */
+  async resume(name: string, options: IfMatchOptions = {}): Promise<ScheduleInfo> {
+    checkOptions('schedules.resume()', options, OPTIONS.conditionalWrite);
+    return infoOf(await this.#change('resumeSchedule', name, options));
+  }
+
+  /** Publishes the schedule's message immediately, even if the schedule is paused. Returns the message ID. */
+  async run(name: string, options: CallOptions = {}): Promise<{ id: string }> {
+    checkOptions('schedules.run()', options, OPTIONS.write);
+    const once = { [headers.idempotencyKey]: randomUUID() };
+    return this.#api.request({ name: 'runSchedule', params: named(name), headers: once }, options);
+  }
+
+  /**
+   * Deletes a schedule. Messages that were already published are kept. Rejects with `unknown-schedule` if the schedule
+   * does not exist.
+   */
+  async delete(name: string, options: IfMatchOptions = {}): Promise<void> {
+    checkStrictly('schedules.delete()', options, OPTIONS.conditionalWrite);
+    try {
+      await this.#change('deleteSchedule', name, options);
+    } catch (error) {
+      // An earlier attempt may have deleted the schedule even though no response arrived.
+      if (!failedAfterRetry(error, 'unknown-schedule')) throw error;
+    }
+  }
+
+  async #change<Name extends 'pauseSchedule' | 'resumeSchedule' | 'deleteSchedule'>(
+    name: Name,
+    schedule: string,
+    options: IfMatchOptions,
+  ): Promise<V1ReplyOf<Name>> {
+    const params = named(schedule);
+    const conditions = await preconditionHeaders(this.#api, options);
+    return this.#api.request({ name, params, headers: conditions }, options);
+  }
+}
+
+function named(name: string): { name: string } {
+  const problem = scheduleNameProblem(name);
+  if (problem === undefined) return { name };
+  throw invalidCall('invalid-parameter', `The schedule name ${problem}.`);
+}
+
+function infoOf({ message, ...schedule }: ScheduleBody): ScheduleInfo {
+  const { bodyBase64: _, ...fields } = message;
+  return { ...schedule, message: { ...fields, body: bodyOf(message) } };
+}

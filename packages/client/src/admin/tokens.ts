@@ -1,0 +1,102 @@
+import type {
+  ClientTokenBody,
+  ClientTokenPage,
+  CreateTokenBody,
+  TokenCreated,
+} from '@rrmq/contract';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { parseRequest } from '../common/api-schemas.ts';
+import { failedAfterRetry, invalidCall } from '../common/error.ts';
+import { checkOptions, checkStrictly } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import type { CallOptions } from '../common/options.ts';
+
+/** Number of tokens requested per page. */
+const PAGE_LIMIT = 200;
+
+/** A client token's metadata, without its secret. */
+export type TokenInfo = ClientTokenBody;
+
+/**
+ * The name, scopes and optional expiry of a new token. If neither `ttlMs` nor `expiresAt` is set, the token is valid
+ * until deleted.
+ */
+export type NewToken = CreateTokenBody;
+
+/** The result of `create`. The `token` field holds the secret and cannot be retrieved again. */
+export type CreatedToken = TokenCreated;
+
+/**
+ * Manages client tokens. Available as `client.tokens`.
+ *
+ * All methods except `required` need the admin token or a client token with the `admin` scope. If the nodes have no
+ * admin token, a client on the same machine as the leader can also call these methods.
+ */
+export class TokensClient {
+  readonly #api: ApiCaller;
+
+  constructor(api: ApiCaller) {
+    this.#api = api;
+  }
+
+  /**
+   * Creates a token. If the response is lost, the call is not retried and rejects with outcome `unknown`. In that case,
+   * check `list` and delete the token if it was created.
+   */
+  async create(token: NewToken, options: CallOptions = {}): Promise<CreatedToken> {
+    checkOptions('tokens.create()', options, OPTIONS.write);
+    const parsed = parseRequest('createToken', token);
+    if (!parsed.ok) {
+      throw invalidCall('invalid-body', `Invalid token options: ${parsed.text}.`);
+    }
+    const request = {
+      name: 'createToken',
+      body: parsed.value,
+      isNonIdempotent: true,
+    } as const;
+    return this.#api.request(request, options);
+  }
+
+  /** Iterates over all tokens in creation order, including expired tokens. */
+  async *list(options: CallOptions = {}): AsyncGenerator<TokenInfo, void, undefined> {
+    checkOptions('tokens.list()', options, OPTIONS.read);
+    for (let cursor: string | null | undefined; cursor !== null;) {
+      const query = { limit: PAGE_LIMIT, cursor };
+      const page: ClientTokenPage = await this.#api.request({ name: 'listTokens', query }, options);
+      yield* page.tokens;
+      cursor = page.nextCursor;
+    }
+  }
+
+  /**
+   * Revokes a token on all nodes and ends any waiting requests that use the token. Rejects with `unknown-token` if the
+   * token does not exist.
+   */
+  async delete(id: string, options: CallOptions = {}): Promise<void> {
+    checkStrictly('tokens.delete()', options, OPTIONS.write);
+    const request = { name: 'deleteToken', params: { id } } as const;
+    try {
+      await this.#api.request(request, options);
+    } catch (error) {
+      // An earlier attempt may have deleted the token even though no response arrived.
+      if (!failedAfterRetry(error, 'unknown-token')) throw error;
+    }
+  }
+
+  /** Returns whether the cluster requires a token for every request. */
+  async required(options: CallOptions = {}): Promise<boolean> {
+    checkOptions('tokens.required()', options, OPTIONS.read);
+    const body = await this.#api.request({ name: 'getAccess' }, options);
+    return body.tokensRequired;
+  }
+
+  /**
+   * Sets whether the cluster requires a token for every request. To turn this on, the client must use the admin token
+   * or a token with the `admin` scope. Otherwise the call rejects with `would-lock-out`.
+   */
+  async require(tokensRequired: boolean, options: CallOptions = {}): Promise<void> {
+    checkOptions('tokens.require()', options, OPTIONS.write);
+    const request = { name: 'putAccess', body: { tokensRequired } } as const;
+    await this.#api.request(request, options);
+  }
+}

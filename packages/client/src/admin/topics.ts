@@ -1,0 +1,493 @@
+import {
+  type Cascading,
+  type PutTopicBody,
+  type SubscribeBody,
+  type SubscriptionBody,
+  type SubscriptionsBody,
+  type TopicBody,
+  type TopicPage,
+  type V1BodyOf,
+  type V1ReplyOf,
+  fieldAt,
+  headers,
+  sumCascades,
+} from '@rrmq/contract';
+import { FEATURES, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
+import type { ApiCaller, V1Request } from '../transport/api-caller.ts';
+import { checkBody } from './checked-body.ts';
+import { settingFeatures, topicNameProblem } from '../common/api-schemas.ts';
+import {
+  type Requirement,
+  explainOutdated,
+  stateRequirement,
+  requestWith,
+  requireFeature,
+} from '../transport/feature-support.ts';
+import {
+  type IfMatchOptions,
+  type PreconditionOptions,
+  preconditionHeaders,
+} from './preconditions.ts';
+import { invalidCall, invalidTopicName, RrmqError, failedAfterRetry } from '../common/error.ts';
+import { forgetRetention } from '../waiting/job-results.ts';
+import { checkOptions, checkSelection, checkStrictly, checkType } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import type { CallOptions } from '../common/options.ts';
+import { randomUUID } from '../platform/runtime.ts';
+import { performance } from '../platform/timers.ts';
+import {
+  type DefinedSettings,
+  type TopicTarget,
+  type WithTargets,
+  definedSettings,
+  isTopicObject,
+  resolveTargets,
+  topicName,
+} from '../common/topic-definition.ts';
+
+/** Number of topics requested per page. */
+const PAGE_LIMIT = 200;
+
+/** A topic's settings, statistics and status. */
+export type TopicInfo = TopicBody;
+
+/** What holds a topic or a job back, and what would help. */
+export type Diagnosis = V1ReplyOf<'diagnoseTopic'>;
+
+export const DIAGNOSES: Requirement = ['jobIndex', 'a diagnosis'];
+
+/** A topic as returned by `list`. The topic's settings are not included. */
+export type TopicSummary = TopicPage['topics'][number];
+
+/** The settings of a topic. Omitted settings get their defaults. */
+export type TopicSettings = PutTopicBody;
+
+/**
+ * Changes to a topic's settings. `null` restores a setting's default. For `concurrency` and `rate` inside `keys`,
+ * `null` means no limit instead. To retry forever, set `maxFailures` to `'unlimited'`.
+ */
+export type TopicPatch = Patch<TopicSettings>;
+
+type Patch<Value> = Value extends object
+  ? { readonly [Name in keyof Value]?: Patch<Value[Name]> | null }
+  : Value;
+
+/** A subscription, which copies messages published to `source` into `topic`. */
+export type Subscription = SubscriptionBody;
+
+/** Selects which messages are copied (`filter`) and what happens if the subscriber cannot accept a copy (`whenFull`). */
+export interface SubscribeOptions extends PreconditionOptions, Omit<SubscribeBody, 'deadLetterTo'> {
+  /** The topic that takes the copies that the subscriber cannot accept. */
+  readonly deadLetterTo?: TopicTarget | undefined;
+}
+
+/** Identifies a version of a topic's settings. You can pass the result of `get`. */
+export type TopicVersion = Pick<TopicInfo, 'number' | 'version'>;
+
+/** Options for methods that support a dry run. */
+export interface DryRunOptions extends CallOptions {
+  /** Returns the result or error that the call would produce, without changing anything. Default: `false`. */
+  readonly dryRun?: boolean | undefined;
+}
+
+export interface CreateTopicOptions extends DryRunOptions {
+  /** Succeeds without changes if the topic already exists, instead of rejecting with `topic-exists`. Default: `false`. */
+  readonly ifNotExists?: boolean | undefined;
+}
+
+export interface ChangeTopicOptions extends DryRunOptions {
+  /** Applies the change only if the topic still has this version. Otherwise the call rejects with `version-mismatch`. */
+  readonly ifMatch?: TopicVersion | undefined;
+}
+
+export interface PauseOptions extends CallOptions {
+  /** Pauses or resumes only publishing or only receiving. Default: both. */
+  readonly only?: 'publishing' | 'receiving' | undefined;
+}
+
+/**
+ * Response time below which a node is assumed to run an older version. Older nodes don't wait for a purge to finish.
+ */
+const PURGE_WAIT_MS = 100;
+
+export interface PurgeOptions extends DryRunOptions, V1BodyOf<'purgeTopic'> {}
+
+/** The result of `create` or `ensure`. */
+export interface TopicCreation extends TopicInfo {
+  /** `false` if the topic already existed. */
+  readonly created: boolean;
+}
+
+/** Manages topics and subscriptions. Available as `client.topics`. */
+export class TopicsClient {
+  readonly #api: ApiCaller;
+
+  constructor(api: ApiCaller) {
+    this.#api = api;
+  }
+
+  /**
+   * Creates a topic. Omitted settings get their defaults. If the topic already exists, the call rejects with
+   * `topic-exists` unless `ifNotExists` is set.
+   */
+  async create(
+    topic: TopicTarget,
+    given: DefinedSettings = {},
+    options: CreateTopicOptions = {},
+  ): Promise<TopicCreation> {
+    checkOptions('topics.create()', options, OPTIONS.createTopic);
+    const settings = resolveTargets<TopicSettings>(definedSettings(topic, given));
+    const request = {
+      name: 'putTopic',
+      params: { topic: topicName(topic) },
+      query: dryRunQuery(options),
+      headers: { 'if-none-match': '*' },
+      body: settings,
+    } as const;
+    try {
+      const body = await requestWith(this.#api, settingsRequirement(settings), request, options);
+      return { ...body, created: true };
+    } catch (error) {
+      if (!(error instanceof RrmqError) || error.code !== 'topic-exists') throw error;
+      // An earlier attempt may have created the topic even though no response arrived.
+      const created = error.outcome === 'unknown';
+      if (!created && options.ifNotExists !== true) throw error;
+      const { signal, timeoutMs } = options;
+      return { ...(await this.get(topic, { signal, timeoutMs })), created };
+    }
+  }
+
+  /**
+   * Creates the topics that do not exist, with the settings of their definitions. Existing topics are never changed, so
+   * a restart keeps an operator's changes. Returns the topics in the given order. `timeoutMs` applies to each request.
+   */
+  async ensure(
+    topics: TopicTarget | readonly TopicTarget[],
+    options: CallOptions = {},
+  ): Promise<TopicCreation[]> {
+    if (isTopicObject(options) || typeof options === 'string')
+      throw invalidCall('invalid-parameter', 'Pass several topics to topics.ensure() as an array.');
+    checkOptions('topics.ensure()', options, OPTIONS.ensureTopics);
+    const call = { signal: options.signal, timeoutMs: options.timeoutMs };
+    const listed = [topics].flat();
+    const started = new Map<string, Promise<TopicCreation>>();
+    const createIfMissing = async (topic: TopicTarget): Promise<TopicCreation> => {
+      try {
+        // Reading first lets a token without the `manage` scope check a topic that exists.
+        return { ...(await this.get(topic, call)), created: false };
+      } catch (error) {
+        if (!(error instanceof RrmqError) || error.code !== 'unknown-topic') throw error;
+      }
+      // A dead-letter topic must exist before the topic that refers to it.
+      const to = definedSettings(topic).deadLetterTo?.topic;
+      const target = isTopicObject(to) ? to : listed.find((each) => topicName(each) === to);
+      if (target !== undefined && !started.has(topicName(target))) await start(target);
+      return this.create(topic, {}, { ...call, ifNotExists: true });
+    };
+    const start = (topic: TopicTarget): Promise<TopicCreation> => {
+      const creation = started.get(topicName(topic)) ?? createIfMissing(topic);
+      started.set(topicName(topic), creation);
+      return creation;
+    };
+    const results: TopicCreation[] = [];
+    for (const topic of listed) results.push(await start(topic));
+    return results;
+  }
+
+  /** Creates a topic or replaces all of its settings. Omitted settings are reset to their defaults. */
+  async put(
+    topic: TopicTarget,
+    given: DefinedSettings = {},
+    options: ChangeTopicOptions = {},
+  ): Promise<TopicInfo> {
+    checkOptions('topics.put()', options, OPTIONS.changeTopic);
+    forgetRetention(this.#api, topicName(topic));
+    const settings = resolveTargets<TopicSettings>(definedSettings(topic, given));
+    const request = { name: 'putTopic', ...changeRequest(topic, options), body: settings } as const;
+    return requestWith(this.#api, settingsRequirement(settings), request, options).catch(
+      (error: unknown) => this.#recoverLostChange(error, request, options),
+    );
+  }
+
+  /** Returns a topic's settings, statistics and status. Rejects with `unknown-topic` if the topic does not exist. */
+  async get(topic: TopicTarget, options: CallOptions = {}): Promise<TopicInfo> {
+    checkOptions('topics.get()', options, OPTIONS.read);
+    const request = { name: 'getTopic', params: { topic: topicName(topic) } } as const;
+    return this.#api.request(request, options);
+  }
+
+  /** Says what holds the backlog of a topic back, and what would help. */
+  async diagnose(topic: TopicTarget, options: CallOptions = {}): Promise<Diagnosis> {
+    checkOptions('topics.diagnose()', options, OPTIONS.read);
+    const request = { name: 'diagnoseTopic', params: { topic: topicName(topic) } } as const;
+    return requestWith(this.#api, DIAGNOSES, request, options);
+  }
+
+  /** Iterates over all topics in creation order. `timeoutMs` applies to each page. */
+  async *list(options: CallOptions = {}): AsyncGenerator<TopicSummary, void, undefined> {
+    checkOptions('topics.list()', options, OPTIONS.read);
+    for (let cursor: string | null | undefined; cursor !== null;) {
+      const query = { limit: PAGE_LIMIT, cursor };
+      const page: V1ReplyOf<'listTopics'> = await this.#api.request(
+        { name: 'listTopics', query },
+        options,
+      );
+      yield* page.topics;
+      cursor = page.nextCursor;
+    }
+  }
+
+  /** Changes the given settings and keeps the others. */
+  async update(
+    topic: TopicTarget,
+    changes: WithTargets<TopicPatch>,
+    options: ChangeTopicOptions = {},
+  ): Promise<TopicInfo> {
+    checkOptions('topics.update()', options, OPTIONS.changeTopic);
+    forgetRetention(this.#api, topicName(topic));
+    const patch = resolveTargets<TopicPatch>(changes);
+    const request = { name: 'patchTopic', ...changeRequest(topic, options), body: patch } as const;
+    return requestWith(this.#api, settingsRequirement(patch, true), request, options).catch(
+      (error: unknown) => this.#recoverLostChange(error, request, options),
+    );
+  }
+
+  /**
+   * Deletes a topic and all of its messages. Returns the number of deleted messages, or `NaN` if the response that
+   * reported the number was lost.
+   */
+  async delete(
+    topic: TopicTarget,
+    options: ChangeTopicOptions = {},
+  ): Promise<{ messages: number } & Cascading> {
+    checkStrictly('topics.delete()', options, OPTIONS.changeTopic);
+    forgetRetention(this.#api, topicName(topic));
+    const request = { name: 'deleteTopic', ...changeRequest(topic, options) } as const;
+    try {
+      const body = await this.#api.request(request, options);
+      return { messages: body.messages, ...sumCascades([body]) };
+    } catch (error) {
+      // An earlier attempt may have succeeded even though no response arrived.
+      if (!failedAfterRetry(error, 'unknown-topic')) throw error;
+      return { messages: Number.NaN };
+    }
+  }
+
+  /** Pauses publishing, receiving or both until `resume` is called. Returns the new paused state. */
+  async pause(topic: TopicTarget, options: PauseOptions = {}): Promise<TopicInfo['paused']> {
+    checkOptions('topics.pause()', options, OPTIONS.pause);
+    return this.#pauseOrResume('pauseTopic', topic, options);
+  }
+
+  /** Resumes publishing, receiving or both. Returns the new paused state. */
+  async resume(topic: TopicTarget, options: PauseOptions = {}): Promise<TopicInfo['paused']> {
+    checkOptions('topics.resume()', options, OPTIONS.pause);
+    return this.#pauseOrResume('resumeTopic', topic, options);
+  }
+
+  /**
+   * Deletes the messages that are currently in a topic, optionally filtered by `state` and `olderThanMs`. If the purge
+   * outlasts the timeout, the result has `goesOn: true` and the purge continues in the background.
+   */
+  async purge(topic: TopicTarget, options: PurgeOptions = {}): Promise<V1ReplyOf<'purgeTopic'>> {
+    checkSelection('topics.purge()', options);
+    const { signal, timeoutMs, dryRun, ...which } = options;
+    const request = {
+      name: 'purgeTopic',
+      params: { topic: topicName(topic) },
+      query: dryRunQuery({ dryRun }),
+      headers: { [headers.idempotencyKey]: randomUUID() },
+      body: checkBody('purgeTopic', which),
+    } as const;
+    return this.#api.pending.run({ signal, timeoutMs }, async (scope) => {
+      for (let last: V1ReplyOf<'purgeTopic'> | undefined; ;) {
+        const sentMs = performance.now();
+        try {
+          // Only the request that starts the purge can count its cascade.
+          last = { ...last, ...(await this.#api.call(request, scope)).body };
+        } catch (error) {
+          const feature = stateRequirement(which.state);
+          if (last === undefined && feature !== undefined)
+            throw await explainOutdated(this.#api, feature, error, { signal, timeoutMs });
+          if (last === undefined || scope.end !== 'timeout') throw error;
+          return last;
+        }
+        // A repeated request with the same idempotency key waits for the purge that is already running. Older nodes
+        // respond without waiting, so stop instead of polling in a tight loop.
+        const waited = performance.now() - sentMs >= PURGE_WAIT_MS;
+        if (!last.goesOn || dryRun === true || !waited) return last;
+      }
+    });
+  }
+
+  /**
+   * Copies every message published to `source` from now on into `topic`. Replaces any existing subscription
+   * between the two.
+   */
+  async subscribe(
+    topic: TopicTarget,
+    source: TopicTarget,
+    { signal, timeoutMs, ifMatch, ifNoneMatch, deadLetterTo, ...rest }: SubscribeOptions = {},
+  ): Promise<Subscription> {
+    const body =
+      deadLetterTo === undefined ? rest : { ...rest, deadLetterTo: topicName(deadLetterTo) };
+    const [params, call] = [subscriptionParams(topic, source), { signal, timeoutMs }];
+    const conditions = await preconditionHeaders(this.#api, { ...call, ifMatch, ifNoneMatch });
+    try {
+      return await this.#api.request(
+        { name: 'subscribe', params, headers: conditions, body },
+        call,
+      );
+    } catch (error) {
+      // An earlier attempt may have saved this definition even though no response arrived.
+      const mayBeOurs =
+        failedAfterRetry(error, 'version-mismatch') ||
+        failedAfterRetry(error, 'subscription-exists');
+      if (!mayBeOurs) throw error;
+      const { sources } = await this.subscriptions(topic, call).catch(() => Promise.reject(error));
+      const current = sources.find((each) => each.source === topicName(source));
+      if (current === undefined || serializeDefinition(current) !== serializeDefinition(body))
+        throw error;
+      return current;
+    }
+  }
+
+  /**
+   * Stops copying messages from `source` and keeps existing copies. Rejects with `unknown-subscription` if there is no
+   * such subscription.
+   */
+  async unsubscribe(
+    topic: TopicTarget,
+    source: TopicTarget,
+    options: IfMatchOptions = {},
+  ): Promise<void> {
+    checkStrictly('topics.unsubscribe()', options, OPTIONS.conditionalWrite);
+    const params = subscriptionParams(topic, source);
+    const conditions = await preconditionHeaders(this.#api, options);
+    try {
+      await this.#api.request({ name: 'unsubscribe', params, headers: conditions }, options);
+    } catch (error) {
+      // An earlier attempt may have succeeded even though no response arrived.
+      if (!failedAfterRetry(error, 'unknown-subscription')) throw error;
+    }
+  }
+
+  /** Returns a topic's `sources` and `subscribers`. */
+  async subscriptions(topic: TopicTarget, options: CallOptions = {}): Promise<SubscriptionsBody> {
+    checkOptions('topics.subscriptions()', options, OPTIONS.read);
+    return this.#api.request(
+      { name: 'listSubscriptions', params: { topic: topicName(topic) } },
+      options,
+    );
+  }
+
+  /**
+   * Recovers from a false `version-mismatch` error. The error occurs when an earlier attempt of this call succeeded but
+   * the response was lost. To detect this case, the method repeats the change as a dry run and checks that the
+   * resulting version is exactly one higher than `ifMatch`.
+   */
+  async #recoverLostChange(
+    error: unknown,
+    request: V1Request<'putTopic' | 'patchTopic'>,
+    { signal, timeoutMs, ifMatch }: ChangeTopicOptions,
+  ): Promise<TopicInfo> {
+    if (ifMatch === undefined || !failedAfterRetry(error, 'version-mismatch')) throw error;
+    const trial = { ...request, query: dryRunQuery({ dryRun: true }), headers: {} };
+    const body = await this.#api.request(trial, { signal, timeoutMs });
+    const isOurs = body.number === ifMatch.number && body.version === ifMatch.version + 1;
+    if (!isOurs) throw error;
+    return body;
+  }
+
+  async #pauseOrResume(
+    name: 'pauseTopic' | 'resumeTopic',
+    topic: TopicTarget,
+    options: PauseOptions,
+  ): Promise<TopicInfo['paused']> {
+    const { only } = options;
+    const what = only === undefined ? {} : { [only]: true as const };
+    const request = { name, params: { topic: topicName(topic) }, body: what };
+    const body = await this.#api.request(request, options);
+    return body.paused;
+  }
+}
+
+/** Returns the newest feature that these settings require, if any. */
+function settingsRequirement(
+  settings: TopicPatch | null,
+  isPatch = false,
+): Requirement | undefined {
+  const { maxFailures } = settings ?? {};
+  const isUnlimited = maxFailures === null ? !isPatch : maxFailures === Infinity;
+  const normalized = isUnlimited ? { ...settings, maxFailures: 'unlimited' } : settings;
+  let newest: Requirement | undefined;
+  for (const [path, feature, value] of settingFeatures) {
+    const given = fieldAt(normalized, path);
+    // Older features cannot be checked, because a cluster that reports no version may have them.
+    const version = newest === undefined ? UNRECORDED_VERSION_MAX : FEATURES[newest[0]];
+    if (given === undefined || given !== (value ?? given) || has({ version }, feature)) continue;
+    const usage = value === undefined ? `the setting ${path}` : `${path}: "${value}"`;
+    newest = [feature, path === 'maxFailures' ? 'unlimited retries' : usage];
+  }
+  return newest;
+}
+
+function subscriptionParams(topic: TopicTarget, source: TopicTarget): Record<string, string> {
+  const problem = topicNameProblem(topicName(source));
+  if (problem !== undefined) throw invalidTopicName(problem);
+  return { topic: topicName(topic), source: topicName(source) };
+}
+
+/** Returns a text that is equal for equal subscription settings. */
+function serializeDefinition(definition: SubscribeBody | Subscription): string {
+  const {
+    filter = {},
+    match,
+    deadLetterTo,
+    recordSource = false,
+    keepIfMissing = false,
+  } = definition;
+  const { whenFull = deadLetterTo === undefined ? 'refuse' : 'dead-letter' } = definition;
+  const conditions = Object.entries(filter).map((condition) => condition.flat());
+  const patterns = [match?.attributes ?? {}, match?.body ?? {}, match?.strict ?? false];
+  return JSON.stringify([
+    whenFull,
+    conditions,
+    patterns,
+    deadLetterTo,
+    recordSource,
+    keepIfMissing,
+  ]);
+}
+
+/** Returns the query parameters for the `dryRun` option. */
+export function dryRunQuery({ dryRun }: Pick<DryRunOptions, 'dryRun'>): {
+  readonly dryRun?: 'true';
+} {
+  checkType('dryRun', dryRun);
+  return dryRun === true ? { dryRun: 'true' } : {};
+}
+
+/** Works like `dryRunQuery` for a cancellation. An earlier release could ignore the parameter and cancel anyway. */
+export async function cancelQuery(
+  api: ApiCaller,
+  options: DryRunOptions,
+): Promise<{ readonly dryRun?: 'true' }> {
+  if (options.dryRun === true)
+    await requireFeature(api, ['cancelPreviews', 'the dry run of a cancellation'], options);
+  return dryRunQuery(options);
+}
+
+/** Returns the parts that all conditional changes of a topic share. */
+function changeRequest(
+  topic: TopicTarget,
+  { dryRun, ifMatch }: ChangeTopicOptions,
+): Pick<V1Request<'putTopic'>, 'params' | 'query' | 'headers'> {
+  const condition =
+    ifMatch === undefined ? {} : { 'if-match': `"${ifMatch.number}-${ifMatch.version}"` };
+  return {
+    params: { topic: topicName(topic) },
+    query: dryRunQuery({ dryRun }),
+    headers: condition,
+  };
+}

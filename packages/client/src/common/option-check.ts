@@ -1,0 +1,193 @@
+/**
+ * Detects options that the SDK does not know. An option is rejected if ignoring it would change what happens to a
+ * message, as with BullMQ's `delay`. Any other unknown option causes one warning, except in a destructive call.
+ */
+import { invalidCall } from './error.ts';
+import { emitWarning } from '../platform/runtime.ts';
+
+/** Option names that a method always rejects, separated by spaces, and the advice for those names. */
+export type Unsupported = readonly [names: string, advice: string];
+
+export interface OptionRules {
+  readonly known: Readonly<Record<string, true>>;
+  readonly unsupported?: readonly Unsupported[];
+  /** An option that only shares its name with a message option, so that option's aliases do not apply. */
+  readonly neverSuggested?: string;
+}
+
+/** The options that must not be dropped. */
+const SIGNIFICANT: ReadonlySet<string> = new Set(
+  `key priority delayMs deliverAt ttlMs dedupId attributes typedAttributes contentType leaseMs jobTimeoutMs ordered schema settings
+   dryRun ifMatch ifNoneMatch paused only to maxFailures backoff after runAnyway result publish freeDedupId idempotencyKey`.split(
+    /\s+/,
+  ),
+);
+
+/** What other queues and common guesses call each option. Case, separators and time units do not matter. */
+export const ALIASES: Readonly<Record<string, string>> = {
+  key: 'group groupId groupKey messageGroupId orderingKey partitionKey sessionId',
+  priority: 'prio',
+  delayMs: 'after countdown deliverAfter retryAfter retryDelay runAfter startAfter',
+  deliverAt:
+    'at delayUntil eta notBefore processAt runAt scheduleAt scheduledAt scheduledFor sendAt startAt',
+  ttlMs: 'expiration expire expiresAt expiresIn expiry retention timeToLive',
+  dedupId: `debounce dedup dedupKey dedupeKey deduplication deduplicationId idempotencyKey jobId jobKey
+    messageDeduplicationId messageId msgId singletonKey uniqueKey`,
+  attributes: 'attrs headers messageAttributes meta metadata properties',
+  contentType: 'mimeType',
+  maxFailures: 'attempts maxAttempts maxRetries retries retryLimit',
+  backoff: 'retryBackoff',
+  after: 'dependencies dependsOn deps needs',
+  runAnyway: 'ignoreDependencyOnFailure',
+  result: 'output returnValue',
+  publish: 'followUps messages',
+  idempotencyKey: 'flowId',
+  leaseMs: 'ackDeadline ackWait lockDuration visibilityTimeout',
+  jobTimeoutMs: 'handlerTimeout timeout',
+  ordered: 'fifo order ordering',
+  schema: 'validate validator',
+  dryRun: 'dry preview',
+  ifMatch: 'etag version',
+  only: 'publishing receiving',
+  to: 'target',
+  max: 'batchSize count limit maxMessages maxNumberOfMessages',
+  waitMs: 'waitTime',
+  prefetch: 'prefetchCount',
+  signal: 'abortSignal',
+  state: 'status',
+};
+
+/** Maximum number of different warnings. More can only come from data that is passed as options by mistake. */
+const WARNINGS_MAX = 100;
+const warned = new Set<string>();
+
+/**
+ * Checks the names of the options passed to `method`. Properties that are `undefined` are ignored.
+ * @throws {RrmqError} `invalid-parameter` if ignoring an option would change what the call does to messages.
+ */
+export function checkOptions(method: string, options: object, rules: OptionRules): void {
+  if (typeof options !== 'object') {
+    const problem = `${method} expects an object with options, but received a ${typeof options}.`;
+    return warnOnce(problem, `${problem} The argument is ignored.`);
+  }
+  for (const name in options) {
+    if (rules.known[name] !== true) checkUnknown(method, options, name, rules);
+  }
+}
+
+/** The type of each option that could widen a destructive call, or turn a dry run into a real one. */
+const TYPES: Readonly<Record<string, readonly string[]>> = {
+  dryRun: ['boolean'],
+  freeDedupId: ['boolean'],
+  topic: ['string', 'object'],
+  search: ['string'],
+  ids: ['array'],
+  ifMatch: ['string', 'object'],
+  onProgress: ['function'],
+};
+
+/** The options that narrow a destructive call. */
+const FILTER_NAMES =
+  'topic ids state olderThanMs search since until reason cause key attribute'.split(' ');
+
+/** Works like `typeof`, but tells plain objects from `null`, arrays, promises and other built-in objects. */
+const describeType = (value: unknown): string =>
+  typeof value === 'object'
+    ? Object.prototype.toString.call(value).slice(8, -1).toLowerCase()
+    : typeof value;
+
+/** @throws {RrmqError} `invalid-parameter` if an option is set to a value of another type. */
+export function checkType(name: string, value: unknown): void {
+  const [types, actual] = [TYPES[name], describeType(value)];
+  if (value === undefined || types === undefined || types.includes(actual)) return;
+  throw invalidCall(
+    'invalid-parameter',
+    `The option "${name}" must be of type ${types.join(' or ')}, not ${actual}. Nothing was changed.`,
+  );
+}
+
+/**
+ * Rejects every unknown option and every wrong type, because ignoring one could select too many jobs. Without `rules`,
+ * the caller must pass the options to `checkBody`.
+ * @throws {RrmqError} `invalid-parameter`
+ */
+export function checkStrictly(method: string, options: object, rules?: OptionRules): void {
+  if (describeType(options) !== 'object')
+    throw invalidCall('invalid-parameter', `${method} expects an object with options.`);
+  if (rules === undefined) return;
+  for (const name in options) {
+    if (rules.known[name] === true) checkType(name, Reflect.get(options, name));
+    else checkUnknown(method, options, name, { ...rules, isStrict: true });
+  }
+}
+
+/** Checks the options of a call that deletes or redrives, and warns of each filter that is present but `undefined`. */
+export function checkSelection(method: string, options: object, rules?: OptionRules): void {
+  checkStrictly(method, options, rules);
+  for (const name of FILTER_NAMES) {
+    if (!(name in options) || Reflect.get(options, name) !== undefined) continue;
+    const problem = `The filter "${name}" of ${method} is undefined, so it does not limit the selection.`;
+    warnOnce(problem, `${problem} Omit the filter if you intend this.`, 'RRMQ_UNDEFINED_FILTER');
+  }
+}
+
+function checkUnknown(
+  method: string,
+  options: object,
+  name: string,
+  { isStrict = false, ...rules }: OptionRules & { readonly isStrict?: boolean },
+): void {
+  const value: unknown = Reflect.get(options, name);
+  // A delivery or a peeked message can be published again as it is, although it has more fields.
+  if (!isStrict && 'sequence' in options && 'publishedAt' in options) return;
+  // A misspelled filter is a mistake even while it has no value.
+  if (value === undefined && !(isStrict && rules.known['search'])) return;
+  const problem = `${method} has no option ${JSON.stringify(name)}.`;
+  if (!isStrict && warned.has(problem)) return;
+  const resembles = (names: string): boolean =>
+    names.split(/\s+/).some((other) => isSimilar(stemOf(name), stemOf(other)));
+  const known = Object.keys(rules.known).filter((each) => each !== rules.neverSuggested);
+  const meant = known.find(resembles) ?? known.find((each) => resembles(ALIASES[each] ?? each));
+  if (meant !== undefined && SIGNIFICANT.has(meant)) {
+    const unit = meant.endsWith('Ms') ? ' (in milliseconds)' : '';
+    throw invalidCall('invalid-parameter', `${problem} Did you mean "${meant}"${unit}?`);
+  }
+  const [, advice] = rules.unsupported?.find(([names]) => resembles(names)) ?? [];
+  if (meant === undefined && advice !== undefined) {
+    // `dryRun: false` asks for what the method does anyway.
+    if (value === false && resembles('dryRun')) return;
+    throw invalidCall('invalid-parameter', `${problem} ${advice}`);
+  }
+  const suggestion = meant === undefined ? '' : ` Did you mean "${meant}"?`;
+  if (isStrict)
+    throw invalidCall(
+      'invalid-parameter',
+      `${problem} Its options are ${known.join(', ')}.${suggestion}`,
+    );
+  warnOnce(problem, `${problem} The option is ignored.${suggestion}`);
+}
+
+function warnOnce(problem: string, text: string, code = 'RRMQ_UNKNOWN_OPTION'): void {
+  if (warned.has(problem) || warned.size >= WARNINGS_MAX) return;
+  warned.add(problem);
+  emitWarning(text, code);
+}
+
+/** Removes case, separators and a time unit, so that `delay`, `delayMs` and `DELAY_SECONDS` are equal. */
+const stemOf = (name: string): string =>
+  name
+    .toLowerCase()
+    .replaceAll(/[_-]/g, '')
+    .replace(/(?:in)?(?:ms|millis|(?:milli)?seconds|secs?|minutes|hours)$/, '');
+
+/** Returns whether two names differ by at most one added, missing, wrong or swapped letter. */
+function isSimilar(a: string, b: string): boolean {
+  // Unrelated two-letter names, such as `at` and `as`, differ by only one letter.
+  if (a === b || a.length < 3 || b.length < 3) return a === b;
+  let at = 0;
+  while (a[at] === b[at]) at++;
+  const isRestEqual = (skipA: number, skipB: number): boolean =>
+    a.slice(at + skipA) === b.slice(at + skipB);
+  const isSwap = a[at] === b[at + 1] && a[at + 1] === b[at] && isRestEqual(2, 2);
+  return isSwap || isRestEqual(1, 1) || isRestEqual(1, 0) || isRestEqual(0, 1);
+}

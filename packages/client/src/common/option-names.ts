@@ -1,0 +1,228 @@
+/** The option names that each method accepts, and those it rejects. See `checkOptions`. */
+import { settingFeatures } from './api-schemas.ts';
+import { ALIASES, type OptionRules, type Unsupported } from './option-check.ts';
+
+/** Adds the aliases of each option to a list of names. */
+const withAliases = (names: string): string =>
+  names
+    .split(' ')
+    .map((name) => `${name} ${ALIASES[name] ?? name}`)
+    .join(' ');
+
+const NO_DRY_RUN: Unsupported = [
+  withAliases('dryRun'),
+  'This method does not support a dry run, so nothing was done.',
+];
+
+const MESSAGE_NAMES = withAliases(
+  'key priority delayMs deliverAt ttlMs dedupId attributes typedAttributes maxFailures backoff',
+);
+
+/** Job options of other queues that have no counterpart on a message. */
+const JOB_OPTIONS: readonly Unsupported[] = [
+  ['retryDelay', 'Set the delay between attempts with backoff: { initialMs, maxMs }.'],
+  ['cron every repeat', 'To publish on a schedule, use client.schedules.put().'],
+  ['lifo', 'To deliver a message earlier, raise its priority.'],
+  ['children dependsOn parent', 'Use client.flows.publish(), and list dependencies in after.'],
+  ['options opts', 'Set options such as delayMs directly, without nesting them.'],
+  NO_DRY_RUN,
+];
+
+const SELECTION: Unsupported = [
+  'attributes filter key selector where',
+  'A consumer receives all messages of its topic. To receive only some, subscribe another topic with a filter.',
+];
+
+const CALL = { signal: true, timeoutMs: true } as const;
+
+const FILTER = {
+  ...CALL,
+  search: true,
+  in: true,
+  since: true,
+  until: true,
+  reason: true,
+  cause: true,
+  key: true,
+  attribute: true,
+} as const;
+
+const BULK = {
+  ...FILTER,
+  topic: true,
+  ids: true,
+  max: true,
+  ratePerSecond: true,
+  cursor: true,
+  dryRun: true,
+  onProgress: true,
+} as const;
+
+const STEP_MESSAGE = {
+  key: true,
+  priority: true,
+  delayMs: true,
+  deliverAt: true,
+  ttlMs: true,
+  attributes: true,
+  typedAttributes: true,
+  contentType: true,
+  maxFailures: true,
+  backoff: true,
+} as const;
+
+const MESSAGE = { ...STEP_MESSAGE, dedupId: true } as const;
+
+const CONSUME = {
+  prefetch: true,
+  leaseMs: true,
+  extendForMs: true,
+  signal: true,
+  onError: true,
+  onReceiveError: true,
+} as const;
+
+const CONSUMER_OPTIONS: readonly Unsupported[] = [
+  SELECTION,
+  ['limiter rate rateLimit', 'Rate limits are configured on the topic, with the setting rate.'],
+  ['autoAck manualAck noAck', 'A handler acks by returning, and a loop must settle each delivery.'],
+  ['schema', 'Pass the schema to client.topic(name, { schema }).'],
+  [
+    withAliases('maxFailures backoff retryDelay'),
+    'Set maxFailures and backoff on the topic or on each message.',
+  ],
+];
+
+/** Earlier releases ignore these settings with a warning if they are passed as options, so they must not be errors. */
+const TOLERATED_SETTINGS: readonly string[] = ['ordering', 'onExpiry', 'delayMs', 'tags'];
+
+const SETTINGS: Unsupported = [
+  settingFeatures
+    .map(([path]) => path)
+    .filter((path) => !path.includes('.') && !TOLERATED_SETTINGS.includes(path))
+    .join(' '),
+  'Pass topic settings as the second argument.',
+];
+
+const DEFINED_SETTINGS: Unsupported = [
+  ['settings', SETTINGS[0], ...TOLERATED_SETTINGS].join(' '),
+  'Pass topic settings as defineTopic(name, { settings }).',
+];
+
+/** `options.test.ts` checks that these names match the types of the options. */
+export const OPTIONS = {
+  read: { known: CALL },
+  write: { known: CALL, unsupported: [NO_DRY_RUN] },
+  conditionalWrite: { known: { ...CALL, ifMatch: true }, unsupported: [NO_DRY_RUN] },
+  dryRun: { known: { ...CALL, dryRun: true } },
+  connect: {
+    known: {
+      timeoutMs: true,
+      answerTimeoutMs: true,
+      retryDelayMs: true,
+      retryDelayMsMax: true,
+      ordered: true,
+      maxConcurrentPublishes: true,
+      maxPendingCalls: true,
+      maxPendingBytes: true,
+      token: true,
+      adminToken: true,
+      rawJson: true,
+      worker: true,
+      ca: true,
+      cert: true,
+      key: true,
+      proxy: true,
+      onRetry: true,
+      onRequest: true,
+      traceContext: true,
+    },
+    neverSuggested: 'key',
+    unsupported: [['defaultJobOptions', 'Pass message options to each publish call.'], NO_DRY_RUN],
+  },
+  topic: {
+    known: { schema: true },
+    unsupported: [
+      ['defaultJobOptions', 'Pass message options to each publish call.'],
+      [SETTINGS[0], 'Change topic settings with client.topics.put(name, settings).'],
+    ],
+  },
+  ensureTopics: { known: CALL, unsupported: [NO_DRY_RUN, DEFINED_SETTINGS] },
+  defineTopic: {
+    known: { schema: true, result: true, settings: true },
+    unsupported: [
+      ['defaultJobOptions', 'Pass message options to each publish call.'],
+      DEFINED_SETTINGS,
+    ],
+  },
+  publish: { known: { ...CALL, ...MESSAGE }, unsupported: JOB_OPTIONS },
+  message: { known: { ...MESSAGE, body: true }, unsupported: JOB_OPTIONS },
+  stage: { known: MESSAGE, unsupported: JOB_OPTIONS },
+  followUp: { known: { ...MESSAGE, body: true, topic: true }, unsupported: JOB_OPTIONS },
+  step: {
+    known: { ...STEP_MESSAGE, name: true, topic: true, body: true, after: true, runAnyway: true },
+    unsupported: [
+      ...JOB_OPTIONS,
+      [withAliases('dedupId'), 'To deduplicate a flow, pass dedupId to flows.publish().'],
+    ],
+  },
+  publishFlow: {
+    known: {
+      ...CALL,
+      retentionMs: true,
+      idempotencyKey: true,
+      name: true,
+      key: true,
+      attributes: true,
+      dedupId: true,
+    },
+    unsupported: [NO_DRY_RUN, [MESSAGE_NAMES, 'Set message options on each step.']],
+  },
+  listFlows: { known: { ...CALL, state: true, key: true } },
+  waitForSignal: { known: { timeoutMs: true, schema: true } },
+  cancel: { known: { ...CALL, dryRun: true, freeDedupId: true } },
+  replay: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
+  observe: { known: { ...CALL, topic: true } },
+  ack: { known: { result: true, publish: true } },
+  release: { known: { delayMs: true } },
+  publishMany: {
+    known: CALL,
+    unsupported: [...JOB_OPTIONS, [MESSAGE_NAMES, 'Set message options on each message.']],
+  },
+  change: {
+    known: CALL,
+    unsupported: [NO_DRY_RUN, [MESSAGE_NAMES, 'Pass the changes as the second argument.']],
+  },
+  receive: {
+    known: { ...CALL, max: true, waitMs: true, leaseMs: true, sameKey: true, ahead: true },
+    unsupported: [SELECTION, NO_DRY_RUN],
+  },
+  loop: { known: CONSUME, unsupported: CONSUMER_OPTIONS },
+  handle: {
+    known: { ...CONSUME, concurrency: true, jobTimeoutMs: true },
+    unsupported: CONSUMER_OPTIONS,
+  },
+  nack: {
+    known: { delayMs: true, reason: true },
+    unsupported: [['requeue', 'To dead-letter a message, call reject().']],
+  },
+  stop: { known: { timeoutMs: true } },
+  peek: { known: { ...FILTER, state: true, after: true }, neverSuggested: 'key' },
+  searchJobs: { known: { ...FILTER, topic: true, state: true, only: true, exact: true } },
+  causes: { known: { ...FILTER, topic: true } },
+  redriveJobs: { known: { ...BULK, to: true } },
+  deleteJobs: { known: { ...BULK, state: true } },
+  createTopic: { known: { ...CALL, dryRun: true, ifNotExists: true }, unsupported: [SETTINGS] },
+  changeTopic: { known: { ...CALL, dryRun: true, ifMatch: true }, unsupported: [SETTINGS] },
+  pause: { known: { ...CALL, only: true }, unsupported: [NO_DRY_RUN] },
+  putSchedule: {
+    known: { ...CALL, dryRun: true, ifMatch: true, ifNoneMatch: true },
+    unsupported: [
+      ['catchUp overlap timeZone tz', 'Set this on the schedule, in the second argument.'],
+    ],
+  },
+  restore: { known: { ...CALL, paused: true, onTokensRestored: true }, unsupported: [NO_DRY_RUN] },
+  listSchedules: { known: { ...CALL, topic: true } },
+  clusterStatus: { known: { ...CALL, from: true } },
+  transfer: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
+} as const satisfies Record<string, OptionRules>;

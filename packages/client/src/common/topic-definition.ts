@@ -1,0 +1,114 @@
+import type { PutTopicBody } from '@rrmq/contract';
+import { topicNameProblem } from './api-schemas.ts';
+import { invalidCall, invalidTopicName } from './error.ts';
+import { checkOptions } from './option-check.ts';
+import { OPTIONS } from './option-names.ts';
+import { BodySchema, type StandardSchema, checkSchema, isSchema } from './schema.ts';
+
+/** The key under which a handle or a definition offers its schema, also to other copies of the SDK. */
+export const SCHEMA = Symbol.for('rrmq.topic-schema');
+
+/** The key under which a handle or a definition offers the settings that it was defined with. */
+export const SETTINGS = Symbol.for('rrmq.topic-settings');
+
+/** The key under which a handle or a definition offers the schema of its results. */
+export const RESULT_SCHEMA = Symbol.for('rrmq.topic-result-schema');
+
+interface TopicObject {
+  readonly name: string;
+  readonly [SCHEMA]: BodySchema<unknown> | undefined;
+  readonly [RESULT_SCHEMA]?: BodySchema<unknown> | undefined;
+  readonly [SETTINGS]?: DefinedSettings | undefined;
+}
+
+/** A topic name, a definition from `defineTopic`, or a handle from `client.topic`. */
+export type TopicTarget = string | TopicObject;
+
+/** Topic settings in which the dead-letter topic can also be a definition or a handle. */
+export type WithTargets<Settings extends { readonly deadLetterTo?: unknown }> = Omit<
+  Settings,
+  'deadLetterTo'
+> & {
+  readonly deadLetterTo?:
+    | Settings['deadLetterTo']
+    | { readonly topic: TopicTarget; readonly restartTtl?: boolean | undefined };
+};
+
+export type DefinedSettings = WithTargets<PutTopicBody>;
+
+export interface DefineTopicOptions<Body = unknown, Result = unknown, Input = Body> {
+  /** A Standard Schema validator for message bodies. */
+  readonly schema?: StandardSchema<Input, Body> | undefined;
+  /** A Standard Schema validator for results. It must accept its own output after conversion to JSON. */
+  readonly result?: StandardSchema<unknown, Result> | undefined;
+  /** The settings with which `client.topics.ensure` creates the topic. */
+  readonly settings?: DefinedSettings | undefined;
+}
+
+/** A topic's name, types and initial settings. Create a definition with {@link defineTopic}. */
+export interface TopicDefinition<
+  Body = unknown,
+  Result = unknown,
+  Input = Body,
+> extends TopicObject {
+  readonly schema: StandardSchema<Input, Body> | undefined;
+  readonly result: StandardSchema<unknown, Result> | undefined;
+  readonly settings: DefinedSettings;
+}
+
+/**
+ * Describes a topic without a client, so that producers and workers can share one typed module. Pass the definition
+ * wherever the SDK takes a topic name. Without validators, state the types as `defineTopic<Body, Result>(name)`.
+ * @throws {RrmqError} `invalid-topic-name` or `invalid-parameter`
+ */
+export function defineTopic<Body = unknown, Result = unknown, Input = Body>(
+  name: string,
+  options: DefineTopicOptions<Body, Result, Input> = {},
+): TopicDefinition<Body, Result, Input> {
+  const problem = topicNameProblem(name);
+  if (problem !== undefined) throw invalidTopicName(problem);
+  if (isSchema(options))
+    throw invalidCall('invalid-parameter', 'Pass the schema as defineTopic(name, { schema }).');
+  checkOptions('defineTopic()', options, OPTIONS.defineTopic);
+  const { schema, result, settings = {} } = options;
+  if (result !== undefined) checkSchema('result', result);
+  const checked = schema === undefined ? undefined : new BodySchema(name, schema);
+  return Object.freeze({
+    name,
+    schema,
+    result,
+    settings,
+    [SCHEMA]: checked,
+    [RESULT_SCHEMA]: result && new BodySchema(name, result),
+    [SETTINGS]: settings,
+  });
+}
+
+export const isTopicObject = (target: unknown): target is TopicObject =>
+  typeof target === 'object' && target !== null && SCHEMA in target;
+
+/** Returns the name of a topic. Invalid values pass through, so that the request's validation reports them. */
+export function topicName(target: TopicTarget): string;
+export function topicName(target: TopicTarget | undefined): string | undefined;
+export function topicName(target: TopicTarget | undefined): string | undefined {
+  return isTopicObject(target) ? target.name : target;
+}
+
+/** Returns the settings of a definition, with each setting in `overrides` replaced. */
+export function definedSettings(
+  target: TopicTarget,
+  overrides: DefinedSettings = {},
+): DefinedSettings {
+  return isTopicObject(target) ? { ...target[SETTINGS], ...overrides } : overrides;
+}
+
+/** Replaces a definition or a handle in `deadLetterTo` with its name. */
+export function resolveTargets<Settings extends { readonly deadLetterTo?: unknown }>(
+  settings: WithTargets<Settings>,
+): Settings {
+  const to = (settings as DefinedSettings | null)?.deadLetterTo;
+  const topic = to?.topic;
+  return (
+    isTopicObject(topic) ? { ...settings, deadLetterTo: { ...to, topic: topic.name } } : settings
+  ) as Settings;
+}

@@ -1,0 +1,91 @@
+import { RECEIVE_WAIT_MS_DEFAULT } from '@rrmq/contract';
+import { ACCEPT_BYTES } from '../transport/api-caller.ts';
+import { explainOutdated } from '../transport/feature-support.ts';
+import type { ReplyBody } from '../transport/reply.ts';
+import { Delivery } from './delivery.ts';
+import type { JobParts } from '../handlers/job.ts';
+import { ManualSettler } from './manual-settling.ts';
+import { FETCH_AHEAD } from './settler.ts';
+import { decodeReceived } from '../messages/message-codec.ts';
+import type { CallOptions } from '../common/options.ts';
+import { performance } from '../platform/timers.ts';
+import type { BodySchema } from '../common/schema.ts';
+import { admit, invalidMessageReporter } from './topic-consumer.ts';
+import { MessagingSpan, isTracing } from '../common/tracing.ts';
+
+export interface ReceiveOptions extends CallOptions {
+  /** Maximum number of messages to receive (1 to 1,000). Default: 1. */
+  readonly max?: number | undefined;
+  /** How long to wait for the first message, in milliseconds (0 to 55,000). Default: 20,000. */
+  readonly waitMs?: number | undefined;
+  /** Lease duration in milliseconds (1 second to 12 hours), or 0 to let the leases expire at once. Default: the topic's `leaseMs`. */
+  readonly leaseMs?: number | undefined;
+  /** Leases the following messages of a key together with its first one. Default: `false`. */
+  readonly sameKey?: boolean | undefined;
+  /** Marks the messages as prefetched, so an expired lease does not count as a failure. Default: `false`. */
+  readonly ahead?: boolean | undefined;
+}
+
+/** Implements `Topic.receive`, whose leases the application extends and settles itself. */
+export class ManualReceiver<Body> {
+  readonly #parts: JobParts;
+  readonly #schema: BodySchema<Body> | undefined;
+  readonly #settler: ManualSettler;
+  /** Settles messages that were received with the `ahead` option. */
+  readonly #prefetchSettler: ManualSettler;
+
+  constructor(parts: JobParts, schema: BodySchema<Body> | undefined) {
+    this.#parts = parts;
+    this.#schema = schema;
+    this.#settler = new ManualSettler(parts, false);
+    this.#prefetchSettler = new ManualSettler(parts, true);
+  }
+
+  async receive(options: ReceiveOptions): Promise<Delivery<Body>[]> {
+    const { topic, api } = this.#parts;
+    const startTime = new Date();
+    const deliveries = await this.#lease(options).catch(async (error: unknown) => {
+      const isAborted = options.signal?.aborted === true;
+      if (isTracing() && !isAborted)
+        MessagingSpan.receive(topic, [], startTime, api.server).fail(error);
+      if (options.sameKey !== true && options.leaseMs !== 0) throw error;
+      const feature = options.sameKey === true ? 'sameKeyReceives' : 'zeroLeases';
+      const usage = 'sameKey and leaseMs: 0';
+      throw await explainOutdated(this.#parts.api, [feature, usage], error, options);
+    });
+    // A poll that finds nothing creates no span, so that an idle loop does not fill the traces.
+    if (isTracing() && deliveries.length > 0)
+      MessagingSpan.receive(topic, deliveries, startTime, api.server).end();
+    const schema = this.#schema;
+    if (schema === undefined) return deliveries;
+    const report = invalidMessageReporter<Body>(topic, {});
+    const admitted = await Promise.all(deliveries.map((each) => admit(each, schema, report)));
+    return deliveries.filter((_, index) => admitted[index]);
+  }
+
+  async #lease(options: ReceiveOptions): Promise<Delivery<Body>[]> {
+    const { max = 1, waitMs = RECEIVE_WAIT_MS_DEFAULT, leaseMs, ahead = false, signal } = options;
+    const { topic, api } = this.#parts;
+    // Earlier releases reject the field even if it is `false`.
+    const sameKey = options.sameKey === false ? undefined : options.sameKey;
+    const untilMs = performance.now() + waitMs;
+    const timeoutMs = waitMs + (options.timeoutMs ?? api.pending.timeoutMs);
+    const request = {
+      name: 'receive',
+      topic,
+      headers: { ...ACCEPT_BYTES, ...(ahead ? FETCH_AHEAD : {}) },
+      encode: () => {
+        const leftMs = Math.max(0, Math.ceil(untilMs - performance.now()));
+        return { text: JSON.stringify({ max, waitMs: leftMs, leaseMs, sameKey }), waitMs: leftMs };
+      },
+      decode: (reply: ReplyBody) => decodeReceived(reply, 0),
+    } as const;
+    const isSoftDeadline = options.timeoutMs === undefined;
+    const { messages, maxFailures, retains } = await api.pending.run(
+      { signal, timeoutMs, isSoftDeadline },
+      (scope) => api.send(request, scope),
+    );
+    const origin = { settler: ahead ? this.#prefetchSettler : this.#settler, maxFailures, retains };
+    return messages.map((message) => Delivery.open(new Delivery<Body>(message, origin)));
+  }
+}

@@ -1,0 +1,25 @@
+import type { Delivery } from './delivery.ts';
+import { type Handler, Reject } from './handler-consumer.ts';
+import { isReturnedError } from '../handlers/handler-errors.ts';
+import { asReceived } from '../messages/message-codec.ts';
+import type { BodySchema } from '../common/schema.ts';
+
+/** Wraps a handler so that an invalid result makes a dead letter. A retry would only repeat the handler's side effects. */
+export function validatingResults<Body>(
+  handler: Handler<Body>,
+  schema: BodySchema<unknown>,
+  report: (error: unknown, delivery: Delivery<Body>) => unknown,
+): Handler<Body> {
+  return async (delivery) => {
+    const result: unknown = await handler(delivery);
+    // A handler that settles its own delivery returns nothing.
+    if (result === undefined || isReturnedError(result)) return result;
+    const validated = await schema.validate(
+      asReceived(result, undefined, 'result').received,
+      'result',
+    );
+    if (validated.ok) return result;
+    report(validated.error, delivery);
+    throw new Reject(validated.error.reason);
+  };
+}

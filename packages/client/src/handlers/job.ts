@@ -1,0 +1,66 @@
+/** The parts of a delivery that only job features need. */
+import type { DependencyBody, DependencyPage } from '@rrmq/contract';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import type { CallOptions } from '../common/options.ts';
+import type { FollowUp } from '../publishing/follow-ups.ts';
+import type { Publishing } from '../publishing/publishing.ts';
+import type { RawJson } from '../messages/json-value.ts';
+
+/** The client internals that a delivery needs for job features. */
+export interface JobParts {
+  readonly topic: string;
+  readonly api: ApiCaller;
+  readonly publishing: Publishing;
+}
+
+export interface AckOptions<Result = unknown> {
+  /** A JSON value of at most 64 KiB. It is stored if the topic has retention or the message is a flow step. */
+  readonly result?: Result | RawJson | undefined;
+  /** Messages to publish atomically with the ack, after those that `delivery.publish` has staged. */
+  readonly publish?: readonly FollowUp[] | undefined;
+}
+
+export interface NackOptions {
+  /** Delay before the message is retried, in milliseconds. Default: the exponential backoff. */
+  readonly delayMs?: number | undefined;
+  /** Reason to store in the message's failure history. Truncated to 4,096 bytes. */
+  readonly reason?: string | undefined;
+}
+
+export interface DeliveryNackOptions extends Omit<NackOptions, 'reason'> {
+  /** A string or a caught error to store in the message's failure history. An error keeps its stack trace and causes. */
+  readonly reason?: unknown;
+}
+
+export interface ReleaseOptions {
+  /** Delay before the message can be received again, in milliseconds. Default: 0. */
+  readonly delayMs?: number | undefined;
+}
+
+/** A step that a message depends on, with its result if the step completed with one. */
+export interface Dependency<Result = unknown> extends Omit<DependencyBody, 'result'> {
+  readonly result?: Result;
+}
+
+/** Returns all dependencies of the flow step with the message ID `id`. */
+export async function fetchDependencies<Result>(
+  { topic, api }: JobParts,
+  id: string,
+  options: CallOptions,
+): Promise<Dependency<Result>[]> {
+  const all: DependencyBody[] = [];
+  for (let cursor: string | null | undefined; cursor !== null;) {
+    const request = { name: 'getDependencies', params: { topic, id }, query: { cursor } } as const;
+    const page: DependencyPage = await api.request(request, options);
+    all.push(...page.dependencies);
+    cursor = page.nextCursor;
+  }
+  // The results are not checked against the `Result` type at runtime.
+  return all as Dependency<Result>[];
+}
+
+/** Returns the results of the completed dependencies by name. */
+export function resultsOf<Result>(all: readonly Dependency<Result>[]): Record<string, Result> {
+  const completed = all.filter(({ state }) => state === 'completed');
+  return Object.fromEntries(completed.map(({ name, result }) => [name, result as Result]));
+}

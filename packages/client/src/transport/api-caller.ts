@@ -1,0 +1,427 @@
+import {
+  BYTES_CODING,
+  type ReplyOf,
+  type V1BodyOf,
+  type V1EndpointName,
+  type V1ReplyOf,
+  V1_TIMEOUT_MS,
+  headers,
+  listsBytesCoding,
+} from '@rrmq/contract';
+import { invalidTopicName, type RrmqError } from '../common/error.ts';
+import { encodeOptions } from './body-json.ts';
+import type { CallOptions, Settings } from '../common/options.ts';
+import type { ServerAttributes } from '../common/tracing.ts';
+import { performance } from '../platform/timers.ts';
+import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
+import type { CallScope } from './call-scope.ts';
+import { PendingCalls } from './pending-calls.ts';
+import {
+  type ReplyBody,
+  type AttemptResult,
+  type V1Success,
+  failed,
+  parseRootReply,
+  parseV1Reply,
+  unexpected,
+  v1Failure,
+} from './reply.ts';
+import type { LeaderRequest, RetryingCaller, Operation } from './retrying-caller.ts';
+import type { RawRequest, RequestBody } from './transport.ts';
+
+/**
+ * The node's timeout as a fraction of the client's timeout. The fraction is below 1 so that the node can report a
+ * timeout before the client gives up.
+ */
+const NODE_SHARE = 0.9;
+
+/** A `/v1` request with a JSON body and response. */
+export interface V1Request<Name extends V1EndpointName> {
+  readonly name: Name;
+  /** Values of path parameters such as `:topic` and `:id`. */
+  readonly params?: Readonly<Record<string, string>>;
+  readonly query?: Readonly<Record<string, string | number | undefined>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: V1BodyOf<Name>;
+  /** A JSON body that is already serialized. Use instead of `body`. */
+  readonly text?: string;
+  /** How long the node may wait before it responds, if the request is a long poll. */
+  readonly waitMs?: number;
+  /**
+   * Marks a request that is not idempotent. Such a request is not retried after an attempt that may have taken effect.
+   */
+  readonly isNonIdempotent?: boolean;
+}
+
+/** A request that carries messages. The caller encodes and decodes the bodies. */
+export interface DataRequest<Value> {
+  readonly name: V1EndpointName;
+  readonly topic: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Encodes the body for one attempt. `acceptsBytes` is true if the node accepts the binary format (`BYTES_CODING`). */
+  encode(acceptsBytes: boolean): {
+    /** A JSON string, or bytes in the binary format (`BYTES_CODING`). */
+    readonly text: RequestBody;
+    /** How long the node may wait for messages before responding. */
+    readonly waitMs: number;
+  };
+  /** Called when the response headers arrive. */
+  readonly onHeaders?: () => void;
+  /** Decodes a successful response. Returns `undefined` if the body is not valid for this request. */
+  decode(body: ReplyBody): Value | undefined;
+  /** Called with each error response, before `shouldRetry`. */
+  readonly onErrorReply?: (body: ReplyBody) => void;
+  /** The error of an earlier attempt of this request, which counts toward the outcome of a failure. */
+  readonly earlierError?: RrmqError | undefined;
+  /** Decides whether to retry after an error. By default, `retryable` errors are retried. */
+  readonly shouldRetry?: (error: RrmqError) => boolean;
+}
+
+/**
+ * Request header that lets the node respond in the binary format (`BYTES_CODING`). When a publish request has this
+ * header, the response also shows whether the node accepts requests in that format.
+ */
+export const ACCEPT_BYTES = { [headers.acceptEncoding]: BYTES_CODING };
+
+/** One attempt of a request. */
+interface Attempt<Name extends V1EndpointName> {
+  readonly request: V1Request<Name>;
+  readonly scope: CallScope;
+  /** Response timeout for a request that can be retried. */
+  readonly answerTimeoutMs: number;
+}
+
+/** Sends HTTP API requests, using the endpoint definitions in `@rrmq/contract`. */
+export class ApiCaller {
+  readonly pending: PendingCalls;
+  readonly server: ServerAttributes;
+  readonly #caller: RetryingCaller;
+  readonly #settings: Settings;
+  readonly #responseTimeout: AdaptiveTimeout;
+  /** URLs of the nodes that have advertised support for the binary format (`BYTES_CODING`). */
+  readonly #bytesNodes = new Set<string>();
+  /** Number of requests in `call` that are not long polls. */
+  #calls = 0;
+
+  constructor(caller: RetryingCaller, settings: Settings, server: ServerAttributes) {
+    this.server = server;
+    this.pending = new PendingCalls(settings);
+    this.#caller = caller;
+    this.#settings = settings;
+    this.#responseTimeout = new AdaptiveTimeout(settings.answerTimeoutMs);
+  }
+
+  /** Whether responses hold the application's JSON values as source text. */
+  get isRawJson(): boolean {
+    return this.#settings.rawJson;
+  }
+
+  /** Whether a publish or another request is under way. Receives, settlements and long polls do not count. */
+  get isSending(): boolean {
+    return this.#calls > 0 || this.pending.hasPublishes;
+  }
+
+  /** Sends a request and returns the response body. Used by public methods that make a single request. */
+  async request<Name extends V1EndpointName>(
+    request: V1Request<Name>,
+    options: CallOptions,
+  ): Promise<V1ReplyOf<Name>> {
+    const { body } = await this.pending.run(options, (scope) => this.call(request, scope));
+    return body;
+  }
+
+  /** Sends a request and retries until the request succeeds or fails permanently. */
+  call<Name extends V1EndpointName>(
+    request: V1Request<Name>,
+    scope: CallScope,
+  ): Promise<V1Success<Name>> {
+    const { name, params = {}, isNonIdempotent } = request;
+    fillPath(routes[name].path, params);
+    // Use a separate timeout, because fast responses to other requests do not predict how long this request will take.
+    const ownTimeout = new AdaptiveTimeout(this.#settings.answerTimeoutMs);
+    const attempt = async (url: string): Promise<AttemptResult<V1Success<Name>>> => {
+      const sentMs = performance.now();
+      const tried = await this.#askLeader(url, { request, scope, answerTimeoutMs: ownTimeout.ms });
+      if (request.waitMs === undefined) ownTimeout.record(performance.now() - sentMs);
+      return tried;
+    };
+    const shouldRetry = isNonIdempotent === true ? retryIfNoEffect : undefined;
+    const called = this.#run({ name, attempt, shouldRetry }, scope);
+    if (request.waitMs !== undefined) return called;
+    this.#calls++;
+    return called.finally(() => this.#calls--);
+  }
+
+  /** Sends a request that carries messages, and retries until the request succeeds or fails permanently. */
+  send<Value>(request: DataRequest<Value>, scope: CallScope): Promise<Value> {
+    const path = pathOf(request.name, request.topic);
+    const attempt = async (url: string): Promise<AttemptResult<Value>> => {
+      const { text, waitMs } = request.encode(this.#bytesNodes.has(url));
+      const raw = this.#encodeData(request, path, text, waitMs);
+      const sentMs = performance.now();
+      const asked = await this.#caller.askLeader(url, raw, scope);
+      const isReplaced = asked.kind === 'failure' && asked.leaderHint !== undefined;
+      if (waitMs === 0 && !isReplaced) this.#responseTimeout.record(performance.now() - sentMs);
+      if (asked.kind === 'failure') return asked;
+      const reply = asked.value;
+      if (reply.status === 415 && typeof text !== 'string') {
+        // A proxy or another node forwarded the request to an older node that lacks the binary format. Resend the
+        // request as JSON.
+        this.#bytesNodes.delete(url);
+        return attempt(url);
+      }
+      if (reply.status !== 200 && reply.status !== 201) {
+        request.onErrorReply?.(reply);
+        return v1Failure(reply);
+      }
+      if (listsBytesCoding(reply.headers['accept-encoding'])) this.#bytesNodes.add(url);
+      const value = request.decode(reply);
+      return value === undefined
+        ? failed(unexpected(reply, 'unknown'))
+        : { kind: 'success', value };
+    };
+    const { name, shouldRetry, earlierError } = request;
+    return this.#run({ name, attempt, shouldRetry, earlierError }, scope);
+  }
+
+  /** Pops a message through the root API, because `/v1` has no equivalent. */
+  pop(topic: string, options: CallOptions): Promise<ReplyOf<'pop'>> {
+    const { answerTimeoutMs: dueMs, noRetryTimeoutMs } = this.#settings;
+    const request = rootRequest('pop', { topic });
+    return this.pending.run(options, (scope) => {
+      const responseTimeoutMs = Math.min(noRetryTimeoutMs, scope.timeoutMs);
+      const attempt = async (url: string): Promise<AttemptResult<ReplyOf<'pop'>>> => {
+        const asked = await this.#caller.askLeader(
+          url,
+          { ...request, responseTimeoutMs, dueMs },
+          scope,
+        );
+        return asked.kind === 'failure' ? asked : parseRootReply('pop', asked.value);
+      };
+      return this.#caller.run(
+        { name: 'pop', attempt, needsLeader: true, shouldRetry: retryIfNoEffect },
+        scope,
+      );
+    });
+  }
+
+  /** Requests one node's role and term, without retries. Never rejects. */
+  async askStatus(url: string, scope: CallScope): Promise<AttemptResult<ReplyOf<'status'>>> {
+    const asked = await this.#caller.ask(url, rootRequest('status', {}), scope);
+    return asked.kind === 'failure' ? asked : parseRootReply('status', asked.value);
+  }
+
+  /** Sends a request to one node, without retries. Never rejects. */
+  async ask<Name extends V1EndpointName>(
+    url: string,
+    request: V1Request<Name>,
+    scope: CallScope,
+  ): Promise<AttemptResult<V1Success<Name>>> {
+    const { answerTimeoutMs } = this.#settings;
+    const raw = this.#encode({ request, scope, answerTimeoutMs });
+    const asked = await this.#caller.ask(url, raw, scope);
+    return asked.kind === 'failure' ? asked : parseV1Reply(request.name, asked.value);
+  }
+
+  /** Sends one attempt. For leader-only endpoints, the attempt is abandoned if another node becomes the leader. */
+  async #askLeader<Name extends V1EndpointName>(
+    url: string,
+    asked: Attempt<Name>,
+  ): Promise<AttemptResult<V1Success<Name>>> {
+    const { request, scope } = asked;
+    const raw = this.#encode(asked);
+    // Two kinds of request keep waiting when the leader changes: reads that any node can serve, and cluster changes,
+    // which may themselves have caused the leader change. A long poll moves on, because its node may have stalled.
+    const { waitMs } = request;
+    const isLeaderOnly =
+      waitMs !== undefined ||
+      (routes[request.name].answeredBy === 'leader' && !changesCluster(request.name));
+    const dueMs = request.isNonIdempotent === true ? asked.answerTimeoutMs : (waitMs ?? 0);
+    const tried = isLeaderOnly
+      ? await this.#caller.askLeader(url, { ...raw, dueMs }, scope)
+      : await this.#caller.ask(url, raw, scope);
+    return tried.kind === 'failure' ? tried : parseV1Reply(request.name, tried.value);
+  }
+
+  /** Returns the authorization and forwarding headers for an endpoint. */
+  headersFor(name: V1EndpointName): Record<string, string> {
+    const fields = this.credentialsFor(name);
+    if (this.#caller.isDirect) fields[headers.forward] = 'never';
+    return fields;
+  }
+
+  /** Adds the worker name to the headers of a request that receives or settles messages. */
+  withWorker(fields: Record<string, string>): Record<string, string> {
+    const { worker } = this.#settings;
+    if (worker !== undefined) fields[headers.worker] = worker;
+    return fields;
+  }
+
+  /** Returns the `Authorization` header for an endpoint, if the client has a suitable token. */
+  credentialsFor(name: V1EndpointName): Record<string, string> {
+    const { token, adminToken } = this.#settings;
+    const chosen = routes[name].access === 'admin' ? (adminToken ?? token) : token;
+    return chosen === undefined ? {} : { authorization: `Bearer ${chosen}` };
+  }
+
+  /**
+   * Runs the retry loop. By default, an attempt is retried even if it may have taken effect. That is safe because `/v1`
+   * requests are idempotent, or carry an idempotency key or a producer sequence number.
+   */
+  #run<Value>(
+    {
+      name,
+      attempt,
+      shouldRetry,
+      earlierError,
+    }: Omit<Operation<Value>, 'needsLeader'> & { readonly name: V1EndpointName },
+    scope: CallScope,
+  ): Promise<Value> {
+    const needsLeader = routes[name].answeredBy === 'leader';
+    return this.#caller.run({ name, attempt, needsLeader, shouldRetry, earlierError }, scope);
+  }
+
+  /** Builds one attempt. This is the hot path, so it avoids object spread, which is several times slower. */
+  #encodeData<Value>(
+    request: DataRequest<Value>,
+    path: string,
+    body: RequestBody,
+    waitMs: number,
+  ): LeaderRequest {
+    const { name, onHeaders } = request;
+    const answerTimeoutMs = this.#responseTimeout.ms;
+    const fields = this.headersFor(name);
+    if (name !== 'publishMessages') this.withWorker(fields);
+    fields[headers.timeoutMs] = String(waitMs + Math.ceil(answerTimeoutMs * NODE_SHARE));
+    fields['content-type'] = 'application/json';
+    if (typeof body !== 'string') fields[headers.contentEncoding] = BYTES_CODING;
+    return {
+      name,
+      method: routes[name].method,
+      path,
+      headers: Object.assign(fields, request.headers),
+      body,
+      onHeaders,
+      responseTimeoutMs: waitMs + answerTimeoutMs,
+      dueMs: waitMs,
+    };
+  }
+
+  #encode<Name extends V1EndpointName>({
+    request,
+    scope,
+    answerTimeoutMs,
+  }: Attempt<Name>): RawRequest {
+    const { name, params = {}, query, body, isNonIdempotent, waitMs = 0 } = request;
+    const text = body === undefined ? request.text : encodeOptions(body);
+    const { method, path } = routes[name];
+    const noRetryMs = Math.min(this.#settings.noRetryTimeoutMs, scope.timeoutMs);
+    const defaultMs = isNonIdempotent === true ? noRetryMs : answerTimeoutMs;
+    const responseTimeoutMs = changesCluster(name) ? scope.timeoutMs : defaultMs + waitMs;
+    const clientWaitMs = Math.min(V1_TIMEOUT_MS, Math.ceil(responseTimeoutMs * NODE_SHARE));
+    return {
+      name,
+      method,
+      path: fillPath(path, params) + queryOf(query),
+      headers: {
+        ...this.headersFor(name),
+        ...(method === 'GET' ? {} : { [headers.timeoutMs]: String(clientWaitMs) }),
+        ...(text === undefined ? {} : { 'content-type': 'application/json' }),
+        ...request.headers,
+      },
+      body: text,
+      responseTimeoutMs,
+    };
+  }
+}
+
+/** Retry policy for non-idempotent requests. An attempt is retried only if it is known to have had no effect. */
+const retryIfNoEffect = ({ retryable, outcome }: RrmqError): boolean =>
+  retryable && outcome === 'none';
+
+function rootRequest(name: 'pop' | 'status', params: Record<string, string>): RawRequest {
+  const { method, path } = rootRoutes[name];
+  return { name, method, path: fillPath(path, params), headers: {}, body: undefined };
+}
+
+/**
+ * Returns whether an endpoint changes the cluster's membership or leader. Such requests wait for other nodes, so one
+ * attempt may need the call's entire timeout.
+ */
+function changesCluster(name: V1EndpointName): boolean {
+  const { method, path } = routes[name];
+  return method !== 'GET' && path.startsWith('/v1/cluster');
+}
+
+/** Maximum number of cached topic names. An application that uses more validates each name again from time to time. */
+const TOPICS_MAX = 1000;
+
+/** The percent-encoded form of topic names that are known to be valid. */
+const encodedTopics = new Map<string, string>();
+
+/**
+ * Returns the percent-encoded path of a topic endpoint.
+ * @throws {RrmqError} `invalid-topic-name` if the name is invalid.
+ */
+export function pathOf(name: V1EndpointName, topic: string): string {
+  let encoded = encodedTopics.get(topic);
+  if (encoded === undefined) {
+    encoded = fillPath(':topic', { topic });
+    if (encodedTopics.size >= TOPICS_MAX) encodedTopics.clear();
+    encodedTopics.set(topic, encoded);
+  }
+  // Percent-encoding leaves no `$`, which `replace` would interpret.
+  return routes[name].path.replace(':topic', encoded);
+}
+
+/**
+ * Substitutes percent-encoded parameters into a path. Commas separate IDs, so commas are not encoded.
+ * @throws {RrmqError} `invalid-topic-name` if the topic name is invalid.
+ */
+export function fillPath(path: string, params: Readonly<Record<string, string>>): string {
+  const problem = path.includes(':topic') ? topicNameProblem(params['topic']) : undefined;
+  if (problem !== undefined) throw invalidTopicName(problem);
+  return path.replace(/:(\w+)/g, (_match, name: string) =>
+    encodeURIComponent(params[name] ?? '').replaceAll('%2C', ','),
+  );
+}
+
+function queryOf(query: V1Request<V1EndpointName>['query'] = {}): string {
+  const given = new URLSearchParams();
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined) given.set(name, String(value));
+  }
+  return given.size === 0 ? '' : `?${given.toString()}`;
+}
+
+/** The response timeout is the recent response time multiplied by this factor. */
+const TIMEOUT_FACTOR = 2;
+
+/** The response timeout grows to at most this multiple of its initial value. A node that takes longer is presumed dead. */
+const GROWTH_MAX = 4;
+
+/** Decay factor applied to the recorded response time after each faster response, so the timeout shrinks gradually. */
+const DECAY = 0.9;
+
+/**
+ * A response timeout that adapts to recent response times. If nodes are slow, timing out early would only add load by
+ * making them process the same request again.
+ */
+class AdaptiveTimeout {
+  readonly #minMs: number;
+  #recentMs = 0;
+
+  constructor(minMs: number) {
+    this.#minMs = minMs;
+  }
+
+  get ms(): number {
+    const wantedMs = Math.max(this.#minMs, this.#recentMs * TIMEOUT_FACTOR);
+    return Math.ceil(Math.min(wantedMs, this.#minMs * GROWTH_MAX));
+  }
+
+  /** Records how long an attempt took to get a response or time out. */
+  record(tookMs: number): void {
+    this.#recentMs = Math.max(tookMs, this.#recentMs * DECAY);
+  }
+}

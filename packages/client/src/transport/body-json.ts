@@ -1,0 +1,223 @@
+import { asSentence, RrmqError } from '../common/error.ts';
+
+/**
+ * Serializes values to JSON without silent data loss. `JSON.stringify` drops some values or writes them as `null` or
+ * `{}`, so such values are rejected here. As usual, `undefined` properties and symbol keys are omitted.
+ */
+
+/** Values nested deeper than this are checked on the slow path, which detects circular references. */
+const PLAIN_DEPTH_MAX = 64;
+
+interface JsonRules {
+  /** The fields in which `Infinity` means unlimited. */
+  readonly unlimitedFields?: ReadonlySet<string>;
+  /** Whether to reject a `Buffer`, whose `toJSON` method would turn it into an object. */
+  readonly refusesBuffers?: boolean;
+}
+
+/**
+ * Returns true if `value` is certain to serialize without loss. This is a cheap check, and `false` means only that the
+ * full check is needed.
+ */
+export function isPlain(value: unknown, depth = 0): boolean {
+  switch (typeof value) {
+    case 'string':
+    case 'boolean':
+      return true;
+    case 'number':
+      return Number.isFinite(value);
+    case 'object':
+      return value === null || (depth < PLAIN_DEPTH_MAX && hasPlainParts(value, depth + 1));
+    default:
+      return false;
+  }
+}
+
+/** Checks the members of an object or array. Skipping the recursive call for strings saves about 20% of the time. */
+function hasPlainParts(value: object, depth: number): boolean {
+  if (Array.isArray(value)) {
+    // `every` would skip the holes in a sparse array.
+    for (let index = 0; index < value.length; index++) {
+      const part: unknown = value[index];
+      if (typeof part !== 'string' && !isPlain(part, depth)) return false;
+    }
+    return true;
+  }
+  const prototype = parentOf(value);
+  const isInstance = prototype !== Object.prototype && prototype !== null;
+  if (isInstance && !isDataClass(prototype)) return isValidDate(value);
+  let isEmpty = true;
+  for (const name in value) {
+    isEmpty = false;
+    const part = (value as Record<string, unknown>)[name];
+    if (typeof part !== 'string' && part !== undefined && !isPlain(part, depth)) return false;
+  }
+  return !isEmpty || !isInstance;
+}
+
+/** Caches the result of `isDataClass` for each prototype. */
+const dataClasses = new WeakMap<object, boolean>();
+
+/**
+ * Returns whether instances of a class serialize like plain objects, meaning that the class has no `toJSON` and does
+ * not extend a built-in type.
+ */
+function isDataClass(prototype: object): boolean {
+  let isData = dataClasses.get(prototype);
+  if (isData === undefined) {
+    isData = !('toJSON' in prototype);
+    for (let next: object | null = prototype; next !== null; next = parentOf(next)) {
+      if (parentOf(next) !== null && isNative(next.constructor)) isData = false;
+    }
+    dataClasses.set(prototype, isData);
+  }
+  return isData;
+}
+
+const isNative = (type: unknown): boolean =>
+  typeof type !== 'function' ||
+  /\{\s*\[native code\]\s*\}$/.test(Function.prototype.toString.call(type));
+
+const isValidDate = (value: object): boolean =>
+  value instanceof Date && parentOf(value) === Date.prototype && Number.isFinite(value.getTime());
+
+/** Returns a value's built-in type, such as `Map`. Unlike `instanceof`, this works for values from other realms. */
+const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+
+export function isArrayBuffer(value: object): value is ArrayBufferLike {
+  return 'byteLength' in value && /^(?:Shared)?ArrayBuffer$/.test(tagOf(value));
+}
+
+const isBinary = (value: unknown): boolean =>
+  typeof value === 'object' &&
+  value !== null &&
+  (ArrayBuffer.isView(value) || isArrayBuffer(value));
+
+const BOXED_TAGS: ReadonlySet<string> = new Set([
+  'Number',
+  'String',
+  'Boolean',
+  'BigInt',
+  'Symbol',
+]);
+
+/** Settings that accept `Infinity` for unlimited. */
+const UNLIMITED_FIELDS: ReadonlySet<string> = new Set([
+  'ttlMs',
+  'concurrency',
+  'maxMessages',
+  'maxBytes',
+  'maxMessageBytes',
+  'completedMs',
+  'maxFailures',
+]);
+
+/**
+ * Serializes the options of a request. Values that would accidentally become `null` are rejected, because `null` resets
+ * a setting.
+ * @throws {RrmqError} `invalid-body`
+ */
+export function encodeOptions(options: unknown): string {
+  return encodeJson('options', options, { unlimitedFields: UNLIMITED_FIELDS });
+}
+
+/**
+ * Serializes a value to JSON. Error messages refer to the value as `name`.
+ * @throws {RrmqError} `invalid-body` if data would be lost. The message gives the path and type of the offending value.
+ */
+export function encodeJson(name: string, value: unknown, rules?: JsonRules): string {
+  if (isPlain(value)) return JSON.stringify(value);
+  const paths = new Map<unknown, string>();
+  // `JSON.stringify` calls the replacer for a parent before its children, with `this` set to the containing object.
+  function checked(
+    this: Readonly<Record<string, unknown>>,
+    key: string,
+    serialized: unknown,
+  ): unknown {
+    const holder = paths.get(this);
+    // In a patch, `maxFailures: null` would restore a default that is not unlimited.
+    if (serialized === Infinity && rules?.unlimitedFields?.has(key) === true)
+      return key === 'maxFailures' ? 'unlimited' : null;
+    const path = holder === undefined ? name : holder + stepTo(this, key);
+    if (rules?.refusesBuffers === true && isBinary(this[key]))
+      throw notJson(`${path} is binary data. Encode it as base64`);
+    const isLeftOut = serialized === undefined && holder !== undefined && !Array.isArray(this);
+    const loss = isLeftOut ? undefined : describeLoss(this[key], serialized);
+    if (loss !== undefined) throw notJson(`${path} is ${loss}`);
+    if (typeof serialized === 'object' && serialized !== null) paths.set(serialized, path);
+    return serialized;
+  }
+  try {
+    return JSON.stringify(value, checked);
+  } catch (error) {
+    if (error instanceof RrmqError) throw error;
+    throw notJson(error instanceof Error ? error.message : String(error), error);
+  }
+}
+
+function stepTo(holder: object, key: string): string {
+  if (Array.isArray(holder)) return `[${key}]`;
+  return /^[\w$]+$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
+}
+
+/**
+ * Describes a value that JSON cannot represent, or returns `undefined` if the value is safe to serialize. `serialized`
+ * is the value after `toJSON` has been applied.
+ */
+function describeLoss(value: unknown, serialized: unknown): string | undefined {
+  switch (typeof serialized) {
+    case 'number':
+      return Number.isFinite(serialized) ? undefined : String(serialized);
+    case 'bigint':
+      return 'a BigInt. Convert it with String(), or with Number() if it is small enough';
+    case 'function':
+    case 'symbol':
+      return `a ${typeof serialized}`;
+    case 'undefined':
+      return 'undefined';
+    case 'object':
+      if (serialized !== null) return describeObjectLoss(serialized);
+      return tagOf(value) === 'Date' ? 'an invalid Date' : undefined;
+    default:
+      return undefined;
+  }
+}
+
+function describeObjectLoss(value: object): string | undefined {
+  const tag = tagOf(value);
+  if (tag === 'Promise') return 'a Promise. Await it first';
+  if (tag === 'Map') return 'a Map. Convert it with Object.fromEntries() or Array.from()';
+  if (tag === 'Set') return 'a Set. Convert it with Array.from()';
+  if (tag === 'Error' || value instanceof Error) return 'an Error. Send its message instead';
+  if (isBinary(value)) {
+    return `binary data (${nameOf(value)}). Send it as the entire body, or encode it as base64`;
+  }
+  if (value instanceof Blob)
+    return `a ${nameOf(value)}. Read it with arrayBuffer() and send the result as the entire body`;
+  if (BOXED_TAGS.has(tag)) return describeLoss(value, value.valueOf());
+  if (Array.isArray(value) || Object.keys(value).length > 0) return undefined;
+  if (!hasMembers(value)) return undefined;
+  return `an instance of ${nameOf(value)} with no enumerable properties. Convert it to a plain object`;
+}
+
+/** Returns whether the value's class has methods or accessors, which suggests internal state that JSON cannot see. */
+function hasMembers(value: object): boolean {
+  for (let next = parentOf(value); next !== null; next = parentOf(next)) {
+    // Skip `Object.prototype`, which always has members.
+    if (parentOf(next) !== null && Reflect.ownKeys(next).length > 1) return true;
+  }
+  return false;
+}
+
+const parentOf = (value: object): object | null => Object.getPrototypeOf(value) as object | null;
+
+function nameOf(value: object): string {
+  const { constructor } = value;
+  return typeof constructor === 'function' && constructor.name !== '' ? constructor.name : 'object';
+}
+
+function notJson(reason: string, cause?: unknown): RrmqError {
+  const text = `Cannot serialize to JSON: ${asSentence(reason)}`;
+  const details = { code: 'invalid-body', outcome: 'none', retryable: false } as const;
+  return new RrmqError(text, cause instanceof Error ? { ...details, cause } : details);
+}

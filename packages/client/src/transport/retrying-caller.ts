@@ -1,0 +1,276 @@
+import { headers } from '@rrmq/contract';
+import { asSentence, RrmqError, plainCause } from '../common/error.ts';
+import { exchangeRawJson } from './raw-json.ts';
+import type { Retry, Settings } from '../common/options.ts';
+import { delay } from '../platform/delay.ts';
+import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
+import { untraced } from '../common/tracing.ts';
+import type { CallScope } from './call-scope.ts';
+import { ClusterEpoch } from './cluster-epoch.ts';
+import type { LeaderLocator } from './leader-locator.ts';
+import { type Failure, type RawReply, type AttemptResult, failed } from './reply.ts';
+import { isHandshakeFailure } from './tls-errors.ts';
+import type { RawRequest, Transport } from './transport.ts';
+
+/**
+ * Interval between checks for a new leader while a response is overdue, and the delay before the first check. The
+ * cluster needs about 0.5 seconds to replace a stalled leader.
+ */
+const LEADER_CHECK_MS = 250;
+
+/** Interval between liveness probes during a long poll, where silence is normal and does not indicate a failure. */
+const LIVENESS_PROBE_MS = 1500;
+
+/** Maximum number of consecutive leader hints to follow without a delay. Stale hints can form a cycle. */
+const REDIRECTS_MAX = 3;
+
+/**
+ * A retry is skipped if less than this much time remains and no attempt can have taken effect. If the deadline cut off
+ * the retry, a definite failure would turn into an unknown outcome.
+ */
+const LAST_TRY_MS_MIN = 100;
+
+/** A request that only the leader can serve. */
+export interface LeaderRequest extends RawRequest {
+  /** How long the leader is expected to wait before it responds. */
+  readonly dueMs: number;
+}
+
+/** An operation that can be attempted on one node after another. */
+export interface Operation<Value> {
+  readonly name: Retry['call'];
+  /** Makes one attempt on the node at `url`. Never rejects. */
+  attempt(url: string): Promise<AttemptResult<Value>>;
+  /** Decides whether to retry after an error. By default, `retryable` errors are retried. */
+  readonly shouldRetry?: ((error: RrmqError) => boolean) | undefined;
+  /** The error of an attempt that was made before this run. */
+  readonly earlierError?: RrmqError | undefined;
+  /** Whether only the leader can serve the request. */
+  readonly needsLeader: boolean;
+}
+
+/**
+ * Backoff multiplier. After an election, a client may still be waiting to retry. With a multiplier of 1.5, that extra
+ * wait is at most half the election's duration. With a multiplier of 2, the wait could be as long as the election
+ * itself.
+ */
+const DELAY_GROWTH = 1.5;
+
+/** Caps the backoff exponent. The maximum delay is reached long before this many attempts. */
+const TRIES_COUNTED_MAX = 60;
+
+type RetrySettings = Pick<
+  Settings,
+  'retryDelayMs' | 'retryDelayMsMax' | 'onRetry' | 'onRequest' | 'rawJson'
+>;
+
+/** Sends a request to the leader and retries until the request succeeds, fails permanently, times out or is aborted. */
+export class RetryingCaller {
+  readonly #transport: Transport;
+  readonly #leaders: LeaderLocator;
+  readonly #settings: RetrySettings;
+  readonly #epoch = new ClusterEpoch();
+
+  constructor(transport: Transport, leaders: LeaderLocator, settings: RetrySettings) {
+    this.#transport = transport;
+    this.#leaders = leaders;
+    this.#settings = settings;
+  }
+
+  /**
+   * Whether the client talks to the leader directly. If so, followers are asked to redirect requests, which is faster
+   * than forwarding each request.
+   */
+  get isDirect(): boolean {
+    return !this.#leaders.isHidden;
+  }
+
+  /** Adds the highest known cluster epoch to a request's headers, if the client has seen a takeover. */
+  withEpoch(fields: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+    const { header } = this.#epoch;
+    return header === undefined ? fields : { ...fields, [headers.cluster]: header };
+  }
+
+  /** Sends one request to one node. Any HTTP response counts as a success. Never rejects. */
+  async ask(url: string, given: RawRequest, scope: CallScope): Promise<AttemptResult<RawReply>> {
+    const fields = this.withEpoch(given.headers);
+    const request = fields === given.headers ? given : { ...given, headers: fields };
+    const { rawJson, onRequest } = this.#settings;
+    const exchange = (sent: RawRequest): Promise<RawReply | RrmqError> =>
+      untraced(() => this.#transport.exchange(url, sent, scope));
+    const startedMs = performance.now();
+    const reply = await (rawJson ? exchangeRawJson(request, exchange) : exchange(request));
+    onRequest?.({
+      call: request.name,
+      url,
+      status: reply.status,
+      error: reply instanceof RrmqError ? reply : undefined,
+      tookMs: performance.now() - startedMs,
+    });
+    if (reply instanceof RrmqError) return failed(reply);
+    if (this.#epoch.observe(reply)) this.#leaders.startOver();
+    return { kind: 'success', value: reply };
+  }
+
+  /**
+   * Sends one request to the leader. If no response arrives within `dueMs`, the client starts checking for a new
+   * leader. If a new leader is found before the response starts to arrive, the request is abandoned.
+   */
+  askLeader(
+    url: string,
+    request: LeaderRequest,
+    scope: CallScope,
+  ): Promise<AttemptResult<RawReply>> {
+    return new Promise((resolve, reject) => {
+      let isSilent = true;
+      let timer: Timer;
+      let untilOverdueMs = request.dueMs + LEADER_CHECK_MS;
+      const scheduleCheck = (): void => {
+        const waitMs = Math.max(LEADER_CHECK_MS, Math.min(untilOverdueMs, LIVENESS_PROBE_MS));
+        untilOverdueMs -= waitMs;
+        timer = setTimeout(() => void checkLeader(), waitMs).unref();
+      };
+      const checkLeader = async (): Promise<void> => {
+        const isSuspect = untilOverdueMs <= 0 || (await this.#leaders.isUnresponsive(url));
+        const leader = isSuspect ? await this.#leaders.findSuccessor(url) : undefined;
+        if (!isSilent) return;
+        if (leader === undefined) scheduleCheck();
+        else resolve(leaderReplaced(url, leader));
+      };
+      scheduleCheck();
+      const stopChecking = (): void => {
+        isSilent = false;
+        clearTimeout(timer);
+      };
+      const onHeaders = (): void => {
+        stopChecking();
+        request.onHeaders?.();
+      };
+      const answered = this.ask(url, { ...request, onHeaders }, scope);
+      answered.then(stopChecking, stopChecking);
+      answered.then(resolve, reject);
+    });
+  }
+
+  /**
+   * Runs the operation with retries. On failure, the error has the code of the last attempt. The error's `outcome` is
+   * `none` only if no attempt could have taken effect.
+   */
+  async run<Value>(operation: Operation<Value>, scope: CallScope): Promise<Value> {
+    const { shouldRetry = ({ retryable }: RrmqError) => retryable } = operation;
+    const failures = new FailedAttempts(scope);
+    if (operation.earlierError !== undefined) failures.add(operation.earlierError);
+    for (let redirects = 0; ;) {
+      const tried = await this.#attempt(operation, scope);
+      if (tried.kind === 'success') return tried.value;
+      failures.add(tried.error);
+      const hasLeaderHint = await scope.race(this.#learnLeader(tried)).catch(() => false);
+      const isRedirect = hasLeaderHint && redirects < REDIRECTS_MAX;
+      redirects = isRedirect ? redirects + 1 : 0;
+      if (scope.end !== undefined || !shouldRetry(tried.error)) throw failures.toError();
+      const delayMs = isRedirect ? 0 : this.#delayMs(failures.count);
+      const { error } = tried;
+      this.#settings.onRetry({ call: operation.name, tries: failures.count, error, delayMs });
+      if (delayMs > 0) await scope.sleep(delayMs);
+      if (!failures.mayHaveWorked) scope.endIfLate(LAST_TRY_MS_MIN);
+      if (scope.end !== undefined) throw failures.toError();
+    }
+  }
+
+  /** Prepares the retry of a transfer, which has no deadline and therefore cannot use `run`. */
+  async backOff(retry: Omit<Retry, 'delayMs'>, signal: AbortSignal | undefined): Promise<void> {
+    if (retry.error.url !== undefined) this.#leaders.forget(retry.error.url);
+    const delayMs = this.#delayMs(retry.tries);
+    this.#settings.onRetry({ ...retry, delayMs });
+    await delay(delayMs, signal === undefined ? {} : { signal });
+  }
+
+  async #attempt<Value>(
+    operation: Operation<Value>,
+    scope: CallScope,
+  ): Promise<AttemptResult<Value>> {
+    let url = scope.end === undefined ? this.#leaders.leader : undefined;
+    try {
+      url ??= await scope.race(this.#leaders.locate());
+    } catch (error) {
+      if (!(error instanceof RrmqError)) throw error;
+      return failed(error);
+    }
+    const tried = await operation.attempt(url);
+    if (tried.kind === 'success' && operation.needsLeader) this.#leaders.confirm(url);
+    return tried;
+  }
+
+  /** Updates the known leader from a failure. Returns whether the failure pointed to a reachable leader. */
+  async #learnLeader({ error, leaderHint }: Failure): Promise<boolean> {
+    if (leaderHint !== undefined && error.url !== undefined && error.code !== 'unexpected-reply') {
+      return this.#leaders.follow(leaderHint, error.url);
+    }
+    if (error.url !== undefined && error.code === 'unreachable')
+      this.#leaders.markUnreachable(error.url);
+    if (error.code === 'not-leader' && this.#leaders.known.length === 1) return false; // See `LeaderLocator.follow`.
+    const isGone = error.retryable ? error.code !== 'overloaded' : isHandshakeFailure(error);
+    if (error.url !== undefined && isGone) this.#leaders.forget(error.url);
+    return false;
+  }
+
+  /** Returns the exponential backoff delay, with jitter of up to 50% to spread out clients. */
+  #delayMs(tries: number): number {
+    const { retryDelayMs, retryDelayMsMax } = this.#settings;
+    const grown = retryDelayMs * DELAY_GROWTH ** Math.min(tries - 1, TRIES_COUNTED_MAX);
+    const longest = Math.min(retryDelayMsMax, grown);
+    return Math.ceil(longest * (0.5 + Math.random() / 2));
+  }
+}
+
+/** Creates the failure for an attempt abandoned because the leader changed. The attempt may have taken effect. */
+function leaderReplaced(url: string, leader: string): Failure {
+  const text = `${url} did not respond, and ${leader} has become the leader.`;
+  const error = new RrmqError(text, { code: 'timeout', outcome: 'unknown', retryable: true, url });
+  return failed(error, leader);
+}
+
+/** Accumulates the failed attempts of one call. */
+class FailedAttempts {
+  readonly #scope: CallScope;
+  #last: RrmqError | undefined;
+  #unknown = false;
+  count = 0;
+
+  constructor(scope: CallScope) {
+    this.#scope = scope;
+  }
+
+  /** Whether any attempt may have taken effect. */
+  get mayHaveWorked(): boolean {
+    return this.#unknown;
+  }
+
+  add(error: RrmqError): void {
+    this.count++;
+    this.#unknown ||= error.outcome === 'unknown';
+    // A timeout during the leader search is less informative than the previous error.
+    const isLessSpecific = error.code === 'timeout' && error.outcome === 'none';
+    if (this.#last === undefined || !isLessSpecific) this.#last = error;
+  }
+
+  /** Combines all failed attempts into one error. */
+  toError(): RrmqError {
+    const last = this.#last ?? this.#scope.endedUnsent();
+    const aborted = this.#scope.end === 'aborted';
+    const outcome = this.#unknown ? 'unknown' : 'none';
+    const gaveUp = this.#scope.end !== undefined && last.code !== this.#scope.end;
+    if (!aborted && !gaveUp && outcome === last.outcome) return last;
+    const parts = [asSentence(last.reason)];
+    if (gaveUp) parts.push(`${this.#scope.describeEnd()} Attempts made: ${this.count}.`);
+    if (outcome !== last.outcome) parts.push('An earlier attempt may have taken effect.');
+    return new RrmqError(parts.join(' '), {
+      code: aborted ? 'aborted' : last.code,
+      outcome,
+      retryable: last.retryable && !aborted,
+      ...(last.status === undefined ? {} : { status: last.status }),
+      ...(last.url === undefined ? {} : { url: last.url }),
+      cause: plainCause(last),
+    });
+  }
+}

@@ -1,0 +1,154 @@
+import { createParser } from 'eventsource-parser';
+import { RrmqError, asSentence, plainCause, reasonOf } from '../common/error.ts';
+import { quoteEventValues } from '../transport/raw-json.ts';
+import { clearTimeout, setTimeout } from '../platform/timers.ts';
+import { untraced } from '../common/tracing.ts';
+import { type ApiCaller, type V1Request, fillPath } from '../transport/api-caller.ts';
+import { routes } from '../common/api-schemas.ts';
+import type { CallScope } from '../transport/call-scope.ts';
+import { type AttemptResult, failed, readText, unexpected, v1Failure } from '../transport/reply.ts';
+import type { RetryingCaller } from '../transport/retrying-caller.ts';
+import type { Transport } from '../transport/transport.ts';
+
+/** A node sends a comment every two seconds, so a stream that is silent for this long is broken. */
+const SILENCE_MS_MAX = 6000;
+
+export type StreamName = 'watchJob' | 'watchFlow' | 'waitForMany';
+
+export interface StreamEvent {
+  /** The event's JSON text. */
+  readonly data: string;
+  /** URL of the node that sent the event. */
+  readonly url: string;
+}
+
+interface OpenStream {
+  readonly url: string;
+  readonly body: AsyncIterable<Uint8Array>;
+  readonly close: () => void;
+}
+
+/** Reads server-sent events, and reconnects after a failover. */
+export class EventStreams {
+  readonly #api: ApiCaller;
+  readonly #caller: RetryingCaller;
+  readonly #transport: Transport;
+
+  constructor(api: ApiCaller, caller: RetryingCaller, transport: Transport) {
+    this.#api = api;
+    this.#caller = caller;
+    this.#transport = transport;
+  }
+
+  /**
+   * Yields events until the stream is done. `describe` returns the request for each connection. Throws after a permanent
+   * error, or if no node can be reached within the client's timeout.
+   */
+  async *read(
+    describe: () => V1Request<StreamName>,
+    signal: AbortSignal,
+  ): AsyncGenerator<StreamEvent, void, undefined> {
+    for (let tries = 1; ; tries++) {
+      const request = describe();
+      const { name } = request;
+      const stream = await this.#api.pending.runUncounted({ signal }, (scope) =>
+        this.#caller.run(
+          { name, needsLeader: false, attempt: (url) => this.#open(url, request, scope) },
+          scope,
+        ),
+      );
+      signal.addEventListener('abort', stream.close);
+      try {
+        signal.throwIfAborted();
+        for await (const data of parseEvents(stream))
+          yield {
+            url: stream.url,
+            data: this.#api.isRawJson ? quoteEventValues(name, data) : data,
+          };
+        return;
+      } catch (cause) {
+        const error = toStreamError(cause, stream.url);
+        if (!error.retryable || signal.aborted) throw error;
+        await this.#caller.backOff({ call: name, tries, error }, signal);
+      } finally {
+        signal.removeEventListener('abort', stream.close);
+        stream.close();
+      }
+    }
+  }
+
+  async #open(
+    url: string,
+    { name, params = {}, text }: V1Request<StreamName>,
+    scope: CallScope,
+  ): Promise<AttemptResult<OpenStream>> {
+    const controller = new AbortController();
+    const close = (): void => controller.abort();
+    const request = {
+      method: routes[name].method,
+      path: fillPath(routes[name].path, params),
+      headers: this.#caller.withEpoch({
+        ...this.#api.credentialsFor(name),
+        ...(text !== undefined && { 'content-type': 'application/json' }),
+      }),
+      body: text,
+      signal: controller.signal,
+    };
+    const timer = setTimeout(close, SILENCE_MS_MAX);
+    const forget = scope.onEnd(close);
+    try {
+      const { status, headers, body } = await untraced(() =>
+        this.#transport.download(url, request),
+      );
+      if (status === 200 && String(headers['content-type']).startsWith('text/event-stream'))
+        return { kind: 'success', value: { url, body, close } };
+      const reply = { status, headers, url, body: await readText(body) };
+      return status === 200 ? failed(unexpected(reply, 'none')) : v1Failure(reply);
+    } catch (error) {
+      return failed(toStreamError(error, url));
+    } finally {
+      clearTimeout(timer);
+      forget();
+    }
+  }
+}
+
+/** Yields the data of each event. Throws if the stream ends without a `done` event. */
+async function* parseEvents({ url, body, close }: OpenStream): AsyncGenerator<string> {
+  const events: { readonly event?: string | undefined; readonly data: string }[] = [];
+  const parser = createParser({ onEvent: (event) => void events.push(event) });
+  const decoder = new TextDecoder();
+  let timer = setTimeout(close, SILENCE_MS_MAX);
+  try {
+    for await (const chunk of body) {
+      // The time that the application spends on an event is not silence.
+      clearTimeout(timer);
+      parser.feed(decoder.decode(chunk, { stream: true }));
+      for (const { event, data } of events.splice(0)) {
+        if (event === 'done') return;
+        if (event === 'end') throw toProblemError(JSON.parse(data) as { status: number }, url);
+        if (event === 'change' || event === 'outcome') yield data;
+      }
+      timer = setTimeout(close, SILENCE_MS_MAX);
+    }
+  } finally {
+    clearTimeout(timer);
+  }
+  throw new Error('the response ended early');
+}
+
+/** Converts an error object that arrived in an event. */
+export const toProblemError = (problem: { readonly status: number }, url: string): RrmqError =>
+  v1Failure({ status: problem.status, headers: {}, url, body: JSON.stringify(problem) }).error;
+
+function toStreamError(error: unknown, url: string): RrmqError {
+  if (error instanceof RrmqError) return error;
+  const text = `The event stream from ${url} failed: ${asSentence(reasonOf(error))}`;
+  return new RrmqError(text, {
+    code: 'connection-lost',
+    outcome: 'none',
+    retryable: true,
+    url,
+    cause: plainCause(error),
+  });
+}

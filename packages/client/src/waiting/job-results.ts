@@ -1,0 +1,158 @@
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { outdatedError } from '../transport/feature-support.ts';
+import type { LongPolls, Wait } from './long-polls.ts';
+import { RrmqError, amended, asSentence, invalidCall } from '../common/error.ts';
+import type { PublishReceipt } from '../messages/message-codec.ts';
+import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
+import type { CallOptions } from '../common/options.ts';
+import { performance } from '../platform/timers.ts';
+import { type BodySchema, validBody } from '../common/schema.ts';
+
+/** Thrown by `publishAndWait`, `waitFor` and `job.call` when the message has become a dead letter. */
+export class JobFailed extends Error {
+  override readonly name = 'JobFailed';
+  /** Why the message failed. If a handler threw an error, this text includes its stack trace. */
+  readonly reason: string;
+  /** The dead letter, with its ID, body and failure history. */
+  declare readonly job: StoredMessage;
+
+  constructor(topic: string, job: StoredMessage) {
+    const reason = reasonOfDeath(job);
+    const [summary = ''] = reason.split('\n', 1);
+    super(`Message ${job.id} in topic ${JSON.stringify(topic)} failed: ${summary}`);
+    this.reason = reason;
+    // The property is not enumerable, so that logging the error does not print the message body.
+    Object.defineProperty(this, 'job', { value: job });
+  }
+}
+
+const DEATHS = {
+  failures: 'The message reached its maximum number of failures.',
+  rejected: 'The message was rejected.',
+  expired: 'The message expired.',
+  overflow: 'The message was evicted because the topic was full.',
+} as const;
+
+function reasonOfDeath({ death, history }: StoredMessage): string {
+  const cause = death?.reason ?? 'failures';
+  // If the message expired or was evicted, its last failure is not the cause.
+  const last = cause === 'failures' || cause === 'rejected' ? history.at(-1) : undefined;
+  if (last?.kind === 'lease-expired') return 'The lease of the last attempt expired.';
+  return last === undefined || last.reason === '' ? DEATHS[cause] : last.reason;
+}
+
+/** How long a topic is assumed to keep its retention after a check or a result has shown that it has one. */
+const RETENTION_TRUST_MS = 5000;
+
+/** Maximum number of topics whose retention a client remembers. */
+const RETAINING_TOPICS_MAX = 1000;
+
+/** When each topic was last seen with retention, by client. Applications often create a handle for each call. */
+const retainingTopics = new WeakMap<ApiCaller, Map<string, number>>();
+
+/** Makes the next `publishAndWait` check a topic again, because this client is changing the topic. */
+export const forgetRetention = (api: ApiCaller, topic: string): void =>
+  void retainingTopics.get(api)?.delete(topic);
+
+export type Publish = (signal: AbortSignal) => Promise<PublishReceipt>;
+
+/** Waits for the results of one topic's messages. */
+export class JobResults<Result> {
+  readonly #topic: string;
+  readonly #api: ApiCaller;
+  readonly #polls: LongPolls;
+  readonly #schema: BodySchema<Result> | undefined;
+  /** The retention check in flight. Concurrent calls share it, which also keeps their publishes in call order. */
+  #check: Promise<void> | undefined;
+
+  constructor(
+    topic: string,
+    api: ApiCaller,
+    polls: LongPolls,
+    schema: BodySchema<Result> | undefined,
+  ) {
+    this.#topic = topic;
+    this.#api = api;
+    this.#polls = polls;
+    this.#schema = schema;
+  }
+
+  waitFor(id: string, options: CallOptions): Promise<Result> {
+    return this.#polls
+      .run(options, (wait) => this.#resultOf(id, wait))
+      .catch((error: unknown) => {
+        throw this.#about(id, error, false);
+      });
+  }
+
+  /** Checks for retention, publishes with the function that `prepare` returns, and waits for the message's result. */
+  async publishAndWait(
+    prepare: (isDeferred: boolean) => Publish,
+    options: CallOptions,
+  ): Promise<Result> {
+    let id: string | undefined;
+    try {
+      return await this.#polls.run(options, async (wait) => {
+        const seenMs = retainingTopics.get(this.#api)?.get(this.#topic) ?? -Infinity;
+        const isStale = performance.now() - seenMs > RETENTION_TRUST_MS;
+        const publish = prepare(isStale || this.#check !== undefined);
+        if (isStale)
+          this.#check ??= this.#checkRetention().finally(() => (this.#check = undefined));
+        if (this.#check !== undefined) await wait.scope.race(this.#check);
+        ({ id } = await publish(wait.scope.signal));
+        const completed = await this.#polls.untilCompleted(this.#topic, id, wait);
+        if (completed === undefined) return this.#resultOf(id, wait);
+        this.#noteRetention();
+        return this.#validate(completed.result, wait);
+      });
+    } catch (error) {
+      if (error instanceof RrmqError) forgetRetention(this.#api, this.#topic);
+      throw id === undefined ? error : this.#about(id, error, true);
+    }
+  }
+
+  async #checkRetention(): Promise<void> {
+    const api = this.#api;
+    const request = { name: 'getTopic', params: { topic: this.#topic } } as const;
+    const { body } = await api.pending.runUncounted({}, (scope) => api.call(request, scope));
+    if (body.settings.retention !== undefined) return this.#noteRetention();
+    const text = `Topic ${JSON.stringify(this.#topic)} has no retention, so it keeps no results. The message was not published.`;
+    throw (await outdatedError(api, ['jobs', 'job results'])) ?? invalidCall('no-retention', text);
+  }
+
+  #noteRetention(): void {
+    const topics = retainingTopics.get(this.#api) ?? new Map<string, number>();
+    if (topics.size >= RETAINING_TOPICS_MAX) topics.clear();
+    retainingTopics.set(this.#api, topics.set(this.#topic, performance.now()));
+  }
+
+  async #resultOf(id: string, wait: Wait): Promise<Result> {
+    const params = { topic: this.#topic, id };
+    const message = await this.#polls.until(
+      {
+        name: 'getMessage',
+        params,
+        isFinished: ({ state }) => state === 'completed' || state === 'dead',
+      },
+      wait,
+    );
+    this.#noteRetention();
+    if (message.state === 'dead') throw new JobFailed(this.#topic, storedMessage(message));
+    return this.#validate(message.result, wait);
+  }
+
+  async #validate(result: unknown, wait: Wait): Promise<Result> {
+    if (this.#schema === undefined) return result as Result;
+    const validated = Promise.resolve(this.#schema.validate(result, 'result'));
+    return validBody(await wait.scope.race(validated));
+  }
+
+  /** Adds the message ID to an error, so that the caller can resume waiting instead of publishing again. */
+  #about(messageId: string, error: unknown, wasPublished: boolean): unknown {
+    if (!(error instanceof RrmqError)) return error;
+    const reason = wasPublished
+      ? `${asSentence(error.reason)} Message ${messageId} was published, but its result is unknown.`
+      : error.reason;
+    return amended(error, reason, { messageId, outcome: wasPublished ? 'unknown' : 'none' });
+  }
+}
