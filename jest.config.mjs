@@ -9,6 +9,7 @@ const UNIT = [
 /** Real clusters, random campaigns and exhaustive sweeps. `npm run test:slow` runs them, and `npm test` runs the others. */
 const SLOW = [
   'apps/node/test/{chaos,e2e}/*',
+  'packages/*/test/e2e/*',
   'apps/bench/test/programs',
   'apps/cli/test/{config,control-characters,incidents,many-subscribers,reference,topic-losses,work}',
   'apps/simulator/test/{campaign,mutants,simulator}',
@@ -22,8 +23,10 @@ const SLOW = [
 ];
 
 /** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters. */
-const BASIC =
-  'apps/node/test/e2e/{first-start,start,root-api-clients,receive,retries,sdk-steps,sqs-sdk}';
+const BASIC = [
+  'apps/node/test/e2e/{first-start,start,root-api-clients,receive,retries,sqs-sdk}',
+  'packages/client/test/e2e/steps',
+];
 
 /** @param {string} pattern */
 const include = (pattern) => `**/${pattern}.test.ts`;
@@ -41,6 +44,10 @@ const suite = (displayName, testMatch) => ({
   testMatch,
   testEnvironment: '<rootDir>/scripts/test-environment.mjs',
   testEnvironmentOptions: { customExportConditions: ['@rrmq/source', 'node', 'node-addons'] },
+  // `--findRelatedTests` ignores export conditions, so it needs these mappings to follow imports between packages.
+  moduleNameMapper: {
+    '^@rrmq/([a-z-]+)(/[a-z]+)?$': '<rootDir>/packages/$1/src$2/index.ts',
+  },
   extensionsToTreatAsEsm: ['.ts'],
   modulePathIgnorePatterns: ['/dist/', '/out/', '/.turbo/'],
   transform: {
@@ -64,9 +71,9 @@ const config = {
       '<rootDir>/{packages,apps}/*/test/**/*.test.ts',
       '<rootDir>/test/**/*.test.ts',
       ...[...UNIT, ...SLOW].map(exclude),
-      include(BASIC),
+      ...BASIC.map(include),
     ]),
-    suite('slow', [...SLOW.map(include), exclude(BASIC)]),
+    suite('slow', [...SLOW.map(include), ...BASIC.map(exclude)]),
   ],
   reporters: ['default', '<rootDir>/scripts/count-reporter.mjs'],
   // Some tests start real clusters, so more workers would only slow them down.

@@ -375,24 +375,9 @@ importers:
       '@aws-sdk/client-sqs':
         specifier: 'catalog:'
         version: 3.1193.0
-      '@nestjs/common':
-        specifier: 'catalog:'
-        version: 11.2.14(reflect-metadata@0.2.2)(rxjs@7.8.2)
-      '@nestjs/core':
-        specifier: 'catalog:'
-        version: 11.2.14(@nestjs/common@11.2.14(reflect-metadata@0.2.2)(rxjs@7.8.2))(@nestjs/platform-express@11.2.14)(reflect-metadata@0.2.2)(rxjs@7.8.2)
-      '@nestjs/testing':
-        specifier: 'catalog:'
-        version: 11.2.14(@nestjs/common@11.2.14(reflect-metadata@0.2.2)(rxjs@7.8.2))(@nestjs/core@11.2.14)(@nestjs/platform-express@11.2.14)
       '@opentelemetry/api':
         specifier: 'catalog:'
         version: 1.9.1
-      '@opentelemetry/instrumentation-http':
-        specifier: 'catalog:'
-        version: 0.223.3(@opentelemetry/api@1.9.1)
-      '@opentelemetry/sdk-trace-node':
-        specifier: 'catalog:'
-        version: 2.12.2(@opentelemetry/api@1.9.1)
       '@rrmq/client':
         specifier: workspace:*
         version: link:../../packages/client
@@ -405,12 +390,6 @@ importers:
       '@rrmq/http-server':
         specifier: workspace:*
         version: link:../../packages/http-server
-      '@rrmq/nestjs':
-        specifier: workspace:*
-        version: link:../../packages/nestjs
-      '@rrmq/outbox':
-        specifier: workspace:*
-        version: link:../../packages/outbox
       '@rrmq/queue':
         specifier: workspace:*
         version: link:../../packages/queue
@@ -420,9 +399,6 @@ importers:
       '@rrmq/sqs':
         specifier: workspace:*
         version: link:../../packages/sqs
-      '@swc/core':
-        specifier: 'catalog:'
-        version: 1.16.22
       '@types/pg':
         specifier: 'catalog:'
         version: 8.23.1
@@ -432,18 +408,12 @@ importers:
       commander:
         specifier: 'catalog:'
         version: 14.0.3
-      drizzle-orm:
-        specifier: 'catalog:'
-        version: 0.45.4(@opentelemetry/api@1.9.1)(@types/pg@8.23.1)(kysely@0.28.21)(pg@8.23.1)
       esbuild:
         specifier: 'catalog:'
         version: 0.27.7
       got:
         specifier: 'catalog:'
         version: 14.6.6
-      kysely:
-        specifier: 'catalog:'
-        version: 0.28.21
       pg:
         specifier: 'catalog:'
         version: 8.23.1
@@ -453,12 +423,6 @@ importers:
       playwright-core:
         specifier: 'catalog:'
         version: 1.66.1
-      reflect-metadata:
-        specifier: 'catalog:'
-        version: 0.2.2
-      rxjs:
-        specifier: 'catalog:'
-        version: 7.8.2
       selfsigned:
         specifier: 'catalog:'
         version: 5.5.0
@@ -468,9 +432,6 @@ importers:
       standardwebhooks:
         specifier: 'catalog:'
         version: 1.4.2
-      valibot:
-        specifier: 'catalog:'
-        version: 1.6.0(typescript@7.0.2)
       vitest:
         specifier: 'catalog:'
         version: 4.1.12(@opentelemetry/api@1.9.1)(@types/node@26.6.6)(vite@8.4.6(@types/node@26.6.6)(esbuild@0.27.7)(jiti@2.7.0)(tsx@4.21.0)(yaml@2.9.1))
@@ -555,6 +516,21 @@ importers:
       '@opentelemetry/api':
         specifier: 'catalog:'
         version: 1.9.1
+      '@opentelemetry/instrumentation-http':
+        specifier: 'catalog:'
+        version: 0.223.3(@opentelemetry/api@1.9.1)
+      '@opentelemetry/sdk-trace-node':
+        specifier: 'catalog:'
+        version: 2.12.2(@opentelemetry/api@1.9.1)
+      '@rrmq/raft':
+        specifier: workspace:*
+        version: link:../raft
+      '@swc/core':
+        specifier: 'catalog:'
+        version: 1.16.22
+      esbuild:
+        specifier: 'catalog:'
+        version: 0.27.7
       eventsource-parser:
         specifier: 'catalog:'
         version: 3.0.6
@@ -564,6 +540,18 @@ importers:
       nock:
         specifier: 'catalog:'
         version: 14.0.10
+      playwright-core:
+        specifier: 'catalog:'
+        version: 1.66.1
+      selfsigned:
+        specifier: 'catalog:'
+        version: 5.5.0
+      valibot:
+        specifier: 'catalog:'
+        version: 1.6.0(typescript@7.0.2)
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
 
   packages/contract:
     dependencies:
@@ -633,12 +621,18 @@ importers:
       '@nestjs/core':
         specifier: 'catalog:'
         version: 11.2.14(@nestjs/common@11.2.14(reflect-metadata@0.2.2)(rxjs@7.8.2))(@nestjs/platform-express@11.2.14)(reflect-metadata@0.2.2)(rxjs@7.8.2)
+      '@nestjs/testing':
+        specifier: 'catalog:'
+        version: 11.2.14(@nestjs/common@11.2.14(reflect-metadata@0.2.2)(rxjs@7.8.2))(@nestjs/core@11.2.14)(@nestjs/platform-express@11.2.14)
       reflect-metadata:
         specifier: 'catalog:'
         version: 0.2.2
       rxjs:
         specifier: 'catalog:'
         version: 7.8.2
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
 
   packages/outbox:
     dependencies:
@@ -649,9 +643,18 @@ importers:
       '@types/pg':
         specifier: 'catalog:'
         version: 8.23.1
+      drizzle-orm:
+        specifier: 'catalog:'
+        version: 0.45.4(@opentelemetry/api@1.10.0)(@types/pg@8.23.1)(kysely@0.28.21)(pg@8.23.1)
+      kysely:
+        specifier: 'catalog:'
+        version: 0.28.21
       pg:
         specifier: 'catalog:'
         version: 8.23.1
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
 
   packages/queue:
     dependencies:
@@ -6193,7 +6196,7 @@ snapshots:
 
   '@opentelemetry/api-logs@0.223.3':
     dependencies:
-      '@opentelemetry/api': 1.9.1
+      '@opentelemetry/api': 1.10.0
 
   '@opentelemetry/api@1.10.0': {}
 
@@ -7641,9 +7644,9 @@ snapshots:
 
   detect-newline@3.1.0: {}
 
-  drizzle-orm@0.45.4(@opentelemetry/api@1.9.1)(@types/pg@8.23.1)(kysely@0.28.21)(pg@8.23.1):
+  drizzle-orm@0.45.4(@opentelemetry/api@1.10.0)(@types/pg@8.23.1)(kysely@0.28.21)(pg@8.23.1):
     optionalDependencies:
-      '@opentelemetry/api': 1.9.1
+      '@opentelemetry/api': 1.10.0
       '@types/pg': 8.23.1
       kysely: 0.28.21
       pg: 8.23.1

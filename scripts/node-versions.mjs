@@ -20,7 +20,8 @@ const e2e = (...names) => names.map((name) => `apps/node/test/e2e/${name}.test.t
 
 /** Tests that use real clusters: failover, TLS and tokens, backups, the SDK, the CLI and the tarball. */
 const USUAL = [
-  ...e2e('leadership', 'retries', 'locks', 'backup', 'consume', 'stream', 'tarballs'),
+  ...e2e('leadership', 'retries', 'locks', 'backup', 'stream', 'tarballs'),
+  'packages/client/test/e2e/consume.test.ts',
   'apps/node/test/compiled-program.test.ts',
   'apps/cli/test/tls.test.ts',
 ];

@@ -40,7 +40,8 @@ const mayRunTheNode = ['@rrmq/cli', '@rrmq/bench'];
 
 /** The workspace packages that only a package's tests may import. */
 const mayTestWith: Readonly<Record<string, readonly string[]>> = {
-  'rrmq-node': ['@rrmq/client', '@rrmq/nestjs', '@rrmq/outbox'],
+  'rrmq-node': ['@rrmq/client'],
+  '@rrmq/client': ['@rrmq/raft'],
   '@rrmq/sqs': ['@rrmq/raft'],
 };
 
@@ -178,12 +179,13 @@ describe('package layers', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('no import reaches into the folder of another package', () => {
+  it('no import reaches into the folder of another package, except to start real nodes in a test', () => {
     const wrong = code.flatMap((file) => {
       const folder = file.split('/').slice(0, 2).join('/');
       return importsOf(file)
         .filter((specifier) => specifier.startsWith('.'))
         .filter((specifier) => !posix.join(dirname(file), specifier).startsWith(`${folder}/`))
+        .filter((specifier) => !(file.includes('/test/e2e/') && specifier.includes('/apps/node/')))
         .map((specifier) => `${file}: ${specifier}`);
     });
     expect(wrong).toEqual([]);

@@ -13,9 +13,9 @@ import {
   defineTopic,
 } from '@rrmq/client';
 import * as z from 'zod';
-import type { EmbeddedQueue } from '../../src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../support/embedded.ts';
-import { PATIENCE_MS, until } from '../support/until.ts';
+import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
+import { readyBodies, startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { PATIENCE_MS, until } from '../../../../apps/node/test/support/until.ts';
 
 const DAY = 86_400_000;
 const JOB = { dedupId: 'job/1, é?' };

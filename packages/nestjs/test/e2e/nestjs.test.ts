@@ -15,8 +15,8 @@ import {
   type TopicOf,
 } from '@rrmq/nestjs';
 import { z } from 'zod';
-import { readyBodies, startConnected } from '../support/embedded.ts';
-import { until } from '../support/until.ts';
+import { readyBodies, startConnected } from '../../../../apps/node/test/support/embedded.ts';
+import { until } from '../../../../apps/node/test/support/until.ts';
 
 let embedded: Awaited<ReturnType<typeof startConnected>>;
 let client: RrmqClient;

@@ -10,10 +10,10 @@ import {
   type Topic,
   type TopicSettings,
 } from '@rrmq/client';
-import { runModule } from '../support/run-module.ts';
-import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { runModule } from '../../../../apps/node/test/support/run-module.ts';
+import { TempFolder } from '../../../../apps/node/test/support/temp-folder.ts';
+import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
+import { until } from '../../../../apps/node/test/support/until.ts';
 
 /** All tests in this file share one node, and each uses a separate topic. */
 let cluster: TestCluster;
@@ -365,7 +365,7 @@ describe('a message that blocks or crashes its consumer', () => {
     const { name } = await topicOf(['bad', ...numbers(9)], { leaseMs: 1000, maxFailures: 1 });
     using folder = new TempFolder();
     const file = folder.file('worker.mjs');
-    const main = new URL('../../../../packages/client/dist/index.js', import.meta.url).href;
+    const main = new URL('../../dist/index.js', import.meta.url).href;
     writeFileSync(
       file,
       `import { connect } from ${JSON.stringify(main)};

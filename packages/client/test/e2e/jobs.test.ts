@@ -14,10 +14,10 @@ import {
   connect,
 } from '@rrmq/client';
 import * as z from 'zod';
-import type { EmbeddedQueue } from '../../src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../support/embedded.ts';
+import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
+import { readyBodies, startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
 import { RecordingProxy } from '../support/recording-proxy.ts';
-import { until } from '../support/until.ts';
+import { until } from '../../../../apps/node/test/support/until.ts';
 
 const KEEP = { retention: { completedMs: 3_600_000 } };
 

@@ -4,10 +4,10 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import { BackupVerifier, connect } from '@rrmq/client';
 import { transform } from '@swc/core';
-import { runModule } from '../support/run-module.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { runModule } from '../../../../apps/node/test/support/run-module.ts';
+import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
-const clientFolder = fileURLToPath(new URL('../../../../packages/client/', import.meta.url));
+const clientFolder = fileURLToPath(new URL('../../', import.meta.url));
 const reference = readFileSync(join(clientFolder, '../../docs/reference/sdk.md'), 'utf8');
 const readme = readFileSync(join(clientFolder, 'README.md'), 'utf8');
 

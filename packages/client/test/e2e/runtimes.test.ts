@@ -9,13 +9,17 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type BuildOptions, build, transformSync } from 'esbuild';
 import type { Browser } from 'playwright-core';
-import { findBrowser, findProgram, startBrowser } from '../support/browser.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import {
+  findBrowser,
+  findProgram,
+  startBrowser,
+} from '../../../../apps/node/test/support/browser.ts';
+import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
 const WEB_BYTES_MAX = 60 * 1024;
 
 const clients = fileURLToPath(new URL('clients/', import.meta.url));
-const packages = fileURLToPath(new URL('../../../../packages/', import.meta.url));
+const packages = fileURLToPath(new URL('../../../', import.meta.url));
 
 let cluster: TestCluster;
 let site: Server;

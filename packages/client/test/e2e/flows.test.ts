@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type FlowStep, Reject, type RrmqClient, connect } from '@rrmq/client';
 import * as z from 'zod';
-import type { EmbeddedQueue } from '../../src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../support/embedded.ts';
+import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
+import { readyBodies, startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
 import { RecordingProxy } from '../support/recording-proxy.ts';
 
 let queue: EmbeddedQueue;

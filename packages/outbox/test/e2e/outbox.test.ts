@@ -8,14 +8,12 @@ import { drizzle } from 'drizzle-orm/node-postgres';
 import { Kysely, PostgresDialect } from 'kysely';
 import type { Pool } from 'pg';
 import { z } from 'zod';
-import { startConnected } from '../support/embedded.ts';
-import { hasPostgres, startPostgres } from '../support/postgres.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
+import { hasPostgres, startPostgres } from '../../../../apps/node/test/support/postgres.ts';
+import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
+import { until } from '../../../../apps/node/test/support/until.ts';
 
-const COMMAND = fileURLToPath(
-  new URL('../../../../packages/outbox/bin/rrmq-outbox.js', import.meta.url),
-);
+const COMMAND = fileURLToPath(new URL('../../bin/rrmq-outbox.js', import.meta.url));
 const HOUR_MS = 3_600_000;
 
 type Work = (tx: Transaction) => Promise<unknown>;

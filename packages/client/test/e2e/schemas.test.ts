@@ -2,8 +2,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jes
 import { type RrmqClient, type StandardSchema, type Topic, connect } from '@rrmq/client';
 import * as v from 'valibot';
 import * as z from 'zod';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
+import { until } from '../../../../apps/node/test/support/until.ts';
 
 let cluster: TestCluster;
 let client: RrmqClient;

@@ -10,8 +10,8 @@ import * as tls from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type ConnectOptions, connect } from '@rrmq/client';
 import { generate } from 'selfsigned';
-import { runModule } from '../support/run-module.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { runModule } from '../../../../apps/node/test/support/run-module.ts';
+import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
 const LOGIN = `Basic ${btoa('user:p@ss')}`;
 const adminToken = 'an-admin-token-of-some-length';
@@ -104,7 +104,7 @@ describe.each<[string, Route]>([
   });
 
   it('keeps a lease while its handler blocks the event loop', async () => {
-    const sdk = new URL('../../../../packages/client/dist/index.js', import.meta.url);
+    const sdk = new URL('../../dist/index.js', import.meta.url);
     const file = join(folder, 'blocked.mjs');
     writeFileSync(
       file,

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { SpanKind, SpanStatusCode } from '@opentelemetry/api';
 import { transform } from 'esbuild';
-import { TestCluster } from '../support/test-cluster.ts';
+import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 
 interface Span {
   readonly name: string;

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { JobFailed, type RrmqClient, RrmqError, type Topic, connect } from '@rrmq/client';
-import type { EmbeddedQueue } from '../../src/embedded/index.ts';
-import { readyBodies, startEmbedded } from '../support/embedded.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import type { EmbeddedQueue } from '../../../../apps/node/src/embedded/index.ts';
+import { readyBodies, startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
+import { until } from '../../../../apps/node/test/support/until.ts';
 
 const SETTINGS = { retention: { completedMs: 3_600_000 }, maxFailures: 1 };
 
@@ -114,7 +114,7 @@ describe('waiting for a job', () => {
     const error = await errorOf(topic.publishAndWait(7));
     if (!(error instanceof JobFailed)) throw error;
     expect(error.message).toMatch(/^Message \d+-1 in topic "t\d+" failed: TypeError: no paper$/);
-    expect(error.reason).toContain('sdk-waiting.test.ts');
+    expect(error.reason).toContain('waiting.test.ts');
     expect(error.job).toMatchObject({ body: 7, state: 'dead' });
   });
 
