@@ -1,5 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
+import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import { CALL, JOB, JobCalls } from './support/job-calls.ts';
+import { settle } from './support/job-families.ts';
 import { bearerOf } from './support/v1-topic-calls.ts';
 
 const REDRIVE = { action: 'redrive', state: 'dead' };
@@ -142,4 +144,25 @@ it.each([
   const { changed, nextCursor: cursor } = await t.ok('POST', 'bulk', body);
   await t.ok('POST', 'bulk', { ...body, cursor });
   expect([changed, await t.state('topics/mails/messages/2-1')]).toEqual([1, state]);
+});
+
+it('reports the cascade of a purge that outlasts its first request, and counts no child twice', async () => {
+  await using t = await JobCalls.start();
+  await t.publish();
+  await t.record(await t.lease(), [{ ...CALL, message: { topic: 'orders', body: 1 } }]);
+  await t.node.group.run({ kind: 'set-budget', limits: { ...INITIAL_BUDGET, steps: 1 } });
+  const purge = () =>
+    t.send(
+      'POST',
+      'topics/orders/purge?timeoutMs=1000',
+      { state: 'leased' },
+      { 'Idempotency-Key': 'k' },
+    );
+  await purge();
+  await settle(t);
+  expect(await purge()).toEqual({
+    purged: 1,
+    goesOn: false,
+    cascade: [{ ...NONE, topic: 'orders', deleted: 1 }],
+  });
 });

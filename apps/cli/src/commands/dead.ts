@@ -35,7 +35,7 @@ Examples:
 
   dead
     .command('reasons <topic>')
-    .description('Count dead letters by the first line of their last failure')
+    .description('Count dead letters by the root cause of their last failure')
     .details(`
 To list the messages of one group, pass its reason to
 \`rrmq dead ls TOPIC --cause REASON\`.

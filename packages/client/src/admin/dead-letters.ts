@@ -65,7 +65,7 @@ export class DeadLetters {
     return { ...own, moved: own.moved + parked.changed };
   }
 
-  /** Groups the dead letters by the first line of their last failure, largest group first. */
+  /** Groups the dead letters by the root cause of their last failure, largest group first. */
   async reasons(options: CallOptions = {}): Promise<DeadReasons> {
     checkOptions('deadLetters.reasons()', options, OPTIONS.read);
     const request = { name: 'listDeadReasons', params: { topic: this.#topic } } as const;

@@ -303,8 +303,7 @@ export class TopicsClient {
       for (let last: V1ReplyOf<'purgeTopic'> | undefined; ;) {
         const sentMs = performance.now();
         try {
-          // Only the request that starts the purge can count its cascade.
-          last = { ...last, ...(await this.#api.call(request, scope)).body };
+          last = (await this.#api.call(request, scope)).body;
         } catch (error) {
           const feature = stateRequirement(which.state);
           if (last === undefined && feature !== undefined)

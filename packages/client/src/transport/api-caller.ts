@@ -35,6 +35,9 @@ import type { RawRequest, RequestBody } from './transport.ts';
  */
 const NODE_SHARE = 0.9;
 
+/** These requests count the cascade of a whole topic within their timeout, so one attempt gets half of the call's time. */
+const SCANS_TOPIC: ReadonlySet<V1EndpointName> = new Set(['purgeTopic', 'deleteTopic', 'redrive']);
+
 /** A `/v1` request with a JSON body and response. */
 export interface V1Request<Name extends V1EndpointName> {
   readonly name: Name;
@@ -316,7 +319,10 @@ export class ApiCaller {
     const text = body === undefined ? request.text : encodeOptions(body);
     const { method, path } = routes[name];
     const noRetryMs = Math.min(this.#settings.noRetryTimeoutMs, scope.timeoutMs);
-    const defaultMs = isNonIdempotent === true ? noRetryMs : answerTimeoutMs;
+    const defaultMs =
+      isNonIdempotent === true
+        ? noRetryMs
+        : Math.max(answerTimeoutMs, SCANS_TOPIC.has(name) ? noRetryMs / 2 : 0);
     const responseTimeoutMs = changesCluster(name) ? scope.timeoutMs : defaultMs + waitMs;
     const clientWaitMs = Math.min(V1_TIMEOUT_MS, Math.ceil(responseTimeoutMs * NODE_SHARE));
     return {

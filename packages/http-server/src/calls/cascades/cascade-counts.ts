@@ -14,9 +14,10 @@ const COUNT_MS_MAX = 5000;
 /** How long a count waits for earlier cascades. A busy cluster may never be without one. */
 const SETTLE_MS_MAX = 500;
 
-/** Returns when a count must end, so that the request keeps most of its timeout for the change itself. */
-export const countDeadline = (waitMs: number): number =>
-  performance.now() + Math.min(waitMs / 3, COUNT_MS_MAX);
+/** Returns how long a count may take, so that the request keeps most of its timeout for the change itself. */
+export const allowedCountMs = (waitMs: number): number => Math.min(waitMs / 3, COUNT_MS_MAX);
+
+export const countDeadline = (waitMs: number): number => performance.now() + allowedCountMs(waitMs);
 
 export class CascadeTally {
   readonly #topics = new Map<string, Record<Effect, number>>();

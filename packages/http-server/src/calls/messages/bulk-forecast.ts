@@ -65,7 +65,7 @@ export class Forecaster {
     );
     this.#walk = new CascadeWalk(queue, {
       change,
-      endsMs: request.cascadeEndsMs,
+      endsMs: performance.now() + request.countMs,
       wasChanged: request.isDryRun ? wasChanged : undefined,
       onEffect: (step, effect) => {
         if (step.topicNumber === page.holder.number && sequences.has(step.sequence))

@@ -34,8 +34,8 @@ export interface BulkRequest {
   readonly coversAllTopics: boolean;
   /** When the step must stop scanning, in the time of `performance.now()`. */
   readonly endsMs: number;
-  /** When the step must stop following the cascade of a single job. */
-  readonly cascadeEndsMs: number;
+  /** How long a command's cascade may be counted. */
+  readonly countMs: number;
 }
 
 /** Returns whether the client has the scopes to select and change the messages of a topic. */

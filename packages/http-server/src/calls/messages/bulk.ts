@@ -9,7 +9,7 @@ import { queueError, unknownTopic } from '../../queue-errors.ts';
 import { ErrorReply, type Reply, jsonReply } from '../../reply.ts';
 import { findStoredRequest } from '../../request-hash.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
-import { afterCascades, countDeadline } from '../cascades/cascade-counts.ts';
+import { afterCascades, allowedCountMs } from '../cascades/cascade-counts.ts';
 import { commit, confirm, retrySoon } from '../shared/proposals.ts';
 import {
   findFirstResponse,
@@ -75,7 +75,7 @@ function startStep(
       isDryRun: query.dryRun === 'true',
       coversAllTopics: topic === undefined,
       endsMs,
-      cascadeEndsMs: countDeadline(waitMs),
+      countMs: allowedCountMs(waitMs),
     };
     const step = yield* topic === undefined
       ? selectInAllTopics(call, request)

@@ -43,13 +43,20 @@ export const purgeTopic: Handlers['purgeTopic'] = (call, { topic, query, body, w
     // The topic's counter also includes the children that are deleted from this topic while the purge runs.
     const sharesTopic =
       cascade.cascade?.some((row) => row.topic === topic && row.deleted > 0) === true;
-    const purgedMax = sharesTopic && !cascade.cascadeIncomplete ? selected : Infinity;
+    const count = {
+      cascade,
+      ...(sharesTopic && !cascade.cascadeIncomplete && { purgedMax: selected }),
+    };
     const purge = () =>
-      commit(call, command, 'purged', ({ topicNumber, purged, goesOn }) =>
-        goesOn
-          ? respondWhenPurged(call, topic, { topicNumber, purged, purgedMax, untilMs, cascade })
-          : replyWith(call, { purged, goesOn }, cascade),
-      );
+      commit(call, command, 'purged', ({ topicNumber, purged, goesOn }) => {
+        if (!goesOn) return replyWith(call, { purged, goesOn }, cascade);
+        const wait = (first: typeof count) =>
+          respondWhenPurged(call, topic, { topicNumber, purged, untilMs, ...first });
+        // The repetitions that wait for this purge need the count from before it started.
+        return node.queue.relations.hasSteps(topic)
+          ? withFirstResponse(call, count, wait, 1)
+          : wait(count);
+      });
     // A repeated request must not cancel a redrive that has started since.
     if (findRepeated(call, 'purged') !== undefined) return purge();
     return withTopic(call, topic, () => withoutRedrive(call, command, purge));
@@ -59,7 +66,7 @@ export const purgeTopic: Handlers['purgeTopic'] = (call, { topic, query, body, w
 interface RunningPurge {
   readonly topicNumber: number;
   readonly purged: number;
-  readonly purgedMax: number;
+  readonly purgedMax?: number;
   readonly untilMs: number;
   readonly cascade: Cascading;
 }
@@ -87,7 +94,7 @@ function respondWhenPurged(call: Call, topic: string, first: RunningPurge): unde
   let hasEnded = false;
   const check = (isTimeUp: boolean): void => {
     const exists = queue.topic(topic)?.number === first.topicNumber;
-    if (exists) purged = Math.min(queue.purged(topic) ?? purged, first.purgedMax);
+    if (exists) purged = Math.min(queue.purged(topic) ?? purged, first.purgedMax ?? Infinity);
     const goesOn = exists && queue.ongoing(topic)?.purge !== undefined;
     if (hasEnded || (goesOn && !isTimeUp)) return;
     hasEnded = true;

@@ -28,8 +28,13 @@ const storeCommand = (value: object): PlainCommand => ({
   response: Buffer.from(JSON.stringify(value)),
 });
 
-const afterCommand = (call: Call, key: string, command: PlainCommand) =>
-  continueOnce(call.node.queue, { kind: 'once', key: toStoredKey(call, key) }, 'response', command);
+const afterCommand = (call: Call, key: string, command: PlainCommand, part?: number) =>
+  continueOnce(
+    call.node.queue,
+    { kind: 'once', key: toStoredKey(call, key) },
+    part ?? 'response',
+    command,
+  );
 
 const valueOf = (result: QueueResult | undefined): object | undefined =>
   result?.ok === true && result.kind === 'response-stored'
@@ -39,15 +44,17 @@ const valueOf = (result: QueueResult | undefined): object | undefined =>
 /**
  * Stores the parts of a response that come from the current state instead of the command's result, and passes the first
  * value that was stored for the request to `then`. This takes another log entry if the request has an idempotency key.
+ * A value with a `part` number is stored separately, and does not count as the response.
  */
 export function withFirstResponse<Value extends object>(
   call: Call,
   value: Value,
   then: (first: Value) => MaybeReply,
+  part?: number,
 ): MaybeReply {
   const { idempotencyKey: key, node } = call;
   if (key === undefined || !has(node.queue, 'repeatedResponses')) return then(value);
-  return proposeAfterEffect(call, afterCommand(call, key, storeCommand(value)), (result) => {
+  return proposeAfterEffect(call, afterCommand(call, key, storeCommand(value), part), (result) => {
     const first = valueOf(result) as Value | undefined;
     return first === undefined ? NOT_COMMITTED_IN_TIME : then(first);
   });
