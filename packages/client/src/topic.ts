@@ -45,7 +45,7 @@ import {
 import { encodePayload } from './messages/json-value.ts';
 import { type StoredMessage, storedMessage } from './messages/stored-message.ts';
 import { Moves } from './admin/moves.ts';
-import { checkOptions, checkStrictly } from './common/option-check.ts';
+import { checkOptions } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';
 import type { CallOptions } from './common/options.ts';
 import { randomUUID } from './platform/runtime.ts';
@@ -430,7 +430,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    * holds the message, the consumer's next attempt to extend or settle the lease fails with `cancelled`.
    */
   async cancel(ref: JobRef, options: CancelOptions = {}): Promise<V1ReplyOf<'cancelMessage'>> {
-    checkStrictly('cancel()', options, OPTIONS.cancel);
+    checkOptions('cancel()', options, OPTIONS.cancel);
     const frees = options.freeDedupId === true;
     // Earlier releases would ignore the parameter and cancel the message anyway.
     if (frees)
@@ -455,7 +455,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     key: string,
     options: DryRunOptions = {},
   ): Promise<{ cancelled: number } & Cascading> {
-    checkStrictly('cancelKey()', options, OPTIONS.dryRun);
+    checkOptions('cancelKey()', options, OPTIONS.dryRun);
     const { dryRun, signal, timeoutMs } = options;
     const selection = {
       topic: this.name,

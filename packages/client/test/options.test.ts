@@ -186,6 +186,12 @@ interface OptionTypes {
   read: sdk.CallOptions;
   write: sdk.CallOptions;
   conditionalWrite: sdk.IfMatchOptions;
+  remove: sdk.CallOptions;
+  removeIf: sdk.IfMatchOptions;
+  purge: sdk.PurgeOptions;
+  redrive: sdk.RedriveOptions;
+  move: sdk.MoveOptions;
+  deleteTopic: sdk.ChangeTopicOptions;
   dryRun: sdk.DryRunOptions;
   connect: sdk.ConnectOptions;
   topic: sdk.TopicOptions;

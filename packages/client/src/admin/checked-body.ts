@@ -4,7 +4,7 @@ import { withoutUndefined } from '../messages/message-codec.ts';
 import { parseRequest } from '../common/api-schemas.ts';
 
 /**
- * Validates the options that become the body of a destructive request, and returns that body.
+ * Validates the values in a request body against the contract, and returns the body.
  * @throws {RrmqError} `invalid-body`
  */
 export function checkBody<Name extends Parameters<typeof parseRequest>[0]>(

@@ -6,7 +6,7 @@ import type { LeaderLocator } from '../transport/leader-locator.ts';
 import type { Transport } from '../transport/transport.ts';
 import { invalidCall } from '../common/error.ts';
 import { readReports } from './member-reports.ts';
-import { checkOptions, checkStrictly } from '../common/option-check.ts';
+import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { type CallOptions, parseUrls } from '../common/options.ts';
 
@@ -111,7 +111,7 @@ export class ClusterClient {
 
   /** Removes members in a single membership change and returns the new view of the cluster. */
   async removeMembers(ids: readonly number[], options: CallOptions = {}): Promise<ClusterView> {
-    checkStrictly('cluster.removeMembers()', options, OPTIONS.write);
+    checkOptions('cluster.removeMembers()', options, OPTIONS.remove);
     return this.#changeByIds('removeMembers', ids, options);
   }
 

@@ -3,7 +3,7 @@ import { runBulk } from './bulk.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { checkBody } from './checked-body.ts';
 import { requestWith } from '../transport/feature-support.ts';
-import { checkOptions, checkSelection } from '../common/option-check.ts';
+import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { randomUUID } from '../platform/runtime.ts';
@@ -33,7 +33,7 @@ export class DeadLetters {
    * that `deadLetterTo` has moved to another topic return before the call resolves, as far as the target accepts them.
    */
   async redrive(options: RedriveOptions = {}): Promise<Redriven> {
-    checkSelection('deadLetters.redrive()', options);
+    checkOptions('deadLetters.redrive()', options, OPTIONS.redrive);
     const { signal, timeoutMs, dryRun, to, ...which } = options;
     const request = {
       name: 'redrive',

@@ -14,7 +14,7 @@ import { invalidCall } from '../common/error.ts';
 import { type JobRef, encodeRef } from '../common/job-ref.ts';
 import { encodeJson } from '../transport/body-json.ts';
 import type { NewMessage } from '../messages/message-codec.ts';
-import { checkOptions, checkStrictly } from '../common/option-check.ts';
+import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { randomUUID } from '../platform/runtime.ts';
@@ -200,7 +200,7 @@ export class FlowsClient {
    * the messages that the lost attempt discarded.
    */
   async cancel(ref: JobRef, options: DryRunOptions = {}): Promise<V1ReplyOf<'cancelFlow'>> {
-    checkStrictly('flows.cancel()', options, OPTIONS.dryRun);
+    checkOptions('flows.cancel()', options, OPTIONS.dryRun);
     return requestWith(
       this.#api,
       FEATURE,

@@ -9,7 +9,7 @@ import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith } from '../transport/feature-support.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
 import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
-import { checkSelection, checkStrictly } from '../common/option-check.ts';
+import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
@@ -58,7 +58,7 @@ export class JobsClient {
 
   /** Yields jobs and flows as they are found, starting with exact matches. `timeoutMs` applies to each page. */
   async *search(options: SearchOptions = {}): AsyncGenerator<SearchResult, void, undefined> {
-    checkStrictly('jobs.search()', options, OPTIONS.searchJobs);
+    checkOptions('jobs.search()', options, OPTIONS.searchJobs);
     const { state, only, exact } = options;
     const filters = { ...buildQuery(options), state, only, exact: exact?.toString() };
     let limit = PAGE_LIMIT_DEFAULT;
@@ -78,7 +78,7 @@ export class JobsClient {
 
   /** Groups the dead letters that failed by themselves, and counts the jobs that they block. */
   async causes(options: CausesOptions = {}): Promise<RootCauses> {
-    checkStrictly('jobs.causes()', options, OPTIONS.causes);
+    checkOptions('jobs.causes()', options, OPTIONS.causes);
     return requestWith(
       this.#api,
       FILTERS,
@@ -89,14 +89,14 @@ export class JobsClient {
 
   /** Retries each matching dead letter once. The operation continues through a leader change. */
   async redrive(options: RedriveJobsOptions = {}): Promise<BulkResult> {
-    checkSelection('jobs.redrive()', options, OPTIONS.redriveJobs);
+    checkOptions('jobs.redrive()', options, OPTIONS.redriveJobs);
     const target = options.to === undefined ? {} : { to: topicName(options.to) };
     return runBulk(this.#api, { action: 'redrive', state: 'dead', ...target }, options);
   }
 
   /** Permanently deletes the matching jobs. */
   async delete(options: DeleteJobsOptions): Promise<BulkResult> {
-    checkSelection('jobs.delete()', options, OPTIONS.deleteJobs);
+    checkOptions('jobs.delete()', options, OPTIONS.deleteJobs);
     return runBulk(this.#api, { action: 'delete', state: options.state }, options);
   }
 }

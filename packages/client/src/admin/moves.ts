@@ -2,7 +2,7 @@ import { type V1BodyOf, type V1ReplyOf, headers } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { checkBody } from './checked-body.ts';
 import { requestWith } from '../transport/feature-support.ts';
-import { checkOptions, checkStrictly } from '../common/option-check.ts';
+import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { randomUUID } from '../platform/runtime.ts';
@@ -30,7 +30,7 @@ export class Moves {
 
   /** Starts a task, which continues in the background. Rejects with `in-progress` if a task is already running. */
   async start(options: MoveOptions = {}): Promise<MoveTask> {
-    checkStrictly('moves.start()', options);
+    checkOptions('moves.start()', options, OPTIONS.move);
     const { signal, timeoutMs, to, ...body } = options;
     const request = {
       name: 'startMove',

@@ -17,7 +17,7 @@ import {
   timeOf,
   withoutUndefined,
 } from '../messages/message-codec.ts';
-import { checkOptions, checkStrictly } from '../common/option-check.ts';
+import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { randomUUID } from '../platform/runtime.ts';
@@ -167,7 +167,7 @@ export class SchedulesClient {
    * does not exist.
    */
   async delete(name: string, options: IfMatchOptions = {}): Promise<void> {
-    checkStrictly('schedules.delete()', options, OPTIONS.conditionalWrite);
+    checkOptions('schedules.delete()', options, OPTIONS.removeIf);
     try {
       await this.#change('deleteSchedule', name, options);
     } catch (error) {

@@ -7,7 +7,7 @@ import type {
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { parseRequest } from '../common/api-schemas.ts';
 import { failedAfterRetry, invalidCall } from '../common/error.ts';
-import { checkOptions, checkStrictly } from '../common/option-check.ts';
+import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 
@@ -73,7 +73,7 @@ export class TokensClient {
    * token does not exist.
    */
   async delete(id: string, options: CallOptions = {}): Promise<void> {
-    checkStrictly('tokens.delete()', options, OPTIONS.write);
+    checkOptions('tokens.delete()', options, OPTIONS.remove);
     const request = { name: 'deleteToken', params: { id } } as const;
     try {
       await this.#api.request(request, options);

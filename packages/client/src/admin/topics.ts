@@ -30,7 +30,7 @@ import {
 } from './preconditions.ts';
 import { invalidCall, invalidTopicName, RrmqError, failedAfterRetry } from '../common/error.ts';
 import { forgetRetention } from '../waiting/job-results.ts';
-import { checkOptions, checkSelection, checkStrictly, checkType } from '../common/option-check.ts';
+import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { randomUUID } from '../platform/runtime.ts';
@@ -260,7 +260,7 @@ export class TopicsClient {
     topic: TopicTarget,
     options: ChangeTopicOptions = {},
   ): Promise<{ messages: number } & Cascading> {
-    checkStrictly('topics.delete()', options, OPTIONS.changeTopic);
+    checkOptions('topics.delete()', options, OPTIONS.deleteTopic);
     forgetRetention(this.#api, topicName(topic));
     const request = { name: 'deleteTopic', ...changeRequest(topic, options) } as const;
     try {
@@ -290,7 +290,7 @@ export class TopicsClient {
    * outlasts the timeout, the result has `goesOn: true` and the purge continues in the background.
    */
   async purge(topic: TopicTarget, options: PurgeOptions = {}): Promise<V1ReplyOf<'purgeTopic'>> {
-    checkSelection('topics.purge()', options);
+    checkOptions('topics.purge()', options, OPTIONS.purge);
     const { signal, timeoutMs, dryRun, ...which } = options;
     const request = {
       name: 'purgeTopic',
@@ -360,7 +360,7 @@ export class TopicsClient {
     source: TopicTarget,
     options: IfMatchOptions = {},
   ): Promise<void> {
-    checkStrictly('topics.unsubscribe()', options, OPTIONS.conditionalWrite);
+    checkOptions('topics.unsubscribe()', options, OPTIONS.removeIf);
     const params = subscriptionParams(topic, source);
     const conditions = await preconditionHeaders(this.#api, options);
     try {
@@ -463,7 +463,6 @@ function serializeDefinition(definition: SubscribeBody | Subscription): string {
 export function dryRunQuery({ dryRun }: Pick<DryRunOptions, 'dryRun'>): {
   readonly dryRun?: 'true';
 } {
-  checkType('dryRun', dryRun);
   return dryRun === true ? { dryRun: 'true' } : {};
 }
 

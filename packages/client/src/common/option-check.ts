@@ -13,6 +13,13 @@ export interface OptionRules {
   readonly unsupported?: readonly Unsupported[];
   /** An option that only shares its name with a message option, so that option's aliases do not apply. */
   readonly neverSuggested?: string;
+  /**
+   * `strict` rejects every unknown option and every wrong type, because ignoring one could select too many jobs.
+   * `selection` also warns of each filter that is present but `undefined`.
+   */
+  readonly policy?: 'strict' | 'selection';
+  /** Replaces the error code `invalid-parameter` for a method whose options are the body of its request. */
+  readonly code?: 'invalid-body';
 }
 
 /** The options that must not be dropped. */
@@ -62,17 +69,23 @@ const WARNINGS_MAX = 100;
 const warned = new Set<string>();
 
 /**
- * Checks the names of the options passed to `method`. Properties that are `undefined` are ignored.
+ * Checks the options passed to `method`. Properties that are `undefined` are ignored.
  * @throws {RrmqError} `invalid-parameter` if ignoring an option would change what the call does to messages.
  */
 export function checkOptions(method: string, options: object, rules: OptionRules): void {
+  const { known, policy } = rules;
+  if (policy !== undefined && describeType(options) !== 'object')
+    throw invalidCall('invalid-parameter', `${method} expects an object with options.`);
   if (typeof options !== 'object') {
     const problem = `${method} expects an object with options, but received a ${typeof options}.`;
     return warnOnce(problem, `${problem} The argument is ignored.`);
   }
   for (const name in options) {
-    if (rules.known[name] !== true) checkUnknown(method, options, name, rules);
+    if (known[name] !== true) checkUnknown(method, options, name, rules);
+    else if (policy !== undefined && name !== 'dryRun') checkType(options, name, rules.code);
   }
+  if (known['dryRun']) checkType(options, 'dryRun');
+  if (policy === 'selection') warnOfUndefinedFilters(method, options);
 }
 
 /** The type of each option that could widen a destructive call, or turn a dry run into a real one. */
@@ -96,34 +109,17 @@ const describeType = (value: unknown): string =>
     ? Object.prototype.toString.call(value).slice(8, -1).toLowerCase()
     : typeof value;
 
-/** @throws {RrmqError} `invalid-parameter` if an option is set to a value of another type. */
-export function checkType(name: string, value: unknown): void {
+function checkType(options: object, name: string, code?: OptionRules['code']): void {
+  const value: unknown = Reflect.get(options, name);
   const [types, actual] = [TYPES[name], describeType(value)];
   if (value === undefined || types === undefined || types.includes(actual)) return;
   throw invalidCall(
-    'invalid-parameter',
+    code ?? 'invalid-parameter',
     `The option "${name}" must be of type ${types.join(' or ')}, not ${actual}. Nothing was changed.`,
   );
 }
 
-/**
- * Rejects every unknown option and every wrong type, because ignoring one could select too many jobs. Without `rules`,
- * the caller must pass the options to `checkBody`.
- * @throws {RrmqError} `invalid-parameter`
- */
-export function checkStrictly(method: string, options: object, rules?: OptionRules): void {
-  if (describeType(options) !== 'object')
-    throw invalidCall('invalid-parameter', `${method} expects an object with options.`);
-  if (rules === undefined) return;
-  for (const name in options) {
-    if (rules.known[name] === true) checkType(name, Reflect.get(options, name));
-    else checkUnknown(method, options, name, { ...rules, isStrict: true });
-  }
-}
-
-/** Checks the options of a call that deletes or redrives, and warns of each filter that is present but `undefined`. */
-export function checkSelection(method: string, options: object, rules?: OptionRules): void {
-  checkStrictly(method, options, rules);
+function warnOfUndefinedFilters(method: string, options: object): void {
   for (const name of FILTER_NAMES) {
     if (!(name in options) || Reflect.get(options, name) !== undefined) continue;
     const problem = `The filter "${name}" of ${method} is undefined, so it does not limit the selection.`;
@@ -131,12 +127,8 @@ export function checkSelection(method: string, options: object, rules?: OptionRu
   }
 }
 
-function checkUnknown(
-  method: string,
-  options: object,
-  name: string,
-  { isStrict = false, ...rules }: OptionRules & { readonly isStrict?: boolean },
-): void {
+function checkUnknown(method: string, options: object, name: string, rules: OptionRules): void {
+  const [isStrict, code] = [rules.policy !== undefined, rules.code ?? 'invalid-parameter'] as const;
   const value: unknown = Reflect.get(options, name);
   // A delivery or a peeked message can be published again as it is, although it has more fields.
   if (!isStrict && 'sequence' in options && 'publishedAt' in options) return;
@@ -150,20 +142,17 @@ function checkUnknown(
   const meant = known.find(resembles) ?? known.find((each) => resembles(ALIASES[each] ?? each));
   if (meant !== undefined && SIGNIFICANT.has(meant)) {
     const unit = meant.endsWith('Ms') ? ' (in milliseconds)' : '';
-    throw invalidCall('invalid-parameter', `${problem} Did you mean "${meant}"${unit}?`);
+    throw invalidCall(code, `${problem} Did you mean "${meant}"${unit}?`);
   }
   const [, advice] = rules.unsupported?.find(([names]) => resembles(names)) ?? [];
   if (meant === undefined && advice !== undefined) {
     // `dryRun: false` asks for what the method does anyway.
     if (value === false && resembles('dryRun')) return;
-    throw invalidCall('invalid-parameter', `${problem} ${advice}`);
+    throw invalidCall(code, `${problem} ${advice}`);
   }
   const suggestion = meant === undefined ? '' : ` Did you mean "${meant}"?`;
   if (isStrict)
-    throw invalidCall(
-      'invalid-parameter',
-      `${problem} Its options are ${known.join(', ')}.${suggestion}`,
-    );
+    throw invalidCall(code, `${problem} Its options are ${known.join(', ')}.${suggestion}`);
   warnOnce(problem, `${problem} The option is ignored.${suggestion}`);
 }
 

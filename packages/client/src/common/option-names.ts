@@ -58,6 +58,9 @@ const BULK = {
   onProgress: true,
 } as const;
 
+const MOVE = { ...CALL, to: true, ratePerSecond: true } as const;
+const AS_BODY = { policy: 'selection', code: 'invalid-body' } as const;
+
 const STEP_MESSAGE = {
   key: true,
   priority: true,
@@ -114,7 +117,9 @@ export const OPTIONS = {
   read: { known: CALL },
   write: { known: CALL, unsupported: [NO_DRY_RUN] },
   conditionalWrite: { known: { ...CALL, ifMatch: true }, unsupported: [NO_DRY_RUN] },
-  dryRun: { known: { ...CALL, dryRun: true } },
+  remove: { known: CALL, unsupported: [NO_DRY_RUN], policy: 'strict' },
+  removeIf: { known: { ...CALL, ifMatch: true }, unsupported: [NO_DRY_RUN], policy: 'strict' },
+  dryRun: { known: { ...CALL, dryRun: true }, policy: 'strict' },
   connect: {
     known: {
       timeoutMs: true,
@@ -180,7 +185,7 @@ export const OPTIONS = {
   },
   listFlows: { known: { ...CALL, state: true, key: true } },
   waitForSignal: { known: { timeoutMs: true, schema: true } },
-  cancel: { known: { ...CALL, dryRun: true, freeDedupId: true } },
+  cancel: { known: { ...CALL, dryRun: true, freeDedupId: true }, policy: 'strict' },
   replay: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
   observe: { known: { ...CALL, topic: true } },
   ack: { known: { result: true, publish: true } },
@@ -208,10 +213,17 @@ export const OPTIONS = {
   },
   stop: { known: { timeoutMs: true } },
   peek: { known: { ...FILTER, state: true, after: true }, neverSuggested: 'key' },
-  searchJobs: { known: { ...FILTER, topic: true, state: true, only: true, exact: true } },
-  causes: { known: { ...FILTER, topic: true } },
-  redriveJobs: { known: { ...BULK, to: true } },
-  deleteJobs: { known: { ...BULK, state: true } },
+  searchJobs: {
+    known: { ...FILTER, topic: true, state: true, only: true, exact: true },
+    policy: 'strict',
+  },
+  causes: { known: { ...FILTER, topic: true }, policy: 'strict' },
+  redriveJobs: { known: { ...BULK, to: true }, policy: 'selection' },
+  deleteJobs: { known: { ...BULK, state: true }, policy: 'selection' },
+  purge: { known: { ...CALL, dryRun: true, state: true, olderThanMs: true }, ...AS_BODY },
+  redrive: { known: { ...MOVE, dryRun: true, ids: true, max: true }, ...AS_BODY },
+  move: { known: MOVE, ...AS_BODY },
+  deleteTopic: { known: { ...CALL, dryRun: true, ifMatch: true }, policy: 'strict' },
   createTopic: { known: { ...CALL, dryRun: true, ifNotExists: true }, unsupported: [SETTINGS] },
   changeTopic: { known: { ...CALL, dryRun: true, ifMatch: true }, unsupported: [SETTINGS] },
   pause: { known: { ...CALL, only: true }, unsupported: [NO_DRY_RUN] },
