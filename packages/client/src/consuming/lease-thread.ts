@@ -215,10 +215,11 @@ export class LeaseThread {
 function keepLeases(createRouter: typeof createProxyRouter): void {
   const threads = process.getBuiltinModule('node:worker_threads');
   const { headers, logins, network, tokenLength, part: kind } = threads.workerData as ThreadData;
-  const router = network.proxies && createRouter(network, true);
+  // Requests are rare, so each gets a new connection instead of one that a gateway may have forgotten.
+  const router = network.proxies && createRouter(network, false);
   const agents = new Map<object, Agent>();
   const watched = new Map<number, NodeJS.Timeout>();
-  const [timeoutMs, tokensMax, shortMs] = [1500, 1000, 5000];
+  const [timeoutMs, tokensMax, shortMs, staggerMs] = [2500, 1000, 5000, 500];
   const extender = {
     nodes: [] as readonly string[],
     hasShort: false,
@@ -229,8 +230,7 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
         ? process.getBuiltinModule('node:https')
         : process.getBuiltinModule('node:http');
       // The global agent may use a proxy, even if the client has `proxy: false`.
-      const agent =
-        agents.get(client) ?? new client.Agent({ keepAlive: true, timeout: 5000, ...network.tls });
+      const agent = agents.get(client) ?? new client.Agent({ keepAlive: false, ...network.tls });
       agents.set(client, agent);
       return client.request(url, { ...options, agent });
     },
@@ -254,6 +254,23 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
       });
     },
 
+    /**
+     * Asks one node after another until one succeeds. Extensions are safe to repeat, so the next node is asked after
+     * `patienceMs`, while the earlier requests continue.
+     */
+    async askAny(path: string, body: string, patienceMs: number): Promise<void> {
+      const timers = process.getBuiltinModule('node:timers/promises');
+      const successes: Promise<boolean>[] = [];
+      let succeeded = Promise.resolve(false);
+      for (const url of extender.nodes) {
+        const asked = extender.ask(url, path, body);
+        successes.push(asked.then((isOk) => isOk || Promise.reject(new Error(`${url} failed.`))));
+        succeeded = Promise.any(successes).catch(() => false);
+        if (await Promise.race([asked, succeeded, timers.setTimeout(patienceMs, false)])) return;
+      }
+      await succeeded;
+    },
+
     tokensOf({ parts, tokens }: SharedLeaseMemory): string[] {
       const found: string[] = [];
       for (const [index, part] of parts.entries()) {
@@ -270,7 +287,7 @@ function keepLeases(createRouter: typeof createProxyRouter): void {
       const tokens = extender.tokensOf(leases);
       for (let first = 0; first < tokens.length; first += tokensMax) {
         const body = JSON.stringify({ tokens: tokens.slice(first, first + tokensMax), leaseMs });
-        for (const url of extender.nodes) if (await extender.ask(url, path, body)) break;
+        await extender.askAny(path, body, Math.min(staggerMs, leaseMs / 10));
       }
     },
 

@@ -7,6 +7,8 @@ type OnSocket = (error: Error | null, socket?: Duplex) => void;
 
 /** Sends `node:http` requests through forward proxies. */
 export interface ProxyRouter {
+  /** The agents that hold the connections, by protocol. */
+  readonly agents: ReadonlyMap<string, Agent>;
   /** Returns the proxy for a URL, or `undefined` if the URL is reached directly. */
   select(url: URL): ProxyServer | undefined;
   /** Starts a request through the proxy. Returns `undefined` if the URL is reached directly. */
@@ -135,6 +137,8 @@ export function createProxyRouter({ tls, proxies }: Network, keepAlive: boolean)
   };
 
   const router: ProxyRouter = {
+    agents,
+
     select(url) {
       if (proxies === undefined || proxies.bypass.some((entry) => helpers.matches(entry, url)))
         return undefined;

@@ -38,6 +38,12 @@ const NODE_SHARE = 0.9;
 /** These requests count the cascade of a whole topic within their timeout, so one attempt gets half of the call's time. */
 const SCANS_TOPIC: ReadonlySet<V1EndpointName> = new Set(['purgeTopic', 'deleteTopic', 'redrive']);
 
+/**
+ * The longest time for which one request should ask a node to wait. A dead connection looks like a long poll until the
+ * response is overdue, so this time plus `answerTimeoutMs` is how long a dead connection can hold up work.
+ */
+export const POLL_MS_MAX = 1000;
+
 /** A `/v1` request with a JSON body and response. */
 export interface V1Request<Name extends V1EndpointName> {
   readonly name: Name;
@@ -105,6 +111,11 @@ export class ApiCaller {
   readonly #bytesNodes = new Set<string>();
   /** Number of requests in `call` that are not long polls. */
   #calls = 0;
+  /**
+   * The longest time that `send` has waited in vain since its last response. The next response shows whether the node is
+   * slow or a connection was dead, so this time affects the timeout only until then.
+   */
+  #silenceMs = 0;
 
   constructor(caller: RetryingCaller, settings: Settings, server: ServerAttributes) {
     this.server = server;
@@ -144,8 +155,12 @@ export class ApiCaller {
     const ownTimeout = new AdaptiveTimeout(this.#settings.answerTimeoutMs);
     const attempt = async (url: string): Promise<AttemptResult<V1Success<Name>>> => {
       const sentMs = performance.now();
-      const tried = await this.#askLeader(url, { request, scope, answerTimeoutMs: ownTimeout.ms });
-      if (request.waitMs === undefined) ownTimeout.record(performance.now() - sentMs);
+      const tried = await this.#askLeader(url, {
+        request,
+        scope,
+        answerTimeoutMs: ownTimeout.ms(),
+      });
+      ownTimeout.record(performance.now() - sentMs - (request.waitMs ?? 0));
       return tried;
     };
     const shouldRetry = isNonIdempotent === true ? retryIfNoEffect : undefined;
@@ -158,14 +173,23 @@ export class ApiCaller {
   /** Sends a request that carries messages, and retries until the request succeeds or fails permanently. */
   send<Value>(request: DataRequest<Value>, scope: CallScope): Promise<Value> {
     const path = pathOf(request.name, request.topic);
+    // Fast responses to other requests must not keep a slow request from getting more time.
+    let silenceMs = 0;
     const attempt = async (url: string): Promise<AttemptResult<Value>> => {
       const { text, waitMs } = request.encode(this.#bytesNodes.has(url));
-      const raw = this.#encodeData(request, path, text, waitMs);
+      const raw = this.#encodeData(request, path, text, { waitMs, silenceMs });
       const sentMs = performance.now();
       const asked = await this.#caller.askLeader(url, raw, scope);
-      const isReplaced = asked.kind === 'failure' && asked.leaderHint !== undefined;
-      if (waitMs === 0 && !isReplaced) this.#responseTimeout.record(performance.now() - sentMs);
-      if (asked.kind === 'failure') return asked;
+      const lateMs = performance.now() - sentMs - waitMs;
+      if (asked.kind === 'failure') {
+        if (asked.leaderHint === undefined) {
+          silenceMs = Math.max(silenceMs, lateMs);
+          this.#silenceMs = Math.max(this.#silenceMs, lateMs);
+        }
+        return asked;
+      }
+      this.#silenceMs = 0;
+      if (lateMs >= 0) this.#responseTimeout.record(lateMs);
       const reply = asked.value;
       if (reply.status === 415 && typeof text !== 'string') {
         // A proxy or another node forwarded the request to an older node that lacks the binary format. Resend the
@@ -289,10 +313,10 @@ export class ApiCaller {
     request: DataRequest<Value>,
     path: string,
     body: RequestBody,
-    waitMs: number,
+    { waitMs, silenceMs }: { readonly waitMs: number; readonly silenceMs: number },
   ): LeaderRequest {
     const { name, onHeaders } = request;
-    const answerTimeoutMs = this.#responseTimeout.ms;
+    const answerTimeoutMs = this.#responseTimeout.ms(Math.max(silenceMs, this.#silenceMs));
     const fields = this.headersFor(name);
     if (name !== 'publishMessages') this.withWorker(fields);
     fields[headers.timeoutMs] = String(waitMs + Math.ceil(answerTimeoutMs * NODE_SHARE));
@@ -337,6 +361,8 @@ export class ApiCaller {
       },
       body: text,
       responseTimeoutMs,
+      // These requests are rare, and get no second attempt after a silent one.
+      needsNewConnection: isNonIdempotent === true || changesCluster(name),
     };
   }
 }
@@ -421,8 +447,9 @@ class AdaptiveTimeout {
     this.#minMs = minMs;
   }
 
-  get ms(): number {
-    const wantedMs = Math.max(this.#minMs, this.#recentMs * TIMEOUT_FACTOR);
+  /** Returns the timeout, given how long an earlier attempt has waited in vain. */
+  ms(silenceMs = 0): number {
+    const wantedMs = Math.max(this.#minMs, Math.max(this.#recentMs, silenceMs) * TIMEOUT_FACTOR);
     return Math.ceil(Math.min(wantedMs, this.#minMs * GROWTH_MAX));
   }
 

@@ -35,6 +35,10 @@ export class ConnectionPool implements ConnectionOwner {
     else [...this.#connections].find((each) => each.exchange === exchange)?.close(cause);
   }
 
+  discardIdle(): void {
+    for (const connection of this.#idle.splice(0)) connection.close(undefined);
+  }
+
   /** Closes all connections and fails their requests. */
   destroy(): void {
     for (const exchange of this.#waiting) this.cancel(exchange);

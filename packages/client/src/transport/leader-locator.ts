@@ -31,8 +31,11 @@ const HINT_WAIT_MS = 250;
  */
 const HINT_PROBE_MS = 3000;
 
-/** How long the result of a liveness probe is reused, so that concurrent long polls do not each probe the same node. */
-const ALIVE_MS = 1000;
+/** How long a call waits for a node that was silent before. A nearby node that has recovered responds in this time. */
+const SILENT_WAIT_MS = 50;
+
+/** Minimum interval between searches for a direct path while requests take a detour through a follower. */
+const DETOUR_CHECK_MS = 1000;
 
 /** Requests a node's status. Rejects if the node does not respond in time. */
 export type Probe = (url: string, timeoutMs: number) => Promise<NodeStatus>;
@@ -52,7 +55,7 @@ export class LeaderLocator {
   readonly #discovered = new Set<string>();
   /** In-flight probes of reported leader addresses, keyed by URL. */
   readonly #hintProbes = new Map<string, Promise<boolean>>();
-  /** Reported leader addresses that have not responded to a probe. Calls do not wait for these addresses again. */
+  /** Addresses that have failed to respond. A hint that names one of them is followed only after a successful probe. */
   readonly #silent = new Set<string>();
   readonly #probe: Probe;
   #leader: string | undefined;
@@ -62,7 +65,8 @@ export class LeaderLocator {
   #takeovers = 0;
   #search: Promise<string> | undefined;
   #successorSearch: Promise<string | undefined> | undefined;
-  #livenessProbe: { url: string; atMs: number; isSilent: Promise<boolean> } | undefined;
+  /** When to search for a direct path next, or `undefined` if requests are not taking a detour. */
+  #detourCheckMs: number | undefined;
   #rotation = 0;
   #forwardUntilMs = 0;
 
@@ -77,7 +81,7 @@ export class LeaderLocator {
     return [...new Set([...this.#configured, ...this.#discovered])];
   }
 
-  /** The leader's URL, if it is known. */
+  /** The URL of the leader, or of the follower that forwards this client's requests, if either is known. */
   get leader(): string | undefined {
     return this.#leader;
   }
@@ -112,18 +116,12 @@ export class LeaderLocator {
     return this.#successorSearch;
   }
 
-  /** Returns whether the node at `url` fails a status probe. Returns `false` if no other node is known. Never rejects. */
-  async isUnresponsive(url: string): Promise<boolean> {
-    if (this.known.length === 1) return false;
-    const atMs = performance.now();
-    if (this.#livenessProbe?.url !== url || atMs - this.#livenessProbe.atMs > ALIVE_MS) {
-      const isSilent = this.#probeRole(url).then(
-        () => false,
-        () => true,
-      );
-      this.#livenessProbe = { url, atMs, isSilent };
-    }
-    return this.#livenessProbe.isSilent;
+  /** Searches for the leader in the background if requests are taking a detour. Call this before each request. */
+  checkDetour(): void {
+    if (this.#detourCheckMs === undefined || performance.now() < this.#detourCheckMs) return;
+    this.#detourCheckMs = performance.now() + DETOUR_CHECK_MS;
+    const probes = this.known.map((url) => this.#probeRole(url, HINT_PROBE_MS));
+    void this.#leaderAmong(probes).then((leader) => this.#endDetour(leader));
   }
 
   /**
@@ -138,9 +136,9 @@ export class LeaderLocator {
     }
   }
 
-  /** Records the node at `url` as the leader. Call this after the node has served a leader-only request. */
+  /** Records that the node at `url` has served a leader-only request. The node may have forwarded it, so a known leader stays. */
   confirm(url: string): void {
-    this.#leader = url;
+    this.#leader ??= url;
   }
 
   /** Stops treating `url` as the leader. */
@@ -155,11 +153,11 @@ export class LeaderLocator {
     this.#takeovers += 1;
   }
 
-  /** Records that a connection to `url` could not be opened. */
-  markUnreachable(url: string): void {
-    this.forget(url);
-    // The address is probably internal, for example behind a load balancer or on another network.
-    if (this.#discovered.delete(url)) this.#startForwarding();
+  /** Records that the node at `url` did not respond. Returns whether that is news. */
+  markSilent(url: string): boolean {
+    const isNew = !this.#silent.has(url);
+    remember(this.#silent, url);
+    return isNew;
   }
 
   /**
@@ -178,22 +176,30 @@ export class LeaderLocator {
   async follow(url: string, from: string): Promise<boolean> {
     const leader = url.replace(/\/+$/, '');
     if (this.known.includes(leader)) {
-      this.#leader = leader;
+      if (!this.#silent.has(leader)) this.#leader = leader;
+      else if (!(await this.#respondsWithin(leader, SILENT_WAIT_MS))) {
+        this.#startDetour(from);
+        this.#startForwarding();
+        return false;
+      }
       return true;
     }
     if (this.#mayTry(leader, from)) {
-      const wasSilent = this.#silent.has(leader);
-      const trial = this.#hintProbes.get(leader) ?? this.#probeHint(leader);
-      const late = () => delay(HINT_WAIT_MS, { ref: false }).then(() => false);
-      if (!wasSilent && (await Promise.race([trial, late()]))) return true;
+      if (await this.#respondsWithin(leader, this.#silent.has(leader) ? 0 : HINT_WAIT_MS))
+        return true;
       remember(this.#silent, leader);
     }
     // If only one URL is known, keep using it instead of searching. Behind a round-robin proxy, probes and requests
     // would alternate, so every probe could reach the leader while every request reaches a follower.
     if (this.known.length === 1) this.#leader = from;
-    else this.forget(from);
+    else if (this.#detourCheckMs === undefined) this.forget(from);
     this.#startForwarding();
     return false;
+  }
+
+  #respondsWithin(url: string, ms: number): Promise<boolean> {
+    const trial = this.#hintProbes.get(url) ?? this.#probeHint(url);
+    return Promise.race([trial, delay(ms, { ref: false }).then(() => false)]);
   }
 
   #mayTry(url: string, from: string): boolean {
@@ -212,6 +218,7 @@ export class LeaderLocator {
       this.#silent.delete(url);
       this.#leader = url;
       this.#forwardUntilMs = 0;
+      this.#detourCheckMs = undefined;
       return true;
     };
     const trial = this.#probe(url, HINT_PROBE_MS)
@@ -219,6 +226,18 @@ export class LeaderLocator {
       .finally(() => this.#hintProbes.delete(url));
     this.#hintProbes.set(url, trial);
     return trial;
+  }
+
+  #startDetour(follower: string): void {
+    this.#leader = follower;
+    this.#detourCheckMs ??= performance.now() + DETOUR_CHECK_MS;
+  }
+
+  #endDetour(leader: string | undefined): void {
+    if (leader === undefined || this.#detourCheckMs === undefined) return;
+    this.#leader = leader;
+    this.#detourCheckMs = undefined;
+    this.#forwardUntilMs = 0;
   }
 
   #startForwarding(): void {
@@ -232,16 +251,21 @@ export class LeaderLocator {
     const late = Promise.any(
       probes.map(async (probe) => {
         responded.add((await probe).url);
-        await delay(LEADER_LATE_MS, { ref: false });
+        const isComplete = known.every((url) => responded.has(url) || this.#silent.has(url));
+        await delay(isComplete ? SILENT_WAIT_MS : LEADER_LATE_MS, { ref: false });
       }),
     ).catch(() => undefined);
     const leader = await Promise.race([this.#leaderAmong(probes), late]);
     if (leader !== undefined) {
+      this.#endDetour(leader);
       this.#leader ??= leader;
       return this.#leader;
     }
     const next = this.#next(known.filter((url) => responded.has(url)));
-    return next ?? this.#nextSlow(await Promise.allSettled(probes));
+    if (next === undefined) return this.#nextSlow(await Promise.allSettled(probes));
+    for (const url of known) if (!responded.has(url)) this.markSilent(url);
+    if (responded.size < known.length) this.#startDetour(this.#leader ?? next);
+    return next;
   }
 
   #leaderAmong(probes: readonly Promise<ProbeResult>[]): Promise<string | undefined> {
@@ -253,9 +277,10 @@ export class LeaderLocator {
     return Promise.any(leaders).catch(() => undefined);
   }
 
-  async #probeRole(url: string): Promise<ProbeResult> {
+  async #probeRole(url: string, timeoutMs = PROBE_MS): Promise<ProbeResult> {
     const takeovers = this.#takeovers;
-    const { role, term } = await this.#probe(url, PROBE_MS);
+    const { role, term } = await this.#probe(url, timeoutMs);
+    this.#silent.delete(url);
     if (takeovers !== this.#takeovers) return { url, isLeader: false };
     const isLeader = role === 'Leader' && term >= this.#term;
     this.#term = Math.max(this.#term, term);

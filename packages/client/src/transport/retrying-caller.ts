@@ -1,7 +1,7 @@
 import { headers } from '@rrmq/contract';
 import { asSentence, RrmqError, plainCause } from '../common/error.ts';
 import { exchangeRawJson } from './raw-json.ts';
-import type { Retry, Settings } from '../common/options.ts';
+import { type Retry, type Settings, TIMER_MS_MAX } from '../common/options.ts';
 import { delay } from '../platform/delay.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import { untraced } from '../common/tracing.ts';
@@ -17,9 +17,6 @@ import type { RawRequest, Transport } from './transport.ts';
  * cluster needs about 0.5 seconds to replace a stalled leader.
  */
 const LEADER_CHECK_MS = 250;
-
-/** Interval between liveness probes during a long poll, where silence is normal and does not indicate a failure. */
-const LIVENESS_PROBE_MS = 1500;
 
 /** Maximum number of consecutive leader hints to follow without a delay. Stale hints can form a cycle. */
 const REDIRECTS_MAX = 3;
@@ -92,7 +89,11 @@ export class RetryingCaller {
   }
 
   /** Sends one request to one node. Any HTTP response counts as a success. Never rejects. */
-  async ask(url: string, given: RawRequest, scope: CallScope): Promise<AttemptResult<RawReply>> {
+  async ask(
+    url: string,
+    given: RawRequest & Partial<LeaderRequest>,
+    scope: CallScope,
+  ): Promise<AttemptResult<RawReply>> {
     const fields = this.withEpoch(given.headers);
     const request = fields === given.headers ? given : { ...given, headers: fields };
     const { rawJson, onRequest } = this.#settings;
@@ -107,7 +108,12 @@ export class RetryingCaller {
       error: reply instanceof RrmqError ? reply : undefined,
       tookMs: performance.now() - startedMs,
     });
-    if (reply instanceof RrmqError) return failed(reply);
+    if (reply instanceof RrmqError) {
+      // A deadline that ends a long poll early says nothing about the connection.
+      const isEarly = scope.end !== undefined && performance.now() - startedMs < (given.dueMs ?? 0);
+      if (!isEarly) this.#suspectPath(reply, request.name);
+      return failed(reply);
+    }
     if (this.#epoch.observe(reply)) this.#leaders.startOver();
     return { kind: 'success', value: reply };
   }
@@ -123,21 +129,15 @@ export class RetryingCaller {
   ): Promise<AttemptResult<RawReply>> {
     return new Promise((resolve, reject) => {
       let isSilent = true;
-      let timer: Timer;
-      let untilOverdueMs = request.dueMs + LEADER_CHECK_MS;
-      const scheduleCheck = (): void => {
-        const waitMs = Math.max(LEADER_CHECK_MS, Math.min(untilOverdueMs, LIVENESS_PROBE_MS));
-        untilOverdueMs -= waitMs;
-        timer = setTimeout(() => void checkLeader(), waitMs).unref();
-      };
       const checkLeader = async (): Promise<void> => {
-        const isSuspect = untilOverdueMs <= 0 || (await this.#leaders.isUnresponsive(url));
-        const leader = isSuspect ? await this.#leaders.findSuccessor(url) : undefined;
+        const leader = await this.#leaders.findSuccessor(url);
         if (!isSilent) return;
-        if (leader === undefined) scheduleCheck();
-        else resolve(leaderReplaced(url, leader));
+        if (leader !== undefined && leader !== url) resolve(leaderReplaced(url, leader));
+        else timer = checkAfter(0);
       };
-      scheduleCheck();
+      const checkAfter = (ms: number): Timer =>
+        setTimeout(() => void checkLeader(), ms + LEADER_CHECK_MS).unref();
+      let timer = checkAfter(Math.min(request.dueMs, TIMER_MS_MAX - LEADER_CHECK_MS));
       const stopChecking = (): void => {
         isSilent = false;
         clearTimeout(timer);
@@ -179,16 +179,30 @@ export class RetryingCaller {
 
   /** Prepares the retry of a transfer, which has no deadline and therefore cannot use `run`. */
   async backOff(retry: Omit<Retry, 'delayMs'>, signal: AbortSignal | undefined): Promise<void> {
+    this.#suspectPath(retry.error, retry.call);
     if (retry.error.url !== undefined) this.#leaders.forget(retry.error.url);
     const delayMs = this.#delayMs(retry.tries);
     this.#settings.onRetry({ ...retry, delayMs });
     await delay(delayMs, signal === undefined ? {} : { signal });
   }
 
+  /**
+   * Reacts to a request that got no response. A gateway that has forgotten one connection has probably forgotten all of
+   * them, including those to other nodes, so the next requests get new connections.
+   */
+  #suspectPath({ code, status, url }: RrmqError, name: RawRequest['name']): void {
+    const isBroken = code === 'timeout' || code === 'connection-lost';
+    if (url === undefined || status !== undefined || !(isBroken || code === 'unreachable')) return;
+    const isNew = this.#leaders.markSilent(url);
+    // The repeated probes of a silent node must not keep closing the connections to the other nodes.
+    if (isBroken && (isNew || name !== 'status')) this.#transport.discardIdle();
+  }
+
   async #attempt<Value>(
     operation: Operation<Value>,
     scope: CallScope,
   ): Promise<AttemptResult<Value>> {
+    this.#leaders.checkDetour();
     let url = scope.end === undefined ? this.#leaders.leader : undefined;
     try {
       url ??= await scope.race(this.#leaders.locate());
@@ -206,8 +220,6 @@ export class RetryingCaller {
     if (leaderHint !== undefined && error.url !== undefined && error.code !== 'unexpected-reply') {
       return this.#leaders.follow(leaderHint, error.url);
     }
-    if (error.url !== undefined && error.code === 'unreachable')
-      this.#leaders.markUnreachable(error.url);
     if (error.code === 'not-leader' && this.#leaders.known.length === 1) return false; // See `LeaderLocator.follow`.
     const isGone = error.retryable ? error.code !== 'overloaded' : isHandshakeFailure(error);
     if (error.url !== undefined && isGone) this.#leaders.forget(error.url);

@@ -82,6 +82,8 @@ export interface RawRequest {
   readonly body: RequestBody | undefined;
   /** How long to wait for the response. Default: `answerTimeoutMs`. */
   readonly responseTimeoutMs?: number;
+  /** Whether to avoid pooled connections, which may be dead. `fetch` cannot do this. */
+  readonly needsNewConnection?: boolean;
   /** Called when the response headers arrive. */
   readonly onHeaders?: (() => void) | undefined;
 }
@@ -195,6 +197,16 @@ export class Transport {
     return { ...response, body: await readText(response.body), url };
   }
 
+  /** Closes the connections that carry no request. */
+  discardIdle(): void {
+    for (const { pool } of this.#targets.values()) pool.discardIdle();
+    const proxied = this.#routers?.pooled.agents.values() ?? [];
+    for (const { freeSockets } of [this.#agents.http, this.#agents.https, ...proxied]) {
+      // The event removes the socket from its agent at once, instead of when the socket has closed.
+      for (const socket of Object.values(freeSockets).flat()) socket?.destroy().emit('agentRemove');
+    }
+  }
+
   /** Closes all connections except those of running downloads and uploads. */
   destroy(): void {
     this.#agents.http.destroy();
@@ -301,6 +313,7 @@ export class Transport {
     const isLarge = sent !== undefined && sent.length >= LARGE_BYTES_MIN;
     const idleMs = this.#idleMs(request, isLarge);
     const path = new URL(url).pathname.replace(/\/$/, '') + request.path;
+    const isSingle = request.needsNewConnection === true;
     const transfer = scope.transfer(isLarge);
     try {
       const { statusCode, body, headers } = await this.#got(url, {
@@ -312,13 +325,13 @@ export class Transport {
         },
         signal: scope.signal,
         responseType: 'buffer',
-        request: requestTo(this.#routers?.pooled, path, (response) => {
+        request: requestTo(this.#routers?.[isSingle ? 'single' : 'pooled'], path, (response) => {
           transfer.begin();
           response.setTimeout(Math.max(idleMs, IDLE_TIMEOUT_MS));
           request.onHeaders?.();
         }),
         ...(sent === undefined ? {} : { body: sent }),
-        ...(IS_DENO && request.name === 'receive' ? this.#newConnection : {}),
+        ...(isSingle || (IS_DENO && request.name === 'receive') ? this.#newConnection : {}),
         timeout: {
           lookup: CONNECT_TIMEOUT_MS,
           connect: CONNECT_TIMEOUT_MS,

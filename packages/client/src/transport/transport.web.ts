@@ -3,7 +3,7 @@ import { asSentence, RrmqError, invalidCall, plainCause, reasonOf } from '../com
 import type { Settings } from '../common/options.ts';
 import { concatBytes } from '../platform/bytes.ts';
 import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
-import type { CallScope } from './call-scope.ts';
+import { CallScope } from './call-scope.ts';
 import { type RawReply, readText } from './reply.ts';
 import type { RawRequest, StreamRequest, StreamResponse } from './transport.ts';
 
@@ -25,12 +25,20 @@ const UPLOAD_RATE_MIN = 32;
  */
 const OMITTED_HEADERS: readonly string[] = [names.forward, names.acceptEncoding];
 
+/** Maximum number of connections per node that `discardIdle` tests. A browser has only six. */
+const TESTED_MAX = 64;
+
+/** How long a connection has to pass that test. In a browser, a retry may have to queue for this long. */
+const TEST_MS = 300;
+
 type TransportSettings = Pick<Settings, 'answerTimeoutMs' | 'token' | 'logins'>;
 
 /** Sends individual HTTP requests with `fetch`, without retries. There is no `upload`, because only restores need it. */
 export class Transport {
   readonly #settings: TransportSettings;
   readonly #requests = new Set<AbortController>();
+  /** The current and peak number of concurrent requests by node URL. The peak estimates the number of connections. */
+  readonly #loads = new Map<string, { active: number; peak: number }>();
 
   constructor(settings: TransportSettings) {
     this.#settings = settings;
@@ -60,6 +68,9 @@ export class Transport {
     const forget = scope.onEnd(() => controller.abort());
     const transfer = scope.transfer(length >= LARGE_LENGTH_MIN);
     this.#requests.add(controller);
+    const load = this.#loads.get(url) ?? { active: 0, peak: 0 };
+    this.#loads.set(url, load);
+    load.peak = Math.max(load.peak, ++load.active);
     try {
       const response = await fetchResponse(url + request.path, {
         method,
@@ -74,9 +85,11 @@ export class Transport {
       const text = await readText(response.body, Infinity, onProgress);
       return { status: response.status, headers: response.headers, body: text, url };
     } catch (error) {
+      load.peak--;
       return fetchError(error, { url, request, scope, isAborted: controller.signal.aborted });
     } finally {
       this.#requests.delete(controller);
+      load.active--;
       clearTimeout(timer);
       forget();
       transfer.end();
@@ -95,8 +108,31 @@ export class Transport {
     });
   }
 
+  /**
+   * Gets rid of dead idle connections. `fetch` hides its pool, so this method occupies each idle connection with a status
+   * request. Aborting a request that gets no response closes its connection.
+   */
+  discardIdle(): void {
+    for (const [url, { active, peak }] of this.#loads) {
+      for (let left = Math.min(peak - active, TESTED_MAX); left > 0; left--) {
+        const scope = new CallScope({ timeoutMs: TEST_MS });
+        // A browser's cache would send requests for the same URL one after another.
+        const path = `/status?${left}`;
+        const request = {
+          name: 'status',
+          method: 'GET',
+          path,
+          headers: {},
+          body: undefined,
+        } as const;
+        void this.exchange(url, request, scope).finally(() => scope.dispose());
+      }
+    }
+  }
+
   /** Aborts the remaining requests, such as probes of nodes that do not respond. */
   destroy(): void {
+    this.#loads.clear();
     for (const request of this.#requests) request.abort();
   }
 
