@@ -19,8 +19,15 @@ from ._errors import RrmqError
 from ._messages import Duration, Json, check_options, to_ms
 
 BLOCKED_CODES = ("paused", "topic-full")
-# A node that is silent for this long is presumed frozen. Each further attempt waits twice as long.
+# A connection that is silent for this long is presumed dead. Each further attempt waits twice as long.
+RESPONSE_SECONDS = 1.5
+# This limit applies instead to a large request, which can sit in network buffers.
 SILENCE_SECONDS = 3.0
+LARGE_BYTES_MIN = 64 * 1024
+# A dead connection looks like a long poll until the response is overdue, so polls are short.
+POLL_SECONDS = 1
+# After a node has failed, the client searches for the leader at most this often.
+SEARCH_SECONDS = 1.0
 # The cluster remembers an idempotency key for five minutes, so retries must end before then.
 TIMEOUT_SECONDS_MAX = 240
 # These limits keep a large `gather` within the usual limit of open files.
@@ -68,6 +75,12 @@ class _Pool:
         self.idle: list[httpx.AsyncClient] = []
         self.requests = asyncio.Semaphore(REQUESTS_MAX)
         self.waits = asyncio.Semaphore(WAITS_MAX)
+        self.search: asyncio.Task[None] | None = None
+
+    async def discard_idle(self) -> None:
+        discarded = self.idle.copy()
+        self.idle.clear()
+        await asyncio.shield(asyncio.gather(*(http.aclose() for http in discarded)))
 
 
 class Transport:
@@ -78,6 +91,11 @@ class Transport:
             raise ValueError(f"timeout must be more than 0 and at most {TIMEOUT_SECONDS_MAX} seconds.")
         self._urls = _parse_urls(urls)
         self._current = 0
+        # The nodes that have failed since the client last reached the leader.
+        self._failed: set[int] = set()
+        self._search_at = 0.0
+        # The recent response time. Timing out early on a slow link would only add load.
+        self._latency = 0.0
         self._ssl = options.get("ssl_context") or httpx.create_ssl_context()
         self._worker_name = options.get("worker_name")
         self._headers = {"User-Agent": "rrmq-python", "Content-Type": "application/json"}
@@ -101,8 +119,10 @@ class Transport:
 
     async def close(self) -> None:
         self._is_closed = True
-        while self._pool.idle:
-            await self._pool.idle.pop().aclose()
+        if search := self._pool.search:
+            search.cancel()
+            await asyncio.wait([search])
+        await self._pool.discard_idle()
 
     async def get(self, path: str, wait: float = 0) -> Json:
         body: Json = (await self.request(path, wait=wait)).json()
@@ -136,7 +156,8 @@ class Transport:
         deadline = monotonic() + timeout + wait
         headers = dict(headers or {})
         outcome: Literal["none", "unknown"] = "none"
-        silence, pause = min(SILENCE_SECONDS, timeout), 0.01
+        least = SILENCE_SECONDS if len(body or b"") >= LARGE_BYTES_MIN else RESPONSE_SECONDS
+        silence, pause = min(max(least, 2 * self._latency), 4 * least, timeout), 0.01
         while True:
             if once and outcome == "none":
                 headers["Idempotency-Key"] = str(uuid.uuid4())
@@ -165,9 +186,14 @@ class Transport:
     ) -> httpx.Response:
         if self._is_closed:
             raise RrmqError("The client is closed. Create a new client.", "closed")
+        started, search = monotonic(), self._pool.search
+        if self._failed and started >= self._search_at and (search is None or search.done()):
+            self._search_at = started + SEARCH_SECONDS
+            self._pool.search = asyncio.create_task(self._find_leader())
         index, idle = self._current, self._pool.idle
         url = httpx.URL(self._urls[index] + path)
         http = idle.pop() if idle else httpx.AsyncClient(verify=self._ssl)
+        is_broken = False
         try:
             response = await http.request(
                 "GET" if body is None else "POST",
@@ -178,6 +204,9 @@ class Transport:
             )
         except (httpx.RequestError, OSError) as cause:
             self._skip(index)
+            # A gateway that has forgotten one connection has probably forgotten all of them.
+            is_broken = True
+            await self._pool.discard_idle()
             raise RrmqError(
                 f"The request to {url.netloc.decode()} failed: {str(cause) or type(cause).__name__}.",
                 "timeout" if isinstance(cause, httpx.TimeoutException) else "unreachable",
@@ -185,10 +214,12 @@ class Transport:
                 outcome="none" if isinstance(cause, httpx.ConnectError | httpx.ConnectTimeout) else "unknown",
             ) from cause
         finally:
-            if self._is_closed:
+            if self._is_closed or is_broken:
                 await http.aclose()
             else:
                 idle.append(http)
+        if (late := monotonic() - started - wait) >= 0:
+            self._latency = max(late, self._latency * 0.9)
         self._observe(response.headers)
         if response.is_success and "json" in response.headers.get("Content-Type", ""):
             return response
@@ -196,13 +227,29 @@ class Transport:
             self._skip(index)
         raise _parse_error(response)
 
+    async def _find_leader(self) -> None:
+        """Switches to the leader if it is reachable. Until then, a follower forwards the requests."""
+
+        async def probe(index: int) -> None:
+            with suppress(httpx.HTTPError, OSError, ValueError, KeyError, TypeError):
+                response = await http.get(f"{self._urls[index]}/status", headers=self._headers)
+                if response.json()["role"] == "Leader":
+                    self._current = index
+                    self._failed.clear()
+
+        async with httpx.AsyncClient(verify=self._ssl, timeout=RESPONSE_SECONDS) as http:
+            await asyncio.gather(*(probe(index) for index in range(len(self._urls))))
+
     def _skip(self, index: int) -> None:
+        if len(self._urls) > 1:
+            self._failed.add(index)
         if self._current == index:
             self._current = (index + 1) % len(self._urls)
 
     def _observe(self, headers: httpx.Headers) -> None:
         # Followers forward requests, so the client never needs an address that it was not given.
-        if (leader := headers.get("RRMQ-Leader")) in self._urls:
+        leader = headers.get("RRMQ-Leader")
+        if leader in self._urls and self._urls.index(leader) not in self._failed:
             self._current = self._urls.index(leader)
         # Nodes that a takeover has left behind reject requests that carry a newer epoch.
         match = re.fullmatch(r"(\w{1,64})/(\d{1,15})", headers.get("RRMQ-Cluster", ""), re.ASCII)
