@@ -333,6 +333,7 @@ export {
   /** @internal */ type TopicSetting,
   /** @internal */ topicSettings,
 } from './topic-settings.ts';
+export { /** @internal */ FAST_ROUTES } from './fast-routes.ts';
 export {
   /** @internal */ problemCodesOf,
   /** @internal */ restoredSchema,

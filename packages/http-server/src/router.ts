@@ -1,6 +1,12 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { setImmediate } from 'node:timers/promises';
-import { type EndpointName, type V1EndpointName, V1_BODY_BYTES_MAX } from '@rrmq/contract';
+import {
+  type EndpointName,
+  FAST_ROUTES,
+  type V1EndpointName,
+  V1_BODY_BYTES_MAX,
+  v1Endpoints,
+} from '@rrmq/contract';
 import type { PathParams, Route } from './call.ts';
 import { TO_DASHBOARD } from './dashboard.ts';
 import type { RouterParts } from './express-apps.ts';
@@ -11,40 +17,20 @@ import { readBody } from './request-body.ts';
 import { send } from './send.ts';
 import { RELAYED_PATH } from './slow-clients/relayed-responses.ts';
 
-/**
- * Routes that bypass Express. Most of these routes publish, deliver or settle messages. On those routes, Express would
- * take five times as long as all other work on the request. The remaining routes typically serve a client's first
- * request. At that point Express may not be loaded yet, and using Express would move the connection off `fast-http`
- * permanently.
- */
+/** The routes that bypass Express, which would also move their connection off `fast-http` permanently. */
 const DIRECT: readonly (V1EndpointName | `seed.${EndpointName}`)[] = [
   'seed.createTopic',
   'seed.publish',
   'seed.pop',
   'seed.status',
   'seed.listTopics',
-  'putTopic',
-  'publishMessages',
-  'receive',
-  'settle',
-  'ack',
-  'nack',
-  'release',
-  'reject',
-  'extend',
-  'progress',
-  'streamMessages',
-  'recordSteps',
-  'recordStepBatch',
-  'getResults',
+  ...FAST_ROUTES,
 ];
 
 /** Reads that bypass Express only for the SDKs. Other clients may be browsers, which need the headers that Helmet adds. */
-const DIRECT_FOR_SDKS: readonly string[] = [
-  'getMessage',
-  'getTopic',
-  'listSteps',
-] satisfies V1EndpointName[];
+const DIRECT_FOR_SDKS: readonly string[] = FAST_ROUTES.filter(
+  (name) => v1Endpoints[name].answeredBy === 'any-node',
+);
 
 /** Matches the URLs of an endpoint. The groups of `url` capture the path parameters in `names`. */
 interface Pattern {
@@ -64,9 +50,7 @@ export class Router {
 
   constructor(parts: RouterParts) {
     this.#parts = parts;
-    const routes = [...DIRECT, ...DIRECT_FOR_SDKS].flatMap((name) =>
-      parts.routes.filter((route) => route.name === name),
-    );
+    const routes = DIRECT.flatMap((name) => parts.routes.filter((route) => route.name === name));
     this.#direct = routes.map((route) => ({ ...patternOf(route.row), route }));
   }
 

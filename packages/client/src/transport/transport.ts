@@ -5,7 +5,7 @@ import https from 'node:https';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type SecureContext, createSecureContext } from 'node:tls';
-import { BYTES_CODING, headers as names, splitPayload } from '@rrmq/contract';
+import { BYTES_CODING, FAST_ROUTES, headers as names, splitPayload } from '@rrmq/contract';
 import { type Got, type Request, type Response, RequestError, got } from 'got';
 import { asSentence, RrmqError, plainCause, reasonOf } from '../common/error.ts';
 import { type RequestReport, type Settings, TIMER_MS_MAX } from '../common/options.ts';
@@ -54,19 +54,7 @@ const IS_DENO = 'Deno' in globalThis;
  * implementations, so they use got for all calls. See docs/decisions/0033-sdk.md.
  */
 const HOT_CALLS: ReadonlySet<RawRequest['name']> = new Set(
-  IS_DENO || 'Bun' in globalThis
-    ? []
-    : ([
-        'publishMessages',
-        'receive',
-        'settle',
-        'recordSteps',
-        'recordStepBatch',
-        'getResults',
-        'listSteps',
-        'getMessage',
-        'getFlow',
-      ] as const),
+  IS_DENO || 'Bun' in globalThis ? [] : FAST_ROUTES,
 );
 
 /** A request body. The chunks of an array are sent one after another, and must not change until the call ends. */
@@ -178,7 +166,8 @@ export class Transport {
       this.#routers.pooled.select(new URL(url)) !== undefined
     )
       return this.#exchangeThroughProxy(url, request, scope);
-    return HOT_CALLS.has(request.name) && !isHttpMocked()
+    // `If-Match` has a value from the application, which `serialize` would not check.
+    return HOT_CALLS.has(request.name) && !('if-match' in request.headers) && !isHttpMocked()
       ? this.#exchangeDirectly(url, request, scope)
       : this.#exchangeWithGot(url, request, scope);
   }
