@@ -129,9 +129,18 @@ export class BackupClient {
 
   /** Requests a backup, retrying until a node starts to send the backup. */
   #startDownload(scope: CallScope, options: BackupOptions): Promise<Download> {
-    const { caller, transport, api } = this.#parts;
+    const { caller, transport, api, leaders } = this.#parts;
     const leaderless = new Map<string, RrmqError>();
+    const probed = new Set<string>();
     const attempt = async (url: string): Promise<AttemptResult<Download>> => {
+      // A backup can be slow to start, so only a separate request can tell that the node is out of reach. Each node is
+      // skipped at most once, because its link may only be slow.
+      if (leaders.known.length > 1 && !probed.has(url)) {
+        probed.add(url);
+        const status = await api.askStatus(url, scope);
+        if (status.kind === 'failure' && status.error.code === 'timeout')
+          return failed(unreachable(status.error, url));
+      }
       try {
         // The timeout applies only until the transfer starts.
         const signal = anyOf(scope.signal, options.signal);

@@ -1,5 +1,5 @@
-import { RECEIVE_WAIT_MS_DEFAULT } from '@rrmq/contract';
-import { ACCEPT_BYTES } from '../transport/api-caller.ts';
+import { RECEIVE_WAIT_MS_DEFAULT, RECEIVE_WAIT_MS_MAX } from '@rrmq/contract';
+import { ACCEPT_BYTES, POLL_MS_MAX } from '../transport/api-caller.ts';
 import { explainOutdated } from '../transport/feature-support.ts';
 import type { ReplyBody } from '../transport/reply.ts';
 import { Delivery } from './delivery.ts';
@@ -70,20 +70,29 @@ export class ManualReceiver<Body> {
     const sameKey = options.sameKey === false ? undefined : options.sameKey;
     const untilMs = performance.now() + waitMs;
     const timeoutMs = waitMs + (options.timeoutMs ?? api.pending.timeoutMs);
+    let isLastPoll = false;
     const request = {
       name: 'receive',
       topic,
       headers: { ...ACCEPT_BYTES, ...(ahead ? FETCH_AHEAD : {}) },
       encode: () => {
         const leftMs = Math.max(0, Math.ceil(untilMs - performance.now()));
-        return { text: JSON.stringify({ max, waitMs: leftMs, leaseMs, sameKey }), waitMs: leftMs };
+        // An invalid time is sent whole, so that the node rejects it.
+        const pollMs = waitMs > RECEIVE_WAIT_MS_MAX ? waitMs : Math.min(leftMs, POLL_MS_MAX);
+        isLastPoll = !(pollMs < leftMs);
+        return { text: JSON.stringify({ max, waitMs: pollMs, leaseMs, sameKey }), waitMs: pollMs };
       },
       decode: (reply: ReplyBody) => decodeReceived(reply, 0),
     } as const;
     const isSoftDeadline = options.timeoutMs === undefined;
     const { messages, maxFailures, retains } = await api.pending.run(
       { signal, timeoutMs, isSoftDeadline },
-      (scope) => api.send(request, scope),
+      async (scope) => {
+        for (;;) {
+          const received = await api.send(request, scope);
+          if (received.messages.length > 0 || isLastPoll) return received;
+        }
+      },
     );
     const origin = { settler: ahead ? this.#prefetchSettler : this.#settler, maxFailures, retains };
     return messages.map((message) => Delivery.open(new Delivery<Body>(message, origin)));

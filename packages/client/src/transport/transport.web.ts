@@ -38,7 +38,7 @@ export class Transport {
   readonly #settings: TransportSettings;
   readonly #requests = new Set<AbortController>();
   /** The current and peak number of concurrent requests by node URL. The peak estimates the number of connections. */
-  readonly #loads = new Map<string, { active: number; peak: number }>();
+  readonly #loads = new Map<string, { active: number; peak: number; tests: number }>();
 
   constructor(settings: TransportSettings) {
     this.#settings = settings;
@@ -68,9 +68,10 @@ export class Transport {
     const forget = scope.onEnd(() => controller.abort());
     const transfer = scope.transfer(length >= LARGE_LENGTH_MIN);
     this.#requests.add(controller);
-    const load = this.#loads.get(url) ?? { active: 0, peak: 0 };
+    const load = this.#loads.get(url) ?? { active: 0, peak: 0, tests: 0 };
     this.#loads.set(url, load);
-    load.peak = Math.max(load.peak, ++load.active);
+    load.active++;
+    if (request.name !== 'status') load.peak = Math.max(load.peak, load.active - load.tests);
     try {
       const response = await fetchResponse(url + request.path, {
         method,
@@ -85,7 +86,6 @@ export class Transport {
       const text = await readText(response.body, Infinity, onProgress);
       return { status: response.status, headers: response.headers, body: text, url };
     } catch (error) {
-      load.peak--;
       return fetchError(error, { url, request, scope, isAborted: controller.signal.aborted });
     } finally {
       this.#requests.delete(controller);
@@ -113,11 +113,13 @@ export class Transport {
    * request. Aborting a request that gets no response closes its connection.
    */
   discardIdle(): void {
-    for (const [url, { active, peak }] of this.#loads) {
-      for (let left = Math.min(peak - active, TESTED_MAX); left > 0; left--) {
+    for (const [url, load] of this.#loads) {
+      // Some runtimes open a second connection for a request that closely follows another. Probes need connections too.
+      const count = Math.min(2 * load.peak + 2 - (load.active - load.tests), TESTED_MAX);
+      while (load.tests < count) {
         const scope = new CallScope({ timeoutMs: TEST_MS });
         // A browser's cache would send requests for the same URL one after another.
-        const path = `/status?${left}`;
+        const path = `/status?${++load.tests}`;
         const request = {
           name: 'status',
           method: 'GET',
@@ -125,7 +127,10 @@ export class Transport {
           headers: {},
           body: undefined,
         } as const;
-        void this.exchange(url, request, scope).finally(() => scope.dispose());
+        void this.exchange(url, request, scope).finally(() => {
+          load.tests--;
+          scope.dispose();
+        });
       }
     }
   }
