@@ -16,6 +16,7 @@ import { performance } from '../platform/timers.ts';
 import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
 import type { CallScope } from './call-scope.ts';
 import { PendingCalls } from './pending-calls.ts';
+import { ReceiveLane } from './receive-lane.ts';
 import {
   type ReplyBody,
   type AttemptResult,
@@ -100,6 +101,14 @@ interface Attempt<Name extends V1EndpointName> {
   readonly answerTimeoutMs: number;
 }
 
+/** One attempt of a `DataRequest`. */
+interface DataAttempt {
+  readonly waitMs: number;
+  /** The longest time that an earlier attempt has waited in vain. */
+  readonly silenceMs: number;
+  readonly lane: ReceiveLane | undefined;
+}
+
 /** Sends HTTP API requests, using the endpoint definitions in `@rrmq/contract`. */
 export class ApiCaller {
   readonly pending: PendingCalls;
@@ -109,6 +118,8 @@ export class ApiCaller {
   readonly #responseTimeout: AdaptiveTimeout;
   /** URLs of the nodes that have advertised support for the binary format (`BYTES_CODING`). */
   readonly #bytesNodes = new Set<string>();
+  /** The lanes without a request in flight. The most recently used lane is last. */
+  readonly #lanes: ReceiveLane[] = [];
   /** Number of requests in `call` that are not long polls. */
   #calls = 0;
   /**
@@ -175,9 +186,10 @@ export class ApiCaller {
     const path = pathOf(request.name, request.topic);
     // Fast responses to other requests must not keep a slow request from getting more time.
     let silenceMs = 0;
+    const lane = request.name === 'receive' ? (this.#lanes.pop() ?? new ReceiveLane()) : undefined;
     const attempt = async (url: string): Promise<AttemptResult<Value>> => {
       const { text, waitMs } = request.encode(this.#bytesNodes.has(url));
-      const raw = this.#encodeData(request, path, text, { waitMs, silenceMs });
+      const raw = this.#encodeData(request, path, text, { waitMs, silenceMs, lane });
       const sentMs = performance.now();
       const asked = await this.#caller.askLeader(url, raw, scope);
       const lateMs = performance.now() - sentMs - waitMs;
@@ -202,13 +214,19 @@ export class ApiCaller {
         return v1Failure(reply);
       }
       if (listsBytesCoding(reply.headers['accept-encoding'])) this.#bytesNodes.add(url);
+      lane?.confirm();
       const value = request.decode(reply);
       return value === undefined
         ? failed(unexpected(reply, 'unknown'))
         : { kind: 'success', value };
     };
     const { name, shouldRetry, earlierError } = request;
-    return this.#run({ name, attempt, shouldRetry, earlierError }, scope);
+    const sent = this.#run({ name, attempt, shouldRetry, earlierError }, scope);
+    if (lane !== undefined) {
+      const free = (): void => void this.#lanes.push(lane);
+      sent.then(free, free);
+    }
+    return sent;
   }
 
   /** Pops a message through the root API, because `/v1` has no equivalent. */
@@ -313,7 +331,7 @@ export class ApiCaller {
     request: DataRequest<Value>,
     path: string,
     body: RequestBody,
-    { waitMs, silenceMs }: { readonly waitMs: number; readonly silenceMs: number },
+    { waitMs, silenceMs, lane }: DataAttempt,
   ): LeaderRequest {
     const { name, onHeaders } = request;
     const answerTimeoutMs = this.#responseTimeout.ms(Math.max(silenceMs, this.#silenceMs));
@@ -322,11 +340,13 @@ export class ApiCaller {
     fields[headers.timeoutMs] = String(waitMs + Math.ceil(answerTimeoutMs * NODE_SHARE));
     fields['content-type'] = 'application/json';
     if (typeof body !== 'string') fields[headers.contentEncoding] = BYTES_CODING;
+    Object.assign(fields, request.headers);
+    if (lane !== undefined) fields[headers.prefer] = lane.next(fields[headers.prefer]);
     return {
       name,
       method: routes[name].method,
       path,
-      headers: Object.assign(fields, request.headers),
+      headers: fields,
       body,
       onHeaders,
       responseTimeoutMs: waitMs + answerTimeoutMs,

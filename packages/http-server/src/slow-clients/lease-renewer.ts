@@ -9,6 +9,7 @@ import {
   encodeCommand,
 } from '@rrmq/queue';
 import type { Group } from '@rrmq/raft';
+import { ReceiveLanes } from './receive-lanes.ts';
 import { RelayedResponses } from './relayed-responses.ts';
 import {
   type ArrivalListener,
@@ -62,6 +63,11 @@ export interface LeasedMessages {
  */
 export class LeaseRenewer {
   readonly relayed = new RelayedResponses();
+  readonly lanes = new ReceiveLanes((topic, tokens) => {
+    const settle = tokens.map((token) => ({ action: 'release', token }) as const);
+    const command = encodeCommand({ kind: 'settle', topic, settle });
+    this.#options.group.propose(command, () => undefined, 'shrinks');
+  });
   readonly #options: LeaseRenewerOptions;
 
   constructor(options: LeaseRenewerOptions) {

@@ -68,6 +68,19 @@ def _parse_error(response: httpx.Response) -> RrmqError:
     )
 
 
+class _Lane:
+    """A series of receive requests, sent one at a time.
+
+    Each request names the last one whose response arrived, so the leader can release the messages that it
+    sent into a dead connection.
+    """
+
+    def __init__(self) -> None:
+        self.id = uuid.uuid4()
+        self.sent = 0
+        self.received = 0
+
+
 class _Pool:
     """One process's connections. Each has its own httpx client, because httpx's pool takes quadratic time."""
 
@@ -75,6 +88,7 @@ class _Pool:
         self.idle: list[httpx.AsyncClient] = []
         self.requests = asyncio.Semaphore(REQUESTS_MAX)
         self.waits = asyncio.Semaphore(WAITS_MAX)
+        self.lanes: dict[str, list[_Lane]] = {}
         self.search: asyncio.Task[None] | None = None
 
     async def discard_idle(self) -> None:
@@ -156,6 +170,7 @@ class Transport:
         deadline = monotonic() + timeout + wait
         headers = dict(headers or {})
         outcome: Literal["none", "unknown"] = "none"
+        attempt = self._receive if body and wait and path.endswith("/receive") else self._attempt
         least = SILENCE_SECONDS if len(body or b"") >= LARGE_BYTES_MIN else RESPONSE_SECONDS
         silence, pause = min(max(least, 2 * self._latency), 4 * least, timeout), 0.01
         while True:
@@ -167,7 +182,7 @@ class Transport:
                     if remaining <= 0:
                         text = f"The request did not succeed within {timeout:g} seconds."
                         raise RrmqError(text, "timeout", retryable=True)
-                    return await self._attempt(path, body, headers, min(silence, remaining), wait)
+                    return await attempt(path, body, headers, min(silence, remaining), wait)
             except RrmqError as error:
                 if body is not None and error.outcome == "unknown":
                     outcome = "unknown"
@@ -180,6 +195,20 @@ class Transport:
                     silence *= 2
             await asyncio.sleep(pause * random.uniform(0.5, 1))
             pause = min(pause * 1.5, 0.5)
+
+    async def _receive(
+        self, path: str, body: bytes | None, headers: Mapping[str, str], silence: float, wait: float
+    ) -> httpx.Response:
+        lanes = self._pool.lanes.setdefault(path, [])
+        lane = lanes.pop() if lanes else _Lane()
+        lane.sent += 1
+        prefer = f"{headers.get('Prefer', '')}, lane={lane.id}.{lane.sent}.{lane.received}"
+        try:
+            response = await self._attempt(path, body, {**headers, "Prefer": prefer}, silence, wait)
+            lane.received = lane.sent
+            return response
+        finally:
+            lanes.append(lane)
 
     async def _attempt(
         self, path: str, body: bytes | None, headers: Mapping[str, str], silence: float, wait: float

@@ -25,6 +25,7 @@ import { JsonText } from '../../json/message-text.ts';
 import {
   MINIMAL_APPLIED,
   isPrefetching,
+  readLane,
   slotsOf,
   wantsMinimal,
   wantsRawBodies,
@@ -124,8 +125,14 @@ function settingsText(
 
 function waitForMessages(call: Call, request: Receive): undefined {
   const { node } = call;
+  const { lanes } = node.leaseRenewer;
+  const lane = lanes.open(request.topic, readLane(call));
   const cancelWait = node.receives.receive(request, (outcome) => {
-    if (outcome.kind === 'received') return deliver(call, request, outcome);
+    if (outcome.kind === 'received') {
+      deliver(call, request, outcome);
+      const batches = wantsMinimal(call) ? outcome.leased : undefined;
+      return lane && lanes.sent(lane, batches ?? outcome.deliveries);
+    }
     if (outcome.kind === 'empty') {
       const settled = settledText(request.tokens, outcome.settled, node.queue);
       const fields = settingsText(request, node.queue.topic(request.topic)?.settings);

@@ -1,0 +1,79 @@
+import type { Delivery, LeasedNow } from '@rrmq/queue';
+
+/** A lane is remembered for one to two of these periods. The SDKs retry within seven seconds. */
+const GENERATION_MS = 10_000;
+
+/** Maximum number of lanes per period. The lost messages of further lanes return when their leases expire. */
+const LANES_MAX = 20_000;
+
+/** The lane's random ID, the number of this request, and the number of the last request whose response arrived. */
+const PREFERENCE = /^([\w-]{32,64})\.(\d{1,15})\.(\d{1,15})$/;
+
+/** The leases of a response. */
+type SentLeases = LeasedNow | readonly Delivery[];
+
+type Release = (topic: string, tokens: readonly Buffer[]) => void;
+
+/** One receive request of a lane. */
+export interface LaneRequest {
+  readonly number: number;
+  readonly topic: string;
+  /** Whether the client has given up on the response. */
+  isAbandoned: boolean;
+  leases: LeasedNow | readonly Buffer[] | undefined;
+}
+
+/**
+ * Releases the messages of responses that a client reports as lost. A connection that a gateway has forgotten still
+ * accepts data, so only the client can tell. A lane is a series of receive requests that a client sends one at a time.
+ */
+export class ReceiveLanes {
+  readonly #release: Release;
+  /** The latest request of each lane that was used in this period, and in the one before. */
+  #recent = new Map<string, LaneRequest>();
+  #older = new Map<string, LaneRequest>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(release: Release) {
+    this.#release = release;
+  }
+
+  /** Registers a request by its `lane` preference. An invalid preference is ignored, as RFC 7240 requires. */
+  open(topic: string, preference = ''): LaneRequest | undefined {
+    const [, id, sent, received] = PREFERENCE.exec(preference) ?? [];
+    if (id === undefined) return undefined;
+    const number = Number(sent);
+    const previous = this.#recent.get(id) ?? this.#older.get(id);
+    const isAbandoned = number < (previous?.number ?? 0);
+    const request: LaneRequest = { number, topic, isAbandoned, leases: undefined };
+    if (isAbandoned) return request;
+    // A proxy may repeat a request, in which case either response can be the one that arrives.
+    if (previous !== undefined && previous.number < number && previous.number > Number(received))
+      this.#abandon(previous);
+    if (this.#recent.size < LANES_MAX || this.#recent.has(id)) this.#recent.set(id, request);
+    this.#timer ??= setInterval(() => this.#age(), GENERATION_MS).unref();
+    return request;
+  }
+
+  /** Records the leases of a response. Only the tokens of deliveries are kept, because deliveries hold their bodies. */
+  sent(request: LaneRequest, leases: SentLeases): void {
+    request.leases = 'handles' in leases ? leases : leases.map(({ token }) => token);
+    if (request.isAbandoned) this.#abandon(request);
+  }
+
+  #abandon(request: LaneRequest): void {
+    const { topic, leases = [] } = request;
+    request.isAbandoned = true;
+    request.leases = undefined;
+    const tokens = 'handles' in leases ? leases.handles().map(({ token }) => token) : leases;
+    if (tokens.length > 0) this.#release(topic, tokens);
+  }
+
+  #age(): void {
+    this.#older = this.#recent;
+    this.#recent = new Map();
+    if (this.#older.size > 0) return;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+}
