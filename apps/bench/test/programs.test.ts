@@ -186,6 +186,22 @@ describe('the bench command', () => {
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('torture finds no violation when clients lose connections and a worker', async () => {
+    // Each fault lasts until the clients have recovered, so the test needs no tight time limit.
+    const { code, output } = await run([
+      'torture',
+      '--fault=black-hole,forget,proxy-restart,worker-crash',
+      '--load=none',
+      '--calm-seconds=0.1',
+      '--stall-seconds=120',
+      '--call-seconds=120',
+      `--directory=${data}`,
+    ]);
+    expect(output).toContain('No violations found.');
+    expect(output).toContain('black-hole: watch stalled');
+    expect(code).toBe(0);
+  });
+
   it('torture skips the disk fault with a notice if it cannot mount a tmpfs', async () => {
     const args = ['torture', '--fault=disk', `--directory=${data}`];
     const { code, output } = await run(args, undefined, { PATH: folder });

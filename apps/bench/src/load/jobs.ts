@@ -2,6 +2,7 @@ import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { connect } from '@rrmq/client';
 import type { ProposalJob, RaftMember } from '../put/raft-node.ts';
+import { startJobWorker } from '../torture/loads/job-worker.ts';
 import { loadByBareClient } from './bare-client.ts';
 import { loadByClient } from './client-load.ts';
 import { loadByHttp, serveEcho } from './http-load.ts';
@@ -17,6 +18,7 @@ const JOBS = {
   loadByHttp,
   loadByClient,
   loadByBareClient,
+  startJobWorker,
   openRaft: async (member: RaftMember) => (await raftNode()).openRaft(member),
   leadsRaft: async () => (await raftNode()).leadsRaft(),
   propose: async (job: ProposalJob, onStart: () => void) =>

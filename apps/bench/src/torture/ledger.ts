@@ -14,6 +14,8 @@ export const VIOLATIONS = [
   'wrong count',
   'other state',
   'failed call',
+  'wrong result',
+  'long stall',
   'unclean exit',
   'no snapshot',
   'slow catch-up',

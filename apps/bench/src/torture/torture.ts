@@ -8,6 +8,12 @@ import type { Run } from '../run.ts';
 import { stopwatch, within } from '../waiting.ts';
 import { auditCounts, auditStates } from './audit.ts';
 import { backUpAndRestore, catchUpBySnapshot } from './faults/snapshot-and-backup.ts';
+import {
+  CLIENT_FAULTS,
+  type ClientFaultName,
+  isClientFault,
+  runClientFault,
+} from './faults/clients.ts';
 import { fillDisk, mountDisk } from './faults/disk.ts';
 import {
   bounceLeader,
@@ -23,6 +29,7 @@ import {
 import { soak } from './faults/soak.ts';
 import { takeOverOnStandby } from './faults/standby.ts';
 import { Ledger, VIOLATIONS } from './ledger.ts';
+import { Application } from './loads/application.ts';
 import { startFlood } from './loads/flood.ts';
 import { startMixed } from './loads/mixed.ts';
 import { startConsumers, startOrdered } from './loads/sdk-clients.ts';
@@ -57,7 +64,7 @@ const FAULTS = {
   standby: takeOverOnStandby,
   soak,
 } satisfies Record<string, (trial: Trial) => Promise<void>>;
-type FaultName = keyof typeof FAULTS;
+type FaultName = keyof typeof FAULTS | ClientFaultName;
 
 /** Faults in which the leader transfers leadership before it exits. No SDK call may fail during these faults. */
 const GRACEFUL: readonly FaultName[] = ['term', 'rolling'];
@@ -75,11 +82,12 @@ const TARGETS = [
   ['stop: ms until an ack', 99, 1500],
   ['partition: ms until an ack', 99, 1500],
   ['term: longest publish, ms above the usual', 100, 100],
+  ['client faults: stall, ms', 100, 3000],
 ] as const;
 
 export const TORTURE_FLAGS = {
   fault: flag
-    .names('Faults to inject, in order', namesOf(FAULTS))
+    .names('Faults to inject, in order', namesOf({ ...FAULTS, ...CLIENT_FAULTS }))
     .or(['kill', 'stop', 'term', 'partition']),
   load: flag.names('Workloads to run concurrently', namesOf(LOADS)).or(['ordered', 'consumers']),
   rounds: flag.count('Number of times to inject each fault', 1000).or(1),
@@ -137,6 +145,8 @@ async function torture(trial: Trial, faults: readonly FaultName[], options: Tort
   const { run, cluster, calls, ledger } = trial;
   const loads: Load[] = [];
   for (const name of options.load) loads.push(await LOADS[name](trial));
+  const application = faults.some(isClientFault) ? await Application.start(trial) : undefined;
+  if (application !== undefined) loads.push(application);
 
   const elapsedMs = stopwatch();
   let injected = 0;
@@ -149,7 +159,8 @@ async function torture(trial: Trial, faults: readonly FaultName[], options: Tort
       await delay(options.calmSeconds * 1000 * (0.5 + Math.random()));
       cluster.pids(); // Throws if a node has crashed, which the fault could otherwise hide.
       const before = checkCalls(trial, calls.take(), faults);
-      await FAULTS[fault](trial);
+      if (!isClientFault(fault)) await FAULTS[fault](trial);
+      else if (application !== undefined) await runClientFault(trial, application, fault);
       sampleCalls(trial.samples, fault, before, checkCalls(trial, calls.take(), [fault]));
       trial.count(`fault ${fault}`);
     }

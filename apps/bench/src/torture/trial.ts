@@ -21,8 +21,12 @@ export const TRIAL_FLAGS = {
   producers: flag.count('Number of producers (ordered, popped and mixed workloads)', 100).or(4),
   consumers: flag.count('Number of consumers (consumers and mixed workloads)', 100).or(4),
   callSeconds: flag
-    .duration('Timeout of each SDK call including retries, in seconds (consumers workload)', 3600)
+    .duration(
+      'Timeout of each SDK call including retries, in seconds (consumers workload and client faults)',
+      3600,
+    )
     .or(10),
+  stallSeconds: flag.duration('Longest allowed stall, in seconds (client faults)', 3600).or(3),
   messages: flag
     .count('Total number of messages, spread across the faults (mixed workload)', 10_000_000)
     .or(100_000),
