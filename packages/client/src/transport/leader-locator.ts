@@ -116,6 +116,12 @@ export class LeaderLocator {
     return this.#successorSearch;
   }
 
+  /** Returns whether the node at `url` fails a status probe. Returns `false` if no other node is known. Never rejects. */
+  async isUnresponsive(url: string): Promise<boolean> {
+    if (this.known.length === 1) return false;
+    return (await this.#probeRole(url).catch(() => undefined)) === undefined;
+  }
+
   /** Searches for the leader in the background if requests are taking a detour. Call this before each request. */
   checkDetour(): void {
     if (this.#detourCheckMs === undefined || performance.now() < this.#detourCheckMs) return;
