@@ -35,9 +35,9 @@ describe('a flow', () => {
     await publish(t, PAIR);
     const { machine } = t.node.group;
     jest.spyOn(machine, 'nextDue').mockReturnValue(undefined); // Holds back the background work.
-    await t.node.call('DELETE', '/v1/topics/orders');
+    await t.node.group.run({ kind: 'delete-topic', topic: 'orders' });
     expect(await flowOf(t)).toMatchObject({ state: 'running', failed: 1 });
-    await t.node.call('DELETE', '/v1/topics/mails');
+    await t.node.group.run({ kind: 'delete-topic', topic: 'mails' });
     expect(await flowOf(t)).toMatchObject({
       state: 'failed',
       failed: 2,

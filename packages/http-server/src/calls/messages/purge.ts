@@ -1,5 +1,11 @@
 import type { Cascading } from '@rrmq/contract';
-import type { MessageState, PeekedMessage, Purge, QueueView } from '@rrmq/queue';
+import {
+  type MessageState,
+  type PeekedMessage,
+  type Purge,
+  type QueueView,
+  toLogTime,
+} from '@rrmq/queue';
 import type { MaybeReply, Call } from '../../call.ts';
 import { queueError, unknownTopic } from '../../queue-errors.ts';
 import { type Reply, jsonReply } from '../../reply.ts';
@@ -19,8 +25,9 @@ import { UNFINISHED_STATES, logTimeOf, messagesIn } from '../topics/topic-body.t
 const WAIT_FRACTION = 0.8;
 
 export const purgeTopic: Handlers['purgeTopic'] = (call, { topic, query, body, waitMs }) => {
-  const command: Purge = { kind: 'purge', topic, state: 'all', ...body };
   const { node } = call;
+  const age = body.olderThanMs ? { olderThanMs: toLogAge(node, body.olderThanMs) } : undefined;
+  const command: Purge = { kind: 'purge', topic, state: 'all', ...body, ...age };
   const { state, olderThanMs = 0 } = command;
   const select = () =>
     selectInState(
@@ -63,6 +70,15 @@ export const purgeTopic: Handlers['purgeTopic'] = (call, { topic, query, body, w
   });
 };
 
+/** Converts an age to log time, which also counts the clock jumps that were corrected later. */
+function toLogAge(node: ServingNode, ageMs: number): number {
+  const now = logTimeOf(node);
+  return Math.min(
+    now - toLogTime(node.queue, now - node.queue.aheadMs - ageMs),
+    Number.MAX_SAFE_INTEGER,
+  );
+}
+
 interface RunningPurge {
   readonly topicNumber: number;
   readonly purged: number;
@@ -95,7 +111,7 @@ function respondWhenPurged(call: Call, topic: string, first: RunningPurge): unde
   const check = (isTimeUp: boolean): void => {
     const exists = queue.topic(topic)?.number === first.topicNumber;
     if (exists) purged = Math.min(queue.purged(topic) ?? purged, first.purgedMax ?? Infinity);
-    const goesOn = exists && queue.ongoing(topic)?.purge !== undefined;
+    const goesOn = exists && (queue.ongoing(topic)?.purge !== undefined || queue.isCancelling);
     if (hasEnded || (goesOn && !isTimeUp)) return;
     hasEnded = true;
     const reply = (value: object): Reply => jsonReply(200, value);

@@ -9,11 +9,11 @@ import {
   proposeLaterPart,
   proposeWhole,
 } from '@rrmq/queue';
-import { type LogTime, NotInLog, type Outcome, type RefusalReason, logTime } from '@rrmq/raft';
+import { type LogTime, type Outcome, type RefusalReason, logTime } from '@rrmq/raft';
 import type { MaybeReply, Call } from '../../call.ts';
 import { checkFeature, willHaveSoon } from '../../cluster-version.ts';
 import { commandError, unknownTopic } from '../../queue-errors.ts';
-import { NOT_COMMITTED_IN_TIME, groupError, leadershipMoved } from '../../errors.ts';
+import { NOT_COMMITTED_IN_TIME, groupError } from '../../errors.ts';
 import type { Reply } from '../../reply.ts';
 import { requestHashOf, toStoredKey } from '../../request-hash.ts';
 
@@ -137,12 +137,12 @@ const hasRemovedJobs = (result: QueueResult): boolean =>
     : result.kind === 'flow-cancelled' || result.kind === 'topic-deleted');
 
 /**
- * Calls `then` once the children of all removed jobs are cancelled, or after half of the request's timeout. A very large
+ * Calls `then` once the children of all removed jobs are cancelled, or after a third of the request's timeout. A very large
  * cascade therefore does not turn a success into a timeout. No child is delivered until the cascade has ended.
  */
 function afterCancellations(call: Call, then: () => MaybeReply): MaybeReply {
   const { queue } = call.node;
-  const untilMs = performance.now() + call.timeoutMs / 2;
+  const untilMs = performance.now() + call.timeoutMs / 3;
   const next = (): MaybeReply => {
     if (!queue.isCancelling || performance.now() > untilMs) return then();
     proposeLaterPart(call.node, { kind: 'advance' }, 'shrinks', ({ kind }) =>
@@ -219,27 +219,6 @@ export function withTopic(
   const { queue } = call.node;
   if (call.idempotencyKey !== undefined || queue.has(topic)) return then();
   return confirm(call, () => (queue.has(topic) ? then() : ifMissing(topic)));
-}
-
-/** Runs an asynchronous dry run on a topic after a linearizable read barrier. Nothing is written to the log. */
-export async function serveDryRun(
-  call: Call,
-  topic: string,
-  then: () => Promise<Reply>,
-): Promise<Reply> {
-  await new Promise<void>((resolve) =>
-    confirm(call, (): undefined => {
-      resolve();
-    }),
-  );
-  try {
-    return call.node.queue.has(topic) ? await then() : unknownTopic(topic);
-  } catch (error) {
-    if (!(error instanceof NotInLog)) throw error;
-    // This node fell behind a new leader during the dry run, and the leader's snapshot is now replacing the local
-    // state.
-    return leadershipMoved(call.node);
-  }
 }
 
 /**
