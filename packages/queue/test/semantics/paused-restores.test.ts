@@ -78,7 +78,11 @@ async function inMachine() {
     return chunksOf(target.machine);
   };
   const restore = async (isPaused: boolean) => {
-    const moment = { time: target.machine.time, version: target.machine.version, aheadMs: 0 };
+    const moment = {
+      time: target.machine.time,
+      version: Math.max(target.machine.version, VERSION_10),
+      aheadMs: 0,
+    };
     target.restore(await machineAfter([]), await backup(), moment, isPaused);
   };
   return { target, restore, backup };
