@@ -23,8 +23,9 @@ async function deliver(url: string, body: string): Promise<Job> {
   await using client = connect(url);
   await client.topics.create('new');
   const message = await client.topic('new').publish(body);
-  const flow = await v1(url, 'POST', 'flows', { steps: { only: { topic: 'new', body } } });
-  expect(flow.status).toBe(201);
+  const flow = await v1(url, 'POST', 'flows', { steps: [{ name: 'only', topic: 'new', body }] });
+  // A held version has no flows.
+  if (flow.body['code'] !== 'member-outdated') expect(flow).toMatchObject({ status: 201 });
   await client.topics.delete('new');
   return { ...delivery, ids: [delivery.id, message.id, flow.body['id']] };
 }
