@@ -60,7 +60,7 @@ export const messageFields = {
       publishedAt: [timeSchema, 'Time the message was first published.'],
       deliveries: [integer, 'Number of deliveries in all earlier topics.'],
       firstDeliveredAt: [timeSchema.exactOptional(), 'Time of the first of those deliveries.'],
-      reason: [anyString, 'Start of the reason for the last failure, or an empty string.'],
+      reason: [anyString, 'Reason for the last failure, or an empty string.'],
     }).exactOptional(),
     "Present if another topic's `deadLetterTo` moved the message here.",
   ],
