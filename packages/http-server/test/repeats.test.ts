@@ -183,7 +183,19 @@ describe('two tokens that use the same idempotency key', () => {
     }
   });
 
-  it('share a response only if one replaces the other', async () => {
+  it('publish one message', async () => {
+    await using t = await JobCalls.start();
+    for (const scope of ['publish:*', 'publish:orders'])
+      await t.ok(
+        'POST',
+        'topics/orders/messages',
+        { body: 1 },
+        { ...KEY, ...(await bearerOf(t.node, scope)) },
+      );
+    expect(await t.get('topics/orders')).toMatchObject({ stats: { published: 1 } });
+  });
+
+  it('share a received message only if they have the same scopes', async () => {
     await using t = await JobCalls.start();
     const ids = [];
     for (const scope of ['receive:*', 'receive:orders', undefined, 'receive:*']) {

@@ -112,7 +112,7 @@ export const FEATURES = {
   parkedRedrives: 13,
   /** Cancelling a message or a flow has a dry run. */
   cancelPreviews: 13,
-  /** Each client token has its own idempotency keys. */
+  /** Client tokens with different scopes have separate idempotency keys. */
   keysPerClient: 13,
   /** A dot separates the parts of a path, in a body pattern and in the field names of a body. */
   patternPaths: 13,

@@ -51,7 +51,7 @@ export interface AccessKey {
 export interface Grant {
   /** False if access was granted only because no token is required. */
   readonly hasToken: boolean;
-  /** Owns the client's idempotency keys. A token keeps its identity if it is replaced by one with the same name and scopes. */
+  /** Owns the client's idempotency keys. Tokens with the same scopes share it, so a retry survives a token rotation. */
   readonly identity: string;
   /** When the grant expires, in ms since the Unix epoch, or `Infinity` if it never does. */
   readonly expiresAt: number;
@@ -80,10 +80,10 @@ export const LOCAL_OPERATOR: Grant = { ...ANONYMOUS, scopes: ['admin'], may: () 
 
 export const OPERATOR: Grant = { ...LOCAL_OPERATOR, hasToken: true, identity: 'operator' };
 
-export function grantOf({ name, scopes, expiresAt = Infinity }: ClientToken): Grant {
-  const identity = JSON.stringify([name, ...scopes.toSorted()]);
+export function grantOf({ scopes, expiresAt = Infinity }: ClientToken): Grant {
+  const identity = JSON.stringify(scopes.toSorted());
   const parsed = scopes.map((text) => parseScope(text)).filter((scope) => scope !== undefined);
-  if (parsed.some(({ kind }) => kind === 'admin')) return { ...OPERATOR, identity, expiresAt };
+  if (parsed.some(({ kind }) => kind === 'admin')) return { ...OPERATOR, expiresAt };
   return {
     hasToken: true,
     identity,

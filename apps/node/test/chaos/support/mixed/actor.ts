@@ -126,8 +126,8 @@ export class Actor {
     if (outcome.body === undefined) return outcome;
     if (client !== undefined) this.#checkAccess(name, request, client, outcome.sentAt);
     const response = brief(outcome.body);
-    // Repeating an unfinished purge waits for its final response.
-    if (hasKey && !response.includes('"goesOn":true'))
+    // Repeating an unfinished purge waits for its final response. A scoped token has its own keys, and may be revoked by then.
+    if (hasKey && client === undefined && !response.includes('"goesOn":true'))
       remember(remembered, { name, request, response, sentAtMs });
     return outcome;
   }
