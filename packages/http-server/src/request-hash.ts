@@ -40,13 +40,14 @@ export function requestHashOf({ route, params, request, bodyHash }: Call): Buffe
 
 /** Returns the name under which the cluster stores a client's idempotency key, so that a client with other access cannot use it. */
 export function toStoredKey({ node: { queue }, grant, route, params }: Call, key: string): string {
-  // A request from before the upgrade keeps its plain key, so that its retry does not run again.
-  if (!has(queue, 'keysPerClient') || queue.request(key) !== undefined) return key;
+  if (!has(queue, 'keysPerClient')) return key;
+  // A header cannot contain a line break, so no plain key equals this name.
+  const own = `\n${hash('sha256', `${grant.identity}\n${key}`, 'base64url')}`;
+  if (queue.request(own) !== undefined) return own;
   // All producers of a topic get the same response, and separate keys would let them publish one message twice.
   const isPublish = route.row.access === 'publish' && params.topic !== undefined;
-  const owner = isPublish ? JSON.stringify(params.topic) : grant.identity;
-  // A header cannot contain a line break, so no plain key equals this name.
-  return `\n${hash('sha256', `${owner}\n${key}`, 'base64url')}`;
+  // A request from before the upgrade keeps its plain key, so that its retry does not run again.
+  return isPublish || queue.request(key) !== undefined ? key : own;
 }
 
 /** Returns what is stored under the idempotency key of a request. */

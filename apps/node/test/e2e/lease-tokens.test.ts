@@ -23,7 +23,7 @@ async function deliver(url: string, body: string): Promise<Job> {
   await using client = connect(url);
   await client.topics.create('new');
   const message = await client.topic('new').publish(body);
-  const flow = await v1(url, 'POST', 'flows', { steps: [{ name: 'only', topic: 'new', body }] });
+  const flow = await v1(url, 'POST', 'flows', { messages: [{ name: 'only', topic: 'new', body }] });
   // A held version has no flows.
   if (flow.body['code'] !== 'member-outdated') expect(flow).toMatchObject({ status: 201 });
   await client.topics.delete('new');
