@@ -5,7 +5,7 @@ import type { CallScope } from './transport/call-scope.ts';
 import { EventStreams } from './waiting/event-streams.ts';
 import { requestWith } from './transport/feature-support.ts';
 import { LeaderLocator } from './transport/leader-locator.ts';
-import { LongPolls } from './waiting/long-polls.ts';
+import { Waits } from './waiting/waits.ts';
 import { isHttpMocked } from './platform/network.ts';
 import { RetryingCaller } from './transport/retrying-caller.ts';
 import { explainHangUp } from './transport/tls-errors.ts';
@@ -106,14 +106,14 @@ export class RrmqClient {
     });
     const consumers = new Set<AsyncDisposable>();
     const discoverMembers = (): void => void this.#discoverMembers(leaders);
-    const polls = new LongPolls(api, new EventStreams(api, caller, this.#transport));
-    this.#parts = { api, publishing, polls, consumers, thread, discoverMembers };
+    const waits = new Waits(api, new EventStreams(api, caller, this.#transport));
+    this.#parts = { api, publishing, waits, consumers, thread, discoverMembers };
     this.#leaveEmbeddedQueue = joinEmbeddedQueue(urls, {
       inspect: () => ({ isSending: api.isSending || !publishing.validations.isEmpty }),
     });
     this.topics = new TopicsClient(api);
     this.jobs = new JobsClient(api);
-    this.flows = new FlowsClient(api, publishing, polls);
+    this.flows = new FlowsClient(api, publishing, waits);
     this.schedules = new SchedulesClient(api);
     this.tokens = new TokensClient(api);
     this.cluster = new ClusterClient({ api, leaders, transport: this.#transport });
@@ -200,7 +200,7 @@ export class RrmqClient {
     await Promise.all(
       [...this.#parts.consumers].map((consumer) => consumer[Symbol.asyncDispose]()),
     );
-    this.#parts.polls.close();
+    this.#parts.waits.close();
     await this.#parts.publishing.validations.drain();
     await this.#api.pending.close();
     this.#transport.destroy();

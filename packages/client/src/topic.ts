@@ -14,7 +14,7 @@ import {
   requestWith,
   requireFeature,
 } from './transport/feature-support.ts';
-import type { LongPolls } from './waiting/long-polls.ts';
+import type { Waits } from './waiting/waits.ts';
 import type { Consumer } from './consuming/consumer.ts';
 import {
   type ConsumeOptions,
@@ -74,7 +74,7 @@ import { DIAGNOSES, type Diagnosis, type DryRunOptions, cancelQuery } from './ad
 
 /** The client internals shared by all topic handles. */
 export interface TopicParts extends Omit<ConsumerParts, 'topic'> {
-  readonly polls: LongPolls;
+  readonly waits: Waits;
 }
 
 /** What a handle takes from its options and its definition. */
@@ -150,7 +150,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     this.#parts = parts;
     this.deadLetters = new DeadLetters(name, parts.api);
     this.moves = new Moves(name, parts.api);
-    this.#results = new JobResults(name, parts.api, parts.polls, result);
+    this.#results = new JobResults(name, parts.api, parts.waits, result);
   }
 
   /** Used internally to create the topic. */
@@ -253,7 +253,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   ): AsyncGenerator<JobStatus<Result>, void, undefined> {
     checkOptions('watch()', options, OPTIONS.read);
     const params = { topic: this.name, id: encodeRef(ref) };
-    for await (const status of this.#parts.polls.watch<JobStatus<Result>>(
+    for await (const status of this.#parts.waits.watch<JobStatus<Result>>(
       'watchJob',
       params,
       options,

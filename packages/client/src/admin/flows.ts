@@ -9,7 +9,7 @@ import {
 } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { explainOutdated, requestWith, requireFeature } from '../transport/feature-support.ts';
-import type { LongPolls } from '../waiting/long-polls.ts';
+import type { Waits } from '../waiting/waits.ts';
 import { invalidCall } from '../common/error.ts';
 import { type JobRef, encodeRef } from '../common/job-ref.ts';
 import { encodeJson } from '../transport/body-json.ts';
@@ -90,12 +90,12 @@ export interface FlowStepInfo<Result = unknown> extends Omit<FlowStepBody, 'resu
 export class FlowsClient {
   readonly #api: ApiCaller;
   readonly #publishing: Publishing;
-  readonly #polls: LongPolls;
+  readonly #waits: Waits;
 
-  constructor(api: ApiCaller, publishing: Publishing, polls: LongPolls) {
+  constructor(api: ApiCaller, publishing: Publishing, waits: Waits) {
     this.#api = api;
     this.#publishing = publishing;
-    this.#polls = polls;
+    this.#waits = waits;
   }
 
   /**
@@ -171,16 +171,15 @@ export class FlowsClient {
    */
   async wait(ref: JobRef, options: CallOptions = {}): Promise<FlowInfo> {
     checkOptions('flows.wait()', options, OPTIONS.read);
-    const isFinished = ({ state }: FlowInfo): boolean => state !== 'running';
-    return this.#polls.run(options, (wait) =>
-      this.#polls.until({ name: 'getFlow', params: { id: encodeRef(ref) }, isFinished }, wait),
+    return this.#waits.run(options, (scope) =>
+      this.#waits.until<FlowInfo>({ id: encodeRef(ref) }, scope),
     );
   }
 
   /** Yields the flow now and after each change, until it has finished. There is no time limit unless you set `timeoutMs`. */
   async *watch(ref: JobRef, options: CallOptions = {}): AsyncGenerator<FlowInfo, void, undefined> {
     checkOptions('flows.watch()', options, OPTIONS.read);
-    yield* this.#polls.watch<FlowInfo>('watchFlow', { id: encodeRef(ref) }, options);
+    yield* this.#waits.watch<FlowInfo>('watchFlow', { id: encodeRef(ref) }, options);
   }
 
   /** Returns one step of a flow, with its result. */

@@ -9,6 +9,7 @@ import type { CallScope } from '../transport/call-scope.ts';
 import { type AttemptResult, failed, readText, unexpected, v1Failure } from '../transport/reply.ts';
 import type { RetryingCaller } from '../transport/retrying-caller.ts';
 import type { Transport } from '../transport/transport.ts';
+import { untilAborted } from './wait-target.ts';
 
 /** A node sends a comment every two seconds, so a stream that is silent for this long is broken. */
 const SILENCE_MS_MAX = 6000;
@@ -41,8 +42,8 @@ export class EventStreams {
   }
 
   /**
-   * Yields events until the stream is done. `describe` returns the request for each connection. Throws after a permanent
-   * error, or if no node can be reached within the client's timeout.
+   * Yields events until the stream is done. `describe` returns the request for each connection. Throws only after a
+   * permanent error or an abort.
    */
   async *read(
     describe: () => V1Request<StreamName>,
@@ -51,7 +52,7 @@ export class EventStreams {
     for (let tries = 1; ; tries++) {
       const request = describe();
       const { name } = request;
-      const stream = await this.#api.pending.runUncounted({ signal }, (scope) =>
+      const stream = await this.#api.pending.runUncounted(untilAborted(signal), (scope) =>
         this.#caller.run(
           { name, needsLeader: false, attempt: (url) => this.#open(url, request, scope) },
           scope,

@@ -1,6 +1,8 @@
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { outdatedError } from '../transport/feature-support.ts';
-import type { LongPolls, Wait } from './long-polls.ts';
+import type { CallScope } from '../transport/call-scope.ts';
+import type { JobOutcome } from './wait-target.ts';
+import type { Waits } from './waits.ts';
 import { RrmqError, amended, asSentence, invalidCall } from '../common/error.ts';
 import type { PublishReceipt } from '../messages/message-codec.ts';
 import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
@@ -60,26 +62,21 @@ export type Publish = (signal: AbortSignal) => Promise<PublishReceipt>;
 export class JobResults<Result> {
   readonly #topic: string;
   readonly #api: ApiCaller;
-  readonly #polls: LongPolls;
+  readonly #waits: Waits;
   readonly #schema: BodySchema<Result> | undefined;
   /** The retention check in flight. Concurrent calls share it, which also keeps their publishes in call order. */
   #check: Promise<void> | undefined;
 
-  constructor(
-    topic: string,
-    api: ApiCaller,
-    polls: LongPolls,
-    schema: BodySchema<Result> | undefined,
-  ) {
+  constructor(topic: string, api: ApiCaller, waits: Waits, schema: BodySchema<Result> | undefined) {
     this.#topic = topic;
     this.#api = api;
-    this.#polls = polls;
+    this.#waits = waits;
     this.#schema = schema;
   }
 
   waitFor(id: string, options: CallOptions): Promise<Result> {
-    return this.#polls
-      .run(options, (wait) => this.#resultOf(id, wait))
+    return this.#waits
+      .run(options, (scope) => this.#resultOf(id, scope))
       .catch((error: unknown) => {
         throw this.#about(id, error, false);
       });
@@ -92,18 +89,15 @@ export class JobResults<Result> {
   ): Promise<Result> {
     let id: string | undefined;
     try {
-      return await this.#polls.run(options, async (wait) => {
+      return await this.#waits.run(options, async (scope) => {
         const seenMs = retainingTopics.get(this.#api)?.get(this.#topic) ?? -Infinity;
         const isStale = performance.now() - seenMs > RETENTION_TRUST_MS;
         const publish = prepare(isStale || this.#check !== undefined);
         if (isStale)
           this.#check ??= this.#checkRetention().finally(() => (this.#check = undefined));
-        if (this.#check !== undefined) await wait.scope.race(this.#check);
-        ({ id } = await publish(wait.scope.signal));
-        const completed = await this.#polls.untilCompleted(this.#topic, id, wait);
-        if (completed === undefined) return this.#resultOf(id, wait);
-        this.#noteRetention();
-        return this.#validate(completed.result, wait);
+        if (this.#check !== undefined) await scope.race(this.#check);
+        ({ id } = await publish(scope.signal));
+        return this.#resultOf(id, scope);
       });
     } catch (error) {
       if (error instanceof RrmqError) forgetRetention(this.#api, this.#topic);
@@ -126,25 +120,14 @@ export class JobResults<Result> {
     retainingTopics.set(this.#api, topics.set(this.#topic, performance.now()));
   }
 
-  async #resultOf(id: string, wait: Wait): Promise<Result> {
-    const params = { topic: this.#topic, id };
-    const message = await this.#polls.until(
-      {
-        name: 'getMessage',
-        params,
-        isFinished: ({ state }) => state === 'completed' || state === 'dead',
-      },
-      wait,
-    );
+  async #resultOf(id: string, scope: CallScope): Promise<Result> {
+    const job = await this.#waits.until<JobOutcome>({ topic: this.#topic, id }, scope);
     this.#noteRetention();
-    if (message.state === 'dead') throw new JobFailed(this.#topic, storedMessage(message));
-    return this.#validate(message.result, wait);
-  }
-
-  async #validate(result: unknown, wait: Wait): Promise<Result> {
-    if (this.#schema === undefined) return result as Result;
-    const validated = Promise.resolve(this.#schema.validate(result, 'result'));
-    return validBody(await wait.scope.race(validated));
+    if ('state' in job && job.state === 'dead')
+      throw new JobFailed(this.#topic, storedMessage(job));
+    if (this.#schema === undefined) return job.result as Result;
+    const validated = Promise.resolve(this.#schema.validate(job.result, 'result'));
+    return validBody(await scope.race(validated));
   }
 
   /** Adds the message ID to an error, so that the caller can resume waiting instead of publishing again. */

@@ -1,22 +1,22 @@
 import { WAITS_PER_CALL_MAX, type WaitOutcomeBody } from '@rrmq/contract';
-import { RrmqError } from '../common/error.ts';
 import { LONG_POLLS_MAX } from '../platform/runtime.ts';
 import { performance, setTimeout } from '../platform/timers.ts';
 import type { CallScope } from '../transport/call-scope.ts';
+import { type WaitTarget, type Outcome, isShareable } from './wait-target.ts';
 import { type EventStreams, toProblemError } from './event-streams.ts';
 
 /** How long new waits are collected for one stream. This bounds the rate of new connections. */
 const COLLECT_MS = 5;
 
-/** How long to use only long polls after a node or a proxy has refused a stream. */
+/** How long to use only the fallback after a node or a proxy has refused a stream. */
 const REFUSED_MS = 60_000;
 
 /** Above this number, streams are merged whatever their sizes, because a browser has few connections. */
 const STREAMS_MAX = Math.floor(LONG_POLLS_MAX / 2);
 
 interface Waiter {
-  readonly params: Readonly<Record<string, string>>;
-  readonly resolve: (outcome: unknown) => void;
+  readonly params: WaitTarget;
+  readonly resolve: (outcome: Outcome | undefined) => void;
   readonly reject: (error: unknown) => void;
   stream: Stream | undefined;
 }
@@ -41,14 +41,11 @@ export class SharedWaits {
     this.#events = events;
   }
 
-  get isAvailable(): boolean {
-    return performance.now() >= this.#refusedUntilMs;
-  }
-
-  /** Resolves to the finished job or flow, or to `undefined` if the caller must use a long poll instead. */
-  wait(params: Waiter['params'], scope: CallScope): Promise<unknown> {
+  /** Resolves to the finished job or flow, or to `undefined` if the caller must use the fallback. */
+  async wait(params: WaitTarget, scope: CallScope): Promise<Outcome | undefined> {
+    if (performance.now() < this.#refusedUntilMs || !isShareable(params)) return undefined;
     let waiter: Waiter;
-    const outcome = new Promise((resolve, reject) => {
+    const outcome = new Promise<Outcome | undefined>((resolve, reject) => {
       waiter = { params, resolve, reject, stream: undefined };
       this.#collected.add(waiter);
     });
@@ -95,14 +92,13 @@ export class SharedWaits {
       for await (const { data, url } of this.#events.read(describe, signal)) {
         const outcome = JSON.parse(data) as WaitOutcomeBody;
         const waiter = sent[outcome.index];
-        if ('error' in outcome) waiter?.reject(toProblemError(outcome.error, url));
-        else waiter?.resolve('job' in outcome ? outcome.job : outcome.flow);
+        if (!('error' in outcome)) waiter?.resolve('job' in outcome ? outcome.job : outcome.flow);
+        else if (outcome.error.retryable) waiter?.resolve(undefined);
+        else waiter?.reject(toProblemError(outcome.error, url));
       }
-    } catch (error) {
+    } catch {
       if (signal.aborted) return;
-      if (error instanceof RrmqError && error.retryable)
-        for (const waiter of stream.waiters) waiter.reject(error);
-      else this.#refusedUntilMs = performance.now() + REFUSED_MS;
+      this.#refusedUntilMs = performance.now() + REFUSED_MS;
     }
     for (const waiter of stream.waiters) waiter.resolve(undefined);
   }
