@@ -1,7 +1,7 @@
 import { createParser } from 'eventsource-parser';
 import { RrmqError, asSentence, plainCause, reasonOf } from '../common/error.ts';
 import { quoteEventValues } from '../transport/raw-json.ts';
-import { clearTimeout, setTimeout } from '../platform/timers.ts';
+import { clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import { untraced } from '../common/tracing.ts';
 import { type ApiCaller, type V1Request, fillPath } from '../transport/api-caller.ts';
 import { routes } from '../common/api-schemas.ts';
@@ -11,8 +11,15 @@ import type { RetryingCaller } from '../transport/retrying-caller.ts';
 import type { Transport } from '../transport/transport.ts';
 import { untilAborted } from './wait-target.ts';
 
-/** A node sends a comment every two seconds, so a stream that is silent for this long is broken. */
-const SILENCE_MS_MAX = 6000;
+/** A stream is broken if it misses this many keep-alives. */
+const MISSED_MAX = 3;
+
+/** The interval between the keep-alives of an earlier release, which does not announce it. */
+const KEEP_ALIVE_MS = 2000;
+
+/** Time limit for opening a stream. It grows up to the maximum while attempts time out, because the node may be slow. */
+const OPEN_MS = 1500;
+const OPEN_MS_MAX = 6000;
 
 export type StreamName = 'watchJob' | 'watchFlow' | 'waitForMany';
 
@@ -52,12 +59,14 @@ export class EventStreams {
     for (let tries = 1; ; tries++) {
       const request = describe();
       const { name } = request;
+      const limit = { ms: OPEN_MS };
       const stream = await this.#api.pending.runUncounted(untilAborted(signal), (scope) =>
         this.#caller.run(
-          { name, needsLeader: false, attempt: (url) => this.#open(url, request, scope) },
+          { name, needsLeader: false, attempt: (url) => this.#open(url, request, scope, limit) },
           scope,
         ),
       );
+      const openedMs = performance.now();
       signal.addEventListener('abort', stream.close);
       try {
         signal.throwIfAborted();
@@ -70,6 +79,7 @@ export class EventStreams {
       } catch (cause) {
         const error = toStreamError(cause, stream.url);
         if (!error.retryable || signal.aborted) throw error;
+        if (performance.now() - openedMs > OPEN_MS) tries = 1;
         await this.#caller.backOff({ call: name, tries, error }, signal);
       } finally {
         signal.removeEventListener('abort', stream.close);
@@ -82,6 +92,7 @@ export class EventStreams {
     url: string,
     { name, params = {}, text }: V1Request<StreamName>,
     scope: CallScope,
+    limit: { ms: number },
   ): Promise<AttemptResult<OpenStream>> {
     const controller = new AbortController();
     const close = (): void => controller.abort();
@@ -95,7 +106,10 @@ export class EventStreams {
       body: text,
       signal: controller.signal,
     };
-    const timer = setTimeout(close, SILENCE_MS_MAX);
+    const timer = setTimeout(() => {
+      limit.ms = Math.min(limit.ms * 1.25, OPEN_MS_MAX);
+      close();
+    }, limit.ms);
     const forget = scope.onEnd(close);
     try {
       const { status, headers, body } = await untraced(() =>
@@ -117,9 +131,17 @@ export class EventStreams {
 /** Yields the data of each event. Throws if the stream ends without a `done` event. */
 async function* parseEvents({ url, body, close }: OpenStream): AsyncGenerator<string> {
   const events: { readonly event?: string | undefined; readonly data: string }[] = [];
-  const parser = createParser({ onEvent: (event) => void events.push(event) });
+  let keepAliveMs = KEEP_ALIVE_MS;
+  const parser = createParser({
+    onEvent: (event) => void events.push(event),
+    onComment: (text) =>
+      (keepAliveMs = Number(/^keep-alive (\d+)$/.exec(text)?.[1] ?? keepAliveMs)),
+  });
   const decoder = new TextDecoder();
-  let timer = setTimeout(close, SILENCE_MS_MAX);
+  // If the application has blocked the event loop, data may be waiting in the socket.
+  const closeSoon = (): void => void (timer = setTimeout(close, 10));
+  // A node writes its first bytes together with the headers.
+  let timer = setTimeout(closeSoon, KEEP_ALIVE_MS);
   try {
     for await (const chunk of body) {
       // The time that the application spends on an event is not silence.
@@ -130,7 +152,7 @@ async function* parseEvents({ url, body, close }: OpenStream): AsyncGenerator<st
         if (event === 'end') throw toProblemError(JSON.parse(data) as { status: number }, url);
         if (event === 'change' || event === 'outcome') yield data;
       }
-      timer = setTimeout(close, SILENCE_MS_MAX);
+      timer = setTimeout(closeSoon, MISSED_MAX * keepAliveMs);
     }
   } finally {
     clearTimeout(timer);

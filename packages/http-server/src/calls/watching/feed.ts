@@ -8,7 +8,14 @@ import { REPLACED } from '../shared/reads.ts';
 import { admitWaiter } from './long-polls.ts';
 
 /** How often a stream sends a keep-alive, checks that its node still has a leader, and retries its large events. */
-const CHECK_MS = 2000;
+const CHECK_MS = 500;
+
+/** A stream that opens while this many requests are waiting uses the longer interval, to bound the node's CPU time. */
+const BUSY_REQUESTS_MIN = 1000;
+const BUSY_CHECK_MS = 2000;
+
+/** How long a stream waits for an election. */
+const LEADERLESS_MS_MAX = 1000;
 
 /** After this long, a stream lets the other waiting requests go first. */
 const TURN_MS = 1;
@@ -33,7 +40,7 @@ export class Feed implements Wait {
   /** The sources whose events did not fit into the node's send budget. */
   readonly #blocked = new Set<Source>();
   readonly #check: NodeJS.Timeout;
-  #hadLeader = true;
+  #leaderlessMs = 0;
   #isOver = false;
 
   /** Starts the response. Returns `undefined` if the request has been rejected or its client is gone. */
@@ -52,7 +59,9 @@ export class Feed implements Wait {
   private constructor(call: Call) {
     this.#call = call;
     this.#events = new EventStream(call.response, call.node);
-    this.#check = setInterval(() => this.#runChecks(), CHECK_MS);
+    const checkMs = call.node.outcomeWaits.count < BUSY_REQUESTS_MIN ? CHECK_MS : BUSY_CHECK_MS;
+    this.#events.write(`:keep-alive ${checkMs}\n\n`);
+    this.#check = setInterval(() => this.#runChecks(checkMs), checkMs);
     call.onDone(() => this.#release());
   }
 
@@ -99,12 +108,12 @@ export class Feed implements Wait {
     if (this.#due.size > 0) this.#call.node.outcomeWaits.schedule(this);
   };
 
-  #runChecks(): void {
+  #runChecks(checkMs: number): void {
     const { group, sendBudget } = this.#call.node;
     const hasLeader = group.status().leader !== undefined;
-    if (hasLeader || this.#hadLeader) this.#events.keepAlive();
+    if (hasLeader || this.#leaderlessMs < LEADERLESS_MS_MAX) this.#events.keepAlive();
     else this.end(CUT_OFF);
-    this.#hadLeader = hasLeader;
+    this.#leaderlessMs = hasLeader ? 0 : this.#leaderlessMs + checkMs;
     if (sendBudget.admitsLargeReads) for (const source of this.#blocked) this.request(source);
   }
 
