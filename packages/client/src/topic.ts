@@ -245,7 +245,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
 
   /**
    * Yields the state, progress and steps of a job now and after each change, until the job is completed, dead or removed.
-   * The iteration continues after a failover. There is no time limit unless you set `timeoutMs`.
+   * The iteration continues after any outage. There is no time limit unless you set `timeoutMs`.
    */
   async *watch(
     ref: JobRef,
@@ -253,11 +253,16 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   ): AsyncGenerator<JobStatus<Result>, void, undefined> {
     checkOptions('watch()', options, OPTIONS.read);
     const params = { topic: this.name, id: encodeRef(ref) };
-    for await (const status of this.#parts.waits.watch<JobStatus<Result>>(
+    let last: JobStatus<Result> | undefined;
+    for await (const event of this.#parts.waits.watch<JobStatus<Result>>(
       'watchJob',
       params,
       options,
     )) {
+      const status: JobStatus<Result> = event.partial
+        ? { ...last, ...event, failures: last?.failures ?? 0 }
+        : event;
+      last = status;
       const schema = status.result === undefined ? undefined : this.#resultSchema;
       yield schema === undefined
         ? status

@@ -109,6 +109,37 @@ describe('watching a job', () => {
     using stream = await t.watch(JOB);
     await end(t);
     expect(await lastOf(stream)).toMatchObject({ id: '1-1', ...status });
+
+    // After a failover, the watch continues on a node that had no watcher when the job ended.
+    await using other = await JobCalls.start({ retention: null, ...settings });
+    await other.publish();
+    await end(other);
+    using late = await other.watch(JOB);
+    expect(await lastOf(late)).toMatchObject({ id: '1-1', ...status });
+  });
+
+  it('finds an ack that arrived in a snapshot, but not through another topic', async () => {
+    await using t = await JobCalls.start({ retention: null });
+    await using ahead = await JobCalls.start({ retention: null });
+    for (const each of [t, ahead]) await each.publish();
+    await ahead.complete(undefined);
+    await ahead.advance(3_600_000);
+    await t.node.group.machine.flush();
+    using stream = await t.watch(JOB);
+    const finishInstall = await t.node.group.install(ahead.node.group);
+    await finishInstall();
+    expect(await lastOf(stream)).toMatchObject({ state: 'completed', partial: true });
+    for (const path of ['mails/messages/1-1', 'orders/messages/1-2'])
+      expect(await t.node.call('GET', `/v1/topics/${path}/watch`)).toMatchObject({ status: 404 });
+  });
+
+  it('reports a dead letter that has been discarded', async () => {
+    await using t = await JobCalls.start();
+    await t.publish();
+    await t.fail();
+    await t.ok('DELETE', JOB);
+    using stream = await t.watch(JOB);
+    expect(await lastOf(stream)).toMatchObject({ state: 'dead', partial: true });
   });
 
   it('keeps a result with line breaks in one event', async () => {

@@ -36,6 +36,8 @@ export interface JobStatusBody {
   readonly steps: readonly JobStepBody[];
   /** Set if the steps exceed 1 MiB. Their reasons are then shortened, and the last steps may be missing. */
   readonly truncated?: boolean;
+  /** Set if the job is gone and the node knows only how it ended, not its failures, progress, steps or result. */
+  readonly partial?: boolean;
 }
 
 /** The data of an `outcome` event. `index` is the position of the wait in the request. */
@@ -57,7 +59,7 @@ const waitSchema = strictObject({
 });
 
 const ENDING =
-  'A stream that ends early sends an `end` event whose data is an error object. If that error is `retryable`, or the connection breaks, send the request again to any node. A comment arrives every two seconds, so a longer silence indicates a broken connection.';
+  'A stream that ends early sends an `end` event whose data is an error object. If that error is `retryable`, or the connection breaks, send the request again to any node. A comment arrives at least every two seconds, so a longer silence indicates a broken connection. The first comment gives the interval in milliseconds, as in `:keep-alive 500`.';
 
 const WATCHING = `The first event has the current state, and changes that follow each other closely are combined. A \`done\` event follows the last change. Close an \`EventSource\` when it arrives.\n\nIf the steps exceed 1 MiB, the event has \`truncated: true\`. The steps then have shortened reasons and no progress, and any that still do not fit are left out.\n\n${ENDING}`;
 
@@ -77,7 +79,7 @@ export const watchingEndpoints = {
     title: 'Watch a job',
     summary:
       'Streams the state, progress and steps of a job as server-sent events, until the job finishes.',
-    notes: `Each \`change\` event has the job's \`id\`, \`topic\`, \`state\`, \`failures\`, \`progress\` and [\`steps\`](#list-the-steps-of-a-job). The last one has the state \`completed\` with the \`result\`, or the state \`dead\` or \`removed\` with a \`reason\`. ${WATCHING}`,
+    notes: `Each \`change\` event has the job's \`id\`, \`topic\`, \`state\`, \`failures\`, \`progress\` and [\`steps\`](#list-the-steps-of-a-job). The last one has the state \`completed\` with the \`result\`, or the state \`dead\` or \`removed\` with a \`reason\`. If the job is already gone and the node knows only how it ended, the event has \`partial: true\` and reports no failures, progress, steps or result. ${WATCHING}`,
     body: undefined,
     errors: ['unknown-topic', 'unknown-message', 'not-committed-in-time'],
   },

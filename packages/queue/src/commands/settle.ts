@@ -219,7 +219,7 @@ function ackRun(
     recordCompletion(state, topic, lease, ackOf(state, topic, lease, item));
   }
   if (count === 0) return 0;
-  if (topic.jobs === undefined && isWatched(state, topic)) {
+  if (topic.jobs === undefined && (item.result !== undefined || isWatched(state, topic))) {
     for (let at = 0; at < count; at += 1)
       noteEnd(state, topic, run.lease(first + at), { result: item.result });
   }

@@ -35,21 +35,25 @@ export function noteEnd(
   how: Partial<Ack> | Removal,
 ): void {
   const end = typeof how === 'string' ? how : 'completed';
+  const ack = typeof how === 'string' ? {} : how;
   state.outcomes?.message(topic.number, sequence);
+  if (end !== 'completed' || topic.settings.retention === undefined)
+    state.recentOutcomes.addEnding(topic.number, sequence, end);
   // A job that was moved can be awaited through a topic with retention. A durable job is likely to be watched.
   const isWanted =
     topic.settings.retention === undefined
-      ? isWatched(state, topic, sequence) ||
+      ? ack.result !== undefined ||
+        isWatched(state, topic, sequence) ||
         state.jobIndex.isLinked(topic, sequence) ||
         state.attempts.find(topic, sequence)?.ownFlow !== undefined
       : end !== 'completed';
   if (!isWanted) return;
-  const ack = typeof how === 'string' ? {} : how;
   keep(state, topic, { sequence, history, head: topic.live.get(sequence).head(), ack }, end);
 }
 
 /** Keeps the outcome of a dead letter that is about to be discarded, if a request has yet to read it. */
 export function keepDeadLetter(state: QueueState, topic: Topic, sequence: number): void {
+  state.recentOutcomes.addEnding(topic.number, sequence, 'dead');
   const letter = isWatched(state, topic, sequence) ? topic.dead.find(sequence) : undefined;
   if (letter === undefined) return;
   const { message, history, death } = letter;

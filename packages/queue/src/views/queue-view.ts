@@ -356,11 +356,16 @@ export interface PeekedMessage {
   readonly cursor?: number;
 }
 
+/** How a message left its topic. `dead` means that it was discarded as a dead letter. */
+export type Ending = 'completed' | 'dead' | Removal;
+
 export interface JobsView {
   /** Returns a job by the ID that it was published with, or by the ID of its current message. */
   find(id: JobId): FoundJob | undefined;
   /** Returns a job that was removed within the last minute, without its body, if this node remembers it. */
   recent(id: JobId): FoundJob | undefined;
+  /** Returns how a message ended that is no longer stored, if this node knows. This outlasts `recent`. */
+  ending(id: JobId): Ending | undefined;
   /** Returns the ID of the newest job that was published to a topic with a dedup ID. The job may be gone. */
   idOf(topic: string, dedupId: string): JobId | undefined;
 }

@@ -18,7 +18,14 @@ import { readableMessage } from '../../released-clients.ts';
 import { ErrorReply } from '../../reply.ts';
 import { targetsOfFlow } from '../flows/flow-lookup.ts';
 import { describeJobStep } from '../flows/job-steps.ts';
-import { currentIdOf, idText, lookUpJob, originalIdOf } from '../messages/job-lookup.ts';
+import {
+  currentIdOf,
+  idText,
+  lookUpJob,
+  originalIdOf,
+  parseDedupId,
+  parseMessageId,
+} from '../messages/job-lookup.ts';
 import type { Reader, Reading, Watchable } from './long-polls.ts';
 import { encodeBoundedSteps } from './status-text.ts';
 
@@ -144,11 +151,43 @@ const noRetention = (topic: string): ErrorReply =>
   );
 
 /** Finds the job in the request's path, without reading its steps. */
-export function watchableJob(call: Call, topic: string): Watchable | ErrorReply {
-  const follow = jobFollower(call, topic, call.params.id ?? '', true);
+export function watchableJob(call: Call, topic: string): Watchable {
+  const { id: reference = '' } = call.params;
+  const follow = jobFollower(call, topic, reference, true);
   const found = follow();
-  if (found instanceof ErrorReply) return found;
-  return { key: `job ${idText(originalIdOf(found))} ${topic}`, read: statusReader(call, follow) };
+  let id = found instanceof ErrorReply ? parseMessageId(reference) : originalIdOf(found);
+  const dedupId = parseDedupId(reference);
+  if (dedupId !== undefined) id ??= call.node.queue.jobs.idOf(topic, dedupId);
+  const readEnding = (error: ErrorReply): Reading | ErrorReply =>
+    (error.code === 'unknown-message' && id && describeEnding(call, topic, id)) || error;
+  // A request for a job that cannot be read must not join the watchers of that job.
+  if (found instanceof ErrorReply) return { key: 'gone', read: () => readEnding(found) };
+  const readStatus = statusReader(call, follow);
+  return {
+    key: `job ${idText(originalIdOf(found))} ${topic}`,
+    read() {
+      const reading = readStatus();
+      return reading instanceof ErrorReply ? readEnding(reading) : reading;
+    },
+  };
+}
+
+/** Describes a job that ended while no request watched it on this node, for example during a failover. */
+function describeEnding({ node: { queue } }: Call, topic: string, id: JobId): Reading | undefined {
+  const ending = queue.topic(topic)?.number === id.topicNumber ? queue.jobs.ending(id) : undefined;
+  if (ending === undefined) return undefined;
+  const status: JobStatusBody = {
+    id: idText(id),
+    topic,
+    ...(ending === 'completed' || ending === 'dead'
+      ? { state: ending }
+      : { state: 'removed', reason: `The job ${REMOVALS[ending]}.` }),
+    ...(ending === 'dead' && { reason: 'The job became a dead letter, which has been discarded.' }),
+    failures: 0,
+    steps: [],
+    partial: true,
+  };
+  return { isFinished: true, targets: [], toJson: () => JSON.stringify(status) };
 }
 
 /** Creates a reader that returns a job as a `JobStatusBody`. */

@@ -16,11 +16,8 @@ export const watchingCalls = {
   waitForMany,
 } satisfies Partial<Handlers>;
 
-function watch(call: Call, input: ReadInput, find: () => Watchable | ErrorReply): MaybeReply {
-  const start = (): void => {
-    const found = find();
-    call.respond(found instanceof ErrorReply ? found : streamChanges(call, found));
-  };
+function watch(call: Call, input: ReadInput, find: () => Watchable): MaybeReply {
+  const start = (): void => call.respond(streamChanges(call, find()));
   return whenFresh(call, input, () => readState(call, performance.now() + input.waitMs, start));
 }
 

@@ -4,7 +4,13 @@ import { ByteReader } from '../../bytes/byte-reader.ts';
 import type { JobId } from '../../message/job-fields.ts';
 import { jobFieldsIn } from '../../message/message-encoding.ts';
 import type { Removal } from '../../views/job-view.ts';
-import type { DeathReason, FoundJob, JobsView, PeekedMessage } from '../../views/queue-view.ts';
+import type {
+  DeathReason,
+  Ending,
+  FoundJob,
+  JobsView,
+  PeekedMessage,
+} from '../../views/queue-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { describeCompleted, peekMessage } from '../topics/peeking.ts';
 import type { Topic } from '../topics/topic.ts';
@@ -18,6 +24,7 @@ const CANDIDATES_MAX = 16;
 export const jobsViewOf = (state: QueueState, read: Read): JobsView => ({
   find: (id) => read(() => findJob(state, id)),
   recent: (id) => findRecent(state, Term.id(id)),
+  ending: (id) => read(() => findEnding(state, id)),
   idOf: (topic, dedupId) => read(() => findByDedupId(state, topic, dedupId)),
 });
 
@@ -83,6 +90,14 @@ export function findRerunWith(
   return original?.dedupId === dedupId && original.topicNumber === topic.number
     ? original.sequence
     : undefined;
+}
+
+function findEnding(state: QueueState, id: JobId): Ending | undefined {
+  const topic = topicByNumber(state, id.topicNumber);
+  // With retention, a completion without its result would mislead the caller.
+  const isAcked = (): boolean | undefined =>
+    topic?.settings.retention === undefined && topic?.settlements.hasAck(id.sequence);
+  return state.recentOutcomes.ending(id) ?? (isAcked() ? 'completed' : undefined);
 }
 
 const DEATH_REASONS: Partial<Record<Removal, DeathReason>> = {

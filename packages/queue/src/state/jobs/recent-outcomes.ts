@@ -1,6 +1,7 @@
+import type { JobId } from '../../message/job-fields.ts';
 import type { Message } from '../../message/message.ts';
 import type { FlowSnapshot, Removal } from '../../views/job-view.ts';
-import type { Death } from '../../views/queue-view.ts';
+import type { Death, Ending } from '../../views/queue-view.ts';
 import { Term, dedupTermsOf, identityOf } from './job-index.ts';
 
 /** How long an outcome is kept. This covers the time between a publish and its wait, even during a failover. */
@@ -9,6 +10,8 @@ export const OUTCOME_MS = 60_000;
 const GENERATION_BYTES = 16_777_216;
 /** The estimated memory of an outcome or a flow step, without its text. */
 const OVERHEAD_BYTES = 256;
+/** The endings take 24 bytes each, and a lookup scans them. */
+const ENDINGS_MAX = 100_000;
 
 /** A job that is no longer stored. */
 export interface RemovedJob {
@@ -34,6 +37,26 @@ export class RecentOutcomes {
   #older = new Map<string, Kept>();
   #bytes = 0;
   #since = 0;
+  /** A ring buffer in columns, so that a purge allocates no object per message. */
+  readonly #topicNumbers: number[] = [];
+  readonly #sequences: number[] = [];
+  readonly #endings: Ending[] = [];
+  #next = 0;
+
+  /** Remembers only how a message ended, which is cheap enough for messages that no request may ever ask for. */
+  addEnding(topicNumber: number, sequence: number, ending: Ending): void {
+    this.#topicNumbers[this.#next] = topicNumber;
+    this.#sequences[this.#next] = sequence;
+    this.#endings[this.#next] = ending;
+    this.#next = (this.#next + 1) % ENDINGS_MAX;
+  }
+
+  ending({ topicNumber, sequence }: JobId): Ending | undefined {
+    let at = this.#sequences.indexOf(sequence);
+    while (at !== -1 && this.#topicNumbers[at] !== topicNumber)
+      at = this.#sequences.indexOf(sequence, at + 1);
+    return this.#endings[at];
+  }
 
   addJob(
     at: number,

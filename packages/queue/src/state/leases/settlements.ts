@@ -119,6 +119,19 @@ export class Settlements implements Flushable {
     };
   }
 
+  /** Returns whether the history has an ack for any delivery of a message. */
+  hasAck(sequence: number): boolean {
+    const oldest = Math.floor(this.#oldest / PAGE_ENTRIES);
+    for (let page = Math.ceil(this.#count / PAGE_ENTRIES) - 1; page >= oldest; page -= 1) {
+      const bytes = this.#pageWithAny(page, [sequence]);
+      if (bytes === undefined) continue;
+      for (let at = 0; at < SETTLEMENTS_PAGE_BYTES; at += ENTRY_BYTES) {
+        if (sequenceAt(bytes, at) === sequence && bytes[at + 12] === SettledAs.ack) return true;
+      }
+    }
+    return false;
+  }
+
   /** Writes the last page to its row if the page has changed. */
   beginFlush(): void {
     if (!this.#isDirty || this.#page === undefined) return;
