@@ -46,6 +46,23 @@ describe('on a cluster of an earlier release', () => {
     expect(error.message).toContain(feature);
   });
 
+  it('waits take turns polling if the node has neither batches nor streams', async () => {
+    let hasRefusedStream = false;
+    await using node = await V1Node.startAlone(({ call }, response) => {
+      hasRefusedStream ||= call.includes('/waits');
+      const id = /messages\/(.*)\?/.exec(call)?.[1];
+      if (id === undefined) problem(response, 'unknown-path');
+      else
+        json(response, 200, {
+          ...READY,
+          ...(hasRefusedStream && { state: 'completed', result: id }),
+        });
+    });
+    await using client = connect(node.url);
+    const ids = Array.from({ length: 200 }, (_, at) => `1-${at + 1}`);
+    expect(await Promise.all(ids.map((id) => client.topic('t').waitFor(id)))).toEqual(ids);
+  });
+
   it('a request without job features keeps its own error', async () => {
     await using node = await startEarlierNode();
     await using client = connect(node.url);

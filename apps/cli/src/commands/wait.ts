@@ -34,7 +34,26 @@ ${ID_HELP}
 Examples:
   $ rrmq wait invoices 7-1041
   $ rrmq wait invoices "$(rrmq publish invoices --print-ids -f order.json)"`)
-    .runConnected(waitForResult);
+    .runConnected(async (session, topic: string, id: string, options: WaitOptions) => {
+      if (options.waitTimeout === undefined)
+        await requireContact(
+          session.client.topics.get(topic, session.call),
+          `message ${id}`,
+          `rrmq wait ${topicArgument(topic)} ${idArgument(id)}`,
+        );
+      await waitForResult(session, topic, id, options);
+    });
+}
+
+/** Fails if a first request cannot reach the cluster. With a wrong URL, a wait without a limit would never end. */
+export async function requireContact(
+  request: Promise<unknown>,
+  what: string,
+  resume: string,
+): Promise<void> {
+  await request.catch((error: unknown) => {
+    if (error instanceof RrmqError && error.retryable) throw unfinished(error, what, resume);
+  });
 }
 
 /** Waits for a message and prints its result. */

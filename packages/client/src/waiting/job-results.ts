@@ -92,10 +92,19 @@ export class JobResults<Result> {
       return await this.#waits.run(options, async (scope) => {
         const seenMs = retainingTopics.get(this.#api)?.get(this.#topic) ?? -Infinity;
         const isStale = performance.now() - seenMs > RETENTION_TRUST_MS;
-        const publish = prepare(isStale || this.#check !== undefined);
-        if (isStale)
+        let needsCheck = isStale || this.#check !== undefined;
+        const publish = prepare(needsCheck);
+        while (needsCheck) {
           this.#check ??= this.#checkRetention().finally(() => (this.#check = undefined));
-        if (this.#check !== undefined) await scope.race(this.#check);
+          try {
+            await scope.race(this.#check);
+            needsCheck = false;
+          } catch (error) {
+            // The shared check has the client's timeout, but the publish may have a longer one.
+            const hasTime = options.timeoutMs !== undefined && scope.end === undefined;
+            if (!(hasTime && error instanceof RrmqError && error.retryable)) throw error;
+          }
+        }
         ({ id } = await publish(scope.signal));
         return this.#resultOf(id, scope);
       });

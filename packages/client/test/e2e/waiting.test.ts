@@ -185,6 +185,40 @@ describe('in a cluster', () => {
     expect(await shared).toEqual(bodies.map((body) => body * 10));
   });
 
+  it('waits and watches outlast an outage that fails other calls', async () => {
+    await using cluster = await TestCluster.start(1);
+    await using admin = connect(cluster.urls);
+    await Promise.all([admin.topics.create('jobs', SETTINGS), admin.topics.create('plain')]);
+    const [job, plain] = [
+      await admin.topic('jobs').publish(1),
+      await admin.topic('plain').publish(1),
+    ];
+    const flow = await admin.flows.publish([{ name: 'a', topic: 'jobs', body: 1 }]);
+    const retried: string[] = [];
+    await using client = connect(cluster.urls, {
+      timeoutMs: 300,
+      onRetry: ({ call }) => retried.push(call),
+    });
+    const watches = [client.topic('plain').watch(plain.id), client.flows.watch(flow.id)];
+    for (const watch of watches) await watch.next();
+    cluster.node(0).signal('SIGSTOP');
+    const outcomes = Promise.all([
+      client.topic('jobs').waitFor(job.id),
+      client.topic('jobs').publishAndWait(2, { timeoutMs: 600_000 }),
+      client.flows.wait(flow.id).then(({ state }) => state),
+      ...watches.map(async (watch) => {
+        let last;
+        for await (const { state } of watch) last = state;
+        return last;
+      }),
+    ]);
+    await until('a retry of the stream', async () => retried.includes('waitForMany') || undefined);
+    expect(await errorOf(client.topics.get('jobs'))).toMatchObject({ retryable: true });
+    cluster.node(0).signal('SIGCONT');
+    for (const name of ['jobs', 'plain']) admin.topic(name).consume(({ body }) => body);
+    expect(await outcomes).toEqual([1, 2, 'completed', 'completed', 'completed']);
+  });
+
   it('a held cluster version fails only the calls that need jobs', async () => {
     await using cluster = await TestCluster.start(1, ['--hold-version', '7']);
     await using client = connect(cluster.urls);

@@ -17,10 +17,11 @@ from ._messages import (
     to_array,
     to_ms,
 )
-from ._transport import Transport, topic_path
+from ._transport import POLL_SECONDS, Transport, topic_path
 
-# Short polls let more waits than `WAITS_MAX` take turns.
-POLL_SECONDS = 5
+# A request's timeouts double with each retry, so a wait starts over often to notice the end of an outage.
+ROUND_SECONDS = 3
+RETRY_SECONDS = 0.1
 
 _DEATHS = {
     "failures": "The message reached its maximum number of failures.",
@@ -91,9 +92,20 @@ class BaseTopic(Generic[Body, Result]):
         raise failure
 
     async def _poll(self, id: str) -> object:
-        path = f"{topic_path(self.name, 'messages', id)}?waitMs={to_ms(POLL_SECONDS)}"
+        pinned = id
         while True:
-            message = await self._transport.get(path, POLL_SECONDS)
+            path = f"{topic_path(self.name, 'messages', pinned)}?waitMs={to_ms(POLL_SECONDS)}"
+            try:
+                response = await self._transport.request(path, wait=POLL_SECONDS, timeout=ROUND_SECONDS)
+            except RrmqError as error:
+                # Only the caller's timeout ends a wait during an outage.
+                if not error.retryable:
+                    raise
+                await asyncio.sleep(RETRY_SECONDS)
+                continue
+            message = response.json()
+            if pinned.startswith("dedup:"):  # A later poll must not find a newer job.
+                pinned = message.get("originalId", message["id"])
             if message["state"] == "completed":
                 return message.get("result")
             if message["state"] == "dead":

@@ -19,7 +19,13 @@ import { type FileFormat, readMessageFile } from '../publish/message-file.ts';
 import { collectAttributes } from '../publish/one-message.ts';
 import { type DestroyOptions, confirm } from '../purge.ts';
 import { parseKey } from '../topic-limits.ts';
-import { type WaitOptions, addWaitTimeout, printResult, unfinished } from '../wait.ts';
+import {
+  type WaitOptions,
+  addWaitTimeout,
+  printResult,
+  requireContact,
+  unfinished,
+} from '../wait.ts';
 import { flowColumns, rootFailureOf, showFlow, showStep } from './views.ts';
 import { reportChange, withCascade } from '../cascades.ts';
 
@@ -49,7 +55,15 @@ The command exits with code 1 if the flow has failed or was cancelled.
 
 Examples:
   $ rrmq flow wait flow-12 --wait-timeout 10m`)
-    .runConnected(waitForFlow);
+    .runConnected(async (session, ref: string, options: WaitOptions) => {
+      if (options.waitTimeout === undefined)
+        await requireContact(
+          session.client.flows.get(ref, session.call),
+          ref,
+          `rrmq flow wait ${idArgument(ref)}`,
+        );
+      await waitForFlow(session, ref, options);
+    });
   flow
     .command('cancel <flow>')
     .description('Delete the unfinished steps and dead letters of a flow')
