@@ -19,7 +19,7 @@ const TIMEOUT_MS = 2 * POLL_MS_MAX;
 const SLOTS = Math.min(LONG_POLLS_MAX, 32);
 
 /** Each poll reads all of its jobs again, so a job gets only a few polls while more than this many calls are polling. */
-const CROWD = 32;
+const CROWD = 64;
 const CROWDED_POLLS_MAX = 3;
 
 /** These errors concern one topic, so they must not turn off batching for the others. */
