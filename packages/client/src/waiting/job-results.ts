@@ -39,7 +39,8 @@ function reasonOfDeath({ death, history }: StoredMessage): string {
   const cause = death?.reason ?? 'failures';
   // If the message expired or was evicted, its last failure is not the cause.
   const last = cause === 'failures' || cause === 'rejected' ? history.at(-1) : undefined;
-  if (last?.kind === 'lease-expired') return 'The lease of the last attempt expired.';
+  if (last?.kind === 'lease-expired')
+    return last.reason || 'The lease of the last attempt expired.';
   return last === undefined || last.reason === '' ? DEATHS[cause] : last.reason;
 }
 

@@ -35,7 +35,7 @@ def _describe_death(message: Json) -> str:
     cause = message.get("death", {}).get("reason", "failures")
     last = message["history"][-1] if message["history"] and cause in ("failures", "rejected") else {}
     if last.get("kind") == "lease-expired":
-        return "The lease of the last attempt expired."
+        return str(last.get("reason") or "The lease of the last attempt expired.")
     return str(last.get("reason") or _DEATHS.get(cause, cause))
 
 

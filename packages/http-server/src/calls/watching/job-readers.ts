@@ -226,6 +226,7 @@ function reasonOf({ removal, peeked: { death, history } }: FoundJob): string {
   if (removal !== undefined) return `The job ${REMOVALS[removal]}.`;
   const isExplained = death?.reason === 'failures' || death?.reason === 'rejected';
   const last = isExplained ? history.at(-1) : undefined;
-  if (last?.kind === 'lease-expired') return 'The lease of the last attempt expired.';
+  if (last?.kind === 'lease-expired')
+    return last.reason || 'The lease of the last attempt expired.';
   return last?.reason || `The job became a dead letter (${death?.reason}).`;
 }
