@@ -1,5 +1,8 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { RealNodes } from './support/real-nodes.ts';
+import { rrmq } from './support/shell.ts';
 
 const BIG = '12345678901234567890';
 const env = { NO_COLOR: '1', PATH: process.env['PATH'] ?? '' };
@@ -116,3 +119,16 @@ describe('a flow', () => {
     expect([code, err]).toEqual([3, expect.stringContaining('rrmq flow ls')]);
   });
 });
+
+it.each(['wait jobs 1-1', 'flow wait flow-1'])(
+  '%s exits if the cluster is unreachable from the start',
+  async (command) => {
+    const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const ran = await rrmq([...command.split(' '), '--timeout', '200ms'], { url }).finally(() =>
+      server.close(),
+    );
+    expect(ran.code).toBe(5);
+  },
+);
