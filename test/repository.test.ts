@@ -185,7 +185,10 @@ describe('package layers', () => {
       return importsOf(file)
         .filter((specifier) => specifier.startsWith('.'))
         .filter((specifier) => !posix.join(dirname(file), specifier).startsWith(`${folder}/`))
-        .filter((specifier) => !(file.includes('/test/e2e/') && specifier.includes('/apps/node/')))
+        .filter(
+          (specifier) =>
+            !(file.includes('/test/e2e/') && /\/apps\/(?:node|bench)\//.test(specifier)),
+        )
         .map((specifier) => `${file}: ${specifier}`);
     });
     expect(wrong).toEqual([]);
