@@ -25,7 +25,7 @@ async function deliver(url: string, body: string): Promise<Job> {
   const message = await client.topic('new').publish(body);
   const flow = await v1(url, 'POST', 'flows', { messages: [{ name: 'only', topic: 'new', body }] });
   // A held version has no flows.
-  if (flow.body['code'] !== 'member-outdated') expect(flow).toMatchObject({ status: 201 });
+  assert(flow.status === 200 || flow.body['code'] === 'member-outdated');
   await client.topics.delete('new');
   return { ...delivery, ids: [delivery.id, message.id, flow.body['id']] };
 }

@@ -169,7 +169,7 @@ const REPEAT_AND_CHARGE_LOGS: Record<string, (script: Script) => void> = {
 };
 
 /** Logs for the rules of version 13 that the random logs rarely reach. */
-const DUPLICATE_AND_RETRY_LOGS: Record<string, (script: Script) => void> = {
+const RARE_RULE_LOGS: Record<string, (script: Script) => void> = {
   'a duplicate child in a full topic'(script) {
     script.create('u', { limits: { maxMessages: 1, overflow: 'drop-oldest' } });
     script.publishTo('u', { text: 'old', dedupId: 'd' });
@@ -192,6 +192,33 @@ const DUPLICATE_AND_RETRY_LOGS: Record<string, (script: Script) => void> = {
     script.ack('newer');
     script.publish({ text: 'duplicate', dedupId: 'd' });
     script.reject('older', { reason: 'x'.repeat(4096) });
+  },
+  'a schedule after a corrected clock'(script) {
+    const [nextAt, timing] = [script.at + 1000, { everyMs: 1000 }];
+    const message = { contentType: '', body: 'tick' };
+    script.run({
+      kind: 'put-schedule',
+      name: 's',
+      topic: 't',
+      timing,
+      catchUp: true,
+      message,
+      nextAt: 2 * nextAt,
+    });
+    const run = (version: number, dueAt: number) =>
+      script.run({
+        kind: 'advance-schedules',
+        due: [{ name: 's', version, dueAt, isMissed: false, nextAt: dueAt + 1000 }],
+      });
+    script.clocks({ steppedMs: 2 * nextAt });
+    run(1, 2 * nextAt);
+    script.clocks({ aheadMs: 2 * nextAt });
+    script.run({
+      kind: 'replan-schedules',
+      plans: [{ name: 's', version: 1, dueAt: 2 * nextAt + 1000, nextAt }],
+    });
+    script.pass(1000);
+    run(2, nextAt);
   },
   'a retry within a batch'(script) {
     script.publish(...many(3, { key: 'k' }));
@@ -226,6 +253,26 @@ async function pausedRestores(version: number): Promise<((recorder: Recorder) =>
   );
 }
 
+/** Returns a log in which the timeout of a signal passes during a paused restore. */
+async function heldTimeout(version: number): Promise<(recorder: Recorder) => void> {
+  const source = new MachineTarget(await openMachine());
+  const before = new Script(source);
+  before.run({ kind: 'raise-version', version });
+  before.create('t');
+  before.publish('job');
+  before.receive();
+  before.record('job', [{ kind: 'signal', name: 'approval', durationMs: 1000 }], { suspend: true });
+  await source.machine.flush();
+  const commands = restoreOf(await chunksOf(source.machine), true);
+  return (recorder) => {
+    const script = new Script(recorder);
+    for (const command of commands) script.run(command);
+    script.pass(5000).advance();
+    script.run({ kind: 'resume-restored', topics: ['t'], schedules: [] });
+    script.advance();
+  };
+}
+
 /** Records logs, with the outcomes that `release` computes for them. */
 export async function record(release: Release, version: number): Promise<Recording> {
   const logs: Recording['logs'][number][] = [];
@@ -241,7 +288,7 @@ export async function record(release: Release, version: number): Promise<Recordi
     ...LARGE_LOGS,
     ...(hasJobs && LARGE_JOB_LOGS),
     ...(version >= FEATURES.finalOutcomes && REPEAT_AND_CHARGE_LOGS),
-    ...(version >= FEATURES.batchRetries && DUPLICATE_AND_RETRY_LOGS),
+    ...(version >= FEATURES.batchRetries && RARE_RULE_LOGS),
   })) {
     await add(name, (recorder) => {
       const script = new Script(recorder);
@@ -283,6 +330,7 @@ export async function record(release: Release, version: number): Promise<Recordi
   }
   const restores = version < VERSION_10 ? [] : await pausedRestores(version);
   for (const [number, play] of restores.entries()) await add(`paused restore ${number}`, play);
+  if (version >= FEATURES.heldTimers) await add('a held timeout', await heldTimeout(version));
   const constants = Object.entries(release === current ? limits : release).filter(
     ([name]) => name in limits,
   );
