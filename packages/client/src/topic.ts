@@ -3,7 +3,6 @@ import {
   PAGE_LIMIT_DEFAULT,
   type PeekedBody,
   type V1ReplyOf,
-  headers,
   type Cascading,
   sumCascades,
 } from '@rrmq/contract';
@@ -48,7 +47,6 @@ import { Moves } from './admin/moves.ts';
 import { checkOptions } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';
 import type { CallOptions } from './common/options.ts';
-import { randomUUID } from './platform/runtime.ts';
 import type { PublishOptions } from './publishing/publishing.ts';
 import { TopicProducer } from './publishing/topic-producer.ts';
 import { validatingResults } from './consuming/result-validation.ts';
@@ -71,6 +69,7 @@ import {
   topicName,
 } from './common/topic-definition.ts';
 import { DIAGNOSES, type Diagnosis, type DryRunOptions, cancelQuery } from './admin/topics.ts';
+import { once, readPages } from './admin/requests.ts';
 
 /** The client internals shared by all topic handles. */
 export interface TopicParts extends Omit<ConsumerParts, 'topic'> {
@@ -236,8 +235,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     checkOptions('signal()', options, OPTIONS.write);
     const request = {
       name: 'sendSignal',
-      params: { topic: this.name, id: encodeRef(ref) },
-      headers: { [headers.idempotencyKey]: randomUUID() },
+      params: this.#locate(ref),
+      headers: once(),
       text: `{"name":${JSON.stringify(name ?? null)},"payload":${encodePayload(payload)}}`,
     } as const;
     return requestWith(this.#parts.api, DURABLE_STEPS, request, options);
@@ -252,7 +251,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     options: CallOptions = {},
   ): AsyncGenerator<JobStatus<Result>, void, undefined> {
     checkOptions('watch()', options, OPTIONS.read);
-    const params = { topic: this.name, id: encodeRef(ref) };
+    const params = this.#locate(ref);
     let last: JobStatus<Result> | undefined;
     for await (const event of this.#parts.waits.watch<JobStatus<Result>>(
       'watchJob',
@@ -274,7 +273,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   async steps(ref: JobRef, options: CallOptions = {}): Promise<JobStep[]> {
     checkOptions('steps()', options, OPTIONS.read);
     const { api } = this.#parts;
-    const params = { topic: this.name, id: encodeRef(ref) };
+    const params = this.#locate(ref);
     try {
       return (await api.pending.run(options, (scope) => fetchSteps(api, params, scope))).steps;
     } catch (error) {
@@ -355,20 +354,22 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     // Earlier releases would ignore these filters and list all messages.
     if (filter !== undefined) await requireFeature(this.#parts.api, FILTERS, options);
     const params = { topic: this.name };
-    let limit = PAGE_LIMIT_DEFAULT;
-    for (let cursor: string | null | undefined = after?.toString(); cursor !== null;) {
-      const query = { ...filter, state, search, in: options.in, cursor, limit };
-      const page: V1ReplyOf<'peekMessages'> = await requestWith(
-        this.#parts.api,
-        stateRequirement(state),
-        { name: 'peekMessages', params, query },
-        options,
-      );
+    const query = {
+      ...filter,
+      state,
+      search,
+      in: options.in,
+      cursor: after?.toString(),
+      limit: PAGE_LIMIT_DEFAULT,
+    };
+    const request = {
+      name: 'peekMessages',
+      params,
+      query,
+      laterLimit: MESSAGES_PER_CALL_MAX,
+    } as const;
+    for await (const page of readPages(this.#parts.api, stateRequirement(state), request, options))
       for (const message of page.messages) yield storedMessage<Input, Result>(message);
-      cursor = page.nextCursor;
-      // A caller that reads past the first page probably wants all messages, so use larger pages.
-      limit = MESSAGES_PER_CALL_MAX;
-    }
   }
 
   /**
@@ -377,10 +378,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    */
   async message(ref: JobRef, options: CallOptions = {}): Promise<StoredMessage<Input, Result>> {
     checkOptions('message()', options, OPTIONS.read);
-    const request = {
-      name: 'getMessage',
-      params: { topic: this.name, id: encodeRef(ref) },
-    } as const;
+    const request = { name: 'getMessage', params: this.#locate(ref) } as const;
     const body = await requestWith(this.#parts.api, undefined, request, options);
     return storedMessage<Input, Result>(body);
   }
@@ -388,7 +386,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   /** Says why a job has not started, and what would help. */
   async diagnose(ref: JobRef, options: CallOptions = {}): Promise<Diagnosis> {
     checkOptions('diagnose()', options, OPTIONS.read);
-    const params = { topic: this.name, id: encodeRef(ref) };
+    const params = this.#locate(ref);
     return requestWith(this.#parts.api, DIAGNOSES, { name: 'diagnoseMessage', params }, options);
   }
 
@@ -408,8 +406,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
       validBody(await this.#schema.validate(asReceived(body, fields.contentType, 'body').received));
     const request = {
       name: 'patchMessage',
-      params: { topic: this.name, id: encodeRef(ref) },
-      headers: { [headers.idempotencyKey]: randomUUID() },
+      params: this.#locate(ref),
+      headers: once(),
       body: {
         ...withoutUndefined({ ...fields, deliverAt: deliverAt && timeOf(deliverAt) }),
         ...content,
@@ -423,8 +421,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     checkOptions('replay()', options, OPTIONS.replay);
     const request = {
       name: 'replayMessage',
-      params: { topic: this.name, id: encodeRef(ref) },
-      headers: { [headers.idempotencyKey]: randomUUID() },
+      params: this.#locate(ref),
+      headers: once(),
       body: withoutUndefined({ to: topicName(options.to) }),
     } as const;
     return requestWith(this.#parts.api, ['jobs', 'replaying a message'], request, options);
@@ -442,12 +440,12 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
       await requireFeature(this.#parts.api, ['freeDedupId', 'the option freeDedupId'], options);
     const request = {
       name: 'cancelMessage',
-      params: { topic: this.name, id: encodeRef(ref) },
+      params: this.#locate(ref),
       query: {
         ...(await cancelQuery(this.#parts.api, options)),
         ...(frees && { freeDedupId: 'true' }),
       },
-      headers: { [headers.idempotencyKey]: randomUUID() },
+      headers: once(),
     } as const;
     return requestWith(this.#parts.api, undefined, request, options);
   }
@@ -472,5 +470,9 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     } as const;
     const result = await runBulk(this.#parts.api, { action: 'delete', state: 'all' }, selection);
     return { cancelled: result.changed, ...sumCascades([result]) };
+  }
+
+  #locate(ref: JobRef): { topic: string; id: string } {
+    return { topic: this.name, id: encodeRef(ref) };
   }
 }

@@ -3,20 +3,18 @@ import {
   type BulkStep,
   type BulkTotals,
   MESSAGES_PER_CALL_MAX,
-  headers,
   runBulkSteps,
 } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
-import { checkBody } from './checked-body.ts';
 import { DEDUP_REFS, outdatedError, requireFeature } from '../transport/feature-support.ts';
 import { invalidCall } from '../common/error.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
 import { type JobRef, encodeRef, isDedupRef } from '../common/job-ref.ts';
 import { delay } from '../platform/delay.ts';
-import { randomUUID } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
 import { type DryRunOptions, dryRunQuery } from './topics.ts';
+import { checkBody, once } from './requests.ts';
 
 /** `timeoutMs` applies to each step of the operation, and `signal` stops the operation after the current step. */
 export interface BulkOptions extends JobFilter, DryRunOptions {
@@ -107,7 +105,7 @@ export async function runBulk(
 function sendStep(api: ApiCaller, text: string, options: BulkOptions): Promise<BulkStep> {
   const request = {
     query: dryRunQuery(options),
-    headers: { [headers.idempotencyKey]: randomUUID() },
+    headers: once(),
     text,
   };
   // A step is never aborted, so that the caller learns exactly how many jobs were changed.

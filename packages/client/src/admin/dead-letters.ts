@@ -1,14 +1,13 @@
-import { type DeadReasons, type V1BodyOf, type V1ReplyOf, headers } from '@rrmq/contract';
+import { type DeadReasons, type V1BodyOf, type V1ReplyOf } from '@rrmq/contract';
 import { runBulk } from './bulk.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
-import { checkBody } from './checked-body.ts';
 import { requestWith } from '../transport/feature-support.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
-import { randomUUID } from '../platform/runtime.ts';
 import { type DryRunOptions, dryRunQuery } from './topics.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+import { checkBody, once } from './requests.ts';
 
 /** Selects which dead letters to republish (`ids` or `max`), the target topic (`to`) and the rate (`ratePerSecond`). */
 export interface RedriveOptions extends DryRunOptions, Omit<V1BodyOf<'redrive'>, 'to'> {
@@ -39,7 +38,7 @@ export class DeadLetters {
       name: 'redrive',
       params: { topic: this.#topic },
       query: dryRunQuery({ dryRun }),
-      headers: { [headers.idempotencyKey]: randomUUID() },
+      headers: once(),
       body: checkBody('redrive', { ...which, to: topicName(to) }),
     } as const;
     const { parkedCursor: cursor, ...own } = await this.#api.request(request, {

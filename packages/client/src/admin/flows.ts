@@ -27,9 +27,7 @@ import {
 } from '../publishing/addressed-message.ts';
 import { type Publishing, isList } from '../publishing/publishing.ts';
 import { type DryRunOptions, cancelQuery } from './topics.ts';
-
-/** Number of flows requested per page. */
-const PAGE_LIMIT = 200;
+import { readPages } from './requests.ts';
 
 const FEATURE = ['flows', 'flows'] as const;
 const IDENTITY = ['flowIdentity', 'the name, key, attributes or dedupId of a flow'] as const;
@@ -156,13 +154,9 @@ export class FlowsClient {
     checkOptions('flows.list()', options, OPTIONS.listFlows);
     // Earlier releases would ignore the parameter and list all flows.
     if (options.key !== undefined) await requireFeature(this.#api, IDENTITY, options);
-    for (let cursor: string | null | undefined; cursor !== null;) {
-      const query = { limit: PAGE_LIMIT, cursor, state: options.state, key: options.key };
-      const request = { name: 'listFlows', query } as const;
-      const page: FlowPage = await requestWith(this.#api, FEATURE, request, options);
+    const query = { state: options.state, key: options.key };
+    for await (const page of readPages(this.#api, FEATURE, { name: 'listFlows', query }, options))
       yield* page.flows;
-      cursor = page.nextCursor;
-    }
   }
 
   /**

@@ -13,6 +13,7 @@ import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+import { readPages } from './requests.ts';
 
 export interface CausesOptions extends JobFilter, CallOptions {
   /** Limits the result to this topic. Default: all topics that the token can receive from. */
@@ -61,18 +62,11 @@ export class JobsClient {
     checkOptions('jobs.search()', options, OPTIONS.searchJobs);
     const { state, only, exact } = options;
     const filters = { ...buildQuery(options), state, only, exact: exact?.toString() };
-    let limit = PAGE_LIMIT_DEFAULT;
-    for (let cursor: string | null | undefined; cursor !== null; limit = MESSAGES_PER_CALL_MAX) {
-      const request = { name: 'searchCluster', query: { ...filters, cursor, limit } } as const;
-      const page: V1ReplyOf<'searchCluster'> = await requestWith(
-        this.#api,
-        FILTERS,
-        request,
-        options,
-      );
+    const query = { ...filters, limit: PAGE_LIMIT_DEFAULT };
+    const request = { name: 'searchCluster', query, laterLimit: MESSAGES_PER_CALL_MAX } as const;
+    for await (const page of readPages(this.#api, FILTERS, request, options)) {
       for (const flow of page.flows) yield { flow };
       for (const message of page.messages) yield { job: storedMessage(message) as FoundJob };
-      cursor = page.nextCursor;
     }
   }
 

@@ -1,12 +1,11 @@
-import { type V1BodyOf, type V1ReplyOf, headers } from '@rrmq/contract';
+import { type V1BodyOf, type V1ReplyOf } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
-import { checkBody } from './checked-body.ts';
 import { requestWith } from '../transport/feature-support.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
-import { randomUUID } from '../platform/runtime.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
+import { checkBody, once } from './requests.ts';
 
 /** Selects the target topic (`to`), which defaults to the origin of each message, and the rate (`ratePerSecond`). */
 export interface MoveOptions extends CallOptions, Omit<V1BodyOf<'startMove'>, 'to'> {
@@ -35,7 +34,7 @@ export class Moves {
     const request = {
       name: 'startMove',
       params: this.#params,
-      headers: { [headers.idempotencyKey]: randomUUID() },
+      headers: once(),
       body: checkBody('startMove', { ...body, to: topicName(to) }),
     } as const;
     return requestWith(this.#api, FEATURE, request, { signal, timeoutMs });

@@ -1,4 +1,4 @@
-import { type ScheduleBody, type SchedulePage, type V1ReplyOf, headers } from '@rrmq/contract';
+import { type ScheduleBody, type SchedulePage, type V1ReplyOf } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { scheduleNameProblem } from '../common/api-schemas.ts';
 import { requestWith } from '../transport/feature-support.ts';
@@ -20,14 +20,11 @@ import {
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
-import { randomUUID } from '../platform/runtime.ts';
 import type { InputOf } from '../publishing/addressed-message.ts';
 import { validBody } from '../common/schema.ts';
 import { SCHEMA, type TopicTarget, isTopicObject, topicName } from '../common/topic-definition.ts';
 import { type DryRunOptions, dryRunQuery } from './topics.ts';
-
-/** Number of schedules requested per page. */
-const PAGE_LIMIT = 200;
+import { once, readPages } from './requests.ts';
 
 /** When a schedule runs. Set exactly one of `cron`, `everyMs` and `at`. */
 export type ScheduleTimes =
@@ -135,12 +132,9 @@ export class SchedulesClient {
     options: ListSchedulesOptions = {},
   ): AsyncGenerator<ScheduleSummary, void, undefined> {
     checkOptions('schedules.list()', options, OPTIONS.listSchedules);
-    for (let cursor: string | null | undefined; cursor !== null;) {
-      const query = { limit: PAGE_LIMIT, cursor, topic: topicName(options.topic) };
-      const page: SchedulePage = await this.#api.request({ name: 'listSchedules', query }, options);
+    const request = { name: 'listSchedules', query: { topic: topicName(options.topic) } } as const;
+    for await (const page of readPages(this.#api, undefined, request, options))
       yield* page.schedules;
-      cursor = page.nextCursor;
-    }
   }
 
   /** Pauses a schedule. Runs that fall due before `resume` is called are skipped. */
@@ -158,8 +152,10 @@ export class SchedulesClient {
   /** Publishes the schedule's message immediately, even if the schedule is paused. Returns the message ID. */
   async run(name: string, options: CallOptions = {}): Promise<{ id: string }> {
     checkOptions('schedules.run()', options, OPTIONS.write);
-    const once = { [headers.idempotencyKey]: randomUUID() };
-    return this.#api.request({ name: 'runSchedule', params: named(name), headers: once }, options);
+    return this.#api.request(
+      { name: 'runSchedule', params: named(name), headers: once() },
+      options,
+    );
   }
 
   /**

@@ -1,18 +1,11 @@
-import type {
-  ClientTokenBody,
-  ClientTokenPage,
-  CreateTokenBody,
-  TokenCreated,
-} from '@rrmq/contract';
+import type { ClientTokenBody, CreateTokenBody, TokenCreated } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { parseRequest } from '../common/api-schemas.ts';
 import { failedAfterRetry, invalidCall } from '../common/error.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
-
-/** Number of tokens requested per page. */
-const PAGE_LIMIT = 200;
+import { readPages } from './requests.ts';
 
 /** A client token's metadata, without its secret. */
 export type TokenInfo = ClientTokenBody;
@@ -60,12 +53,8 @@ export class TokensClient {
   /** Iterates over all tokens in creation order, including expired tokens. */
   async *list(options: CallOptions = {}): AsyncGenerator<TokenInfo, void, undefined> {
     checkOptions('tokens.list()', options, OPTIONS.read);
-    for (let cursor: string | null | undefined; cursor !== null;) {
-      const query = { limit: PAGE_LIMIT, cursor };
-      const page: ClientTokenPage = await this.#api.request({ name: 'listTokens', query }, options);
+    for await (const page of readPages(this.#api, undefined, { name: 'listTokens' }, options))
       yield* page.tokens;
-      cursor = page.nextCursor;
-    }
   }
 
   /**

@@ -9,12 +9,10 @@ import {
   type V1BodyOf,
   type V1ReplyOf,
   fieldAt,
-  headers,
   sumCascades,
 } from '@rrmq/contract';
 import { FEATURES, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
 import type { ApiCaller, V1Request } from '../transport/api-caller.ts';
-import { checkBody } from './checked-body.ts';
 import { settingFeatures, topicNameProblem } from '../common/api-schemas.ts';
 import {
   type Requirement,
@@ -33,7 +31,6 @@ import { forgetRetention } from '../waiting/job-results.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
-import { randomUUID } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import {
   type DefinedSettings,
@@ -44,9 +41,7 @@ import {
   resolveTargets,
   topicName,
 } from '../common/topic-definition.ts';
-
-/** Number of topics requested per page. */
-const PAGE_LIMIT = 200;
+import { checkBody, once, readPages } from './requests.ts';
 
 /** A topic's settings, statistics and status. */
 export type TopicInfo = TopicBody;
@@ -226,15 +221,8 @@ export class TopicsClient {
   /** Iterates over all topics in creation order. `timeoutMs` applies to each page. */
   async *list(options: CallOptions = {}): AsyncGenerator<TopicSummary, void, undefined> {
     checkOptions('topics.list()', options, OPTIONS.read);
-    for (let cursor: string | null | undefined; cursor !== null;) {
-      const query = { limit: PAGE_LIMIT, cursor };
-      const page: V1ReplyOf<'listTopics'> = await this.#api.request(
-        { name: 'listTopics', query },
-        options,
-      );
+    for await (const page of readPages(this.#api, undefined, { name: 'listTopics' }, options))
       yield* page.topics;
-      cursor = page.nextCursor;
-    }
   }
 
   /** Changes the given settings and keeps the others. */
@@ -296,7 +284,7 @@ export class TopicsClient {
       name: 'purgeTopic',
       params: { topic: topicName(topic) },
       query: dryRunQuery({ dryRun }),
-      headers: { [headers.idempotencyKey]: randomUUID() },
+      headers: once(),
       body: checkBody('purgeTopic', which),
     } as const;
     return this.#api.pending.run({ signal, timeoutMs }, async (scope) => {
