@@ -6,6 +6,7 @@ import {
   Reflector,
 } from '@nestjs/core';
 import type { Handler } from '@rrmq/client';
+import { fromEvent, isObservable, lastValueFrom, takeUntil } from 'rxjs';
 import { PROCESSOR, type ProcessorMetadata } from './decorators.ts';
 
 type Wrapper = ReturnType<DiscoveryService['getProviders']>[number];
@@ -48,8 +49,20 @@ function listProcessors(wrapper: Wrapper, prototype: Methods): FoundProcessor[] 
       throw new TypeError(
         `${name} has @Processor() but no process() method. Add the method, or move the decorator to a method.`,
       );
-    return [{ ...metadata, name: `${name}.${method}`, handler: createHandler(wrapper, method) }];
+    const handler = subscribing(createHandler(wrapper, method));
+    return [{ ...metadata, name: `${name}.${method}`, handler }];
   });
+}
+
+/** Subscribes to a returned Observable until it completes or the job is aborted. Its last value is the job's result. */
+function subscribing(handler: Handler<unknown>): Handler<unknown> {
+  return async (job) => {
+    const returned: unknown = await handler(job);
+    if (!isObservable(returned)) return returned;
+    job.signal.throwIfAborted();
+    const values = returned.pipe(takeUntil(fromEvent(job.signal, 'abort')));
+    return lastValueFrom(values, { defaultValue: undefined });
+  };
 }
 
 function createHandler(wrapper: Wrapper, method: string): Handler<unknown> {

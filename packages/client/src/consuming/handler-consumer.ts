@@ -20,16 +20,17 @@ import {
   type RetryLater,
   type Snooze,
   isExpected,
-  isReturnedError,
   settlementOf,
 } from '../handlers/handler-errors.ts';
+import { findReturnedError } from '../handlers/returned-values.ts';
 import type { Prefetcher } from './prefetcher.ts';
 
 export { Reject, RetryLater, Snooze } from '../handlers/handler-errors.ts';
 
 /**
  * Processes one message, and may be async. The return value becomes the message's result if the topic has retention or
- * the message is a flow step. Returning an error, such as `Snooze`, has the same effect as throwing it.
+ * the message is a flow step. Returning an error, such as `Snooze`, has the same effect as throwing it. Returning a
+ * lazy value, such as a generator or an Observable, fails the attempt.
  */
 export type Handler<Body, Result = unknown> = (
   delivery: Delivery<Body, Result>,
@@ -294,10 +295,10 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     const execution = Delivery.executionOf(job.delivery);
     if (execution === undefined) this.#settle(job, value, failure);
     else if (failure !== undefined) execution.end({ kind: 'threw', error: failure.error });
-    else
-      execution.end(
-        isReturnedError(value) ? { kind: 'threw', error: value } : { kind: 'returned', value },
-      );
+    else {
+      const error = findReturnedError(value);
+      execution.end(error === undefined ? { kind: 'returned', value } : { kind: 'threw', error });
+    }
   }
 
   #settle(job: Job<Body>, value: unknown, failure?: { readonly error: unknown }): void {
@@ -372,7 +373,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   #returned(value: unknown, delivery: Delivery<Body>): void {
-    if (isReturnedError(value)) this.#failed(value, delivery);
+    const error = findReturnedError(value);
+    if (error !== undefined) this.#failed(error, delivery);
     else this.#prefetcher.leases.complete(delivery, value);
   }
 

@@ -1,6 +1,6 @@
 import type { Delivery } from './delivery.ts';
 import { type Handler, Reject } from './handler-consumer.ts';
-import { isReturnedError } from '../handlers/handler-errors.ts';
+import { findReturnedError } from '../handlers/returned-values.ts';
 import { asReceived } from '../messages/message-codec.ts';
 import type { BodySchema } from '../common/schema.ts';
 
@@ -13,7 +13,7 @@ export function validatingResults<Body>(
   return async (delivery) => {
     const result: unknown = await handler(delivery);
     // A handler that settles its own delivery returns nothing.
-    if (result === undefined || isReturnedError(result)) return result;
+    if (result === undefined || findReturnedError(result) !== undefined) return result;
     const validated = await schema.validate(
       asReceived(result, undefined, 'result').received,
       'result',

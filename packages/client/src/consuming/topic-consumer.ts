@@ -4,7 +4,8 @@ import type { ConsumeOptions } from './consuming.ts';
 import { Delivery } from './delivery.ts';
 import { createReporter } from './error-reporting.ts';
 import { type Handler, Reject } from './handler-consumer.ts';
-import { isReturnedError, isSnooze } from '../handlers/handler-errors.ts';
+import { isSnooze } from '../handlers/handler-errors.ts';
+import { findReturnedError } from '../handlers/returned-values.ts';
 import { reasonOf } from '../common/error.ts';
 import { emitWarning } from '../platform/runtime.ts';
 import type { BodySchema, Validated } from '../common/schema.ts';
@@ -72,7 +73,8 @@ async function handleInSpan<Body>(
   );
   try {
     const result = await span.run(() => handler(delivery));
-    if (isReturnedError(result)) throw result;
+    const returned = findReturnedError(result);
+    if (returned !== undefined) throw returned;
     span.end();
     return result;
   } catch (error) {

@@ -62,10 +62,6 @@ export class Snooze extends Error {
 export const isExpected = (thrown: unknown): boolean =>
   typeof propertyOf(thrown, KIND) === 'string';
 
-/** Returns whether a handler's return value is an error, which has the same effect as throwing it. */
-export const isReturnedError = (value: unknown): value is Error =>
-  typeof value === 'object' && (value instanceof Error || isExpected(value));
-
 export const isSnooze = (thrown: unknown): boolean => propertyOf(thrown, KIND) === 'snooze';
 
 /** Returns the settlement for a handler that threw. */

@@ -1,7 +1,8 @@
 /** The four durable operations. Each one says what to record and how to read the recorded step. */
 import { DELAY_MS_MAX } from '@rrmq/contract';
-import { Reject, isReturnedError, isSnooze } from '../handlers/handler-errors.ts';
+import { Reject, isSnooze } from '../handlers/handler-errors.ts';
 import type { JobParts } from '../handlers/job.ts';
+import { findReturnedError } from '../handlers/returned-values.ts';
 import { invalidCall, reasonOf } from '../common/error.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import { type MessageFields, asReceived } from '../messages/message-codec.ts';
@@ -54,7 +55,8 @@ export function runOperation(
     const timing = (): string => `,"runMs":${Math.floor(performance.now() - startedMs)}`;
     try {
       const value = await (span === undefined ? work() : span.run(work));
-      if (isReturnedError(value)) throw value;
+      const returned = findReturnedError(value, `Step "${name}"`);
+      if (returned !== undefined) throw returned;
       if (value === undefined) return { members: timing(), outcome: {} };
       const json = encodeStepResult(name, value);
       return { members: `${timing()},"result":${json}`, outcome: { result: JSON.parse(json) } };

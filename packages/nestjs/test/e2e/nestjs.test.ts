@@ -14,6 +14,7 @@ import {
   type RrmqOptions,
   type TopicOf,
 } from '@rrmq/nestjs';
+import { EMPTY, NEVER, finalize, of, throwError } from 'rxjs';
 import { z } from 'zod';
 import { readyBodies, startConnected } from '../../../../apps/node/test/support/embedded.ts';
 import { until } from '../../../../apps/node/test/support/until.ts';
@@ -72,6 +73,33 @@ describe('the NestJS module', () => {
     await expect(topic.publish(1)).rejects.toMatchObject({ code: 'invalid-body' });
     await app.close();
     await expect(topic.publish('late')).rejects.toMatchObject({ code: 'closed' });
+  });
+
+  it('subscribes to an Observable, and unsubscribes when the job is aborted', async () => {
+    const observed = defineTopic('observed', { settings: { ...settings, maxFailures: 1 } });
+    let isUnsubscribed = false;
+    const sources = {
+      values: of(1, 2),
+      promised: Promise.resolve(of(3)),
+      empty: EMPTY,
+      failing: throwError(() => new Error('refused')),
+      endless: NEVER.pipe(finalize(() => (isUnsubscribed = true))),
+    };
+    @Processor(observed, { jobTimeoutMs: 50, onError: () => undefined })
+    class Worker {
+      process({ body }: Delivery<keyof typeof sources>): unknown {
+        return sources[body];
+      }
+    }
+    const app = await start([Worker]);
+    const topic = client.topic(observed);
+    expect(await topic.publishAndWait('values')).toBe(2);
+    expect(await topic.publishAndWait('promised')).toBe(3);
+    expect(await topic.publishAndWait('empty')).toBeUndefined();
+    await expect(topic.publishAndWait('failing')).rejects.toThrow('refused');
+    await expect(topic.publishAndWait('endless')).rejects.toThrow('job timeout');
+    expect(isUnsubscribed).toBe(true);
+    await app.close();
   });
 
   it('creates a request-scoped processor for each job', async () => {

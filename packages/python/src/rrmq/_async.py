@@ -1,7 +1,6 @@
 """The asyncio API, whose handlers run as tasks on the caller's event loop."""
 
 import asyncio
-import inspect
 import threading
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextvars import copy_context
@@ -18,15 +17,12 @@ from ._job import BaseJob, current_consumer, current_step, to_codec
 from ._loop import await_on
 from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec
 from ._producer import BaseTopic
+from ._returned import resolve
 from ._shutdown import stop_all, stop_on_signals, wait_for_any
 from ._transport import ClientOptions, Transport
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-
-async def _resolve(value: object) -> object:
-    return await value if inspect.isawaitable(value) else value
 
 
 class AsyncJob(BaseJob[Body]):
@@ -42,7 +38,7 @@ class AsyncJob(BaseJob[Body]):
             marker = current_step.set(self)
             value, error = None, None
             try:
-                value = await _resolve(function(*args, **kwargs))
+                value = await resolve(function(*args, **kwargs), f'Step "{name}"')
             except BaseException as raised:
                 if isinstance(raised, Snooze) or not isinstance(raised, Exception):
                     steps.discard(name)
@@ -135,7 +131,7 @@ class AsyncWorker:
         job: AsyncJob = AsyncJob(self._consumer, delivery)
         try:
             job._load_body()
-            value = await _resolve(self._handler(job))
+            value = await resolve(self._handler(job))
         except BaseException as raised:
             if isinstance(raised, KeyboardInterrupt | GeneratorExit):
                 raise

@@ -16,6 +16,7 @@ from ._job import BaseJob, current_consumer, current_step, to_codec
 from ._loop import block_on, io_loop
 from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec
 from ._producer import BaseTopic
+from ._returned import require_finished
 from ._shutdown import stop_all, stop_on_signals, wait_for_any
 from ._transport import ClientOptions, Transport
 
@@ -34,13 +35,6 @@ def _run_durable(work: Coroutine[Any, Any, T]) -> T:
         raise Suspended from None
 
 
-def _require_finished(value: object) -> object:
-    if inspect.iscoroutine(value):
-        value.close()
-        raise TypeError("An async function needs a client from rrmq.connect_async().")
-    return value
-
-
 class Job(BaseJob[Body]):
     """A message, as a handler sees it."""
 
@@ -52,7 +46,7 @@ class Job(BaseJob[Body]):
             marker = current_step.set(self)
             value, error = None, None
             try:
-                value = _require_finished(function(*args, **kwargs))
+                value = require_finished(function(*args, **kwargs), f'Step "{name}"')
             except BaseException as raised:
                 if isinstance(raised, Snooze) or not isinstance(raised, Exception):
                     io_loop().call_soon_threadsafe(steps.discard, name)
@@ -136,7 +130,7 @@ class Worker:
         job: Job = Job(self._consumer, delivery)
         try:
             job._load_body()
-            value = _require_finished(self._handler(job))
+            value = require_finished(self._handler(job))
         except BaseException as raised:
             value = raised
         error = value if isinstance(value, BaseException) else None
