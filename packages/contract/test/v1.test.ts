@@ -40,6 +40,7 @@ describe('the /v1 endpoint table', () => {
       'release: POST /v1/topics/:topic/release (receive, leader)',
       'reject: POST /v1/topics/:topic/reject (receive, leader)',
       'extend: POST /v1/topics/:topic/extend (receive, leader)',
+      'checkLeases: POST /v1/topics/:topic/leases/check (receive, leader)',
       'progress: POST /v1/topics/:topic/progress (receive, leader)',
       'replayMessage: POST /v1/topics/:topic/messages/:id/replay (manage, leader)',
       'peekMessages: GET /v1/topics/:topic/messages (receive, any-node)',

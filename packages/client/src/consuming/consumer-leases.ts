@@ -6,6 +6,7 @@ import { BLOCKED_ACKS_MAX, BlockedAcks } from './blocked-acks.ts';
 import { Delivery, type DeliverySettler, type SettleItem } from './delivery.ts';
 import { describeFailure } from '../handlers/failure-text.ts';
 import type { JobParts } from '../handlers/job.ts';
+import { LeaseChecker } from './lease-checker.ts';
 import { LeaseExtender } from './lease-extender.ts';
 import { type LeaseThread, SharedLeaseTable } from './lease-thread.ts';
 import { ProgressReporter } from './progress-reporter.ts';
@@ -27,6 +28,8 @@ const LEASE_TABLE_SIZE_MIN = 64;
 const SHORT_LEASE_MS = 5000;
 
 export interface ConsumerLeasesOptions extends JobParts {
+  /** Lease duration, or `undefined` to follow the topic's setting. */
+  readonly leaseMs: number | undefined;
   readonly extendForMs: number;
   /** Number of messages handled concurrently. */
   readonly concurrency: number;
@@ -45,6 +48,7 @@ export class ConsumerLeases implements DeliverySettler {
   readonly blockedAcks: BlockedAcks;
   createExecution: DeliverySettler['createExecution'];
   readonly #leaseTable: SharedLeaseTable;
+  readonly #checker: LeaseChecker;
   #unwatch: (() => void) | undefined;
   /** The topic's default lease duration, if the consumer knows it. */
   #topicLeaseMs: number | undefined;
@@ -98,6 +102,11 @@ export class ConsumerLeases implements DeliverySettler {
       prefetchSettler: new Settler({ ...options, isPrefetch: true }),
       onLost: (error, delivery) => this.#lost(error, delivery),
     });
+    this.#checker = new LeaseChecker({
+      ...options,
+      extender: this.extender,
+      onTopicLease: (leaseMs) => this.followTopic(leaseMs),
+    });
   }
 
   get parts(): JobParts {
@@ -115,12 +124,28 @@ export class ConsumerLeases implements DeliverySettler {
 
   /** Starts extending leases by `leaseMs` at a time. Call this before the first receive request. */
   async start(leaseMs: number, topicLeaseMs: number | undefined): Promise<void> {
+    this.#topicLeaseMs = topicLeaseMs;
+    this.#watchInThread(leaseMs);
+    if (leaseMs < SHORT_LEASE_MS) await this.#options.thread.started;
+    this.extender.start(leaseMs);
+    this.#checker.start();
+  }
+
+  /** Adopts the topic's current lease duration, unless the consumer has its own. */
+  followTopic(leaseMs: number | undefined): void {
+    if (leaseMs === undefined || leaseMs === this.#topicLeaseMs) return;
+    this.#topicLeaseMs = leaseMs;
+    if (this.#options.leaseMs !== undefined) return;
+    this.#watchInThread(leaseMs);
+    this.extender.start(leaseMs);
+  }
+
+  #watchInThread(leaseMs: number): void {
     const { extendForMs, thread, topic } = this.#options;
     const path = pathOf('extend', topic);
-    this.#topicLeaseMs = topicLeaseMs;
+    const unwatch = this.#unwatch;
     this.#unwatch = thread.watch({ ...this.#leaseTable.shared, path, leaseMs, extendForMs });
-    if (leaseMs < SHORT_LEASE_MS) await thread.started;
-    this.extender.start(leaseMs);
+    unwatch?.();
   }
 
   settle(item: SettleItem, delivery: Delivery): Promise<void> {
@@ -215,6 +240,7 @@ export class ConsumerLeases implements DeliverySettler {
       const item = { token: delivery.token, reason: failureReason(error) };
       this.conclude({ kind: 'nack', item, delivery }, delivery);
     }
+    this.#checker.stop();
     this.extender.stop();
     await this.settled();
     this.#unwatch?.();

@@ -1,4 +1,4 @@
-import type { RrmqError } from '../common/error.ts';
+import { type RrmqError, amended } from '../common/error.ts';
 import type { Settlement } from '../messages/message-codec.ts';
 import {
   type Timer,
@@ -72,10 +72,44 @@ export class LeaseExtender {
     return this.#leaseMs;
   }
 
+  /** Starts extending leases by `leaseMs` at a time. A later call also applies its duration to the current leases. */
   start(leaseMs: number): void {
+    // A lease that lasts longer than this was extended by the application.
+    const endsMsMax = performance.now() + Math.max(this.#leaseMs, leaseMs);
+    clearInterval(this.#timer);
     this.#leaseMs = leaseMs;
     this.#checkedMs = performance.now();
     this.#timer = setInterval(() => this.#check(), leaseMs * CHECK_SHARE).unref();
+    this.extendNow([...this.#leases].filter(({ endsMs }) => endsMs <= endsMsMax).flatMap(holdersOf));
+  }
+
+  /** Returns the deliveries that are being handled and whose lease has not been confirmed for `ageMs`. */
+  listHandled(ageMs: number): Delivery[] {
+    const now = performance.now();
+    return [...this.#leases]
+      .filter(({ confirmedMs }) => now - confirmedMs >= ageMs)
+      .flatMap(holdersOf)
+      .filter(isHandled);
+  }
+
+  /** Extends leases ahead of their schedule, and reports the ones that are lost. */
+  extendNow(deliveries: readonly Delivery[]): void {
+    const { settler, prefetchSettler } = this.#options;
+    for (const delivery of deliveries) {
+      const lease = Delivery.leaseOf(delivery);
+      if (lease === undefined || this.#isStopped) continue;
+      this.#extendAll([delivery], lease.sinceMs, isHandled(delivery) ? settler : prefetchSettler);
+    }
+  }
+
+  /** Stops extending a lease that has ended, and reports the loss if the delivery is being handled. */
+  lose(delivery: Delivery, code: string): void {
+    const { extendForMs, onLost } = this.#options;
+    const heldMs = performance.now() - (Delivery.leaseOf(delivery)?.sinceMs ?? Infinity);
+    if (!this.drop(delivery) || !isHandled(delivery)) return;
+    const error = settleError(code);
+    const text = `${error.reason} The job ran for longer than extendForMs (${extendForMs} ms), so the consumer stopped extending its lease. Increase extendForMs to allow longer jobs.`;
+    onLost(code === 'lease-lost' && heldMs > extendForMs ? amended(error, text, {}) : error, delivery);
   }
 
   /**
@@ -201,7 +235,7 @@ export class LeaseExtender {
     if (this.#endOf(lease) > now + 2) return;
     const isAbandoned = now - lease.sinceMs > this.#options.extendForMs;
     for (const delivery of holdersOf(lease).filter(isHandled)) {
-      if (isAbandoned && !this.#isStopped) this.#lose(delivery, 'lease-lost');
+      if (isAbandoned && !this.#isStopped) this.lose(delivery, 'lease-lost');
       else Delivery.abort(delivery, settleError('lease-lost'));
       // A running consumer keeps the delivery, because the cluster prolongs leases while it has no leader.
       if (this.#isStopped) this.drop(delivery);
@@ -235,6 +269,8 @@ export class LeaseExtender {
         settled: (settlement) => {
           if (settlement.ok && this.#leave(delivery)) {
             this.keep(delivery, (extended ??= newLease(sinceMs, endsMs)));
+            // The duration changed while this request was in flight, so the next periodic check could be too late.
+            if (item.leaseMs < this.#leaseMs) this.extendNow([delivery]);
           }
           done(delivery, settlement);
         },
@@ -246,13 +282,8 @@ export class LeaseExtender {
 
   /** Reports a lost lease. If the request failed, the next periodic check tries again. */
   readonly #onPeriodicExtension: OnExtension = (delivery, result) => {
-    if (result?.ok === false) this.#lose(delivery, result.code);
+    if (result?.ok === false) this.lose(delivery, result.code);
   };
-
-  #lose(delivery: Delivery, code: string): void {
-    if (this.drop(delivery) && isHandled(delivery))
-      this.#options.onLost(settleError(code), delivery);
-  }
 
   #leave(delivery: Delivery): boolean {
     const lease = Delivery.leaseOf(delivery);

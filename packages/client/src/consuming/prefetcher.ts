@@ -1,4 +1,5 @@
 import { MESSAGES_PER_CALL_MAX, hasDeliveryLimits } from '@rrmq/contract';
+import { POLL_MS_MAX } from '../transport/api-caller.ts';
 import type { ReplyBody } from '../transport/reply.ts';
 import { RrmqError } from '../common/error.ts';
 import type { ReceivedMessage } from '../messages/detached-bodies.ts';
@@ -13,14 +14,14 @@ import { ReceiveWindow } from './receive-window.ts';
 import { type Receive, type Received, Receiver, type ReceiverOptions } from './receiver.ts';
 import { isBodyRefusal } from '../handlers/settle-errors.ts';
 
-/** Duration of a long poll. Polls are short so that the client quickly detects a node that has died silently. */
-const WAIT_MS = 5000;
-
 /**
  * Duration of a long poll on a topic with limits. Canceling a poll could discard a message that has already counted
  * toward a limit, so a consumer that is stopping waits for its poll to end.
  */
 const LIMITED_WAIT_MS = 500;
+
+/** How often the topic's settings are fetched from nodes that do not report them in receive responses. */
+const SETTINGS_REFRESH_MS = 30_000;
 
 /** Delay before the next receive request when the previous request has exhausted its retries. */
 const FAILURE_PAUSE_MS = 200;
@@ -40,8 +41,6 @@ export interface PrefetcherHooks {
 }
 
 export interface PrefetcherOptions extends PrefetcherHooks, ReceiverOptions, ConsumerLeasesOptions {
-  /** Lease duration, or `undefined` to use the topic's setting. */
-  readonly leaseMs: number | undefined;
   /** Number of messages to buffer, or `undefined` to adapt the size automatically. */
   readonly prefetch: number | undefined;
   /** Called when the prefetcher has stopped and all settlements have completed. */
@@ -73,6 +72,9 @@ export class Prefetcher<Body> {
   /** Whether the topic has a rate or concurrency limit. */
   #isLimited = false;
   #wasEmpty = false;
+  /** Whether the last response had the topic's `leaseMs`, so that the node can choose the duration of new leases. */
+  #isLeaseReported = false;
+  #settingsFetchedMs = performance.now();
   /** Time of the last `take`, cached to avoid extra clock reads. */
   nowMs = 0;
   /** The permanent error that stopped the prefetcher, if any. */
@@ -233,7 +235,7 @@ export class Prefetcher<Body> {
       const isLongPoll = settlements === undefined && this.#wasEmpty;
       const poll = this.#isLimited
         ? { waitMs: LIMITED_WAIT_MS, signal: this.#aborting.signal }
-        : { waitMs: WAIT_MS, signal: this.#closing.signal };
+        : { waitMs: POLL_MS_MAX, signal: this.#closing.signal };
       const receive = { max, slots, settlements, ...(isLongPoll ? poll : { waitMs: 0 }) };
       this.#receives.set(receive, this.#receive(receive));
     }
@@ -297,7 +299,8 @@ export class Prefetcher<Body> {
   }
 
   async #fetch(receive: Receive): Promise<void> {
-    const received = await this.#receiver.receive(receive, this.leases.extender.leaseMs);
+    const leaseMs = this.#isLeaseReported ? this.#options.leaseMs : this.leases.extender.leaseMs;
+    const received = await this.#receiver.receive(receive, leaseMs);
     const { settled, messages, limited = this.#isLimited, respondedMs } = received;
     if (limited && !this.#isLimited) {
       // Messages that were prefetched before the limit was added must now wait for their turn. In contrast, the
@@ -315,7 +318,10 @@ export class Prefetcher<Body> {
       bytes: body.length + (bodies?.length ?? 0),
       wasAwaited: this.#buffer.size === 0,
     });
-    this.#keep(received);
+    this.#isLeaseReported = received.leaseMs !== undefined;
+    if (this.#isLeaseReported) this.leases.followTopic(received.leaseMs);
+    else void this.#refreshSettings();
+    this.#keep(received, leaseMs);
     this.#wasEmpty = messages.length === 0;
     if (limited) return;
     const wasFull = messages.length === receive.max;
@@ -323,13 +329,22 @@ export class Prefetcher<Body> {
     this.#scheduleSurplusCheck();
   }
 
-  /** Adds the received messages to the buffer. */
-  #keep(received: Received): void {
+  async #refreshSettings(): Promise<void> {
+    const isFresh = performance.now() - this.#settingsFetchedMs < SETTINGS_REFRESH_MS;
+    if (isFresh || this.#options.leaseMs !== undefined) return;
+    this.#settingsFetchedMs = performance.now();
+    // The receive requests report any lasting failure.
+    const settings = await this.#receiver.fetchSettings(this.#closing.signal).catch(() => undefined);
+    if (!this.#isClosing) this.leases.followTopic(settings?.leaseMs);
+  }
+
+  /** Adds the received messages, which were leased for `leaseMs`, to the buffer. */
+  #keep(received: Received, leaseMs = this.leases.extender.leaseMs): void {
     const { messages, settled, reply, sentMs, respondedMs, maxFailures, retains } = received;
     const [first] = messages;
     if (first === undefined) return;
     const { extender } = this.leases;
-    this.#buffer.clockOffsetMs = Date.parse(first.leaseExpiresAt) - extender.leaseMs - respondedMs;
+    this.#buffer.clockOffsetMs = Date.parse(first.leaseExpiresAt) - leaseMs - respondedMs;
     const origin = { settler: this.leases, maxFailures, retains };
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall);
@@ -339,6 +354,7 @@ export class Prefetcher<Body> {
       const delivery = new Delivery<Body>(message, origin);
       extender.keep(delivery, lease);
       this.#buffer.push(delivery);
+      if (leaseMs !== extender.leaseMs) extender.extendNow([delivery]);
     }
   }
 

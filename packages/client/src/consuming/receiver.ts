@@ -62,7 +62,7 @@ export class Receiver {
     return body.settings;
   }
 
-  async receive(receive: Receive, leaseMs: number): Promise<Received> {
+  async receive(receive: Receive, leaseMs: number | undefined): Promise<Received> {
     const { max, slots, settlements, waitMs, signal } = receive;
     const { topic, api } = this.#options;
     const text = encodeReceive({ max, waitMs, leaseMs }, settlements?.text);

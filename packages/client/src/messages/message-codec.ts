@@ -105,6 +105,8 @@ export interface ReceivedText {
   readonly messages: readonly ReceivedMessage[];
   /** The topic's `maxFailures`. Only nodes that support prefetching (`fetch=ahead`) send this value. */
   readonly maxFailures: number | null | undefined;
+  /** The topic's `leaseMs`, which earlier releases do not send. */
+  readonly leaseMs: number | undefined;
   /** Whether the topic has retention. */
   readonly retains: boolean;
   /** Whether the topic has a rate or concurrency limit. Only nodes that support the `slots` preference send this value. */
@@ -302,10 +304,10 @@ export function decodeReceived(response: ReplyBody, count: number): ReceivedText
     else if (isDelivery(each)) messages.push(each);
     else return undefined;
   }
-  const { maxFailures, limited } = reply;
+  const { maxFailures, leaseMs, limited } = reply;
   const { bodies } = response;
   if (bodies !== undefined && !takeBodies(messages, bodies)) return undefined;
-  return { settled, messages, maxFailures, limited, retains: reply.retains === true };
+  return { settled, messages, maxFailures, leaseMs, limited, retains: reply.retains === true };
 }
 
 /** Expands settlement results to one per delivery, because the response merges consecutive identical results. */

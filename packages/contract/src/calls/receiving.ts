@@ -74,6 +74,10 @@ const receivedFields = {
     integer.nullable().exactOptional(),
     "The topic's `maxFailures`, where `null` means unlimited. Present when the request has `Prefer: fetch=ahead`.",
   ],
+  leaseMs: [
+    integer.exactOptional(),
+    "The topic's `leaseMs`. Present when the request has `Prefer: fetch=ahead`, except in earlier releases.",
+  ],
   retains: [
     z.literal(true).exactOptional(),
     'Present if the topic has `retention`, so the results of acks are stored.',

@@ -342,4 +342,21 @@ export const settlingEndpoints = {
       },
     ],
   },
+  checkLeases: {
+    ...settling,
+    path: '/v1/topics/:topic/leases/check',
+    summary: 'Reports which leases have ended, so that a worker can stop canceled jobs promptly.',
+    notes:
+      'The leader responds from its own state and writes nothing to the log, so a worker can call this endpoint several times per second. The response can be out of date during a failover. [Extend](#extend) the reported leases to confirm that they have ended and to learn why.',
+    parameters: ['timeoutMs'],
+    body: strictObject({ tokens: [tokensIn(singleToken), 'Lease tokens of the deliveries.'] }),
+    replies: {
+      200: object({
+        ended: [z.array(anyString), 'The tokens whose deliveries are no longer leased.'],
+        leaseMs: [integer, "The topic's current `leaseMs`."],
+      }),
+    },
+    errors: ['unknown-topic'],
+    examples: [{ body: { tokens: [TEA] }, answer: { ended: [], leaseMs: 60000 } }],
+  },
 } as const satisfies Record<string, V1Endpoint>;

@@ -48,6 +48,7 @@ const sequence: readonly (string | Step)[] = [
   'getMessage',
   'receive',
   'extend',
+  'checkLeases',
   'ack',
   'nack',
   {

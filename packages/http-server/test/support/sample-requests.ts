@@ -82,6 +82,7 @@ export const sampleRequests: Readonly<Partial<Record<V1EndpointName, Trial>>> = 
   release: { body: { tokens } },
   reject: { body: { tokens } },
   extend: { body: { tokens } },
+  checkLeases: { body: { tokens } },
   peekMessages: { query: 'state=dead', prepare: (node) => deadLetters(node, 2) },
   getMessage: { params: { id: '1-1' }, prepare: (node) => deadLetters(node, 1) },
   patchMessage: {

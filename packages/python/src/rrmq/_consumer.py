@@ -24,7 +24,12 @@ LINGER_SECONDS = 0.003
 PREFETCH_SECONDS = 0.2
 BUFFERED_SECONDS_MAX = 0.5
 PREFETCH_GROWTH = 8
-# An extension also detects cancellation, so even a long lease is extended this often.
+# The pause between lease checks, and the age at which a job is first checked.
+CHECK_SECONDS = 0.3
+# Earlier releases have no lease checks, and do not report the topic's lease in receive responses.
+REFUSED_PAUSE_SECONDS = 60
+SETTINGS_REFRESH_SECONDS = 30
+# With those releases, only an extension detects a cancellation, so even a long lease is extended this often.
 EXTEND_SECONDS_MAX = 5
 # A message that has been lost this often may be crashing its workers.
 UNEXPLAINED_MAX = 2
@@ -58,6 +63,9 @@ class Consumer:
         self._lease = _to_limit(options.get("lease"))
         if self._lease < 1:
             raise ValueError("lease must be at least 1 second.")
+        self._follows_topic = self._lease == math.inf
+        self._is_lease_reported = False
+        self._lease_known_at = -math.inf
         self._job_timeout = _to_limit(options.get("job_timeout"))
         self._shutdown_timeout = _to_limit(options.get("shutdown_timeout"))
         self.transport = transport
@@ -187,7 +195,7 @@ class Consumer:
     async def _run(self) -> None:
         receiving, settling, *timers = tasks = [
             asyncio.create_task(work)
-            for work in (self._receive_all(), self._settler.run(), self._extend_all(), self._tick())
+            for work in (self._receive_all(), self._settler.run(), self._extend_all(), self._check_all(), self._tick())
         ]
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         self.stop()
@@ -234,16 +242,14 @@ class Consumer:
 
     async def _receive(self) -> None:
         path = topic_path(self.codec.name)
-        if self._lease == math.inf:
+        if self._follows_topic and monotonic() - self._lease_known_at > SETTINGS_REFRESH_SECONDS:
             topic = await self.transport.request(path, timeout=SILENCE_SECONDS, urgent=True)
-            self._lease = max(topic.json()["settings"]["leaseMs"] / 1000, 1)
+            self._follow_topic(topic.json()["settings"]["leaseMs"])
         with self._lock:
             slots = min(max(self.concurrency - len(self._running) - len(self._buffer), 0), BATCH_MAX)
-        body = {
-            "max": max(self._count_wanted(), 1),
-            "waitMs": to_ms(POLL_SECONDS),
-            "leaseMs": to_ms(self._lease),
-        }
+        body = {"max": max(self._count_wanted(), 1), "waitMs": to_ms(POLL_SECONDS)}
+        if not (self._follows_topic and self._is_lease_reported):
+            body["leaseMs"] = to_ms(self._lease)
         headers = {
             "Prefer": f"return=minimal, bodies=raw, fetch=ahead, slots={slots}",
             "Accept-Encoding": BYTES_CODING,
@@ -257,12 +263,51 @@ class Consumer:
             timeout=SILENCE_SECONDS,
             urgent=True,
         )
-        deliveries, self._is_limited = parse_received(response)
+        deliveries, reply = parse_received(response)
+        self._is_limited = reply.get("limited", False)
         with self._lock:
             self._buffer += deliveries
             self._available.notify(len(deliveries))
+        self._is_lease_reported = "leaseMs" in reply
+        if self._is_lease_reported:
+            self._follow_topic(reply["leaseMs"])
         if deliveries and self._on_received:
             self._on_received()
+
+    def _follow_topic(self, lease_ms: int) -> None:
+        """Adopts the topic's current lease duration, unless the worker has its own."""
+        self._lease_known_at = monotonic()
+        lease = max(lease_ms / 1000, 1)
+        if self._follows_topic and lease != self._lease:
+            self._lease = lease
+            with self._lock:
+                for each in (*self._held, *self._buffer):
+                    each.is_extension_due = True
+
+    async def _check_all(self) -> None:
+        """Asks the leader whether running jobs are still leased, so that a cancellation arrives promptly."""
+        while True:
+            await asyncio.sleep(CHECK_SECONDS)
+            cutoff = monotonic() - CHECK_SECONDS
+            with self._lock:
+                due = [each for each in self._running if each.started_at <= cutoff and not each.is_decided]
+            try:
+                for start in range(0, len(due), BATCH_MAX):
+                    await self._check({each.token: each for each in due[start : start + BATCH_MAX]})
+            except RrmqError as error:
+                if error.code == "unknown-topic":
+                    for each in due:
+                        self.abandon(each)
+                elif not error.retryable:
+                    await asyncio.sleep(REFUSED_PAUSE_SECONDS)
+
+    async def _check(self, by_token: dict[str, Delivery]) -> None:
+        path = topic_path(self.codec.name, "leases", "check")
+        reply = (await self.transport.request(path, encode({"tokens": list(by_token)}), urgent=True)).json()
+        self._follow_topic(reply["leaseMs"])
+        # A new leader's state can be out of date, so only a failed extension stops a handler.
+        for token in reply["ended"]:
+            by_token[token].is_extension_due = True
 
     async def _tick(self) -> None:
         while True:
@@ -300,13 +345,13 @@ class Consumer:
             interval = min(self._lease / 3, EXTEND_SECONDS_MAX)
             cutoff = monotonic() - interval
             with self._lock:
-                due = [each for each in self._held if each.confirmed_at <= cutoff]
+                due = [each for each in self._held if each.confirmed_at <= cutoff or each.is_extension_due]
             for start in range(0, len(due), BATCH_MAX):
                 await self._extend(due[start : start + BATCH_MAX], max(interval, 1))
 
     async def _extend(self, deliveries: list[Delivery], timeout: float) -> bool:
-        sent_at = monotonic()
-        body = encode({"tokens": [each.token for each in deliveries], "leaseMs": to_ms(self._lease)})
+        sent_at, lease = monotonic(), self._lease
+        body = encode({"tokens": [each.token for each in deliveries], "leaseMs": to_ms(lease)})
         try:
             response = await self.transport.request(
                 topic_path(self.codec.name, "extend"),
@@ -322,6 +367,7 @@ class Consumer:
                     each.interrupt()
             return False
         for each, result in zip(deliveries, expand_results(response.json()), strict=True):
+            each.is_extension_due = lease != self._lease
             if result["ok"]:
                 each.confirmed_at = sent_at
             elif not each.is_decided:

@@ -25,6 +25,8 @@ class Delivery:
     max_failures: int | None
     confirmed_at: float
     started_at: float = 0
+    # Whether the lease must be extended ahead of its schedule.
+    is_extension_due: bool = False
     progress: bytes = b""
     # Once the outcome is decided, anything else that the handler does is ignored.
     is_decided: bool = False
@@ -61,8 +63,8 @@ class Delivery:
                 notify()
 
 
-def parse_received(response: httpx.Response) -> tuple[list[Delivery], bool]:
-    """Returns the deliveries, and whether the topic has a rate or concurrency limit.
+def parse_received(response: httpx.Response) -> tuple[list[Delivery], Json]:
+    """Returns the deliveries, and the response's JSON, which has some of the topic's settings.
 
     Large bodies stay raw, so a body that Python cannot parse fails only its own job.
     """
@@ -83,4 +85,4 @@ def parse_received(response: httpx.Response) -> tuple[list[Delivery], bool]:
         else:
             body = fields["body"] if "body" in fields else base64.b64decode(fields.pop("bodyBase64"))
             deliveries.append(Delivery(fields, None, body, *shared))
-    return deliveries, reply.get("limited", False)
+    return deliveries, reply

@@ -112,15 +112,19 @@ function isLimited({ node }: Call, topic: string): boolean {
   return settings !== undefined && hasDeliveryLimits(settings);
 }
 
-/** Returns the response's `retains` and `limited` fields, where they apply, each with a trailing comma. */
+/** Returns the response's `leaseMs`, `retains` and `limited` fields, where they apply, each with a trailing comma. */
 function settingsText(
-  { slots }: Receive,
+  { node }: Call,
+  { slots, isAhead }: Receive,
   settings: TopicSettings | undefined,
   hasRetention = settings?.retention !== undefined,
 ): string {
   const retains = hasRetention ? '"retains":true,' : '';
-  if (slots === undefined) return retains;
-  return `${retains}"limited":${settings !== undefined && hasDeliveryLimits(settings)},`;
+  // A consumer that sees this field omits its own `leaseMs`, which older cluster versions need to mark a prefetch.
+  const hasLease = isAhead === true && settings !== undefined && has(node.queue, 'prefetchFlag');
+  const fields = hasLease ? `"leaseMs":${settings.leaseMs},${retains}` : retains;
+  if (slots === undefined) return fields;
+  return `${fields}"limited":${settings !== undefined && hasDeliveryLimits(settings)},`;
 }
 
 function waitForMessages(call: Call, request: Receive): undefined {
@@ -135,7 +139,7 @@ function waitForMessages(call: Call, request: Receive): undefined {
     }
     if (outcome.kind === 'empty') {
       const settled = settledText(request.tokens, outcome.settled, node.queue);
-      const fields = settingsText(request, node.queue.topic(request.topic)?.settings);
+      const fields = settingsText(call, request, node.queue.topic(request.topic)?.settings);
       return call.respond(jsonTextReply(200, `{"settled":${settled},${fields}"messages":[]}`));
     }
     // A receive request with `waitMs: 0` is forwarded to the next leader.
@@ -229,7 +233,7 @@ function receivedReply(call: Call, request: Receive, received: Received): Reply 
   // A stored result knows whether the topic had retention at the time.
   const isStored = call.idempotencyKey !== undefined && has(queue, 'repeatedResponses');
   const retains = isStored ? received.retains === true : undefined;
-  text.add(`${limit}${settingsText(request, settings, retains)}"messages":[`);
+  text.add(`${limit}${settingsText(call, request, settings, retains)}"messages":[`);
   let separator = '';
   const list = isMinimal ? leased.list(prefersRaw) : received.deliveries;
   // A stored result has no `leased`, and its deliveries were already counted.

@@ -5,6 +5,7 @@ import { type Clocks, timeText } from '../../json/message-text.ts';
 import { isPrefetching } from '../../parameters.ts';
 import { ErrorReply, invalidBody, jsonTextReply } from '../../reply.ts';
 import type { Handlers } from '../../v1-api.ts';
+import { checkLeases } from './check-leases.ts';
 import { settlementsOf } from './settlements.ts';
 import { commit, withTopic } from '../shared/proposals.ts';
 
@@ -12,7 +13,7 @@ const NO_SETTLEMENTS = invalidBody(
   'The request must contain at least one lease token to ack, nack, release, reject or extend.',
 );
 
-/** Handlers for `settle` and its single-action shortcuts. */
+/** Handlers for `settle`, its single-action shortcuts and the lease check. */
 export const settleCalls = {
   settle: (call, { topic, body }) => settle(call, topic, body, ''),
   ack: (call, { topic, body }) => settle(call, topic, { ack: tokensOrItems(body) }),
@@ -21,6 +22,7 @@ export const settleCalls = {
   reject: (call, { topic, body }) => settle(call, topic, { reject: perToken(body) }),
   extend: (call, { topic, body }) => settle(call, topic, { extend: perToken(body) }),
   progress: (call, { topic, body }) => settle(call, topic, { progress: perToken(body) }),
+  checkLeases,
 } satisfies Partial<Handlers>;
 
 const perToken = <Body extends { tokens: string[] }>({ tokens, ...options }: Body) =>

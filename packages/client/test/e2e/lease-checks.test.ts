@@ -1,0 +1,47 @@
+import { once } from 'node:events';
+import { describe, expect, it } from '@jest/globals';
+import { connect } from '@rrmq/client';
+import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
+import { until } from '../../../../apps/node/test/support/until.ts';
+import { RecordingProxy } from '../support/recording-proxy.ts';
+
+describe('a consumer', () => {
+  it('finds one canceled job among thousands, and extends only that lease', async () => {
+    await using connected = await startConnected();
+    await using proxy = await RecordingProxy.start(connected.queue.url);
+    await using client = connect(proxy.url);
+    await client.topics.create('jobs', { leaseMs: 3_600_000 });
+    const topic = client.topic('jobs');
+    const concurrency = 2500;
+    const receipts = await topic.publishMany(Array.from({ length: concurrency }, () => ({ body: 1 })));
+    const errors: unknown[] = [];
+    let started = 0;
+    const consumer = topic.consume(
+      ({ signal }) => {
+        started++;
+        return once(signal, 'abort');
+      },
+      { concurrency, onError: (error, { id }) => errors.push([id, error]) },
+    );
+    await until('all jobs are running', () => started === concurrency || undefined);
+    proxy.requests.length = 0;
+    const id = receipts[2222]?.id ?? '';
+    await topic.cancel(id);
+    await until('the job is aborted', () => errors[0]);
+    const extended = proxy.requests.flatMap(({ body }) => body.match(/"token":"[^"]+"/g) ?? []);
+    await consumer.stop({ timeoutMs: 0 });
+    expect(errors).toMatchObject([[id, { code: 'cancelled' }]]);
+    expect(new Set(extended).size).toBe(1);
+  });
+
+  it('names extendForMs when a job outlasts it', async () => {
+    await using connected = await startConnected();
+    const { client } = connected;
+    await client.topics.create('jobs', { leaseMs: 1000, maxFailures: 1 });
+    await client.topic('jobs').publish(1);
+    const error = await new Promise((onError) => {
+      client.topic('jobs').consume(({ signal }) => once(signal, 'abort'), { extendForMs: 1, onError });
+    });
+    expect(error).toMatchObject({ code: 'lease-lost', message: expect.stringContaining('extendForMs') });
+  });
+});
