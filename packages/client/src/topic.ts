@@ -25,6 +25,7 @@ import {
 import type { Delivery } from './consuming/delivery.ts';
 import type { Handler, HandlerConsumer } from './consuming/handler-consumer.ts';
 import { type SettleRequest, settleTokens } from './consuming/manual-settling.ts';
+import { noteWait } from './consuming/handler-context.ts';
 import { createReporter } from './consuming/error-reporting.ts';
 import { DeadLetters } from './admin/dead-letters.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './admin/job-filter.ts';
@@ -201,6 +202,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    */
   async publishAndWait(body: Input, options: PublishOptions = {}): Promise<Result> {
     checkOptions('publishAndWait()', options, OPTIONS.publish);
+    noteWait(this.name);
     const prepare = (isDeferred: boolean): Publish => {
       // A publish that starts later gets a copy that is safe from changes by the caller.
       const sent = isDeferred
@@ -219,6 +221,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    */
   async waitFor(ref: JobRef, options: CallOptions = {}): Promise<Result> {
     checkOptions('waitFor()', options, OPTIONS.read);
+    noteWait(this.name);
     return this.#results.waitFor(encodeRef(ref), options);
   }
 
@@ -251,6 +254,7 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     options: CallOptions = {},
   ): AsyncGenerator<JobStatus<Result>, void, undefined> {
     checkOptions('watch()', options, OPTIONS.read);
+    noteWait(this.name);
     const params = this.#locate(ref);
     let last: JobStatus<Result> | undefined;
     for await (const event of this.#parts.waits.watch<JobStatus<Result>>(

@@ -366,6 +366,12 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
     return leaseEndsAt(this.#state(), topic, delivery);
   }
 
+  countExpiredLeases(topic: string, sequence: number): number {
+    const { topics, allLeases } = this.#state();
+    const lease = topics.get(topic)?.leases.get(sequence);
+    return lease === undefined ? 0 : allLeases.expiries.count(lease);
+  }
+
   nextDue(onlyUrgent?: boolean): number | undefined {
     return nextDue(this.#state(), onlyUrgent);
   }

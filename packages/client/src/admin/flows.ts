@@ -17,6 +17,7 @@ import type { NewMessage } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
+import { noteWait } from '../consuming/handler-context.ts';
 import { randomUUID } from '../platform/runtime.ts';
 import {
   type AddressedMessage,
@@ -165,6 +166,7 @@ export class FlowsClient {
    */
   async wait(ref: JobRef, options: CallOptions = {}): Promise<FlowInfo> {
     checkOptions('flows.wait()', options, OPTIONS.read);
+    noteWait();
     return this.#waits.run(options, (scope) =>
       this.#waits.until<FlowInfo>({ id: encodeRef(ref) }, scope),
     );
@@ -173,6 +175,7 @@ export class FlowsClient {
   /** Yields the flow now and after each change, until it has finished. There is no time limit unless you set `timeoutMs`. */
   async *watch(ref: JobRef, options: CallOptions = {}): AsyncGenerator<FlowInfo, void, undefined> {
     checkOptions('flows.watch()', options, OPTIONS.read);
+    noteWait();
     yield* this.#waits.watch<FlowInfo>('watchFlow', { id: encodeRef(ref) }, options);
   }
 

@@ -21,6 +21,7 @@ import type { Recorded, ResultOf, WaitForSignalOptions } from '../steps/step-typ
 import { describeFailure } from '../handlers/failure-text.ts';
 import type { AckOptions, DeliveryNackOptions, JobParts, ReleaseOptions } from '../handlers/job.ts';
 import { type Dependency, fetchDependencies, resultsOf } from '../handlers/job.ts';
+import { noteWait } from './handler-context.ts';
 import type { ProgressReporter } from './progress-reporter.ts';
 import { type LeaseOf, type SettlementOf, releaseOf } from '../handlers/settlements.ts';
 
@@ -90,6 +91,7 @@ export class Delivery<Body = unknown, Result = unknown> {
   readonly backoff: ReceivedMessage['backoff'];
   readonly #at: RunPosition | undefined;
   readonly #origin: Origin;
+  readonly #expiredLeases: number;
   /**
    * The message as received. This field is set only if the body was sent as raw bytes after the JSON. Such a body is
    * decoded lazily. After that, the field remains set only if `ackOf` needs the bytes in place of a parsed body.
@@ -115,6 +117,12 @@ export class Delivery<Body = unknown, Result = unknown> {
   /** Used internally by the consumer. */
   static executionOf(delivery: Delivery): Execution | undefined {
     return delivery.#execution;
+  }
+
+  /** Returns whether the job may be crashing its workers. One expiry is normal, but a last attempt cannot risk another. */
+  static isSuspect(delivery: Delivery): boolean {
+    const expired = delivery.#expiredLeases;
+    return expired > 1 || (expired === 1 && delivery.isLastAttempt === true);
   }
 
   /** Sets the function that `endRun` calls. */
@@ -263,6 +271,7 @@ export class Delivery<Body = unknown, Result = unknown> {
     this.backoff = message.backoff;
     this.#at = message.at;
     this.#origin = origin;
+    this.#expiredLeases = message.expiredLeases ?? 0;
   }
 
   /**
@@ -330,6 +339,8 @@ export class Delivery<Body = unknown, Result = unknown> {
     body: InputOf<Target>,
     options: MessageFields = {},
   ): Promise<ResultOf<Target>> {
+    // A job cannot be suspended inside a step function.
+    if (this.#execution?.isInStepFunction === true) noteWait();
     return this.#addStep(name, (parts) => callOperation(parts, topic, body, options));
   }
 

@@ -23,6 +23,7 @@ import {
   settlementOf,
 } from '../handlers/handler-errors.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';
+import { type IsolationMember, isolation } from './isolation.ts';
 import type { Prefetcher } from './prefetcher.ts';
 
 export { Reject, RetryLater, Snooze } from '../handlers/handler-errors.ts';
@@ -89,7 +90,10 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   readonly #context = new HandlerContext();
   /** The running jobs, in no particular order. A `Set` would cost a tenth of all the work per message. */
   readonly #jobs: Job<Body>[] = [];
-  /** Number of occupied concurrency slots. A message also occupies a slot while its start is being announced. */
+  /** The deliveries whose start is being announced. */
+  readonly #announcing = new Set<Delivery>();
+  readonly #member: IsolationMember;
+  /** Number of occupied concurrency slots. A message also occupies a slot while it waits for its turn or its announcement. */
   #running = 0;
   /** Number of running handlers that have called `stop`. */
   #stopping = 0;
@@ -110,6 +114,16 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       freeSlots: () => options.concurrency - this.#running,
     });
     this.#prefetcher.leases.createExecution = (delivery) => this.#createExecution(delivery);
+    this.#member = {
+      topic: this.#prefetcher.leases.parts.topic,
+      listJobs: () => [
+        ...this.#jobs,
+        ...Array.from(this.#announcing, (delivery) => ({ delivery })),
+      ],
+      isSettling: () => this.#prefetcher.isSettling,
+      isStopping: () => this.#stopped !== undefined,
+    };
+    isolation.members.add(this.#member);
     const { jobTimeoutMs } = options;
     if (jobTimeoutMs !== undefined) {
       this.#leaveEmbeddedQueue = joinEmbeddedQueue(options.urls, {
@@ -148,6 +162,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     await this.#prefetcher.close();
     await this.#idle(false);
     await this.#prefetcher.end();
+    isolation.members.delete(this.#member);
     this.#context.end();
     this.#leaveEmbeddedQueue?.();
     this.#finish(this.#prefetcher.error);
@@ -198,6 +213,10 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       const delivery = this.#prefetcher.take(untilMs);
       if (delivery === undefined) break;
       if (untilMs === Infinity) untilMs = this.#prefetcher.nowMs + TIME_SLICE_MS;
+      if (isolation.applies(delivery)) {
+        this.#handleInTurn(delivery);
+        continue;
+      }
       const announced = this.#prefetcher.begin(delivery);
       if (announced === undefined) this.#handle(delivery);
       else void this.#handleWhenAnnounced(announced, delivery);
@@ -215,9 +234,21 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     });
   }
 
+  #handleInTurn(delivery: Delivery<Body>): void {
+    this.#running++;
+    isolation.enqueue(this.#member, delivery, (mayStart) => {
+      this.#running--;
+      if (!mayStart) this.#prefetcher.leases.release(delivery);
+      const announced = mayStart ? this.#prefetcher.announce(delivery) : Promise.resolve(false);
+      void this.#handleWhenAnnounced(announced, delivery);
+    });
+  }
+
   async #handleWhenAnnounced(announced: Promise<boolean>, delivery: Delivery<Body>): Promise<void> {
     this.#running++;
+    this.#announcing.add(delivery);
     const mayRun = await announced;
+    this.#announcing.delete(delivery);
     this.#running--;
     if (mayRun) this.#handle(delivery);
     this.#notifyIdle();

@@ -6,6 +6,8 @@ export interface HandlerCall {
   /** Whether this invocation has called `stop` and may be waiting for `stop` to resolve. */
   isStopping: boolean;
   isFinished: boolean;
+  /** The topics whose jobs this invocation has waited for. */
+  awaited: Set<string> | 'any' | undefined;
 }
 
 /**
@@ -14,6 +16,13 @@ export interface HandlerCall {
  */
 const context = createAsyncContext<HandlerCall>();
 let users = 0;
+
+/** Notes that the calling handler, if any, waits for a job in `topic`, or for jobs in any topic. See `Isolation`. */
+export function noteWait(topic?: string): void {
+  const call = context.getStore();
+  if (call === undefined || call.awaited === 'any') return;
+  call.awaited = topic === undefined ? 'any' : (call.awaited ?? new Set<string>()).add(topic);
+}
 
 /**
  * Number of consecutive non-promise results after which a handler is assumed to be synchronous. From then on, the
@@ -83,7 +92,7 @@ export class HandlerContext {
   }
 
   #newCall(): HandlerCall {
-    return { owner: this, isStopping: false, isFinished: false };
+    return { owner: this, isStopping: false, isFinished: false, awaited: undefined };
   }
 }
 

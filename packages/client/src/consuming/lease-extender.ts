@@ -80,7 +80,9 @@ export class LeaseExtender {
     this.#leaseMs = leaseMs;
     this.#checkedMs = performance.now();
     this.#timer = setInterval(() => this.#check(), leaseMs * CHECK_SHARE).unref();
-    this.extendNow([...this.#leases].filter(({ endsMs }) => endsMs <= endsMsMax).flatMap(holdersOf));
+    this.extendNow(
+      [...this.#leases].filter(({ endsMs }) => endsMs <= endsMsMax).flatMap(holdersOf),
+    );
   }
 
   /** Returns the deliveries that are being handled and whose lease has not been confirmed for `ageMs`. */
@@ -109,7 +111,10 @@ export class LeaseExtender {
     if (!this.drop(delivery) || !isHandled(delivery)) return;
     const error = settleError(code);
     const text = `${error.reason} The job ran for longer than extendForMs (${extendForMs} ms), so the consumer stopped extending its lease. Increase extendForMs to allow longer jobs.`;
-    onLost(code === 'lease-lost' && heldMs > extendForMs ? amended(error, text, {}) : error, delivery);
+    onLost(
+      code === 'lease-lost' && heldMs > extendForMs ? amended(error, text, {}) : error,
+      delivery,
+    );
   }
 
   /**

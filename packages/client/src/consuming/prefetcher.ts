@@ -148,7 +148,7 @@ export class Prefetcher<Body> {
     const supportsPrefetch = isLastAttempt !== undefined;
     const unexplained = deliveries - 1 - failures;
     if (supportsPrefetch && (unexplained >= UNEXPLAINED_MAX || isLastAttempt)) {
-      return this.#announce(delivery);
+      return this.announce(delivery);
     }
     this.leases.extender.begin(delivery);
     Delivery.start(delivery, this.nowMs);
@@ -189,7 +189,8 @@ export class Prefetcher<Body> {
     this.#options.onEnd();
   }
 
-  async #announce(delivery: Delivery): Promise<boolean> {
+  /** Tells the cluster that a delivery is starting, and resolves to whether its handler may run. */
+  async announce(delivery: Delivery): Promise<boolean> {
     if (!(await this.leases.extender.announce(delivery))) return false;
     Delivery.start(delivery, performance.now());
     if (!this.#isStopped || (this.#isLimited && !this.#aborting.signal.aborted)) return true;
@@ -334,7 +335,9 @@ export class Prefetcher<Body> {
     if (isFresh || this.#options.leaseMs !== undefined) return;
     this.#settingsFetchedMs = performance.now();
     // The receive requests report any lasting failure.
-    const settings = await this.#receiver.fetchSettings(this.#closing.signal).catch(() => undefined);
+    const settings = await this.#receiver
+      .fetchSettings(this.#closing.signal)
+      .catch(() => undefined);
     if (!this.#isClosing) this.leases.followTopic(settings?.leaseMs);
   }
 

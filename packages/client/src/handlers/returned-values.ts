@@ -10,7 +10,9 @@ export function findReturnedError(value: unknown, subject = 'The handler'): unkn
   if (!isObject(value)) return undefined;
   if (value instanceof Error || isExpected(value)) return value;
   const lazy = Array.isArray(value) ? describeLazyItems(value) : describeLazy(value);
-  return lazy && new TypeError(`${subject} returned before its work was done. It returned ${lazy}.`);
+  return (
+    lazy && new TypeError(`${subject} returned before its work was done. It returned ${lazy}.`)
+  );
 }
 
 const isObject = (value: unknown): value is object =>

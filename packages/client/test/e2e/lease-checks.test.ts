@@ -13,7 +13,9 @@ describe('a consumer', () => {
     await client.topics.create('jobs', { leaseMs: 3_600_000 });
     const topic = client.topic('jobs');
     const concurrency = 2500;
-    const receipts = await topic.publishMany(Array.from({ length: concurrency }, () => ({ body: 1 })));
+    const receipts = await topic.publishMany(
+      Array.from({ length: concurrency }, () => ({ body: 1 })),
+    );
     const errors: unknown[] = [];
     let started = 0;
     const consumer = topic.consume(
@@ -40,8 +42,13 @@ describe('a consumer', () => {
     await client.topics.create('jobs', { leaseMs: 1000, maxFailures: 1 });
     await client.topic('jobs').publish(1);
     const error = await new Promise((onError) => {
-      client.topic('jobs').consume(({ signal }) => once(signal, 'abort'), { extendForMs: 1, onError });
+      client
+        .topic('jobs')
+        .consume(({ signal }) => once(signal, 'abort'), { extendForMs: 1, onError });
     });
-    expect(error).toMatchObject({ code: 'lease-lost', message: expect.stringContaining('extendForMs') });
+    expect(error).toMatchObject({
+      code: 'lease-lost',
+      message: expect.stringContaining('extendForMs'),
+    });
   });
 });

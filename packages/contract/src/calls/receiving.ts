@@ -60,6 +60,10 @@ export const deliverySchema = object({
     'Number of times the message has been leased, including this lease and leases that were only prefetched.',
   ],
   failures: [integer, 'Number of failed attempts so far.'],
+  expiredLeases: [
+    integer.exactOptional(),
+    'Number of earlier leases that expired in a row, which suggests that the job crashes its workers. Present if it is not 0 and the request has `Prefer: fetch=ahead`.',
+  ],
   leaseExpiresAt: [
     timeSchema,
     'Time the lease expires. After that, the message can be delivered to another consumer.',

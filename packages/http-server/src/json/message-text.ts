@@ -14,6 +14,7 @@ import {
 import type { BodyPieces } from '../reply.ts';
 import { BodyWriter, combinePieces } from './body-writer.ts';
 import { JSON_TYPE } from './content.ts';
+import { explainExpiries } from './expiry-reason.ts';
 import { fieldsText, flowId, jobText, resultText, storedText, textStart } from './job-text.ts';
 import { Byte } from './json-reader.ts';
 
@@ -86,11 +87,12 @@ export class JsonText {
   }
 
   /** Appends a delivery in the format of `deliverySchema`. */
-  addDelivery(topicNumber: number, delivery: Delivery): this {
+  addDelivery(topicNumber: number, delivery: Delivery, expiredLeases = 0): this {
     const { message, token, deliveries, failures, leaseExpiresAt } = delivery;
+    const expired = expiredLeases === 0 ? '' : `,"expiredLeases":${expiredLeases}`;
     return this.#addContent(
       message,
-      `${messageText(topicNumber, message, this.#clocks)},"token":"${token.toString('base64url')}","attempt":${failures + 1},"deliveries":${deliveries},"failures":${failures},"leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#clocks)}"`,
+      `${messageText(topicNumber, message, this.#clocks)},"token":"${token.toString('base64url')}","attempt":${failures + 1},"deliveries":${deliveries},"failures":${failures}${expired},"leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#clocks)}"`,
     );
   }
 
@@ -196,7 +198,11 @@ function peekedFields(
     state,
     deliveries,
     failures,
-    history: history.map(({ at, kind, reason }) => ({ at: timeText(at, clocks), kind, reason })),
+    history: history.map(({ at, kind, reason }, index) => ({
+      at: timeText(at, clocks),
+      kind,
+      reason: index === history.length - 1 ? (explainExpiries(peeked) ?? reason) : reason,
+    })),
     ...firstDelivery(peeked, clocks),
     ...(until === undefined ? {} : { until: timeText(until, clocks) }),
     ...(death === undefined ? {} : { death: { ...death, at: timeText(death.at, clocks) } }),

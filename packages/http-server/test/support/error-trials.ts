@@ -266,6 +266,11 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   watchJob: reads,
   watchFlow: reads,
   waitForMany: reads,
+  checkLeases: {
+    'internal-error': { ...broken, ...nowhere },
+    'shutting-down': { ...common['shutting-down'], ...nowhere },
+    'not-committed-in-time': { ...common['not-committed-in-time'], ...nowhere },
+  },
   getResults: {
     'leader-unreachable': {
       headers: { 'RRMQ-Forward': 'always', 'RRMQ-Hops': '1' },

@@ -11,7 +11,7 @@ from weakref import WeakSet
 from typing_extensions import Self, Unpack
 
 from ._consumer import Consumer, WorkerOptions
-from ._delivery import Delivery
+from ._delivery import Delivery, current_delivery
 from ._errors import Snooze
 from ._job import BaseJob, current_consumer, current_step, to_codec
 from ._loop import await_on
@@ -124,6 +124,7 @@ class AsyncWorker:
 
     async def _handle(self, delivery: Delivery) -> None:
         current_consumer.set(self._consumer)
+        current_delivery.set(delivery)
         if self._consumer.needs_announcement(delivery):
             await await_on(self._consumer.announce(delivery))
         if delivery.is_interrupted:

@@ -10,6 +10,7 @@ from typing import TypedDict
 
 from ._delivery import BYTES_CODING, Delivery, parse_received
 from ._errors import RrmqError
+from ._isolation import get_isolation
 from ._loop import io_loop, submit
 from ._messages import BATCH_MAX, Duration, TopicCodec, check_options, encode, to_ms, with_field
 from ._settler import Settlement, Settler, expand_results, log, make_settlement
@@ -74,6 +75,7 @@ class Consumer:
         self._stop_by = math.inf
         self._on_received = on_received
         self._loop = io_loop()
+        self._isolation = get_isolation(self._loop)
         self._lock = threading.RLock()
         self._available = threading.Condition(self._lock)
         self._buffer: deque[Delivery] = deque()
@@ -87,6 +89,7 @@ class Consumer:
         self._is_limited = False
         self._is_wake_pending = False
         self._changed = asyncio.Event()
+        self._extending_ahead = asyncio.Lock()
         self._settler = Settler(transport, codec.name, self._forget)
         self.done = submit(self._run())
 
@@ -106,9 +109,15 @@ class Consumer:
                 return None
             delivery = self._buffer.popleft()
             delivery.started_at = monotonic()
+            delivery.awaits_turn = self._isolation.applies(delivery)
             self._running.add(delivery)
             self._held.add(delivery)
             return delivery
+
+    def list_started(self) -> list[Delivery]:
+        """Returns the jobs whose work a crash would lose."""
+        with self._lock:
+            return [each for each in self._held if not each.awaits_turn]
 
     def free(self, delivery: Delivery) -> None:
         delivery.on_interrupt = None
@@ -146,13 +155,20 @@ class Consumer:
     def needs_announcement(self, delivery: Delivery) -> bool:
         """Returns whether a crash must count as a failure, or the lease may have expired in the buffer."""
         return (
-            delivery.is_last_attempt
+            delivery.awaits_turn
+            or delivery.is_last_attempt
             or delivery.fields.get("deliveries", 1) - delivery.attempt >= UNEXPLAINED_MAX
             or delivery.started_at - delivery.confirmed_at > self._lease / 2
         )
 
     async def announce(self, delivery: Delivery) -> None:
         """Tells the cluster that a prefetched job is starting. The job is interrupted if that fails."""
+        if delivery.awaits_turn:
+            await self._isolation.wait_for_turn(self, delivery)
+            # An extension that is in flight would mark the job as prefetched again.
+            async with self._extending_ahead:
+                if delivery.is_interrupted:
+                    return
         if not await self._extend([delivery], self.transport.timeout):
             delivery.interrupt()
 
@@ -193,9 +209,16 @@ class Consumer:
             await self._changed.wait()
 
     async def _run(self) -> None:
+        self._isolation.members.add(self)
         receiving, settling, *timers = tasks = [
             asyncio.create_task(work)
-            for work in (self._receive_all(), self._settler.run(), self._extend_all(), self._check_all(), self._tick())
+            for work in (
+                self._receive_all(),
+                self._settler.run(),
+                self._extend_all(),
+                self._check_all(),
+                self._tick(),
+            )
         ]
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         self.stop()
@@ -206,6 +229,7 @@ class Consumer:
         # This bounds the shutdown when the cluster is unreachable.
         grace = min(self.transport.timeout, max(self._stop_by - monotonic(), 2 * SILENCE_SECONDS))
         await asyncio.wait([settling], timeout=grace)
+        self._isolation.members.remove(self)
         if self._held:
             log.warning("%d unsettled jobs in %r will run again.", len(self._held), self.codec.name)
         for task in (settling, *timers):
@@ -332,7 +356,7 @@ class Consumer:
             if now >= self._stop_by:
                 self.decide(Settlement(delivery, "release"))
                 delivery.interrupt()
-            elif now - delivery.started_at > self._job_timeout:
+            elif not delivery.awaits_turn and now - delivery.started_at > self._job_timeout:
                 reason = f"The handler did not finish within the job timeout of {self._job_timeout:g} s."
                 log.error("Job %s in %r failed: %s", delivery.id, self.codec.name, reason)
                 self.decide(make_settlement(delivery, "nack", reason=reason))
@@ -347,16 +371,21 @@ class Consumer:
             with self._lock:
                 due = [each for each in self._held if each.confirmed_at <= cutoff or each.is_extension_due]
             for start in range(0, len(due), BATCH_MAX):
-                await self._extend(due[start : start + BATCH_MAX], max(interval, 1))
+                batch = due[start : start + BATCH_MAX]
+                if started := [each for each in batch if not each.awaits_turn]:
+                    await self._extend(started, max(interval, 1))
+                async with self._extending_ahead:
+                    if ahead := [each for each in batch if each.awaits_turn]:
+                        await self._extend(ahead, max(interval, 1), is_ahead=True)
 
-    async def _extend(self, deliveries: list[Delivery], timeout: float) -> bool:
+    async def _extend(self, deliveries: list[Delivery], timeout: float, *, is_ahead: bool = False) -> bool:
         sent_at, lease = monotonic(), self._lease
         body = encode({"tokens": [each.token for each in deliveries], "leaseMs": to_ms(lease)})
         try:
             response = await self.transport.request(
                 topic_path(self.codec.name, "extend"),
                 body,
-                headers=self.transport.worker_header,
+                headers={**self.transport.worker_header, **({"Prefer": "fetch=ahead"} if is_ahead else {})},
                 timeout=timeout,
                 urgent=True,
             )

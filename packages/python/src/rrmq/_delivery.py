@@ -4,6 +4,7 @@ import base64
 import io
 import json
 from collections.abc import Callable
+from contextvars import ContextVar
 from dataclasses import dataclass
 from time import monotonic
 
@@ -27,6 +28,9 @@ class Delivery:
     started_at: float = 0
     # Whether the lease must be extended ahead of its schedule.
     is_extension_due: bool = False
+    # Whether the job has a slot but waits for its turn, and the topics whose jobs its handler has waited for.
+    awaits_turn: bool = False
+    awaited: frozenset[str] = frozenset()
     progress: bytes = b""
     # Once the outcome is decided, anything else that the handler does is ignored.
     is_decided: bool = False
@@ -51,6 +55,12 @@ class Delivery:
     def is_last_attempt(self) -> bool:
         return self.max_failures is not None and self.attempt >= self.max_failures
 
+    @property
+    def is_suspect(self) -> bool:
+        """Whether the job may be crashing its workers. A last attempt cannot risk a second expiry."""
+        expired: int = self.fields.get("expiredLeases", 0)
+        return expired > 1 or (expired == 1 and self.is_last_attempt)
+
     def decode(self) -> object:
         if isinstance(self.content, bytes) and self.fields.get("contentType", JSON_TYPE) == JSON_TYPE:
             return json.loads(self.content)
@@ -61,6 +71,15 @@ class Delivery:
             self.is_interrupted = True
             if notify := self.on_interrupt:
                 notify()
+
+
+current_delivery: ContextVar[Delivery | None] = ContextVar("current_delivery", default=None)
+
+
+def note_wait(topic: str) -> None:
+    """Notes that the calling handler, if any, waits for a job in `topic`. See `Isolation`."""
+    if delivery := current_delivery.get():
+        delivery.awaited |= {topic}
 
 
 def parse_received(response: httpx.Response) -> tuple[list[Delivery], Json]:

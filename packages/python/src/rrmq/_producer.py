@@ -3,6 +3,7 @@
 import asyncio
 from typing import Generic
 
+from ._delivery import note_wait
 from ._errors import JobFailed, RrmqError
 from ._messages import (
     BATCH_MAX,
@@ -81,6 +82,7 @@ class BaseTopic(Generic[Body, Result]):
             raise
 
     async def _wait_for(self, id: str, timeout: Duration | None) -> object:
+        note_wait(self.name)
         try:
             return await asyncio.wait_for(self._poll(id), None if timeout is None else to_ms(timeout) / 1000)
         except asyncio.TimeoutError:

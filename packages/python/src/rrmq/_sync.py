@@ -10,7 +10,7 @@ from weakref import WeakSet
 from typing_extensions import Self, Unpack
 
 from ._consumer import Consumer, WorkerOptions
-from ._delivery import Delivery
+from ._delivery import Delivery, current_delivery
 from ._errors import Snooze
 from ._job import BaseJob, current_consumer, current_step, to_codec
 from ._loop import block_on, io_loop
@@ -123,6 +123,7 @@ class Worker:
 
     def _handle(self, delivery: Delivery) -> None:
         current_consumer.set(self._consumer)
+        current_delivery.set(delivery)
         if self._consumer.needs_announcement(delivery):
             block_on(self._consumer.announce(delivery))
         if delivery.is_interrupted:

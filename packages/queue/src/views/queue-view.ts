@@ -114,6 +114,8 @@ export interface QueueView extends ClockOffsets {
   watchLeases(topic: string, watcher: LeaseWatcher | undefined): void;
   /** Returns the log time at which a delivery's lease expires, or `undefined` if the lease has already ended. */
   leaseEndsAt(topic: string, delivery: LeasedDelivery): number | undefined;
+  /** Returns how many earlier leases of a leased message have expired in a row, as far as this node knows. */
+  countExpiredLeases(topic: string, sequence: number): number;
   /**
    * Returns the log time at which an `advance` command next has work to do, which may be in the past. Returns
    * `undefined` if no work is pending. `onlyUrgent` ignores the rechecks of keys that do not hold up deliveries.

@@ -242,7 +242,9 @@ function receivedReply(call: Call, request: Receive, received: Received): Reply 
     text.add(separator);
     separator = ',';
     if ('bodies' in each) text.addRun(topicNumber, each);
-    else text.addDelivery(topicNumber, each);
+    else if (isAhead !== true || each.deliveries === 1) text.addDelivery(topicNumber, each);
+    else
+      text.addDelivery(topicNumber, each, queue.countExpiredLeases(topic, each.message.sequence));
   }
   const body = text.add(']}').finish();
   const coding = text.hasTrailingBodies ? [headers.contentEncoding, BYTES_CODING] : [];

@@ -10,6 +10,7 @@ import {
 } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import type { Call } from '../../call.ts';
+import { explainExpiries } from '../../json/expiry-reason.ts';
 import { quote, topicPath } from '../../error-text.ts';
 import { storedText } from '../../json/job-text.ts';
 import { JsonText } from '../../json/message-text.ts';
@@ -222,11 +223,12 @@ function statusReader(call: Call, follow: () => SeenJob | ErrorReply): Reader {
   };
 }
 
-function reasonOf({ removal, peeked: { death, history } }: FoundJob): string {
+function reasonOf({ removal, peeked }: FoundJob): string {
+  const { death, history } = peeked;
   if (removal !== undefined) return `The job ${REMOVALS[removal]}.`;
   const isExplained = death?.reason === 'failures' || death?.reason === 'rejected';
   const last = isExplained ? history.at(-1) : undefined;
   if (last?.kind === 'lease-expired')
-    return last.reason || 'The lease of the last attempt expired.';
+    return explainExpiries(peeked) ?? 'The lease of the last attempt expired.';
   return last?.reason || `The job became a dead letter (${death?.reason}).`;
 }

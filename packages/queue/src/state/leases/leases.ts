@@ -12,6 +12,7 @@ import {
 } from '../../message/delivery-history.ts';
 import type { Flushable, Transaction } from '../persistence/flushable.ts';
 import { type Grant, type Lease, LeaseRun } from './lease-run.ts';
+import { RecentExpiries } from './recent-expiries.ts';
 
 /**
  * A sentinel deadline that only entries without `finalOutcomes` create. It means that the lease has ended, and that the next
@@ -38,6 +39,7 @@ export class AllLeases {
   );
   /** Approximate number of lease rows that the next flush must write or delete. */
   changes = 0;
+  readonly expiries = new RecentExpiries();
 
   get first(): Lease | undefined {
     const { first } = this.order;
@@ -135,6 +137,7 @@ export class Leases implements Flushable {
     this.#takeOut(lease);
     this.#count();
     this.watcher?.over(lease.sequence, hasExpired);
+    this.#all.expiries.noteEnd(lease, hasExpired);
   }
 
   /** Returns up to `countMax` leased sequences greater than `sequence`, in ascending order. */
