@@ -24,7 +24,9 @@ export class RecentExpiries {
   noteEnd(lease: Lease, hasExpired: boolean): void {
     if (!hasExpired && (lease.prefetched || this.count(lease) === 0)) return;
     this.#newer.set(toKey(lease), hasExpired ? this.count(lease) + 1 : 0);
-    if (this.#newer.size === GENERATION_SIZE) [this.#older, this.#newer] = [this.#newer, new Map()];
+    if (this.#newer.size < GENERATION_SIZE) return;
+    this.#older = this.#newer;
+    this.#newer = new Map();
   }
 }
 
