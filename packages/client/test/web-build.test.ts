@@ -9,6 +9,8 @@ import type * as nodeNetwork from '../src/platform/network.ts';
 import type * as webNetwork from '../src/platform/network.web.ts';
 import type * as nodeTransport from '../src/transport/transport.ts';
 import type * as webTransport from '../src/transport/transport.web.ts';
+import type * as nodeIsolation from '../src/consuming/isolation.ts';
+import type * as webIsolation from '../src/consuming/isolation.web.ts';
 import type * as nodeThread from '../src/consuming/lease-thread.ts';
 import type * as webThread from '../src/consuming/lease-thread.web.ts';
 import * as nodeBytes from '../src/platform/bytes.ts';
@@ -29,6 +31,7 @@ type Replaces<Node, Web extends Pick<Node, keyof Node>> = Web;
   | Replaces<Omit<nodeTransport.Transport, 'upload'>, webTransport.Transport>
   | Replaces<nodeThread.LeaseThread, webThread.LeaseThread>
   | Replaces<nodeThread.SharedLeaseTable, webThread.SharedLeaseTable>
+  | Replaces<Omit<typeof nodeIsolation.isolation, 'enqueue'>, typeof webIsolation.isolation>
   | Replaces<typeof nodeNetwork, typeof webNetwork>
   | Replaces<typeof nodeEnvProxy, typeof webEnvProxy>
   | Replaces<typeof nodeBytes, typeof webBytes>
