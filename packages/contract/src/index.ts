@@ -243,7 +243,6 @@ export {
   /** @internal */ type AccessBody,
   /** @internal */ type Caller,
   /** @internal */ type ClientTokenBody,
-  /** @internal */ type ClientTokenPage,
   /** @internal */ type CreateTokenBody,
   /** @internal */ parseScope,
   /** @internal */ type Scope,
@@ -404,6 +403,7 @@ export {
   /** @deprecated */ clientTokenSchema,
   /** @deprecated */ createTokenBodySchema,
   /** @deprecated */ putAccessBodySchema,
+  /** @deprecated */ type ClientTokenPage,
 } from './calls/tokens.ts';
 export {
   /** @deprecated */ patchTopicBodySchema,

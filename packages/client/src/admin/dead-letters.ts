@@ -1,4 +1,4 @@
-import { type DeadReasons, type V1BodyOf, type V1ReplyOf } from '@rrmq/contract';
+import type { DeadReasons, V1BodyOf, V1ReplyOf } from '@rrmq/contract';
 import { runBulk } from './bulk.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith } from '../transport/feature-support.ts';

@@ -1,6 +1,5 @@
 import {
   type FlowBody,
-  type FlowPage,
   type FlowPublished,
   type FlowStepBody,
   type FlowSummary,

@@ -1,4 +1,4 @@
-import { type V1BodyOf, type V1ReplyOf } from '@rrmq/contract';
+import type { V1BodyOf, V1ReplyOf } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith } from '../transport/feature-support.ts';
 import { checkOptions } from '../common/option-check.ts';

@@ -1,4 +1,4 @@
-import { type ScheduleBody, type SchedulePage, type V1ReplyOf } from '@rrmq/contract';
+import type { ScheduleBody, SchedulePage, V1ReplyOf } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { scheduleNameProblem } from '../common/api-schemas.ts';
 import { requestWith } from '../transport/feature-support.ts';
