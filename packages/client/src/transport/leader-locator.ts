@@ -34,6 +34,12 @@ const HINT_PROBE_MS = 3000;
 /** How long a call waits for a node that was silent before. A nearby node that has recovered responds in this time. */
 const SILENT_WAIT_MS = 50;
 
+/**
+ * How long a node must keep refusing or resetting connections before the client avoids it. If the node has crashed, the
+ * cluster elects a new leader sooner, and a detour would only slow down the failover.
+ */
+const FAILING_MS = 400;
+
 /** Minimum interval between searches for a direct path while requests take a detour through a follower. */
 const DETOUR_CHECK_MS = 1000;
 
@@ -57,6 +63,8 @@ export class LeaderLocator {
   readonly #hintProbes = new Map<string, Promise<boolean>>();
   /** Addresses that have failed to respond. A hint that names one of them is followed only after a successful probe. */
   readonly #silent = new Set<string>();
+  /** When each node first failed a probe after its last response. */
+  readonly #failingSinceMs = new Map<string, number>();
   readonly #probe: Probe;
   #leader: string | undefined;
   /** The highest term seen. A node that claims leadership in an earlier term is a stale leader. */
@@ -145,6 +153,7 @@ export class LeaderLocator {
   /** Records that the node at `url` has served a leader-only request. The node may have forwarded it, so a known leader stays. */
   confirm(url: string): void {
     this.#leader ??= url;
+    this.#markResponsive(url);
   }
 
   /** Stops treating `url` as the leader. */
@@ -203,6 +212,17 @@ export class LeaderLocator {
     return false;
   }
 
+  #markFailing(url: string): void {
+    const sinceMs = this.#failingSinceMs.get(url);
+    if (sinceMs === undefined) this.#failingSinceMs.set(url, performance.now());
+    else if (performance.now() - sinceMs >= FAILING_MS) this.markSilent(url);
+  }
+
+  #markResponsive(url: string): void {
+    this.#silent.delete(url);
+    this.#failingSinceMs.delete(url);
+  }
+
   #respondsWithin(url: string, ms: number): Promise<boolean> {
     const trial = this.#hintProbes.get(url) ?? this.#probeHint(url);
     return Promise.race([trial, delay(ms, { ref: false }).then(() => false)]);
@@ -221,7 +241,7 @@ export class LeaderLocator {
   #probeHint(url: string): Promise<boolean> {
     const reached = (): boolean => {
       remember(this.#discovered, url);
-      this.#silent.delete(url);
+      this.#markResponsive(url);
       this.#leader = url;
       this.#forwardUntilMs = 0;
       this.#detourCheckMs = undefined;
@@ -234,7 +254,7 @@ export class LeaderLocator {
     return trial;
   }
 
-  #startDetour(follower: string): void {
+  #startDetour(follower: string | undefined): void {
     this.#leader = follower;
     this.#detourCheckMs ??= performance.now() + DETOUR_CHECK_MS;
   }
@@ -269,8 +289,10 @@ export class LeaderLocator {
     }
     const next = this.#next(known.filter((url) => responded.has(url)));
     if (next === undefined) return this.#nextSlow(await Promise.allSettled(probes));
-    for (const url of known) if (!responded.has(url)) this.markSilent(url);
-    if (responded.size < known.length) this.#startDetour(this.#leader ?? next);
+    for (const url of known.filter((each) => !responded.has(each))) {
+      if (!this.#failingSinceMs.has(url)) this.markSilent(url);
+      this.#startDetour(this.#leader ?? (this.#silent.has(url) ? next : undefined));
+    }
     return next;
   }
 
@@ -285,8 +307,11 @@ export class LeaderLocator {
 
   async #probeRole(url: string, timeoutMs = PROBE_MS): Promise<ProbeResult> {
     const takeovers = this.#takeovers;
-    const { role, term } = await this.#probe(url, timeoutMs);
-    this.#silent.delete(url);
+    const { role, term } = await this.#probe(url, timeoutMs).catch((error: unknown) => {
+      this.#markFailing(url);
+      throw error;
+    });
+    this.#markResponsive(url);
     if (takeovers !== this.#takeovers) return { url, isLeader: false };
     const isLeader = role === 'Leader' && term >= this.#term;
     this.#term = Math.max(this.#term, term);

@@ -179,7 +179,8 @@ export class RetryingCaller {
 
   /** Prepares the retry of a transfer, which has no deadline and therefore cannot use `run`. */
   async backOff(retry: Omit<Retry, 'delayMs'>, signal: AbortSignal | undefined): Promise<void> {
-    this.#suspectPath(retry.error, retry.call);
+    // The error of a transfer does not say whether its connection was reset or silent.
+    if (retry.error.status === undefined) this.#transport.discardIdle();
     if (retry.error.url !== undefined) this.#leaders.forget(retry.error.url);
     const delayMs = this.#delayMs(retry.tries);
     this.#settings.onRetry({ ...retry, delayMs });
@@ -188,14 +189,15 @@ export class RetryingCaller {
 
   /**
    * Reacts to a request that got no response. A gateway that has forgotten one connection has probably forgotten all of
-   * them, including those to other nodes, so the next requests get new connections.
+   * them, including those to other nodes, so the next requests get new connections. A reset is quick to notice, so
+   * it affects only its own node, and a failover can use the open connections to the others.
    */
   #suspectPath({ code, status, url }: RrmqError, name: RawRequest['name']): void {
-    const isBroken = code === 'timeout' || code === 'connection-lost';
-    if (url === undefined || status !== undefined || !(isBroken || code === 'unreachable')) return;
-    const isNew = this.#leaders.markSilent(url);
+    if (url === undefined || status !== undefined) return;
+    if (code === 'connection-lost') this.#transport.discardIdle(url);
     // The repeated probes of a silent node must not keep closing the connections to the other nodes.
-    if (isBroken && (isNew || name !== 'status')) this.#transport.discardIdle();
+    else if (code === 'timeout' && (this.#leaders.markSilent(url) || name !== 'status'))
+      this.#transport.discardIdle();
   }
 
   async #attempt<Value>(

@@ -186,13 +186,18 @@ export class Transport {
     return { ...response, body: await readText(response.body), url };
   }
 
-  /** Closes the connections that carry no request. */
-  discardIdle(): void {
-    for (const { pool } of this.#targets.values()) pool.discardIdle();
+  /** Closes the connections that carry no request, either to one node or to all nodes. */
+  discardIdle(only?: string): void {
+    for (const [url, { pool }] of this.#targets) if ((only ?? url) === url) pool.discardIdle();
+    // An agent's key starts with the host and the port.
+    const prefix = only === undefined ? '' : `${new URL(only).host.replaceAll(/[[\]]/g, '')}:`;
     const proxied = this.#routers?.pooled.agents.values() ?? [];
     for (const { freeSockets } of [this.#agents.http, this.#agents.https, ...proxied]) {
+      const sockets = Object.entries(freeSockets).flatMap(([key, free = []]) =>
+        key.startsWith(prefix) ? free : [],
+      );
       // The event removes the socket from its agent at once, instead of when the socket has closed.
-      for (const socket of Object.values(freeSockets).flat()) socket?.destroy().emit('agentRemove');
+      for (const socket of sockets) socket.destroy().emit('agentRemove');
     }
   }
 

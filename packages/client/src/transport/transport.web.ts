@@ -112,8 +112,9 @@ export class Transport {
    * Gets rid of dead idle connections. `fetch` hides its pool, so this method occupies each idle connection with a status
    * request. Aborting a request that gets no response closes its connection.
    */
-  discardIdle(): void {
+  discardIdle(only?: string): void {
     for (const [url, load] of this.#loads) {
+      if ((only ?? url) !== url) continue;
       // Some runtimes open a second connection for a request that closely follows another. Probes need connections too.
       const count = Math.min(2 * load.peak + 2 - (load.active - load.tests), TESTED_MAX);
       while (load.tests < count) {
