@@ -17,6 +17,8 @@ const SLOW = [
   'packages/queue/test/{crafted-backups,every-row,job-records,key-histories,model,sound-stores}',
   'packages/queue/test/{changed-messages,flushing,packed-dedup,planted-damage,ready-times,write-back}',
   'packages/queue/test/{job-footprint,recorded-logs,watched-jobs}',
+  'packages/http-server/test/{transfers,unused-input}',
+  'test/release',
   'packages/raft/test/log/log-crash',
   'packages/raft/test/replica/{cluster,errors,simulate,upgrades}',
   'packages/raft/test/scenarios/*',

@@ -66,6 +66,8 @@ export class V1Node implements AsyncDisposable {
     if (call === 'GET /status') return json(response, 200, { role: this.role, term: 1 });
     if (call === 'GET /v1/cluster' && this.#isAlone)
       return json(response, 200, viewOf([this.url], 1, 1));
+    // Whether a job lasts long enough for a lease check depends on the machine, so scripts never see one.
+    if (call.includes('/leases/check')) return problem(response, 'unknown-path');
     const parts: Buffer[] = [];
     try {
       for await (const part of request) parts.push(part as Buffer);
