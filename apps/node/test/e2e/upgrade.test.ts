@@ -100,7 +100,7 @@ const heldUpgradeFrom = (version: number) => (earlier: () => string) => {
 describeRelease('6a8e3122', 'RRMQ_TEST_UPGRADE', heldUpgradeFrom(12));
 describeRelease('1c222295', 'RRMQ_TEST_LONG', heldUpgradeFrom(10));
 
-describeRelease('bef936b2', 'RRMQ_TEST_UPGRADE', (earlier) => {
+describeRelease('bef936b2', 'RRMQ_TEST_LONG', (earlier) => {
   it('a rolling upgrade with kill -9 raises the version, loses nothing and fails no call', async () => {
     await using run = await startUnderLoad(earlier());
     const { cluster } = run;
