@@ -48,7 +48,10 @@ async function start(cluster: TestCluster): Promise<Program> {
     writeFileSync(quota, '');
     await publish(cluster.url(0), 't', 'flushed soon');
     expect(await node.exited).toEqual({ code: ExitCode.diskFailure, signal: null });
-    expect(node.stderr).toMatch(/state-1.mdb was not written \(.*quota exceeded/i);
+    // A read can meet LMDB's panic before the failed write has reported its cause.
+    expect(node.stderr).toMatch(
+      /state-1.mdb was not written \(.*quota exceeded|was not written \(.*MDB_PANIC/i,
+    );
     expect(node.stderr).toContain('then restart the node');
     expect(node.stderr).not.toContain('bug');
 
