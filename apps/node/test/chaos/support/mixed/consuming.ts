@@ -293,10 +293,18 @@ async function settleLargeJobs(actor: Actor): Promise<void> {
   await settle(actor, topic, deliveries.map(plainAck));
 }
 
+async function checkLease(actor: Actor): Promise<void> {
+  const delivery = actor.oneOf(actor.era.held);
+  if (delivery === undefined) return;
+  const { topic, token } = delivery;
+  await actor.call('checkLeases', { params: { topic }, body: { tokens: [token] } });
+}
+
 export const CONSUMING: readonly Action[] = [
   { weight: 70, run: work },
   { weight: 3, run: ackRange },
   { weight: 15, run: settleLate },
+  { weight: 4, run: checkLease },
   { weight: 4, run: stream },
   { weight: 1, run: settleLargeJobs },
 ];
