@@ -18,6 +18,8 @@ export const FAST_ROUTES: readonly V1EndpointName[] = [
   'streamMessages',
   'recordSteps',
   'recordStepBatch',
+  'getStepChanges',
+  'resumeJob',
   'getResults',
   'getMessage',
   'getTopic',

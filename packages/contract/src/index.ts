@@ -169,8 +169,9 @@ export {
 } from './calls/flows.ts';
 export type {
   /** @internal */ JobStepBody,
+  /** @internal */ StepChangesBody,
   /** @internal */ StepUpdateBody,
-} from './calls/steps.ts';
+} from './calls/step-bodies.ts';
 export type {
   /** @internal */ JobStatusBody,
   /** @internal */ WaitOutcomeBody,

@@ -155,6 +155,12 @@ export const v1Parameters = {
     schema: wholeNumber(0),
     summary: 'Return only the finished steps whose `order` is higher than this value.',
   },
+  afterRevision: {
+    in: 'query',
+    name: 'afterRevision',
+    schema: wholeNumber(0),
+    summary: 'Return only the steps that changed after this `revision`.',
+  },
   waitMs: {
     in: 'query',
     name: 'waitMs',

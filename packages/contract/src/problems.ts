@@ -49,7 +49,8 @@ export const problemCodes = {
   'unknown-subscription': none(404, false, 'Subscription not found'),
   'unknown-schedule': none(404, false, 'Schedule not found'),
   'unknown-flow': none(404, false, 'Flow not found'),
-  'unknown-step': none(404, false, 'Flow step not found'),
+  /** The flow, or a job that is redriven with `fromStep`, has no step with this name. */
+  'unknown-step': none(404, false, 'Step not found'),
   'unknown-token': none(404, false, 'Token not found'),
   'no-redrive': none(404, false, 'No redrive is running'),
   'no-move': none(404, false, 'No move task is running'),

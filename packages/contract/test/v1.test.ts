@@ -64,6 +64,8 @@ describe('the /v1 endpoint table', () => {
       'cancelFlow: DELETE /v1/flows/:id (manage, leader)',
       'recordSteps: POST /v1/topics/:topic/steps (receive, leader)',
       'recordStepBatch: POST /v1/topics/:topic/steps/batch (receive, leader)',
+      'getStepChanges: POST /v1/topics/:topic/steps/changes (receive, any-node)',
+      'resumeJob: POST /v1/topics/:topic/steps/resume (receive, leader)',
       'listSteps: GET /v1/topics/:topic/messages/:id/steps (receive, any-node)',
       'sendSignal: POST /v1/topics/:topic/messages/:id/signals (publish, leader)',
       'watchJob: GET /v1/topics/:topic/messages/:id/watch (receive, any-node)',

@@ -12,7 +12,7 @@ import {
 } from '../fields.ts';
 import { MESSAGES_PER_CALL_MAX, REASON_BYTES_MAX } from '../limits.ts';
 import { FILTER_PARAMETERS, v1Parameters } from '../parameters.ts';
-import { messageIdsSchema } from './messages.ts';
+import { fromStepField, messageIdsSchema } from './messages.ts';
 import { cascadeFields } from './cascades.ts';
 
 const { state, search, searchIn, since, until, reason, cause, messageKey, attribute } =
@@ -54,6 +54,7 @@ const bulkFields = {
     z.string('must be a topic name').min(1, 'must not be empty').exactOptional(),
     'Target topic for `redrive` and `replay`. Default: the same topic. A client token also needs the `receive` scope on this topic and the `publish` scope on the target.',
   ],
+  fromStep: fromStepField,
   reason: [
     shortText(REASON_BYTES_MAX).exactOptional(),
     'For the `reject` action, the reason to record in the history of each message.',
@@ -89,6 +90,8 @@ function checkBulkBody(body: BulkBody, context: z.RefinementCtx): void {
     addIssue('state', `cannot be ${body.state} when the action is reject`);
   if (action !== 'redrive' && action !== 'replay' && body.to !== undefined)
     addIssue('to', 'can only be used with the redrive or replay action');
+  if (body.fromStep !== undefined && (action !== 'redrive' || body.ids === undefined))
+    addIssue('fromStep', 'can only be used with the redrive action and ids');
   if (action !== 'delete' && body.freeDedupId !== undefined)
     addIssue('freeDedupId', 'can only be used with the delete action');
   if (action !== 'reject' && body.reason !== undefined)
@@ -105,7 +108,7 @@ function checkBulkBody(body: BulkBody, context: z.RefinementCtx): void {
 /** `POST /v1/topics/{topic}/bulk` */
 const bulkBodySchema = uncheckedBodySchema.superRefine(checkBulkBody);
 
-const { ids: _ids, to: _to, ...allTopicsFields } = bulkFields;
+const { ids: _ids, to: _to, fromStep: _fromStep, ...allTopicsFields } = bulkFields;
 
 /** `POST /v1/bulk` */
 const allTopicsBodySchema = strictObject(allTopicsFields).superRefine(checkBulkBody);
@@ -192,6 +195,7 @@ export const bulkEndpoints = {
     errors: [
       'unknown-topic',
       'unknown-target',
+      'unknown-step',
       'paused',
       'message-too-large',
       'topic-full',

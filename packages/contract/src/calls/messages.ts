@@ -16,6 +16,7 @@ import { attributesSchema, checkMessage, newMessageFields } from './publishing.t
 import { responseRetryFields } from './retries.ts';
 import { typedAttributesField } from './typed-attributes.ts';
 import { cascadeFields } from './cascades.ts';
+import { stepName } from './flows.ts';
 
 /** Fields shared by peeked and delivered messages. */
 export const messageFields = {
@@ -142,6 +143,11 @@ export const messageIdsSchema = z
   .min(1, 'must not be empty')
   .max(MESSAGES_PER_CALL_MAX, `must have at most ${MESSAGES_PER_CALL_MAX} IDs`);
 
+export const fromStepField = [
+  stepName.exactOptional(),
+  'Name of a durable step. Each job in `ids` forgets this step and all later ones, so that they run again, and their children are discarded. If a job has no such step, the request fails and changes nothing.',
+] as const;
+
 /** `POST /v1/topics/{topic}/dead/redrive`: selects dead letters by ID, or the oldest ones up to `max`. */
 export const redriveBodySchema = strictObject({
   ids: [
@@ -157,7 +163,10 @@ export const redriveBodySchema = strictObject({
     wholeNumber(1).exactOptional(),
     'Maximum number of messages to redrive per second.',
   ],
-}).superRefine(({ ids, max, ratePerSecond }, context) => {
+  fromStep: fromStepField,
+}).superRefine(({ ids, max, ratePerSecond, fromStep }, context) => {
+  if (ids === undefined && fromStep !== undefined)
+    context.addIssue({ code: 'custom', path: ['fromStep'], message: 'requires ids' });
   if (ids === undefined) return;
   const message = 'cannot be combined with ids';
   if (max !== undefined) context.addIssue({ code: 'custom', path: ['max'], message });
@@ -390,6 +399,8 @@ export const messageEndpoints = {
     errors: [
       'unknown-topic',
       'unknown-target',
+      'unknown-step',
+      'member-outdated',
       'in-progress',
       'key-reused',
       'restoring',

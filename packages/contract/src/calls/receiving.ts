@@ -64,6 +64,10 @@ export const deliverySchema = object({
     integer.exactOptional(),
     'Number of earlier leases that expired in a row, which suggests that the job crashes its workers. Present if it is not 0 and the request has `Prefer: fetch=ahead`.',
   ],
+  hasSteps: [
+    z.literal(true).exactOptional(),
+    'Present if the job has durable steps or signals. Earlier releases omit this field.',
+  ],
   leaseExpiresAt: [
     timeSchema,
     'Time the lease expires. After that, the message can be delivered to another consumer.',

@@ -6,88 +6,36 @@ import {
   integer,
   nextCursor,
   object,
-  oneOf,
+  shortText,
   strictObject,
-  timeSchema,
   wholeNumber,
 } from '../fields.ts';
 import {
-  DELAY_MS_MAX,
   JOBS_PER_BATCH_MAX,
   JOB_STEPS_MAX,
+  KEY_BYTES_MAX,
+  LEASE_MS_MAX,
+  LEASE_MS_MIN,
   MESSAGES_PER_CALL_MAX,
+  RECEIVE_WAIT_MS_MAX,
   RECORDED_STEPS_MAX,
   RESULT_BYTES_MAX,
-  STEP_ERROR_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
 } from '../limits.ts';
 import { problemSchema } from '../problems.ts';
-import { stepName, stepState } from './flows.ts';
-import { checkMessage, newMessageFields, targetTopicField } from './publishing.ts';
+import { stepName } from './flows.ts';
 import { singleToken } from './settling.ts';
+import {
+  HISTORY,
+  REVISION,
+  jobStepSchema,
+  lastOrder,
+  stepChangesSchema,
+  stepReferenceSchema,
+  stepUpdateSchema,
+} from './step-bodies.ts';
 
-const kinds = ['run', 'call', 'signal', 'sleep'] as const;
-const durationMs = wholeNumber(0, DELAY_MS_MAX).exactOptional();
-const text = z.string('must be a string');
-
-const errorFields = {
-  message: [text, 'Description of the error.'],
-  name: [text.exactOptional(), 'Type of the error.'],
-  stack: [text.exactOptional(), 'Stack trace.'],
-  data: [
-    z.unknown().exactOptional(),
-    'Other properties that the handler needs to recognize the error.',
-  ],
-} as const;
-
-/** The optional fields that each kind of step accepts. */
-const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
-  run: ['result', 'error', 'caught', 'runMs'],
-  call: ['message', 'error', 'caught'],
-  signal: ['timeoutMs'],
-  sleep: ['sleepMs'],
-};
-
-const stepUpdateSchema = strictObject({
-  name: [stepName, `Step name of at most ${STEP_NAME_BYTES_MAX} bytes, unique within the job.`],
-  kind: [
-    oneOf(kinds),
-    '`run` records the outcome of a function, `call` publishes a child job, `signal` waits for a signal, and `sleep` waits for a duration.',
-  ],
-  result: [
-    z.unknown().exactOptional(),
-    `Result of a \`run\`, of at most ${RESULT_BYTES_MAX} bytes.`,
-  ],
-  error: [
-    strictObject(errorFields).exactOptional(),
-    `Error of a failed \`run\` or \`call\`, of at most ${STEP_ERROR_BYTES_MAX} bytes.`,
-  ],
-  caught: [
-    z.boolean('must be true or false').exactOptional(),
-    'Whether the handler has continued after the `error`. A caught error is final. Otherwise, a `run` can be recorded again, and a `call` is redriven with its job. Default: `false`.',
-  ],
-  runMs: [durationMs, 'How long a `run` took.'],
-  message: [
-    strictObject({ topic: targetTopicField, ...newMessageFields })
-      .superRefine(checkMessage)
-      .exactOptional(),
-    'The child of a new `call`. A client token needs the `publish` scope on its topic.',
-  ],
-  timeoutMs: [durationMs, 'How long to wait for a `signal`. By default, there is no limit.'],
-  sleepMs: [durationMs, 'Duration of a `sleep`.'],
-}).superRefine(({ name: _name, kind, ...fields }, context) => {
-  const reject = (field: string, message: string): void =>
-    context.addIssue({ code: 'custom', path: [field], message });
-  for (const field of Object.keys(fields)) {
-    if (!FIELDS_BY_KIND[kind].includes(field))
-      reject(field, `is not allowed in a step of the kind "${kind}"`);
-  }
-  if (kind === 'sleep' && fields.sleepMs === undefined) reject('sleepMs', 'is required');
-  if ('error' in fields && ('result' in fields || 'message' in fields))
-    reject('error', 'cannot be combined with result or message');
-  if ('caught' in fields && !('error' in fields)) reject('caught', 'requires error');
-});
-export type StepUpdateBody = z.infer<typeof stepUpdateSchema>;
+const flag = z.boolean('must be true or false').exactOptional();
 
 /** `POST /v1/topics/{topic}/steps` */
 const recordStepsBodySchema = strictObject({
@@ -103,48 +51,33 @@ const recordStepsBodySchema = strictObject({
     'Steps to record, in order.',
   ],
   suspend: [
-    z.boolean('must be true or false').exactOptional(),
+    flag,
     'If `true`, the lease ends and the job waits until one of its steps finishes. The job keeps its lease if it has nothing to wait for, or if a listed call, signal or sleep has already finished.',
   ],
   lastOrder: [
     wholeNumber(0).exactOptional(),
     'The `lastOrder` that the worker has seen. If another step has finished since, the job is not suspended.',
   ],
-});
-
-const jobStepSchema = object({
-  name: [anyString, 'Name of the step.'],
-  kind: [z.enum(kinds), 'Kind of the step.'],
-  state: [z.enum(['pending', 'completed', 'failed']), 'State of the step, as its job sees it.'],
-  order: [
-    integer.exactOptional(),
-    'Position of a finished step in the order of finishing, starting at 1.',
+  afterRevision: [
+    wholeNumber(0).exactOptional(),
+    'The `revision` that the worker has seen. The response then has `changes` instead of `steps`.',
   ],
-  startedAt: timeSchema,
-  finishedAt: timeSchema.exactOptional(),
-  until: [timeSchema.exactOptional(), 'Time a sleep ends or a wait for a signal times out.'],
-  timedOut: [z.literal(true).exactOptional(), 'Present if a wait completed without its signal.'],
-  child: [
-    object({ topic: anyString, id: anyString, state: stepState[0] }).exactOptional(),
-    'The current message of a `call`.',
+  ordered: [
+    flag,
+    'Whether the worker passes results to the handler strictly by `order`. A listed signal that is `kept` then becomes `completed` with a new `order`. A request without this flag makes all `kept` signals `completed` and `optional`.',
   ],
-  reason: [anyString.exactOptional(), 'Why the step failed.'],
-  error: [
-    object(errorFields).exactOptional(),
-    'The error that the worker recorded. Only the list of steps includes it.',
+  resetFailures: [
+    flag,
+    "Whether to reset the job's failure count. By default, recording a new step resets it.",
   ],
-  caught: [
-    z.literal(true).exactOptional(),
-    'Present if the handler has continued after the error.',
-  ],
-  result: [
-    z.unknown().exactOptional(),
-    'Result of the step, or payload of the signal. Only the list of steps includes it.',
+  optional: [
+    z
+      .array(stepReferenceSchema, 'must be an array')
+      .max(RECORDED_STEPS_MAX, `must have at most ${RECORDED_STEPS_MAX} steps`)
+      .exactOptional(),
+    'Recorded steps to mark as `optional`. Unknown steps are ignored.',
   ],
 });
-export type JobStepBody = z.infer<typeof jobStepSchema>;
-
-const lastOrder = [integer, "Highest `order` among the job's steps, or 0."] as const;
 
 export const DOCUMENT_TOKEN = 'AAAAAAAAAAMAAAAAAAAABQAAAAFk3n0bY2QmWw';
 const params = { topic: 'invoices', id: 'dedup:order-4713' };
@@ -152,19 +85,46 @@ const startedAt = '2026-12-18T04:57:12.602Z';
 const total = {
   name: 'total',
   kind: 'run',
+  phase: 'completed',
   state: 'completed',
   order: 1,
+  recordedIn: 'invoices',
   startedAt,
   finishedAt: startedAt,
 };
-const approved = { name: 'approved', kind: 'signal', state: 'pending', startedAt };
+const approved = {
+  name: 'approved',
+  kind: 'signal',
+  phase: 'pending',
+  state: 'pending',
+  recordedIn: 'invoices',
+  startedAt,
+};
+const history = '1.0';
+
+const PHASES = `| Phase | Meaning | \`state\` |
+| --- | --- | --- |
+| \`pending\` | A call, sleep or wait is unfinished. | \`pending\` |
+| \`running\` | A function has started, and has no outcome yet. | \`failed\` |
+| \`retrying\` | A function has failed, and its backoff ends at \`until\`. | \`failed\` |
+| \`due\` | The backoff has ended, so the function can run again. | \`failed\` |
+| \`kept\` | A signal has arrived before its wait. | \`completed\` |
+| \`completed\` | The step has succeeded. | \`completed\` |
+| \`timed-out\` | A wait has ended without its signal. | \`completed\` |
+| \`failed\` | A function can run again, or a child can be redriven. | \`failed\` |
+| \`exhausted\` | A function has used up its retry policy. | \`failed\` |
+| \`caught\` | The handler has continued after the failure. | \`failed\` |`;
 
 const recordedSchema = object({
   suspended: [anyBoolean, 'Whether the job is suspended. If so, do not settle the delivery.'],
   lastOrder,
   steps: [
     z.array(jobStepSchema),
-    'One item per step, in request order. The list is empty if the job is suspended.',
+    'One item per step, in request order. The list is empty if the job is suspended or the request has `afterRevision`.',
+  ],
+  changes: [
+    stepChangesSchema.exactOptional(),
+    'Present if the request has `afterRevision`. The results that this request sent are left out.',
   ],
 });
 
@@ -190,7 +150,7 @@ export const stepEndpoints = {
     path: '/v1/topics/:topic/steps',
     title: 'Record steps',
     summary: 'Atomically records durable steps of a leased job, and can suspend the job.',
-    notes: `Steps are matched by name. A step that is already recorded is left unchanged, so you can safely repeat the request. A job can have up to ${JOB_STEPS_MAX} steps, including its signals. Recording a new step resets the job's failure count.\n\nA suspended job is delivered again when one of its steps finishes. The worker then [lists the steps](#list-the-steps-of-a-job) and runs the handler from the beginning with the recorded results.`,
+    notes: `Steps are matched by name. A \`run\`, \`call\` or \`sleep\` belongs to the topic that recorded it, and a signal belongs to the job in every topic. A completed step is left unchanged, and you can safely repeat the request. A job can have up to ${JOB_STEPS_MAX} steps, including its signals.\n\nA suspended job is delivered again when one of its steps finishes. The worker then [lists the steps](#list-the-steps-of-a-job) and runs the handler from the beginning with the recorded results.\n\nEach step is in one of these phases. Steps that are \`pending\`, \`running\` or \`retrying\` have no \`order\`.\n\n${PHASES}`,
     access: 'receive',
     answeredBy: 'leader',
     parameters: ['worker', 'timeoutMs'],
@@ -265,6 +225,109 @@ export const stepEndpoints = {
       },
     ],
   },
+  getStepChanges: {
+    method: 'POST',
+    path: '/v1/topics/:topic/steps/changes',
+    title: 'Wait for changes of steps',
+    summary:
+      'Returns the steps of several jobs that changed after a revision, and can wait for the first change.',
+    notes:
+      'A worker uses this endpoint to continue a handler in place when a child, sleep, signal or backoff finishes. The scopes are the same as for the [list of steps](#list-the-steps-of-a-job).',
+    access: 'receive',
+    answeredBy: 'any-node',
+    parameters: ['minIndex', 'timeoutMs'],
+    body: strictObject({
+      jobs: [
+        z
+          .array(
+            strictObject({
+              id: [
+                shortText(2 * KEY_BYTES_MAX),
+                'ID of the job, or `dedup:` followed by its dedup ID.',
+              ],
+              afterRevision: [wholeNumber(0), 'The `revision` that the worker has seen.'],
+            }),
+            'must be an array',
+          )
+          .min(1, 'must not be empty')
+          .max(JOBS_PER_BATCH_MAX, `must have at most ${JOBS_PER_BATCH_MAX} items`),
+        'The jobs to check.',
+      ],
+      waitMs: [
+        wholeNumber(0, RECEIVE_WAIT_MS_MAX).exactOptional(),
+        'How long to wait while none of the jobs has changed. By default, the request does not wait.',
+      ],
+    }),
+    replies: {
+      200: object({
+        jobs: [
+          z.array(
+            object({
+              id: [anyString, 'The ID as it was given in the request.'],
+              changes: [
+                stepChangesSchema.exactOptional(),
+                'Omitted if the job is gone or has moved to a topic that the client may not read.',
+              ],
+            }),
+          ),
+          'The jobs that have changed or are gone.',
+        ],
+      }),
+    },
+    errors: [
+      'unknown-topic',
+      'member-outdated',
+      'not-leader',
+      'leader-unreachable',
+      'index-not-reached',
+      'overloaded',
+      'shutting-down',
+      'not-committed-in-time',
+    ],
+    examples: [
+      {
+        params: { topic: 'invoices' },
+        body: { jobs: [{ id: params.id, afterRevision: 1 }], waitMs: 1000 },
+        answer: {
+          jobs: [
+            { id: params.id, changes: { history, revision: 2, lastOrder: 1, steps: [approved] } },
+          ],
+        },
+      },
+    ],
+  },
+  resumeJob: {
+    method: 'POST',
+    path: '/v1/topics/:topic/steps/resume',
+    title: 'Resume a suspended job',
+    summary: 'Leases a suspended job again to the worker that suspended it.',
+    notes:
+      'Use this endpoint if a handler continues after its job was suspended. The request succeeds only if the job has not been delivered since. If its key, a delivery limit or a pause prevents a lease, the job becomes ready instead. Repeating the request returns the same token.',
+    access: 'receive',
+    answeredBy: 'leader',
+    parameters: ['worker', 'timeoutMs'],
+    body: strictObject({
+      token: [singleToken, 'Lease token with which the job was suspended.'],
+      leaseMs: [
+        wholeNumber(LEASE_MS_MIN, LEASE_MS_MAX).exactOptional(),
+        "Duration of the new lease. Default: the topic's `leaseMs`.",
+      ],
+    }),
+    replies: {
+      200: object({
+        resumed: [anyBoolean, 'Whether the worker holds the job again.'],
+        token: [anyString.exactOptional(), 'The new lease token, if the job was resumed.'],
+      }),
+    },
+    errors: ['unknown-topic', 'member-outdated', 'restoring'],
+    examples: [
+      {
+        params: { topic: 'invoices' },
+        body: { token: DOCUMENT_TOKEN },
+        answer: { resumed: true, token: 'AAAAAAAAAAMAAAAAAAAABQAAAAJx0Vq3mJ8hZA' },
+      },
+    ],
+  },
   listSteps: {
     method: 'GET',
     path: '/v1/topics/:topic/messages/:id/steps',
@@ -272,19 +335,36 @@ export const stepEndpoints = {
     summary:
       'Returns the durable steps of a job with their results, in the order in which they were recorded.',
     notes:
-      "The steps are kept for as long as the job. A client token can read the results of the job's children, but needs the `receive` scope on any other topic that a child was moved to. Steps can finish between two pages, so use the `lastOrder` of the first page.",
+      "The steps are kept for as long as the job. A client token can read the results of the job's children, but needs the `receive` scope on any other topic that a child was moved to. Steps can finish between two pages, so use the `lastOrder`, `revision` and `history` of the first page.",
     access: 'receive',
     answeredBy: 'any-node',
-    parameters: ['afterOrder', 'pageCursor', 'consistency', 'minIndex', 'timeoutMs'],
+    parameters: [
+      'afterOrder',
+      'afterRevision',
+      'pageCursor',
+      'consistency',
+      'minIndex',
+      'timeoutMs',
+    ],
     body: undefined,
-    replies: { 200: object({ steps: z.array(jobStepSchema), lastOrder, nextCursor }) },
-    errors: ['unknown-topic', 'unknown-message', 'not-committed-in-time'],
+    replies: {
+      200: object({
+        steps: z.array(jobStepSchema),
+        lastOrder,
+        revision: [integer.exactOptional(), `${REVISION} It is omitted below cluster version 14.`],
+        history: [anyString.exactOptional(), HISTORY],
+        nextCursor,
+      }),
+    },
+    errors: ['unknown-topic', 'unknown-message', 'member-outdated', 'not-committed-in-time'],
     examples: [
       {
         params,
         answer: {
           steps: [{ ...total, result: { cents: 1250 } }, approved],
           lastOrder: 1,
+          revision: 2,
+          history,
           nextCursor: null,
         },
       },
@@ -296,7 +376,7 @@ export const stepEndpoints = {
     title: 'Send a signal',
     summary: 'Sends a named signal to a job, which resumes if it is waiting.',
     notes:
-      'A signal that arrives before the job waits for it is kept, even by a dead letter. The first signal of a name wins, so you can safely repeat the request. A client token needs the `publish` scope on the topic that holds the job now.',
+      'A signal that arrives before the job waits for it is kept, even by a dead letter. The first valid signal of a name wins, so you can safely repeat the request. Up to four later payloads are kept as spares, in case the worker finds the first one invalid. A client token needs the `publish` scope on the topic that holds the job now.',
     access: 'publish',
     answeredBy: 'leader',
     parameters: ['idempotencyKey', 'timeoutMs'],
@@ -311,7 +391,7 @@ export const stepEndpoints = {
       200: object({
         duplicate: [
           anyBoolean,
-          'Whether the job already had this signal, so that the payload was ignored.',
+          'Whether the job already had this signal. The payload is then used only if the earlier ones are invalid.',
         ],
       }),
     },

@@ -17,7 +17,7 @@ import {
 import type { Problem } from '../problems.ts';
 import type { FlowBody } from './flows.ts';
 import type { PeekedBody } from './messages.ts';
-import type { JobStepBody } from './steps.ts';
+import type { JobStepBody } from './step-bodies.ts';
 
 /** The data of an event about a watched job. */
 export interface JobStatusBody {

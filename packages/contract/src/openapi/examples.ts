@@ -131,6 +131,8 @@ const sequence: readonly (string | Step)[] = [
   'recordStepBatch',
   'recordSteps',
   'listSteps',
+  'getStepChanges',
+  'resumeJob',
   'sendSignal',
   { operation: 'deleteTopic', params: INVOICES },
   'subscribe',

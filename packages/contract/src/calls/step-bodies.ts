@@ -1,0 +1,205 @@
+// The schemas of a durable step, as a worker sends it and as a node reports it.
+import * as z from 'zod';
+import {
+  anyString,
+  integer,
+  object,
+  oneOf,
+  strictObject,
+  timeSchema,
+  wholeNumber,
+} from '../fields.ts';
+import {
+  DELAY_MS_MAX,
+  RESULT_BYTES_MAX,
+  STEP_ERROR_BYTES_MAX,
+  STEP_NAME_BYTES_MAX,
+} from '../limits.ts';
+import { stepName, stepState } from './flows.ts';
+import { checkMessage, newMessageFields, targetTopicField } from './publishing.ts';
+
+const kinds = ['run', 'call', 'signal', 'sleep'] as const;
+const phases = [
+  'pending',
+  'running',
+  'retrying',
+  'due',
+  'kept',
+  'completed',
+  'timed-out',
+  'failed',
+  'exhausted',
+  'caught',
+] as const;
+const durationMs = wholeNumber(0, DELAY_MS_MAX).exactOptional();
+const text = z.string('must be a string');
+const onlyTrue = z.literal(true, 'must be true').exactOptional();
+
+/** Counts that a step stores have 32 bits. */
+const COUNT_MAX = 0xffff_ffff;
+
+const errorFields = {
+  message: [text, 'Description of the error.'],
+  name: [text.exactOptional(), 'Type of the error.'],
+  stack: [text.exactOptional(), 'Stack trace.'],
+  data: [
+    z.unknown().exactOptional(),
+    'Other properties that the handler needs to recognize the error.',
+  ],
+} as const;
+
+const AFTER = 'The highest `order` that the handler had received when it first made this call.';
+const WITHIN = 'Name of the step whose function made this call.';
+
+/** The optional fields that each kind of step accepts, in addition to `after` and `within`. */
+const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
+  run: ['result', 'error', 'caught', 'runMs', 'started', 'attempt', 'retryInMs', 'exhausted'],
+  call: ['message', 'error', 'caught'],
+  signal: ['timeoutMs', 'invalid'],
+  sleep: ['sleepMs'],
+};
+
+/** Identifies a step of a job. */
+export const stepReferenceSchema = strictObject({
+  name: [stepName, 'Name of the step.'],
+  kind: [oneOf(kinds), 'Kind of the step.'],
+});
+
+export const stepUpdateSchema = strictObject({
+  name: [
+    stepName,
+    `Step name of at most ${STEP_NAME_BYTES_MAX} bytes, unique among the steps that this topic records for the job.`,
+  ],
+  kind: [
+    oneOf(kinds),
+    '`run` records the outcome of a function, `call` publishes a child job, `signal` waits for a signal, and `sleep` waits for a duration.',
+  ],
+  after: [wholeNumber(0, COUNT_MAX).exactOptional(), AFTER],
+  within: [stepName.exactOptional(), WITHIN],
+  started: [
+    onlyTrue,
+    'Records only that the function of a `run` has started. It has no effect on a recorded step.',
+  ],
+  result: [
+    z.unknown().exactOptional(),
+    `Result of a \`run\`, of at most ${RESULT_BYTES_MAX} bytes.`,
+  ],
+  error: [
+    strictObject(errorFields).exactOptional(),
+    `Error of a failed \`run\` or \`call\`, of at most ${STEP_ERROR_BYTES_MAX} bytes.`,
+  ],
+  caught: [
+    z.boolean('must be true or false').exactOptional(),
+    'Whether the handler has continued after the `error`. A caught error is final. Otherwise, a `run` can be recorded again, and a `call` is redriven with its job. Default: `false`.',
+  ],
+  attempt: [
+    wholeNumber(1, COUNT_MAX).exactOptional(),
+    'Number of failed runs of the function, including the one with this `error`. Default: one more than before.',
+  ],
+  retryInMs: [durationMs, 'Backoff after the `error`. When it ends, the step becomes `due`.'],
+  exhausted: [onlyTrue, 'Marks the `error` as the last one that the retry policy allows.'],
+  runMs: [durationMs, 'How long a `run` took.'],
+  message: [
+    strictObject({ topic: targetTopicField, ...newMessageFields })
+      .superRefine(checkMessage)
+      .exactOptional(),
+    'The child of a new `call`. A client token needs the `publish` scope on its topic.',
+  ],
+  timeoutMs: [durationMs, 'How long to wait for a `signal`. By default, there is no limit.'],
+  invalid: [
+    strictObject({
+      order: [wholeNumber(1, COUNT_MAX), 'The `order` that the signal had with this payload.'],
+      reason: [text, 'Why the payload is invalid.'],
+    }).exactOptional(),
+    'Discards the payload of a `signal`, unless its `order` has changed. The next spare payload takes its place, or else the wait continues.',
+  ],
+  sleepMs: [durationMs, 'Duration of a `sleep`.'],
+}).superRefine(({ name: _name, kind, after: _after, within: _within, ...fields }, context) => {
+  const reject = (field: string, message: string): void =>
+    context.addIssue({ code: 'custom', path: [field], message });
+  for (const field of Object.keys(fields)) {
+    if (!FIELDS_BY_KIND[kind].includes(field))
+      reject(field, `is not allowed in a step of the kind "${kind}"`);
+  }
+  if (kind === 'sleep' && fields.sleepMs === undefined) reject('sleepMs', 'is required');
+  if ('error' in fields && ('result' in fields || 'message' in fields))
+    reject('error', 'cannot be combined with result or message');
+  if ('started' in fields && ('result' in fields || 'error' in fields))
+    reject('started', 'cannot be combined with result or error');
+  for (const field of ['caught', 'attempt', 'retryInMs', 'exhausted'])
+    if (field in fields && !('error' in fields)) reject(field, 'requires error');
+  if ('retryInMs' in fields && ('exhausted' in fields || fields.caught === true))
+    reject('retryInMs', 'cannot be combined with exhausted or caught');
+});
+export type StepUpdateBody = z.infer<typeof stepUpdateSchema>;
+
+export const jobStepSchema = object({
+  name: [anyString, 'Name of the step.'],
+  kind: [z.enum(kinds), 'Kind of the step.'],
+  phase: [
+    z.enum(phases).exactOptional(),
+    'The [phase](#record-steps) of the step. Earlier releases omit this field.',
+  ],
+  state: [z.enum(['pending', 'completed', 'failed']), 'A summary of `phase`.'],
+  order: [
+    integer.exactOptional(),
+    'Position of a finished step in the order of finishing, starting at 1.',
+  ],
+  after: [integer.exactOptional(), AFTER],
+  within: [anyString.exactOptional(), WITHIN],
+  optional: [onlyTrue, 'Present if a resumed handler may never ask for this step.'],
+  recordedIn: [
+    anyString.exactOptional(),
+    'Topic whose handler recorded the step. A step without it matches in every topic.',
+  ],
+  startedAt: timeSchema,
+  finishedAt: timeSchema.exactOptional(),
+  until: [
+    timeSchema.exactOptional(),
+    'Time a sleep or a backoff ends, or a wait for a signal times out.',
+  ],
+  timedOut: [onlyTrue, 'Present if a wait completed without its signal.'],
+  child: [
+    object({ topic: anyString, id: anyString, state: stepState[0] }).exactOptional(),
+    'The current message of a `call`.',
+  ],
+  reason: [anyString.exactOptional(), 'Why the step failed.'],
+  failures: [integer.exactOptional(), 'The `attempt` of the latest failed run of a function.'],
+  failedIn: [
+    object({ id: anyString, attempt: integer }).exactOptional(),
+    'The message ID and the attempt of the job when the function last failed.',
+  ],
+  attempts: [
+    z
+      .array(object({ startedAt: timeSchema, finishedAt: timeSchema, reason: anyString }))
+      .exactOptional(),
+    'The last ten failed runs of a function, or invalid payloads of a signal, oldest first.',
+  ],
+  error: [
+    object(errorFields).exactOptional(),
+    'The error that the worker recorded. Only the list of steps and `changes` include it.',
+  ],
+  caught: [onlyTrue, 'Present if the handler has continued after the error.'],
+  result: [
+    z.unknown().exactOptional(),
+    'Result of the step, or payload of the signal. Only the list of steps and `changes` include it.',
+  ],
+});
+export type JobStepBody = z.infer<typeof jobStepSchema>;
+
+export const lastOrder = [integer, "Highest `order` among the job's steps, or 0."] as const;
+
+export const REVISION = "A number that rises with every change of any of the job's steps.";
+export const HISTORY =
+  'Identifies the history of the cluster. It changes with a restore or a forced new cluster. Revisions of different histories are not comparable.';
+
+export const stepChangesSchema = object({
+  history: [anyString, HISTORY],
+  revision: [integer, REVISION],
+  lastOrder,
+  steps: [
+    z.array(jobStepSchema).exactOptional(),
+    'The steps that changed after `afterRevision`, with their results and errors. If this field is omitted, for example because of its size, [list the steps](#list-the-steps-of-a-job) instead.',
+  ],
+});
+export type StepChangesBody = z.infer<typeof stepChangesSchema>;
