@@ -12,8 +12,9 @@ import {
 } from '../fields.ts';
 import { MESSAGES_PER_CALL_MAX, REASON_BYTES_MAX } from '../limits.ts';
 import { FILTER_PARAMETERS, v1Parameters } from '../parameters.ts';
-import { fromStepField, messageIdsSchema } from './messages.ts';
+import { messageIdsSchema } from './messages.ts';
 import { cascadeFields } from './cascades.ts';
+import { forgottenStepsField, fromStepField } from './step-bodies.ts';
 
 const { state, search, searchIn, since, until, reason, cause, messageKey, attribute } =
   v1Parameters;
@@ -151,7 +152,7 @@ const stepFields = {
   ],
 } as const;
 
-const bulkStepSchema = object(stepFields);
+const bulkStepSchema = object({ ...stepFields, forgottenSteps: forgottenStepsField });
 
 const allTopicsStepSchema = object({
   ...stepFields,

@@ -16,7 +16,7 @@ import { attributesSchema, checkMessage, newMessageFields } from './publishing.t
 import { responseRetryFields } from './retries.ts';
 import { typedAttributesField } from './typed-attributes.ts';
 import { cascadeFields } from './cascades.ts';
-import { stepName } from './flows.ts';
+import { forgottenStepsField, fromStepField } from './step-bodies.ts';
 
 /** Fields shared by peeked and delivered messages. */
 export const messageFields = {
@@ -143,11 +143,6 @@ export const messageIdsSchema = z
   .min(1, 'must not be empty')
   .max(MESSAGES_PER_CALL_MAX, `must have at most ${MESSAGES_PER_CALL_MAX} IDs`);
 
-export const fromStepField = [
-  stepName.exactOptional(),
-  'Name of a durable step. Each job in `ids` forgets this step and all later ones, so that they run again, and their children are discarded. If a job has no such step, the request fails and changes nothing.',
-] as const;
-
 /** `POST /v1/topics/{topic}/dead/redrive`: selects dead letters by ID, or the oldest ones up to `max`. */
 export const redriveBodySchema = strictObject({
   ids: [
@@ -190,6 +185,7 @@ export const redrivenSchema = object(redrivenFields);
 const redriveStartedSchema = object({
   ...redrivenFields,
   ...cascadeFields,
+  forgottenSteps: forgottenStepsField,
   parkedCursor: [
     anyString.exactOptional(),
     'Set if a dead-letter topic may hold failed jobs of this topic, which this endpoint does not move. To move them, pass this as the `cursor` of a bulk redrive.',

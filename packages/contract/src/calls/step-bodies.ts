@@ -187,6 +187,26 @@ export const jobStepSchema = object({
 });
 export type JobStepBody = z.infer<typeof jobStepSchema>;
 
+/** The fields of a redrive that reruns jobs from a step. */
+export const fromStepField = [
+  stepName.exactOptional(),
+  'Name of a durable step. Each job in `ids` forgets this step and all later ones, so that they run again, and their children are discarded. If a job has no such step, the request fails and changes nothing.',
+] as const;
+
+export const forgottenStepsField = [
+  z
+    .array(
+      object({
+        id: [anyString, 'Current ID of the job.'],
+        steps: z.array(
+          object({ name: anyString, kind: z.enum(kinds), recordedIn: anyString.exactOptional() }),
+        ),
+      }),
+    )
+    .exactOptional(),
+  'Returned by a dry run with `fromStep`, if the token has the `receive` scope. The steps that each job would forget. Jobs are left out once the list has 10,000 steps.',
+] as const;
+
 export const lastOrder = [integer, "Highest `order` among the job's steps, or 0."] as const;
 
 export const REVISION = "A number that rises with every change of any of the job's steps.";
