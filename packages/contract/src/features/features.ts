@@ -132,6 +132,11 @@ export const FEATURES = {
   reservedReruns: 13,
   /** A child whose dedup ID is taken needs no room in its topic. */
   duplicateChildren: 13,
+
+  /** Steps have revisions, retries and names per topic. Kept signals are claimed, and a suspended job can be resumed. */
+  stepProtocol: 14,
+  /** A redrive can forget a step of a job and all later steps. */
+  stepReruns: 14,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
