@@ -1,19 +1,35 @@
-"""The Python workers of `client/test/e2e/handler-rules.test.ts`, which tests the rules of both SDKs."""
+"""The threaded and asyncio interpreters of `client/test/e2e/handler-rules/program.ts`.
+
+`handler-rules.test.ts` starts this program, and sends it the commands of `worker-process.ts`.
+"""
 
 import asyncio
+import base64
+import json
 import logging
 import os
 import sys
+import threading
 import time
-from collections.abc import AsyncIterator, Callable
+from collections import defaultdict
+from collections.abc import AsyncIterator, Callable, Coroutine
+from concurrent import futures
+from dataclasses import dataclass, field, replace
+from typing import Any, Generic, TypeVar
 
 import rrmq
 import rrmq._consumer
 
-kind, url, *topics = sys.argv[1:]
+Json = dict[str, Any]
+JobType = TypeVar("JobType", rrmq.Job, rrmq.AsyncJob)
+
 logging.disable()
 # Only a lease check may detect a cancellation.
 rrmq._consumer.EXTEND_SECONDS_MAX = 3600
+
+
+def report(**line: object) -> None:
+    os.write(1, f"{json.dumps(line)}\n".encode())
 
 
 async def generate_async() -> AsyncIterator[str]:
@@ -24,6 +40,12 @@ async def work() -> str:
     return "ran"
 
 
+def make_cycle() -> object:
+    cycle: list[object] = []
+    cycle.append(cycle)
+    return cycle
+
+
 VALUES: dict[str, Callable[[], object]] = {
     "a generator": lambda: (each for each in "a"),
     "an async generator": generate_async,
@@ -31,72 +53,368 @@ VALUES: dict[str, Callable[[], object]] = {
     "a function": lambda: work,
     "a list of unawaited calls": lambda: [work()],
     "an unawaited call": work,
-    "plain data": lambda: {"next": 1, "subscribe": True},
+    "a value whose JSON is [1]": lambda: (1,),
+    "a cycle": make_cycle,
+    "50 kB": lambda: base64.b64encode(os.urandom(37_500)).decode(),
+    "100 kB": lambda: "x" * 100_000,
 }
 
 
-def run_threads() -> None:
-    client = rrmq.connect(url)
+class Outage(Exception):
+    pass
 
-    def handle(job: rrmq.Job) -> object:
-        match job.body:
-            case "return", name:
-                return VALUES[name]()
-            case "step", name:
-                return job.step("lazy", VALUES[name])
-            case "crash", _:
-                time.sleep(0.15)
+
+class CardDeclined(rrmq.Reject):
+    pass
+
+
+def create_error(spec: Any, caught: BaseException | None) -> BaseException:
+    if spec == "caught" and caught:
+        return caught
+    name = spec["name"]
+    if name in ("Snooze", "RetryLater"):
+        return (rrmq.Snooze if name == "Snooze" else rrmq.RetryLater)(spec["delayMs"] / 1000)
+    error = {"Outage": Outage, "CardDeclined": CardDeclined, "Reject": rrmq.Reject}[name](f"{name} happened.")
+    if "code" in spec:
+        vars(error)["code"] = spec["code"]
+    if "cause" in spec:
+        error.__cause__ = create_error(spec["cause"], caught)
+    return error
+
+
+def describe_error(error: BaseException | None) -> str:
+    code = getattr(error, "code", None)
+    title = type(error).__name__ + (f":{code}" if code else "")
+    return f"{title} < {describe_error(error.__cause__)}" if error and error.__cause__ else title
+
+
+def convert(source: Json, **names: str) -> Json:
+    """Renames the options of a scenario, and converts milliseconds to seconds."""
+    return {
+        name: source[key] / 1000 if key.endswith("Ms") else source[key]
+        for name, key in names.items()
+        if key in source
+    }
+
+
+def to_policy(policy: Json) -> "rrmq.StepPolicy":
+    return rrmq.StepPolicy(
+        **convert(policy, max_failures="maxFailures", timeout="timeoutMs"),
+        **convert(policy.get("backoff", {}), backoff_initial="initialMs", backoff_max="maxMs"),
+    )
+
+
+def to_worker_options(options: Json) -> Json:
+    names = {"lease": "leaseMs", "job_timeout": "jobTimeoutMs", "idle": "idleMs", "drain": "drainMs"}
+    policy = {"step_policy": to_policy(options["stepPolicy"])} if "stepPolicy" in options else {}
+    return convert(options, concurrency="concurrency", **names) | policy
+
+
+def to_wait_options(op: Json) -> Json:
+    return convert(op, timeout="timeoutMs") | ({"schema": int} if "schema" in op else {})
+
+
+def to_child(op: Json, index: int | None = None) -> Json:
+    """Returns the body of a child job, which is the program that it runs."""
+    body: Json = {"effect": op["call"]} | ({} if index is None else {"do": {"value": index}})
+    return body | {key: op[key] for key in ("fails", "error", "do") if key in op}
+
+
+class Worker:
+    """The state that the jobs of one worker share, like the module-level variables of an application."""
+
+    def __init__(self, number: int, setup: Json, primitives: Any) -> None:
+        self.number = number
+        self.prefix: str = setup["prefix"]
+        self.effects: list[object] = setup["effects"]
+        self.gates: dict[str, Any] = defaultdict(primitives.Event)
+        self.permit = primitives.Lock()
+        self.consumers: list[Any] = []
+        self.lock = threading.RLock()
+        for name in setup["openGates"]:
+            self.gate(name).set()
+
+    def gate(self, name: str) -> Any:
+        with self.lock:
+            return self.gates[name]
+
+    def note(self, effect: object) -> object:
+        with self.lock:
+            self.effects.append(effect)
+            report(worker=self.number, effect=effect)
+        return effect
+
+
+@dataclass
+class Scope(Generic[JobType]):
+    """The instructions that never wait, which are the same in both interpreters."""
+
+    client: Any
+    worker: Worker
+    job: JobType
+    branches: Json = field(default_factory=dict)
+    caught: BaseException | None = None
+
+    def topic(self, op: Json) -> str:
+        return self.worker.prefix + str(op.get("topic", "child"))
+
+    def steps(self, op: Json) -> Any:
+        return self.job.with_policy(to_policy(op["policy"])) if "policy" in op else self.job
+
+    def begin(self, name: str, op: Json) -> Any:
+        """Reports an effect, and raises its error or returns the rest of its work."""
+        with self.worker.lock:
+            self.worker.note(name)
+            if op.get("fails") == "always" or self.worker.effects.count(name) <= op.get("fails", 0):
+                raise create_error(op.get("error", {"name": "Outage"}), self.caught)
+        return op.get("do", {"value": name})
+
+    def call(self, op: Json) -> Any:
+        options = convert(op, key="key")
+        if "count" not in op:
+            return self.job.call(op["call"], self.topic(op), to_child(op), **options)
+        bodies = [to_child(op, index) for index in range(op["count"])]
+        return self.job.call_many(op["call"], self.topic(op), bodies, **options)
+
+    def evaluate(self, op: Json) -> object:
+        match op:
+            case {"throw": spec}:
+                raise create_error(spec, self.caught)
+            case {"crash": _}:
                 os._exit(9)
-            case "work", _:
-                time.sleep(0.4)
-            case "call", topic:
-                return job.call("child", topic, ["hang", ""])
-            case "wait", topic:
-                return client.topic(topic).publish_and_wait(["work", ""])
-            case "hang", _:
-                os.write(1, b"started\n")
-                while not job.cancelled:
-                    time.sleep(0.01)
-                os.write(1, b"aborted\n")
-        return "ran"
-
-    rrmq.run(*(client.topic(topic).start(handle, concurrency=5) for topic in topics))
-
-
-async def run_asyncio() -> None:
-    client = rrmq.connect_async(url)
-
-    async def handle(job: rrmq.AsyncJob) -> object:
-        match job.body:
-            case "return", name:
+            case {"progress": value}:
+                self.job.progress(value)
+            case {"followUp": program}:
+                self.job.publish(self.topic(op), program)
+            case {"value": value}:
+                return json.loads(json.dumps(value))
+            case {"runs": name}:
+                return self.worker.effects.count(name)
+            case {"read": "error"}:
+                return describe_error(self.caught)
+            case {"read": "attempt"}:
+                return self.job.attempt
+            case {"read": "stepAttempt"}:
+                return self.job.step_attempt
+            case {"read": "isLastAttempt"}:
+                return self.job.is_last_attempt
+            case {"make": name}:
                 return VALUES[name]()
-            case "step", name:
-                return await job.step("lazy", VALUES[name])
-            case "crash", _:
-                await asyncio.sleep(0.15)
-                os._exit(9)
-            case "work", _:
-                await asyncio.sleep(0.4)
-            case "call", topic:
-                return await job.call("child", topic, ["hang", ""])
-            case "wait", topic:
-                return await client.topic(topic).publish_and_wait(["work", ""])
-            case "hang", _:
-                os.write(1, b"started\n")
+            case _:
+                raise rrmq.Reject(f"The instruction {op} is unknown.")
+        return None
+
+
+class ThreadScope(Scope[rrmq.Job]):
+    def start(self, *programs: Any) -> list[futures.Future[Any]]:
+        pool = futures.ThreadPoolExecutor(len(programs))
+        branches = [pool.submit(self.run, each) for each in programs]
+        pool.shutdown(wait=False)
+        return branches
+
+    def perform(self, name: str, op: Json) -> Any:
+        return self.run(self.begin(name, op))
+
+    def run(self, op: Any) -> Any:
+        match op:
+            case [*programs]:
+                return [None, *(self.run(each) for each in programs)][-1]
+            case {"step": name}:
+                return self.steps(op).step(name, self.perform, name, op)
+            case {"call": _}:
+                return self.call(op)
+            case {"sleep": name, "ms": ms}:
+                return self.job.sleep(name, ms / 1000)
+            case {"signal": name}:
                 try:
-                    await asyncio.Event().wait()
+                    return self.job.wait_for_signal(name, **to_wait_options(op))
+                except rrmq.SignalTimeout:
+                    return "timeout"
+            case {"all": programs}:
+                branches = self.start(*programs)
+                for each in futures.as_completed(branches):
+                    each.result()
+                return [each.result() for each in branches]
+            case {"race": programs}:
+                branches = self.start(*programs)
+                done, _ = futures.wait(branches, return_when=futures.FIRST_COMPLETED)
+                return next(each for each in branches if each in done).result()
+            case {"fork": name, "do": program}:
+                [self.branches[name]] = self.start(program)
+            case {"join": name}:
+                return self.branches[name].result()
+            case {"try": program}:
+                try:
+                    return self.run(program)
+                except Exception as error:
+                    if "catch" not in op:
+                        raise
+                    return replace(self, caught=error).run(op["catch"])
                 finally:
-                    os.write(1, b"aborted\n")
-        return "ran"
+                    self.run(op.get("finally", []))
+            case {"if": program, "is": value}:
+                return self.run(op["do"] if self.run(program) == value else op.get("else", []))
+            case {"limit": program}:
+                with self.worker.permit:
+                    return self.run(program)
+            case {"effect": name}:
+                return self.perform(name, op)
+            case {"note": program}:
+                return self.worker.note(self.run(program))
+            case {"gate": name}:
+                self.worker.gate(name).wait()
+            case {"delay": ms}:
+                time.sleep(ms / 1000)
+            case {"untilAborted": _}:
+                while not self.job.cancelled:
+                    time.sleep(0.02)
+            case {"publishAndWait": program}:
+                return self.client.topic(self.topic(op)).publish_and_wait(program)
+            case {"append": item, "to": program}:
+                items = self.run(program)
+                items.append(item)
+                return items
+            case _:
+                return self.evaluate(op)
 
-    await rrmq.run_async(*(client.topic(topic).start(handle, concurrency=5) for topic in topics))
+
+class AsyncScope(Scope[rrmq.AsyncJob]):
+    async def perform(self, name: str, op: Json) -> Any:
+        return await self.run(self.begin(name, op))
+
+    async def run(self, op: Any) -> Any:
+        match op:
+            case [*programs]:
+                return [None, *[await self.run(each) for each in programs]][-1]
+            case {"step": name}:
+                return await self.steps(op).step(name, self.perform, name, op)
+            case {"call": _}:
+                return await self.call(op)
+            case {"sleep": name, "ms": ms}:
+                return await self.job.sleep(name, ms / 1000)
+            case {"signal": name}:
+                try:
+                    return await self.job.wait_for_signal(name, **to_wait_options(op))
+                except rrmq.SignalTimeout:
+                    return "timeout"
+            case {"all": programs}:
+                return await asyncio.gather(*map(self.run, programs))
+            case {"race": programs}:
+                tasks = [spawn(self.run(each)) for each in programs]
+                done, losers = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                for each in losers if "cancelsLosers" in op else ():
+                    each.cancel()
+                return next(each for each in tasks if each in done).result()
+            case {"fork": name, "do": program}:
+                self.branches[name] = spawn(self.run(program))
+            case {"join": name}:
+                return await self.branches[name]
+            case {"try": program}:
+                try:
+                    return await self.run(program)
+                except Exception as error:
+                    if "catch" not in op:
+                        raise
+                    return await replace(self, caught=error).run(op["catch"])
+                finally:
+                    await self.run(op.get("finally", []))
+            case {"if": program, "is": value}:
+                return await self.run(op["do"] if await self.run(program) == value else op.get("else", []))
+            case {"limit": program}:
+                async with self.worker.permit:
+                    return await self.run(program)
+            case {"effect": name}:
+                return await self.perform(name, op)
+            case {"note": program}:
+                return self.worker.note(await self.run(program))
+            case {"gate": name}:
+                await self.worker.gate(name).wait()
+            case {"delay": ms}:
+                await asyncio.sleep(ms / 1000)
+            case {"untilAborted": _}:
+                await asyncio.Event().wait()
+            case {"publishAndWait": program}:
+                return await self.client.topic(self.topic(op)).publish_and_wait(program)
+            case {"append": item, "to": program}:
+                items = await self.run(program)
+                items.append(item)
+                return items
+            case _:
+                return self.evaluate(op)
 
 
-try:
-    if kind == "threads":
-        run_threads()
-    else:
-        asyncio.run(run_asyncio())
-except rrmq.RrmqError as error:
-    if error.code != "unknown-topic":
-        raise
+# The event loop holds only weak references to tasks.
+tasks: set[asyncio.Task[Any]] = set()
+
+
+def spawn(coroutine: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
+    task = asyncio.create_task(coroutine)
+    tasks.add(task)
+    task.add_done_callback(tasks.discard)
+    return task
+
+
+def start_worker(client: Any, number: int, setup: Json) -> Worker:
+    is_threaded = isinstance(client, rrmq.Client)
+    worker = Worker(number, setup, threading if is_threaded else asyncio)
+
+    def create_handler(handler: Any) -> Callable[[Any], Any]:
+        scope = ThreadScope if is_threaded else AsyncScope
+        return lambda job: scope(client, worker, job).run(job.body or handler)
+
+    for each in setup["consumers"]:
+        topic = client.topic(worker.prefix + each["topic"])
+        handler = create_handler(each.get("handler", []))
+        worker.consumers.append(topic.start(handler, **to_worker_options(each["options"])))
+    return worker
+
+
+async def stop_consumer(consumer: rrmq.Worker | rrmq.AsyncWorker) -> None:
+    try:
+        if isinstance(consumer, rrmq.AsyncWorker):
+            await consumer.stop()
+        else:
+            await asyncio.to_thread(consumer.stop)
+    except rrmq.RrmqError as error:
+        if error.code != "unknown-topic":
+            raise
+
+
+async def obey(client: Any, workers: dict[int, Worker], request: Json) -> None:
+    number = request["worker"]
+    match request["kind"]:
+        case "start":
+            workers[number] = start_worker(client, number, request["setup"])
+        case "open":
+            workers[number].gate(request["gate"]).set()
+        case "close":
+            workers[number].gate(request["gate"]).clear()
+        case "begin-stop":
+            for each in workers[number].consumers:
+                spawn(stop_consumer(each))
+            # `stop` blocks, and nothing reports that it has begun.
+            await asyncio.sleep(0.2)
+        case "finish-stop":
+            await asyncio.gather(*map(stop_consumer, workers[number].consumers))
+
+
+async def serve(engine: str, url: str) -> None:
+    """Performs the test's commands. The threaded workers run beside this loop, and do not use it."""
+    client = rrmq.connect(url) if engine == "threads" else rrmq.connect_async(url)
+    workers: dict[int, Worker] = {}
+    # Each consumer that is stopping occupies a thread.
+    asyncio.get_running_loop().set_default_executor(futures.ThreadPoolExecutor(1000))
+
+    async def answer(request: Json) -> None:
+        try:
+            await obey(client, workers, request)
+            report(done=request["id"])
+        except Exception as error:
+            report(done=request["id"], error=repr(error))
+
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        spawn(answer(json.loads(line)))
+    os._exit(0)
+
+
+asyncio.run(serve(*sys.argv[1:]))

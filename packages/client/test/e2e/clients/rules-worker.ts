@@ -1,10 +1,25 @@
-/** The TypeScript worker of `handler-rules.test.ts`. Its Python twin is `python/tests/rules_worker.py`. */
-import { once } from 'node:events';
+/** The TypeScript interpreter of `handler-rules/program.ts`. Its Python twin is `python/tests/rules_worker.py`. */
+import { randomBytes } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
+import { writeSync } from 'node:fs';
+import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Delivery, connect } from '@rrmq/client';
+import {
+  type Delivery,
+  type HandlerConsumer,
+  Reject,
+  RetryLater,
+  Snooze,
+  type StandardSchema,
+  connect,
+} from '@rrmq/client';
+import type { ErrorSpec, Instruction, Program, Work } from '../handler-rules/program.ts';
+import type { Report, Request, WorkerSetup } from '../handler-rules/worker-process.ts';
 
-const [url = '', ...topics] = process.argv.slice(1);
-const client = connect(url);
+const client = connect(process.argv[1] ?? '');
+
+/** The write is synchronous, so that a crash cannot lose an effect. */
+const report = (line: Report): void => void writeSync(1, `${JSON.stringify(line)}\n`);
 
 function* generate(): Generator<string> {
   yield 'ran';
@@ -23,31 +38,225 @@ const VALUES: Record<string, () => unknown> = {
   'a function': () => work,
   'a list of unawaited calls': () => [work()],
   'an unawaited call': work,
-  'plain data': () => ({ next: 1, subscribe: true }),
+  'a value whose JSON is [1]': () => ({ toJSON: () => [1] }),
+  'a cycle': () => {
+    const list: unknown[] = [];
+    list.push(list);
+    return list;
+  },
+  '50 kB': () => randomBytes(37_500).toString('base64'),
+  '100 kB': () => 'x'.repeat(100_000),
 };
 
-type Job = Delivery<[action: string, argument: string]>;
-
-const ACTIONS: Record<string, (job: Job, argument: string) => unknown> = {
-  return: (_, name) => VALUES[name]?.(),
-  step: (job, name) => job.step('lazy', () => VALUES[name]?.()),
-  crash: () => sleep(150).then(() => process.exit(9)),
-  work: () => sleep(400, 'ran'),
-  call: (job, topic) => job.call('child', topic, ['hang', '']),
-  wait: (_, topic) => client.topic(topic).publishAndWait(['work', '']),
-  async hang({ signal }) {
-    process.stdout.write('started\n');
-    await once(signal, 'abort');
-    process.stdout.write('aborted\n');
+const NUMBER: StandardSchema<unknown, number> = {
+  '~standard': {
+    version: 1,
+    vendor: 'rules',
+    validate: (value) =>
+      typeof value === 'number' ? { value } : { issues: [{ message: 'Expected a number.' }] },
   },
 };
 
-for (const topic of topics) {
-  client
-    .topic<Job['body']>(topic)
-    .consume((job) => ACTIONS[job.body[0]]?.(job, job.body[1]), {
-      concurrency: 5,
-      onError: () => undefined,
-    })
-    .done.catch(() => undefined);
+class Outage extends Error {
+  override readonly name = 'Outage';
 }
+
+function createError(spec: ErrorSpec | 'caught', caught: unknown): unknown {
+  if (spec === 'caught') return caught;
+  const { name, code, delayMs = 0, cause } = spec;
+  if (name === 'Snooze') return new Snooze(delayMs);
+  if (name === 'RetryLater') return new RetryLater(delayMs);
+  const options = cause && { cause: createError(cause, caught) };
+  const error = new (name === 'Outage' ? Outage : Reject)(`${name} happened.`, options);
+  return Object.assign(error, { name }, code !== undefined && { code });
+}
+
+function describeError(error: unknown): string {
+  const { name, code, cause } = error as Error & { code?: string };
+  const title = code === undefined ? name : `${name}:${code}`;
+  return cause === undefined ? title : `${title} < ${describeError(cause)}`;
+}
+
+/** The state that the jobs of one worker share, like the module-level variables of an application. */
+class Worker {
+  readonly prefix: string;
+  readonly #number: number;
+  readonly #effects: unknown[];
+  readonly #openGates: Set<string>;
+  readonly #opened = new EventEmitter();
+  readonly #consumers: HandlerConsumer<Program | null>[];
+  #permit: Promise<unknown> = Promise.resolve();
+
+  constructor(number: number, { prefix, consumers, effects, openGates }: WorkerSetup) {
+    this.prefix = prefix;
+    this.#number = number;
+    this.#effects = [...effects];
+    this.#openGates = new Set(openGates);
+    this.#consumers = consumers.map(({ topic, handler = [], options }) =>
+      client
+        .topic<Program | null>(prefix + topic)
+        .consume((job) => run(job.body ?? handler, { worker: this, job, branches: new Map() }), {
+          ...options,
+          onError: () => undefined,
+        }),
+    );
+    for (const { done } of this.#consumers) done.catch(ignoreDeletedTopic);
+  }
+
+  note<Effect>(effect: Effect): Effect {
+    this.#effects.push(effect);
+    report({ worker: this.#number, effect });
+    return effect;
+  }
+
+  count(effect: string): number {
+    return this.#effects.filter((each) => each === effect).length;
+  }
+
+  setGate(gate: string, isOpen: boolean): void {
+    this.#openGates[isOpen ? 'add' : 'delete'](gate);
+    if (isOpen) this.#opened.emit(gate);
+  }
+
+  async pass(gate: string): Promise<void> {
+    if (!this.#openGates.has(gate)) await once(this.#opened, gate);
+  }
+
+  limit(task: () => unknown): Promise<unknown> {
+    const result = this.#permit.then(task);
+    this.#permit = result.catch(() => undefined);
+    return result;
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#consumers.map((each) => each.stop().catch(ignoreDeletedTopic)));
+  }
+}
+
+function ignoreDeletedTopic(error: unknown): void {
+  if ((error as { code?: string }).code !== 'unknown-topic') throw error;
+}
+
+interface Scope {
+  readonly worker: Worker;
+  readonly job: Delivery;
+  readonly branches: Map<string, Promise<unknown>>;
+  readonly caught?: unknown;
+  /** The argument of the enclosing step function, if its step has a policy. */
+  readonly step?: { readonly signal: AbortSignal; readonly attempt: number } | undefined;
+}
+
+type Having<Key extends string> = Extract<Instruction, Record<Key, unknown>>;
+
+function perform(name: string, { fails = 0, error, do: body }: Work, scope: Scope): unknown {
+  scope.worker.note(name);
+  if (fails === 'always' || scope.worker.count(name) <= fails)
+    throw createError(error ?? { name: 'Outage' }, scope.caught);
+  return body === undefined ? name : run(body, scope);
+}
+
+function call(
+  { call: name, topic = 'child', key, count, ...rest }: Having<'call'>,
+  { job, worker }: Scope,
+): unknown {
+  const start = (step: string, body: Program) =>
+    job.call(step, worker.prefix + topic, body, { key });
+  if (count === undefined) return start(name, { effect: name, ...rest });
+  return Promise.all(
+    Array.from({ length: count }, (_, value) =>
+      start(`${name}:${value}`, { effect: name, do: { value }, ...rest }),
+    ),
+  );
+}
+
+async function runTry(op: Having<'try'>, scope: Scope): Promise<unknown> {
+  try {
+    return await run(op.try, scope);
+  } catch (caught) {
+    if (op.catch === undefined) throw caught;
+    return await run(op.catch, { ...scope, caught });
+  } finally {
+    if (op.finally !== undefined) await run(op.finally, scope);
+  }
+}
+
+async function runSequence(programs: Program[], scope: Scope): Promise<unknown> {
+  let value: unknown;
+  for (const each of programs) value = await run(each, scope);
+  return value;
+}
+
+/** Returns a durable call's own promise, and a plain value where application code would not be `async`. */
+function run(op: Program, scope: Scope): unknown {
+  const { job, worker, branches } = scope;
+  const start = (program: Program) => new Promise((resolve) => resolve(run(program, scope)));
+  if (Array.isArray(op)) return runSequence(op, scope);
+  if ('step' in op)
+    return job.step(
+      op.step,
+      (step?: Scope['step']) => perform(op.step, op, { ...scope, step }),
+      op.policy,
+    );
+  if ('call' in op) return call(op, scope);
+  if ('sleep' in op) return job.sleep(op.sleep, op.ms);
+  if ('signal' in op) {
+    const wait = job.waitForSignal(op.signal, {
+      timeoutMs: op.timeoutMs,
+      schema: op.schema && NUMBER,
+    });
+    return op.timeoutMs === undefined ? wait : wait.then((payload) => payload ?? 'timeout');
+  }
+  if ('all' in op) return Promise.all(op.all.map((each) => run(each, scope)));
+  if ('race' in op) return Promise.race(op.race.map((each) => run(each, scope)));
+  if ('fork' in op) {
+    const branch = start(op.do);
+    branch.catch(() => undefined);
+    return void branches.set(op.fork, branch);
+  }
+  if ('join' in op) return branches.get(op.join);
+  if ('try' in op) return runTry(op, scope);
+  if ('throw' in op) throw createError(op.throw, scope.caught);
+  if ('if' in op)
+    return start(op.if).then((value) => run(value === op.is ? op.do : (op.else ?? []), scope));
+  if ('limit' in op) return worker.limit(() => run(op.limit, scope));
+  if ('effect' in op) return perform(op.effect, op, scope);
+  if ('note' in op) return start(op.note).then((value) => worker.note(value ?? null));
+  if ('gate' in op) return worker.pass(op.gate);
+  if ('delay' in op) return sleep(op.delay);
+  if ('untilAborted' in op) {
+    const { signal } = scope.step ?? job;
+    return signal.aborted || once(signal, 'abort');
+  }
+  if ('crash' in op) return process.exit(9);
+  if ('progress' in op) return job.progress(op.progress);
+  if ('followUp' in op) return job.publish(`${worker.prefix}child`, op.followUp);
+  if ('publishAndWait' in op)
+    return client.topic(`${worker.prefix}child`).publishAndWait(op.publishAndWait);
+  if ('value' in op) return structuredClone(op.value);
+  if ('runs' in op) return worker.count(op.runs);
+  if ('read' in op) {
+    if (op.read === 'stepAttempt') return scope.step?.attempt;
+    return op.read === 'error' ? describeError(scope.caught) : job[op.read];
+  }
+  if ('append' in op)
+    return start(op.to).then((list) => ((list as unknown[]).push(op.append), list));
+  const make = VALUES[op.make];
+  if (make === undefined) throw new Reject(`The instruction ${JSON.stringify(op)} is unknown.`);
+  return make();
+}
+
+const workers = new Map<number, Worker>();
+
+async function obey(request: Request): Promise<void> {
+  const worker = workers.get(request.worker);
+  if (request.kind === 'start')
+    workers.set(request.worker, new Worker(request.worker, request.setup));
+  if ('gate' in request) worker?.setGate(request.gate, request.kind === 'open');
+  if (request.kind === 'begin-stop') void worker?.stop();
+  if (request.kind === 'finish-stop') await worker?.stop();
+  report({ done: request.id });
+}
+
+createInterface(process.stdin)
+  .on('line', (line) => void obey(JSON.parse(line) as Request))
+  .on('close', () => process.exit());

@@ -1,0 +1,87 @@
+/**
+ * The notation for handlers. `clients/rules-worker.ts` and `python/tests/rules_worker.py` interpret it with the public
+ * API of their SDK. Durations are in milliseconds, and topics have the names that the scenario gives them.
+ */
+
+/** An instruction, or a sequence whose value is that of its last program. */
+export type Program = Instruction | Program[];
+
+/** A side effect, which the worker reports to the test when it starts. Its value is that of `do`, or else its name. */
+export interface Work {
+  /** How many runs throw `error`. The count includes the runs on earlier workers. */
+  readonly fails?: number | 'always';
+  /** Default: an `Outage`. */
+  readonly error?: ErrorSpec;
+  readonly do?: Program;
+}
+
+export interface ErrorSpec {
+  /** `Outage` is an ordinary error class of the application, and `CardDeclined` extends `Reject`. */
+  readonly name: 'Outage' | 'CardDeclined' | 'Reject' | 'RetryLater' | 'Snooze';
+  readonly code?: string;
+  readonly delayMs?: number;
+  /** `caught` is the error of the enclosing `catch`. */
+  readonly cause?: ErrorSpec | 'caught';
+}
+
+export interface Policy {
+  readonly maxFailures?: number;
+  readonly backoff?: { readonly initialMs?: number; readonly maxMs?: number };
+  readonly timeoutMs?: number;
+}
+
+/** The durable calls. A step function and a child job each run an effect that has the name of the call. */
+type DurableCall =
+  | ({ readonly step: string; readonly policy?: Policy } & Work)
+  /** The default topic is `child`. With `count`, that many children run in parallel and return their index. */
+  | ({
+      readonly call: string;
+      readonly topic?: string;
+      readonly key?: string;
+      readonly count?: number;
+    } & Work)
+  | { readonly sleep: string; readonly ms: number }
+  /** Returns the payload or `timeout`. With `schema`, only a number is valid. */
+  | { readonly signal: string; readonly timeoutMs?: number; readonly schema?: 'number' };
+
+type ControlFlow =
+  | { readonly all: Program[] }
+  /** Only asyncio can cancel the losers. */
+  | { readonly race: Program[]; readonly cancelsLosers?: true }
+  /** Starts a branch without waiting for it. `join` waits for its value. */
+  | { readonly fork: string; readonly do: Program }
+  | { readonly join: string }
+  | { readonly try: Program; readonly catch?: Program; readonly finally?: Program }
+  | { readonly throw: ErrorSpec | 'caught' }
+  | { readonly if: Program; readonly is: unknown; readonly do: Program; readonly else?: Program }
+  /** Holds the only permit of a limiter that all jobs of the worker share. */
+  | { readonly limit: Program };
+
+type OrdinaryCode =
+  | ({ readonly effect: string } & Work)
+  /** Reports a value as an effect, and returns it. */
+  | { readonly note: Program }
+  /** Waits, like slow I/O, until the test opens the gate. */
+  | { readonly gate: string }
+  | { readonly delay: number }
+  /** Waits until the SDK tells the handler or the step function to stop. */
+  | { readonly untilAborted: true }
+  /** Ends the worker's process, which the test restarts. */
+  | { readonly crash: true }
+  | { readonly progress: unknown }
+  /** Both publish a job that runs the program to the topic `child`. */
+  | { readonly followUp: Program }
+  | { readonly publishAndWait: Program };
+
+type Value =
+  | { readonly value: unknown }
+  /** Returns how often an effect has run. */
+  | { readonly runs: string }
+  /** `error` describes the caught error and its causes, as in `Outage:E_OUTER < Outage:E_INNER`. */
+  | { readonly read: 'attempt' | 'stepAttempt' | 'isLastAttempt' | 'error' }
+  /** Appends an item to the list that the program returns, in place. */
+  | { readonly append: unknown; readonly to: Program }
+  /** Returns a value that JSON cannot express, such as `a generator`. */
+  | { readonly make: string };
+
+export type Instruction = DurableCall | ControlFlow | OrdinaryCode | Value;

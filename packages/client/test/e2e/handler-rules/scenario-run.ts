@@ -1,0 +1,221 @@
+/** Plays the outside world of one scenario, and compares what happens with the scenario's expectations. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { expect } from '@jest/globals';
+import { type JobStatus, type RrmqClient, RrmqError, type Topic } from '@rrmq/client';
+import { PATIENCE_MS, until } from '../../../../../apps/node/test/support/until.ts';
+import { type Host, ScenarioWorkers } from './scenario-workers.ts';
+import type { Action, Expectation, Scenario, Status } from './scenario.ts';
+
+const HOUR_MS = 3_600_000;
+
+/** The lease is so long that no scenario sees a periodic extension, or recovers because a lease expired. */
+const SETTINGS = {
+  maxFailures: 3,
+  backoff: { initialMs: 20, maxMs: 20 },
+  leaseMs: HOUR_MS,
+  retention: { completedMs: HOUR_MS },
+};
+
+let runs = 0;
+
+const mapKeys = (object: object, read: (key: string) => unknown): Record<string, unknown> =>
+  Object.fromEntries(Object.keys(object).map((key) => [key, read(key)]));
+
+/** Returns the parts of a job's status that `wanted` mentions, in the same form. */
+function project(status: JobStatus, wanted: Status): Record<string, unknown> {
+  const find = (name: string) => status.steps.findLast((step) => step.name === name);
+  const { reason = '' } = wanted;
+  const all: Record<string, unknown> = {
+    ...status,
+    job: wanted.job,
+    topic: status.topic.slice(status.topic.indexOf('-') + 1),
+    reason: status.reason?.includes(reason) === true ? reason : status.reason,
+    steps: mapKeys(wanted.steps ?? {}, (name) => find(name)?.phase ?? 'absent'),
+    attempts: mapKeys(wanted.attempts ?? {}, (name) => find(name)?.attempts?.length ?? 0),
+    stepCount: status.steps.length,
+  };
+  return mapKeys(wanted, (key) => all[key]);
+}
+
+/** Returns the outcome of a request, or the code of its error. */
+const toResponse = (request: Promise<string | undefined>): Promise<string | undefined> =>
+  request.catch((error: unknown) =>
+    error instanceof RrmqError ? error.code : Promise.reject(error),
+  );
+
+export class ScenarioRun {
+  readonly #client: RrmqClient;
+  readonly #scenario: Scenario;
+  readonly #prefix = `s${++runs}-`;
+  readonly #workers: ScenarioWorkers;
+  readonly #jobs = new Map<string, { readonly topic: Topic; readonly id: string }>();
+  #lastStatus: JobStatus | undefined;
+
+  constructor(client: RrmqClient, host: Host, scenario: Scenario) {
+    this.#client = client;
+    this.#scenario = scenario;
+    this.#workers = new ScenarioWorkers(host, scenario, this.#prefix);
+  }
+
+  /** Resolves to a description of the first deviation from the scenario, or to an empty string. */
+  async play(): Promise<string> {
+    const { handler, options, process, key, before, world, expect: outcome } = this.#scenario;
+    using workers = this.#workers;
+    let current: unknown = 'the setup';
+    try {
+      await this.#createTopics();
+      const start = { start: { handler, options, process } };
+      for (const action of [{ publish: 'job', key }, ...before, start, ...world]) {
+        current = action;
+        await this.#perform(action);
+      }
+      current = { expect: outcome };
+      await this.#check(outcome, 'finish-stop');
+      return '';
+    } catch (error) {
+      const { steps = [], ...status } = this.#lastStatus ?? {};
+      const phases = steps.slice(-12).map(({ name, phase, order }) => `${name}:${phase}#${order}`);
+      return [
+        `At ${JSON.stringify(current)}`,
+        error instanceof Error ? error.message : String(error),
+        `Effects: ${JSON.stringify(workers.effects.slice(-40))}`,
+        `Last status: ${JSON.stringify(status)}`,
+        `Steps: ${phases.join(' ')}`,
+        workers.errorOutput,
+      ].join('\n');
+    }
+  }
+
+  async #createTopics(): Promise<void> {
+    const all = [...Object.entries(this.#scenario.topics), ['main', this.#scenario] as const];
+    for (const [name, { settings }] of all) {
+      const target = settings?.deadLetterTo?.topic;
+      await this.#client.topics.create(this.#prefix + name, {
+        ...SETTINGS,
+        ...settings,
+        ...(target !== undefined && { deadLetterTo: { topic: this.#prefix + target } }),
+      });
+    }
+  }
+
+  async #perform(action: Action): Promise<unknown> {
+    const { topics } = this.#client;
+    const workers = this.#workers;
+    if ('publish' in action) {
+      const topic = this.#topic(action.topic ?? 'main');
+      const { id } = await topic.publish(action.do ?? null, { key: action.key });
+      return this.#jobs.set(action.publish, { topic, id });
+    }
+    if ('signal' in action) {
+      const { topic, id } = this.#job(action.job);
+      const { signal, payload = signal } = action;
+      const sent = topic
+        .signal(id, signal, payload)
+        .then(({ duplicate }) => (duplicate ? 'duplicate' : undefined));
+      return expect(await toResponse(sent)).toBe(action.response);
+    }
+    if ('redrive' in action) {
+      const { topic, id } = this.#job(action.redrive);
+      const { fromStep } = action;
+      const sent = topic.deadLetters.redrive({
+        ids: [id],
+        ...(fromStep !== undefined && { fromStep }),
+      });
+      const response = toResponse(
+        sent.then(({ moved }) => (moved === 1 ? undefined : `moved ${moved}`)),
+      );
+      return expect(await response).toBe(action.response);
+    }
+    if ('cancel' in action)
+      return this.#job(action.cancel).topic.cancel(this.#job(action.cancel).id);
+    if ('cancelKey' in action) return this.#topic('main').cancelKey(action.cancelKey);
+    if ('purge' in action) return topics.purge(this.#topic(action.purge), { state: 'all' });
+    if ('delete' in action) return topics.delete(this.#topic(action.delete));
+    if ('pause' in action) return topics.pause(this.#topic(action.pause), { only: action.only });
+    if ('resume' in action) return topics.resume(this.#topic(action.resume));
+    if ('update' in action) return topics.update(this.#topic(action.update), action.settings);
+    if ('abandon' in action) return this.#topic(action.abandon).receive({ leaseMs: 1000 });
+    if ('open' in action) return workers.setGate(action.open, 'open');
+    if ('close' in action) return workers.setGate(action.close, 'close');
+    if ('start' in action) return workers.start(action.start);
+    if ('deploy' in action)
+      return workers.stop('finish-stop').then(() => workers.start(action.deploy));
+    if ('stop' in action) return workers.stop(`${action.stop}-stop`);
+    if ('kill' in action) return workers.kill();
+    if ('freeze' in action) return workers.freeze();
+    if ('thaw' in action) return workers.thaw();
+    if ('until' in action) return this.#waitFor(action.until);
+    if ('untilEffect' in action)
+      return until(
+        'the effect runs',
+        () => this.#count(action.untilEffect) >= (action.runs ?? 1) || undefined,
+      );
+    if ('untilDead' in action) {
+      const count = async () => (await topics.get(this.#topic(action.untilDead))).stats.dead;
+      return until('the jobs are dead', async () => (await count()) === action.count || undefined);
+    }
+    if ('untilLeaseHours' in action)
+      return until(
+        'the lease changes',
+        async () => (await this.#readLeaseHours()) === action.untilLeaseHours || undefined,
+      );
+    if ('allowMs' in action) return sleep(action.allowMs);
+    return this.#check(action.expect, 'sync');
+  }
+
+  /** Waits for the expected state, lets the workers perform `command`, and then checks the rest. */
+  async #check(expectation: Expectation, command: 'sync' | 'finish-stop'): Promise<void> {
+    const {
+      effects,
+      effectsOneOf,
+      runs: counts,
+      leaseHours,
+      receivedBytes,
+      ...wanted
+    } = expectation;
+    const { job, state } = wanted;
+    if (state !== undefined) await this.#waitFor({ job, state });
+    await this.#workers.performAll({ kind: command });
+    const seen = this.#workers.effects;
+    if (effects !== undefined) expect(seen).toEqual(effects);
+    if (effectsOneOf !== undefined) expect(effectsOneOf).toContainEqual(seen);
+    if (counts !== undefined) expect(mapKeys(counts, (name) => this.#count(name))).toEqual(counts);
+    if (leaseHours !== undefined) expect(await this.#readLeaseHours(job)).toBe(leaseHours);
+    if (receivedBytes !== undefined) {
+      expect(this.#workers.meter.bytes).toBeGreaterThan(receivedBytes[0]);
+      expect(this.#workers.meter.bytes).toBeLessThan(receivedBytes[1]);
+    }
+    if (Object.keys(wanted).length > 0)
+      expect(project(await this.#waitFor({ job }), wanted)).toEqual(wanted);
+  }
+
+  /** Watches a job until it has the status. It fails at once if the job ends in another way. */
+  async #waitFor(wanted: Status): Promise<JobStatus> {
+    const { topic, id } = this.#job(wanted.job);
+    for await (const status of topic.watch(id, { timeoutMs: PATIENCE_MS })) {
+      this.#lastStatus = status;
+      if (isDeepStrictEqual(project(status, wanted), wanted)) return status;
+    }
+    throw new Error('The job ended without reaching this status.');
+  }
+
+  async #readLeaseHours(job?: string): Promise<number> {
+    const { topic, id } = this.#job(job);
+    return Math.round((Date.parse((await topic.message(id)).until ?? '') - Date.now()) / HOUR_MS);
+  }
+
+  #count(effect: string): number {
+    return this.#workers.effects.filter((each) => each === effect).length;
+  }
+
+  #topic(name: string): Topic {
+    return this.#client.topic(this.#prefix + name);
+  }
+
+  #job(name = 'job'): { readonly topic: Topic; readonly id: string } {
+    const job = this.#jobs.get(name);
+    if (job === undefined) throw new Error(`The scenario has not published the job "${name}".`);
+    return job;
+  }
+}

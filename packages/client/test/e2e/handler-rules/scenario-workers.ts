@@ -1,0 +1,130 @@
+import { ByteMeter } from './byte-meter.ts';
+import type { Engine, Scenario, WorkerSpec } from './scenario.ts';
+import { type Command, WorkerProcess, type WorkerSetup } from './worker-process.ts';
+
+/** A killed worker's job waits this long. A shorter lease could expire by accident on a busy machine. */
+const SHORT_LEASE_MS = 3000;
+
+/** Where the workers of one engine run. */
+export interface Host {
+  readonly engine: Engine;
+  readonly url: string;
+  readonly shared: WorkerProcess;
+}
+
+interface Worker {
+  readonly process: WorkerProcess;
+  readonly number: number;
+}
+
+/** The workers of one scenario, with the effects and gates that they share. */
+export class ScenarioWorkers implements Disposable {
+  readonly effects: unknown[] = [];
+  readonly meter = new ByteMeter();
+  readonly #host: Host;
+  readonly #scenario: Scenario;
+  readonly #prefix: string;
+  readonly #openGates = new Set<string>();
+  readonly #workers: Worker[] = [];
+  #spec: WorkerSpec = {};
+  #frozen: Worker | undefined;
+
+  constructor(host: Host, scenario: Scenario, prefix: string) {
+    this.#host = host;
+    this.#scenario = scenario;
+    this.#prefix = prefix;
+  }
+
+  get errorOutput(): string {
+    const processes = new Set(this.#workers.map(({ process }) => process));
+    return [...processes].map(({ errorOutput }) => errorOutput).join('');
+  }
+
+  async start(spec: WorkerSpec): Promise<void> {
+    this.#spec = { ...this.#spec, process: undefined, ...spec };
+    const { url } = this.#host;
+    await this.#add(spec.process === 'metered' ? await this.meter.listen(url) : url);
+  }
+
+  async stop(kind: 'begin-stop' | 'finish-stop'): Promise<void> {
+    await this.#latest.process.perform(this.#latest.number, { kind });
+  }
+
+  async kill(): Promise<void> {
+    await this.performAll({ kind: 'sync' });
+    this.#ownProcess()[Symbol.dispose]();
+  }
+
+  freeze(): void {
+    this.#ownProcess().signal('SIGSTOP');
+    this.#frozen = this.#latest;
+  }
+
+  thaw(): void {
+    this.#frozen?.process.signal('SIGCONT');
+    this.#frozen = undefined;
+  }
+
+  async setGate(gate: string, kind: 'open' | 'close'): Promise<void> {
+    this.#openGates[kind === 'open' ? 'add' : 'delete'](gate);
+    await this.performAll({ kind, gate });
+  }
+
+  /** Sends a command to every worker. A frozen worker performs it when it thaws. */
+  async performAll(command: Command): Promise<void> {
+    this.#frozen?.process.post(this.#frozen.number, command);
+    const awake = this.#workers.filter((each) => each !== this.#frozen);
+    await Promise.all(awake.map(({ process, number }) => process.perform(number, command)));
+  }
+
+  [Symbol.dispose](): void {
+    for (const { process, number } of this.#workers) {
+      if (process === this.#host.shared) process.post(number, { kind: 'begin-stop' });
+      else process[Symbol.dispose]();
+    }
+    this.meter[Symbol.dispose]();
+  }
+
+  get #latest(): Worker {
+    const worker = this.#workers.at(-1);
+    if (worker === undefined) throw new Error('The scenario has not started a worker.');
+    return worker;
+  }
+
+  #ownProcess(): WorkerProcess {
+    const { process } = this.#latest;
+    if (process === this.#host.shared) throw new Error('This action needs "process": "own".');
+    return process;
+  }
+
+  async #add(url: string): Promise<void> {
+    const { engine, shared } = this.#host;
+    const process =
+      this.#spec.process === undefined
+        ? shared
+        : new WorkerProcess(engine, url, () => void this.#add(url).catch(() => undefined));
+    const worker = { process, number: process.addWorker((effect) => this.effects.push(effect)) };
+    this.#workers.push(worker);
+    await process.perform(worker.number, { kind: 'start', setup: this.#describe() });
+  }
+
+  #describe(): WorkerSetup {
+    const lease = this.#spec.process === 'own' ? { leaseMs: SHORT_LEASE_MS } : {};
+    const others = Object.entries(this.#scenario.topics).filter(
+      ([, { consumed }]) => consumed ?? true,
+    );
+    const consumers = [['main', this.#spec] as const, ...others].map(
+      ([topic, { handler, options }]) => ({
+        topic,
+        handler,
+        options: { ...options, ...lease },
+      }),
+    );
+    return {
+      prefix: this.#prefix,
+      consumers,
+      effects: this.effects,
+      openGates: [...this.#openGates],
+    };
+  }
+}

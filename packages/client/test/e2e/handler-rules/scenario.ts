@@ -1,0 +1,186 @@
+/** The format of the files in `scenarios`. It is strict, because a misspelled expectation would check nothing. */
+import { readFileSync, readdirSync } from 'node:fs';
+import type { TopicSettings } from '@rrmq/client';
+import * as z from 'zod';
+import type { Policy, Program } from './program.ts';
+
+export const ENGINES = ['typescript', 'threads', 'asyncio'] as const;
+export type Engine = (typeof ENGINES)[number];
+
+const name = z.string();
+const yes = z.literal(true);
+const program = z.custom<Program>();
+const settings = z.custom<TopicSettings>();
+
+/** The options of a consumer, under their names in TypeScript. The defaults are those of the SDK. */
+const options = z
+  .strictObject({
+    concurrency: z.number(),
+    jobTimeoutMs: z.number(),
+    idleMs: z.number(),
+    drainMs: z.number(),
+    stepPolicy: z.custom<Policy>(),
+  })
+  .partial();
+
+const worker = z
+  .strictObject({
+    /** The handler of the topic `main`. In every topic, a job that has a body runs that program instead. */
+    handler: program,
+    options,
+    /** Gives the worker its own process and short leases, so that it can be killed, frozen or metered. */
+    process: z.enum(['own', 'metered']),
+  })
+  .partial();
+
+const status = z
+  .strictObject({
+    /** Default: the scenario's first job, which is named `job`. */
+    job: name,
+    state: z.enum(['waiting', 'delayed', 'ready', 'leased', 'completed', 'dead']),
+    /** The topic that holds the job now. */
+    topic: name,
+    failures: z.number(),
+    result: z.unknown(),
+    progress: z.unknown(),
+    /** A part of the reason why the job is dead. */
+    reason: z.string(),
+    /** The phases of some steps. `absent` means that the step is not recorded. */
+    steps: z.record(name, z.string()),
+    /** The number of failed attempts or invalid signals that the timeline shows for some steps. */
+    attempts: z.record(name, z.number()),
+    stepCount: z.number(),
+  })
+  .partial();
+
+/** The test waits for the `state`, and then checks everything else once. */
+const expectation = status
+  .extend({
+    /** All effects so far, in order. */
+    effects: z.array(z.unknown()),
+    effectsOneOf: z.array(z.array(z.unknown())),
+    /** How often some effects have run. */
+    runs: z.record(name, z.number()),
+    /** The remaining time of the job's lease, rounded. */
+    leaseHours: z.number(),
+    /** The number of bytes that a metered worker has received is in this range. */
+    receivedBytes: z.tuple([z.number(), z.number()]),
+  })
+  .partial();
+
+const action = z.union([
+  z.strictObject({
+    publish: name,
+    do: program.optional(),
+    topic: name.optional(),
+    key: name.optional(),
+  }),
+  /** The payload defaults to the name. `response` is `duplicate` or an error code. */
+  z.strictObject({
+    signal: name,
+    payload: z.unknown().optional(),
+    job: name.optional(),
+    response: name.optional(),
+  }),
+  /** `response` is an error code. */
+  z.strictObject({ redrive: name, fromStep: name.optional(), response: name.optional() }),
+  z.strictObject({ cancel: name }),
+  z.strictObject({ cancelKey: name }),
+  z.strictObject({ purge: name }),
+  z.strictObject({ delete: name }),
+  z.strictObject({ pause: name, only: z.literal('receiving').optional() }),
+  z.strictObject({ resume: name }),
+  z.strictObject({ update: name, settings }),
+  /** Receives a job from the topic, and lets its lease expire. */
+  z.strictObject({ abandon: name }),
+
+  z.strictObject({ open: name }),
+  z.strictObject({ close: name }),
+
+  /** Starts another worker, which inherits the handler and the options. The actions below apply to the latest worker. */
+  z.strictObject({ start: worker }),
+  /** Stops the worker gracefully, and starts another one. */
+  z.strictObject({ deploy: worker }),
+  /** `begin` starts a graceful stop, and `finish` also waits for its end. */
+  z.strictObject({ stop: z.enum(['begin', 'finish']) }),
+  z.strictObject({ kill: yes }),
+  /** Stops the process with SIGSTOP. `thaw` continues it. */
+  z.strictObject({ freeze: yes }),
+  z.strictObject({ thaw: yes }),
+
+  z.strictObject({ until: status }),
+  z.strictObject({ untilEffect: name, runs: z.number().optional() }),
+  /** Waits until a topic has this many dead letters. */
+  z.strictObject({ untilDead: name, count: z.number() }),
+  z.strictObject({ untilLeaseHours: z.number() }),
+  /** Gives a wrong effect time to happen. No correct outcome may depend on this wait. */
+  z.strictObject({ allowMs: z.number() }),
+  z.strictObject({ expect: expectation }),
+]);
+
+/**
+ * The test creates the topics, publishes `job` to `main`, performs the actions in `before`, starts a worker and performs
+ * the actions in `world`. When the job has reached its expected state, the workers stop, and the test checks `expect`.
+ */
+const scenario = worker.extend({
+  title: z.string(),
+  /** The rules that the expectations follow from, as named in `RULES`. */
+  rules: z.array(z.string()).min(1),
+  /** The engines that cannot express the scenario, each with the reason. */
+  except: z.partialRecord(z.enum(ENGINES), z.string()).default({}),
+  settings: settings.optional(),
+  key: name.optional(),
+  /** The topics besides `main`. Each worker consumes all of them. */
+  topics: z
+    .record(
+      name,
+      z.strictObject({ settings, handler: program, options, consumed: z.literal(false) }).partial(),
+    )
+    .default({}),
+  before: z.array(action).default([]),
+  world: z.array(action).default([]),
+  expect: expectation,
+});
+
+export type WorkerSpec = z.infer<typeof worker>;
+export type Status = z.infer<typeof status>;
+export type Expectation = z.infer<typeof expectation>;
+export type Action = z.infer<typeof action>;
+export type Scenario = z.infer<typeof scenario> & { readonly subject: string };
+
+/** What a scenario can test. The rules for durable steps have numbers. */
+export const RULES = {
+  1: 'A waiting handler gives up its slot, and continues in place if the wait ends within the idle period.',
+  2: 'A suspended job holds no lease, slot or key, and a parent never deadlocks with its child.',
+  3: 'A handler that continues after its suspension takes the job back, unless another run has it.',
+  4: 'A worker fetches only the steps that it does not have.',
+  5: '`catch` and `finally` never see a suspension, and a run that has thrown is drained and unwound.',
+  6: 'A resumed handler receives results in the same order as the earlier run.',
+  7: 'A value or an error looks the same on the first run and on a resume.',
+  8: 'Steps are matched by name within their topic.',
+  9: 'Progress and output are not repeated while a handler passes through recorded steps.',
+  10: 'A step with a policy is retried before the handler sees its error, which is final.',
+  11: 'Without a policy, a caught failure is final and one that escapes runs again. Cleanup is not progress.',
+  12: 'One redrive resumes a parent and all the children that it died of.',
+  13: '`catch` sees only the errors of the step itself.',
+  14: 'A step function starts only if its result can be recorded.',
+  15: 'An early signal is kept, and the first valid signal of a name wins.',
+  16: 'A stopping worker hands the job back at the next step boundary, without counting a failure.',
+  policies: 'The count of a retry policy survives crashes, and a long backoff suspends the job.',
+  reruns: 'A redrive with `fromStep` forgets that step and all later ones.',
+  'fan-out': "A fan-out that is wider than its topic's limit proceeds in parts.",
+  isolation: 'One bad job never fails another.',
+  acks: 'A job is acked only if its work ran.',
+  leases: "A worker follows the topic's lease, and aborts a handler whose job is gone.",
+};
+
+export function readScenarios(): Scenario[] {
+  const folder = new URL('scenarios/', import.meta.url);
+  return readdirSync(folder).flatMap((file) => {
+    const parsed = z
+      .array(scenario)
+      .safeParse(JSON.parse(readFileSync(new URL(file, folder), 'utf8')));
+    if (!parsed.success) throw new Error(`${file} is invalid:\n${z.prettifyError(parsed.error)}`);
+    return parsed.data.map((each) => ({ ...each, subject: file.replace('.json', '') }));
+  });
+}
