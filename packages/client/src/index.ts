@@ -45,6 +45,8 @@ export {
   type JobStatus,
   type JobStep,
   type Recorded,
+  type StepContext,
+  type StepPolicy,
   type WaitForSignalOptions,
 } from './steps/step-types.ts';
 export { JobFailed } from './waiting/job-results.ts';

@@ -203,6 +203,8 @@ interface OptionTypes {
   followUp: sdk.FollowUp;
   step: sdk.FlowStep;
   publishFlow: sdk.PublishFlowOptions;
+  stepPolicy: sdk.StepPolicy;
+  stepBackoff: NonNullable<sdk.StepPolicy['backoff']>;
   waitForSignal: sdk.WaitForSignalOptions;
   listFlows: sdk.ListFlowsOptions;
   cancel: sdk.CancelOptions;

@@ -184,6 +184,8 @@ export const OPTIONS = {
     unsupported: [NO_DRY_RUN, [MESSAGE_NAMES, 'Set message options on each step.']],
   },
   listFlows: { known: { ...CALL, state: true, key: true } },
+  stepPolicy: { known: { maxFailures: true, backoff: true, timeoutMs: true }, policy: 'strict' },
+  stepBackoff: { known: { initialMs: true, maxMs: true, jitter: true }, policy: 'strict' },
   waitForSignal: { known: { timeoutMs: true, schema: true } },
   cancel: { known: { ...CALL, dryRun: true, freeDedupId: true }, policy: 'strict' },
   replay: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
@@ -204,7 +206,14 @@ export const OPTIONS = {
   },
   loop: { known: CONSUME, unsupported: CONSUMER_OPTIONS },
   handle: {
-    known: { ...CONSUME, concurrency: true, jobTimeoutMs: true },
+    known: {
+      ...CONSUME,
+      concurrency: true,
+      jobTimeoutMs: true,
+      stepPolicy: true,
+      idleMs: true,
+      drainMs: true,
+    },
     unsupported: CONSUMER_OPTIONS,
   },
   nack: {

@@ -24,6 +24,9 @@ import { type FailureListener, Settler, type SettlerHooks } from './settler.ts';
 /** Minimum size of the lease table. A `for await` loop has no concurrency setting but can hold many messages. */
 const LEASE_TABLE_SIZE_MIN = 64;
 
+/** Maximum number of durable handlers that wait without a slot. Beyond it, the oldest one is suspended early. */
+export const IDLE_RUNS_MAX = 1000;
+
 /** With leases shorter than this, a consumer first waits for the lease thread, which can take a second to start. */
 const SHORT_LEASE_MS = 5000;
 
@@ -86,7 +89,7 @@ export class ConsumerLeases implements DeliverySettler {
       holdAck: (ack, waiter, code) => this.blockedAcks.hold(ack, waiter, code),
     });
     this.#leaseTable = new SharedLeaseTable(
-      Math.max(options.concurrency, LEASE_TABLE_SIZE_MIN) + BLOCKED_ACKS_MAX,
+      Math.max(options.concurrency, LEASE_TABLE_SIZE_MIN) + BLOCKED_ACKS_MAX + IDLE_RUNS_MAX,
     );
     this.blockedAcks = new BlockedAcks({
       settler: this.settler,
@@ -268,7 +271,7 @@ export class ConsumerLeases implements DeliverySettler {
 
   #lost(error: unknown, delivery: Delivery): void {
     // An extension fails if it arrives just after the request that suspends the job.
-    if (Delivery.executionOf(delivery)?.isSuspending === true) return;
+    if (Delivery.executionOf(delivery)?.isAway === true) return;
     if (typeof error === 'object' && error !== null) this.#reported.add(error);
     Delivery.abort(delivery, error);
     this.#options.onError(error, Delivery.open(delivery));

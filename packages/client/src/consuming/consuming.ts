@@ -6,6 +6,9 @@ import type { Delivery } from './delivery.ts';
 import { type ErrorReporter, createReporter } from './error-reporting.ts';
 import { type Handler, HandlerConsumer } from './handler-consumer.ts';
 import type { JobParts } from '../handlers/job.ts';
+import { parsePolicy } from '../steps/step-policy.ts';
+import type { StepPolicy } from '../steps/step-types.ts';
+import { isEmbeddedQueue } from './embedded-link.ts';
 import type { LeaseThread } from './lease-thread.ts';
 import { Prefetcher } from './prefetcher.ts';
 
@@ -14,6 +17,12 @@ const CONCURRENCY_MAX = 10_000;
 
 /** Default for `extendForMs`. A handler that takes longer than an hour has probably hung. */
 const EXTEND_FOR_MS = 3_600_000;
+
+/** Defaults for `idleMs`. The clock of an embedded queue cannot advance while a job is leased. */
+const IDLE_MS = { cluster: 1000, embedded: 10 };
+
+/** Default for `drainMs`. */
+const DRAIN_MS = 10_000;
 
 export interface ConsumeOptions<Body = unknown> {
   /**
@@ -57,6 +66,18 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
    * fails the attempt and frees the concurrency slot, even if the handler keeps running. Default: no limit.
    */
   readonly jobTimeoutMs?: number | undefined;
+  /** The retry policy of every durable step. A step's own policy overrides it field by field. Default: none. */
+  readonly stepPolicy?: StepPolicy | undefined;
+  /**
+   * How long a handler that waits for a child, a signal or a sleep stays in memory before its job is suspended, in
+   * milliseconds. It holds its lease, but no concurrency slot. Default: 1,000, or 10 with an embedded queue.
+   */
+  readonly idleMs?: number | undefined;
+  /**
+   * How long the step functions of a handler that has thrown may take to finish and be recorded, in milliseconds.
+   * `delivery.signal` is then aborted. Default: 10,000.
+   */
+  readonly drainMs?: number | undefined;
   /**
    * Called when a settlement, result or progress value could not be stored, when the handler times out, and when it
    * throws anything other than `RetryLater`, `Reject` or `Snooze`. By default, these errors become process warnings.
@@ -90,7 +111,9 @@ export function startHandlerConsumer<Body>(
   handler: Handler<Body>,
   options: HandleOptions<Body>,
 ): HandlerConsumer<Body> {
-  const { jobTimeoutMs } = options;
+  const { urls } = parts.thread;
+  const { jobTimeoutMs, stepPolicy, drainMs = DRAIN_MS } = options;
+  const { idleMs = isEmbeddedQueue(urls) ? IDLE_MS.embedded : IDLE_MS.cluster } = options;
   const concurrency = wholeNumber('concurrency', options.concurrency ?? 1, CONCURRENCY_MAX);
   if (jobTimeoutMs !== undefined) wholeNumber('jobTimeoutMs', jobTimeoutMs, TIMER_MS_MAX);
   const extendForMs = options.extendForMs ?? Math.max(jobTimeoutMs ?? 0, EXTEND_FOR_MS);
@@ -100,7 +123,12 @@ export function startHandlerConsumer<Body>(
     concurrency,
     jobTimeoutMs,
     onError: reporter.handlerFailed,
-    urls: parts.thread.urls,
+    urls,
+    durable: {
+      policy: stepPolicy === undefined ? undefined : parsePolicy('stepPolicy', stepPolicy),
+      idleMs: wholeNumber('idleMs', idleMs, TIMER_MS_MAX, 0),
+      drainMs: wholeNumber('drainMs', drainMs, TIMER_MS_MAX, 0),
+    },
   };
   return startConsumer(
     parts,

@@ -9,7 +9,8 @@ import { copyBytes } from '../platform/bytes.ts';
 import { performance } from '../platform/timers.ts';
 import type { InputOf, TopicTarget } from '../publishing/addressed-message.ts';
 import { FollowUps, resultPayload } from '../publishing/follow-ups.ts';
-import type { Ending, Execution } from '../steps/execution.ts';
+import type { Ending } from '../steps/execution-host.ts';
+import type { Execution } from '../steps/execution.ts';
 import {
   type Operation,
   callOperation,
@@ -17,7 +18,13 @@ import {
   signalOperation,
   sleepOperation,
 } from '../steps/operations.ts';
-import type { Recorded, ResultOf, WaitForSignalOptions } from '../steps/step-types.ts';
+import type {
+  Recorded,
+  ResultOf,
+  StepContext,
+  StepPolicy,
+  WaitForSignalOptions,
+} from '../steps/step-types.ts';
 import { describeFailure } from '../handlers/failure-text.ts';
 import type { AckOptions, DeliveryNackOptions, JobParts, ReleaseOptions } from '../handlers/job.ts';
 import { type Dependency, fetchDependencies, resultsOf } from '../handlers/job.ts';
@@ -89,9 +96,12 @@ export class Delivery<Body = unknown, Result = unknown> {
   readonly maxFailures: ReceivedMessage['maxFailures'];
   /** The fields of the topic's `backoff` that the message overrides, if any. */
   readonly backoff: ReceivedMessage['backoff'];
-  readonly #at: RunPosition | undefined;
+  #at: RunPosition | undefined;
   readonly #origin: Origin;
   readonly #expiredLeases: number;
+  readonly #hasSteps: boolean;
+  /** Whether the application has read `isLastAttempt` as `true`. No step resets the failure count after that. */
+  #hasPromisedLastAttempt = false;
   /**
    * The message as received. This field is set only if the body was sent as raw bytes after the JSON. Such a body is
    * decoded lazily. After that, the field remains set only if `ackOf` needs the bytes in place of a parsed body.
@@ -112,7 +122,7 @@ export class Delivery<Body = unknown, Result = unknown> {
   #staged: FollowUps | undefined;
   /** Created by the first durable call. */
   #execution: Execution | undefined;
-  #onRunEnd: ((ending: Ending) => void) | undefined;
+  #onRunEnd: ((ending?: Ending) => void) | undefined;
 
   /** Used internally by the consumer. */
   static executionOf(delivery: Delivery): Execution | undefined {
@@ -122,11 +132,36 @@ export class Delivery<Body = unknown, Result = unknown> {
   /** Returns whether the job may be crashing its workers. One expiry is normal, but a last attempt cannot risk another. */
   static isSuspect(delivery: Delivery): boolean {
     const expired = delivery.#expiredLeases;
-    return expired > 1 || (expired === 1 && delivery.isLastAttempt === true);
+    return expired > 1 || (expired === 1 && Delivery.isLastAttempt(delivery) === true);
   }
 
-  /** Sets the function that `endRun` calls. */
-  static onRunEnd(delivery: Delivery, listener: (ending: Ending) => void): void {
+  /** Works like `isLastAttempt`, but for the SDK's own use, so it promises the handler nothing. */
+  static isLastAttempt(delivery: Delivery, failures = delivery.failures): boolean | undefined {
+    const { maxFailures: limit = delivery.#origin.maxFailures } = delivery;
+    return limit === undefined ? undefined : limit !== null && failures + 1 >= limit;
+  }
+
+  static hasPromisedLastAttempt(delivery: Delivery): boolean {
+    return delivery.#hasPromisedLastAttempt;
+  }
+
+  /** Returns whether the job had durable steps or signals when it was delivered. */
+  static hasSteps(delivery: Delivery): boolean {
+    return delivery.#hasSteps;
+  }
+
+  /** Gives the delivery the lease with which its suspended job was resumed. */
+  static replaceToken(delivery: Delivery, token: string): void {
+    Object.assign(delivery, { token });
+    delivery.#at = undefined;
+  }
+
+  static noteSuspension(delivery: Delivery): void {
+    delivery.#onRunEnd?.();
+  }
+
+  /** Sets the function that is called when a run with durable steps ends or is suspended. */
+  static onRunEnd(delivery: Delivery, listener: (ending?: Ending) => void): void {
     delivery.#onRunEnd = listener;
   }
 
@@ -226,7 +261,11 @@ export class Delivery<Body = unknown, Result = unknown> {
 
   /** Returns whether the handler may have stopped early because its signal was aborted. */
   static wasInterrupted(delivery: Delivery): boolean {
-    return delivery.#isWatched && delivery.#lost?.signal.aborted === true;
+    return delivery.#isWatched && Delivery.wasAborted(delivery);
+  }
+
+  static wasAborted(delivery: Delivery): boolean {
+    return delivery.#lost?.signal.aborted === true;
   }
 
   /** Used internally by `LeaseExtender`. */
@@ -272,6 +311,7 @@ export class Delivery<Body = unknown, Result = unknown> {
     this.#at = message.at;
     this.#origin = origin;
     this.#expiredLeases = message.expiredLeases ?? 0;
+    this.#hasSteps = message.hasSteps === true;
   }
 
   /**
@@ -296,7 +336,7 @@ export class Delivery<Body = unknown, Result = unknown> {
    * Aborted when the handler should stop. Pass this signal to long-running operations. The abort reason is one of these:
    * - An `RrmqError` with the code `lease-lost`, if the lease expired or could not be extended in time.
    * - An `RrmqError` with the code `cancelled`, if the message was canceled.
-   * - An `RrmqError` with the code `aborted`, if the timeout of `consumer.stop()` elapsed.
+   * - An `RrmqError` with the code `aborted`, if the timeout of `consumer.stop()` elapsed, or if a handler with durable steps has thrown.
    * - A `DOMException` named `TimeoutError`, if the handler exceeded `jobTimeoutMs`.
    */
   get signal(): AbortSignal {
@@ -307,11 +347,13 @@ export class Delivery<Body = unknown, Result = unknown> {
 
   /**
    * Whether one more failure makes the message a dead letter. The value is `undefined` if the node did not report the
-   * topic's `maxFailures`, which `Topic.receive` requests only with the `ahead` option.
+   * topic's `maxFailures`, which `Topic.receive` requests only with the `ahead` option. A new durable step resets the
+   * failure count and can make the value `false`, but only until the handler has read it as `true`.
    */
   get isLastAttempt(): boolean | undefined {
-    const limit = this.maxFailures === undefined ? this.#origin.maxFailures : this.maxFailures;
-    return limit === undefined ? undefined : limit !== null && this.attempt >= limit;
+    const isLast = Delivery.isLastAttempt(this, this.#execution?.failures);
+    this.#hasPromisedLastAttempt ||= isLast === true;
+    return this.#execution?.hasFatalFailure === true || isLast;
   }
 
   /** Whether a result is sent. It is if the topic has retention, or the job is a flow step, has moved or has durable steps. */
@@ -328,8 +370,22 @@ export class Delivery<Body = unknown, Result = unknown> {
    * Runs `work` and records its result, a JSON value of at most 64 KiB. When the job is retried or resumed, the call
    * returns the recorded result without running `work`. The name must be unique within the job.
    */
-  step<Value>(name: string, work: () => Value): Promise<Recorded<Awaited<Value>>> {
-    return this.#addStep(name, (parts) => runOperation(parts, this.id, name, work));
+  step<Value>(name: string, work: () => Value): Promise<Recorded<Awaited<Value>>>;
+  /**
+   * Runs `work` like a step without a policy, but retries it according to `policy` before the handler sees its error.
+   * That error is final. If it escapes the handler, the job becomes a dead letter without another attempt.
+   */
+  step<Value>(
+    name: string,
+    work: (context: StepContext) => Value,
+    policy: StepPolicy,
+  ): Promise<Recorded<Awaited<Value>>>;
+  step(
+    name: string,
+    work: (context: StepContext) => unknown,
+    policy?: StepPolicy,
+  ): Promise<unknown> {
+    return this.#addStep(name, (_, { options }) => runOperation(work, policy, options.policy));
   }
 
   /** Publishes a child job exactly once and returns its result. Rejects with `JobFailed` if the child fails. */
@@ -363,7 +419,10 @@ export class Delivery<Body = unknown, Result = unknown> {
     return this.#addStep(name, () => sleepOperation(ms));
   }
 
-  #addStep<Value>(name: string, create: (parts: JobParts) => Operation): Promise<Value> {
+  #addStep<Value>(
+    name: string,
+    create: (parts: JobParts, execution: Execution) => Operation,
+  ): Promise<Value> {
     const { settler } = this.#origin;
     return this.#checked(() => {
       this.#execution ??= settler.createExecution?.(this);
@@ -373,7 +432,7 @@ export class Delivery<Body = unknown, Result = unknown> {
           'Durable steps need a handler, because a loop cannot be suspended. Use topic.consume(handler).',
         );
       // A recorded value is checked at runtime only if it has a schema.
-      return this.#execution.add(name, create(settler.parts)) as Promise<Value>;
+      return this.#execution.add(name, create(settler.parts, this.#execution)) as Promise<Value>;
     });
   }
 
@@ -383,7 +442,12 @@ export class Delivery<Body = unknown, Result = unknown> {
    */
   progress(value: unknown): Promise<void> {
     if (this.#isSettled) return Promise.resolve();
-    this.#progress ??= this.#origin.settler.progressOf(this);
+    const { settler } = this.#origin;
+    // An earlier run may have reported this value, even before its first durable call.
+    if (this.#hasSteps) this.#execution ??= settler.createExecution?.(this);
+    if (this.#execution?.holdProgress(() => void this.progress(value)) === true)
+      return Promise.resolve();
+    this.#progress ??= settler.progressOf(this);
     return this.#progress.set(value);
   }
 
@@ -428,16 +492,16 @@ export class Delivery<Body = unknown, Result = unknown> {
    */
   ack(options?: AckOptions<Result>): Promise<void> {
     const { settler } = this.#origin;
-    if (!options) return settler.settle(Delivery.ackOf(this), this);
-    const item = this.#checked(() => {
+    if (!options) return this.#settle(() => Delivery.ackOf(this));
+    const [kept, followUps] = this.#checked(() => {
       checkOptions('ack()', options, OPTIONS.ack);
       const { result, publish } = options;
       const json = result === undefined ? undefined : encodeResult(result);
       // The staged list stays unchanged, so that repeating this call does not add the messages twice.
       const all = publish && new FollowUps(settler.parts.publishing, this.#staged).addAll(publish);
-      return Delivery.ackOf(this, this.keepsResult ? json : undefined, all);
+      return [this.keepsResult ? json : undefined, all] as const;
     });
-    return settler.settle(item, this);
+    return this.#settle(() => this.#checked(() => Delivery.ackOf(this, kept, followUps)));
   }
 
   /**
@@ -449,31 +513,38 @@ export class Delivery<Body = unknown, Result = unknown> {
     this.#checked(() => checkOptions('nack()', options, OPTIONS.nack));
     const { delayMs, reason } = options;
     const item = {
-      token: this.token,
       ...(delayMs === undefined ? {} : { delayMs }),
       ...(reason === undefined ? {} : { reason: describeFailure(reason) }),
     };
-    return this.#origin.settler.settle({ kind: 'nack', item }, this);
+    return this.#settle((token) => ({ kind: 'nack', item: { token, ...item } }));
   }
 
   /** Returns the message to the queue without counting a failure, immediately or after `delayMs`. */
   release(options?: ReleaseOptions): Promise<void> {
     if (options) this.#checked(() => checkOptions('release()', options, OPTIONS.release));
-    return this.#origin.settler.settle(releaseOf(this.token, options?.delayMs), this);
+    return this.#settle((token) => releaseOf(token, options?.delayMs));
   }
 
   /** Moves the message to the dead-letter queue without retrying it. `reason` is a string or a caught error. */
   reject(reason?: unknown): Promise<void> {
-    const item = {
-      token: this.token,
-      ...(reason === undefined ? {} : { reason: describeFailure(reason) }),
-    };
-    return this.#origin.settler.settle({ kind: 'reject', item }, this);
+    const item = reason === undefined ? {} : { reason: describeFailure(reason) };
+    return this.#settle((token) => ({ kind: 'reject', item: { token, ...item } }));
   }
 
   /** Extends the lease to `leaseMs` milliseconds from now (1 second to 12 hours). Default: the topic's `leaseMs`. */
   extend(leaseMs?: number): Promise<void> {
-    const item = { token: this.token, ...(leaseMs === undefined ? {} : { leaseMs }) };
-    return this.#origin.settler.settle({ kind: 'extend', item }, this);
+    const item = leaseMs === undefined ? {} : { leaseMs };
+    return this.#settle((token) => ({ kind: 'extend', item: { token, ...item } }));
+  }
+
+  /** Sends a settlement. A suspended job is resumed first, which gives it a new lease token. */
+  #settle(create: (token: string) => SettleItem): Promise<void> {
+    const { settler } = this.#origin;
+    const reclaimed = this.#execution?.reclaim();
+    if (reclaimed === undefined) return settler.settle(create(this.token), this);
+    const settled = reclaimed.then(() => settler.settle(create(this.token), this));
+    // Settlements are safe to call without `await`.
+    settled.catch(() => undefined);
+    return settled;
   }
 }

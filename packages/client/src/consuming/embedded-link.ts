@@ -20,12 +20,19 @@ interface Participant {
   prepareJump?(keepsLeases: boolean): Promise<(ms: number) => void>;
 }
 
-/** Registers with the embedded queue at one of `urls`, if there is one. Returns a function that unregisters. */
-export function joinEmbeddedQueue(urls: readonly string[], participant: Participant): () => void {
+function findParticipants(urls: readonly string[]): Set<Participant> | undefined {
   const queues = Reflect.get(globalThis, QUEUES) as Map<string, Set<Participant>> | undefined;
-  const participants = urls
+  return urls
     .map((url) => queues?.get(url.replace('//localhost:', '//127.0.0.1:')))
     .find((each) => each !== undefined);
+}
+
+export const isEmbeddedQueue = (urls: readonly string[]): boolean =>
+  findParticipants(urls) !== undefined;
+
+/** Registers with the embedded queue at one of `urls`, if there is one. Returns a function that unregisters. */
+export function joinEmbeddedQueue(urls: readonly string[], participant: Participant): () => void {
+  const participants = findParticipants(urls);
   participants?.add(participant);
   return () => void participants?.delete(participant);
 }

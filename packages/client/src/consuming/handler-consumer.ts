@@ -10,16 +10,19 @@ import {
   setImmediate,
   setTimeout,
 } from '../platform/timers.ts';
-import { type Ending, Execution } from '../steps/execution.ts';
+import type { DurableOptions, Ending } from '../steps/execution-host.ts';
+import type { Execution } from '../steps/execution.ts';
 import type { MakePrefetcher } from './consumer.ts';
 import { Delivery } from './delivery.ts';
+import { DurableRuns, type Place } from './durable-runs.ts';
 import { type Activity, joinEmbeddedQueue } from './embedded-link.ts';
 import { type HandlerCall, HandlerContext } from './handler-context.ts';
 import {
   type Reject,
   type RetryLater,
-  type Snooze,
+  Snooze,
   isExpected,
+  isSnooze,
   settlementOf,
 } from '../handlers/handler-errors.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';
@@ -44,6 +47,7 @@ interface HandlingOptions<Body> {
   /** Maximum number of concurrent handler calls. */
   readonly concurrency: number;
   readonly jobTimeoutMs: number | undefined;
+  readonly durable: DurableOptions;
   /** The URLs of the nodes. If one is an embedded queue, its clock also triggers job timeouts. */
   readonly urls: readonly string[];
   /** Called when the handler times out or throws anything other than `RetryLater`, `Reject` or `Snooze`. Never throws. */
@@ -68,11 +72,13 @@ interface Job<Body> {
   /** The timer for `jobTimeoutMs`. */
   timer: Timer | undefined;
   /** Time the handler started. Set only if there is a job timeout. */
-  readonly startedMs: number;
+  startedMs: number;
   /** How far an embedded queue has advanced its clock since then. */
   advancedMs: number;
-  /** Index in the list of running jobs, or -1 if the job is not running. */
+  /** Index in the list of running jobs, or -1 if the job has finished or is suspended. */
   index: number;
+  /** A durable job leaves its slot while it waits. */
+  place: Place;
 }
 
 /**
@@ -95,6 +101,9 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   readonly #member: IsolationMember;
   /** Number of occupied concurrency slots. A message also occupies a slot while it waits for its turn or its announcement. */
   #running = 0;
+  /** Number of durable jobs that hold a lease but no slot. */
+  #idleCount = 0;
+  readonly #runs: DurableRuns;
   /** Number of running handlers that have called `stop`. */
   #stopping = 0;
   #isScheduled = false;
@@ -112,6 +121,14 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     this.#prefetcher = makePrefetcher({
       onChange: () => this.#work(),
       freeSlots: () => options.concurrency - this.#running,
+    });
+    this.#runs = new DurableRuns({
+      prefetcher: this.#prefetcher,
+      options: options.durable,
+      isStopping: () => this.#stopped !== undefined,
+      hasFreeSlot: () => this.#running < options.concurrency,
+      // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
+      onError: (error, delivery) => options.onError(error, delivery as Delivery<Body>),
     });
     this.#prefetcher.leases.createExecution = (delivery) => this.#createExecution(delivery);
     this.#member = {
@@ -159,6 +176,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   async #stop(): Promise<void> {
+    for (const { delivery } of this.#jobs) Delivery.executionOf(delivery)?.wake();
     await this.#prefetcher.close();
     await this.#idle(false);
     await this.#prefetcher.end();
@@ -199,9 +217,10 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   #notifyIdle(): void {
-    if (this.#running > this.#stopping || this.#waiting.size === 0) return;
+    const handlers = this.#running + this.#idleCount;
+    if (handlers > this.#stopping || this.#waiting.size === 0) return;
     for (const waiter of this.#waiting) {
-      if (this.#running > 0 && !waiter.isFromHandler) continue;
+      if (handlers > 0 && !waiter.isFromHandler) continue;
       this.#waiting.delete(waiter);
       waiter.resolve();
     }
@@ -209,6 +228,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   #work(): void {
     let untilMs = Infinity;
+    this.#runs.assignSlots();
     while (this.#running < this.#options.concurrency) {
       const delivery = this.#prefetcher.take(untilMs);
       if (delivery === undefined) break;
@@ -271,11 +291,12 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
           startedMs,
           advancedMs: 0,
           index: -1,
+          place: 'slot',
         });
       this.#returned(handled, delivery);
     } catch (error) {
       call = this.#context.returned(false);
-      Delivery.executionOf(delivery)?.close();
+      Delivery.executionOf(delivery)?.close(error);
       this.#failed(error, delivery);
     }
     return this.#markFinished(call);
@@ -292,6 +313,10 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     );
     this.#running++;
     job.index = this.#jobs.push(job) - 1;
+    this.#startTimer(job);
+  }
+
+  #startTimer(job: Job<Body>): void {
     const { jobTimeoutMs } = this.#options;
     if (jobTimeoutMs === undefined) return;
     const dueMs = job.startedMs + jobTimeoutMs;
@@ -299,27 +324,24 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   }
 
   #createExecution(delivery: Delivery): Execution {
-    const { leases } = this.#prefetcher;
-    return new Execution({
-      parts: leases.parts,
-      job: delivery,
-      mustYield: () => this.#stopped !== undefined || Delivery.leaseOf(delivery) === undefined,
-      flushProgress: () => Delivery.flushProgress(delivery),
-      onLeaseLost: (error) => leases.lose(error, delivery),
-      onEnd: (ending) => this.#endExecution(delivery, ending),
+    // A handler can make its first durable call before it is listed as a job.
+    let job: Job<Body> | undefined;
+    const find = (): Job<Body> | undefined =>
+      (job ??= this.#jobs.findLast((each) => each.delivery === delivery));
+    return this.#runs.createExecution(delivery, {
+      place: () => find()?.place ?? 'slot',
+      moveTo: (place) => this.#move(find(), place),
+      end: (ending) => this.#endExecution(find(), ending),
     });
   }
 
-  #endExecution(delivery: Delivery, ending: Ending): void {
-    const job = this.#jobs.find((each) => each.delivery === delivery);
+  #endExecution(job: Job<Body> | undefined, ending: Ending): void {
     if (job === undefined) return;
-    Delivery.endRun(delivery, ending);
     if (ending.kind === 'returned') this.#settle(job, ending.value);
     else if (ending.kind === 'threw') this.#settle(job, undefined, ending);
-    else {
-      this.#prefetcher.leases.extender.drop(delivery);
-      this.#free(job);
-    }
+    // A release has no effect if the lease is gone.
+    else if (ending.kind === 'lost') this.#settle(job, undefined, { error: new Snooze(0) });
+    else this.#settle(job, undefined, { error: new Snooze(ending.delayMs) });
   }
 
   #ended(job: Job<Body>, value: unknown, failure?: { readonly error: unknown }): void {
@@ -338,10 +360,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     const { delivery } = job;
     // An interrupted handler may return without having done its work, so its message must not be acked.
     if (Delivery.wasInterrupted(delivery) && this.#prefetcher.leases.release(delivery)) {
-      this.#options.onError(
-        failure === undefined ? delivery.signal.reason : failure.error,
-        delivery,
-      );
+      const hasOwnError = failure !== undefined && !isSnooze(failure.error);
+      this.#options.onError(hasOwnError ? failure.error : delivery.signal.reason, delivery);
     } else if (failure === undefined) this.#returned(value, delivery);
     else this.#failed(failure.error, delivery);
     this.#free(job);
@@ -352,18 +372,20 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     const error = new DOMException(text, 'TimeoutError');
     Delivery.abort(job.delivery, error);
     this.#failed(error, job.delivery);
+    Delivery.executionOf(job.delivery)?.close(error);
     this.#free(job);
   }
 
   #inspect(jobTimeoutMs: number, hangMs: number): Activity {
     const { leases, buffered, isSettling } = this.#prefetcher;
     const nowMs = performance.now();
-    const hung = this.#jobs.filter(({ startedMs }) => nowMs - startedMs >= hangMs);
+    const timed = this.#jobs.filter(({ place }) => place === 'slot');
+    const hung = timed.filter(({ startedMs }) => nowMs - startedMs >= hangMs);
     const held = hung.filter(({ delivery }) => Delivery.leaseOf(delivery) !== undefined).length;
     const stuck = hung.length === this.#options.concurrency ? buffered : 0;
     return {
       isSending: isSettling,
-      timeoutInMs: Math.min(...this.#jobs.map(({ advancedMs }) => jobTimeoutMs - advancedMs)),
+      timeoutInMs: Math.min(...timed.map(({ advancedMs }) => jobTimeoutMs - advancedMs)),
       hung: { topic: leases.parts.topic, leases: held + stuck, leaseMs: leases.extender.leaseMs },
     };
   }
@@ -371,30 +393,48 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   async #prepareJump(jobTimeoutMs: number, keepsLeases: boolean): Promise<(ms: number) => void> {
     if (keepsLeases) await this.#prefetcher.leases.extender.renew();
     // The jump does not count for the jobs that it causes to start.
-    const jobs = this.#jobs.slice();
+    const jobs = this.#jobs.filter(({ place }) => place === 'slot');
     return (ms) => {
       for (const job of jobs) {
         job.advancedMs += ms;
-        if (job.index >= 0 && job.advancedMs >= jobTimeoutMs) this.#timeOut(job);
+        if (job.place === 'slot' && job.advancedMs >= jobTimeoutMs) this.#timeOut(job);
       }
     };
   }
 
-  /** Frees a job's concurrency slot. */
+  /** Removes a job that has finished. */
   #free(job: Job<Body>): void {
     if (job.index < 0) return;
+    Delivery.executionOf(job.delivery)?.close();
+    this.#markFinished(job.call);
+    this.#move(job, 'away');
+  }
+
+  /** Moves a job into or out of its concurrency slot. The job timeout starts again with each stay in a slot. */
+  #move(job: Job<Body> | undefined, place: Place): void {
+    if (job === undefined || job.place === place) return;
+    this.#running += Number(place === 'slot') - Number(job.place === 'slot');
+    this.#idleCount += Number(place === 'idle') - Number(job.place === 'idle');
+    if (job.place === 'away') job.index = this.#jobs.push(job) - 1;
+    else if (place === 'away') this.#unlist(job);
+    job.place = place;
+    if (job.timer !== undefined) clearTimeout(job.timer);
+    if (place === 'slot') {
+      [job.startedMs, job.advancedMs] = [performance.now(), 0];
+      this.#startTimer(job);
+      return;
+    }
+    this.#notifyIdle();
+    this.#work();
+  }
+
+  #unlist(job: Job<Body>): void {
     const last = this.#jobs.pop();
     if (last !== undefined && last !== job) {
       this.#jobs[job.index] = last;
       last.index = job.index;
     }
     job.index = -1;
-    Delivery.executionOf(job.delivery)?.close();
-    if (job.timer !== undefined) clearTimeout(job.timer);
-    this.#running--;
-    this.#markFinished(job.call);
-    this.#notifyIdle();
-    this.#work();
   }
 
   #markFinished(call: HandlerCall | undefined): void {

@@ -64,7 +64,9 @@ class Isolation {
   }
 
   #isProtected(delivery: Delivery): boolean {
-    return this.#isExclusive || delivery.isLastAttempt === true || Delivery.isSuspect(delivery);
+    return (
+      this.#isExclusive || Delivery.isLastAttempt(delivery) === true || Delivery.isSuspect(delivery)
+    );
   }
 
   #review(startedMs: number): void {

@@ -1,5 +1,6 @@
 import { type RrmqError, amended } from '../common/error.ts';
 import type { Settlement } from '../messages/message-codec.ts';
+import { delay } from '../platform/delay.ts';
 import {
   type Timer,
   clearInterval,
@@ -36,6 +37,9 @@ const LATE_SHARE = 0.2;
  * smaller batches, keeping the deliveries is cheaper than keeping the response.
  */
 const RECALL_MIN = 64;
+
+/** The pause after a failed request to verify a lease, because the caller then asks again. */
+const VERIFY_PAUSE_MS = 200;
 
 export interface LeaseExtenderOptions {
   /** How long to keep extending the lease of a message that is being handled. */
@@ -163,6 +167,27 @@ export class LeaseExtender {
     return this.#extendAndWait(deliveries, this.#options.prefetchSettler);
   }
 
+  /** Extends a lease that may have run out, and reports the loss if it has. Resolves after one attempt. */
+  async verify(delivery: Delivery): Promise<void> {
+    const lease = Delivery.leaseOf(delivery);
+    if (lease === undefined) return;
+    if (performance.now() - lease.sinceMs > this.#options.extendForMs)
+      return this.lose(delivery, 'lease-lost');
+    const result = await new Promise<Settlement | undefined>((resolve) =>
+      this.#extendAll([delivery], lease.sinceMs, this.#options.settler, (_, each) => resolve(each)),
+    );
+    return result === undefined
+      ? delay(VERIFY_PAUSE_MS)
+      : this.#onPeriodicExtension(delivery, result);
+  }
+
+  /** Counts `extendForMs` from now. */
+  restart(delivery: Delivery): void {
+    const lease = Delivery.leaseOf(delivery);
+    if (lease !== undefined && this.#leave(delivery))
+      this.keep(delivery, newLease(performance.now(), lease.endsMs));
+  }
+
   /** Extends every lease now, because the clock of an embedded queue is about to jump. */
   async renew(): Promise<void> {
     const { settler, prefetchSettler } = this.#options;
@@ -272,12 +297,14 @@ export class LeaseExtender {
       const item = { token: delivery.token, leaseMs: this.#leaseMs };
       const waiter: SettleWaiter = {
         settled: (settlement) => {
+          // The job has been suspended and resumed since, so this result concerns an earlier lease.
+          if (item.token !== delivery.token) return done(delivery, undefined);
           if (settlement.ok && this.#leave(delivery)) {
             this.keep(delivery, (extended ??= newLease(sinceMs, endsMs)));
             // The duration changed while this request was in flight, so the next periodic check could be too late.
             if (item.leaseMs < this.#leaseMs) this.extendNow([delivery]);
           }
-          done(delivery, settlement);
+          return done(delivery, settlement);
         },
         failed: () => done(delivery, undefined),
       };

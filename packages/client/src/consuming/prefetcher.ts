@@ -69,7 +69,6 @@ export class Prefetcher<Body> {
   #isScheduled = false;
   readonly #prefetch: PrefetchSize;
   #surplusTimer: Timer | undefined;
-  /** Whether the topic has a rate or concurrency limit. */
   #isLimited = false;
   #wasEmpty = false;
   /** Whether the last response had the topic's `leaseMs`, so that the node can choose the duration of new leases. */
@@ -104,6 +103,11 @@ export class Prefetcher<Body> {
   /** Whether `take` has stopped returning messages. */
   get isStopped(): boolean {
     return this.#isStopped;
+  }
+
+  /** Whether the topic has a rate or concurrency limit. */
+  get isLimited(): boolean {
+    return this.#isLimited;
   }
 
   /** Number of prefetched messages. */
@@ -143,7 +147,8 @@ export class Prefetcher<Body> {
    * counts as a failure. In that case, the method returns a promise that resolves to whether the handler may run.
    */
   begin(delivery: Delivery): Promise<boolean> | undefined {
-    const { deliveries, failures, isLastAttempt } = delivery;
+    const { deliveries, failures } = delivery;
+    const isLastAttempt = Delivery.isLastAttempt(delivery);
     // Only nodes that support prefetching (`fetch=ahead`) report the topic's `maxFailures`.
     const supportsPrefetch = isLastAttempt !== undefined;
     const unexplained = deliveries - 1 - failures;

@@ -69,7 +69,7 @@ async function handleInSpan<Body>(
   signal.addEventListener('abort', () => span.fail(signal.reason), { once: true });
   // The handler of a suspended job never returns.
   Delivery.onRunEnd(delivery, (ending) =>
-    ending.kind === 'threw' && !isSnooze(ending.error) ? span.fail(ending.error) : span.end(),
+    ending?.kind === 'threw' && !isSnooze(ending.error) ? span.fail(ending.error) : span.end(),
   );
   try {
     const result = await span.run(() => handler(delivery));

@@ -52,7 +52,7 @@ export function withCauses(thrown: unknown, errorsMax = ERRORS_MAX): unknown[] {
   return [...found];
 }
 
-function listAggregatedErrors(error: unknown, errorsMax: number): unknown[] {
+export function listAggregatedErrors(error: unknown, errorsMax = ERRORS_MAX): unknown[] {
   const isAggregate = propertyOf(error, 'name') === 'AggregateError';
   const errors = isAggregate ? propertyOf(error, 'errors') : undefined;
   return Array.from({ length: isAggregate ? errorsMax : 0 }, (_, index) =>

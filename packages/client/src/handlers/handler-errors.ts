@@ -64,14 +64,25 @@ export const isExpected = (thrown: unknown): boolean =>
 
 export const isSnooze = (thrown: unknown): boolean => propertyOf(thrown, KIND) === 'snooze';
 
+/** Returns which of the two failures above a value is or extends, whatever its `name` says. */
+export function classNameOf(thrown: unknown): 'Reject' | 'RetryLater' | undefined {
+  const kind = propertyOf(thrown, KIND);
+  if (kind === 'reject') return 'Reject';
+  return kind === 'retry-later' ? 'RetryLater' : undefined;
+}
+
+/** Returns the delay that a `RetryLater` asks for. */
+export const retryDelayOf = (thrown: unknown): number | undefined =>
+  classNameOf(thrown) === 'RetryLater' ? delayOf(propertyOf(thrown, 'delayMs')).delayMs : undefined;
+
 /** Returns the settlement for a handler that threw. */
 export function settlementOf(thrown: unknown, token: string): SettlementOf<never> {
   const kind = propertyOf(thrown, KIND);
   if (kind === 'snooze') return releaseOf(token, delayOf(propertyOf(thrown, 'delayMs')).delayMs);
   const reason = describeFailure(thrown, isExpected(thrown));
   if (kind === 'reject') return { kind: 'reject', item: { token, reason } };
-  const delay = kind === 'retry-later' ? delayOf(propertyOf(thrown, 'delayMs')) : {};
-  return { kind: 'nack', item: { token, reason, ...delay } };
+  const delayMs = retryDelayOf(thrown);
+  return { kind: 'nack', item: { token, reason, ...(delayMs !== undefined && { delayMs }) } };
 }
 
 /** Throws for a timestamp, because clamping it would hide the message for a year. */

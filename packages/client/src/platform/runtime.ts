@@ -6,6 +6,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID as uuid } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
+import { type Timer, clearTimeout, setTimeout } from './timers.ts';
 
 /** The part of `AsyncLocalStorage` that the SDK uses. */
 export interface AsyncContext<Store> {
@@ -38,4 +39,37 @@ export function emitWarning(text: string, code: string, detail?: string): void {
 /** Disables the leak warning that Node.js prints when a signal has more than ten listeners. */
 export function allowManyListeners(signal: AbortSignal): void {
   setMaxListeners(0, signal);
+}
+
+/** How long a rejection may take to travel through `finally` blocks to the end of its promise chain. */
+const EXCUSED_MS = 5000;
+
+const excused = new WeakSet<object>();
+let excuseTimer: Timer | undefined;
+
+const isExcused = (value: unknown): boolean =>
+  typeof value === 'object' && value !== null && excused.has(value);
+
+function endExcuse(): void {
+  clearTimeout(excuseTimer);
+  process.off('unhandledRejection', onUnhandledRejection);
+}
+
+function onUnhandledRejection(reason: unknown): void {
+  if (isExcused(reason) || (reason instanceof Error && isExcused(reason.cause))) return;
+  if (process.listenerCount('unhandledRejection') > 1) return;
+  // This listener has replaced the default behavior of Node.js, which the application's own errors must still get.
+  endExcuse();
+  void Promise.reject(reason);
+}
+
+/**
+ * Keeps `error` from ending the process in the next few seconds, if it rejects a promise that has no handler. The SDK
+ * rejects the calls of a handler that has ended, and such a handler may have left branches that nothing awaits.
+ */
+export function excuseRejection(error: object): void {
+  excused.add(error);
+  endExcuse();
+  process.on('unhandledRejection', onUnhandledRejection);
+  excuseTimer = setTimeout(endExcuse, EXCUSED_MS).unref();
 }

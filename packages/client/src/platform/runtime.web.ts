@@ -25,3 +25,6 @@ export function emitWarning(text: string, code: string, detail?: string): void {
 
 /** Does nothing, because only Node.js limits the number of listeners. */
 export function allowManyListeners(_signal: AbortSignal): void {}
+
+/** Does nothing, because a browser only logs an unhandled rejection. */
+export function excuseRejection(_error: object): void {}

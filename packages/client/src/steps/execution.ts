@@ -1,385 +1,521 @@
-import { STEP_NAME_BYTES_MAX } from '@rrmq/contract';
-import { explainOutdated } from '../transport/feature-support.ts';
-import { withCauses } from '../handlers/failure-text.ts';
-import { Reject, Snooze, isExpected, isSnooze } from '../handlers/handler-errors.ts';
-import type { JobParts } from '../handlers/job.ts';
-import { isBlockedCode, isLeaseCode } from '../handlers/settle-errors.ts';
+import { JOB_STEPS_MAX } from '@rrmq/contract';
 import { RrmqError, invalidCall } from '../common/error.ts';
-import { isShortText } from '../common/job-ref.ts';
-import { createAsyncContext, emitWarning } from '../platform/runtime.ts';
-import { type Timer, clearTimeout, setImmediate, setTimeout } from '../platform/timers.ts';
-import { trackAwaits } from './awaited-promise.ts';
-import type { Operation, Performed } from './operations.ts';
-import { type StepError, recordChildError, restoreError } from './step-errors.ts';
-import { type LeasedJob, StepJournal, type StepName, stepKey } from './step-journal.ts';
+import { Reject } from '../handlers/handler-errors.ts';
+import { isLeaseCode } from '../handlers/settle-errors.ts';
+import {
+  type Timer,
+  clearTimeout,
+  performance,
+  setImmediate,
+  setTimeout,
+} from '../platform/timers.ts';
+import { explainOutdated } from '../transport/feature-support.ts';
+import type { DurableOptions, Ending, ExecutionHost, Interruption } from './execution-host.ts';
+import type { Operation } from './operations.ts';
+import { type StepCall, childOf, isNested, refuse } from './step-call.ts';
+import { type Release, StepCalls, type Survey } from './step-calls.ts';
+import { StepFailures } from './step-failures.ts';
+import type { StepJournal } from './step-journal.ts';
+import { BLOCKED_DELAY_MS, StepRecorder } from './step-recorder.ts';
 import { DURABLE_STEPS } from './step-requests.ts';
-import type { JobStep } from './step-types.ts';
 
-/** How long a job is postponed if the topic of a child is paused or full. */
-const BLOCKED_DELAY_MS = 2000;
+/** The idle period on a topic with delivery limits, where an idle job's lease keeps other jobs waiting. */
+const LIMITED_IDLE_MS = 50;
 
-/** How often a job that cannot be suspended checks whether one of its waits has ended. */
-const REFRESH_MS = 500;
+/** The longest idle period that a job gets because its handler has needed that long. */
+const IDLE_MS_MAX = 600_000;
 
-/** How many wrapping errors are searched for a step's error. A getter could produce causes without end. */
-const CAUSES_MAX = 100;
+/** How long a run waits for a slot before it leaves its job to other workers. */
+const SLOT_WAIT_MS = 5000;
 
-/** How one run of a handler ends. */
-export type Ending =
-  | { readonly kind: 'returned'; readonly value: unknown }
-  | { readonly kind: 'threw'; readonly error: unknown }
-  | { readonly kind: 'suspended' };
+/** How long a job is postponed if the cluster version is too low for one of its steps. */
+const OUTDATED_DELAY_MS = 5000;
 
-/** What an execution needs from its consumer. */
-export interface ExecutionHost {
-  readonly parts: JobParts;
-  readonly job: LeasedJob;
-  /** Returns whether the job must be handed back instead of starting another step function. */
-  mustYield(): boolean;
-  flushProgress(): Promise<void> | undefined;
-  onLeaseLost(error: RrmqError): void;
-  onEnd(ending: Ending): void;
-}
+/** While functions are running, their own requests report changes. A poll starts after this long without one. */
+const QUIET_MS = 100;
 
-/** A durable call whose promise is pending. */
-interface OpenStep extends StepName {
-  readonly key: string;
-  readonly operation: Operation;
-  readonly resolve: (value: unknown) => void;
-  readonly reject: (error: unknown) => void;
-  start: () => void;
-  isAwaited: boolean;
-  /** What the function threw, if it failed in this run. */
-  thrown: unknown;
-}
-
-/** A step failure that has been passed to the handler. */
-interface Failure {
-  readonly open: OpenStep;
-  readonly error: StepError;
-  isCaught: boolean;
-}
-
-/** The execution whose step function the current code belongs to. */
-const stepContext = createAsyncContext<Execution>();
-
-let hasWarnedOfOverrun = false;
-
-const perform = (operation: Operation): Performed | Promise<Performed> => operation.perform();
+const KEEP_PENDING: Release = { errorOf: () => undefined };
 
 /**
- * Drives the durable steps of one run of a handler. All decisions are made in `#turn`, which runs after the handler's
- * microtasks. A turn resolves at most one step, in the recorded order, so that every run sees the same sequence.
+ * The states of a run.
+ *
+ * ```
+ * active ⇄ idle → suspending → suspended → resuming → idle
+ *    ↑      ↓
+ *    queued          (any state) → draining → ended
+ * ```
+ *
+ * - `active`: The run has a lease and a concurrency slot.
+ * - `idle`: A wait is open and no function is running, so the run has given up its slot.
+ * - `queued`: The run has work again, and waits for a slot.
+ * - `suspended`: The run has no lease. The SDK cannot know what a handler awaits, so the handler may still continue.
+ * - `draining`: The outcome is decided. Running functions finish and are recorded.
+ */
+type RunState =
+  | 'active'
+  | 'idle'
+  | 'queued'
+  | 'suspending'
+  | 'suspended'
+  | 'resuming'
+  | 'draining'
+  | 'ended';
+
+/**
+ * Drives one run of a handler that has durable steps. All decisions are made in `#turn`, which runs after the handler's
+ * microtasks and passes it at most one result, so that every run sees the same sequence.
  */
 export class Execution {
   readonly #host: ExecutionHost;
-  readonly #journal: StepJournal;
-  readonly #usedKeys = new Set<string>();
-  /** The calls that have not been compared with the journal yet. */
-  readonly #called: OpenStep[] = [];
-  readonly #open = new Set<OpenStep>();
-  /** The failures by the error that the handler received. */
-  readonly #failures = new Map<unknown, Failure>();
-  /** The steps whose function is running or whose message is being encoded. */
-  readonly #performing = new Set<OpenStep>();
-  #request: 'none' | 'plain' | 'suspending' = 'none';
-  #isValidating = false;
-  #isScheduled = false;
-  #isClosed = false;
-  #isSuspended = false;
-  #timer: Timer | undefined;
-  /** Once this is set, no step starts or resolves, and the run ends when its finished work has been recorded. */
+  readonly #recorder: StepRecorder;
+  readonly #failures: StepFailures;
+  readonly #calls: StepCalls;
+  #journal: StepJournal | undefined;
+  #state: RunState = 'active';
+  /** The time at which the current state began. In `idle`, a new call restarts it. */
+  #sinceMs = 0;
   #ending: Ending | undefined;
+  #release = KEEP_PENDING;
+  /** Number of calls that may still be rejected. The limit stops a loop that catches every error. */
+  #refusalsLeft = JOB_STEPS_MAX;
+  #isSending = false;
+  #isPolling = false;
+  #isScheduled = false;
+  /** Whether the code is reacting to a result. */
+  #isPrompt = false;
+  #respondedMs = 0;
+  /** The time at which the code last made a call or received a result, before any suspension. */
+  #activityMs = 0;
+  #timer: Timer | undefined;
+  #timerMs = Infinity;
+  /** Reports the latest progress, if it could not be reported yet. */
+  #heldProgress: (() => void) | undefined;
+  /** The callers that need the lease of a suspended job. */
+  readonly #reclaiming: (() => void)[] = [];
 
   constructor(host: ExecutionHost) {
     this.#host = host;
-    this.#journal = new StepJournal(host.parts, host.job);
-  }
-
-  /** Whether a request that may end the lease is in flight. */
-  get isSuspending(): boolean {
-    return this.#request === 'suspending';
-  }
-
-  get isInStepFunction(): boolean {
-    return stepContext.getStore() === this;
-  }
-
-  /** Returns the promise for a durable call. It stays pending if the run ends first, so `catch` cannot see a suspension. */
-  add(name: string, operation: Operation): Promise<unknown> {
-    this.#warnIfOverrun();
-    const { kind } = operation;
-    const key = this.#claim({ name, kind });
-    let open: OpenStep;
-    const promise = new Promise((resolve, reject) => {
-      open = {
-        name,
-        kind,
-        key,
-        operation,
-        resolve,
-        reject,
-        start: () => undefined,
-        isAwaited: false,
-        thrown: undefined,
-      };
-      // Chaining the work here gives it the caller's async context, such as the active span.
-      void new Promise<void>((start) => {
-        open.start = start;
-      }).then(() => this.#perform(open));
-      if (this.#ending === undefined) this.#called.push(open);
-    });
-    // A step can fail before the handler awaits it, which must not end the process.
-    promise.catch(() => undefined);
-    this.#schedule();
-    return trackAwaits(promise, (isAwaited) => {
-      open.isAwaited = isAwaited;
-      this.#schedule();
+    this.#recorder = new StepRecorder(host.job, () => !host.hasPromisedLastAttempt());
+    this.#failures = new StepFailures(host.job, this.#recorder);
+    this.#calls = new StepCalls({
+      host,
+      recorder: this.#recorder,
+      failures: this.#failures,
+      onChange: () => this.wake(),
+      onReplay: () => (this.#heldProgress = undefined),
+      interrupt: (interruption) => this.#interrupt(interruption),
     });
   }
 
-  /** Ends the run, unless it is already ending. */
-  end(ending: Ending): void {
-    this.#warnIfOverrun();
-    this.#ending ??=
-      ending.kind === 'threw' ? { kind: 'threw', error: this.#escape(ending.error) } : ending;
-    this.#schedule();
+  get options(): DurableOptions {
+    return this.#host.options;
   }
 
-  /** Stops all activity, because the consumer is done with the job. */
-  close(): void {
-    this.#isClosed = true;
-    clearTimeout(this.#timer);
-  }
-
-  /** Warns once if a handler continues after its job was suspended, because that progress is discarded. */
-  #warnIfOverrun(): void {
-    if (!this.#isSuspended || hasWarnedOfOverrun) return;
-    hasWarnedOfOverrun = true;
-    const { job, parts } = this.#host;
-    emitWarning(
-      `Job ${job.id} in topic ${JSON.stringify(parts.topic)} was suspended while its handler was doing asynchronous work outside a step. The job continues only when one of its waits ends. Move that work into job.step().`,
-      'RRMQ_WORK_OUTSIDE_STEP',
+  /** Whether the lease has ended, or may be ending, because of a suspension. */
+  get isAway(): boolean {
+    return (
+      this.#state === 'suspending' || this.#state === 'suspended' || this.#state === 'resuming'
     );
   }
 
-  #claim(step: StepName): string {
-    if (!isShortText(step.name, STEP_NAME_BYTES_MAX))
-      throw invalidCall(
-        'invalid-parameter',
-        `The first argument must be a step name of 1 to ${STEP_NAME_BYTES_MAX} bytes.`,
-      );
-    const key = stepKey(step);
-    if (this.#usedKeys.has(key))
-      throw invalidCall(
-        'step-conflict',
-        `The handler used ${key} twice. Make each name unique, for example by adding a loop index.`,
-      );
-    this.#usedKeys.add(key);
-    return key;
+  get isInStepFunction(): boolean {
+    return this.#calls.scope !== this.#calls.root;
   }
 
-  #schedule(): void {
+  /** The job's current failure count. */
+  get failures(): number {
+    return this.#recorder.failures;
+  }
+
+  /** Whether the handler's latest result is a failure that makes the job a dead letter if it escapes. */
+  get hasFatalFailure(): boolean {
+    return this.#failures.isLatestFatal;
+  }
+
+  /** Returns the promise for a durable call. It stays pending if another run continues the job. */
+  add(name: string, operation: Operation): Promise<unknown> {
+    if (this.#state === 'ended') {
+      const error = this.#refusalsLeft-- > 0 ? this.#release.errorOf(operation.kind) : undefined;
+      return error === undefined ? new Promise(() => undefined) : refuse(error);
+    }
+    const promise = this.#calls.add(name, operation, this.#isPrompt);
+    if (!this.isAway) this.#activityMs = performance.now();
+    if (this.#state === 'idle') this.#sinceMs = this.#activityMs;
+    this.wake();
+    return promise;
+  }
+
+  /** Keeps a progress report for later if an earlier run has made it, or if the job is suspended. Returns whether it did. */
+  holdProgress(report: () => void): boolean {
+    const isHeld = this.isAway || (this.#isReplaying && !this.isInStepFunction);
+    this.#heldProgress = isHeld ? report : undefined;
+    if (isHeld) this.wake();
+    return isHeld;
+  }
+
+  /** Returns a promise if the job must be taken back before the handler can settle it. The promise never rejects. */
+  reclaim(): Promise<void> | undefined {
+    if (!this.isAway) return undefined;
+    this.wake();
+    return new Promise((resolve) => void this.#reclaiming.push(resolve));
+  }
+
+  /** Ends the run because the handler has returned or thrown, unless the run is already ending. */
+  end(ending: Extract<Ending, { kind: 'returned' | 'threw' }>): void {
+    if (this.#ending !== undefined) return;
+    if (ending.kind === 'returned') return this.#decide(ending);
+    this.#failures.release(this.#calls.root, ending.error);
+    return this.#decide({ kind: 'threw', error: this.#failures.toJobError(ending.error) });
+  }
+
+  /** Stops all activity, because the consumer has settled the job. With `error`, the pending calls reject. */
+  close(error?: unknown): void {
+    if (this.#state === 'ended') return;
+    this.#host.onClosed();
+    this.#conclude({ errorOf: () => error });
+  }
+
+  /** Ends the idle period early. */
+  suspendSoon(): void {
+    if (this.#state === 'idle') this.#sinceMs = -Infinity;
+    this.wake();
+  }
+
+  /** Schedules a turn. */
+  wake(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     setImmediate(() => {
       this.#isScheduled = false;
-      if (!this.#isClosed && !this.isSuspending && !this.#isValidating) this.#turn();
+      this.#turn();
     });
+    // Only the microtasks of the turn run between these two callbacks.
+    setImmediate(() => (this.#isPrompt = false));
+  }
+
+  get #isReplaying(): boolean {
+    if (this.#ending !== undefined) return false;
+    return this.#journal === undefined ? this.#host.hasSteps : this.#calls.isReplaying;
+  }
+
+  #enter(state: RunState): void {
+    [this.#state, this.#sinceMs] = [state, performance.now()];
+    if (!this.isAway) for (const resolve of this.#reclaiming.splice(0)) resolve();
   }
 
   #turn(): void {
-    if (this.#ending !== undefined) return this.#drain(this.#ending);
-    if (this.#startCalled() || this.#resolveNext()) return this.#schedule();
-    if (this.#request !== 'none') return undefined;
-    const journal = this.#journal;
-    if (journal.state !== 'current') return void this.#send('plain', () => journal.refresh());
-    const open = [...this.#open];
-    const isBusy =
-      this.#performing.size + this.#called.length > 0 || open.some(({ kind }) => kind === 'run');
-    if (!isBusy && open.some(({ isAwaited }) => isAwaited))
-      return void this.#send('suspending', () => this.#suspend());
-    if (journal.updates.length > 0) return void this.#send('plain', () => journal.flush(false));
-    return open.some(({ kind }) => kind !== 'run') ? this.#refreshLater() : undefined;
-  }
-
-  /** Matches new calls with recorded steps, and starts the others. Returns whether it started any. */
-  #startCalled(): boolean {
-    const journal = this.#journal;
-    if (this.#called.length === 0 || journal.state === 'unloaded') return false;
-    // The branch that a `catch` block takes must be final before that branch has any effect.
-    this.#markCaught();
-    if (journal.updates.some(({ isMark }) => isMark)) return false;
-    const before = this.#performing.size;
-    for (const open of this.#called.splice(0)) {
-      const step = journal.steps.get(open.key);
-      if (step !== undefined && step.kind !== open.kind) {
-        const text = `The job recorded ${open.key} as a "${step.kind}" step, but the handler now uses it as a "${open.kind}" step. Give the new step another name.`;
-        this.#interrupt(invalidCall('step-conflict', text));
-        return true;
+    switch (this.#state) {
+      case 'active':
+      case 'idle':
+      case 'queued':
+        return this.#ending === undefined ? this.#advance() : this.#decide(this.#ending);
+      case 'suspended': {
+        const isNeeded = this.#calls.hasUnmatched || this.#reclaiming.length > 0;
+        return isNeeded || this.#ending !== undefined ? this.#resume() : undefined;
       }
-      this.#open.add(open);
-      const runsAgain = step?.kind === 'run' && step.state === 'failed' && step.caught !== true;
-      if (step !== undefined && !runsAgain) continue;
-      if (open.kind === 'run' && this.#host.mustYield()) {
-        this.#interrupt(new Snooze(0));
-        return true;
-      }
-      journal.steps.delete(open.key);
-      this.#performing.add(open);
-      open.start();
+      case 'draining':
+        return this.#ending && this.#drain(this.#ending);
+      case 'suspending':
+        // After an outage, only a repeated request shows whether the job is suspended.
+        return this.#journal && this.#suspend(this.#journal);
+      case 'resuming':
+      case 'ended':
+        return undefined;
+      default:
+        return this.#state satisfies never;
     }
-    return this.#performing.size > before;
   }
 
-  async #perform(open: OpenStep): Promise<void> {
-    try {
-      const performed = await stepContext.run(this, perform, open.operation);
-      open.thrown = performed.thrown;
-      this.#journal.updates.push({ name: open.name, kind: open.kind, ...performed });
-    } catch (error) {
-      this.#open.delete(open);
-      if (isSnooze(error) || this.#ending !== undefined) this.#interrupt(error);
-      else open.reject(error);
-    }
-    this.#performing.delete(open);
-    this.#schedule();
+  #advance(): void {
+    const [journal, calls] = [this.#journal, this.#calls];
+    if (journal === undefined) return this.#openJournal();
+    if (!calls.isEmpty && this.#host.checkLease() === 'lost')
+      return this.#interrupt({ kind: 'lost' });
+    calls.match(journal, false);
+    if (this.#ending !== undefined) return undefined;
+    if (this.#heldProgress !== undefined && !this.#isReplaying) this.#heldProgress();
+    const survey = calls.survey(journal, false);
+    const hasWork = this.#serve(journal, survey);
+    this.#send(journal);
+    if (hasWork) return undefined;
+    if (survey.waiting.length > 0) this.#poll(journal, survey);
+    if (survey.running.length === 0) return this.#rest(journal, survey);
+    const isStuck = this.#host.isStopping() && calls.listFinishing(survey).length === 0;
+    return isStuck ? this.#handBack(0) : undefined;
   }
 
-  /** Passes the earliest finished step to the handler. Returns whether there was one. */
-  #resolveNext(): boolean {
-    // A call that has not been matched yet may have finished even earlier.
-    if (this.#called.length > 0) return false;
-    let next: readonly [OpenStep, JobStep] | undefined;
-    let orderMax = this.#journal.lastOrder;
-    for (const open of this.#open) {
-      const step = this.#journal.steps.get(open.key);
-      if (step?.order === undefined || step.order > orderMax) continue;
-      orderMax = step.order;
-      next = [open, step];
+  /** Starts functions or passes on one result. Returns whether there is any such work, even if it has to wait. */
+  #serve(journal: StepJournal, { startable, held, next, isBusy }: Survey): boolean {
+    if (startable.length > 0) {
+      if (this.#mayStart(startable)) for (const call of startable) this.#calls.start(call);
+      return true;
     }
-    if (next !== undefined) this.#resolve(...next);
-    return next !== undefined;
-  }
-
-  #resolve(open: OpenStep, step: JobStep): void {
-    const { validate, toError } = open.operation;
-    this.#open.delete(open);
-    if (step.state === 'failed') {
-      const error = step.error ?? recordChildError(step);
-      const restored = toError?.(step, error) ?? restoreError(error);
-      this.#failures.set(restored, { open, error, isCaught: step.caught === true });
-      open.reject(restored);
-    } else if (validate === undefined || step.timedOut === true) open.resolve(step.result);
+    if (isBusy) return true;
+    if (next === undefined && held.length === 0) return false;
+    if (!this.#takeSlot()) return true;
+    const released = next ?? this.#calls.releaseHeld(journal, held);
+    if (typeof released === 'number') this.#wakeAt(released);
     else {
-      this.#isValidating = true;
-      void validate(step.result)
-        .then(open.resolve, open.reject)
-        .finally(() => {
-          this.#isValidating = false;
-          this.#schedule();
-        });
+      this.#calls.deliver(journal, released);
+      [this.#isPrompt, this.#activityMs] = [true, performance.now()];
+      this.wake();
     }
+    if (typeof released === 'number' && this.#host.isStopping()) this.#handBack(0);
+    return true;
   }
 
-  #markCaught(): void {
-    for (const failure of this.#failures.values()) this.#mark(failure, true);
+  /** Returns whether functions can start, because their results can be recorded. Otherwise, it works toward that. */
+  #mayStart(calls: readonly StepCall[]): boolean {
+    const host = this.#host;
+    const lease = host.checkLease();
+    const mustYield = this.#ending === undefined && !calls.every(isNested);
+    if (lease === 'lost') this.#interrupt({ kind: 'lost' });
+    else if (lease === 'settled' || (host.isStopping() && (mustYield || lease !== 'held'))) {
+      for (const call of calls) if (lease !== 'held' || !isNested(call)) call.state = 'stopped';
+      this.#handBack(0);
+    } else if (lease === 'unconfirmed') this.#request(() => host.confirmLease());
+    else return !this.#recorder.hasBarrier && this.#takeSlot();
+    return false;
   }
 
-  #mark(failure: Failure, isCaught: boolean): void {
-    if (failure.isCaught === isCaught) return;
-    failure.isCaught = isCaught;
-    const { name, kind } = failure.open;
-    const members = `,"error":${JSON.stringify(failure.error)},"caught":${isCaught}`;
-    this.#journal.updates.push({ name, kind, members, isMark: true });
+  #takeSlot(): boolean {
+    if (this.#state !== 'idle' && this.#state !== 'queued') return true;
+    if (this.#host.takeSlot()) {
+      this.#enter('active');
+      return true;
+    }
+    if (this.#state === 'idle') this.#enter('queued');
+    if (this.#host.isStopping() || this.#hasLasted(SLOT_WAIT_MS)) this.#handBack(0);
+    return false;
   }
 
-  /** Lets the steps that caused the handler's error run again. Returns the error to settle the job with. */
-  #escape(error: unknown): unknown {
-    const causes = withCauses(error, this.#failures.size + CAUSES_MAX).flatMap(
-      (each) => this.#failures.get(each) ?? [],
-    );
-    for (const failure of causes) this.#mark(failure, false);
-    const call = causes.find(({ open }) => open.kind === 'call');
-    // The child has used up its own attempts, so a retry of the parent would fail in the same way.
-    if (call !== undefined && !isExpected(error))
-      return new Reject(
-        `The child of ${call.open.key} failed: ${call.error.message.split('\n', 1).join('')}`,
-        { cause: error },
-      );
-    return this.#failures.get(error)?.open.thrown ?? error;
-  }
-
-  async #suspend(): Promise<void> {
+  /** Gives up the slot of a run that only waits, and suspends its job at the end of the idle period. */
+  #rest(journal: StepJournal, { waiting }: Survey): void {
+    if (this.#isSending) return;
+    const unsent = this.#recorder.unsentTopics;
+    if (waiting.length + unsent.size === 0) {
+      // The handler is doing ordinary work, which needs a slot like any other handler.
+      this.#takeSlot();
+      return;
+    }
+    // The handler may be working outside a step. Another run repeats that work, but a suspension would lose it.
+    if (this.#host.isStopping()) return this.#handBack(0);
+    if (this.#state !== 'idle') {
+      this.#enter('idle');
+      this.#host.leaveSlot();
+    }
+    if (!this.#hasLasted(Math.max(this.#idleMsFor(waiting), journal.idleMsMin))) return;
+    // Only a child that finishes can wake a suspended job to publish the children that did not fit.
+    for (const call of waiting) unsent.delete(childOf(call)?.topic ?? '');
+    if (unsent.size > 0) return this.#handBack(BLOCKED_DELAY_MS);
+    this.#failures.markBeforeSuspension();
+    this.#calls.recordSkipped();
     const reported = this.#host.flushProgress();
-    // The handler may be awaiting this report, so the next turn decides again.
-    if (reported !== undefined) return reported;
-    this.#markCaught();
-    this.#isSuspended = await this.#journal.flush(true);
-    if (this.#ending !== undefined || this.#called.length > 0) this.#warnIfOverrun();
-    if (this.#isSuspended) this.#finish({ kind: 'suspended' });
-    return undefined;
+    if (reported !== undefined) this.#request(() => reported);
+    else if (this.#recorder.hasWork) this.#send(journal);
+    else this.#suspend(journal);
   }
 
-  #refreshLater(): void {
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
-      this.#journal.state = 'behind';
-      this.#schedule();
-    }, REFRESH_MS);
+  #idleMsFor(waiting: readonly StepCall[]): number {
+    const { job, parts, options } = this.#host;
+    const isLimited = this.#host.isLimited();
+    const needsLease = (call: StepCall): boolean => {
+      const child = childOf(call);
+      const sharesKey = job.key !== undefined && child?.key === job.key;
+      return child?.topic === parts.topic && (isLimited || sharesKey);
+    };
+    if (waiting.some(needsLease)) return 0;
+    return isLimited ? Math.min(options.idleMs, LIMITED_IDLE_MS) : options.idleMs;
+  }
+
+  #suspend(journal: StepJournal): void {
+    this.#enter('suspending');
+    this.#request(async () => {
+      const isSuspended = await this.#recorder.flush(journal, true);
+      if (this.#state !== 'suspending') return;
+      this.#enter(isSuspended ? 'suspended' : 'idle');
+      if (!isSuspended) return;
+      this.#host.journals.keep(journal);
+      this.#host.onSuspended();
+    });
+  }
+
+  /** Takes the job back, because the handler has continued after its suspension. */
+  #resume(): void {
+    const [host, journal] = [this.#host, this.#journal];
+    if (journal === undefined || this.#isSending) return;
+    const neededMs = performance.now() - this.#activityMs;
+    this.#enter('resuming');
+    this.#request(async () => {
+      const isResumed = await host.resume((leaseMs) => journal.resume(host.job, leaseMs));
+      if (this.#state !== 'resuming') return;
+      if (isResumed) return this.#enter('idle');
+      // The next run repeats the same work, and must not be suspended during it again.
+      journal.idleMsMin = Math.min(2 * neededMs, IDLE_MS_MAX);
+      return this.#finish({ kind: 'handed-back', delayMs: 0 });
+    });
   }
 
   /** Records the remaining work and then ends the run. A job that has completed does not wait for step functions. */
   #drain(ending: Ending): void {
-    if (this.#request !== 'none') return undefined;
-    const journal = this.#journal;
+    const [journal, calls] = [this.#journal, this.#calls];
     const hasReturned = ending.kind === 'returned';
-    if (hasReturned && this.#startCalled()) return this.#schedule();
-    if (hasReturned && journal.state === 'unloaded')
-      void this.#send('plain', () => journal.refresh());
-    else if (journal.updates.length > 0) void this.#send('plain', () => journal.flush(false));
-    else if ([...this.#performing].every(({ kind }) => hasReturned && kind === 'run'))
-      this.#finish(ending);
-    return undefined;
+    if (journal === undefined)
+      return hasReturned && !calls.isEmpty ? this.#openJournal() : this.#finish(ending);
+    calls.match(journal, !hasReturned);
+    if (this.#ending !== ending) return undefined;
+    const survey = calls.survey(journal, !hasReturned);
+    const offered = hasReturned ? { ...survey, next: undefined, held: [] } : survey;
+    const hasWork = ending.kind !== 'lost' && this.#serve(journal, offered);
+    if (ending.kind === 'handed-back') calls.recordSkipped();
+    this.#send(journal);
+    if (this.#isSending) return undefined;
+    if (hasReturned && hasWork) return survey.isBusy ? undefined : this.wake();
+    if (hasReturned && this.#recorder.unsentTopics.size > 0)
+      return this.#handBack(BLOCKED_DELAY_MS);
+    const isWorking = !hasReturned && (hasWork || calls.listFinishing(survey).length > 0);
+    // A stopping consumer has its own timeout.
+    const limitMs = ending.kind === 'handed-back' ? Infinity : this.#host.options.drainMs;
+    return isWorking && !this.#hasLasted(limitMs) ? undefined : this.#finish(ending);
+  }
+
+  #handBack(delayMs: number): void {
+    this.#interrupt({ kind: 'handed-back', delayMs });
+  }
+
+  /** Ends the run without involving the handler, even if it has returned. */
+  #interrupt(interruption: Interruption): void {
+    if (this.#state === 'ended') return undefined;
+    const overrides = this.#ending === undefined || this.#ending.kind === 'returned';
+    if (!overrides && !(interruption.kind === 'lost' && this.#ending?.kind === 'handed-back'))
+      return this.wake();
+    if (interruption.kind !== 'outdated') return this.#decide(interruption);
+    this.#host.report(interruption.error);
+    return this.#handBack(OUTDATED_DELAY_MS);
+  }
+
+  #decide(ending: Ending): void {
+    this.#ending = ending;
+    this.#calls.seal();
+    if (!this.isAway && this.#state !== 'ended') this.#enter('draining');
+    this.wake();
   }
 
   #finish(ending: Ending): void {
-    if (this.#isClosed) return;
-    this.close();
-    this.#host.onEnd(ending);
+    const host = this.#host;
+    if (ending.kind === 'returned') {
+      this.#heldProgress?.();
+      host.journals.forget(host.job.id);
+    } else if (this.#journal !== undefined) host.journals.keep(this.#journal);
+    this.#enter('ended');
+    host.onEnd(ending);
+    this.#conclude(chooseRelease(ending, host));
   }
 
-  async #send(kind: 'plain' | 'suspending', request: () => Promise<unknown>): Promise<void> {
-    this.#request = kind;
-    try {
-      await request();
-    } catch (error) {
-      this.#request = 'plain';
-      const explained = await explainOutdated(this.#host.parts.api, DURABLE_STEPS, error);
-      if (!this.#isClosed) this.#onRequestError(explained);
-    }
-    this.#request = 'none';
-    this.#schedule();
+  #conclude(release: Release): void {
+    this.#enter('ended');
+    this.#release = release;
+    clearTimeout(this.#timer);
+    this.#calls.end(release);
   }
 
-  /** Ends the run without involving the handler, whose `catch` block would take a branch that is not recorded. */
-  #onRequestError(error: unknown): void {
-    const known = error instanceof RrmqError ? error : undefined;
-    const isBlocked = known !== undefined && isBlockedCode(known.code);
-    const isOutage = known?.retryable === true && !isBlocked;
-    // Each request has retried for the client's whole timeout. The next turn repeats it, to keep the finished work.
-    if (isOutage && !this.#host.mustYield()) return;
-    if (known !== undefined && isLeaseCode(known.code)) this.#host.onLeaseLost(known);
+  #openJournal(): void {
+    const { journals, job, hasSteps } = this.#host;
+    this.#request(async () => {
+      this.#journal = await journals.open(job, hasSteps);
+      this.#calls.begin(this.#journal);
+    });
+  }
+
+  #send(journal: StepJournal): void {
+    const recorder = this.#recorder;
+    if (recorder.hasWork) this.#request(() => recorder.flush(journal));
+    else this.#wakeAt(recorder.retryMs);
+  }
+
+  #poll(journal: StepJournal, { running }: Survey): void {
+    if (this.#isPolling || this.#isSending) return;
+    const dueMs = running.length === 0 ? 0 : this.#respondedMs + QUIET_MS;
+    if (performance.now() < dueMs) return this.#wakeAt(dueMs);
+    this.#isPolling = true;
+    void journal
+      .poll()
+      .catch((error: unknown) => (this.isAway ? undefined : this.#onRequestError(error)))
+      .finally(() => {
+        this.#isPolling = false;
+        this.wake();
+      });
+  }
+
+  /** Sends one request at a time. The turn after its response decides what to send next. */
+  #request(request: () => Promise<unknown>): void {
+    if (this.#isSending) return;
+    this.#isSending = true;
+    void request()
+      .catch((error: unknown) => this.#onRequestError(error))
+      .finally(() => {
+        [this.#isSending, this.#respondedMs] = [false, performance.now()];
+        this.wake();
+      });
+  }
+
+  /** Handles an error without involving the handler, whose `catch` block would take a branch that is not recorded. */
+  async #onRequestError(cause: unknown): Promise<void> {
+    const host = this.#host;
+    const error = await explainOutdated(host.parts.api, DURABLE_STEPS, cause);
+    const { code = '', retryable = false } = error instanceof RrmqError ? error : {};
+    const isOutage = retryable && code !== 'member-outdated';
+    // Each request has retried for the client's whole timeout. A later turn repeats it, to keep the finished work.
+    const repeats = isOutage && !host.isStopping() && (this.isAway || host.checkLease() !== 'lost');
+    if (this.#state === 'ended') return undefined;
+    if (this.#state === 'resuming')
+      return repeats ? this.#enter('suspended') : this.#finish({ kind: 'handed-back', delayMs: 0 });
+    if (repeats) return undefined;
+    if (this.#state === 'suspending') this.#enter('idle');
+    const isGone = isLeaseCode(code) || code === 'unknown-message';
     // A request is atomic, so the results that were refused together with a child are sent again without it.
-    const { updates } = this.#journal;
-    const kept = updates.filter(({ kind, isMark }) => kind === 'run' || isMark);
-    this.#journal.updates = kept.length < updates.length && !isOutage ? kept : [];
-    this.#interrupt(isBlocked || isOutage ? new Snooze(isBlocked ? BLOCKED_DELAY_MS : 0) : error);
+    this.#recorder.discard(!isOutage && !isGone);
+    if (error instanceof RrmqError && isLeaseCode(code)) host.onLeaseLost(error);
+    else if (isGone) await host.confirmLease();
+    if (isGone || isOutage)
+      return host.checkLease() === 'lost' ? this.#interrupt({ kind: 'lost' }) : this.#handBack(0);
+    if (error instanceof RrmqError && code === 'member-outdated')
+      return this.#interrupt({ kind: 'outdated', error });
+    // A retry would run into the same limit, and repeat the functions whose results did not fit.
+    const isFinal = error instanceof RrmqError && code === 'too-many-steps';
+    return this.#interrupt({ kind: 'threw', error: isFinal ? new Reject(error.reason) : error });
   }
 
-  /** Ends the run with an error, even if the handler has returned. */
-  #interrupt(error: unknown): void {
-    if (this.#ending?.kind !== 'threw') this.#ending = { kind: 'threw', error };
-    this.#schedule();
+  /** Returns whether the current state has lasted for `ms`. If not, it schedules a turn for that time. */
+  #hasLasted(ms: number): boolean {
+    const isOver = performance.now() >= this.#sinceMs + ms;
+    if (!isOver) this.#wakeAt(this.#sinceMs + ms);
+    return isOver;
   }
+
+  #wakeAt(ms: number): void {
+    if (ms >= this.#timerMs || this.#state === 'ended') return;
+    clearTimeout(this.#timer);
+    this.#timerMs = ms;
+    this.#timer = setTimeout(
+      () => {
+        this.#timerMs = Infinity;
+        this.wake();
+      },
+      Math.ceil(ms - performance.now()),
+    );
+  }
+}
+
+function chooseRelease({ kind }: Ending, { job }: ExecutionHost): Release {
+  if (kind === 'handed-back') return KEEP_PENDING;
+  if (kind !== 'returned')
+    return { errorOf: () => job.signal.reason, keepsOutcomes: kind === 'threw' };
+  // The losers of a race keep waiting, as they would without RRMQ, but their functions must not keep a limiter busy.
+  const text = 'The handler has returned, so it cannot run further steps.';
+  return {
+    errorOf: (callKind) => (callKind === 'run' ? invalidCall('aborted', text) : undefined),
+    keepsOutcomes: true,
+    awaitsFunctions: true,
+  };
 }

@@ -1,6 +1,11 @@
 /** Converts errors to and from their recorded form. A handler sees only restored errors, so every run sees the same. */
-import { describeFailure, propertyOf, withCauses } from '../handlers/failure-text.ts';
-import { Reject, RetryLater } from '../handlers/handler-errors.ts';
+import {
+  describeFailure,
+  listAggregatedErrors,
+  propertyOf,
+  withCauses,
+} from '../handlers/failure-text.ts';
+import { Reject, RetryLater, classNameOf } from '../handlers/handler-errors.ts';
 import { JobFailed } from '../waiting/job-results.ts';
 import { JSON_TYPE } from '../messages/detached-bodies.ts';
 import { encodeResult } from '../messages/json-value.ts';
@@ -11,9 +16,33 @@ import type { JobStep } from './step-types.ts';
 export type StepError = NonNullable<JobStep['error']>;
 
 /** The limits for the JSON of each part. Together, they stay below `STEP_ERROR_BYTES_MAX`. */
-const BYTES_MAX = { name: 200, message: 2500, stack: 2500, data: 2500 };
+const BYTES_MAX = { name: 200, message: 2500, stack: 2500, data: 2900 };
 
-const CLASSES = { TypeError, RangeError, SyntaxError, ReferenceError, URIError, Reject };
+/** The limits for each of the at most five causes, which are part of `data`. */
+const CAUSE_BYTES_MAX = { name: 50, message: 150, data: 130 };
+
+/** The member of `data` that holds what is not a property of the error. */
+const ORIGIN = '$origin';
+
+const CLASSES = {
+  TypeError,
+  RangeError,
+  SyntaxError,
+  ReferenceError,
+  URIError,
+  Reject,
+  RetryLater,
+};
+
+/** The class that an error extends, if its name does not say so, and the errors that it wraps. */
+interface Origin {
+  readonly base?: string;
+  readonly cause?: Wrapped;
+  readonly errors?: readonly Wrapped[];
+}
+
+/** A wrapped error, or a cause that is some other JSON value. */
+type Wrapped = StepError | { readonly value: unknown };
 
 /** The priority of a message that does not set one. */
 const PRIORITY_DEFAULT = 4;
@@ -25,31 +54,40 @@ function shorten(text: string, bytesMax: number): string {
   return short.toWellFormed();
 }
 
-/** Five causes of this size leave half of the stack's limit for its frames. */
-const CAUSE_BYTES_MAX = 240;
+/** Five lines of this size leave half of the stack's limit for its frames. */
+const CAUSE_LINE_BYTES_MAX = 240;
+const CAUSED_BY = '\nCaused by: ';
 
-/** Appends the first line of each cause to a stack trace, so that the job's failure reason names its root cause. */
+/** Appends the first line of each cause to a stack trace, so that the timeline shows the root cause. */
 function appendCauses(stack: string, thrown: unknown): string {
   const causes = withCauses(thrown)
     .slice(1)
-    .map((cause) => `\nCaused by: ${describeFailure(cause).split('\n', 1).join('')}`)
-    .map((line) => shorten(line, CAUSE_BYTES_MAX))
+    .map((cause) => CAUSED_BY + firstLineOf(describeFailure(cause)))
+    .map((line) => shorten(line, CAUSE_LINE_BYTES_MAX))
     .join('');
   return shorten(stack, BYTES_MAX.stack - utf8Length(JSON.stringify(causes))) + causes;
 }
 
-/** Keeps the name, message and stack trace of a thrown value, and those of its own properties that are small JSON values. */
-export function recordError(thrown: unknown): StepError {
-  const read = (part: 'name' | 'message' | 'stack'): string | undefined => {
-    const text = propertyOf(thrown, part);
-    return typeof text === 'string' ? shorten(text, BYTES_MAX[part]) : undefined;
-  };
+export const firstLineOf = (text: string): string => text.split('\n', 1).join('');
+
+function readText(thrown: unknown, part: string, bytesMax: number): string | undefined {
+  const text = propertyOf(thrown, part);
+  return typeof text === 'string' ? shorten(text, bytesMax) : undefined;
+}
+
+/** Copies the named properties that are JSON values, for as long as they fit. */
+function copyProperties(
+  source: unknown,
+  keys: Iterable<string>,
+  bytesMax: number,
+): Record<string, unknown> {
   const members: string[] = [];
-  let leftBytes = BYTES_MAX.data;
-  for (const key of typeof thrown === 'object' ? Object.keys(thrown ?? {}) : []) {
-    if (['name', 'message', 'stack', '__proto__'].includes(key)) continue;
+  let leftBytes = bytesMax;
+  for (const key of keys) {
+    const value = propertyOf(source, key);
+    if (value === undefined) continue;
     try {
-      const member = `${JSON.stringify(key)}:${encodeResult(propertyOf(thrown, key))}`;
+      const member = `${JSON.stringify(key)}:${encodeResult(value)}`;
       if (utf8Length(member) >= leftBytes) continue;
       leftBytes -= utf8Length(member) + 1;
       members.push(member);
@@ -57,18 +95,75 @@ export function recordError(thrown: unknown): StepError {
       // The property is not a JSON value.
     }
   }
+  return JSON.parse(`{${members.join(',')}}`) as Record<string, unknown>;
+}
+
+/** Lists `code` first, because it matters most and can be inherited, as in a `DOMException`. */
+function listProperties(thrown: unknown): string[] {
+  const own = typeof thrown === 'object' ? Object.keys(thrown ?? {}) : [];
+  const skipped = ['name', 'message', 'stack', 'code', 'cause', '__proto__', ORIGIN];
+  return ['code', ...own.filter((key) => !skipped.includes(key))];
+}
+
+/** Records a cause. `left` holds the errors that may still be recorded, which bounds the total and breaks cycles. */
+function recordWrapped(cause: unknown, left: Set<unknown>): Wrapped[] {
+  if (!left.delete(cause)) return [];
+  const message = readText(cause, 'message', CAUSE_BYTES_MAX.message);
+  if (message === undefined) {
+    const { value } = copyProperties({ value: cause }, ['value'], CAUSE_BYTES_MAX.message);
+    return [{ value: value ?? shorten(describeFailure(cause), CAUSE_BYTES_MAX.message) }];
+  }
+  const name = readText(cause, 'name', CAUSE_BYTES_MAX.name) ?? 'Error';
+  const data = copyProperties(cause, listProperties(cause), CAUSE_BYTES_MAX.data);
+  return [{ name, message, data: { ...data, ...recordOrigin(cause, name, left) } }];
+}
+
+function recordOrigin(thrown: unknown, name: string, left: Set<unknown>): { [ORIGIN]?: Origin } {
+  const base =
+    classNameOf(thrown) ?? Object.values(CLASSES).find((each) => thrown instanceof each)?.name;
+  const [cause] = recordWrapped(propertyOf(thrown, 'cause'), left);
+  const errors = listAggregatedErrors(thrown).flatMap((each) => recordWrapped(each, left));
+  const origin: Origin = {
+    ...(base !== undefined && base !== name && { base }),
+    ...(cause && { cause }),
+    ...(errors.length > 0 && { errors }),
+  };
+  return Object.keys(origin).length > 0 ? { [ORIGIN]: origin } : {};
+}
+
+/** Keeps the name, message, stack trace and causes of a thrown value, and those of its properties that are small JSON values. */
+export function recordError(thrown: unknown): StepError {
+  const name = readText(thrown, 'name', BYTES_MAX.name) ?? 'Error';
+  const origin = recordOrigin(thrown, name, new Set(withCauses(thrown).slice(1)));
+  const leftBytes = BYTES_MAX.data - utf8Length(JSON.stringify(origin));
+  const data = { ...copyProperties(thrown, listProperties(thrown), leftBytes), ...origin };
   return {
-    name: thrown instanceof Reject ? 'Reject' : (read('name') ?? 'Error'),
-    message: read('message') ?? shorten(describeFailure(thrown), BYTES_MAX.message),
-    stack: appendCauses(read('stack') ?? '', thrown),
-    ...(members.length > 0 && { data: JSON.parse(`{${members.join(',')}}`) as unknown }),
+    name,
+    message:
+      readText(thrown, 'message', BYTES_MAX.message) ??
+      shorten(describeFailure(thrown), BYTES_MAX.message),
+    stack: appendCauses(readText(thrown, 'stack', BYTES_MAX.stack) ?? '', thrown),
+    ...(Object.keys(data).length > 0 && { data }),
   };
 }
 
+const restoreWrapped = (wrapped: Wrapped): unknown =>
+  'value' in wrapped ? wrapped.value : restoreError(wrapped);
+
 export function restoreError({ name = 'Error', message, stack = '', data }: StepError): Error {
-  const Class = Object.hasOwn(CLASSES, name) ? CLASSES[name as keyof typeof CLASSES] : Error;
-  const error = name === 'RetryLater' ? new RetryLater(Number.NaN, message) : new Class(message);
-  return Object.assign(error, structuredClone(data), { name, stack });
+  const { [ORIGIN]: origin = {}, ...properties } = structuredClone(data ?? {}) as {
+    [ORIGIN]?: Origin;
+  };
+  const { base = name, cause, errors } = origin;
+  const options = cause && { cause: restoreWrapped(cause) };
+  const Class = Object.hasOwn(CLASSES, base) ? CLASSES[base as keyof typeof CLASSES] : Error;
+  let error: Error;
+  if (errors !== undefined)
+    error = new AggregateError(errors.map(restoreWrapped), message, options);
+  else if (Class === RetryLater) error = new RetryLater(Number.NaN, message, options);
+  else error = new (Class as ErrorConstructor)(message, options);
+  const ownStack = (cause ?? errors) === undefined ? stack : stack.split(CAUSED_BY, 1).join('');
+  return Object.assign(error, properties, { name, stack: ownStack });
 }
 
 /** Describes a failed child. The description includes its ID, which a later redrive would change. */

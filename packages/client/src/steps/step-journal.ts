@@ -1,18 +1,11 @@
-import { RECORDED_STEPS_MAX } from '@rrmq/contract';
+import type { StepChangesBody } from '@rrmq/contract';
 import type { JobParts } from '../handlers/job.ts';
-import type { Performed } from './operations.ts';
+import { delay } from '../platform/delay.ts';
+import { LIST_PAUSE_MS, pollChanges } from './step-changes.ts';
 import { fetchSteps, recordSteps } from './step-requests.ts';
 import type { JobStep } from './step-types.ts';
 
-/** The size at which a request takes no further update. It keeps requests well below a node's limit. */
-const REQUEST_CHARS_MAX = 1_000_000;
-
 export type StepName = Pick<JobStep, 'name' | 'kind'>;
-
-interface Update extends StepName, Performed {
-  /** Whether the update only says if a recorded failure was caught. */
-  readonly isMark?: true;
-}
 
 /** Signals have names of their own. */
 export const stepKey = ({ kind, name }: StepName): string =>
@@ -21,75 +14,171 @@ export const stepKey = ({ kind, name }: StepName): string =>
 export interface LeasedJob {
   readonly id: string;
   readonly originalId: string;
+  readonly key: string | undefined;
   readonly deliveries: number;
+  readonly failures: number;
   readonly token: string;
 }
 
-/** A worker's copy of the recorded steps of one job, and the updates that the cluster has not confirmed yet. */
+export interface RecordedStep extends Omit<JobStep, 'result'> {
+  readonly key: string;
+  readonly phase: NonNullable<JobStep['phase']>;
+  /** The result as JSON text, so that no handler can change what a later run receives. */
+  readonly json: string | undefined;
+}
+
+/** A change to one step that the worker sends. The members are JSON text, each with a leading comma. */
+export interface StepUpdate extends StepName {
+  readonly members: string;
+  /** The members that need the `stepProtocol` feature. */
+  readonly extras?: string;
+  /** The outcome of a function, which the node's response does not repeat. */
+  readonly outcome?: Partial<Pick<RecordedStep, 'json' | 'error'>>;
+}
+
+export interface RecordRequest {
+  readonly token: string;
+  readonly updates: readonly StepUpdate[];
+  readonly optional: readonly StepName[];
+  readonly resetsFailures: boolean;
+  readonly suspends: boolean;
+}
+
+/** The assumed size of a step besides its result, for the limit of `JournalCache`. */
+const STEP_CHARS = 500;
+
+/** A worker's copy of the recorded steps of one job. */
 export class StepJournal {
-  readonly #parts: JobParts;
-  readonly #job: LeasedJob;
-  readonly steps = new Map<string, JobStep>();
-  updates: Update[] = [];
+  protected readonly parts: JobParts;
+  readonly id: string;
+  readonly steps = new Map<string, RecordedStep>();
   /** Every step that finished at or before this position is known, with its result. */
   lastOrder = 0;
-  state: 'unloaded' | 'behind' | 'current';
+  /** The shortest idle period for this job. It is set after a handler has continued too late to resume its job. */
+  idleMsMin = 0;
+  /** Whether the cluster lacks the `stepProtocol` feature. */
+  readonly isLegacy: boolean = false;
+  #revision = 0;
+  /** The cluster history that `#revision` belongs to. */
+  #history: string | undefined;
 
-  constructor(parts: JobParts, job: LeasedJob) {
-    this.#parts = parts;
-    this.#job = job;
-    // A new job can only have signals, which show up as a gap in the order.
-    this.state = job.deliveries === 1 && job.originalId === job.id ? 'current' : 'unloaded';
+  constructor(parts: JobParts, id: string) {
+    this.parts = parts;
+    this.id = id;
   }
 
-  /** Reads the steps that this copy lacks. */
-  async refresh(): Promise<void> {
-    const { api, topic } = this.#parts;
-    const afterOrder = this.state === 'unloaded' ? undefined : this.lastOrder;
-    const { steps, lastOrder } = await api.pending.runUncounted({}, (scope) =>
-      fetchSteps(api, { topic, id: this.#job.id }, scope, afterOrder),
-    );
-    for (const step of steps) {
-      if (api.isRawJson && typeof step.result === 'string') step.result = JSON.parse(step.result);
-      this.steps.set(stepKey(step), step);
-    }
-    this.lastOrder = lastOrder;
-    this.state = 'current';
-  }
-
-  /** Sends the oldest updates. If those are all of them, `suspend` applies. Returns whether the job is suspended. */
-  async flush(suspend: boolean): Promise<boolean> {
-    const batch = this.#nextBatch();
-    const list = batch.map(
-      ({ name, kind, members }) => `{"name":${JSON.stringify(name)},"kind":"${kind}"${members}}`,
-    );
-    const rest =
-      suspend && batch.length === this.updates.length
-        ? `,"suspend":true,"lastOrder":${this.lastOrder}`
-        : '';
-    const text = `{"token":${JSON.stringify(this.#job.token)},"steps":[${list.join(',')}]${rest}}`;
-    const reply = await recordSteps(this.#parts, text, batch.length);
-    this.updates.splice(0, batch.length);
-    for (const [index, step] of reply.steps.entries()) {
-      const outcome = batch[index]?.outcome;
-      if (outcome === undefined || step.order !== this.lastOrder + 1) continue;
-      this.steps.set(stepKey(step), Object.assign(step, outcome));
-      this.lastOrder++;
-    }
-    if (reply.lastOrder > this.lastOrder) this.state = 'behind';
-    return reply.suspended;
-  }
-
-  #nextBatch(): Update[] {
-    const names = new Set<string>();
+  /** Estimates the memory that this copy uses. */
+  measure(): number {
     let chars = 0;
-    for (const { name, members } of this.updates) {
-      chars += members.length;
-      const isFull =
-        names.size === RECORDED_STEPS_MAX || (names.size > 0 && chars > REQUEST_CHARS_MAX);
-      if (isFull || names.has(name)) break;
-      names.add(name);
-    }
-    return this.updates.slice(0, names.size);
+    for (const { json = '', error } of this.steps.values())
+      chars += STEP_CHARS + json.length + (error === undefined ? 0 : JSON.stringify(error).length);
+    return chars;
   }
+
+  /** Fetches the steps that this copy lacks. */
+  async load(): Promise<void> {
+    const isFull = this.#history === undefined;
+    const list = await this.list(isFull ? {} : { afterRevision: this.#revision });
+    const { history = '', revision = 0 } = list;
+    if (isFull || history === this.#history) {
+      if (revision >= this.#revision) this.#apply({ ...list, history, revision }, list.steps);
+      return;
+    }
+    // A restore has replaced the steps.
+    this.steps.clear();
+    [this.#history, this.#revision] = [undefined, 0];
+    await this.load();
+  }
+
+  /** Waits up to a second for a change, and applies it. */
+  async poll(): Promise<void> {
+    const changes = await pollChanges(this.parts, this.id, this.#revision);
+    if (changes === 'unchanged') return;
+    if (changes === undefined) await delay(LIST_PAUSE_MS);
+    await this.#update(changes, []);
+  }
+
+  /** Records updates, and returns whether the job is suspended. */
+  async record(request: RecordRequest): Promise<boolean> {
+    const { updates, optional, resetsFailures } = request;
+    const marks = optional.map(({ name, kind }) => ({ name, kind }));
+    const members = `,"ordered":true,"afterRevision":${this.#revision},"resetFailures":${resetsFailures}${marks.length === 0 ? '' : `,"optional":${JSON.stringify(marks)}`}`;
+    const { suspended, changes } = await this.send(request, members);
+    // A failed read must not hide the suspension, and the next run reads the rest.
+    if (!suspended || changes?.steps !== undefined) await this.#update(changes, updates);
+    return suspended;
+  }
+
+  /** Takes the job back after its suspension. Returns the new lease token, or `undefined` if that is not possible. */
+  async resume({ token }: LeasedJob, leaseMs: number): Promise<string | undefined> {
+    const { api, topic } = this.parts;
+    const request = { name: 'resumeJob', params: { topic }, body: { token, leaseMs } } as const;
+    const headers = api.withWorker({});
+    const { body } = await api.pending.runUncounted({}, (scope) =>
+      api.call({ ...request, headers }, scope),
+    );
+    return body.token;
+  }
+
+  protected send(
+    { token, updates, suspends }: RecordRequest,
+    requestMembers: string,
+  ): ReturnType<typeof recordSteps> {
+    const list = updates.map(
+      ({ name, kind, members, extras = '' }) =>
+        `{"name":${JSON.stringify(name)},"kind":"${kind}"${members}${this.isLegacy ? '' : extras}}`,
+    );
+    const suspension = suspends ? `,"suspend":true,"lastOrder":${this.lastOrder}` : '';
+    const text = `{"token":${JSON.stringify(token)},"steps":[${list.join(',')}]${suspension}${requestMembers}}`;
+    return recordSteps(this.parts, text, updates.length);
+  }
+
+  protected async list(since: Parameters<typeof fetchSteps>[3]): ReturnType<typeof fetchSteps> {
+    const { api, topic } = this.parts;
+    const list = await api.pending.runUncounted({}, (scope) =>
+      fetchSteps(api, { topic, id: this.id }, scope, since),
+    );
+    for (const step of api.isRawJson ? list.steps : [])
+      if (typeof step.result === 'string') step.result = JSON.parse(step.result);
+    return list;
+  }
+
+  /** Stores a step. `outcome` has what the node has left out. */
+  protected put({ result, ...step }: JobStep, outcome?: StepUpdate['outcome']): void {
+    const { kind, recordedIn = this.parts.topic } = step;
+    // The handler of another topic has its own names, but its steps count toward the job's limit.
+    const isOwn = recordedIn === this.parts.topic || kind === 'signal';
+    const key = isOwn ? stepKey(step) : `${JSON.stringify(recordedIn)} ${stepKey(step)}`;
+    const json = result === undefined ? outcome?.json : JSON.stringify(result);
+    const { phase = derivePhase(step), error = outcome?.error } = step;
+    this.steps.set(key, Object.assign(step, { key, phase, json }, error && { error }));
+  }
+
+  async #update(
+    changes: StepChangesBody | undefined,
+    updates: readonly StepUpdate[],
+  ): Promise<void> {
+    if (changes?.steps === undefined || changes.history !== (this.#history ?? changes.history))
+      return this.load();
+    // A poll and a recording can overtake each other.
+    if (changes.revision > this.#revision) this.#apply(changes, changes.steps, updates);
+    return undefined;
+  }
+
+  #apply(
+    { history, revision, lastOrder }: Omit<StepChangesBody, 'steps'>,
+    steps: readonly JobStep[],
+    updates: readonly StepUpdate[] = [],
+  ): void {
+    const results = new Map(updates.map(({ name, outcome }) => [name, outcome?.json]));
+    for (const step of steps)
+      this.put(step, step.kind === 'run' ? { json: results.get(step.name) } : undefined);
+    [this.#history, this.#revision, this.lastOrder] = [history, revision, lastOrder];
+  }
+}
+
+/** Returns the phase of a step that a node of an earlier release has described. */
+function derivePhase({ state, caught, timedOut }: JobStep): RecordedStep['phase'] {
+  if (caught === true) return 'caught';
+  return timedOut === true ? 'timed-out' : state;
 }

@@ -5,33 +5,31 @@ import { JobBatcher } from '../transport/job-batcher.ts';
 import { parseJson } from '../transport/reply.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { isBlockedCode } from '../handlers/settle-errors.ts';
-import type { JobStep } from './step-types.ts';
 
 export const DURABLE_STEPS = ['durableSteps', 'durable steps'] as const;
+export const STEP_POLICIES = ['stepProtocol', 'steps with a retry policy'] as const;
 
-/** Returns all steps of a job, or only those that finished after `afterOrder`. */
+type StepList = Omit<V1ReplyOf<'listSteps'>, 'nextCursor'>;
+
+/** Returns all steps of a job, or only those that finished after an order or changed after a revision. */
 export async function fetchSteps(
   api: ApiCaller,
   params: Readonly<Record<'topic' | 'id', string>>,
   scope: CallScope,
-  afterOrder?: number,
-): Promise<{ steps: JobStep[]; lastOrder: number }> {
-  const steps: JobStep[] = [];
-  let lastOrder: number | undefined;
-  for (let cursor: string | null | undefined; cursor !== null;) {
-    const query = { afterOrder, cursor };
-    const page: V1ReplyOf<'listSteps'> = (
-      await api.call({ name: 'listSteps', params, query }, scope)
-    ).body;
-    steps.push(...page.steps);
-    // The steps of an earlier page can finish while the later pages are read.
-    lastOrder ??= page.lastOrder;
-    cursor = page.nextCursor;
+  since: Readonly<Partial<Record<'afterOrder' | 'afterRevision', number>>> = {},
+): Promise<StepList> {
+  const fetchPage = async (cursor?: string): Promise<V1ReplyOf<'listSteps'>> =>
+    (await api.call({ name: 'listSteps', params, query: { ...since, cursor } }, scope)).body;
+  // The steps of an earlier page can change while the later pages are read, so the first page has the counters.
+  const list = await fetchPage();
+  for (let page = list; page.nextCursor !== null;) {
+    page = await fetchPage(page.nextCursor);
+    list.steps.push(...page.steps);
   }
-  return { steps, lastOrder: lastOrder ?? 0 };
+  return list;
 }
 
-type RecordReply = V1ReplyOf<'recordSteps'>;
+export type RecordReply = V1ReplyOf<'recordSteps'>;
 
 /** A request with more steps or characters is sent alone. These limits keep a full batch within the limits of a node. */
 const BATCHED_STEPS_MAX = MESSAGES_PER_CALL_MAX / JOBS_PER_BATCH_MAX;
@@ -50,7 +48,7 @@ export async function recordSteps(
 ): Promise<RecordReply> {
   const isSmall = count <= BATCHED_STEPS_MAX && text.length <= BATCHED_CHARS_MAX;
   const batched = isSmall ? await batcherOf(api).add(topic, text) : undefined;
-  return batched ?? send(api, { name: 'recordSteps', topic, text }, 'steps');
+  return batched ?? sendStepRequest(api, { name: 'recordSteps', topic, text }, 'steps');
 }
 
 function batcherOf(api: ApiCaller): JobBatcher<RecordReply> {
@@ -59,7 +57,7 @@ function batcherOf(api: ApiCaller): JobBatcher<RecordReply> {
     batcher = new JobBatcher(async (topic, texts) => {
       if (texts.length === 1) return [];
       const text = `{"jobs":[${texts.join(',')}]}`;
-      const { jobs } = await send(api, { name: 'recordStepBatch', topic, text }, 'jobs');
+      const { jobs } = await sendStepRequest(api, { name: 'recordStepBatch', topic, text }, 'jobs');
       return jobs.map(({ recorded }) => recorded);
     });
     batchers.set(api, batcher);
@@ -68,15 +66,16 @@ function batcherOf(api: ApiCaller): JobBatcher<RecordReply> {
 }
 
 /** Sends a request with retries. This is a hot path, so it checks only that the response has the array `list`. */
-function send<Name extends 'recordSteps' | 'recordStepBatch'>(
+export function sendStepRequest<Name extends 'recordSteps' | 'recordStepBatch' | 'getStepChanges'>(
   api: ApiCaller,
   { name, topic, text }: { readonly name: Name; readonly topic: string; readonly text: string },
   list: keyof V1ReplyOf<Name>,
+  waitMs = 0,
 ): Promise<V1ReplyOf<Name>> {
   const request: DataRequest<V1ReplyOf<Name>> = {
     name,
     topic,
-    encode: () => ({ text, waitMs: 0 }),
+    encode: () => ({ text, waitMs }),
     decode: ({ body }) => {
       const reply = parseJson(body) as V1ReplyOf<Name> | undefined;
       return Array.isArray(reply?.[list]) ? reply : undefined;

@@ -36,8 +36,35 @@ export type ResultOf<Target> = Target extends { waitFor(id: string): Promise<inf
 export interface WaitForSignalOptions<Payload = unknown> {
   /** How long to wait, in milliseconds (at most one year). The wait then returns `undefined`. Default: no limit. */
   readonly timeoutMs?: number | undefined;
-  /** A Standard Schema validator for the payload. An invalid payload throws `Reject`. */
+  /** A Standard Schema validator for the payload. An invalid signal is shown on the job, which keeps waiting. */
   readonly schema?: StandardSchema<unknown, Payload> | undefined;
+}
+
+/** How a step is retried before the handler sees its error. */
+export interface StepPolicy {
+  /** Number of failed attempts after which the error is final (1 to 1,000), or `null` for no limit. Default: 3. */
+  readonly maxFailures?: number | null | undefined;
+  /** The delay between attempts, which doubles after each failure. A long delay suspends the job. */
+  readonly backoff?:
+    | {
+        /** Delay after the first failure, in milliseconds. Default: 1,000. */
+        readonly initialMs?: number | undefined;
+        /** Longest delay, in milliseconds. Default: 60,000, or `initialMs` if that is longer. */
+        readonly maxMs?: number | undefined;
+        /** Largest fraction by which a delay is randomly shortened (0 to 1). Default: 0. */
+        readonly jitter?: number | undefined;
+      }
+    | undefined;
+  /** Time limit for one attempt, in milliseconds. The attempt then fails with a `TimeoutError`. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** The argument of a step function that has a retry policy. */
+export interface StepContext {
+  /** Aborted when this attempt times out, or when `job.signal` is aborted. */
+  readonly signal: AbortSignal;
+  /** Attempt number of this step, starting at 1. */
+  readonly attempt: number;
 }
 
 /** A durable step of a job. */

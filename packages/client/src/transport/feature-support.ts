@@ -4,6 +4,7 @@ import { FEATURES, type Feature, has } from '@rrmq/contract/features';
 import { RrmqError, type RrmqErrorCode, invalidCall } from '../common/error.ts';
 import { isDedupRef } from '../common/job-ref.ts';
 import type { CallOptions } from '../common/options.ts';
+import { performance } from '../platform/timers.ts';
 import type { ApiCaller, V1Request } from './api-caller.ts';
 
 /** A feature that a call needs, and the phrase that describes its use in an error message. */
@@ -22,22 +23,50 @@ const REJECTIONS: ReadonlySet<string> = new Set<RrmqErrorCode>([
 /** The last version that each client's cluster reported. A cluster version never goes down. */
 const versions = new WeakMap<ApiCaller, number>();
 
+/** How long a version that is too low is trusted, so that a busy worker does not ask for every job. */
+const VERSION_TRUST_MS = 1000;
+
+/** The latest request for each client's cluster version. */
+const versionRequests = new WeakMap<ApiCaller, { untilMs: number; version: Promise<number> }>();
+
+async function requestVersion(api: ApiCaller, options: CallOptions = {}): Promise<number> {
+  const { body } = await api.pending.runUncounted(options, (scope) =>
+    api.call({ name: 'getCluster' }, scope),
+  );
+  const version = body.clusterVersion?.current ?? 0;
+  if (version > (versions.get(api) ?? 0)) versions.set(api, version);
+  return version;
+}
+
+const knownVersionOf = (api: ApiCaller): number => versions.get(api) ?? FEATURES.base;
+
+/** Returns the cluster version, or 0 if the cluster does not report one. Sends no request once the cluster has `feature`. */
+export async function fetchVersion(api: ApiCaller, feature: Feature): Promise<number> {
+  if (has(knownVersionOf(api), feature)) return knownVersionOf(api);
+  const recent = versionRequests.get(api);
+  if (recent !== undefined && performance.now() < recent.untilMs) return recent.version;
+  const request = { untilMs: performance.now() + VERSION_TRUST_MS, version: requestVersion(api) };
+  versionRequests.set(api, request);
+  return request.version;
+}
+
+/** Returns the `member-outdated` error for a cluster at `version`. */
+export function describeOutdated([feature, usage]: Requirement, version: number): RrmqError {
+  const actual = version === 0 ? 'runs an earlier release' : `is at version ${version}`;
+  const text = `Cluster version ${FEATURES[feature]} is required for ${usage}, but the cluster ${actual}. Upgrade all nodes first.`;
+  return invalidCall('member-outdated', text);
+}
+
 /** Rejects with `member-outdated` if the cluster is too old for a feature. */
 export async function requireFeature(
   api: ApiCaller,
-  [feature, usage]: Requirement,
+  requirement: Requirement,
   { signal, timeoutMs }: CallOptions = {},
 ): Promise<void> {
-  if (has({ version: versions.get(api) ?? FEATURES.base }, feature)) return;
-  const { body } = await api.pending.runUncounted({ signal, timeoutMs }, (scope) =>
-    api.call({ name: 'getCluster' }, scope),
-  );
-  const current = body.clusterVersion?.current;
-  if (current !== undefined && has({ version: current }, feature))
-    return void versions.set(api, current);
-  const actual = current === undefined ? 'runs an earlier release' : `is at version ${current}`;
-  const text = `Cluster version ${FEATURES[feature]} is required for ${usage}, but the cluster ${actual}. Upgrade all nodes first.`;
-  throw invalidCall('member-outdated', text);
+  const [feature] = requirement;
+  if (has(knownVersionOf(api), feature)) return;
+  const version = await requestVersion(api, { signal, timeoutMs });
+  if (!has(version, feature)) throw describeOutdated(requirement, version);
 }
 
 /** Returns the error of `requireFeature` if the cluster is known to be too old. Never rejects. */

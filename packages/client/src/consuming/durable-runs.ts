@@ -1,0 +1,192 @@
+/** Connects the runs of durable handlers to the slots and leases of their consumer. */
+import { type RrmqError, invalidCall } from '../common/error.ts';
+import type { JobParts } from '../handlers/job.ts';
+import { performance } from '../platform/timers.ts';
+import type { DurableOptions, Ending, ExecutionHost } from '../steps/execution-host.ts';
+import { Execution } from '../steps/execution.ts';
+import { JournalCache } from '../steps/journal-cache.ts';
+import { Delivery } from './delivery.ts';
+import { IDLE_RUNS_MAX } from './consumer-leases.ts';
+import type { Prefetcher } from './prefetcher.ts';
+
+/** Where a job is: in a concurrency slot, leased without a slot, or suspended. */
+export type Place = 'slot' | 'idle' | 'away';
+
+/** The consumer's side of one job. */
+export interface JobControl {
+  place(): Place;
+  moveTo(place: Place): void;
+  end(ending: Ending): void;
+}
+
+interface ConsumerControl {
+  readonly prefetcher: Pick<Prefetcher<unknown>, 'leases' | 'isLimited'>;
+  readonly options: DurableOptions;
+  isStopping(): boolean;
+  hasFreeSlot(): boolean;
+  onError(error: unknown, delivery: Delivery): void;
+}
+
+/** The runs of one consumer that hold a lease but no slot. */
+export class DurableRuns {
+  readonly consumer: ConsumerControl;
+  readonly journals: JournalCache;
+  /** The idle runs, oldest first. */
+  readonly #idle = new Set<RunHost>();
+  /** The runs that wait for a slot, oldest first. */
+  readonly #queued = new Set<RunHost>();
+
+  constructor(consumer: ConsumerControl) {
+    this.consumer = consumer;
+    this.journals = new JournalCache(consumer.prefetcher.leases.parts);
+  }
+
+  createExecution(delivery: Delivery, control: JobControl): Execution {
+    return new RunHost(this, delivery, control).execution;
+  }
+
+  /** Gives free slots to the runs that wait for one. They take precedence over new jobs. */
+  assignSlots(): void {
+    if (this.#queued.size === 0) return;
+    for (const run of this.#queued) {
+      if (!this.consumer.hasFreeSlot()) return;
+      this.#queued.delete(run);
+      run.enterSlot();
+      run.execution.wake();
+    }
+  }
+
+  addIdle(run: RunHost): void {
+    this.#queued.delete(run);
+    this.#idle.add(run);
+    for (const oldest of this.#idle) {
+      if (this.#idle.size <= IDLE_RUNS_MAX) return;
+      this.#idle.delete(oldest);
+      oldest.execution.suspendSoon();
+    }
+  }
+
+  addQueued(run: RunHost): void {
+    this.#idle.delete(run);
+    this.#queued.add(run);
+  }
+
+  remove(run: RunHost): void {
+    this.#idle.delete(run);
+    this.#queued.delete(run);
+  }
+}
+
+class RunHost implements ExecutionHost {
+  readonly #runs: DurableRuns;
+  readonly #control: JobControl;
+  readonly #leases: Prefetcher<unknown>['leases'];
+  readonly job: Delivery;
+  readonly parts: JobParts;
+  readonly options: DurableOptions;
+  readonly journals: JournalCache;
+  readonly hasSteps: boolean;
+  readonly execution: Execution;
+
+  constructor(runs: DurableRuns, job: Delivery, control: JobControl) {
+    this.#runs = runs;
+    this.#control = control;
+    this.#leases = runs.consumer.prefetcher.leases;
+    this.job = job;
+    this.parts = this.#leases.parts;
+    this.options = runs.consumer.options;
+    this.journals = runs.journals;
+    this.hasSteps = Delivery.hasSteps(job);
+    this.execution = new Execution(this);
+  }
+
+  isStopping(): boolean {
+    return this.#runs.consumer.isStopping();
+  }
+
+  isLimited(): boolean {
+    return this.#runs.consumer.prefetcher.isLimited;
+  }
+
+  hasPromisedLastAttempt(): boolean {
+    return Delivery.hasPromisedLastAttempt(this.job);
+  }
+
+  wasInterrupted(): boolean {
+    return Delivery.wasInterrupted(this.job);
+  }
+
+  checkLease(): ReturnType<ExecutionHost['checkLease']> {
+    const lease = Delivery.leaseOf(this.job);
+    if (lease === undefined) return Delivery.wasAborted(this.job) ? 'lost' : 'settled';
+    return performance.now() < lease.endsMs ? 'held' : 'unconfirmed';
+  }
+
+  confirmLease(): Promise<void> {
+    return this.#leases.extender.verify(this.job);
+  }
+
+  onLeaseLost(error: RrmqError): void {
+    this.#leases.lose(error, this.job);
+  }
+
+  takeSlot(): boolean {
+    if (this.#control.place() === 'slot') return true;
+    this.#runs.addQueued(this);
+    this.#runs.assignSlots();
+    return this.#control.place() === 'slot';
+  }
+
+  enterSlot(): void {
+    // The limits on the duration of a run start again, as they would after a suspension.
+    this.#leases.extender.restart(this.job);
+    this.#control.moveTo('slot');
+  }
+
+  leaveSlot(): void {
+    this.#runs.addIdle(this);
+    this.#control.moveTo('idle');
+  }
+
+  onSuspended(): void {
+    this.#runs.remove(this);
+    this.#leases.extender.drop(this.job);
+    Delivery.noteSuspension(this.job);
+    this.#control.moveTo('away');
+  }
+
+  async resume(request: Parameters<ExecutionHost['resume']>[0]): Promise<boolean> {
+    const { extender } = this.#leases;
+    // A stopping consumer waits for the response.
+    this.#control.moveTo('idle');
+    const sentMs = performance.now();
+    const token = await request(extender.leaseMs);
+    if (token === undefined) return false;
+    Delivery.replaceToken(this.job, token);
+    extender.keep(this.job, extender.grant(1, sentMs, undefined));
+    extender.begin(this.job);
+    this.#runs.addIdle(this);
+    return true;
+  }
+
+  flushProgress(): Promise<void> | undefined {
+    return Delivery.flushProgress(this.job);
+  }
+
+  report(error: unknown): void {
+    this.#runs.consumer.onError(error, this.job);
+  }
+
+  onEnd(ending: Ending): void {
+    Delivery.endRun(this.job, ending);
+    this.onClosed();
+    this.#control.end(ending);
+    if (ending.kind !== 'threw' && ending.kind !== 'lost') return;
+    const text = 'This run of the job has ended, so its remaining work was aborted.';
+    Delivery.abort(this.job, invalidCall('aborted', text));
+  }
+
+  onClosed(): void {
+    this.#runs.remove(this);
+  }
+}

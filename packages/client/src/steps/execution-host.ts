@@ -1,0 +1,60 @@
+import type { RrmqError } from '../common/error.ts';
+import type { JobParts } from '../handlers/job.ts';
+import type { JournalCache } from './journal-cache.ts';
+import type { LeasedJob } from './step-journal.ts';
+import type { Policy } from './step-policy.ts';
+
+/** How one run of a handler ends. */
+export type Ending =
+  | { readonly kind: 'returned'; readonly value: unknown }
+  | { readonly kind: 'threw'; readonly error: unknown }
+  /** Another run continues the job, and no failure is counted. */
+  | { readonly kind: 'handed-back'; readonly delayMs: number }
+  /** The lease has run out, or the job was canceled. */
+  | { readonly kind: 'lost' };
+
+/** Why a run ends before its handler does. `outdated` means that the cluster version is too low for a step. */
+export type Interruption =
+  | Exclude<Ending, { kind: 'returned' }>
+  | { readonly kind: 'outdated'; readonly error: RrmqError };
+
+export interface DurableOptions {
+  readonly policy: Policy | undefined;
+  readonly idleMs: number;
+  readonly drainMs: number;
+}
+
+/** What an execution needs from its consumer. */
+export interface ExecutionHost {
+  readonly parts: JobParts;
+  readonly options: DurableOptions;
+  readonly journals: JournalCache;
+  readonly job: LeasedJob & { readonly signal: AbortSignal };
+  /** Whether the job had steps or signals when it was delivered. */
+  readonly hasSteps: boolean;
+  isStopping(): boolean;
+  /** Returns whether the topic has a limit that counts this job's lease. */
+  isLimited(): boolean;
+  /** Returns whether the handler has been told that this is the job's last attempt. */
+  hasPromisedLastAttempt(): boolean;
+  /** Returns whether the handler may have stopped early because `job.signal` was aborted. */
+  wasInterrupted(): boolean;
+  /** `unconfirmed` means that the lease may have run out, and `settled` that the handler has settled the job itself. */
+  checkLease(): 'held' | 'unconfirmed' | 'lost' | 'settled';
+  /** Asks the cluster whether the lease is held. Never rejects. */
+  confirmLease(): Promise<void>;
+  onLeaseLost(error: RrmqError): void;
+  /** Returns whether the job has a concurrency slot. If it has none, it gets the next one, and its execution is woken. */
+  takeSlot(): boolean;
+  leaveSlot(): void;
+  onSuspended(): void;
+  /** Takes a suspended job back with the token that `request` returns, and resolves to whether there was one. */
+  resume(request: (leaseMs: number) => Promise<string | undefined>): Promise<boolean>;
+  flushProgress(): Promise<void> | undefined;
+  /** Passes an error to the consumer's `onError`. */
+  report(error: unknown): void;
+  /** Settles the job. After a failure, it also aborts `job.signal`. */
+  onEnd(ending: Ending): void;
+  /** Forgets a run whose job the consumer has settled. */
+  onClosed(): void;
+}

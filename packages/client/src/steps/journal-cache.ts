@@ -1,0 +1,68 @@
+import { FEATURES, has } from '@rrmq/contract/features';
+import { RrmqError } from '../common/error.ts';
+import type { JobParts } from '../handlers/job.ts';
+import { describeOutdated, fetchVersion } from '../transport/feature-support.ts';
+import { LegacyJournal } from './legacy-journal.ts';
+import { type LeasedJob, StepJournal } from './step-journal.ts';
+import { DURABLE_STEPS } from './step-requests.ts';
+
+/** The total size of the journals that a consumer keeps. The oldest ones are dropped first. */
+const CHARS_MAX = 32_000_000;
+
+/** The assumed size of an empty journal. It limits the cache to 16,000 jobs. */
+const JOURNAL_CHARS = 2000;
+
+/** Keeps the steps of the jobs that have left a consumer, so that a job that returns fetches only what has changed. */
+export class JournalCache {
+  readonly #parts: JobParts;
+  readonly #entries = new Map<string, { readonly journal: StepJournal; readonly chars: number }>();
+  #chars = 0;
+  /** The cluster version that the latest job has seen. */
+  version = 0;
+
+  constructor(parts: JobParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Returns the current journal of a job that has just been delivered.
+   * @throws {RrmqError} `member-outdated` if the cluster cannot record steps.
+   */
+  async open(job: LeasedJob, hasSteps: boolean): Promise<StepJournal> {
+    const version = await fetchVersion(this.#parts.api, 'stepProtocol').catch(assumeOldestVersion);
+    this.version = version;
+    if (!has(version, 'durableSteps')) throw describeOutdated(DURABLE_STEPS, version);
+    const kept = this.#entries.get(job.id)?.journal;
+    const Journal = has(version, 'stepProtocol') ? StepJournal : LegacyJournal;
+    const journal = kept?.isLegacy === false ? kept : new Journal(this.#parts, job.id);
+    journal.idleMsMin = kept?.idleMsMin ?? 0;
+    // A new job can only have signals, which the first response reveals.
+    if (hasSteps || job.deliveries > 1 || job.originalId !== job.id) await journal.load();
+    this.forget(job.id);
+    return journal;
+  }
+
+  keep(journal: StepJournal): void {
+    this.forget(journal.id);
+    const chars = JOURNAL_CHARS + journal.measure();
+    if (chars > CHARS_MAX) return;
+    this.#entries.set(journal.id, { journal, chars });
+    this.#chars += chars;
+    for (const id of this.#entries.keys()) {
+      if (this.#chars <= CHARS_MAX) return;
+      this.forget(id);
+    }
+  }
+
+  forget(id: string): void {
+    this.#chars -= this.#entries.get(id)?.chars ?? 0;
+    this.#entries.delete(id);
+  }
+}
+
+/** Lets steps work behind a proxy that hides the cluster's status from workers. */
+function assumeOldestVersion(error: unknown): number {
+  if (error instanceof RrmqError && !error.retryable && error.status !== undefined)
+    return FEATURES.durableSteps;
+  throw error;
+}

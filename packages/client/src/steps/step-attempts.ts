@@ -1,0 +1,102 @@
+import { isExpected } from '../handlers/handler-errors.ts';
+import { createAsyncContext } from '../platform/runtime.ts';
+import { performance } from '../platform/timers.ts';
+import type { ExecutionHost, Interruption } from './execution-host.ts';
+import type { RunOperation } from './operations.ts';
+import { type Scope, type StepCall, advanceOf, createScope, encodePlace } from './step-call.ts';
+import { recordError } from './step-errors.ts';
+import type { StepFailures } from './step-failures.ts';
+import { runFunction } from './step-function.ts';
+import type { RecordedStep } from './step-journal.ts';
+import { planRetry } from './step-policy.ts';
+import type { QueuedUpdate } from './step-recorder.ts';
+
+export type CallUpdate = Omit<QueuedUpdate, 'name' | 'kind' | 'onRecorded'>;
+
+/**
+ * The step function that the current code belongs to. Every promise and timer that the function creates keeps this
+ * object alive, so it lets go of the scope when the function ends.
+ */
+interface FunctionContext {
+  readonly runId: symbol;
+  scope: Scope | undefined;
+}
+
+const context = createAsyncContext<FunctionContext>();
+
+/** The scope of code that outlives a failed attempt, for example after a timeout. */
+const ABANDONED: Scope = { ...createScope(), state: 'replaced' };
+
+/** Runs the step functions of one run of a handler, and decides what their outcomes mean. */
+export class StepAttempts {
+  readonly #host: ExecutionHost;
+  readonly #failures: StepFailures;
+  readonly #runId = Symbol('run');
+
+  constructor(host: ExecutionHost, failures: StepFailures) {
+    this.#host = host;
+    this.#failures = failures;
+  }
+
+  /** The scope of the calling code, if it is in a step function. Code that outlives a successful function is not. */
+  get scope(): Scope | undefined {
+    const store = context.getStore();
+    return store?.runId === this.#runId ? store.scope : undefined;
+  }
+
+  /** Runs the next attempt of a step, and sets `call.outcome`. Returns the update to record, or why the run must end. */
+  async run(
+    call: StepCall,
+    operation: RunOperation,
+    step: RecordedStep | undefined,
+  ): Promise<CallUpdate | Interruption> {
+    const { job, parts } = this.#host;
+    // A redrive gives the job a new ID, and the step all of its attempts again.
+    const attempt = (step?.failedIn?.id === job.id ? (step.failures ?? 0) : 0) + 1;
+    const scope = (call.inner = createScope(call));
+    const store: FunctionContext = { runId: this.#runId, scope };
+    const about = { topic: parts.topic, job, name: call.name, attempt };
+    const startedMs = performance.now();
+    const outcome = (call.outcome = await context.run(store, runFunction, operation, about));
+    store.scope = outcome.kind === 'succeeded' ? undefined : ABANDONED;
+    if (scope.state === 'live') scope.state = 'finished';
+    // A function that was told to stop may have returned or thrown without doing its work.
+    if (this.#host.wasInterrupted()) return { kind: 'lost' };
+    const timing = `,"runMs":${Math.floor(performance.now() - startedMs)}`;
+    switch (outcome.kind) {
+      case 'snoozed':
+        return { kind: 'threw', error: outcome.thrown };
+      case 'unrecordable':
+        return { kind: 'threw', error: outcome.error };
+      case 'succeeded': {
+        const { json } = outcome;
+        const members = json === undefined ? timing : `${timing},"result":${json}`;
+        this.#failures.markCaught(scope);
+        return { members, extras: encodePlace(call), outcome: { json }, advance: advanceOf(call) };
+      }
+      case 'failed': {
+        const error = recordError(outcome.thrown);
+        const members = `${timing},"error":${JSON.stringify(error)}`;
+        const retry =
+          call.state === 'running' ? this.#plan(operation, attempt, outcome.thrown) : '';
+        this.#failures.release(scope, outcome.thrown);
+        return {
+          members,
+          extras: `${encodePlace(call)},"attempt":${attempt}${retry}`,
+          outcome: { error },
+        };
+      }
+      default:
+        return outcome satisfies never;
+    }
+  }
+
+  /** Returns the members that say what follows a failed attempt. */
+  #plan({ policy }: RunOperation, attempt: number, thrown: unknown): string {
+    if (policy === undefined) return '';
+    // The handler may never see this error.
+    if (!isExpected(thrown)) this.#host.report(thrown);
+    const retryInMs = planRetry(policy, attempt, thrown);
+    return retryInMs === undefined ? ',"exhausted":true' : `,"retryInMs":${retryInMs}`;
+  }
+}

@@ -1,0 +1,451 @@
+import { JOB_STEPS_MAX, STEP_NAME_BYTES_MAX } from '@rrmq/contract';
+import { invalidCall } from '../common/error.ts';
+import { isShortText } from '../common/job-ref.ts';
+import { Reject } from '../handlers/handler-errors.ts';
+import { performance } from '../platform/timers.ts';
+import { describeOutdated } from '../transport/feature-support.ts';
+import type { ExecutionHost, Interruption } from './execution-host.ts';
+import type { Operation, RunOperation, WaitOperation } from './operations.ts';
+import { type HeldResult, ReplayOrder, afterOf } from './replay-order.ts';
+import { type CallUpdate, StepAttempts } from './step-attempts.ts';
+import {
+  type Scope,
+  type StepCall,
+  advanceOf,
+  createScope,
+  encodePlace,
+  hasPolicy,
+  isNested,
+  refuse,
+} from './step-call.ts';
+import type { StepFailures } from './step-failures.ts';
+import { type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
+import type { StepRecorder } from './step-recorder.ts';
+import { STEP_POLICIES } from './step-requests.ts';
+
+/** What the calls need from their run. */
+interface Run {
+  readonly host: ExecutionHost;
+  readonly recorder: StepRecorder;
+  readonly failures: StepFailures;
+  onChange(): void;
+  /** Called when the code makes a call that an earlier run has recorded. */
+  onReplay(): void;
+  interrupt(interruption: Interruption): void;
+}
+
+/** The open calls of a run, grouped by what they need. */
+export interface Survey {
+  readonly startable: StepCall[];
+  readonly running: StepCall[];
+  /** The calls that wait for the cluster: unfinished children, signals and sleeps, and backoffs. */
+  readonly waiting: StepCall[];
+  /** The calls whose results wait for an earlier call. */
+  readonly held: StepCall[];
+  /** The call with the earliest result that the code may receive. */
+  next: StepCall | undefined;
+  /** Whether a child is being encoded or a result is being validated. */
+  isBusy: boolean;
+}
+
+/** What happens to the calls of a run that has ended. */
+export interface Release {
+  /** Returns the error for a call of this kind. Without an error, the call stays pending. */
+  errorOf(kind: StepCall['kind']): unknown;
+  /** Whether a function that has succeeded passes on its result instead. */
+  readonly keepsOutcomes?: boolean;
+  /** Whether a function that is still running passes on its outcome when it finishes. */
+  readonly awaitsFunctions?: boolean;
+}
+
+/** The durable calls of one run of a handler. `Execution` decides when each of them takes its next step. */
+export class StepCalls {
+  readonly #run: Run;
+  readonly #attempts: StepAttempts;
+  readonly root = createScope();
+  readonly #byKey = new Map<string, StepCall>();
+  readonly #called: StepCall[] = [];
+  readonly #open = new Set<StepCall>();
+  /** The keys of new steps, which may not be in the journal yet. */
+  readonly #added = new Set<string>();
+  #journal: StepJournal | undefined;
+  /** The `lastOrder` of the journal when the run began. */
+  #oldOrder = 0;
+  /** `sealed` means that the run's outcome is decided, so the handler's further calls have no effect. */
+  #state: 'open' | 'sealed' | 'ended' = 'open';
+
+  constructor(run: Run) {
+    this.#run = run;
+    this.#attempts = new StepAttempts(run.host, run.failures);
+    this.root.order = new ReplayOrder(this.#byKey);
+  }
+
+  get hasUnmatched(): boolean {
+    return this.#called.length > 0;
+  }
+
+  get isEmpty(): boolean {
+    return this.#called.length + this.#open.size === 0;
+  }
+
+  /** The scope of the calling code. */
+  get scope(): Scope {
+    return this.#attempts.scope ?? this.root;
+  }
+
+  /** Whether the handler has yet to pass through steps that existed when the run began. */
+  get isReplaying(): boolean {
+    if (this.root.order?.isBehind === true) return true;
+    if (this.#oldOrder === 0) return false;
+    const isOld = ({ key }: StepCall): boolean =>
+      (this.#journal?.steps.get(key)?.order ?? Infinity) <= this.#oldOrder;
+    for (const call of this.#open) if (call.state === 'recorded' && isOld(call)) return true;
+    return this.#called.some(isOld);
+  }
+
+  begin(journal: StepJournal): void {
+    [this.#journal, this.#oldOrder] = [journal, journal.lastOrder];
+    this.root.order?.expect(journal.steps.values(), this.#run.host.parts.topic, undefined);
+  }
+
+  /** Adds a call. `isPrompt` says whether only microtasks have run since the code received a result. */
+  add(name: string, operation: Operation, isPrompt: boolean): Promise<unknown> {
+    const { scope } = this;
+    const { kind } = operation;
+    if (scope.state !== 'live') return refuse(abandonedAttempt());
+    const key = this.#claim(name, kind);
+    const order = (scope.order ??= this.#expectWithin(scope));
+    const promise = new Promise((resolve, reject) => {
+      const call: StepCall = {
+        name,
+        kind,
+        key,
+        operation,
+        scope,
+        order,
+        after: order.position,
+        isCleanup: this.#run.failures.isCleaningUp,
+        mayDecideRace: !isPrompt && scope.openCount > 0,
+        resolve,
+        reject,
+        start: () => undefined,
+        state: this.#state === 'open' || scope !== this.root ? 'called' : 'stopped',
+        isOld: false,
+        inner: undefined,
+        outcome: undefined,
+      };
+      this.#prepareStart(call);
+      this.#byKey.set(key, call);
+      scope.calls.push(call);
+      this.#called.push(call);
+    });
+    // A step can fail before the handler awaits it, which must not end the process.
+    promise.catch(() => undefined);
+    return promise;
+  }
+
+  /** Compares the new calls with the journal. With `isNestedOnly`, the handler's own calls are left alone. */
+  match(journal: StepJournal, isNestedOnly: boolean): void {
+    for (const call of this.#called.splice(0)) {
+      if (call.state === 'settled') continue;
+      this.#open.add(call);
+      call.scope.openCount++;
+      if (call.state === 'stopped' || (isNestedOnly && !isNested(call))) {
+        call.state = 'stopped';
+        continue;
+      }
+      const problem = this.#check(journal, call);
+      if (problem === undefined) this.#matchOne(journal, call);
+      else this.#stop(call, problem);
+    }
+  }
+
+  survey(journal: StepJournal, isNestedOnly: boolean): Survey {
+    const survey: Survey = {
+      startable: [],
+      running: [],
+      waiting: [],
+      held: [],
+      next: undefined,
+      isBusy: false,
+    };
+    let orderMin = Infinity;
+    for (const call of this.#open) {
+      if (call.state === 'running') survey.running.push(call);
+      survey.isBusy ||= call.state === 'encoding' || call.state === 'validating';
+      if (isNestedOnly && !isNested(call)) continue;
+      const step = call.state === 'recorded' ? journal.steps.get(call.key) : undefined;
+      if (step?.phase === 'due') call.state = 'startable';
+      if (call.state === 'startable') survey.startable.push(call);
+      if (call.state !== 'recorded') continue;
+      if (step?.order === undefined || step.order > journal.lastOrder) survey.waiting.push(call);
+      else if (call.order.holds(step)) survey.held.push(call);
+      else if (step.order < orderMin) [survey.next, orderMin] = [call, step.order];
+    }
+    return survey;
+  }
+
+  /** Stops waiting for missing calls if their time is up, and returns the call that can then get its result. */
+  releaseHeld(journal: StepJournal, held: readonly StepCall[]): StepCall | number {
+    let first: (HeldResult & { readonly call: StepCall }) | undefined;
+    const results = held.flatMap((call) => {
+      const step = journal.steps.get(call.key);
+      if (step === undefined || call.order !== held[0]?.order) return [];
+      const result = {
+        call,
+        step,
+        isOld: call.isOld,
+        after: call.isOld ? afterOf(step) : call.after,
+      };
+      if ((step.order ?? 0) < (first?.step.order ?? Infinity)) first = result;
+      return result;
+    });
+    if (first === undefined) return Infinity;
+    const { call, step } = first;
+    const deadlineMs = call.order.deadlineOf(results);
+    if (performance.now() < deadlineMs) return deadlineMs;
+    call.order.skipFor(first);
+    // A deploy has added this step in the middle of the past. Later runs need not wait for it to be in order.
+    if (call.order.holds(step)) this.#run.recorder.markOptional(call);
+    return call;
+  }
+
+  /** Records the skipped steps that the handler has never called, so that later runs do not wait for them. */
+  recordSkipped(): void {
+    for (const step of this.root.order?.skipped.splice(0) ?? [])
+      if (!this.#byKey.has(step.key)) this.#run.recorder.markOptional(step);
+  }
+
+  start(call: StepCall): void {
+    call.state = 'running';
+    call.start();
+  }
+
+  /** Passes a recorded result to the code. */
+  deliver(journal: StepJournal, call: StepCall): void {
+    const step = journal.steps.get(call.key);
+    if (step === undefined) return;
+    const { operation } = call;
+    if (step.state === 'failed') {
+      this.#receive(call, step);
+      return call.reject(this.#run.failures.receive(call, step));
+    }
+    const value = parseResult(step.json);
+    if (operation.kind !== 'run' && operation.validate && step.phase !== 'timed-out')
+      return void this.#validate(journal, call, step, operation.validate(value));
+    this.#receive(call, step);
+    return call.resolve(value);
+  }
+
+  /** Returns the running functions that can finish without a result from the cluster. */
+  listFinishing({ running, waiting }: Survey): StepCall[] {
+    const stuck = new Set<StepCall>();
+    for (const call of [...waiting, ...[...this.#open].filter(({ state }) => state === 'stopped')])
+      for (let { owner } = call.scope; owner !== undefined; { owner } = owner.scope)
+        stuck.add(owner);
+    return running.filter((call) => !stuck.has(call));
+  }
+
+  seal(): void {
+    this.#state = 'sealed';
+  }
+
+  /** Settles the calls of a run that has ended, so that the limiters and locks around them are released. */
+  end({ errorOf, keepsOutcomes, awaitsFunctions }: Release): void {
+    this.#state = 'ended';
+    for (const call of [...this.#open, ...this.#called.splice(0)]) {
+      if (call.state === 'settled' || (call.state === 'running' && awaitsFunctions)) continue;
+      const error = errorOf(call.kind);
+      const { kind } = call.outcome ?? {};
+      this.#close(call);
+      if (error === undefined) continue;
+      // A function that has succeeded must not look as if it had failed.
+      if (keepsOutcomes && (kind === 'succeeded' || kind === 'unrecordable'))
+        this.#settleLate(call);
+      else refuse(error).catch(call.reject);
+    }
+  }
+
+  /** Passes on the outcome of a function, although the run has ended. */
+  #settleLate({ outcome, resolve, reject }: StepCall): void {
+    if (outcome?.kind === 'succeeded') resolve(parseResult(outcome.json));
+    else if (outcome?.kind === 'unrecordable') resolve(outcome.value);
+    else refuse(outcome?.thrown).catch(reject);
+  }
+
+  #claim(name: string, kind: StepCall['kind']): string {
+    if (!isShortText(name, STEP_NAME_BYTES_MAX))
+      throw invalidCall(
+        'invalid-parameter',
+        `The first argument must be a step name of 1 to ${STEP_NAME_BYTES_MAX} bytes.`,
+      );
+    const key = stepKey({ name, kind });
+    if (!this.#byKey.has(key)) return key;
+    throw invalidCall(
+      'step-conflict',
+      `The handler used ${key} twice. Make each name unique, for example by adding a loop index.`,
+    );
+  }
+
+  #expectWithin({ owner }: Scope): ReplayOrder {
+    const order = new ReplayOrder(this.#byKey);
+    order.expect(this.#journal?.steps.values() ?? [], this.#run.host.parts.topic, owner?.name);
+    return order;
+  }
+
+  /** Chains the work to a promise, which gives it the caller's async context, such as the active span. */
+  #prepareStart(call: StepCall): void {
+    void new Promise<void>((start) => {
+      call.start = start;
+    }).then(() => {
+      const { operation } = call;
+      if (hasPolicy(call)) this.#prepareStart(call);
+      return operation.kind === 'run'
+        ? this.#perform(call, operation)
+        : this.#encode(call, operation);
+    });
+  }
+
+  /** Returns why a call cannot be recorded, if it cannot. */
+  #check(journal: StepJournal, call: StepCall): Interruption | undefined {
+    const step = journal.steps.get(call.key);
+    if (step !== undefined && step.kind !== call.kind) {
+      const text = `The job recorded ${call.key} as a "${step.kind}" step, but the handler now uses it as a "${call.kind}" step. Give the new step another name.`;
+      return { kind: 'threw', error: invalidCall('step-conflict', text) };
+    }
+    if (journal.isLegacy && hasPolicy(call) && step?.phase !== 'completed')
+      return {
+        kind: 'outdated',
+        error: describeOutdated(STEP_POLICIES, this.#run.host.journals.version),
+      };
+    if (step !== undefined) return undefined;
+    const isFull = (): boolean => journal.steps.size + this.#added.size >= JOB_STEPS_MAX;
+    for (const key of isFull() ? this.#added : [])
+      if (journal.steps.has(key)) this.#added.delete(key);
+    if (!isFull()) return void this.#added.add(call.key);
+    const text = `The job cannot record ${call.key}, because a job can have at most ${JOB_STEPS_MAX} steps. Do more work in each step, or split the job into children.`;
+    return { kind: 'threw', error: new Reject(text) };
+  }
+
+  #matchOne(journal: StepJournal, call: StepCall): void {
+    const { host, failures } = this.#run;
+    const { owner, calls } = call.scope;
+    // A redrive from a step forgets the steps that were recorded after it, which must include its nested steps.
+    if (owner !== undefined && calls[0] === call) this.#recordStart(journal, owner, false);
+    // The branch that a `catch` block takes must be final before that branch has any effect.
+    failures.markCaught(call.scope);
+    const step = journal.steps.get(call.key);
+    call.isOld = step !== undefined && (step.phase !== 'kept' || journal.isLegacy);
+    if (call.isOld) this.#run.onReplay();
+    if (call.kind !== 'run') {
+      call.state = call.isOld ? 'recorded' : 'encoding';
+      if (!call.isOld) call.start();
+      return;
+    }
+    const wasRedriven = step?.phase === 'exhausted' && step.failedIn?.id !== host.job.id;
+    const mustRun = step === undefined || step.phase === 'running' || step.phase === 'failed';
+    call.state = mustRun || wasRedriven ? 'startable' : 'recorded';
+    if (call.mayDecideRace) this.#recordStart(journal, call, true);
+  }
+
+  #recordStart(journal: StepJournal, call: StepCall, isBarrier: boolean): void {
+    if (journal.isLegacy || journal.steps.has(call.key)) return;
+    const extras = `,"started":true${encodePlace(call)}`;
+    this.#run.recorder.add({ name: call.name, kind: call.kind, members: '', extras, isBarrier });
+  }
+
+  async #encode(call: StepCall, operation: WaitOperation): Promise<void> {
+    try {
+      const members = await operation.encode();
+      const { mayDecideRace: isBarrier } = call;
+      const update = { members, extras: encodePlace(call), isBarrier, advance: advanceOf(call) };
+      this.#record(call, { ...update, childTopic: operation.child?.topic });
+    } catch (error) {
+      this.#close(call);
+      call.reject(error);
+    }
+    this.#run.onChange();
+  }
+
+  async #perform(call: StepCall, operation: RunOperation): Promise<void> {
+    if (call.inner !== undefined) this.#replace(call.inner);
+    const next = await this.#attempts.run(call, operation, this.#journal?.steps.get(call.key));
+    if (call.state !== 'running') return;
+    if (this.#state === 'ended') this.#settleLate(call);
+    else if ('kind' in next) this.#stop(call, next);
+    else this.#record(call, next);
+    this.#run.onChange();
+  }
+
+  /** Frees the names that a failed attempt has used, so that the next attempt can make the same calls. */
+  #replace(scope: Scope): void {
+    scope.state = 'replaced';
+    for (const call of scope.calls) {
+      this.#byKey.delete(call.key);
+      if (call.inner !== undefined) this.#replace(call.inner);
+      if (call.state === 'settled') continue;
+      this.#close(call);
+      refuse(abandonedAttempt()).catch(call.reject);
+    }
+  }
+
+  async #validate(
+    journal: StepJournal,
+    call: StepCall,
+    step: RecordedStep,
+    validation: ReturnType<NonNullable<WaitOperation['validate']>>,
+  ): Promise<void> {
+    call.state = 'validating';
+    try {
+      const validated = await validation;
+      if (validated.ok || call.kind !== 'signal' || journal.isLegacy) {
+        // A retry would get the same recorded value.
+        if (!validated.ok) throw new Reject(validated.error.reason);
+        this.#receive(call, step);
+        call.resolve(validated.body);
+      } else {
+        const invalid = { order: step.order, reason: validated.error.reason };
+        this.#record(call, { members: `,"invalid":${JSON.stringify(invalid)}` });
+      }
+    } catch (error) {
+      this.#receive(call, step);
+      call.reject(error);
+    }
+    this.#run.onChange();
+  }
+
+  #record(call: StepCall, update: CallUpdate): void {
+    if (call.state === 'settled') return;
+    call.state = 'recording';
+    const onRecorded = (): void => {
+      if (call.state === 'recording') call.state = 'recorded';
+    };
+    this.#run.recorder.add({ name: call.name, kind: call.kind, onRecorded, ...update });
+  }
+
+  #receive(call: StepCall, step: RecordedStep): void {
+    this.#close(call);
+    call.order.receive(step);
+    if (call.scope === this.root) this.#run.failures.isLatestFatal = false;
+    if (step.child !== undefined) this.#run.recorder.unblock(step.child.topic);
+  }
+
+  #stop(call: StepCall, interruption: Interruption): void {
+    call.state = 'stopped';
+    this.#run.interrupt(interruption);
+  }
+
+  #close(call: StepCall): void {
+    call.state = 'settled';
+    if (this.#open.delete(call)) call.scope.openCount--;
+  }
+}
+
+const parseResult = (json: string | undefined): unknown =>
+  json === undefined ? undefined : JSON.parse(json);
+
+const abandonedAttempt = (): Error =>
+  invalidCall(
+    'aborted',
+    'The attempt of the enclosing step has ended, so its calls were abandoned.',
+  );

@@ -1,0 +1,137 @@
+import { withCauses } from '../handlers/failure-text.ts';
+import { Reject, classNameOf, isExpected } from '../handlers/handler-errors.ts';
+import { type Scope, type StepCall, hasPolicy } from './step-call.ts';
+import { type StepError, firstLineOf, recordChildError, restoreError } from './step-errors.ts';
+import type { LeasedJob, RecordedStep } from './step-journal.ts';
+import type { StepRecorder } from './step-recorder.ts';
+
+/** How many wrapping errors are searched for a step's error. A getter could produce causes without end. */
+const CAUSES_MAX = 100;
+
+/** A step failure that the code has received. */
+interface Failure {
+  readonly call: StepCall;
+  readonly error: StepError;
+  /** What runs the step again if its error escapes: the job's next attempt, a redrive of the child, or an operator. */
+  readonly remedy: 'retry' | 'redrive-child' | 'redrive';
+  readonly order: number;
+  /** Number of calls that the scope had made when it received the failure. */
+  readonly callsBefore: number;
+  isCaught: boolean;
+}
+
+/** Decides which step failures are final. A failure is caught once the code makes another call after receiving it. */
+export class StepFailures {
+  readonly #job: LeasedJob;
+  readonly #recorder: StepRecorder;
+  /** The failures by the error that the code received. */
+  readonly #received = new Map<unknown, Failure>();
+  readonly #uncaught = new Set<Failure>();
+  /** Whether the handler has received a failure that would fail the job's current attempt if it escaped. */
+  isCleaningUp = false;
+  /** Whether the handler's latest result is a failure that makes the job a dead letter if it escapes. */
+  isLatestFatal = false;
+
+  constructor(job: LeasedJob, recorder: StepRecorder) {
+    this.#job = job;
+    this.#recorder = recorder;
+  }
+
+  /** Returns the error for a failed step. It is built from the record, so that every run gets the same error. */
+  receive(call: StepCall, step: RecordedStep): Error {
+    const { operation, scope, outcome } = call;
+    const { phase, order = 0, failedIn, error = recordChildError(step) } = step;
+    const restored =
+      (operation.kind === 'run' ? undefined : operation.toError?.(step, error)) ??
+      restoreError(error);
+    const isFinal = phase === 'exhausted' || hasPolicy(call);
+    const remedy = operation.kind === 'call' ? 'redrive-child' : isFinal ? 'redrive' : 'retry';
+    const isCaught = phase === 'caught';
+    const callsBefore = scope.calls.length;
+    const failure: Failure = { call, error, remedy, order, callsBefore, isCaught };
+    this.#received.set(restored, failure);
+    if (!isCaught) this.#uncaught.add(failure);
+    if (scope.owner !== undefined) return restored;
+    const isCurrent = failedIn?.id === this.#job.id && failedIn.attempt === this.#job.failures + 1;
+    this.isCleaningUp ||= remedy === 'retry' && (outcome !== undefined || isCurrent);
+    this.isLatestFatal = remedy !== 'retry';
+    return restored;
+  }
+
+  /** Makes the failures that a scope has received final, because it has continued. */
+  markCaught(scope: Scope): void {
+    for (const failure of this.#uncaught)
+      if (failure.call.scope === scope) this.#mark(failure, true);
+  }
+
+  /** Keeps a suspension from repeating failed steps. A step with a policy stays failed without a mark. */
+  markBeforeSuspension(): void {
+    for (const failure of this.#uncaught)
+      if (failure.remedy !== 'redrive') this.#mark(failure, true);
+  }
+
+  /** Lets the steps that caused an error run again, because the error has escaped from `scope`. */
+  release(scope: Scope, error: unknown): void {
+    const causes = this.#listCauses(error).filter(({ call }) => call.scope === scope);
+    const repeated = causes.filter(({ remedy }) => remedy !== 'redrive');
+    for (const failure of repeated) this.#mark(failure, false);
+    // The next attempt may not take the branch that these failures caused.
+    const branch = Math.min(...repeated.map(({ callsBefore }) => callsBefore));
+    for (const call of scope.calls.slice(branch)) this.#recorder.markOptional(call);
+    // `Promise.all` reports only its first failure, but the job has died of the other children too.
+    const first = causes.find(({ remedy }) => remedy === 'redrive-child');
+    const siblings = new Set(scope.calls.slice(0, first?.callsBefore ?? 0));
+    for (const failure of this.#received.values()) {
+      const isLater = failure.order > (first?.order ?? Infinity) && siblings.has(failure.call);
+      if (isLater && failure.remedy === 'redrive-child') this.#mark(failure, false);
+    }
+  }
+
+  /** Returns the error to settle the job with, for an error that has escaped from the handler. */
+  toJobError(error: unknown): unknown {
+    const direct = this.#received.get(error);
+    const original = thrownBy(direct) ?? error;
+    const fatal = this.#listCauses(error).find(({ remedy }) => remedy !== 'retry');
+    // The handler's own `RetryLater` or `Snooze` is a decision, but a step's `RetryLater` is only its last error.
+    const isDecision = direct === undefined ? isExpected(error) : classNameOf(error) === 'Reject';
+    if (fatal === undefined || isDecision) return original;
+    const { call, remedy, isCaught } = fatal;
+    const summary = firstLineOf(fatal.error.message);
+    if (remedy === 'redrive-child')
+      return new Reject(`The child of ${call.key} failed: ${summary}`, { cause: error });
+    const advice = isCaught
+      ? '\nThe handler has run further steps because of this failure. To run the step again, redrive the job with fromStep.'
+      : '';
+    const text = `Step ${JSON.stringify(call.name)} ran out of attempts: ${summary}${advice}`;
+    return new Reject(text, { cause: original });
+  }
+
+  /** Returns the failures that an error is or wraps, including those that made an enclosing step fail. */
+  #listCauses(error: unknown): Failure[] {
+    const found = new Set<Failure>();
+    const add = (thrown: unknown): void => {
+      for (const cause of withCauses(thrown, this.#received.size + CAUSES_MAX)) {
+        const failure = this.#received.get(cause);
+        if (failure !== undefined) found.add(failure);
+      }
+    };
+    if (this.#received.size > 0) add(error);
+    for (const failure of found) if (failure.call.inner?.order) add(thrownBy(failure));
+    return [...found];
+  }
+
+  #mark(failure: Failure, isCaught: boolean): void {
+    this.#uncaught.delete(failure);
+    if (failure.isCaught === isCaught) return;
+    failure.isCaught = isCaught;
+    const { name, kind } = failure.call;
+    const members = `,"error":${JSON.stringify(failure.error)},"caught":${isCaught}`;
+    this.#recorder.add({ name, kind, members, isBarrier: true });
+  }
+}
+
+/** Returns what the step's function threw, if it failed in this run. */
+function thrownBy(failure: Failure | undefined): unknown {
+  const outcome = failure?.call.outcome;
+  return outcome?.kind === 'failed' ? outcome.thrown : undefined;
+}

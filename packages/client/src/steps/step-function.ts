@@ -1,0 +1,103 @@
+/** Runs one attempt of a step function, with its timeout and its span. */
+import { reasonOf } from '../common/error.ts';
+import { MessagingSpan, isTracing } from '../common/tracing.ts';
+import { Reject, isSnooze } from '../handlers/handler-errors.ts';
+import { findReturnedError } from '../handlers/returned-values.ts';
+import { encodeResult } from '../messages/json-value.ts';
+import { allowManyListeners } from '../platform/runtime.ts';
+import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
+import type { RunOperation } from './operations.ts';
+import type { StepContext } from './step-types.ts';
+
+export type FunctionOutcome =
+  | { readonly kind: 'succeeded'; readonly json: string | undefined }
+  | { readonly kind: 'failed'; readonly thrown: unknown }
+  | { readonly kind: 'snoozed'; readonly thrown: unknown }
+  /** The function has done its work, but its result is not a valid JSON value. */
+  | { readonly kind: 'unrecordable'; readonly value: unknown; readonly error: Reject };
+
+interface Attempt {
+  readonly topic: string;
+  readonly job: { readonly id: string; readonly signal: AbortSignal };
+  readonly name: string;
+  readonly attempt: number;
+}
+
+/** Never rejects. */
+export async function runFunction(
+  operation: RunOperation,
+  attempt: Attempt,
+): Promise<FunctionOutcome> {
+  const { topic, job, name } = attempt;
+  const span = isTracing() ? MessagingSpan.step(topic, job.id, name) : undefined;
+  // A function without a policy gets no argument, because it may have optional parameters of its own.
+  const call = (): unknown =>
+    operation.policy === undefined
+      ? Reflect.apply(operation.work, undefined, [])
+      : callWithPolicy(operation, attempt);
+  try {
+    const value = await (span === undefined ? call() : span.run(call));
+    const returned = findReturnedError(value, `Step "${name}"`);
+    if (returned !== undefined) throw returned;
+    const outcome = encodeOutcome(name, value);
+    if (outcome.kind === 'unrecordable') span?.fail(outcome.error);
+    return outcome;
+  } catch (thrown) {
+    if (isSnooze(thrown)) return { kind: 'snoozed', thrown };
+    span?.fail(thrown);
+    return { kind: 'failed', thrown };
+  } finally {
+    span?.end();
+  }
+}
+
+/** An invalid result rejects the job, because a retry would only repeat the function's side effects. */
+function encodeOutcome(name: string, value: unknown): FunctionOutcome {
+  try {
+    return { kind: 'succeeded', json: value === undefined ? undefined : encodeResult(value) };
+  } catch (cause) {
+    const text = `The function of step ${JSON.stringify(name)} succeeded, but the step cannot be recorded. ${reasonOf(cause)}`;
+    return { kind: 'unrecordable', value, error: new Reject(text) };
+  }
+}
+
+async function callWithPolicy(
+  { work, policy }: RunOperation,
+  { job, name, attempt }: Attempt,
+): Promise<unknown> {
+  let controller: AbortController | undefined;
+  const follow = (): void => controller?.abort(job.signal.reason);
+  const open = (): AbortController => {
+    if (controller !== undefined) return controller;
+    controller = new AbortController();
+    allowManyListeners(job.signal);
+    if (job.signal.aborted) follow();
+    else job.signal.addEventListener('abort', follow);
+    return controller;
+  };
+  // The signal is created on demand, because it costs more than the rest of a small step.
+  const context: StepContext = {
+    attempt,
+    get signal() {
+      return open().signal;
+    },
+  };
+  let timer: Timer | undefined;
+  try {
+    return await new Promise((resolve, reject) => {
+      const timeoutMs = policy?.timeoutMs;
+      if (timeoutMs !== undefined) {
+        timer = setTimeout(() => {
+          const text = `Step ${JSON.stringify(name)} did not finish within its timeout of ${timeoutMs} ms.`;
+          const error = new DOMException(text, 'TimeoutError');
+          reject(error);
+          open().abort(error);
+        }, timeoutMs);
+      }
+      Promise.resolve(work(context)).then(resolve, reject);
+    });
+  } finally {
+    clearTimeout(timer);
+    if (controller !== undefined) job.signal.removeEventListener('abort', follow);
+  }
+}

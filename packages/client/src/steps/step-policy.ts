@@ -1,0 +1,56 @@
+import { DELAY_MS_MAX, FAILURES_MAX } from '@rrmq/contract';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import { TIMER_MS_MAX, wholeNumber } from '../common/options.ts';
+import { classNameOf, retryDelayOf } from '../handlers/handler-errors.ts';
+import type { StepPolicy } from './step-types.ts';
+
+/** A validated `StepPolicy` with its defaults. */
+export interface Policy {
+  readonly maxFailures: number;
+  readonly initialMs: number;
+  readonly maxMs: number | undefined;
+  readonly jitter: number;
+  readonly timeoutMs: number | undefined;
+}
+
+const DEFAULTS: Policy = {
+  maxFailures: 3,
+  initialMs: 1000,
+  maxMs: undefined,
+  jitter: 0,
+  timeoutMs: undefined,
+};
+
+/** The default for `maxMs`, which is the same as a topic's. */
+const MAX_MS = 60_000;
+
+/** After this many doublings, any nonzero delay exceeds `DELAY_MS_MAX`. */
+const DOUBLINGS_MAX = 64;
+
+/**
+ * Validates the policy that was passed to `method`, and takes its missing fields from `base`.
+ * @throws {RangeError} if a value is out of range.
+ */
+export function parsePolicy(method: string, given: StepPolicy, base = DEFAULTS): Policy {
+  checkOptions(method, given, OPTIONS.stepPolicy);
+  const { maxFailures, backoff = {}, timeoutMs = base.timeoutMs } = given;
+  checkOptions(`The backoff of ${method}`, backoff, OPTIONS.stepBackoff);
+  const { initialMs = base.initialMs, maxMs = base.maxMs, jitter = base.jitter } = backoff;
+  const limit = maxFailures === null ? Infinity : (maxFailures ?? base.maxFailures);
+  if (limit !== Infinity) wholeNumber('maxFailures', limit, FAILURES_MAX);
+  wholeNumber('backoff.initialMs', initialMs, DELAY_MS_MAX, 0);
+  if (maxMs !== undefined) wholeNumber('backoff.maxMs', maxMs, DELAY_MS_MAX, 0);
+  if (timeoutMs !== undefined) wholeNumber('timeoutMs', timeoutMs, TIMER_MS_MAX);
+  if (typeof jitter !== 'number' || !(jitter >= 0 && jitter <= 1))
+    throw new RangeError(`backoff.jitter must be a number from 0 to 1, but it is ${jitter}.`);
+  return { maxFailures: limit, initialMs, maxMs, jitter, timeoutMs };
+}
+
+/** Returns the delay before the next attempt, or `undefined` if the failure of attempt number `attempt` is final. */
+export function planRetry(policy: Policy, attempt: number, thrown: unknown): number | undefined {
+  const { maxFailures, initialMs, maxMs = Math.max(MAX_MS, initialMs), jitter } = policy;
+  if (attempt >= maxFailures || classNameOf(thrown) === 'Reject') return undefined;
+  const delayMs = Math.min(initialMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX), maxMs);
+  return retryDelayOf(thrown) ?? Math.round(delayMs * (1 - jitter * Math.random()));
+}

@@ -1,0 +1,163 @@
+import { RECORDED_STEPS_MAX } from '@rrmq/contract';
+import { RrmqError } from '../common/error.ts';
+import { isBlockedCode } from '../handlers/settle-errors.ts';
+import { performance } from '../platform/timers.ts';
+import type { LeasedJob, StepJournal, StepName, StepUpdate } from './step-journal.ts';
+
+/** The size at which a request takes no further update. It keeps requests well below a node's limit. */
+const REQUEST_CHARS_MAX = 1_000_000;
+
+/** How long children wait after their topic has refused them because it is paused or full. */
+export const BLOCKED_DELAY_MS = 2000;
+
+export interface QueuedUpdate extends StepUpdate {
+  /** The topic of the child that the update publishes. */
+  readonly childTopic?: string | undefined;
+  /** Set if the update takes the job further. `progress` resets the job's failure count, but `cleanup` does not. */
+  readonly advance?: 'progress' | 'cleanup';
+  /** Whether the update fixes a branch that the handler has taken, so that no function may start before it is recorded. */
+  readonly isBarrier?: boolean;
+  readonly onRecorded?: () => void;
+}
+
+/** How a topic that has refused children is offered more. */
+interface Admission {
+  readonly countMax: number;
+  readonly notBeforeMs: number;
+}
+
+/** Queues the updates of one run, and sends them in order. Children that do not fit into their topic wait aside. */
+export class StepRecorder {
+  readonly #job: LeasedJob;
+  readonly #mayResetFailures: () => boolean;
+  #updates: QueuedUpdate[] = [];
+  readonly #optional: StepName[] = [];
+  readonly #admissions = new Map<string, Admission>();
+  /** The job's failure count. It is 0 as soon as a request that resets it is sent. */
+  failures: number;
+
+  constructor(job: LeasedJob, mayResetFailures: () => boolean) {
+    this.#job = job;
+    this.#mayResetFailures = mayResetFailures;
+    this.failures = job.failures;
+  }
+
+  /** Whether `flush` has anything to send now. */
+  get hasWork(): boolean {
+    return this.#optional.length > 0 || this.#updates.some((each) => this.#isSendable(each));
+  }
+
+  get hasBarrier(): boolean {
+    return this.#updates.some((each) => each.isBarrier === true && this.#isSendable(each));
+  }
+
+  /** The topics of the children that have not been published yet. */
+  get unsentTopics(): Set<string> {
+    return new Set(this.#updates.flatMap(({ childTopic }) => childTopic ?? []));
+  }
+
+  /** The time at which refused children can be sent again. */
+  get retryMs(): number {
+    const times = [...this.#admissions.values()].map(({ notBeforeMs }) => notBeforeMs);
+    return Math.min(...times.filter((ms) => ms > performance.now()));
+  }
+
+  add(update: QueuedUpdate): void {
+    this.#updates.push(update);
+  }
+
+  /** Records that a resumed handler may never ask for this step. */
+  markOptional(step: StepName): void {
+    this.#optional.push(step);
+  }
+
+  /** Offers refused children again, because a finished child may have made room. */
+  unblock(topic: string): void {
+    const admission = this.#admissions.get(topic);
+    if (admission !== undefined) this.#admissions.set(topic, { ...admission, notBeforeMs: 0 });
+  }
+
+  /** Drops the updates that cannot be recorded. With `keepsOutcomes`, only new children, signals and sleeps are dropped. */
+  discard(keepsOutcomes: boolean): void {
+    const kept = this.#updates.filter(({ kind }) => keepsOutcomes && kind === 'run');
+    this.#updates = kept.length < this.#updates.length ? kept : [];
+    this.#optional.length = 0;
+  }
+
+  /** Sends the oldest updates. Returns whether the job is suspended. */
+  async flush(journal: StepJournal, suspends = false): Promise<boolean> {
+    const updates = suspends ? [] : this.#nextBatch();
+    // A step must be recorded before it can be marked.
+    const isLast = this.#updates.filter((each) => this.#isSendable(each)).length === updates.length;
+    const optional = isLast ? this.#optional.slice(0, RECORDED_STEPS_MAX) : [];
+    const { failures } = this;
+    // An older cluster decides by itself, and counts cleanup as progress.
+    const resetsFailures = journal.isLegacy
+      ? updates.some(({ advance }) => advance !== undefined)
+      : this.#mayResetFailures() && updates.some(({ advance }) => advance === 'progress');
+    if (resetsFailures) this.failures = 0;
+    const children = updates.filter(({ childTopic }) => childTopic !== undefined);
+    try {
+      const { token } = this.#job;
+      const isSuspended = await journal.record({
+        token,
+        updates,
+        optional,
+        resetsFailures,
+        suspends,
+      });
+      this.#confirm(updates, optional.length);
+      this.#admit(children, true);
+      return isSuspended;
+    } catch (error) {
+      const known = error instanceof RrmqError ? error : undefined;
+      if (known?.outcome === 'none') this.failures = failures;
+      if (known === undefined || !isBlockedCode(known.code) || children.length === 0) throw error;
+      this.#admit(children, false);
+      return false;
+    }
+  }
+
+  #confirm(updates: readonly QueuedUpdate[], optionalCount: number): void {
+    const sent = new Set(updates);
+    this.#updates = this.#updates.filter((each) => !sent.has(each));
+    this.#optional.splice(0, optionalCount);
+    for (const { onRecorded } of updates) onRecorded?.();
+  }
+
+  /** Halves the number of children per request after a refusal, and doubles it after a success. */
+  #admit(children: readonly QueuedUpdate[], isAccepted: boolean): void {
+    const topic = children[0]?.childTopic;
+    if (topic === undefined || (isAccepted && !this.#admissions.has(topic))) return;
+    const countMax = isAccepted ? children.length * 2 : Math.floor(children.length / 2);
+    const notBeforeMs = countMax === 0 ? performance.now() + BLOCKED_DELAY_MS : 0;
+    this.#admissions.set(topic, { countMax: Math.max(countMax, 1), notBeforeMs });
+  }
+
+  #isSendable({ childTopic }: QueuedUpdate): boolean {
+    const admission = childTopic === undefined ? undefined : this.#admissions.get(childTopic);
+    return admission === undefined || admission.notBeforeMs <= performance.now();
+  }
+
+  /** Chooses updates with distinct names. All children go to one topic, so that a refusal identifies that topic. */
+  #nextBatch(): QueuedUpdate[] {
+    const batch = new Map<string, QueuedUpdate>();
+    let [chars, childrenLeft] = [0, Infinity];
+    let topic: string | undefined;
+    for (const update of this.#updates) {
+      const { name, members, childTopic } = update;
+      if (!this.#isSendable(update)) continue;
+      if (childTopic !== undefined) {
+        if (topic === undefined)
+          childrenLeft = this.#admissions.get(childTopic)?.countMax ?? Infinity;
+        topic ??= childTopic;
+        if (childTopic !== topic || childrenLeft-- <= 0) continue;
+      }
+      chars += members.length;
+      const isFull = batch.size === RECORDED_STEPS_MAX || chars > REQUEST_CHARS_MAX;
+      if (batch.size > 0 && (isFull || batch.has(name))) break;
+      batch.set(name, update);
+    }
+    return [...batch.values()];
+  }
+}
