@@ -64,7 +64,7 @@ export type {
   /** @internal */ Subscribe,
   /** @internal */ Unsubscribe,
 } from './commands/subscribe.ts';
-export type { /** @internal */ StepUpdate } from './commands/record-steps.ts';
+export type { /** @internal */ StepUpdate } from './commands/step-update.ts';
 export type { /** @internal */ TopicVersion } from './commands/update-topic.ts';
 export type {
   /** @internal */ Flow,
@@ -74,6 +74,7 @@ export type {
   /** @internal */ FlowsView,
   /** @internal */ OutcomeWatcher,
   /** @internal */ Removal,
+  /** @internal */ StepPhase,
 } from './views/job-view.ts';
 export type { /** @internal */ RelatedStep } from './views/relations-view.ts';
 export type { /** @internal */ BlockedKey, /** @internal */ FoundJob } from './views/queue-view.ts';

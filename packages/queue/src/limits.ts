@@ -156,7 +156,7 @@ export const FLOW_DEPENDENCIES_MAX = 10_000;
 /** Maximum time for which a finished flow is kept (one year). */
 export const FLOW_RETENTION_MS_MAX = 31_536_000_000;
 
-/** Maximum number of durable steps per job. A job reads all of its steps whenever it resumes. */
+/** Maximum number of durable steps per job. A worker without a copy of them reads them all to resume the job. */
 export const JOB_STEPS_MAX = 2000;
 
 /** Maximum number of durable steps that one request can record. A step that publishes a child takes about 50 µs. */
@@ -164,6 +164,16 @@ export const RECORDED_STEPS_MAX = 250;
 
 /** Maximum size of the error of a durable step, as JSON. */
 export const STEP_ERROR_BYTES_MAX = 8192;
+
+/** Number of failed runs or invalid signals that a step keeps. They are rewritten with every change of the step. */
+export const STEP_ATTEMPTS_MAX = 10;
+export const ATTEMPT_REASON_BYTES_MAX = 256;
+
+/** Maximum number of later payloads that are kept for a signal, in case the first is invalid. They share one row. */
+export const SPARE_SIGNALS_MAX = 4;
+
+/** Number of recent step changes that a job can list without reading all of its steps. Each adds 2 bytes to its flow. */
+export const RECENT_CHANGES_MAX = 64;
 
 /** Maximum number of tags per topic. Tags are part of the topic record, which is rewritten whenever it is flushed. */
 export const TAGS_MAX = 200;

@@ -23,6 +23,7 @@ import { receiversOf, subscriptionsOf } from './commands/subscribe.ts';
 import { leaseEndsAt } from './lifecycle/lease.ts';
 import { obstaclesViewOf } from './lifecycle/obstacles.ts';
 import { findUnstartedMessages, nextRelease } from './lifecycle/prefetch.ts';
+import { toHistoryId } from './message/lease-token.ts';
 import type * as View from './views/queue-view.ts';
 import { createRelationsView } from './state/jobs/relations.ts';
 import type { RelationsView } from './views/relations-view.ts';
@@ -387,6 +388,10 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   unbegun(now: number): View.UnstartedMessages | undefined {
     return findUnstartedMessages(this.#state(), now);
+  }
+
+  get history(): string {
+    return toHistoryId(this.#state().secret);
   }
 
   get hasSecret(): boolean {

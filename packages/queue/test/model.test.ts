@@ -13,10 +13,12 @@ import {
 } from './support/some-durable-jobs.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
+import { someRetriedHistories } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
 import { RAISE, withSkippedIds, withSmallBudget, withUpgrade } from './support/some-upgrades.ts';
 import { someRecheckSteps, someWorkflowSteps } from './support/some-workflows.ts';
+import { StepFollower } from './support/step-follower.ts';
 import { portraitOf } from './support/target.ts';
 
 /** Number of histories to run. The environment variable overrides it. */
@@ -67,13 +69,14 @@ async function compare(
   isPaused = false,
 ): Promise<void> {
   const life = await Life.begin(steps.length % 2 === 0 ? { keyCacheBytes: 0 } : {});
-  const model = new ReferenceModel();
+  const [model, follower] = [new ReferenceModel(), new StepFollower()];
   const [ofMachine, ofModel] = [newMemory(), newMemory()];
   for (const [i, step] of steps.entries()) {
     const result = runStep(life.target, step, ofMachine);
     expectSame(result, runStep(model, step, ofModel));
     expectSame(portraitOf(life.target), portraitOf(model));
     expectSame(brokenPromises(life.target.machine), []);
+    expectSame(follower.findMissed(life.target.machine), []);
     const event = events[i] ?? 'nothing';
     if (event === 'restore') model.restoreOwnBackup(isPaused);
     await (event === 'restore' ? life.restore(isPaused) : life.meet(event));
@@ -115,6 +118,7 @@ describe('the machine', () => {
       'any history with durable steps',
       fc.oneof({ weight: 4, arbitrary: someDurableHistories }, someDurableSteps),
     ],
+    ['any history with jobs that retry steps and are redriven from a step', someRetriedHistories],
     [
       'any history with jobs, subscription options and late settlements',
       fc.oneof(

@@ -1,6 +1,6 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
 import type { MessageState, PeekedMessage, QueueResult, QueueView } from '@rrmq/queue';
-import { ReferenceModel, commandOf, withoutLocalFields } from '@rrmq/queue/testing';
+import { ReferenceModel, commandOf, listFlows, withoutLocalFields } from '@rrmq/queue/testing';
 import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
 import { InvariantViolated } from '../report.ts';
 import { peekAll } from './rules.ts';
@@ -81,7 +81,7 @@ export class Replay {
     if (!isSame([...machine.schedules.after('')], this.#model.schedules())) {
       throw new InvariantViolated('the schedules differ from the reference model');
     }
-    if (!isSame(contentOf(machine.flows), contentOf(this.#model.flows))) {
+    if (!isSame(listFlows(machine.flows), listFlows(this.#model.flows))) {
       throw new InvariantViolated('the flows differ from the reference model');
     }
   }
@@ -99,15 +99,6 @@ function withoutUndefined(value: unknown): unknown {
 }
 
 const withoutCursor = ({ cursor: _cursor, ...peeked }: PeekedMessage): PeekedMessage => peeked;
-
-/** Returns every flow with its steps and their results. */
-function contentOf(flows: ReferenceModel['flows']): unknown[] {
-  return Array.from(flows.before(Infinity), (flow) => {
-    const positions = Array.from({ length: flow.size }, (_, position) => position);
-    const steps = positions.map((position) => flows.step(flow.number, position));
-    return [flow, steps, positions.map((position) => flows.result(flow.number, position))];
-  });
-}
 
 const textOf = (result: QueueResult): string =>
   inspect(result, { depth: 4, breakLength: Infinity, getters: true });

@@ -17,6 +17,7 @@ import { REMOVE } from './remove.ts';
 import { RENEW_SECRET } from './renew-secret.ts';
 import { REPLAN_SCHEDULES } from './replan-schedules.ts';
 import { REPLAY } from './replay.ts';
+import { RESUME_JOB } from './resume-job.ts';
 import {
   ADVANCE_SCHEDULES,
   DELETE_SCHEDULE,
@@ -51,6 +52,7 @@ export const PLAIN_DEFINITIONS = [
   PUBLISH_FLOW,
   CANCEL_FLOW,
   RECORD_STEPS,
+  RESUME_JOB,
   SIGNAL,
   START_MOVE,
   CANCEL_MOVE,

@@ -1,28 +1,18 @@
 import { has } from '@rrmq/contract/features';
-import { ByteReader } from '../bytes/byte-reader.ts';
-import { bufferOf } from '../bytes/byte-writer.ts';
-import {
-  BOOLEAN,
-  FIELD,
-  type Layout,
-  U32,
-  U64,
-  flagged,
-  listOf,
-  oneOf,
-  optional,
-  struct,
-  textWithin,
-  u32Within,
-  u64Within,
-  where,
-} from '../bytes/layout.ts';
+import { BOOLEAN, U32, U64, listOf, oneOf, optional, struct, u32Within } from '../bytes/layout.ts';
 import { saveFirstDelivery } from '../lifecycle/extend-lease.ts';
-import { heldLease } from '../lifecycle/held-lease.ts';
+import { LEASE_TOKEN, heldLease, openToken } from '../lifecycle/held-lease.ts';
 import { finishStep } from '../lifecycle/job-outcomes.ts';
-import { admitSteps, createOwnFlow, newDurableStep } from '../lifecycle/new-steps.ts';
+import {
+  addDurableStep,
+  admitSteps,
+  createOwnFlow,
+  newDurableStep,
+} from '../lifecycle/new-steps.ts';
 import { inheritSchedule } from '../lifecycle/scheduled-jobs.ts';
+import { claimSignal, dropSignal, releaseKeptSignals } from '../lifecycle/signals.ts';
 import { changeStep } from '../lifecycle/step-changes.ts';
+import { type RunningJob, markFailure, mayRunAgain, recordRun } from '../lifecycle/step-runs.ts';
 import { startTimer } from '../lifecycle/step-timers.ts';
 import {
   addMessage,
@@ -31,25 +21,34 @@ import {
   waitOf,
   watchExpiry,
 } from '../lifecycle/transitions.ts';
-import { DELAY_MS_MAX, JOB_STEPS_MAX, REASON_BYTES_MAX, RECORDED_STEPS_MAX } from '../limits.ts';
-import { type IncomingMessage, decodedOf, incomingOf } from '../message/incoming-message.ts';
-import { STEP_NAME } from '../message/job-fields.ts';
-import { TOKEN_BYTES, TokenSigner, readToken } from '../message/lease-token.ts';
-import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
-import { type NewMessage, PLAIN } from '../message/message.ts';
+import { JOB_STEPS_MAX, RECORDED_STEPS_MAX } from '../limits.ts';
+import type { IncomingMessage } from '../message/incoming-message.ts';
+import type { NewMessage } from '../message/message.ts';
 import { type QueueResult, type Refused, messageId, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
-import { RESULT } from '../state/jobs/attempts.ts';
-import { type FlowRow, STEP_ERROR, type StepRow, pendingStepsOf } from '../state/jobs/flow-rows.ts';
-import { type StepId, nameDigest } from '../state/jobs/flows.ts';
+import type { DurableRow } from '../state/jobs/durable-rows.ts';
+import {
+  type FlowRow,
+  type StepRow,
+  countJobSteps,
+  pendingStepsOf,
+} from '../state/jobs/flow-rows.ts';
+import type { StepId } from '../state/jobs/flows.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
-import { type DeliveryId, SettledAs } from '../state/leases/settlements.ts';
+import { SettledAs } from '../state/leases/settlements.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import type { StepKind } from '../views/job-view.ts';
 import { type CommandDefinition, defineCommand, onTopic } from './definition.ts';
 import { deduplicate } from './publish.ts';
-import type { FollowUp } from './settlement.ts';
+import {
+  type DecodedUpdate,
+  STEP_KEY,
+  STEP_UPDATE,
+  type StepKey,
+  type StepUpdate,
+  hasDetails,
+  toDecodedUpdate,
+} from './step-update.ts';
 
 /** Atomically records durable steps of a leased job, and can suspend the job. Repeating the command changes nothing. */
 export interface RecordSteps<Message = NewMessage> {
@@ -60,70 +59,40 @@ export interface RecordSteps<Message = NewMessage> {
   readonly part?: number;
   /** At most `RECORDED_STEPS_MAX` steps with distinct names. */
   readonly steps: readonly StepUpdate<Message>[];
-  /** Makes the job wait, unless it has no unfinished step or a listed call, signal or sleep has finished. */
+  /** Makes the job wait, unless it has nothing to wait for or a listed call, signal or sleep has finished. */
   readonly suspend?: true;
   /** The `Flow.lastOrder` that the worker has seen. If a step has finished since, the job is not suspended. */
   readonly lastOrder?: number;
-}
-
-export interface StepUpdate<Message = NewMessage> {
-  readonly name: string;
-  readonly kind: Exclude<StepKind, 'job'>;
-  /** The result of a `run` as JSON text. */
-  readonly result?: Buffer;
-  /** Reports that a `run` has failed, or how the handler has dealt with a failed `call`. */
-  readonly failure?: {
-    readonly error: string;
-    readonly reason: string;
-    readonly isCaught: boolean;
-  };
-  /** How long a `run` took, how long a `sleep` lasts, or the timeout of a `signal`. */
-  readonly durationMs?: number;
-  /** The message of a `call`. It is ignored if the step exists. */
-  readonly child?: FollowUp<Message>;
+  /** Says that the worker passes a kept signal to the handler only after it has claimed the signal by listing it. */
+  readonly ordered?: true;
+  /** Whether to reset the job's failure count. By default, a new step or the success of a failed one resets it. */
+  readonly resetFailures?: boolean;
+  /** At most `RECORDED_STEPS_MAX` steps to mark as optional. Unknown steps and kept signals are ignored. */
+  readonly optional?: readonly StepKey[];
 }
 
 type Decoded = RecordSteps<IncomingMessage>;
-type Update = StepUpdate<IncomingMessage>;
 
-const MESSAGE: Layout<IncomingMessage> = {
-  write: (to, message) => writeNewMessage(to, decodedOf(message)),
-  read: (from) => readNewMessage(from, false),
-};
-
-const UPDATE = flagged<Update>({
-  name: STEP_NAME,
-  kind: oneOf(['run', 'call', 'signal', 'sleep']),
-  result: optional(1, RESULT),
-  failure: optional(
-    2,
-    struct({ error: STEP_ERROR, reason: textWithin(0, REASON_BYTES_MAX), isCaught: BOOLEAN }),
-  ),
-  durationMs: optional(4, u64Within(0, DELAY_MS_MAX)),
-  child: optional(8, struct({ topic: TOPIC_NAME, message: MESSAGE })),
-});
-
-function isValidUpdate({ kind, result, failure, durationMs, child }: Update): boolean {
-  if (kind === 'run') return child === undefined && (result === undefined || failure === undefined);
-  if (kind === 'call')
-    return (result ?? durationMs) === undefined && (child === undefined || failure === undefined);
-  return (
-    (result ?? failure ?? child) === undefined && (kind === 'signal' || durationMs !== undefined)
-  );
-}
+const STEP_COUNT = u32Within(0, RECORDED_STEPS_MAX);
 
 const DEFINITION = defineCommand<Decoded>({
   kind: 'record-steps',
   number: 41,
-  feature: () => 'durableSteps',
+  feature: ({ steps, ordered, resetFailures, optional: skipped }) =>
+    (ordered ?? resetFailures ?? skipped) !== undefined || steps.some(hasDetails)
+      ? 'stepProtocol'
+      : 'durableSteps',
   effect: 'grows',
   fields: {
     topic: TOPIC_NAME,
-    token: where(FIELD, ({ length }) => length === TOKEN_BYTES),
-    steps: listOf(u32Within(0, RECORDED_STEPS_MAX), where(UPDATE, isValidUpdate)),
+    token: LEASE_TOKEN,
+    steps: listOf(STEP_COUNT, STEP_UPDATE),
     part: optional(1, U32),
     suspend: optional(2, oneOf([true])),
     lastOrder: optional(4, U64),
+    ordered: optional(8, oneOf([true])),
+    resetFailures: optional(16, BOOLEAN),
+    optional: optional(32, listOf(STEP_COUNT, struct<StepKey>(STEP_KEY))),
   },
   isValid: ({ steps }) =>
     new Set(steps.map(({ kind, name }) => `${kind === 'signal'}${name}`)).size === steps.length,
@@ -132,18 +101,11 @@ const DEFINITION = defineCommand<Decoded>({
 
 export const RECORD_STEPS: CommandDefinition<RecordSteps, Decoded> = {
   ...DEFINITION,
-  encode: (command) => DEFINITION.encode({ ...command, steps: command.steps.map(toUpdate) }),
+  encode: (command) => DEFINITION.encode({ ...command, steps: command.steps.map(toDecodedUpdate) }),
 };
 
-function toUpdate({ child, ...update }: StepUpdate): Update {
-  if (child === undefined) return update;
-  const message = incomingOf({ ...PLAIN, ...child.message, body: bufferOf(child.message.body) });
-  return { ...update, child: { ...child, message } };
-}
-
-/** An update, and the step that it refers to if that step exists. */
-interface Planned extends Update {
-  readonly digest: Buffer;
+/** An update, and the step that it refers to if that step existed before the command. */
+interface Planned extends DecodedUpdate {
   readonly known: { readonly id: StepId; readonly step: StepRow } | undefined;
   /** For a new call that publishes nothing, the sequence of the message that has its dedup ID. */
   duplicateOf?: number;
@@ -154,6 +116,8 @@ interface Owner {
   readonly topic: Topic;
   readonly sequence: number;
   readonly flow: number;
+  /** The job's failure count plus 1. */
+  readonly attempt: number;
 }
 
 function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueResult {
@@ -161,7 +125,10 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   if (delivery === undefined) return refused('lease-lost');
   const { sequence } = delivery;
   const { ownFlow } = state.attempts.find(topic, sequence) ?? {};
-  const planned = command.steps.map((update) => plan(state, ownFlow, update));
+  const planned: Planned[] = command.steps.map((update) => ({
+    known: findStep(state, { topic, flow: ownFlow }, update),
+    ...update,
+  }));
   const lease = heldLease(state, topic, delivery);
   if (lease === undefined) {
     const how = topic.settlements.find(delivery);
@@ -175,30 +142,34 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   const calls = planned.filter(({ known, child }) => known === undefined && child !== undefined);
   const refusal = checkPlan(planned, before) ?? admitChildren(state, calls);
   if (refusal !== undefined) return refusal;
-  const owner = { topic, sequence, flow: ownFlow ?? createOwnFlow(state, topic, sequence) };
+  const flow = ownFlow ?? createOwnFlow(state, topic, sequence);
   // Making room can evict an earlier child, so this is read afterward.
-  const lastOrder = command.suspend && state.flows.find(owner.flow)?.job?.lastOrder;
+  const lastOrder = command.suspend && state.flows.find(flow)?.job?.lastOrder;
   state.flows.addTopics(
-    owner.flow,
+    flow,
     calls.flatMap(({ child }) => child?.topic ?? []),
   );
-  const ids = planned.map((update) => applyUpdate(state, owner, update));
-  state.dirty.touched(topic);
-  state.outcomes?.changed?.(0, owner.flow);
-
-  const resetsFailures = lease.history.failures > 0 && planned.some(isProgress);
+  const resetsFailures =
+    lease.history.failures > 0 && (command.resetFailures ?? planned.some(isProgress));
   const held = resetsFailures ? { ...lease, history: { ...lease.history, failures: 0 } } : lease;
   if (resetsFailures) topic.leases.set(held);
+  const owner = { topic, sequence, flow, attempt: held.history.failures + 1 };
+  if (!command.ordered && (before?.phases?.kept ?? 0) > 0) releaseKeptSignals(state, flow);
+  const ids = applyUpdates(state, owner, planned);
+  for (const key of command.optional ?? []) markOptional(state, owner, key);
+  state.dirty.touched(topic);
+  state.outcomes?.changed?.(0, flow);
+
   const isPending = (id: StepId, at: number): boolean =>
     planned[at]?.kind === 'run' ||
     planned[at]?.failure !== undefined ||
-    state.flows.step(id)?.durable?.order === 0;
+    state.flows.step(id)?.durable?.phase === 'pending';
   const mayWait =
     command.suspend === true &&
     (command.lastOrder ?? lastOrder) === lastOrder &&
     ids.every(isPending);
   return recorded(
-    owner.flow,
+    flow,
     ids.map(({ position }) => position),
     mayWait && suspend(state, owner, held),
   );
@@ -212,32 +183,20 @@ const recorded = (flow: number, positions: readonly number[], suspended: boolean
   suspended,
 });
 
-function openToken(
-  { secret }: QueueState,
-  topic: Topic,
-  { token, part }: Decoded,
-): DeliveryId | undefined {
-  const parts = secret && new TokenSigner(secret).open(readToken(new ByteReader(token)));
-  if (parts?.topicNumber !== topic.number) return undefined;
-  const { sequence, delivery, count } = parts;
-  const fits = part === undefined ? count === undefined : part < (count ?? 0);
-  return fits ? { sequence: sequence + (part ?? 0), delivery } : undefined;
-}
-
-function plan({ flows }: QueueState, flow: number | undefined, update: Update): Planned {
-  const digest = nameDigest(update.kind, update.name);
-  const position = flow === undefined ? undefined : flows.positionOf(flow, digest);
-  const id = flow === undefined || position === undefined ? undefined : { flow, position };
-  const step = id && flows.step(id);
-  return { digest, known: id && step && { id, step }, ...update };
+function findStep(
+  state: QueueState,
+  { topic, flow }: { readonly topic: Topic; readonly flow: number | undefined },
+  { kind, name }: StepKey,
+): Planned['known'] {
+  if (flow === undefined) return undefined;
+  const scope = has(state, 'stepProtocol') ? topic.name : undefined;
+  return state.flows.findStep(flow, { kind, name, topic: scope });
 }
 
 /** Returns whether an update takes the job further than any earlier attempt has. */
-const isProgress = ({ kind, known, failure }: Planned): boolean =>
-  failure === undefined && (known === undefined || (kind === 'run' && mayRunAgain(known.step)));
-
-const mayRunAgain = ({ status, durable }: StepRow): boolean =>
-  status === 'removed' && durable?.isCaught === false;
+const isProgress = ({ kind, known, failure, started }: Planned): boolean =>
+  (failure ?? started) === undefined &&
+  (known === undefined || (kind === 'run' && mayRunAgain(known.step)));
 
 function checkPlan(planned: readonly Planned[], flow: FlowRow | undefined): Refused | undefined {
   const conflict = planned.find(({ kind, known, child }) =>
@@ -247,7 +206,7 @@ function checkPlan(planned: readonly Planned[], flow: FlowRow | undefined): Refu
   );
   if (conflict !== undefined) return { ...refused('step-conflict'), step: conflict.name };
   const added = planned.filter(({ known }) => known === undefined).length;
-  return (flow?.size ?? 1) - 1 + added > JOB_STEPS_MAX ? refused('too-many-steps') : undefined;
+  return countJobSteps(flow) + added > JOB_STEPS_MAX ? refused('too-many-steps') : undefined;
 }
 
 function admitChildren(state: QueueState, calls: readonly Planned[]): Refused | undefined {
@@ -275,64 +234,102 @@ function markDuplicates(state: QueueState, calls: readonly Planned[]): void {
   }
 }
 
-function applyUpdate(state: QueueState, owner: Owner, update: Planned): StepId {
-  const { kind, known, result, failure, durationMs = 0 } = update;
-  const { id, step, reservedIn } = openStep(state, owner, update);
-  if (step?.durable === undefined || (kind === 'run' && step.status === 'completed')) return id;
-  const isCaught = failure?.isCaught === true;
-  const durable = {
-    ...step.durable,
-    isCaught,
-    error: kind === 'run' || isCaught ? failure?.error : undefined,
-  };
-  // An update that only says whether a failure was caught keeps the times and the order of the step.
-  const hasRun = kind === 'run' && (known === undefined || (mayRunAgain(step) && !isCaught));
-  if (!hasRun) {
-    if (failure !== undefined) changeStep(state, id, { before: step, after: { ...step, durable } });
-    return id;
-  }
-  const live: StepRow = {
-    ...step,
-    status: 'live',
-    durable: { ...durable, startedAt: Math.max(state.at - durationMs, 0) },
-  };
-  if (known !== undefined) changeStep(state, id, { before: step, after: live });
-  if (result !== undefined) state.flows.addResult(id, result);
-  const end = {
-    status: failure ? 'removed' : 'completed',
-    reason: failure?.reason,
-    reservedIn,
-  } as const;
-  finishStep(state, id, { ...live, hasResult: result !== undefined }, end);
-  return id;
+const isKept = ({ known }: Planned): boolean => known?.step.durable?.phase === 'kept';
+const orderOf = ({ known }: Planned): number => known?.step.durable?.order ?? 0;
+
+/** Applies the updates in the listed order, except that kept signals are claimed in their order of arrival. */
+function applyUpdates(state: QueueState, owner: Owner, planned: readonly Planned[]): StepId[] {
+  const claims = planned.filter(isKept).toSorted((a, b) => orderOf(b) - orderOf(a));
+  return planned.map((update) => {
+    if (update.known === undefined) return addStep(state, owner, update);
+    updateStep(state, owner, (isKept(update) && claims.pop()) || update);
+    return update.known.id;
+  });
 }
 
-/** Finds or adds a step, and returns its row if the update can change it. A new `run` is stored only once it has finished. */
-function openStep(
-  state: QueueState,
-  owner: Owner,
-  update: Planned,
-): { readonly id: StepId; readonly step: StepRow | undefined; readonly reservedIn?: FlowRow } {
-  const { name, kind, digest, known, failure } = update;
-  if (kind === 'run' && known === undefined) {
-    const { id, row } = state.flows.reserve(owner.flow, digest);
-    const step = newDurableStep(name, owner.topic, owner.sequence, { kind, startedAt: state.at });
-    return { id, step, reservedIn: row };
+function updateStep(state: QueueState, owner: Owner, update: Planned): void {
+  const { kind, known, failure, invalid, started } = update;
+  // Making room for a child, or releasing the kept signals, may have changed the step since it was found.
+  const stored = known && state.flows.step(known.id);
+  if (known === undefined || stored?.durable === undefined || started) return;
+  const { id } = known;
+  const until = deadlineOf(state, update);
+  if (stored.durable.phase === 'kept')
+    claimSignal(state, id, stored, { ...contextOf(state, owner, update), until });
+  else {
+    const step = addContext(state, id, stored, update);
+    if (kind === 'run') recordRun(state, runningJobOf(owner), { id, step }, update);
+    else if (failure !== undefined) markFailure(state, id, step, failure);
   }
-  const id = known?.id ?? addStep(state, owner, update);
-  return { id, step: kind === 'run' || failure !== undefined ? state.flows.step(id) : undefined };
+  if (invalid?.order === stored.durable.order) dropSignal(state, id, invalid, until);
+}
+
+const runningJobOf = ({ topic, sequence, attempt }: Owner): RunningJob => ({
+  topicNumber: topic.number,
+  sequence,
+  attempt,
+});
+
+const deadlineOf = ({ at }: QueueState, { durationMs }: Planned): number | undefined =>
+  durationMs === undefined ? undefined : at + durationMs;
+
+/** Returns the fields that say where in which handler a call was made. */
+const contextOf = (
+  state: QueueState,
+  { topic }: Owner,
+  { after, within }: Planned,
+): Pick<DurableRow, 'after' | 'within' | 'recordedIn'> => ({
+  ...(has(state, 'stepProtocol') && { recordedIn: topic.name }),
+  ...(after !== undefined && { after }),
+  ...(within !== undefined && { within }),
+});
+
+/** Stores `after` and `within` in a step that lacks them, and returns the step. */
+function addContext(state: QueueState, id: StepId, step: StepRow, update: Planned): StepRow {
+  const { durable } = step;
+  const [after, within] = [durable?.after ?? update.after, durable?.within ?? update.within];
+  if (durable === undefined || (after === durable.after && within === durable.within)) return step;
+  const context = {
+    ...(after !== undefined && { after }),
+    ...(within !== undefined && { within }),
+  };
+  return changeStep(state, id, {
+    before: step,
+    after: { ...step, durable: { ...durable, ...context } },
+  });
+}
+
+function markOptional(state: QueueState, owner: Owner, key: StepKey): void {
+  const known = findStep(state, owner, key);
+  const durable = known?.step.durable;
+  if (known === undefined || durable?.kind !== key.kind) return;
+  if (durable.optional || durable.phase === 'kept') return;
+  const after: StepRow = { ...known.step, durable: { ...durable, optional: true } };
+  changeStep(state, known.id, { before: known.step, after });
 }
 
 function addStep(state: QueueState, owner: Owner, update: Planned): StepId {
-  const { flows, at } = state;
-  const { name, kind, digest, durationMs, child } = update;
+  const { name, kind, child } = update;
   const target = child && state.topics.get(child.topic);
   if (child !== undefined && target !== undefined)
     return addChild(state, owner, update, { target, ...child });
-  const until = durationMs === undefined ? undefined : at + durationMs;
-  const step = newDurableStep(name, owner.topic, owner.sequence, { kind, startedAt: at, until });
-  const id = flows.append(owner.flow, step, digest);
-  startTimer(state, id, step);
+  const until = kind === 'run' ? undefined : deadlineOf(state, update);
+  const fields = { kind, startedAt: state.at, until, ...contextOf(state, owner, update) };
+  const given = newDurableStep(name, owner.topic, owner.sequence, fields);
+  if (kind !== 'run') {
+    const { id, step } = addDurableStep(state, owner.flow, given);
+    startTimer(state, id, step);
+    return id;
+  }
+  // A function is stored only once, together with its outcome or its start.
+  const { id, row: reservedIn } = state.flows.reserve(owner.flow, given);
+  if (update.started) {
+    const after = newDurableStep(name, owner.topic, owner.sequence, {
+      ...fields,
+      phase: 'running',
+    });
+    changeStep(state, id, { before: given, after, reservedIn });
+  } else recordRun(state, runningJobOf(owner), { id, step: given, reservedIn }, update);
   return id;
 }
 
@@ -340,15 +337,20 @@ function addStep(state: QueueState, owner: Owner, update: Planned): StepId {
 function addChild(
   state: QueueState,
   owner: Owner,
-  { name, digest, duplicateOf }: Planned,
+  update: Planned,
   { target, message }: { readonly target: Topic; readonly message: IncomingMessage },
 ): StepId {
+  const { name, duplicateOf } = update;
   const duplicate = has(state, 'duplicateChildren')
     ? duplicateOf
     : deduplicate(state, target, [message]).repeated[0]?.sequence;
   const sequence = duplicate ?? target.lastSequence + 1;
-  const step = newDurableStep(name, target, sequence, { kind: 'call', startedAt: state.at });
-  const id = state.flows.append(owner.flow, step, digest);
+  const fields = { kind: 'call', startedAt: state.at, ...contextOf(state, owner, update) } as const;
+  const { id, step } = addDurableStep(
+    state,
+    owner.flow,
+    newDurableStep(name, target, sequence, fields),
+  );
   if (duplicate === undefined) {
     const inherit = inheritSchedule(state, owner.topic, owner.sequence);
     addMessage(

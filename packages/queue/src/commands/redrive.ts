@@ -2,12 +2,17 @@ import { listOf, oneOf, optional, u32Within, u64From } from '../bytes/layout.ts'
 import { budgetOfList, chargeMessage, sizeOf } from '../lifecycle/budget.ts';
 import { republishDeadLetter } from '../lifecycle/dead-letter.ts';
 import { checkAdmission } from '../lifecycle/capacity.ts';
+import { runFlowTasks } from '../lifecycle/flow-tasks.ts';
+import { startForgetting } from '../lifecycle/forgotten-steps.ts';
 import { moveMessage } from '../lifecycle/moves.ts';
 import { leaveState } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, hasBudget, hasBytes } from '../limits.ts';
+import { STEP_NAME } from '../message/job-fields.ts';
 import { metaOf } from '../message/message.ts';
 import type { OngoingView } from '../views/queue-view.ts';
 import { type QueueResult, refused } from '../results/result.ts';
+import type { RerunPoint } from '../state/jobs/flow-rows.ts';
+import { findRerunPoint } from '../state/jobs/rerun-points.ts';
 import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
 import { type QueueState, type TaskRunner, noteTasks } from '../state/queue-state.ts';
 import { type RedriveTask, remainingOf } from '../state/topics/topic-record.ts';
@@ -32,12 +37,17 @@ export interface Redrive {
   readonly ratePerSecond?: number;
   /** Makes `sequences` refer to ready messages, which is how a dead-letter topic holds failed jobs. Requires another topic in `to`. */
   readonly parked?: true;
+  /** Makes each job forget this step of the target topic and all later steps before it runs. Requires `sequences`. */
+  readonly fromStep?: string;
 }
 
 export const REDRIVE = defineCommand<Redrive>({
   kind: 'redrive',
   number: 12,
-  feature: ({ parked }) => (parked ? 'parkedRedrives' : 'base'),
+  feature({ parked, fromStep }) {
+    if (fromStep !== undefined) return 'stepReruns';
+    return parked ? 'parkedRedrives' : 'base';
+  },
   effect: 'grows',
   selectsByState: () => true,
   fields: {
@@ -47,10 +57,11 @@ export const REDRIVE = defineCommand<Redrive>({
     to: optional(4, TOPIC_NAME),
     ratePerSecond: optional(8, u64From(1)),
     parked: optional(16, oneOf([true])),
+    fromStep: optional(32, STEP_NAME),
   },
-  isValid: ({ topic, to = topic, sequences, max, ratePerSecond, parked }) =>
+  isValid: ({ topic, to = topic, sequences, max, ratePerSecond, parked, fromStep }) =>
     sequences === undefined
-      ? parked === undefined
+      ? (parked ?? fromStep) === undefined
       : max === undefined && ratePerSecond === undefined && (parked === undefined || to !== topic),
   apply: onTopic(redrive),
 });
@@ -58,10 +69,8 @@ export const REDRIVE = defineCommand<Redrive>({
 function redrive(state: QueueState, topic: Topic, command: Redrive): QueueResult {
   const target = state.topics.get(command.to ?? command.topic);
   if (target === undefined) return refused('unknown-target');
-  if (command.sequences !== undefined) {
-    const move = command.parked ? moveParked : moveChosen;
-    return redriven(topic, move(state, topic, target, command.sequences), 0);
-  }
+  if (command.sequences !== undefined)
+    return redriveChosen(state, { ...command, topic, target, sequences: command.sequences });
   if (topic.redrive !== undefined) return refused('in-progress');
   const { max = Infinity, ratePerSecond } = command;
   const { count: unvisited } = topic.dead;
@@ -121,7 +130,7 @@ function redriveStep(state: QueueState, topic: Topic): number {
   while (task.moved < movedMax && task.waitsFor === undefined && hasBudget(budget)) {
     const letter = findNext(topic, task);
     if (letter === undefined) break;
-    task = afterAttempt(task, letter, republish(state, topic, target, letter));
+    task = afterAttempt(task, letter, republish(state, { topic, target }, letter));
     if (task.waitsFor !== undefined) break;
     budget.left -= 1;
     budget.bytes += sizeOf(state, letter.message);
@@ -194,11 +203,46 @@ export function pauseMs(task: Pick<RedriveTask, 'ratePerSecond'>): number {
     : Math.ceil((messagesPerStep(task) * 1000) / ratePerSecond);
 }
 
+/** The jobs that a command lists. */
+interface Chosen extends Pick<Redrive, 'parked' | 'fromStep'> {
+  readonly topic: Topic;
+  readonly target: Topic;
+  readonly sequences: readonly number[];
+}
+
+/** Called right before a job is moved. */
+type Prepare = (sequence: number) => void;
+
+function redriveChosen(state: QueueState, chosen: Chosen): QueueResult {
+  const { topic, target, sequences, parked, fromStep } = chosen;
+  const move = parked ? moveParked : moveChosen;
+  if (fromStep === undefined) return redriven(topic, move(state, chosen), 0);
+  const reruns = new Map<number, { readonly flow: number; readonly point: RerunPoint }>();
+  for (const sequence of new Set(sequences)) {
+    const { ownFlow: flow } = state.attempts.find(topic, sequence) ?? {};
+    const point =
+      flow === undefined ? undefined : findRerunPoint(state.flows, flow, target.name, fromStep);
+    if (flow !== undefined && point !== undefined) reruns.set(sequence, { flow, point });
+    else if (isMovable(chosen, sequence))
+      return { ...refused('unknown-step'), step: fromStep, sequence };
+  }
+  const moved = move(state, chosen, (sequence) => {
+    const rerun = reruns.get(sequence);
+    if (rerun !== undefined) startForgetting(state, rerun.flow, rerun.point);
+  });
+  runFlowTasks(state);
+  return redriven(topic, moved, 0);
+}
+
+const isMovable = ({ topic, parked }: Chosen, sequence: number): boolean =>
+  parked
+    ? stateOf(topic, sequence) === 'ready' && topic.live.find(sequence) !== undefined
+    : topic.dead.find(sequence) !== undefined;
+
 function moveChosen(
   state: QueueState,
-  topic: Topic,
-  target: Topic,
-  sequences: readonly number[],
+  { topic, target, sequences }: Chosen,
+  prepare?: Prepare,
 ): number {
   const budget = budgetOfList(state);
   let moved = 0;
@@ -206,7 +250,7 @@ function moveChosen(
     if (!hasBytes(budget)) break;
     const letter = topic.dead.find(sequence);
     if (letter === undefined) continue;
-    const admission = republish(state, topic, target, letter);
+    const admission = republish(state, { topic, target }, letter, prepare);
     if (admission === 'later') break;
     if (admission === 'now') moved += 1;
     budget.bytes += letter.message.body.length;
@@ -217,9 +261,8 @@ function moveChosen(
 /** Moves ready messages like a move task. A message that a consumer has received in the meantime stays. */
 function moveParked(
   state: QueueState,
-  topic: Topic,
-  target: Topic,
-  sequences: readonly number[],
+  { topic, target, sequences }: Chosen,
+  prepare?: Prepare,
 ): number {
   let moved = 0;
   for (const sequence of new Set(sequences.toSorted((a, b) => a - b))) {
@@ -232,6 +275,7 @@ function moveParked(
     const verdict = admissionOf(target, meta.bytes);
     if (verdict === 'later') break;
     if (verdict === 'never') continue;
+    prepare?.(sequence);
     leaveState(state, topic, meta);
     moveMessage(state, topic, target, { meta, message, origin: undefined });
     moved += 1;
@@ -263,12 +307,19 @@ function admissionOf(target: Topic, bytes: number): Admission {
 }
 
 /** Republishes a dead letter if the target topic can accept the message now. A step must not start before its dependencies. */
-function republish(state: QueueState, topic: Topic, target: Topic, letter: DeadLetter): Admission {
+function republish(
+  state: QueueState,
+  { topic, target }: Pick<Chosen, 'topic' | 'target'>,
+  letter: DeadLetter,
+  prepare?: Prepare,
+): Admission {
   const { message } = letter;
   chargeMessage(state, topic, message);
   const step = message.job?.step;
   if (step !== undefined && (state.flows.step(step)?.waitingFor ?? 0) > 0) return 'never';
   const admission = admissionOf(target, message.body.length);
-  if (admission === 'now') republishDeadLetter(state, topic, target, letter);
+  if (admission !== 'now') return admission;
+  prepare?.(message.sequence);
+  republishDeadLetter(state, topic, target, letter);
   return admission;
 }

@@ -1,14 +1,16 @@
+import { has } from '@rrmq/contract/features';
 import { findOpen } from '../lifecycle/cancellation.ts';
-import { runFlowTasks } from '../lifecycle/flow-tasks.ts';
-import { completeStep } from '../lifecycle/job-outcomes.ts';
-import { createOwnFlow, newDurableStep } from '../lifecycle/new-steps.ts';
+import { finishFlowTasks, runFlowTasks } from '../lifecycle/flow-tasks.ts';
+import { completeStep, isForgetting } from '../lifecycle/job-outcomes.ts';
+import { addDurableStep, createOwnFlow, newDurableStep } from '../lifecycle/new-steps.ts';
+import { addSpare } from '../lifecycle/signals.ts';
 import { isTimerHeld } from '../lifecycle/step-timers.ts';
 import { JOB_STEPS_MAX } from '../limits.ts';
 import { JOB_ID, STEP_NAME } from '../message/job-fields.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { RESULT } from '../state/jobs/attempts.ts';
-import { nameDigest } from '../state/jobs/flows.ts';
+import { countJobSteps } from '../state/jobs/flow-rows.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { defineCommand, onTopic } from './definition.ts';
@@ -40,24 +42,34 @@ function signal(
   { topicNumber, sequence, name, payload }: Signal,
 ): QueueResult {
   if (topic.number !== topicNumber) return refused('unknown-message');
+  // A step that is about to be forgotten must not swallow the signal.
+  if (isForgetting(state, state.attempts.find(topic, sequence)) && !finishFlowTasks(state))
+    return refused('dependents-pending');
   const completed = state.completed.find(topic, sequence);
   const { ownFlow } = completed?.message.job?.links ?? state.attempts.find(topic, sequence) ?? {};
   if ((completed ?? ownFlow ?? findOpen(state, topic, sequence)) === undefined)
     return refused('unknown-message');
-  const digest = nameDigest('signal', name);
-  const position = ownFlow === undefined ? undefined : state.flows.positionOf(ownFlow, digest);
   const known =
-    ownFlow === undefined || position === undefined ? undefined : { flow: ownFlow, position };
-  const step = known && state.flows.step(known);
-  if (step?.hasResult === true) return { ok: true, kind: 'changed', created: false };
+    ownFlow === undefined
+      ? undefined
+      : state.flows.findStep(ownFlow, { kind: 'signal', name, topic: undefined });
+  const step = known?.step;
+  const hasProtocol = has(state, 'stepProtocol');
+  if (known?.step.hasResult === true) {
+    if (hasProtocol && completed === undefined) addSpare(state, known.id, known.step, payload);
+    return { ok: true, kind: 'changed', created: false };
+  }
   const hasTimedOut =
     step && (step.durable?.until ?? Infinity) <= state.at && !isTimerHeld(state, step);
   if (completed !== undefined || hasTimedOut) return refused('signal-too-late');
   const flow = ownFlow ?? createOwnFlow(state, topic, sequence);
-  if (known === undefined && (state.flows.find(flow)?.size ?? 0) > JOB_STEPS_MAX)
-    return refused('too-many-steps');
-  const early = newDurableStep(name, topic, sequence, { kind: 'signal', startedAt: state.at });
-  completeStep(state, known ?? state.flows.append(flow, early, digest), payload);
+  if (known !== undefined) completeStep(state, known.id, payload);
+  else if (countJobSteps(state.flows.find(flow)) >= JOB_STEPS_MAX) return refused('too-many-steps');
+  else {
+    const early = newDurableStep(name, topic, sequence, { kind: 'signal', startedAt: state.at });
+    const { id } = addDurableStep(state, flow, early);
+    completeStep(state, id, payload, { phase: hasProtocol ? 'kept' : 'completed' });
+  }
   runFlowTasks(state);
   return { ok: true, kind: 'changed', created: true };
 }

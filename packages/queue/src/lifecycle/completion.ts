@@ -78,7 +78,7 @@ export function recordCompletion(
   if (step !== undefined) completeStep(state, step, result);
   const isRetained = topic.settings.retention !== undefined;
   if (ownFlow !== undefined)
-    completeStep(state, { flow: ownFlow, position: 0 }, undefined, isRetained);
+    completeStep(state, { flow: ownFlow, position: 0 }, undefined, { isRetained });
   if (!isRetained) return;
   const extraBytes = sizeOfHistory(history) + (result?.length ?? 0) + (progress?.length ?? 0);
   const message = readLive(state, topic, sequence, extraBytes);

@@ -1,4 +1,5 @@
 // Decides what a changed step means for its durable job. See `docs/reference/semantics.md#durable-steps`.
+import type { DurableRow } from '../state/jobs/durable-rows.ts';
 import {
   type FlowJob,
   type FlowRow,
@@ -9,6 +10,7 @@ import {
   pendingStepsOf,
 } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
+import type { Revised } from '../state/jobs/step-revisions.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { FlowState } from '../views/job-view.ts';
 
@@ -16,6 +18,10 @@ export interface StepChange {
   readonly before: StepRow;
   readonly after: StepRow;
   readonly isCancelled?: boolean;
+  /** Whether a step that is being forgotten had counted as cancelled. */
+  readonly wasCancelled?: boolean;
+  /** Whether a stored step counts as newly recorded, because the handler has only now asked for it. */
+  readonly isFirstCall?: boolean;
   /** Whether the step is a completed message that its topic retains. */
   readonly isRetained?: boolean;
   /** Whether the step has moved into a dead-letter topic. */
@@ -30,56 +36,86 @@ export interface StepChange {
  */
 const WAKE_MS_PER_STEP = 20;
 
-/** Returns the flow and the step to store. The counters of `row` already include the change. */
+type JobFlow = FlowRow & { readonly job: FlowJob };
+
+/** Returns the flow and the step to store. The counters of `flow` already include the change. */
 export function followDurableStep(
   state: QueueState,
   id: StepId,
-  row: FlowRow,
+  flow: FlowRow,
   change: StepChange,
-): { readonly row: FlowRow; readonly step: StepRow } {
+): Revised {
   const { before, after } = change;
-  if (row.job === undefined || after.durable === undefined) return { row, step: after };
+  const { durable } = after;
+  if (flow.job === undefined || durable === undefined) return { row: flow, step: after };
   const deadChildren =
-    row.job.deadChildren + Number(isDeadChild(after)) - Number(isDeadChild(before));
-  let job: FlowJob = { ...row.job, deadChildren };
-  let { durable } = after;
-  const hasFinished = before.status === 'live' && after.status !== 'live';
+    flow.job.deadChildren + Number(isDeadChild(after)) - Number(isDeadChild(before));
+  const row = { ...flow, job: { ...flow.job, deadChildren } };
+  const withFields = (fields: Partial<DurableRow>): StepRow => ({
+    ...after,
+    durable: { ...durable, ...fields },
+  });
   if (durable.kind === 'job') {
-    job = followJob(state, id.flow, { ...row, job }, change);
-    durable = {
-      ...durable,
-      finishedAt: after.status === 'live' ? undefined : (durable.finishedAt ?? state.at),
-    };
-  } else if (durable.isCaught ? durable.order === 0 : hasFinished) {
-    job = { ...job, lastOrder: job.lastOrder + 1 };
-    durable = { ...durable, order: job.lastOrder, finishedAt: state.at };
-    job = { ...job, wake: wakeAfter(state, id.flow, { ...row, job }, after) };
-    if (
-      durable.kind === 'call' &&
-      after.status === 'completed' &&
-      before.hasFinished &&
-      deadChildren === 0
-    )
-      state.flows.queue(state.at, { kind: 'redrive-parent', flow: id.flow, next: 0 });
-  } else if (after.status === 'live' && !durable.isCaught) {
-    durable = { ...durable, order: 0, finishedAt: undefined };
-  } else if (hasFinished) {
-    // A caught child that was redriven counts as unfinished, so the job may be waiting for nothing else.
-    job = { ...job, wake: wakeAfter(state, id.flow, { ...row, job }, after) };
+    const finishedAt = after.status === 'live' ? undefined : (durable.finishedAt ?? state.at);
+    return { row: followJob(state, id.flow, row, change), step: withFields({ finishedAt }) };
   }
-  const open = row.open + Number(job.isRetained) - Number(row.job.isRetained);
-  return { row: { ...row, job, open }, step: { ...after, durable } };
+  switch (durable.phase) {
+    case 'pending':
+    case 'running':
+    case 'retrying':
+    case 'forgotten':
+      return { row, step: withFields({ order: 0, finishedAt: undefined }) };
+    case 'due':
+    case 'kept':
+    case 'completed':
+    case 'timed-out':
+    case 'failed':
+    case 'exhausted':
+    case 'caught': {
+      if (durable.order > 0)
+        return { row: followOrdered(state, id.flow, row, change), step: after };
+      const next = followOutcome(state, id.flow, row, change);
+      return { row: next, step: withFields({ order: next.job.lastOrder, finishedAt: state.at }) };
+    }
+    default:
+      return durable.phase satisfies never;
+  }
 }
 
-type JobFlow = FlowRow & { readonly job: FlowJob };
+/** Handles a step that has a new outcome for the handler, and allocates its order. */
+function followOutcome(
+  state: QueueState,
+  flow: number,
+  row: JobFlow,
+  { before, after }: StepChange,
+): JobFlow {
+  const wake = wakeAfter(state, flow, row, after);
+  const isRepaired =
+    after.durable?.kind === 'call' && after.status === 'completed' && before.hasFinished;
+  if (isRepaired && row.job.deadChildren === 0)
+    state.flows.queue(state.at, { kind: 'redrive-parent', flow, next: 0 });
+  return { ...row, job: { ...row.job, lastOrder: row.job.lastOrder + 1, wake } };
+}
+
+/** Handles a step that keeps its order. A caught child that was redriven may be all that the job waits for. */
+function followOrdered(
+  state: QueueState,
+  flow: number,
+  row: JobFlow,
+  { before, after }: StepChange,
+): JobFlow {
+  if (before.status !== 'live' || after.status === 'live') return row;
+  return { ...row, job: { ...row.job, wake: wakeAfter(state, flow, row, after) } };
+}
 
 /** Handles a change to the job's own message. */
 function followJob(
   { flows, at }: QueueState,
   flow: number,
-  { job, open }: JobFlow,
+  row: JobFlow,
   change: StepChange,
-): FlowJob {
+): JobFlow {
+  const { job, open } = row;
   const { before, after, isRetained = false } = change;
   if (job.wake !== undefined) flows.cancelTask(job.wake);
   if (!isOpenStep(after) && open > 0) {
@@ -87,10 +123,20 @@ function followJob(
     if (after.status === 'completed') flows.queue(at, close);
     else flows.queueCancellation(at, close);
   }
+  const rerunFrom = isOpenStep(after) ? row.rerunFrom : undefined;
+  const mustForget = after.status === 'live' && rerunFrom !== undefined;
   // A redriven job waits until its children are live again, so that it does not see their old failures.
-  const isSuspended = before.status !== 'live' && after.status === 'live' && job.deadChildren > 0;
-  if (isSuspended) flows.queue(at, { kind: 'redrive-children', flow, next: 1 });
-  return { ...job, state: jobStateAfter(job, change), isSuspended, isRetained, wake: undefined };
+  const mustRedrive = before.status !== 'live' && after.status === 'live' && job.deadChildren > 0;
+  // The `forget` task redrives the children that it leaves.
+  if (mustRedrive && !mustForget) flows.queue(at, { kind: 'redrive-children', flow, next: 1 });
+  const isSuspended = mustForget || mustRedrive;
+  return {
+    ...row,
+    open: open + Number(isRetained) - Number(job.isRetained),
+    job: { ...job, state: jobStateAfter(job, change), isSuspended, isRetained, wake: undefined },
+    resumedDelivery: undefined,
+    rerunFrom,
+  };
 }
 
 function jobStateAfter(

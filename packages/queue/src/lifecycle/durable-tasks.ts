@@ -8,10 +8,12 @@ import {
   isOpenStep,
 } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
+import { isForgottenBy } from '../state/jobs/rerun-points.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import { chargeMessage } from './budget.ts';
 import { cancelMessage } from './cancellation.ts';
 import { republishDeadLetter } from './dead-letter.ts';
+import { forgetStep } from './forgotten-steps.ts';
 import { finishStep } from './job-outcomes.ts';
 import { endTimer } from './step-timers.ts';
 import { endWait } from './transitions.ts';
@@ -26,7 +28,7 @@ export function runDurableTask(state: QueueState, task: DurableTask): DurableTas
     case 'timer':
       return endTimer(state, { flow, position });
     case 'wake':
-      return wake(state, task, own);
+      return endSuspension(state, flow);
     case 'close':
       return visitSteps(state, task, (id, step) => closeStep(state, id, step, own));
     case 'redrive-children':
@@ -34,10 +36,12 @@ export function runDurableTask(state: QueueState, task: DurableTask): DurableTas
       return (
         visitSteps(state, task, (_, step) =>
           isDeadChild(step) ? redriveStep(state, step) : undefined,
-        ) ?? wake(state, task, own)
+        ) ?? wakeJob(state, flow)
       );
     case 'redrive-parent':
       return own.status === 'skipped' ? redriveStep(state, own) : undefined;
+    case 'forget':
+      return forgetSteps(state, task);
     default:
       return kind satisfies never;
   }
@@ -61,21 +65,37 @@ function visitSteps(
   }
 }
 
-/** Makes a suspended job ready. */
-function wake(
-  state: QueueState,
-  { kind, flow }: DurableTask,
-  { topicNumber, sequence }: StepRow,
-): undefined {
-  const row = state.flows.find(flow);
-  if (row?.job?.isSuspended !== true) return;
-  if (kind !== 'wake' && row.job.wake !== undefined) state.flows.cancelTask(row.job.wake);
+/** Forgets the steps from the job's rerun point on. The task then redrives the dead children that remain. */
+function forgetSteps(state: QueueState, task: DurableTask): DurableTask | undefined {
+  const point = state.flows.find(task.flow)?.rerunFrom;
+  if (point === undefined) return undefined;
+  const rest = visitSteps(state, task, (id, step) =>
+    isForgottenBy(point, id.position, step) ? forgetStep(state, id, step) : undefined,
+  );
+  const row = state.flows.find(task.flow);
+  if (rest !== undefined || row === undefined) return rest;
+  state.flows.update(task.flow, row, { ...row, rerunFrom: undefined });
+  return row.job?.deadChildren === 0
+    ? wakeJob(state, task.flow)
+    : { ...task, kind: 'redrive-children', next: 1 };
+}
+
+/** Makes a suspended job ready without waiting for its `wake` task. */
+export function wakeJob(state: QueueState, flow: number): undefined {
+  const { wake } = state.flows.find(flow)?.job ?? {};
+  if (wake !== undefined) state.flows.cancelTask(wake);
+  endSuspension(state, flow);
+}
+
+function endSuspension(state: QueueState, flow: number): undefined {
+  const [row, own] = [state.flows.find(flow), state.flows.step({ flow, position: 0 })];
+  if (row?.job?.isSuspended !== true || own === undefined) return;
   state.flows.update(flow, row, {
     ...row,
     job: { ...row.job, isSuspended: false, wake: undefined },
   });
-  const topic = topicByNumber(state, topicNumber);
-  if (topic !== undefined) endWait(state, topic, sequence);
+  const topic = topicByNumber(state, own.topicNumber);
+  if (topic !== undefined) endWait(state, topic, own.sequence);
 }
 
 /** Ends a step of a job that is gone. The children of a completed job keep running. */

@@ -121,10 +121,11 @@ function scanSteps(state: QueueState, task: FlowTask): FlowTask | undefined {
   const { flows, budget } = state;
   const flow = flows.before(task.flow + 1);
   if (flow === undefined) return undefined;
-  const { number, size } = flow;
+  const { number } = flow;
   budget.left -= 1;
   const mayBeOpen = flow.state !== 'completed' || flow.lastOrder !== undefined;
-  const end = mayBeOpen ? size : 0;
+  // The size in `flow` excludes the forgotten steps, which still have positions.
+  const end = mayBeOpen ? (flows.find(number)?.size ?? 0) : 0;
   const first = number === task.flow ? task.next : 0;
   for (let position = first; position < end; position += 1) {
     if (position > first && !hasBudget(budget)) return { ...task, flow: number, next: position };

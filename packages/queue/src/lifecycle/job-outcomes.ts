@@ -8,10 +8,16 @@ import {
 import { type JobFields, isParked } from '../message/job-fields.ts';
 import { jobFieldsIn } from '../message/message-encoding.ts';
 import type { Attempt } from '../state/jobs/attempts.ts';
-import type { Removal } from '../views/job-view.ts';
+import type { Removal, StepPhase } from '../views/job-view.ts';
 import type { DeathReason } from '../views/queue-view.ts';
 import { messageId } from '../results/result.ts';
-import { type StepRow, type StepStatus, isOpenStep } from '../state/jobs/flow-rows.ts';
+import {
+  type StepRow,
+  type StepStatus,
+  hasMessage,
+  isOpenStep,
+  phaseOfStatus,
+} from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -53,6 +59,10 @@ export function noteRemoval(state: QueueState, topic: Topic, sequence: number, w
 export const hasDeadChildren = ({ flows }: QueueState, attempt: Attempt | undefined): boolean =>
   attempt?.ownFlow !== undefined && (flows.find(attempt.ownFlow)?.job?.deadChildren ?? 0) > 0;
 
+/** Returns whether a redrive with `fromStep` has yet to forget some steps of a job. */
+export const isForgetting = ({ flows }: QueueState, attempt: Attempt | undefined): boolean =>
+  attempt?.ownFlow !== undefined && flows.find(attempt.ownFlow)?.rerunFrom !== undefined;
+
 /** Records that a live message is about to become a dead letter. */
 export function noteDeath(
   state: QueueState,
@@ -77,11 +87,17 @@ export function noteDeath(
   fail(ownStepOf(attempt), isHandled && hasDeadChildren(state, attempt));
 }
 
+const describeRemoval = (why: Removal): string => `The message ${REMOVALS[why]}.`;
+
+/** Returns whether the message of a step was cancelled while it was live. */
+export const wasCancelled = (step: StepRow): boolean =>
+  hasMessage(step) && step.status === 'removed' && step.reason === describeRemoval('cancelled');
+
 export function removeStep(state: QueueState, id: StepId, why: Removal): void {
   const step = state.flows.step(id);
   if (step === undefined || !isOpenStep(step)) return;
   const verb = REMOVALS[why];
-  const reason = step.reason ?? `The message ${verb}.`;
+  const reason = step.reason ?? describeRemoval(why);
   finishStep(state, id, step, {
     status: 'removed',
     reason,
@@ -94,7 +110,7 @@ export function completeStep(
   state: QueueState,
   id: StepId,
   result: Buffer | undefined,
-  isRetained = false,
+  end: Pick<StepEnd, 'isRetained' | 'phase'> = {},
 ): void {
   const step = state.flows.step(id);
   if (step?.status !== 'live') return;
@@ -103,7 +119,7 @@ export function completeStep(
     state,
     id,
     { ...step, hasResult: result !== undefined },
-    { status: 'completed', isRetained },
+    { ...end, status: 'completed' },
   );
 }
 
@@ -120,24 +136,32 @@ export function reopenStep(
   const { original } = job?.links ?? {};
   const message = { topic: topic.name, topicNumber: topic.number, sequence: topic.lastSequence };
   const after: StepRow = {
-    ...step,
+    ...withStatus(step, 'live'),
     ...message,
     ...(original && { original }),
-    status: 'live',
     reason: undefined,
   };
   changeStep(state, id, { before: step, after, isParked: isParked(topic.number, job) });
 }
 
+/** Changes the status and the phase of a step. A caught failure stays caught, whatever happens to the child. */
+function withStatus(step: StepRow, status: StepStatus, phase = phaseOfStatus(status)): StepRow {
+  const { durable } = step;
+  if (durable === undefined || durable.phase === 'caught') return { ...step, status };
+  return { ...step, status, durable: { ...durable, phase } };
+}
+
 interface StepEnd extends Pick<StepChange, 'isCancelled' | 'isRetained' | 'reservedIn'> {
   readonly status: Exclude<StepStatus, 'live'>;
+  /** Defaults to the phase that follows from `status`. */
+  readonly phase?: StepPhase;
   readonly reason?: string | undefined;
   /** For a failure, what happened to the message. */
   readonly verb?: string;
 }
 
 export function finishStep(state: QueueState, id: StepId, step: StepRow, end: StepEnd): void {
-  const { status, reason, verb, ...details } = end;
+  const { status, phase, reason, verb, ...details } = end;
   const { name, topicNumber, sequence, hasFinished: isLate } = step;
   // A second failure changes nothing for the dependents, because they never wait again.
   if (step.dependents.length > 0 && (!isLate || status === 'completed')) {
@@ -147,6 +171,6 @@ export function finishStep(state: QueueState, id: StepId, step: StepRow, end: St
     state.flows.queue(state.at, { kind: 'notify', flow, position, failure, isLate, next: 0 });
   }
   if (step.timer !== undefined) state.flows.cancelTask(step.timer);
-  const after = { ...step, status, reason, hasFinished: true, timer: undefined };
+  const after = { ...withStatus(step, status, phase), reason, hasFinished: true, timer: undefined };
   changeStep(state, id, { before: step, after, ...details });
 }

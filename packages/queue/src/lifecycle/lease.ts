@@ -74,12 +74,34 @@ export function leaseMessages(
     count += 1;
     bytes += sizeOfReady(state, found);
   }
+  if (count > 0) countDeliveries(state, topic, count);
+  return leased;
+}
+
+/** Leases one ready message ahead of its turn, unless a receive could not deliver it now. Returns whether it did. */
+export function leaseChosen(
+  state: QueueState,
+  topic: Topic,
+  found: ReadyMessage,
+  terms: LeaseTerms,
+): boolean {
+  const { key, sequence, expiresAt = Infinity } = found.meta;
+  const isPurging = topic.purge?.state === 'all' || topic.purge?.state === 'ready';
+  if (topic.paused.receiving || isPurging || expiresAt <= state.at) return false;
+  if (leasableIn(topic, state) <= 0) return false;
+  reviewEarly(state, topic, key);
+  const queue = key === undefined ? undefined : topic.ready.keys.find(key);
+  if (queue !== undefined && (queue.blocked || queue.first !== sequence)) return false;
+  leaseOne(state, topic, grantOf(state, topic, terms), found);
+  countDeliveries(state, topic, 1);
+  return true;
+}
+
+function countDeliveries(state: QueueState, topic: Topic, count: number): void {
   topic.counters.delivered += count;
-  if (count === 0) return leased;
   spendTopicRate(state, topic, count);
   reviewKeys(state, topic, count);
   state.dirty.touched(topic);
-  return leased;
 }
 
 /**

@@ -1,16 +1,19 @@
 // Creates flows and their steps.
+import { has } from '@rrmq/contract/features';
 import { ByteReader } from '../bytes/byte-reader.ts';
-import { STEP_NAME_BYTES_MAX } from '../limits.ts';
+import { ATTEMPT_REASON_BYTES_MAX, STEP_ATTEMPTS_MAX, STEP_NAME_BYTES_MAX } from '../limits.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import { readStored } from '../message/message-encoding.ts';
 import { type Refused, refused } from '../results/result.ts';
+import type { DurableRow } from '../state/jobs/durable-rows.ts';
 import { type FlowRow, Positions, type StepRow } from '../state/jobs/flow-rows.ts';
-import { Flows } from '../state/jobs/flows.ts';
+import { Flows, type StepId } from '../state/jobs/flows.ts';
 import { identityOf } from '../state/jobs/job-index.ts';
+import { revise } from '../state/jobs/step-revisions.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import type { DurableStep } from '../views/job-view.ts';
+import type { StepAttempt } from '../views/job-view.ts';
 import { readLive } from './budget.ts';
 import { loadOf, refusalOf } from './capacity.ts';
 import { freeCapacity } from './eviction.ts';
@@ -62,7 +65,7 @@ export function admitSteps(
 const OWN_STEP_NAME = '(job)';
 const NO_POSITIONS = Positions.of([]);
 
-type NewDurableStep = Pick<DurableStep, 'kind' | 'startedAt'> & Partial<DurableStep>;
+type NewDurableStep = Pick<DurableRow, 'kind' | 'startedAt'> & Partial<DurableRow>;
 
 /** Returns the row of a live durable step, whose message or job has the given topic and sequence. */
 export const newDurableStep = (
@@ -86,10 +89,39 @@ export const newDurableStep = (
     order: 0,
     until: undefined,
     error: undefined,
-    isCaught: false,
+    phase: 'pending',
     ...fields,
   },
 });
+
+/** Adds a pending step to the flow of a durable job. For a child, the caller must also call `Flows.addTopics`. */
+export function addDurableStep(
+  state: QueueState,
+  flow: number,
+  given: StepRow,
+): { readonly id: StepId; readonly step: StepRow } {
+  const { id, row: reserved } = state.flows.reserve(flow, given);
+  const added = { row: reserved, step: given };
+  const { row, step } = has(state, 'stepProtocol')
+    ? revise(added, { position: id.position, before: given, isFirstCall: true })
+    : added;
+  // The flow has the state of its job, which a new step does not change.
+  state.flows.update(flow, row, row);
+  state.flows.updateStep(id, step, true);
+  return { id, step };
+}
+
+/** Returns the attempts of a step, with a new one at the end. */
+export function withAttempt({ attempts = [] }: DurableRow, attempt: StepAttempt): StepAttempt[] {
+  const reason = truncate(attempt.reason, ATTEMPT_REASON_BYTES_MAX);
+  return [...attempts.slice(1 - STEP_ATTEMPTS_MAX), { ...attempt, reason }];
+}
+
+/** Shortens a text without splitting a character. */
+function truncate(text: string, bytesMax: number): string {
+  const bytes = Buffer.alloc(bytesMax);
+  return bytes.toString('utf8', 0, bytes.write(text));
+}
 
 /** Creates the flow for the durable steps of a live message or a dead letter, and returns its number. */
 export function createOwnFlow(state: QueueState, topic: Topic, sequence: number): number {
@@ -103,9 +135,8 @@ export function createOwnFlow(state: QueueState, topic: Topic, sequence: number)
     ...newDurableStep(OWN_STEP_NAME, topic, sequence, { kind: 'job', startedAt: publishedAt }),
     ...(original && { original }),
   };
-  const name = Buffer.alloc(STEP_NAME_BYTES_MAX);
   const row: FlowRow = {
-    name: name.toString('utf8', 0, name.write(topic.name)),
+    name: truncate(topic.name, STEP_NAME_BYTES_MAX),
     createdAt: state.at,
     finishedAt: undefined,
     size: 1,

@@ -9,7 +9,7 @@ import type { PendingTiming } from '../state/messages/dead-letter-table.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import type { DelayedRow } from '../state/timers.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { reopenStep } from './job-outcomes.ts';
+import { isForgetting, reopenStep } from './job-outcomes.ts';
 import { withTopicNumber } from './scheduled-jobs.ts';
 import { addMessage } from './transitions.ts';
 
@@ -30,7 +30,8 @@ export function addRerun(state: QueueState, topic: Topic, target: Topic, rerun: 
   const original = has(state, 'jobIdentity') ? identityOf(topic.number, message) : undefined;
   const job = original ? withLinks(message.job, { original }) : message.job;
   const incoming = incomingOf({ ...message, job, dedupId: undefined, ...timing });
-  addMessage(state, target, incoming, { waits: rerun.waits, lifetime });
+  const waits = rerun.waits === true || isForgetting(state, attempt);
+  addMessage(state, target, incoming, { waits, lifetime });
   if (job?.step !== undefined) reopenStep(state, job.step, target, job);
   if (original === undefined) return;
   noteLocation(state, original, target);

@@ -10,15 +10,17 @@ import {
   isOpenStep,
 } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
+import { revise } from '../state/jobs/step-revisions.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type StepChange, followDurableStep } from './durable-jobs.ts';
 
 const isFailed = ({ status }: StepRow): boolean => status !== 'completed' && status !== 'live';
 
-export function changeStep(state: QueueState, id: StepId, change: StepChange): void {
+/** Returns the step as it was stored. */
+export function changeStep(state: QueueState, id: StepId, change: StepChange): StepRow {
   const { flows, at } = state;
   const flow = change.reservedIn ?? flows.find(id.flow);
-  if (flow === undefined) return;
+  if (flow === undefined) return change.after;
   const delta = (test: (step: StepRow) => boolean): number =>
     Number(test(change.after)) - Number(test(change.before));
   const completed = flow.completed + delta(({ status }) => status === 'completed');
@@ -28,12 +30,16 @@ export function changeStep(state: QueueState, id: StepId, change: StepChange): v
   let failures = isTracked ? countFailure(failuresOf(flow), change) : undefined;
   if (failures?.hold === 'held' && change.after.status !== 'live')
     failures = queueRelease(state, id.flow, failures);
-  const { row, step } = followDurableStep(
+  const followed = followDurableStep(
     state,
     id,
     { ...flow, completed, failed, open, failures },
     change,
   );
+  const { before, isFirstCall = change.reservedIn !== undefined } = change;
+  const { row, step } = has(state, 'stepProtocol')
+    ? revise(followed, { position: id.position, before, isFirstCall })
+    : followed;
   const finishedAt = flowStateOf(row) === 'running' ? undefined : (flow.finishedAt ?? at);
   flows.updateStep(id, step, change.reservedIn !== undefined);
   storeFlow(state, id.flow, flow, { ...row, finishedAt });
@@ -43,6 +49,7 @@ export function changeStep(state: QueueState, id: StepId, change: StepChange): v
     { number: id.flow },
     { sequence: id.position, bytes: open },
   );
+  return step;
 }
 
 function storeFlow(state: QueueState, flow: number, before: FlowRow, after: FlowRow): void {
@@ -71,9 +78,10 @@ export function endRetention(state: QueueState, number: number): void {
 
 function countFailure(
   failures: FlowFailures,
-  { before, after, isCancelled }: StepChange,
+  { before, after, isCancelled, wasCancelled }: StepChange,
 ): FlowFailures {
   const { cancelled, faults } = failures;
+  if (wasCancelled === true) return { ...failures, cancelled: Math.max(cancelled - 1, 0) };
   const [from, to] = [before.status, after.status];
   if (from === 'dead' && to === 'live') return { ...failures, faults: Math.max(faults - 1, 0) };
   if (from !== 'live' || (to !== 'dead' && to !== 'removed')) return failures;

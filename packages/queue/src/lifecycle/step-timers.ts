@@ -1,10 +1,11 @@
-// Ends sleeps and signal timeouts, unless a paused restore holds them so that lost signals can be sent again.
+// Ends sleeps, backoffs and signal timeouts, unless a paused restore holds them so that lost signals can be sent again.
 import { has } from '@rrmq/contract/features';
 import type { StepRow } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { finishStep } from './job-outcomes.ts';
+import { changeStep } from './step-changes.ts';
 
 export const isTimerHeld = (state: QueueState, { status, topicNumber }: StepRow): boolean =>
   status === 'live' &&
@@ -19,12 +20,19 @@ export function startTimer({ flows }: QueueState, id: StepId, step: StepRow): vo
   flows.updateStep(id, { ...step, timer });
 }
 
-/** Completes a sleep, or a wait for a signal, without a result. A held step only loses its timer. */
+/** Completes a sleep or a wait without a result, or makes a retry due. A held step only loses its timer. */
 export function endTimer(state: QueueState, id: StepId): undefined {
-  const step = state.flows.step(id);
-  if (step?.status !== 'live') return;
-  if (isTimerHeld(state, step)) state.flows.updateStep(id, { ...step, timer: undefined });
-  else finishStep(state, id, { ...step, timer: undefined }, { status: 'completed' });
+  const stored = state.flows.step(id);
+  if (stored?.status !== 'live' || stored.durable === undefined) return;
+  const [step, durable] = [{ ...stored, timer: undefined }, stored.durable];
+  if (isTimerHeld(state, step)) state.flows.updateStep(id, step);
+  else if (durable.phase === 'retrying') {
+    const due = { ...durable, phase: 'due', until: undefined } as const;
+    changeStep(state, id, { before: step, after: { ...step, durable: due } });
+  } else {
+    const phase = durable.kind === 'signal' ? 'timed-out' : 'completed';
+    finishStep(state, id, step, { status: 'completed', phase });
+  }
 }
 
 /**

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { assert } from '@rrmq/raft';
 import { ByteReader, TWO_32 } from '../bytes/byte-reader.ts';
 
@@ -78,6 +79,12 @@ function wordAt(token: Uint8Array, index: number): number {
   for (let at = 4 * index + 3; at >= 4 * index; at -= 1) word = (word << 8) | (token[at] ?? 0);
   return word >>> 0;
 }
+
+const HISTORY_ID_LENGTH = 16;
+
+/** Derives `QueueView.history` from the secret, which a restore and a forced new cluster both replace. */
+export const toHistoryId = (secret: Buffer | undefined): string =>
+  hash('sha256', `history:${secret?.toString('hex') ?? ''}`).slice(0, HISTORY_ID_LENGTH);
 
 /** Signs and verifies lease tokens. */
 export class TokenSigner {

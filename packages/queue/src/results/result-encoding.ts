@@ -8,6 +8,7 @@ import {
   U32,
   U64,
   listOf,
+  maybe,
   struct,
   u32Within,
 } from '../bytes/layout.ts';
@@ -73,6 +74,9 @@ const STORABLE_RESULTS = [
     flow: U64,
     positions: listOf(COUNT, U32),
     suspended: U64_BOOLEAN,
+  }),
+  storable('job-resumed', 18, {
+    lease: maybe(struct({ token: COPIED_FIELD, deliveries: U32, leaseExpiresAt: U64 })),
   }),
 ];
 

@@ -15,6 +15,7 @@ export type QueueResult =
   | FlowRepeated
   | FlowCancelled
   | StepsRecorded
+  | JobResumed
   | Popped
   | Received
   | SettlementsDone
@@ -91,6 +92,11 @@ interface StepsRecorded extends Done<'steps-recorded'> {
   /** The position of each step in that flow, in command order. */
   readonly positions: readonly number[];
   readonly suspended: boolean;
+}
+
+interface JobResumed extends Done<'job-resumed'> {
+  /** The new lease, or `undefined` if the job was not resumed. */
+  readonly lease: Pick<Delivery, 'token' | 'deliveries' | 'leaseExpiresAt'> | undefined;
 }
 
 interface FlowCancelled extends Done<'flow-cancelled'> {
@@ -260,8 +266,10 @@ export interface Refused {
   readonly subscriber?: string;
   /** If a flow was rejected because of one of its topics, the name of that topic. */
   readonly topic?: string;
-  /** For `step-conflict`, the name of the step. */
+  /** For `step-conflict` and `unknown-step`, the name of the step. */
   readonly step?: string;
+  /** For `unknown-step`, the sequence of the job that lacks the step. */
+  readonly sequence?: number;
 }
 
 /** The reasons why a topic can reject new messages. */
@@ -310,6 +318,8 @@ export type QueueRefusal =
   | 'step-conflict'
   /** The job would have more than `JOB_STEPS_MAX` steps. */
   | 'too-many-steps'
+  /** A job has no step with the name that a redrive should start from. */
+  | 'unknown-step'
   /** The wait for the signal has timed out, or the job has completed. */
   | 'signal-too-late'
   | 'unknown-schedule'

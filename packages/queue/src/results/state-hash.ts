@@ -93,6 +93,7 @@ const ResultCode = {
   responseStored: 60,
   flowRepeated: 61,
   stepsRecorded: 62,
+  jobResumed: 68,
 } as const;
 
 const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
@@ -136,6 +137,7 @@ const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
   'step-conflict': 65,
   'too-many-steps': 66,
   'signal-too-late': 67,
+  'unknown-step': 69,
 };
 
 const SettledCode = { done: 1, already: 2, extended: 6, alreadyExtended: 7 } as const;
@@ -201,6 +203,8 @@ export function hashResult(hash: RunningHash, index: number, result: QueueResult
         Number(result.suspended),
         ...result.positions,
       ]);
+    case 'job-resumed':
+      return addAll(hash, [ResultCode.jobResumed, result.lease?.deliveries ?? 0]);
     case 'flow-cancelled':
       return addAll(hash, [ResultCode.flowCancelled, result.cancelled]);
     case 'popped':

@@ -416,15 +416,19 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'jobIndex':
       return 'jobIndex';
     case 'flow':
+      if (value.rerunFrom !== undefined) return 'stepReruns';
+      if ((value.revisions ?? value.resumedDelivery) !== undefined) return 'stepProtocol';
       if (value.job !== undefined || value.size > MESSAGES_PER_COMMAND_MAX) return 'durableSteps';
       if (value.dedupUntil !== undefined) return 'flowIdentity';
       return value.failures ? 'flowOutcomes' : 'base';
     case 'flowStep':
+      if (value?.durable?.revision !== undefined) return 'stepProtocol';
       if ((value?.durable ?? value?.timer) !== undefined) return 'durableSteps';
       return value?.original ? 'jobIdentity' : 'base';
     case 'flowTask':
       if (value.kind === 'notify' || value.kind === 'delete' || value.kind === 'scan')
         return 'base';
+      if (value.kind === 'forget') return 'stepReruns';
       return value.kind === 'release' ? 'flowOutcomes' : 'durableSteps';
     default:
       return 'base';

@@ -9,7 +9,7 @@ import { removeOldest } from './completing.ts';
 import { stepOf } from './flow-steps.ts';
 import { type ModelMessage, isLive } from './model-message.ts';
 import { hasCapacity } from './publishing.ts';
-import { rerun } from './reruns.ts';
+import { checkFromStep, planForgetting, rerun } from './reruns.ts';
 import type { ReferenceState } from './state.ts';
 import type { Redriving, ReferenceTopic } from './topic.ts';
 
@@ -84,11 +84,14 @@ export function redrive(
   const dead = topic.dead();
   if (command.sequences !== undefined) {
     const chosen = dead.filter(({ message }) => command.sequences?.includes(message.sequence));
-    return {
-      ...redriven,
-      moved: moveAll(state, chosen, { from: topic, to: target }),
-      remaining: 0,
-    };
+    const route = { from: topic, to: target, fromStep: command.fromStep };
+    return (
+      checkFromStep(state, chosen, command) ?? {
+        ...redriven,
+        moved: moveAll(state, chosen, route),
+        remaining: 0,
+      }
+    );
   }
   if (topic.redriving !== undefined) return refused('in-progress');
   topic.redriving = {
@@ -175,6 +178,7 @@ export function stepOfRedrive(state: ReferenceState, topic: ReferenceTopic): voi
 interface Move {
   readonly from: ReferenceTopic;
   readonly to: ReferenceTopic;
+  readonly fromStep?: string | undefined;
 }
 
 /**
@@ -205,6 +209,8 @@ function move(state: ReferenceState, held: ModelMessage, route: Move): Admission
   charge(state, route.from, held);
   if ((stepOf(state, held)?.awaited.size ?? 0) > 0) return 'never';
   const admission = admissionOf(route.to, held.message.body.length);
-  if (admission === 'now') rerun(state, held, { ...route, job: held.message.job });
+  if (admission !== 'now') return admission;
+  planForgetting(state, held, route.to, route.fromStep);
+  rerun(state, held, { ...route, job: held.message.job });
   return admission;
 }

@@ -1,29 +1,33 @@
-// The commands that add steps to a durable job.
+// The commands that add steps to a durable job, and that resume it.
 import { has } from '@rrmq/contract/features';
-import type { RecordSteps, StepUpdate } from '../commands/record-steps.ts';
+import type { RecordSteps } from '../commands/record-steps.ts';
+import type { ResumeJob } from '../commands/resume-job.ts';
 import type { Signal } from '../commands/signal.ts';
+import type { StepKey, StepUpdate } from '../commands/step-update.ts';
 import { JOB_STEPS_MAX, STEP_NAME_BYTES_MAX } from '../limits.ts';
-import { TokenSigner, tokenWords } from '../message/lease-token.ts';
+import { type TokenParts, TokenSigner, tokenWords } from '../message/lease-token.ts';
 import { type QueueResult, type Refused, messageId, refused } from '../results/result.ts';
 import type { DurableStep } from '../views/job-view.ts';
 import { charge } from './budget.ts';
 import {
   NEW_STEP,
-  completeStep,
-  countSteps,
+  countAwaited,
   failStep,
+  giveOutcome,
   isHeld,
   ownStepOf,
-  queueTask,
   setStatus,
   suspensionOf,
 } from './flow-steps.ts';
-import { runFlowTasks } from './flows.ts';
-import { type ModelMessage, originalOf, shortened } from './model-message.ts';
+import { runFlowTasks, wake } from './flows.ts';
+import { reviewInUse, stepOfReview } from './key-review.ts';
+import { type ModelMessage, leaseEnd, originalOf, shortened } from './model-message.ts';
 import { addNew, admitSteps, deduplicate, findDuplicate, scheduleIn } from './publishing.ts';
+import { grant } from './receiving.ts';
 import { inheritSchedule, noteReached } from './scheduled-jobs.ts';
 import { leaseOf, oneByOne, rememberSettlement, saveFirstDelivery } from './settling.ts';
-import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
+import type { DurableModelStep, ModelFlow, ReferenceState } from './state.ts';
+import { canRun, enterPhase, rejectPayload, reportChild, reportRun } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 interface Job {
@@ -31,24 +35,27 @@ interface Job {
   readonly held: ModelMessage;
 }
 
-type Named = Pick<StepUpdate, 'kind' | 'name'>;
+/** A job's steps as the handler of one topic sees them. */
+interface Handler {
+  readonly topic: ReferenceTopic;
+  readonly flow: ModelFlow | undefined;
+}
 
-const findStep = (flow: ModelFlow | undefined, { kind, name }: Named): ModelStep | undefined =>
-  flow?.steps
-    .slice(1)
-    .find(
-      (step) => step.name === name && (step.durable?.kind === 'signal') === (kind === 'signal'),
-    );
+const findStep = (
+  { topic, flow }: Handler,
+  { kind, name }: StepKey,
+): DurableModelStep | undefined =>
+  flow?.job?.calls.find(({ durable, ...step }) => {
+    if (step.name !== name) return false;
+    if (kind === 'signal' || durable.kind === 'signal') return kind === durable.kind;
+    return [undefined, topic.name].includes(durable.recordedIn);
+  });
 
-const mayRunAgain = ({ status, durable }: ModelStep): boolean =>
-  durable?.kind === 'run' && status === 'removed' && !durable.isCaught;
-
-export function recordSteps(
+function openToken(
   state: ReferenceState,
   topic: ReferenceTopic,
-  command: RecordSteps,
-): QueueResult {
-  const { token, part, steps } = command;
+  { token, part }: RecordSteps | ResumeJob,
+): TokenParts | undefined {
   const [one] = oneByOne(state, {
     action: 'ack',
     token,
@@ -56,52 +63,131 @@ export function recordSteps(
   });
   const parts =
     one && state.secret && new TokenSigner(state.secret).open(tokenWords(Buffer.from(one.token)));
-  if (parts?.topicNumber !== topic.number) return refused('lease-lost');
+  return parts?.topicNumber === topic.number ? parts : undefined;
+}
+
+export function recordSteps(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  command: RecordSteps,
+): QueueResult {
+  const { steps } = command;
+  const parts = openToken(state, topic, command);
+  if (parts === undefined) return refused('lease-lost');
   const held = topic.find(parts.sequence);
   const lease = held?.deliveries === parts.delivery ? leaseOf(state, held) : undefined;
-  const before = held && ownStepOf(state, held)?.flow;
+  const before = { topic, flow: held && ownStepOf(state, held)?.flow };
   if (held === undefined || lease === undefined) {
     const how = topic.settlements.get(`${parts.sequence}/${parts.delivery}`);
-    if (
-      before &&
-      command.suspend &&
-      how === 'release' &&
-      steps.every((each) => findStep(before, each))
-    )
-      return recorded(before, steps, true);
+    const isRepeat = command.suspend && steps.every((each) => findStep(before, each));
+    if (before.flow && isRepeat && how === 'release')
+      return recorded({ topic, flow: before.flow }, steps, true);
     return refused(how === 'cancelled' ? how : 'lease-lost');
   }
   const updates = withDuplicates(state, before, steps);
   const refusal = admit(state, before, updates);
   if (refusal !== undefined) return refusal;
-  const flow = before ?? createFlow(state, { topic, held });
+  const flow = before.flow ?? createFlow(state, { topic, held });
+  const job = { topic, held, flow };
   const isCurrent = command.lastOrder === undefined || command.lastOrder === flow.job?.lastOrder;
-  for (const update of updates) applyUpdate(state, flow, { topic, held }, update);
-  const suspends = command.suspend === true && isCurrent && mustWait(flow, steps);
+  if (command.resetFailures ?? steps.some((each) => isProgress(job, each))) held.failures = 0;
+  const sorted = inOrderOfArrival(job, updates);
+  for (const { durable } of command.ordered ? [] : (flow.job?.calls ?? []))
+    if (durable.phase === 'kept') [durable.phase, durable.optional] = ['completed', true];
+  for (const update of sorted) applyUpdate(state, job, update);
+  for (const key of command.optional ?? []) {
+    const { durable } = findStep(job, key) ?? {};
+    if (durable?.kind === key.kind && durable.phase !== 'kept') durable.optional = true;
+  }
+  const suspends = command.suspend === true && isCurrent && mustWait(job, steps);
   if (suspends && flow.job) {
     flow.job.isSuspended = true;
     saveFirstDelivery(state, { topic, held, lease });
     rememberSettlement(topic, held, 'release');
     topic.move(held, suspensionOf(flow));
   }
-  return recorded(flow, steps, suspends);
+  return recorded(job, steps, suspends);
 }
 
-/** Returns whether a job has an unfinished step, and has seen the outcome of every listed step that has finished. */
-const mustWait = (flow: ModelFlow, updates: readonly StepUpdate[]): boolean =>
-  countSteps(flow, 'live') > 1 &&
+type WithFlow<Base> = Base & { readonly flow: ModelFlow };
+
+function isProgress(handler: Handler, update: StepUpdate): boolean {
+  const known = findStep(handler, update);
+  return !update.failure && !update.started && (!known || canRun(known));
+}
+
+/** Exchanges the updates of kept signals with each other, so that the signal that arrived first is claimed first. */
+function inOrderOfArrival(handler: Handler, updates: readonly Update[]): Update[] {
+  const kept = handler.flow?.job?.calls.filter(({ durable }) => durable.phase === 'kept') ?? [];
+  const claims = kept.flatMap((step) => updates.filter((each) => findStep(handler, each) === step));
+  const sorted = [...claims];
+  return updates.map((update) => (claims.includes(update) && sorted.shift()) || update);
+}
+
+/** Returns whether a job has something to wait for, and has seen the outcome of every listed step that has finished. */
+const mustWait = (handler: WithFlow<Handler>, updates: readonly StepUpdate[]): boolean =>
+  countAwaited(handler.flow) > 0 &&
   updates.every(
     (each) =>
       each.kind === 'run' ||
       each.failure !== undefined ||
-      findStep(flow, each)?.durable?.order === 0,
+      findStep(handler, each)?.durable.order === 0,
   );
 
-function recorded(flow: ModelFlow, updates: readonly Named[], suspended: boolean): QueueResult {
+function recorded(
+  handler: WithFlow<Handler>,
+  updates: readonly StepKey[],
+  suspended: boolean,
+): QueueResult {
+  const { steps, number } = handler.flow;
   const positions = updates
-    .flatMap((each) => findStep(flow, each) ?? [])
-    .map((step) => flow.steps.indexOf(step));
-  return { ok: true, kind: 'steps-recorded', flow: flow.number, positions, suspended };
+    .flatMap((each) => findStep(handler, each) ?? [])
+    .map((step) => steps.indexOf(step));
+  return { ok: true, kind: 'steps-recorded', flow: number, positions, suspended };
+}
+
+export function resumeJob(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  command: ResumeJob,
+): QueueResult {
+  const [parts, result] = [
+    openToken(state, topic, command),
+    { ok: true, kind: 'job-resumed' } as const,
+  ];
+  const held = parts && topic.find(parts.sequence);
+  const own = held && ownStepOf(state, held);
+  const { job } = own?.flow ?? {};
+  if (!parts || !held || !own || !job || !state.secret) return { ...result, lease: undefined };
+  const delivery = parts.delivery + 1;
+  if (held.status.state !== 'leased' && held.status.state !== 'dead') charge(state, topic, held);
+  if (held.deliveries === parts.delivery) {
+    wake(state, own);
+    if (held.status.state === 'ready' && isDeliverable(state, { topic, held })) {
+      if (state.topics.every((each) => each.leased().length === 0)) state.steppedMs = 0;
+      const { leaseMs = topic.settings.leaseMs } = command;
+      grant(state, topic, held, { leaseMs, prefetched: false });
+      stepOfReview(topic, state.at, 1);
+      job.resumed = { held, delivery };
+    }
+  }
+  const isOwn = job.resumed?.held === held && job.resumed.delivery === delivery;
+  const lease = isOwn && held.deliveries === delivery ? leaseOf(state, held) : undefined;
+  const token = new TokenSigner(state.secret).sign({ ...parts, delivery, count: undefined });
+  return {
+    ...result,
+    lease: lease && { token, deliveries: delivery, leaseExpiresAt: leaseEnd(lease, state.gaps) },
+  };
+}
+
+/** Returns whether enough receives would deliver a ready message now, before any other message of its key. */
+function isDeliverable(state: ReferenceState, { topic, held }: Job): boolean {
+  const { key, expiresAt = Infinity } = held.message;
+  if (topic.paused.receiving || expiresAt <= state.at || topic.leasable(state.at) <= 0)
+    return false;
+  if (['all', 'ready'].includes(topic.purging?.state ?? '')) return false;
+  reviewInUse(state, topic, key);
+  return key === undefined || topic.unblocked().find(({ message }) => message.key === key) === held;
 }
 
 type Update = StepUpdate & { readonly duplicateOf?: number | undefined };
@@ -109,14 +195,14 @@ type Update = StepUpdate & { readonly duplicateOf?: number | undefined };
 /** Marks each new call whose message a publish of all children to the same topic would drop. */
 function withDuplicates(
   state: ReferenceState,
-  flow: ModelFlow | undefined,
+  handler: Handler,
   updates: readonly StepUpdate[],
 ): Update[] {
   return updates.map((update) => {
     const target = state.topics.find(({ name }) => name === update.child?.topic);
     if (target === undefined || !has(state, 'duplicateChildren')) return update;
     const calls = updates.filter(
-      (each) => each.child?.topic === target.name && !findStep(flow, each),
+      (each) => each.child?.topic === target.name && !findStep(handler, each),
     );
     const { repeated } = deduplicate(
       state,
@@ -132,16 +218,16 @@ function withDuplicates(
 
 function admit(
   state: ReferenceState,
-  flow: ModelFlow | undefined,
+  handler: Handler,
   updates: readonly Update[],
 ): Refused | undefined {
   for (const { kind, name, child } of updates) {
-    const known = findStep(flow, { kind, name });
-    if (known ? known.durable?.kind !== kind : kind === 'call' && !child)
+    const known = findStep(handler, { kind, name });
+    if (known ? known.durable.kind !== kind : kind === 'call' && !child)
       return { ...refused('step-conflict'), step: name };
   }
-  const added = updates.filter((each) => !findStep(flow, each));
-  if ((flow?.steps.length ?? 1) - 1 + added.length > JOB_STEPS_MAX)
+  const added = updates.filter((each) => !findStep(handler, each));
+  if ((handler.flow?.job?.calls.length ?? 0) + added.length > JOB_STEPS_MAX)
     return refused('too-many-steps');
   const children = admitSteps(
     state,
@@ -150,32 +236,43 @@ function admit(
   return 'code' in children ? children : undefined;
 }
 
-function applyUpdate(state: ReferenceState, flow: ModelFlow, job: Job, update: Update): void {
-  const { kind, result, failure, durationMs = 0 } = update;
-  const known = findStep(flow, update);
-  if (!failure && (!known || mayRunAgain(known))) job.held.failures = 0;
-  const step = known ?? startStep(state, flow, job, update);
-  const [{ durable }, isCaught] = [step, failure?.isCaught === true];
-  if (durable === undefined || (kind === 'run' && step.status === 'completed')) return;
-  const hasRun = known ? mayRunAgain(known) && !isCaught : kind === 'run';
-  if (!hasRun && !failure) return;
-  durable.isCaught = isCaught;
-  durable.error = kind === 'run' || isCaught ? failure?.error : undefined;
-  if (!hasRun) return setStatus(state, step, step.status);
-  durable.startedAt = Math.max(state.at - durationMs, 0);
-  [step.status, step.reason, step.result] = ['live', failure?.reason, result];
-  setStatus(state, step, failure ? 'removed' : 'completed');
+function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: Update): void {
+  const { kind, failure, durationMs, after, within, started, invalid } = update;
+  const known = findStep(job, update);
+  if (known && started) return;
+  const step = known ?? startStep(state, job, update);
+  const { durable } = step;
+  const { phase, order } = durable;
+  const deadline = durationMs === undefined ? undefined : state.at + durationMs;
+  if (after !== undefined) durable.after ??= after;
+  if (within !== undefined) durable.within ??= within;
+  if (has(state, 'stepProtocol') && (!known || phase === 'kept'))
+    durable.recordedIn = job.topic.name;
+  if (phase === 'kept' && job.flow.job) {
+    job.flow.job.calls = [...job.flow.job.calls.filter((each) => each !== step), step];
+    [durable.startedAt, durable.until] = [state.at, deadline];
+    giveOutcome(state, step, 'completed');
+  }
+  if (started) enterPhase(state, step, 'running');
+  else if (kind === 'run')
+    reportRun(state, step, { ...job.held, topicNumber: job.topic.number }, update);
+  else if (failure) reportChild(state, step, failure);
+  else if (step.result !== undefined && invalid?.order === order) {
+    if (durable.recordedIn === undefined) durable.until ??= deadline;
+    rejectPayload(state, step, invalid.reason);
+  }
 }
 
 function startStep(
   state: ReferenceState,
-  flow: ModelFlow,
-  job: Job,
+  job: WithFlow<Job>,
   { name, kind, durationMs, child, duplicateOf }: Update,
-): ModelStep {
+): DurableModelStep {
+  const { flow } = job;
   const until = kind === 'run' || durationMs === undefined ? undefined : state.at + durationMs;
-  const step = append(flow, job, name, { kind, startedAt: state.at, until });
-  if (until !== undefined) queueTask(state, { at: until, kind: 'timer', step });
+  const step = append(job, name, { kind, startedAt: state.at, until });
+  flow.job?.calls.push(step);
+  if (until !== undefined) enterPhase(state, step, 'pending');
   const target = state.topics.find((topic) => topic.name === child?.topic);
   if (child === undefined || target === undefined) return step;
   step.topic = target;
@@ -185,7 +282,7 @@ function startStep(
     const message = inheritSchedule(state, job.topic, job.held, child.message);
     const fields = {
       ...message.job,
-      step: { flow: flow.number, position: flow.steps.length - 1, name },
+      step: { flow: flow.number, position: flow.steps.indexOf(step), name },
     };
     step.held = addNew(state, target, { ...message, job: fields });
     noteReached(state, target, scheduleIn(message));
@@ -197,16 +294,23 @@ function startStep(
   return step;
 }
 
+/** Adds a step at the first position that is free. */
 function append(
-  flow: ModelFlow,
-  job: Job,
+  job: WithFlow<Job>,
   name: string,
   start: Pick<DurableStep, 'kind' | 'startedAt' | 'until'>,
-): ModelStep {
-  const durable = { ...start, finishedAt: undefined, order: 0, error: undefined, isCaught: false };
+): DurableModelStep {
+  const unfinished = {
+    phase: 'pending',
+    finishedAt: undefined,
+    order: 0,
+    error: undefined,
+  } as const;
   const graph = { after: [], awaited: new Set<number>(), runAnyway: false };
-  const step = { ...NEW_STEP, ...job, ...graph, flow, name, durable };
-  flow.steps.push(step);
+  const step = { ...NEW_STEP, ...job, ...graph, name, durable: { ...start, ...unfinished } };
+  const { steps } = job.flow;
+  const free = steps.findIndex(({ isForgotten }) => isForgotten);
+  steps[free === -1 ? steps.length : free] = step;
   return step;
 }
 
@@ -228,11 +332,11 @@ function createFlow(state: ReferenceState, { topic, held }: Job): ModelFlow {
     },
     topics: new Set([topic.name]),
     steps: [],
-    job: { state: 'running', lastOrder: 0, isSuspended: false, isRetained: false },
+    job: { state: 'running', lastOrder: 0, isSuspended: false, isRetained: false, calls: [] },
   };
   state.flows.set(flow.number, flow);
   [held.ownFlow, topic.usesJobs, topic.hasSteps] = [flow.number, true, true];
-  const own = append(flow, { topic, held }, '(job)', {
+  const own = append({ topic, held, flow }, '(job)', {
     kind: 'job',
     startedAt: publishedAt,
     until: undefined,
@@ -248,20 +352,26 @@ export function signal(state: ReferenceState, topic: ReferenceTopic, command: Si
   const held = topic.find(sequence) ?? topic.findCompleted(sequence);
   if (topic.number !== topicNumber || held === undefined) return refused('unknown-message');
   const before = ownStepOf(state, held)?.flow;
-  const known = findStep(before, command);
-  if (known?.result !== undefined) return { ok: true, kind: 'changed', created: false };
-  if (
-    'completion' in held ||
-    (known && !isHeld(state, known) && (known.durable?.until ?? Infinity) <= state.at)
-  )
+  const known = findStep({ topic, flow: before }, command);
+  const isOverdue = (known?.durable.until ?? Infinity) <= state.at;
+  if (known?.result !== undefined) {
+    const spares = known.spares ?? [];
+    const isNew = [known.result, ...spares].every((each) => !each.equals(payload));
+    if (isNew && !isOverdue && !('completion' in held) && has(state, 'stepProtocol'))
+      known.spares = spares.length < 4 ? [...spares, payload] : spares.with(3, payload);
+    return { ok: true, kind: 'changed', created: false };
+  }
+  if ('completion' in held || (known && isOverdue && !isHeld(state, known)))
     return refused('signal-too-late');
   const flow = before ?? createFlow(state, { topic, held });
-  if (!known && flow.steps.length > JOB_STEPS_MAX) return refused('too-many-steps');
-  completeStep(
-    state,
-    known ?? startStep(state, flow, { topic, held }, { kind: 'signal', name }),
-    payload,
-  );
+  if (!known && flow.job?.calls.length === JOB_STEPS_MAX) return refused('too-many-steps');
+  const step = known ?? startStep(state, { topic, held, flow }, { kind: 'signal', name });
+  step.result = payload;
+  enterPhase(state, step, known || !has(state, 'stepProtocol') ? 'completed' : 'kept');
+  // Earlier versions cannot tell an early signal from one that arrived just as its wait began.
+  const { until, startedAt } = step.durable;
+  if (!has(state, 'stepProtocol') && until === undefined && startedAt === state.at)
+    step.durable.optional = true;
   runFlowTasks(state);
   return { ok: true, kind: 'changed', created: true };
 }

@@ -1,13 +1,14 @@
 // Records how the messages of flows end. The dependents learn of it later, through the tasks that `flows.ts` runs.
 import { has } from '@rrmq/contract/features';
 import { messageId } from '../results/result.ts';
-import type { FlowState } from '../views/job-view.ts';
+import type { FlowState, StepPhase } from '../views/job-view.ts';
 import type { Delay, MessageStatus, ModelMessage } from './model-message.ts';
-import type { FlowTask, ModelFlow, ModelStep, ReferenceState } from './state.ts';
+import type { DurableModelStep, FlowTask, ModelFlow, ModelStep, ReferenceState } from './state.ts';
 
 export function stepOf({ flows }: ReferenceState, held: ModelMessage): ModelStep | undefined {
   const { step } = held.message.job ?? {};
-  return step && flows.get(step.flow)?.steps[step.position];
+  const found = step && flows.get(step.flow)?.steps[step.position];
+  return found?.isForgotten ? undefined : found;
 }
 
 /** Returns whether the message of a step is live or dead. */
@@ -28,8 +29,16 @@ export const ownStepOf = (
 export const hasMessage = ({ durable }: ModelStep): boolean =>
   ['job', 'call'].includes(durable?.kind ?? 'job');
 
+export const isDurable = (step: ModelStep): step is DurableModelStep => step.durable !== undefined;
+
 export const isDeadChild = ({ durable, status }: ModelStep): boolean =>
-  status === 'dead' && durable?.kind === 'call' && !durable.isCaught;
+  status === 'dead' && durable?.kind === 'call' && durable.phase !== 'caught';
+
+/** Counts the steps of a job that end without its handler, which are timers, waits and live children. */
+export const countAwaited = ({ job }: ModelFlow): number =>
+  job?.calls.filter(({ status, durable }) =>
+    durable.kind === 'run' ? durable.phase === 'retrying' : status === 'live',
+  ).length ?? 0;
 
 export const hasDeadChildren = (state: ReferenceState, held: ModelMessage): boolean =>
   ownStepOf(state, held)?.flow.steps.some(isDeadChild) === true;
@@ -43,7 +52,7 @@ export const suspensionOf = (flow: ModelFlow, delay: Delay = {}): MessageStatus 
   delay,
   awaited: {
     get size() {
-      return countSteps(flow, 'live') - 1;
+      return countAwaited(flow);
     },
   },
 });
@@ -99,13 +108,14 @@ export function setStatus(
   const { flow, status: before } = step;
   if (has(state, 'flowOutcomes')) countFailure(step, status, cause);
   step.status = status;
+  step.wasCancelled ||= before === 'live' && cause === 'cancel';
   step.isSkipped = cause === 'dependency';
   if (status !== 'live') {
     cancelTask(state, 'timer', step);
     if (flow.holdsSteps === true) queueRelease(state, flow);
   }
   if (step.durable?.kind === 'job') updateJob(state, step, before, cause);
-  else updateDurableStep(state, step, before === 'live' && status !== 'live');
+  else if (isDurable(step) && step.durable.kind === 'call') updateChild(state, step, before);
   flow.finishedAt = stateOf(flow) === 'running' ? undefined : (flow.finishedAt ?? state.at);
   deleteIfDone(state, flow);
 }
@@ -154,35 +164,58 @@ function updateJob(state: ReferenceState, own: ModelStep, before: Status, cause?
   if (job === undefined || durable === undefined) return;
   cancelTask(state, 'wake', own);
   durable.finishedAt = status === 'live' ? undefined : (durable.finishedAt ?? at);
-  job.isSuspended = before === 'dead' && status === 'live' && steps.some(isDeadChild);
+  durable.phase = PHASES_OF_MESSAGES[status];
+  if (!isOpen(own)) job.forgetting = undefined;
+  const redrivesChildren = before === 'dead' && steps.some(isDeadChild);
+  job.isSuspended = status === 'live' && (redrivesChildren || job.forgetting !== undefined);
   if (status === 'live') job.state = cause === 'dead-letter-topic' ? 'failed' : 'running';
   else if (status !== 'completed') job.state = cause === 'cancel' ? 'cancelled' : 'failed';
   else if (job.state === 'running') job.state = 'completed';
   const [, step] = steps;
   if (step === undefined) return;
-  if (job.isSuspended) queueTask(state, { at, kind: 'redrive-children', step });
+  if (job.isSuspended && !job.forgetting) queueTask(state, { at, kind: 'redrive-children', step });
   if (!isOpen(own) && steps.some(isOpen)) queueTask(state, { at, kind: 'close', step });
 }
 
-/** Numbers a step of a durable job, and resumes the job if the step has just finished. */
-function updateDurableStep(state: ReferenceState, step: ModelStep, hasFinished: boolean): void {
-  const [{ at }, { durable, status, flow }] = [state, step];
-  const [{ job }, [own]] = [flow, flow.steps];
-  if (job === undefined || durable === undefined || own === undefined) return;
-  if (durable.isCaught ? durable.order === 0 : hasFinished) {
-    job.lastOrder += 1;
-    [durable.order, durable.finishedAt] = [job.lastOrder, at];
-  } else if (status === 'live' && !durable.isCaught)
-    [durable.order, durable.finishedAt] = [0, undefined];
-  if (!hasFinished) return;
-  const isCompletedChild = durable.kind === 'call' && status === 'completed';
-  const wakeAt = at + (isCompletedChild ? 20 * (countSteps(flow, 'live') - 1) : 0);
-  if (job.isSuspended && wakeAt < (findTask(state, 'wake', own)?.at ?? Infinity)) {
-    cancelTask(state, 'wake', own);
-    queueTask(state, { at: wakeAt, kind: 'wake', step: own });
+const PHASES_OF_MESSAGES: Record<Status, StepPhase> = {
+  live: 'pending',
+  completed: 'completed',
+  dead: 'failed',
+  removed: 'failed',
+};
+
+/** Applies a change of a child's message to its step. The handler never sees another outcome of a caught child. */
+function updateChild(state: ReferenceState, step: DurableModelStep, before: Status): void {
+  const { durable, status, flow } = step;
+  const [phase, [own]] = [PHASES_OF_MESSAGES[status], flow.steps];
+  if (durable.phase === 'caught') {
+    if (before === 'live' && status !== 'live') wakeFor(state, step);
+  } else if (phase === 'pending')
+    Object.assign(durable, { phase, order: 0, finishedAt: undefined });
+  else if (durable.phase === 'pending') {
+    giveOutcome(state, step, phase);
+    if (own && phase === 'completed' && step.hasFailed && !flow.steps.some(isDeadChild))
+      queueTask(state, { at: state.at, kind: 'redrive-parent', step: own });
   }
-  if (isCompletedChild && step.hasFailed && !durable.isCaught && !flow.steps.some(isDeadChild))
-    queueTask(state, { at, kind: 'redrive-parent', step: own });
+}
+
+/** Gives a step a phase and the next order, and wakes its job. */
+export function giveOutcome(state: ReferenceState, step: DurableModelStep, phase: StepPhase): void {
+  const { job } = step.flow;
+  if (job === undefined) return;
+  job.lastOrder += 1;
+  Object.assign(step.durable, { phase, order: job.lastOrder, finishedAt: state.at });
+  wakeFor(state, step);
+}
+
+function wakeFor(state: ReferenceState, { durable, status, flow }: DurableModelStep): void {
+  const [own] = flow.steps;
+  const isCompletedChild = durable.kind === 'call' && status === 'completed';
+  const at = state.at + (isCompletedChild ? 20 * countAwaited(flow) : 0);
+  if (!own || !flow.job?.isSuspended || at >= (findTask(state, 'wake', own)?.at ?? Infinity))
+    return;
+  cancelTask(state, 'wake', own);
+  queueTask(state, { at, kind: 'wake', step: own });
 }
 
 /** Records that a completed durable job has left the history of its topic. */

@@ -1,22 +1,48 @@
-import type { Flow, FlowState, FlowStep, FlowsView } from '../views/job-view.ts';
+import type { DurableStep, Flow, FlowState, FlowStep, FlowsView } from '../views/job-view.ts';
 import { countSteps, hasMessage, isOpen, stateOf } from './flow-steps.ts';
+import { stepsFrom } from './reruns.ts';
 import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
 
 /** The queries whose answers follow from the replicated state alone. */
-export type StoredFlows = Omit<FlowsView, 'snapshot' | 'recent'>;
+export interface StoredFlows extends Omit<FlowsView, 'snapshot' | 'recent' | 'positions'> {
+  positions(flow: number): number[];
+}
+
+export interface ListedFlow extends Omit<Flow, 'revision'> {
+  readonly topics: readonly string[];
+  readonly steps: readonly (Partial<Omit<FlowStep, 'durable'>> & {
+    readonly position: number;
+    readonly durable: Partial<DurableStep>;
+    readonly result: Buffer | undefined;
+  })[];
+}
+
+/** Returns every flow with its steps and their results, newest first. It omits the revisions, which the model lacks. */
+export function listFlows(flows: StoredFlows): ListedFlow[] {
+  return Array.from(flows.before(Infinity), ({ revision: _revision, ...flow }) => ({
+    ...flow,
+    topics: flows.topicsOf(flow.number),
+    steps: flows.positions(flow.number).map((position) => {
+      const { durable, ...step } = flows.step(flow.number, position) ?? {};
+      const { revision: _stepRevision, isCaught: _isCaught, ...shared } = durable ?? {};
+      return { ...step, position, durable: shared, result: flows.result(flow.number, position) };
+    }),
+  }));
+}
 
 function describeFlow(flow: ModelFlow): Flow {
   const { number, name, createdAt, finishedAt, steps, identity, job } = flow;
   const { cancelled = 0 } = flow.failures ?? {};
+  const forgotten = steps.filter(({ isForgotten }) => isForgotten).length;
   return {
     number,
     name,
     state: stateOf(flow),
     createdAt,
     finishedAt,
-    size: steps.length,
+    size: steps.length - forgotten,
     completed: countSteps(flow, 'completed'),
-    failed: countSteps(flow, 'dead', 'removed') - cancelled,
+    failed: countSteps(flow, 'dead', 'removed') - cancelled - forgotten,
     ...(cancelled > 0 && { cancelled }),
     ...(identity && { identity }),
     ...(job && { lastOrder: job.lastOrder }),
@@ -65,9 +91,16 @@ export function flowsViewOf(state: ReferenceState): StoredFlows {
           number < before && lastOrder === undefined && identity?.[field] === value,
       ),
     topicsOf: (flow) => [...(state.flows.get(flow)?.topics ?? [])],
+    positions: (flow) =>
+      state.flows.get(flow)?.steps.flatMap(({ isForgotten }, at) => (isForgotten ? [] : at)) ?? [],
+    forgottenBy(number, topic, name) {
+      const flow = state.flows.get(number);
+      const steps = stepsFrom(flow, topic, name);
+      return flow && steps.length > 0 ? steps.map((step) => flow.steps.indexOf(step)) : undefined;
+    },
     step(flow, position) {
       const step = stepAt(flow, position);
-      return step && describeStep(state, step);
+      return step && !step.isForgotten ? describeStep(state, step) : undefined;
     },
     result: (flow, position) => stepAt(flow, position)?.result,
   };

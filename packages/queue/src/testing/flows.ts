@@ -1,17 +1,19 @@
 import { has } from '@rrmq/contract/features';
 import type { CancelFlow, PublishFlow } from '../commands/flows.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
+import type { Signal } from '../commands/signal.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
 import {
   NEW_STEP,
   cancelTask,
-  completeStep,
   countSteps,
   endRetention,
   findTask,
+  giveOutcome,
   hasMessage,
   isDeadChild,
+  isDurable,
   isHeld,
   isOpen,
   ownStepOf,
@@ -24,7 +26,7 @@ import {
 } from './flow-steps.ts';
 import { addNew, admitSteps, delayIn, statusOf } from './publishing.ts';
 import { cancel } from './removing.ts';
-import { redriveStep } from './reruns.ts';
+import { forget, redriveStep } from './reruns.ts';
 import { note } from './settling.ts';
 import {
   type FlowTask,
@@ -33,6 +35,7 @@ import {
   type ReferenceState,
   nothingSpent,
 } from './state.ts';
+import { fireTimer } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 export function publishFlow(state: ReferenceState, command: PublishFlow): QueueResult {
@@ -130,12 +133,20 @@ export function runFlowTasks(state: ReferenceState): void {
 export function finishFlowTasks(state: ReferenceState, command: PlainCommand): boolean {
   const selects =
     command.kind === 'redrive' ||
+    command.kind === 'resume-job' ||
+    (command.kind === 'signal' && isForgetting(state, command)) ||
     (command.kind === 'purge' && command.state !== 'completed') ||
     (command.kind === 'remove' && command.state !== 'completed' && command.state !== 'all');
   if (!has(state, 'finalOutcomes') || !selects) return true;
   runFlowTasks(state);
   state.spent = nothingSpent();
   return state.flowTasks.every(({ at }) => at > state.at);
+}
+
+function isForgetting(state: ReferenceState, { topic, topicNumber, sequence }: Signal): boolean {
+  const found = state.topics.find(({ name, number }) => name === topic && number === topicNumber);
+  const held = found?.find(sequence);
+  return held !== undefined && ownStepOf(state, held)?.flow.job?.forgetting !== undefined;
 }
 
 type TaskOf<Kind> = Extract<FlowTask, { kind: Kind }>;
@@ -206,24 +217,38 @@ function runDurableTask(state: ReferenceState, task: Extract<FlowTask, { step: M
   const [own, next] = [steps[0], steps[steps.indexOf(step) + 1]];
   if (!state.flows.has(number) || own === undefined || job === undefined) return;
   if (kind === 'redrive-children' && own.status !== 'live') return;
-  if (next && (kind === 'close' || kind === 'redrive-children'))
+  if (kind === 'forget' && job.forgetting === undefined) return;
+  if (next && (kind === 'close' || kind === 'redrive-children' || kind === 'forget'))
     state.flowTasks.unshift({ ...task, step: next });
   const exists = state.topics.includes(step.topic);
-  if (kind === 'timer' && !isHeld(state, step)) completeStep(state, step);
+  if (kind === 'timer' && isDurable(step) && !isHeld(state, step)) fireTimer(state, step);
+  if (kind === 'forget' && job.forgetting?.has(step)) forget(state, step);
   if (kind === 'close' && isOpen(step))
     closeStep(state, step, exists && own.status !== 'completed');
   if (kind === 'redrive-parent' && exists && own.isSkipped) redriveStep(state, own);
   if (kind === 'redrive-children' && exists && isDeadChild(step)) redriveStep(state, step);
-  if (job.isSuspended && (kind === 'wake' || (kind === 'redrive-children' && !next))) {
-    job.isSuspended = false;
-    cancelTask(state, 'wake', own);
-    endWait(state, own);
-  }
+  if (kind === 'wake' || (kind === 'redrive-children' && !next)) wake(state, own);
+  if (kind !== 'forget' || next) return;
+  job.forgetting = undefined;
+  if (steps[1] && steps.some(isDeadChild))
+    state.flowTasks.unshift({ ...task, kind: 'redrive-children', step: steps[1] });
+  else wake(state, own);
+}
+
+/** Makes a job ready if it is suspended. `own` is its step in its own flow. */
+export function wake(state: ReferenceState, own: ModelStep): void {
+  const { job } = own.flow;
+  if (job?.isSuspended !== true) return;
+  job.isSuspended = false;
+  cancelTask(state, 'wake', own);
+  endWait(state, own);
 }
 
 function closeStep(state: ReferenceState, step: ModelStep, cancelsChild: boolean): void {
-  if (!hasMessage(step)) {
+  if (isDurable(step) && !hasMessage(step)) {
     step.reason = 'The job ended first.';
+    if (step.durable.phase === 'due') step.durable.phase = 'failed';
+    else giveOutcome(state, step, 'failed');
     setStatus(state, step, 'removed', 'cancel');
   } else if (cancelsChild) cancel(state, step.topic, step.held);
 }

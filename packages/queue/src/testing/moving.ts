@@ -12,7 +12,7 @@ import { nextToDeliver } from './delivery-order.ts';
 import { hasDeadChildren } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
 import { hasCapacity, refusalOf } from './publishing.ts';
-import { rerun } from './reruns.ts';
+import { checkFromStep, planForgetting, rerun } from './reruns.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
@@ -80,6 +80,9 @@ export function redriveParked(
 ): QueueResult {
   const to = otherTopic(state, from, command.to);
   if (to === undefined) return refused('unknown-target');
+  const ready = from.held.filter(({ status }) => status.state === 'ready');
+  const refusal = checkFromStep(state, ready, command);
+  if (refusal !== undefined) return refusal;
   const before = to.lastSequence;
   for (const held of from
     .live()
@@ -88,7 +91,9 @@ export function redriveParked(
     charge(state, from, held);
     const admission = held.status.state === 'ready' && admissionOf(to, held.message.body.length);
     if (admission === 'later') break;
-    if (admission === 'now') move(state, held, { from, to });
+    if (admission !== 'now') continue;
+    planForgetting(state, held, to, command.fromStep);
+    move(state, held, { from, to });
   }
   const moved = to.lastSequence - before;
   return { ok: true, kind: 'redriven', topicNumber: from.number, moved, remaining: 0 };

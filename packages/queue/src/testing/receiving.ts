@@ -10,7 +10,7 @@ import { complete, trimCompleted } from './completing.ts';
 import { firstAlive } from './delivery-order.ts';
 import { runFlowTasks } from './flows.ts';
 import { stepOfReview } from './key-review.ts';
-import { type ModelMessage, leaseEnd } from './model-message.ts';
+import { type Lease, type ModelMessage, leaseEnd } from './model-message.ts';
 import { settle } from './settling.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -49,21 +49,7 @@ function lease(
     if (retryInBatch && key !== undefined && key === last?.key && topic.holders(key).length === 1)
       topic.batchKeys.add(key);
     left.bytes -= sizeOf(state, held);
-    topic.use(at, 1);
-    topic.useKey(held.message.key, at, held.message.sequence);
-    topic.serve(held);
-    held.deliveries += 1;
-    held.startedAt = undefined;
-    topic.counts.delivered += 1;
-    const endsAt = at + leaseMs;
-    const granted = {
-      endsAt,
-      leaseMs,
-      gapsBefore: gaps,
-      registeredAt: endsAt,
-      prefetched: prefetch === true,
-    };
-    topic.move(held, { state: 'leased', lease: granted });
+    grant(state, topic, held, { leaseMs, prefetched: prefetch === true });
     leased.push(held);
   }
   if (leased.length > 0) stepOfReview(topic, at, leased.length);
@@ -74,6 +60,24 @@ function lease(
     const leaseExpiresAt = status.state === 'leased' ? leaseEnd(status.lease, gaps) : 0;
     return { message, token, deliveries, failures, leaseExpiresAt };
   });
+}
+
+/** Delivers a ready message. */
+export function grant(
+  { at, gaps }: ReferenceState,
+  topic: ReferenceTopic,
+  held: ModelMessage,
+  terms: Pick<Lease, 'leaseMs' | 'prefetched'>,
+): void {
+  topic.use(at, 1);
+  topic.useKey(held.message.key, at, held.message.sequence);
+  topic.serve(held);
+  held.deliveries += 1;
+  held.startedAt = undefined;
+  topic.counts.delivered += 1;
+  const endsAt = at + terms.leaseMs;
+  const granted = { ...terms, endsAt, gapsBefore: gaps, registeredAt: endsAt };
+  topic.move(held, { state: 'leased', lease: granted });
 }
 
 export function pop(state: ReferenceState, topic: ReferenceTopic): QueueResult {

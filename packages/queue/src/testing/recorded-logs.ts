@@ -156,15 +156,19 @@ function linksOf({ ownFlow, message: { job } }: PeekedMessage): unknown[] {
 }
 
 function hashFlows(hash: RunningHash, { flows }: QueueMachine): void {
-  for (const { number, state, finishedAt, size } of flows.before(Infinity)) {
+  for (const { number, state, finishedAt } of flows.before(Infinity)) {
     hashText(hash, `${number} ${state} ${finishedAt}`);
-    for (let position = 0; position < size; position += 1) {
+    for (const position of flows.positions(number)) {
       const step = flows.step(number, position);
       const resultBytes = flows.result(number, position)?.length;
       hashText(hash, `${step?.state} ${step?.sequence} ${step?.reason} ${resultBytes}`);
       if (step?.durable === undefined) continue;
-      const { order, startedAt, until, isCaught } = step.durable;
-      hashText(hash, `${order} ${startedAt} ${until} ${isCaught}`);
+      const { order, startedAt, until, phase, revision } = step.durable;
+      hashText(hash, `${order} ${startedAt} ${until} ${phase === 'caught'}`);
+      if (revision === undefined) continue;
+      const { after, within, optional, recordedIn, failedIn, attempts = [] } = step.durable;
+      hashText(hash, `${phase} ${revision} ${after} ${within} ${optional} ${recordedIn}`);
+      hashText(hash, `${failedIn?.attempt} ${failedIn?.failures} ${attempts.length}`);
     }
   }
 }

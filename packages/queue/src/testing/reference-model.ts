@@ -27,7 +27,7 @@ import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts'
 import { SETTINGS, defaultTopicSettings, hasJobSettings } from '../settings/topic-settings.ts';
 import { canDecode } from '../versions.ts';
 import { advance, dueTimes, nextDue, wallMs } from './advance.ts';
-import { recordSteps, signal } from './durable-steps.ts';
+import { recordSteps, resumeJob, signal } from './durable-steps.ts';
 import { type StoredFlows, flowsViewOf } from './flows-view.ts';
 import { stepOfReview } from './key-review.ts';
 import { changeMessage } from './changing.ts';
@@ -251,8 +251,11 @@ export class ReferenceModel {
         const settled = settleAll(state, topic, command.settle, command.late);
         return { ok: true, kind: 'settled', topicNumber: topic.number, settled };
       }
-      case 'redrive':
-        return (command.parked ? redriveParked : redrive)(state, topic, command);
+      case 'redrive': {
+        const result = (command.parked ? redriveParked : redrive)(state, topic, command);
+        if (result.ok && command.fromStep !== undefined) runFlowTasks(state);
+        return result;
+      }
       case 'cancel-redrive':
         return cancelRedrive(topic);
       case 'start-move':
@@ -268,6 +271,8 @@ export class ReferenceModel {
       }
       case 'record-steps':
         return recordSteps(state, topic, command);
+      case 'resume-job':
+        return resumeJob(state, topic, command);
       case 'signal':
         return signal(state, topic, command);
       case 'replay':

@@ -1,12 +1,25 @@
 // Continues a job in a new message after a redrive or a move.
 import { has } from '@rrmq/contract/features';
 import { type JobFields, isParked, withLinks } from '../message/job-fields.ts';
+import type { Redrive } from '../commands/redrive.ts';
+import { type Refused, refused } from '../results/result.ts';
 import { charge } from './budget.ts';
-import { hasDeadChildren, ownStepOf, setStatus, stepOf, suspensionOf } from './flow-steps.ts';
+import {
+  cancelTask,
+  hasDeadChildren,
+  hasMessage,
+  isOpen,
+  ownStepOf,
+  queueTask,
+  setStatus,
+  stepOf,
+  suspensionOf,
+} from './flow-steps.ts';
 import { type MessageStatus, type ModelMessage, originalOf } from './model-message.ts';
 import { statusOf } from './publishing.ts';
+import { cancel } from './removing.ts';
 import { noteReached } from './scheduled-jobs.ts';
-import type { ModelStep, ReferenceState } from './state.ts';
+import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 interface Rerun {
@@ -41,11 +54,61 @@ export function rerun(
 }
 
 function statusAfter(state: ReferenceState, held: ModelMessage): MessageStatus {
-  if (held.status.state !== 'dead') return { state: 'ready' };
-  const [{ unserved }, own] = [held.status, ownStepOf(state, held)];
-  return own && hasDeadChildren(state, held)
-    ? suspensionOf(own.flow, unserved)
-    : statusOf(state, unserved);
+  const own = ownStepOf(state, held);
+  const delay = held.status.state === 'dead' ? held.status.unserved : undefined;
+  if (own && (own.flow.job?.forgetting || (delay && hasDeadChildren(state, held))))
+    return suspensionOf(own.flow, delay);
+  return delay ? statusOf(state, delay) : { state: 'ready' };
+}
+
+/** Returns the step called `name` for the handler of `topic`, and the steps that were recorded after it. */
+export function stepsFrom(flow: ModelFlow | undefined, topic: string, name: string): ModelStep[] {
+  const calls = flow?.job?.calls.filter(({ durable }) => durable.phase !== 'kept') ?? [];
+  const named = calls.filter((step) => step.name === name);
+  const first =
+    named.find(
+      ({ durable }) => durable.kind !== 'signal' && (durable.recordedIn ?? topic) === topic,
+    ) ?? named.find(({ durable }) => durable.kind === 'signal');
+  return first ? calls.slice(calls.indexOf(first)) : [];
+}
+
+/** Refuses a redrive if one of the jobs that it could move lacks the step to start from. */
+export function checkFromStep(
+  state: ReferenceState,
+  movable: readonly ModelMessage[],
+  { topic, to = topic, sequences = [], fromStep }: Redrive,
+): Refused | undefined {
+  if (fromStep === undefined) return undefined;
+  const lacking = movable
+    .filter((held) => stepsFrom(ownStepOf(state, held)?.flow, to, fromStep).length === 0)
+    .map(({ message }) => message.sequence);
+  const sequence = sequences.find((each) => lacking.includes(each));
+  return sequence === undefined
+    ? undefined
+    : { ...refused('unknown-step'), step: fromStep, sequence };
+}
+
+/** Chooses the steps to forget for a job that is about to be redriven. */
+export function planForgetting(
+  state: ReferenceState,
+  held: ModelMessage,
+  { name: topic }: ReferenceTopic,
+  fromStep: string | undefined,
+): void {
+  const { flow } = ownStepOf(state, held) ?? {};
+  if (fromStep === undefined || !flow?.job || !flow.steps[1]) return;
+  flow.job.forgetting = new Set(stepsFrom(flow, topic, fromStep));
+  queueTask(state, { at: state.at, kind: 'forget', step: flow.steps[1] });
+}
+
+export function forget(state: ReferenceState, step: ModelStep): void {
+  const { flow, topic, held, wasCancelled } = step;
+  const hasChild = hasMessage(step) && isOpen(step) && state.topics.includes(topic);
+  if (flow.job) flow.job.calls = flow.job.calls.filter((each) => each !== step);
+  if (flow.failures && wasCancelled) flow.failures.cancelled -= 1;
+  cancelTask(state, 'timer', step);
+  [step.isForgotten, step.status, step.result] = [true, 'removed', undefined];
+  if (hasChild) cancel(state, topic, held);
 }
 
 /** Redrives a dead step within its topic. */

@@ -99,6 +99,12 @@ interface ModelJob {
   lastOrder: number;
   isSuspended: boolean;
   isRetained: boolean;
+  /** The steps in the order in which they were first recorded. A claim counts as the first record of a signal. */
+  calls: DurableModelStep[];
+  /** The steps that a redrive with `fromStep` has yet to forget. */
+  forgetting?: ReadonlySet<ModelStep> | undefined;
+  /** The message that a `resume-job` command has leased last, and the number of that delivery. */
+  resumed?: { readonly held: ModelMessage; readonly delivery: number };
 }
 
 export interface ModelStep {
@@ -121,7 +127,18 @@ export interface ModelStep {
   original?: JobId | undefined;
   /** For a call that published nothing, the sequence of the message that has its dedup ID. */
   duplicateOf?: number;
-  durable?: { -readonly [Name in keyof DurableStep]: DurableStep[Name] };
+  /** Whether the step was cancelled while it was live. */
+  wasCancelled?: boolean;
+  /** Set if the step only fills its position. */
+  isForgotten?: true;
+  /** The later payloads of a signal, oldest first. */
+  spares?: Buffer[];
+  durable?: DurableModelStep['durable'];
+}
+
+/** A step of a durable job. The model has no revisions, because only their order is specified. */
+export interface DurableModelStep extends ModelStep {
+  durable: { -readonly [Name in keyof Omit<DurableStep, 'revision'>]: DurableStep[Name] };
 }
 
 /** Work on flows that costs one step of the budget. */

@@ -1,6 +1,8 @@
 // Consistency rules for one flow, shared by store verification and restores.
+import type { DurableRow, StoredPhase } from '../state/jobs/durable-rows.ts';
 import {
   type FlowRow,
+  NO_PHASES,
   type StepRow,
   type StepStatus,
   failuresOf,
@@ -8,10 +10,12 @@ import {
   isDeadChild,
   isOpenStep,
 } from '../state/jobs/flow-rows.ts';
+import { addPhase } from '../state/jobs/step-revisions.ts';
 import { ensure } from '../store/store-map.ts';
+import type { StepKind } from '../views/job-view.ts';
 
 export const isFlowValid = (flow: FlowRow): boolean =>
-  failuresOf(flow).cancelled <= flow.failed &&
+  failuresOf(flow).cancelled + (flow.phases?.forgotten ?? 0) <= flow.failed &&
   (flowStateOf(flow) === 'running') === (flow.finishedAt === undefined);
 
 export const isStepValid = ({ status, hasFinished, hasResult, waitingFor }: StepRow): boolean =>
@@ -35,17 +39,75 @@ export function checkSteps(number: number, flow: FlowRow, steps: readonly StepRo
   ensure(isGraphValid(steps), `flow ${number} has inconsistent dependencies`);
 }
 
-function areDurableStepsValid({ job }: FlowRow, steps: readonly StepRow[]): boolean {
-  if (job === undefined)
-    return steps.every(({ durable, timer }) => (durable ?? timer) === undefined);
-  const isValid = ({ durable, timer, status }: StepRow, position: number): boolean =>
-    durable !== undefined &&
-    (durable.kind === 'job') === (position === 0) &&
-    durable.order <= job.lastOrder &&
-    (timer === undefined || (status === 'live' && timer.at === durable.until));
+const FAILED: readonly StepStatus[] = ['dead', 'skipped', 'removed'];
+
+/** The statuses and the kinds of step that each phase allows. Without `kinds`, it allows all of them. */
+const PHASE_RULES: Record<
+  StoredPhase,
+  { readonly statuses: readonly StepStatus[]; readonly kinds?: readonly StepKind[] }
+> = {
+  pending: { statuses: ['live'], kinds: ['job', 'call', 'signal', 'sleep'] },
+  running: { statuses: ['live'], kinds: ['run'] },
+  retrying: { statuses: ['live'], kinds: ['run'] },
+  due: { statuses: ['live'], kinds: ['run'] },
+  kept: { statuses: ['completed'], kinds: ['signal'] },
+  completed: { statuses: ['completed'] },
+  'timed-out': { statuses: ['completed'], kinds: ['signal'] },
+  failed: { statuses: FAILED },
+  exhausted: { statuses: ['removed'], kinds: ['run'] },
+  caught: { statuses: ['live', 'completed', ...FAILED], kinds: ['run', 'call'] },
+  forgotten: { statuses: ['removed'], kinds: ['run', 'call', 'signal', 'sleep'] },
+};
+
+function isPhaseValid({ status, hasResult }: StepRow, durable: DurableRow): boolean {
+  const { kind, phase, until, hasSpares } = durable;
+  const { statuses, kinds = [kind] } = PHASE_RULES[phase];
+  const hasPayload = kind === 'signal' && (phase === 'kept' || phase === 'completed');
+  return (
+    statuses.includes(status) &&
+    kinds.includes(kind) &&
+    (hasPayload ? hasResult : hasSpares === undefined) &&
+    (phase !== 'retrying' || until !== undefined)
+  );
+}
+
+/** Checks the counts of phases, and that the list of recent changes leads to every step that changed recently. */
+function areRevisionsValid(flow: FlowRow, steps: readonly StepRow[]): boolean {
+  const { phases = NO_PHASES, revisions } = flow;
+  const counted = steps.reduce((counts, step) => addPhase(counts, step, 1), NO_PHASES);
+  const [last, recent] = [revisions?.last ?? 0, revisions?.recent.toArray() ?? []];
+  const isListed = ({ durable }: StepRow, position: number): boolean => {
+    const { revision = 0, firstRevision = 0 } = durable ?? {};
+    const age = last - revision;
+    if (age < 0 || firstRevision > revision) return false;
+    return age >= recent.length || recent.at(-1 - age) === position;
+  };
+  return (
+    counted.runnable === phases.runnable &&
+    counted.kept === phases.kept &&
+    counted.forgotten === phases.forgotten &&
+    recent.length <= last &&
+    recent.every((position) => position > 0 && position < steps.length) &&
+    steps.every(isListed)
+  );
+}
+
+function areDurableStepsValid(flow: FlowRow, steps: readonly StepRow[]): boolean {
+  const { job, revisions, resumedDelivery, rerunFrom } = flow;
+  if (job === undefined) {
+    const isPlain = (revisions ?? resumedDelivery ?? rerunFrom) === undefined;
+    return isPlain && steps.every(({ durable, timer }) => (durable ?? timer) === undefined);
+  }
+  const isValid = (step: StepRow, position: number): boolean =>
+    step.durable !== undefined &&
+    isPhaseValid(step, step.durable) &&
+    (step.durable.kind === 'job') === (position === 0) &&
+    step.durable.order <= job.lastOrder &&
+    (step.timer === undefined || (step.status === 'live' && step.timer.at === step.durable.until));
   const status = steps[0]?.status;
   return (
     steps.every(isValid) &&
+    areRevisionsValid(flow, steps) &&
     job.deadChildren === steps.filter(isDeadChild).length &&
     (job.isSuspended ? status === 'live' : job.wake === undefined) &&
     (!job.isRetained || status === 'completed')

@@ -15,7 +15,7 @@ import {
   hasMessage,
   isOpenStep,
 } from '../state/jobs/flow-rows.ts';
-import { type Flows, type StepId, flowIndexRows, nameDigest } from '../state/jobs/flows.ts';
+import { type Flows, type StepId, flowIndexRows } from '../state/jobs/flows.ts';
 import {
   type IndexRow,
   POSITION_END,
@@ -49,6 +49,7 @@ export const FLOW_SUMS = [
   'tasks that release flow steps',
   'suspended jobs',
   'timers of durable steps',
+  'tasks that forget durable steps',
 ] as const;
 
 export type FlowSum = (typeof FLOW_SUMS)[number];
@@ -78,6 +79,12 @@ const partsOf = ({ dedupUntil, job }: FlowRow): number[] => [
   StepPart.topics,
   ...(dedupUntil === undefined ? [] : [StepPart.identity]),
   ...(job === undefined ? [] : [StepPart.names]),
+];
+
+/** Returns the rows that belong to a step, besides the step itself. */
+const payloadsOf = ({ hasResult, durable }: StepRow): number[] => [
+  ...(hasResult ? [StepPart.result] : []),
+  ...(durable?.hasSpares ? [StepPart.spares] : []),
 ];
 
 const INDEX_SUM_END = 2 ** 48;
@@ -190,16 +197,18 @@ export class JobChecker {
     this.#expect('records of flow steps', flow.size + partsOf(flow).length);
     if (flow.job?.wake !== undefined) this.#expect('timers of durable steps', 1);
     if (flow.failures?.hold === 'queued') this.#expect('tasks that release flow steps', 1);
+    if (flow.rerunFrom !== undefined) this.#expect('tasks that forget durable steps', 1);
     if (flow.open === 0) this.#expect('tasks that delete flows', 1);
   }
 
   #takeStepPart(id: StepId, part: number): void {
     const { flows } = this.#context;
     const flow = flows.find(id.flow);
+    const step = part === StepPart.result || part === StepPart.spares ? flows.step(id) : undefined;
     const isExpected =
-      part === StepPart.result
-        ? flows.step(id)?.hasResult === true
-        : id.position === 0 && flow !== undefined && partsOf(flow).includes(part);
+      step === undefined
+        ? id.position === 0 && flow !== undefined && partsOf(flow).includes(part)
+        : payloadsOf(step).includes(part);
     ensure(isExpected, `flow ${id.flow} has an unexpected record`);
     if (flow !== undefined) this.#checkPart(id.flow, flow, part);
     this.#expect('records of flow steps', -1);
@@ -221,9 +230,11 @@ export class JobChecker {
 
   #checkName(id: StepId): void {
     const { flows } = this.#context;
-    const { durable, name = '' } = flows.step(id) ?? {};
-    const position = durable && flows.positionOf(id.flow, nameDigest(durable.kind, name));
-    ensure(position === id.position, `step "${name}" is missing from the names of flow ${id.flow}`);
+    const step = flows.step(id);
+    ensure(
+      step?.durable !== undefined && flows.isNamed(id, step),
+      `step "${step?.name ?? ''}" is missing from the names of flow ${id.flow}`,
+    );
   }
 
   #takeStep(id: StepId, step: StepRow): void {
@@ -232,7 +243,7 @@ export class JobChecker {
     const fits = flow === undefined ? !isOpenStep(step) : id.position < flow.size;
     const isKnown = id.flow <= flows.record.created && step.topicNumber <= topicsCreated;
     ensure(fits && isKnown && isStepValid(step), `flow ${id.flow} has an invalid step`);
-    if (step.hasResult) this.#expect('records of flow steps', 1);
+    this.#expect('records of flow steps', payloadsOf(step).length);
     if (flow === undefined) {
       if (this.#isNextToDelete(id)) this.#expect('tasks that delete flows', 1);
       return;
@@ -292,6 +303,11 @@ export class JobChecker {
     const isKnown = id.number <= flows.record.queued && task.flow <= flows.record.created;
     ensure(isKnown && this.#isTaskValid(task, id), `a task of flow ${task.flow} is invalid`);
     if (task.kind === 'delete') return this.#expect('tasks that delete flows', -1);
+    if (task.kind === 'forget')
+      return this.#expect(
+        'tasks that forget durable steps',
+        flows.find(task.flow)?.rerunFrom ? -1 : 0,
+      );
     if (task.kind === 'release')
       return this.#expect('tasks that release flow steps', flows.find(task.flow) ? -1 : 0);
     if (task.kind === 'timer' || task.kind === 'wake')

@@ -36,6 +36,16 @@ export interface FlowsView {
   findBy(field: 'key' | 'dedupId', value: string, before?: number): Iterable<Flow>;
   /** Returns the distinct topics that the flow was published to. */
   topicsOf(flow: number): readonly string[];
+  /**
+   * Returns the positions of a flow's steps in ascending order. Forgotten steps leave gaps. With `afterRevision`, returns
+   * only the durable steps that have changed since. A few recent changes are found without reading the other steps.
+   */
+  positions(flow: number, afterRevision?: number): number[];
+  /**
+   * Returns the positions of the steps that a redrive into `topic` would forget, starting with the step called `name`.
+   * Returns `undefined` if the job has no such step.
+   */
+  forgottenBy(flow: number, topic: string, name: string): number[] | undefined;
   /** Returns a step by its zero-based position in the flow. */
   step(flow: number, position: number): FlowStep | undefined;
   /** Returns the result of a completed step as JSON text. */
@@ -54,7 +64,7 @@ export interface Flow {
   readonly createdAt: number;
   /** When the last step finished, or `undefined` while the flow is running. */
   readonly finishedAt: number | undefined;
-  /** Number of steps. */
+  /** Number of steps, excluding forgotten ones. See `FlowsView.positions`. */
   readonly size: number;
   readonly completed: number;
   /** Number of steps that are dead letters or were removed without completing, except for the cancelled ones. */
@@ -64,6 +74,8 @@ export interface Flow {
   readonly identity?: FlowIdentity;
   /** Set if the flow holds the steps of a durable job. It is the highest `DurableStep.order` so far. */
   readonly lastOrder?: number;
+  /** The highest `DurableStep.revision` so far. It is omitted while it is 0. */
+  readonly revision?: number;
 }
 
 /** What a flow can be found by. The flow of a durable job has the values of the job's message. */
@@ -78,19 +90,64 @@ export interface FlowIdentity {
 export const STEP_KINDS = ['job', 'run', 'call', 'signal', 'sleep'] as const;
 export type StepKind = (typeof STEP_KINDS)[number];
 
+/** The states of a durable step. See `docs/reference/semantics.md#step-phases`. The index of each is stored on disk. */
+export const STEP_PHASES = [
+  'pending',
+  'running',
+  'retrying',
+  'due',
+  'kept',
+  'completed',
+  'timed-out',
+  'failed',
+  'exhausted',
+  'caught',
+] as const;
+export type StepPhase = (typeof STEP_PHASES)[number];
+
+/** A failed run of a function, or a signal that the handler found invalid. */
+export interface StepAttempt {
+  readonly startedAt: number;
+  readonly finishedAt: number;
+  readonly reason: string;
+}
+
 /** The fields that only the steps of a durable job have. Times are log times. */
 export interface DurableStep {
   readonly kind: StepKind;
+  readonly phase: StepPhase;
   readonly startedAt: number;
   readonly finishedAt: number | undefined;
   /** The position of the step in the order of finishing, starting at 1. It is 0 while the step is unfinished. */
   readonly order: number;
-  /** When a sleep ends or a wait for a signal times out. */
+  /** When a sleep or a backoff ends, or a wait for a signal times out. */
   readonly until: number | undefined;
   /** The error that the handler has reported, as JSON text. */
   readonly error: string | undefined;
-  /** Whether the handler has continued after that error. The job then sees the error even if its child is redriven. */
-  readonly isCaught: boolean;
+  /** Set in the `caught` phase. */
+  readonly isCaught?: boolean;
+  /** The job's revision at the last change of the step. It is omitted if the step last changed without `stepProtocol`. */
+  readonly revision?: number;
+  /** The highest `order` that the handler had received when it first made this call. */
+  readonly after?: number;
+  /** The name of the step whose function made this call. */
+  readonly within?: string;
+  /** Set if a resumed handler may never ask for this step. */
+  readonly optional?: true;
+  /** The topic whose handler recorded the step. */
+  readonly recordedIn?: string;
+  /** The latest failure of a function. */
+  readonly failedIn?: StepFailure;
+  /** The latest `STEP_ATTEMPTS_MAX` failed runs or invalid signals, oldest first. */
+  readonly attempts?: readonly StepAttempt[];
+}
+
+/** Identifies the message that the job had when a function failed. A redrive or a move gives the job a new message. */
+export interface StepFailure extends JobId {
+  /** The job's failure count plus 1. */
+  readonly attempt: number;
+  /** Number of failed runs of the function in this message. */
+  readonly failures: number;
 }
 
 export interface FlowStep {

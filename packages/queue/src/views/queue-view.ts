@@ -130,6 +130,8 @@ export interface QueueView extends ClockOffsets {
    * none. All returned messages are from the same topic.
    */
   unbegun(now: number): UnstartedMessages | undefined;
+  /** Identifies the cluster's history. It changes with a restore or a forced new cluster, which can reuse revisions. */
+  readonly history: string;
   /** Whether the secret for signing lease tokens is set. If not, the next receive command should include a secret. */
   readonly hasSecret: boolean;
   /** Returns the status of the running restore, or `undefined` if there is none. */
@@ -368,6 +370,8 @@ export interface JobsView {
   recent(id: JobId): FoundJob | undefined;
   /** Returns how a message ended that is no longer stored, if this node knows. This outlasts `recent`. */
   ending(id: JobId): Ending | undefined;
+  /** Returns the flow with the durable steps of a live message or a dead letter, without reading the message. */
+  ownFlowOf(message: JobId): number | undefined;
   /** Returns the ID of the newest job that was published to a topic with a dedup ID. The job may be gone. */
   idOf(topic: string, dedupId: string): JobId | undefined;
 }

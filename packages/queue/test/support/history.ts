@@ -11,7 +11,9 @@ import {
 } from '@rrmq/queue';
 import type { ClockStep } from '@rrmq/raft';
 import type { RecordSteps } from '../../src/commands/record-steps.ts';
+import type { Redrive } from '../../src/commands/redrive.ts';
 import type { Remove } from '../../src/commands/remove.ts';
+import type { ResumeJob } from '../../src/commands/resume-job.ts';
 import type { Signal } from '../../src/commands/signal.ts';
 import type { Target } from './target.ts';
 
@@ -34,8 +36,9 @@ export type Act =
       readonly settle: readonly SettleStep[];
       readonly late?: true;
     }
-  /** Records steps with the token of a delivery, counting back from the topic's latest, which is 0. */
+  /** Records steps or resumes a job with the token of a delivery, counting back from the topic's latest, which is 0. */
   | (Omit<RecordSteps, 'token'> & { readonly delivery: number })
+  | (Omit<ResumeJob, 'token'> & { readonly delivery: number })
   /** Sends a command to a message of a topic, counting back from the newest, which is 0. */
   | {
       readonly kind: 'on-message';
@@ -43,6 +46,7 @@ export type Act =
       readonly message: number;
       readonly command:
         | Pick<Signal, 'kind' | 'name' | 'payload'>
+        | Pick<Redrive, 'kind' | 'to' | 'parked' | 'fromStep'>
         | Omit<Remove, 'topic' | 'topicNumber' | 'sequences'>;
     }
   /** Resends an earlier command, counting back from the latest, which is 0. */
@@ -150,6 +154,8 @@ export function runStep(target: Target, step: Step, memory: Memory): QueueResult
       memory.tokens.unshift({ topic: inner.topic, token, run });
     }
   }
+  if (result.ok && result.kind === 'job-resumed' && inner.kind === 'resume-job' && result.lease)
+    memory.tokens.unshift({ topic: inner.topic, token: result.lease.token, run: inner.token });
   return result;
 }
 
@@ -162,6 +168,7 @@ function planOf(target: Target, act: Extract<Act, { kind: PlannedKind }>): Comma
     const all = [...target.completed(topic), ...target.messages(topic)];
     const { sequence = 1 } = all.at(-1 - message)?.message ?? {};
     const place = { topic, topicNumber: target.topic(topic)?.number ?? 1 };
+    if (command.kind === 'redrive') return { ...command, topic, sequences: [sequence] };
     return command.kind === 'signal'
       ? { ...command, ...place, sequence }
       : { ...command, ...place, sequences: [sequence] };
@@ -219,7 +226,8 @@ function commandOf(
       const settlements = act.settle.map((each) => settlementOf(each, act.topic, memory));
       return { ...act, settle: settlements };
     }
-    case 'record-steps': {
+    case 'record-steps':
+    case 'resume-job': {
       const { delivery, ...command } = act;
       const seen = memory.tokens.filter(({ topic }) => topic === act.topic)[delivery];
       return (

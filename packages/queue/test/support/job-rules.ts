@@ -2,6 +2,10 @@ import type { FlowStep, QueueMachine } from '@rrmq/queue';
 
 const isLive = ({ state }: FlowStep): boolean => !['completed', 'dead', 'removed'].includes(state);
 
+/** Returns whether a durable step can end while its job is suspended. */
+const endsByItself = (step: FlowStep): boolean =>
+  isLive(step) && (step.durable?.kind !== 'run' || step.durable.until !== undefined);
+
 /**
  * Checks the promises of flows, job identity and retention directly, so that a mistake which the model shares with the machine is
  * still found. Returns a description of each broken promise.
@@ -17,8 +21,8 @@ export function brokenPromises(machine: QueueMachine): string[] {
 
 function* inFlows(machine: QueueMachine, isIdle: boolean): Generator<string> {
   const { flows } = machine;
-  for (const { number, size } of flows.before(Infinity)) {
-    const steps = Array.from({ length: size }, (_, at) => flows.step(number, at) ?? []).flat();
+  for (const { number } of flows.before(Infinity)) {
+    const steps = flows.positions(number).flatMap((at) => flows.step(number, at) ?? []);
     if (isIdle && steps[0]?.durable) yield* inDurableJob(machine, number, steps);
     for (const step of steps.filter(({ durable }) => (durable?.kind ?? 'call') === 'call')) {
       const { name, state, runAnyway, topic, sequence } = step;
@@ -48,7 +52,7 @@ const hasLiveAncestor = ({ after }: FlowStep, steps: readonly FlowStep[]): boole
 function waitsForOwnStep(machine: QueueMachine, { topic, sequence }: FlowStep): boolean {
   const { ownFlow } = machine.message(topic, sequence) ?? {};
   const steps = ownFlow === undefined ? [] : (machine.flows.snapshot(ownFlow)?.steps ?? []);
-  return steps.slice(1).some(isLive);
+  return steps.slice(1).some(endsByItself);
 }
 
 function* inDurableJob(
@@ -58,7 +62,7 @@ function* inDurableJob(
 ): Generator<string> {
   if (own?.state === 'removed') yield `the steps of flow ${flow} have outlived their job`;
   const isStep = own && machine.message(own.topic, own.sequence)?.message.job?.step;
-  if (own?.state === 'waiting' && !isStep && !steps.some(isLive))
+  if (own?.state === 'waiting' && !isStep && !steps.some(endsByItself))
     yield `the job of flow ${flow} waits forever`;
   for (const { name, state, durable, topic } of steps)
     if (

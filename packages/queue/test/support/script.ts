@@ -10,6 +10,7 @@ import {
   type Schedule,
   type Settled,
   type Settlement,
+  type StepUpdate,
   type TopicLimits,
   type TopicSettings,
   type TopicStats,
@@ -18,7 +19,7 @@ import {
   defaultTopicSettings,
 } from '@rrmq/queue';
 import assert from 'node:assert/strict';
-import type { RecordSteps, StepUpdate } from '../../src/commands/record-steps.ts';
+import type { RecordSteps } from '../../src/commands/record-steps.ts';
 import { type Target, targets } from './target.ts';
 
 /** Changes to the default settings. */

@@ -16,10 +16,10 @@ import { someMovingActs, someMovingSettings } from './some-moves.ts';
 import { createStep, joined, onceIn, someMs, someRun, someWait } from './some-steps.ts';
 import { RAISE, withSmallBudget } from './some-upgrades.ts';
 
-const YES = fc.constant(true as const);
-const ADVANCE = run({ kind: 'advance' });
+export const YES = fc.constant(true as const);
+export const ADVANCE = run({ kind: 'advance' });
 /** This message is delivered before most others, so that a sequence of actions tends to follow one job. */
-const URGENT: NewMessage = { contentType: '', body: 'job', priority: 9 };
+export const URGENT: NewMessage = { contentType: '', body: 'job', priority: 9 };
 
 const someJob = fc.oneof(
   someUniqueJob,
@@ -35,12 +35,12 @@ const someFailure = fc.record({
 /** The kinds share a few names, so that some updates conflict. */
 const someName = (kind: string) =>
   fc.oneof({ weight: 9, arbitrary: fc.constantFrom(kind, kind, `${kind} 2`) }, is('x'));
-const named = <Kind extends StepUpdate['kind']>(kind: Kind) => ({
+export const named = <Kind extends StepUpdate['kind']>(kind: Kind) => ({
   kind: is(kind),
   name: someName(kind),
 });
 
-const someUpdate: fc.Arbitrary<StepUpdate> = fc.oneof(
+export const someUpdate: fc.Arbitrary<StepUpdate> = fc.oneof(
   {
     weight: 2,
     arbitrary: fc.record(
@@ -86,10 +86,13 @@ const someRecording = joined(
   onceIn(10, fc.record({ part: fc.nat({ max: 1 }) })),
 );
 
-const publish = (topic: string, message: NewMessage): Act =>
+export const publish = (topic: string, message: NewMessage): Act =>
   run({ kind: 'publish', topic, producer: undefined, messages: [message] });
-const receive = (topic: string): Act => ({ kind: 'receive', take: { topic, max: 1, settle: [] } });
-const settle = (topic: string, action: SettleStep['action']): Act => ({
+export const receive = (topic: string): Act => ({
+  kind: 'receive',
+  take: { topic, max: 1, settle: [] },
+});
+export const settle = (topic: string, action: SettleStep['action']): Act => ({
   kind: 'settle',
   topic,
   settle: [{ action, delivery: 0, anywhere: false, job: { result: '2' } }],
@@ -223,19 +226,23 @@ const someOwnActs: fc.Arbitrary<Act[]> = fc.oneof(
 );
 
 /** Some groups of actions are interrupted, so that other commands meet a job in every state. */
-const someDurableActs = fc.oneof(
+export const someDurableActs = fc.oneof(
   { weight: 3, arbitrary: someOwnActs },
   fc
     .tuple(someOwnActs, fc.nat({ max: 9 }), someOwnActs)
     .map(([acts, at, others]) => acts.toSpliced(at, 0, ...others)),
 );
 
-export const someDurableSteps: fc.Arbitrary<Step[]> = fc
-  .tuple(
-    fc.tuple(...TOPICS.map((name) => someMovingSettings.map((each) => createStep(name, each)))),
-    fc.array(fc.tuple(someWait, someDurableActs), { maxLength: 40, size: 'max' }),
-  )
-  .map(([creations, groups]) => [...creations, ...stepsOf(groups)]);
+/** Generates histories that create the topics and then run up to `maxLength` groups of actions. */
+export const withTopics = (acts: fc.Arbitrary<Act[]>, maxLength: number): fc.Arbitrary<Step[]> =>
+  fc
+    .tuple(
+      fc.tuple(...TOPICS.map((name) => someMovingSettings.map((each) => createStep(name, each)))),
+      fc.array(fc.tuple(someWait, acts), { maxLength, size: 'max' }),
+    )
+    .map(([creations, groups]) => [...creations, ...stepsOf(groups)]);
+
+export const someDurableSteps = withTopics(someDurableActs, 40);
 
 export const someDurableHistories = fc.oneof(
   someDurableSteps.map((steps) => [RAISE, ...steps]),

@@ -11,7 +11,7 @@ import type {
   TopicView,
 } from '@rrmq/queue';
 import type { ClockStep } from '@rrmq/raft';
-import { ReferenceModel } from '@rrmq/queue/testing';
+import { ReferenceModel, listFlows } from '@rrmq/queue/testing';
 import { openMachineTarget } from './machine-target.ts';
 
 /** The system under test, which is either the model or the machine. */
@@ -56,14 +56,7 @@ export const targets: readonly TargetKind[] = [
 export const flowsOf = ({ flows }: Pick<Target, 'flows'>) => ({
   counts: flows.counts,
   found: [...flows.findBy('key', 'k'), ...flows.findBy('dedupId', 'd')].map(({ number }) => number),
-  all: Array.from(flows.before(Infinity), (flow) => ({
-    ...flow,
-    topics: flows.topicsOf(flow.number),
-    steps: Array.from({ length: flow.size }, (_, position) => ({
-      ...flows.step(flow.number, position),
-      result: flows.result(flow.number, position),
-    })),
-  })),
+  all: listFlows(flows),
 });
 
 /** Returns all externally visible state of a queue. */

@@ -12,8 +12,8 @@ export const awaitsDependency = (
   { message: { job } }: PeekedMessage,
 ): boolean => job?.step !== undefined && (flows.step(job.step)?.waitingFor ?? 0) > 0;
 
-const isRedrivenChild = ({ durable, status, hasFinished }: StepRow): boolean =>
-  durable?.kind === 'call' && status === 'live' && hasFinished && !durable.isCaught;
+const isRedrivenChild = ({ durable, hasFinished }: StepRow): boolean =>
+  durable?.kind === 'call' && durable.phase === 'pending' && hasFinished;
 
 /** Implements `ObstaclesView.isConsequence`. If the other job has been removed, the dead letter is a cause itself. */
 export function isConsequence({ flows }: QueueState, { message, ownFlow }: PeekedMessage): boolean {

@@ -16,24 +16,18 @@ import {
   oneOf,
   optional,
   struct,
-  textWithin,
   u32Within,
   u64From,
   u64Within,
+  where,
 } from '../../bytes/layout.ts';
 import { ATTRIBUTES } from '../../message/attributes.ts';
-import {
-  type DurableStep,
-  type Flow,
-  type FlowIdentity,
-  type FlowState,
-  type FlowStep,
-  STEP_KINDS,
-} from '../../views/job-view.ts';
-import { FLOW_RETENTION_MS_MAX, JOB_STEPS_MAX, STEP_ERROR_BYTES_MAX } from '../../limits.ts';
+import type { Flow, FlowIdentity, FlowState, FlowStep, StepPhase } from '../../views/job-view.ts';
+import { FLOW_RETENTION_MS_MAX, JOB_STEPS_MAX, RECENT_CHANGES_MAX } from '../../limits.ts';
 import { JOB_ID, SHORT_NAME, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
 import { RESULT } from './attempts.ts';
+import { DURABLE_ROW, type DurableRow, SPARES } from './durable-rows.ts';
 
 /** The counters of all flows, which are part of the meta record. */
 export interface FlowsRecord extends Record<FlowState, number> {
@@ -112,15 +106,43 @@ export interface FlowJob {
   readonly isRetained: boolean;
 }
 
+/** Counts the durable steps whose phase does not follow from the other counters of their flow. */
+export interface PhaseCounts {
+  /** Number of `running` and `due` functions. They are live, but only the job's handler can finish them. */
+  readonly runnable: number;
+  readonly kept: number;
+  /** Number of forgotten steps, which `size` and `failed` include. */
+  readonly forgotten: number;
+}
+
+export const NO_PHASES: PhaseCounts = { runnable: 0, kept: 0, forgotten: 0 };
+
+/** Identifies the first step that a redrive forgets. `revision` is its `firstRevision`, or 0 if it has none. */
+export interface RerunPoint {
+  readonly revision: number;
+  readonly position: number;
+}
+
 /** Returns the number of steps that a live durable job waits for. */
-export const pendingStepsOf = ({ size, completed, failed }: FlowRow): number =>
-  size - completed - failed - 1;
+export const pendingStepsOf = ({ size, completed, failed, phases }: FlowRow): number =>
+  size - completed - failed - (phases?.runnable ?? 0) - 1;
+
+/** Returns the number of steps that count toward `JOB_STEPS_MAX`. */
+export const countJobSteps = (flow: FlowRow | undefined): number =>
+  flow === undefined ? 0 : flow.size - (flow.phases?.forgotten ?? 0) - 1;
 
 interface FlowParts {
   readonly job?: FlowJob;
   /** Set if the flow has a `StepPart.identity` row. Its dedup ID is reserved at least until this time. */
   readonly dedupUntil?: number;
   readonly failures?: FlowFailures | undefined;
+  /** The job's revision, and the position of the step that each of the latest revisions changed, oldest first. */
+  readonly revisions?: { readonly last: number; readonly recent: Positions };
+  readonly phases?: PhaseCounts;
+  /** The delivery that the latest `resume-job` command started for the job's current message. */
+  readonly resumedDelivery?: number | undefined;
+  /** Set while a `forget` task has yet to visit some steps. */
+  readonly rerunFrom?: RerunPoint | undefined;
 }
 
 export interface FlowRow extends FlowCounts, FlowParts {}
@@ -166,18 +188,19 @@ const FLOW_JOB = struct<FlowJob>({
   isRetained: BOOLEAN,
 });
 
-export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_COUNTS, [
-  { bit: 0, fields: { failures: FAILURES } },
-  { bit: 1, fields: { job: FLOW_JOB } },
-  { bit: 2, fields: { dedupUntil: U64 } },
-]);
-
 /** `skipped` is a dead letter that failed only because of a dependency. The index of each status is stored on disk. */
 const STATUSES = ['live', 'completed', 'dead', 'skipped', 'removed'] as const;
 export type StepStatus = (typeof STATUSES)[number];
 
-interface StepParts extends Pick<FlowStep, 'original' | 'durable'> {
-  /** The task that ends a sleep or a wait for a signal. An overdue step has none while it is held. */
+/** Returns the phase that follows from the status of a child or of the job itself, unless a failure was caught. */
+export function phaseOfStatus(status: StepStatus): StepPhase {
+  if (status === 'live') return 'pending';
+  return status === 'completed' ? status : 'failed';
+}
+
+interface StepParts extends Pick<FlowStep, 'original'> {
+  readonly durable?: DurableRow;
+  /** The task that ends a sleep, a backoff or a wait for a signal. An overdue step has none while it is held. */
   readonly timer?: TaskId | undefined;
 }
 
@@ -189,7 +212,7 @@ export const isOpenStep = ({ status }: StepRow): boolean =>
   status !== 'completed' && status !== 'removed';
 
 export const isDeadChild = ({ durable, status }: StepRow): boolean =>
-  durable?.kind === 'call' && status === 'dead' && !durable.isCaught;
+  durable?.kind === 'call' && status === 'dead' && durable.phase === 'failed';
 
 export interface StepRow extends StepFields, StepParts {}
 
@@ -229,6 +252,15 @@ export class Positions {
     return this.bytes.readUInt16LE(index * POSITION_BYTES);
   }
 
+  /** Returns a copy that ends with `position` and has at most `RECENT_CHANGES_MAX` items. */
+  withRecent(position: number): Positions {
+    const kept = Math.min(this.length, RECENT_CHANGES_MAX - 1) * POSITION_BYTES;
+    const bytes = Buffer.allocUnsafe(kept + POSITION_BYTES);
+    this.bytes.copy(bytes, 0, this.bytes.length - kept);
+    bytes.writeUInt16LE(position, kept);
+    return new Positions(bytes);
+  }
+
   toArray(): number[] {
     return Array.from({ length: this.length }, (_, index) => this.at(index));
   }
@@ -240,6 +272,24 @@ const STORED_POSITIONS: Layout<Positions> = {
   write: (to, { length, bytes }) => to.u32(length).bytes(bytes),
   read: (from) => new Positions(from.view(COUNT.read(from) * POSITION_BYTES)),
 };
+
+export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_COUNTS, [
+  { bit: 0, fields: { failures: FAILURES } },
+  { bit: 1, fields: { job: FLOW_JOB } },
+  { bit: 2, fields: { dedupUntil: U64 } },
+  {
+    bit: 3,
+    fields: {
+      revisions: struct({
+        last: u64From(1),
+        recent: where(STORED_POSITIONS, ({ length }) => length <= RECENT_CHANGES_MAX),
+      }),
+      phases: struct<PhaseCounts>({ runnable: COUNT, kept: COUNT, forgotten: COUNT }),
+    },
+  },
+  { bit: 4, fields: { resumedDelivery: U32 } },
+  { bit: 5, fields: { rerunFrom: struct<RerunPoint>({ revision: U64, position: STEP_POSITION }) } },
+]);
 
 const STEP_FIELDS = struct<StepFields>({
   name: STEP_NAME,
@@ -256,22 +306,34 @@ const STEP_FIELDS = struct<StepFields>({
   dependents: STORED_POSITIONS,
 });
 
-export const STEP_ERROR = textWithin(1, STEP_ERROR_BYTES_MAX);
-const DURABLE_STEP = struct<DurableStep>({
-  kind: oneOf(STEP_KINDS),
-  startedAt: U64,
-  finishedAt: U64_OR_NONE,
-  order: U64,
-  until: U64_OR_NONE,
-  error: maybe(STEP_ERROR),
-  isCaught: BOOLEAN,
-});
-
-export const STEP_ROW: Layout<StepRow> = extended<StepFields, StepParts>(STEP_FIELDS, [
+const STORED_STEP = extended<StepFields, StepParts>(STEP_FIELDS, [
   { bit: 0, fields: { original: struct(JOB_ID) } },
-  { bit: 1, fields: { durable: DURABLE_STEP } },
+  { bit: 1, fields: { durable: DURABLE_ROW } },
   { bit: 2, fields: { timer: TASK_ID } },
 ]);
+
+export const STEP_ROW: Layout<StepRow> = {
+  write: (to, step) => STORED_STEP.write(to, step),
+  read(from) {
+    const step = STORED_STEP.read(from);
+    const { durable } = step;
+    if (durable?.phase === 'pending' && durable.revision === undefined)
+      Object.assign(durable, derivePhase(step, durable));
+    return step;
+  },
+};
+
+/** Derives the phase of an uncaught step that was stored without one. */
+function derivePhase(
+  { status, hasResult }: StepFields,
+  { kind, startedAt, finishedAt, until }: DurableRow,
+): Pick<DurableRow, 'phase' | 'optional'> {
+  if (kind !== 'signal' || status !== 'completed') return { phase: phaseOfStatus(status) };
+  if (!hasResult) return { phase: 'timed-out' };
+  // Such a row does not say whether the handler has received a signal that arrived before its wait.
+  const wasEarly = until === undefined && startedAt === finishedAt;
+  return { phase: 'completed', ...(wasEarly && { optional: true }) };
+}
 
 export const FLOW_TOPICS = listOf(COUNT, TOPIC_NAME);
 
@@ -282,14 +344,22 @@ export const FLOW_IDENTITY = flagged<FlowIdentity>({
   attributes: optional(8, ATTRIBUTES),
 });
 
-/** The last byte of the key of a `flowStep` row. The parts from `topics` on describe the flow, and have the position 0. */
-export const StepPart = { step: 0, result: 1, topics: 2, identity: 3, names: 4 } as const;
+/** The last byte of the key of a `flowStep` row. The parts from `topics` to `names` describe the flow, and have the position 0. */
+export const StepPart = {
+  step: 0,
+  result: 1,
+  topics: 2,
+  identity: 3,
+  names: 4,
+  spares: 5,
+} as const;
 const PART_LAYOUTS: readonly Layout<unknown>[] = [
   STEP_ROW,
   RESULT,
   FLOW_TOPICS,
   FLOW_IDENTITY,
   REST,
+  SPARES,
 ];
 
 /** Decodes a `flowStep` row. Returns `undefined` for a valid row that does not hold a step. */
@@ -321,7 +391,7 @@ export type FlowTask =
 
 /** Work on the flow of a durable job. See `lifecycle/durable-tasks.ts`. */
 export interface DurableTask {
-  readonly kind: 'timer' | 'wake' | 'close' | 'redrive-children' | 'redrive-parent';
+  readonly kind: 'timer' | 'wake' | 'close' | 'redrive-children' | 'redrive-parent' | 'forget';
   readonly flow: number;
   readonly next: number;
 }
@@ -336,6 +406,7 @@ const TASK_KIND = oneOf([
   'close',
   'redrive-children',
   'redrive-parent',
+  'forget',
 ]);
 const TASK = struct({ flow: u64Within(1, FLOW_NUMBER_END - 1), next: U32 });
 const NOTICE = struct({ position: STEP_POSITION, failure: maybe(TEXT), isLate: BOOLEAN });

@@ -1,9 +1,12 @@
-import type { Flow, FlowSnapshot, FlowStep, FlowsView } from '../../views/job-view.ts';
+import type { DurableStep, Flow, FlowSnapshot, FlowStep, FlowsView } from '../../views/job-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { stateOf } from '../topics/topic.ts';
+import type { DurableRow } from './durable-rows.ts';
 import { hasMessage } from './flow-rows.ts';
 import type { StepId } from './flows.ts';
 import { POSITION_END, Term } from './job-index.ts';
+import { listForgotten } from './rerun-points.ts';
+import { findPositions } from './step-revisions.ts';
 
 /** Wraps each read of the store, so that the caller can report corruption. */
 export type Read = <Value>(read: () => Value) => Value;
@@ -41,6 +44,8 @@ export function flowsViewOf(state: QueueState, read: Read): FlowsView {
       }
     },
     topicsOf: (flow) => read(() => flows.topicsOf(flow)),
+    positions: (flow, afterRevision) => read(() => findPositions(flows, flow, afterRevision)),
+    forgottenBy: (flow, topic, name) => read(() => listForgotten(flows, flow, topic, name)),
     step: (flow, position) => read(() => stepOf(state, { flow, position })),
     result: (flow, position) => read(() => flows.result({ flow, position })),
   };
@@ -60,21 +65,18 @@ export function snapshotFlow(state: QueueState, flow: number): FlowSnapshot | un
   };
 }
 
+function describeDurable(row: DurableRow): DurableStep | undefined {
+  const { phase, firstRevision: _firstRevision, hasSpares: _hasSpares, ...fields } = row;
+  return phase === 'forgotten'
+    ? undefined
+    : Object.assign(fields, { phase, isCaught: phase === 'caught' });
+}
+
 function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
   const row = state.flows.step(id);
-  if (row === undefined) return undefined;
-  const {
-    name,
-    topic,
-    topicNumber,
-    sequence,
-    after,
-    runAnyway,
-    reason,
-    status,
-    original,
-    durable,
-  } = row;
+  const durable = row?.durable && describeDurable(row.durable);
+  if (row === undefined || (row.durable !== undefined && durable === undefined)) return undefined;
+  const { name, topic, topicNumber, sequence, after, runAnyway, reason, status, original } = row;
   const step = {
     name,
     topic,

@@ -13,6 +13,7 @@ import {
 } from '../../store/keys.ts';
 import { OrderedRows, type Rows } from '../persistence/rows.ts';
 import { RESULT } from './attempts.ts';
+import { SPARES } from './durable-rows.ts';
 import {
   FLOW_IDENTITY,
   FLOW_NUMBER_END,
@@ -23,6 +24,7 @@ import {
   type FlowTask,
   type FlowsRecord,
   NO_FLOWS,
+  NO_PHASES,
   STEP_ROW,
   StepPart,
   type StepRow,
@@ -49,12 +51,35 @@ export interface QueuedTask {
 /** A `StepPart.names` row holds a digest of this size for each step, so a name is found without reading every step. */
 const DIGEST_BYTES = 8;
 
-/** Signals have names of their own, so that a sender cannot take the name of another kind of step. */
-const namespaceOf = (kind: StepKind): string =>
-  kind === 'signal' || kind === 'job' ? kind : 'step';
+/** The digest of a forgotten step. */
+const NO_NAME = Buffer.alloc(DIGEST_BYTES);
 
-export const nameDigest = (kind: StepKind, name: string): Buffer =>
-  hash('sha256', `${namespaceOf(kind)}:${name}`, 'buffer').subarray(0, DIGEST_BYTES);
+/** A step's name, and the topic that the name belongs to. A name without a topic matches in every topic. */
+interface StepName {
+  readonly kind: StepKind;
+  readonly name: string;
+  readonly topic: string | undefined;
+}
+
+/** Signals have names of their own, so that a sender cannot take the name of another kind of step. */
+function namespaceOf({ kind, topic }: StepName): string {
+  if (kind === 'signal' || kind === 'job') return kind;
+  return topic === undefined ? 'step' : `topic:${topic.length}:${topic}`;
+}
+
+const nameDigest = (name: StepName): Buffer =>
+  hash('sha256', `${namespaceOf(name)}:${name.name}`, 'buffer').subarray(0, DIGEST_BYTES);
+
+function digestOf({ name, durable }: StepRow): Buffer {
+  const { kind = 'job', phase, recordedIn: topic } = durable ?? {};
+  return phase === 'forgotten' ? NO_NAME : nameDigest({ kind, name, topic });
+}
+
+function findDigest(names: Buffer, digest: Buffer): number | undefined {
+  let at = names.indexOf(digest);
+  while (at > 0 && at % DIGEST_BYTES !== 0) at = names.indexOf(digest, at + 1);
+  return at === -1 ? undefined : at / DIGEST_BYTES;
+}
 
 /** Returns the index entries of a published flow. Its dedup ID belongs to the topic of its first step. */
 export function flowIndexRows(
@@ -110,10 +135,7 @@ export class Flows {
     if (identity !== undefined)
       this.#add(this.#stepKey(first, StepPart.identity), toBytes(FLOW_IDENTITY, identity));
     if (flow.job !== undefined)
-      this.#add(
-        this.#stepKey(first, StepPart.names),
-        Buffer.from(nameDigest('job', steps[0]?.name ?? '')),
-      );
+      this.#add(this.#stepKey(first, StepPart.names), Buffer.concat(steps.map(digestOf)));
     else if (identity !== undefined)
       this.#index.add(this.record.slot, flowIndexRows(number, identity, topics));
     for (const [position, step] of steps.entries()) {
@@ -142,7 +164,8 @@ export class Flows {
   }
 
   describe(number: number, row: FlowRow): Flow {
-    const { name, createdAt, finishedAt, size, completed, job } = row;
+    const { name, createdAt, finishedAt, completed, job, revisions } = row;
+    const { forgotten } = row.phases ?? NO_PHASES;
     const [{ cancelled }, identity] = [failuresOf(row), this.identityOf(number, row)];
     return {
       number,
@@ -150,12 +173,13 @@ export class Flows {
       state: flowStateOf(row),
       createdAt,
       finishedAt,
-      size,
+      size: row.size - forgotten,
       completed,
-      failed: row.failed - cancelled,
+      failed: row.failed - cancelled - forgotten,
       ...(cancelled > 0 && { cancelled }),
       ...(identity && { identity }),
       ...(job && { lastOrder: job.lastOrder }),
+      ...(revisions && { revision: revisions.last }),
     };
   }
 
@@ -164,39 +188,51 @@ export class Flows {
     return this.#get(this.#stepKey({ flow, position: 0 }, StepPart.identity), FLOW_IDENTITY);
   }
 
-  /** Returns the digests of the names of a durable job's steps. */
-  namesOf(flow: number): Buffer {
-    return this.#rows.get(this.#stepKey({ flow, position: 0 }, StepPart.names)) ?? Buffer.alloc(0);
+  /** Returns the durable step that a name refers to in the handler of `name.topic`. Its kind may differ. */
+  findStep(
+    flow: number,
+    name: StepName,
+  ): { readonly id: StepId; readonly step: StepRow } | undefined {
+    const names = this.#namesOf(flow);
+    const mayBeShared = name.topic !== undefined && name.kind !== 'signal';
+    const position =
+      findDigest(names, nameDigest(name)) ??
+      (mayBeShared ? findDigest(names, nameDigest({ ...name, topic: undefined })) : undefined);
+    if (position === undefined) return undefined;
+    const step = this.step({ flow, position });
+    return step && { id: { flow, position }, step };
   }
 
-  /** Returns the position of the durable step whose `nameDigest` is `digest`. */
-  positionOf(flow: number, digest: Buffer): number | undefined {
-    const names = this.namesOf(flow);
-    let at = names.indexOf(digest);
-    while (at > 0 && at % DIGEST_BYTES !== 0) at = names.indexOf(digest, at + 1);
-    return at === -1 ? undefined : at / DIGEST_BYTES;
+  /** Returns whether the names of a flow lead to a durable step, or mark it as forgotten. */
+  isNamed({ flow, position }: StepId, step: StepRow): boolean {
+    const [names, digest] = [this.#namesOf(flow), digestOf(step)];
+    if (digest !== NO_NAME) return findDigest(names, digest) === position;
+    return digest.equals(names.subarray(position * DIGEST_BYTES, (position + 1) * DIGEST_BYTES));
   }
 
-  /** Assigns a position to a new live step of a durable job. The caller must store the step and the returned flow. */
-  reserve(flow: number, digest: Buffer): { readonly id: StepId; readonly row: FlowRow } {
+  /**
+   * Assigns a position to a new live step of a durable job. The position of a forgotten step is used first. The caller must
+   * store the step and the returned flow.
+   */
+  reserve(flow: number, step: StepRow): { readonly id: StepId; readonly row: FlowRow } {
     const row = this.find(flow);
     ensure(row !== undefined, `flow ${flow} is missing from the store`);
-    const key = this.#stepKey({ flow, position: 0 }, StepPart.names);
-    this.#rows.put(key, Buffer.concat([this.namesOf(flow), digest]));
+    const { size, open, failed, phases = NO_PHASES } = row;
+    const free = phases.forgotten > 0 ? findDigest(this.#namesOf(flow), NO_NAME) : undefined;
+    const id = { flow, position: free ?? size };
+    this.#setName(id, digestOf(step));
     this.record.rows += 1;
+    if (free === undefined) return { id, row: { ...row, size: size + 1, open: open + 1 } };
+    this.#delete(this.#stepKey(id, StepPart.step));
+    const forgotten = phases.forgotten - 1;
     return {
-      id: { flow, position: row.size },
-      row: { ...row, size: row.size + 1, open: row.open + 1 },
+      id,
+      row: { ...row, open: open + 1, failed: failed - 1, phases: { ...phases, forgotten } },
     };
   }
 
-  /** Appends a live step to the flow of a durable job. For a child, the caller must also call `addTopics`. */
-  append(flow: number, step: StepRow, digest: Buffer): StepId {
-    const { id, row } = this.reserve(flow, digest);
-    // The flow has the state of its job, which a new step does not change.
-    this.update(flow, row, row);
-    this.updateStep(id, step, true);
-    return id;
+  deleteName(id: StepId): void {
+    this.#setName(id, NO_NAME);
   }
 
   /** Adds the topics of new children. This rewrites the whole list, so pass all children of a command at once. */
@@ -228,9 +264,15 @@ export class Flows {
     this.#rows.put(this.#stepKey(id, StepPart.step), toBytes(STEP_ROW, step), isNew);
   }
 
-  deleteStep(id: StepId, { hasResult }: StepRow): void {
+  deleteStep(id: StepId, step: StepRow): void {
     this.#delete(this.#stepKey(id, StepPart.step));
-    if (hasResult) this.#delete(this.#stepKey(id, StepPart.result));
+    this.deletePayloads(id, step);
+  }
+
+  /** Deletes the result and the spare payloads of a step. */
+  deletePayloads(id: StepId, step: StepRow): void {
+    if (step.hasResult) this.deleteResult(id);
+    this.setSpares(id, step, []);
   }
 
   result(id: StepId): Buffer | undefined {
@@ -239,6 +281,21 @@ export class Flows {
 
   addResult(id: StepId, result: Buffer): void {
     this.#add(this.#stepKey(id, StepPart.result), toBytes(RESULT, result));
+  }
+
+  deleteResult(id: StepId): void {
+    this.#delete(this.#stepKey(id, StepPart.result));
+  }
+
+  /** Returns the later payloads of a signal, oldest first. */
+  spares(id: StepId, { durable }: StepRow): readonly Buffer[] {
+    return (durable?.hasSpares && this.#get(this.#stepKey(id, StepPart.spares), SPARES)) ?? [];
+  }
+
+  /** Replaces the later payloads of a signal. The caller must then update `hasSpares`. */
+  setSpares(id: StepId, { durable }: StepRow, spares: readonly Buffer[]): void {
+    if (durable?.hasSpares) this.#delete(this.#stepKey(id, StepPart.spares));
+    if (spares.length > 0) this.#add(this.#stepKey(id, StepPart.spares), toBytes(SPARES, spares));
   }
 
   /** The task that is due first. Tasks with the same time run in the order in which they were queued. */
@@ -281,6 +338,16 @@ export class Flows {
     this.#tasks.delete(suffix);
     if (rest === undefined) this.record.rows -= 1;
     else this.#tasks.add(suffix, toBytes(FLOW_TASK, rest));
+  }
+
+  #namesOf(flow: number): Buffer {
+    return this.#rows.get(this.#stepKey({ flow, position: 0 }, StepPart.names)) ?? Buffer.alloc(0);
+  }
+
+  #setName({ flow, position }: StepId, digest: Buffer): void {
+    const [names, at] = [this.#namesOf(flow), position * DIGEST_BYTES];
+    const parts = [names.subarray(0, at), digest, names.subarray(at + DIGEST_BYTES)];
+    this.#rows.put(this.#stepKey({ flow, position: 0 }, StepPart.names), Buffer.concat(parts));
   }
 
   #get<Value>(key: string, layout: Layout<Value>): Value | undefined {

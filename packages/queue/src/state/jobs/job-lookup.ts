@@ -25,6 +25,10 @@ export const jobsViewOf = (state: QueueState, read: Read): JobsView => ({
   find: (id) => read(() => findJob(state, id)),
   recent: (id) => findRecent(state, Term.id(id)),
   ending: (id) => read(() => findEnding(state, id)),
+  ownFlowOf({ topicNumber, sequence }) {
+    const topic = topicByNumber(state, topicNumber);
+    return topic && read(() => state.attempts.find(topic, sequence)?.ownFlow);
+  },
   idOf: (topic, dedupId) => read(() => findByDedupId(state, topic, dedupId)),
 });
 

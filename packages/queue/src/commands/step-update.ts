@@ -1,0 +1,135 @@
+// Defines one item of a `record-steps` command, and its encoding.
+import { bufferOf } from '../bytes/byte-writer.ts';
+import {
+  BOOLEAN,
+  type Layout,
+  U64,
+  flagged,
+  oneOf,
+  optional,
+  struct,
+  textWithin,
+  u32Within,
+  u64Within,
+  where,
+} from '../bytes/layout.ts';
+import type { InvalidSignal } from '../lifecycle/signals.ts';
+import type { ReportedFailure, RetryDecision } from '../lifecycle/step-runs.ts';
+import { DELAY_MS_MAX, REASON_BYTES_MAX } from '../limits.ts';
+import { type IncomingMessage, decodedOf, incomingOf } from '../message/incoming-message.ts';
+import { STEP_NAME } from '../message/job-fields.ts';
+import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
+import { type NewMessage, PLAIN } from '../message/message.ts';
+import { TOPIC_NAME } from '../settings/topic-settings.ts';
+import { RESULT } from '../state/jobs/attempts.ts';
+import { STEP_ERROR } from '../state/jobs/durable-rows.ts';
+import type { StepKind } from '../views/job-view.ts';
+import type { FollowUp } from './settlement.ts';
+
+export interface StepKey {
+  readonly name: string;
+  readonly kind: Exclude<StepKind, 'job'>;
+}
+
+/** The fields of an update that need `stepProtocol`. */
+interface UpdateDetails {
+  /** See `DurableStep.after`. A step keeps the first value that it gets. */
+  readonly after?: number;
+  /** See `DurableStep.within`. A step keeps the first value that it gets. */
+  readonly within?: string;
+  /** Reports that a `run` has started, and has no outcome yet. The update is ignored if the step exists. */
+  readonly started?: true;
+  /** Accompanies the `failure` of a `run`. */
+  readonly retry?: RetryDecision;
+  /** Rejects the payload of a `signal`. It is ignored if the signal has another order by now. */
+  readonly invalid?: InvalidSignal;
+}
+
+export interface StepUpdate<Message = NewMessage> extends StepKey, UpdateDetails {
+  /** The result of a `run` as JSON text. */
+  readonly result?: Buffer;
+  /** Reports that a `run` has failed, or how the handler has dealt with a failed `run` or `call`. */
+  readonly failure?: ReportedFailure;
+  /** How long a `run` took, how long a `sleep` lasts, or the timeout of a `signal`. */
+  readonly durationMs?: number;
+  /** The message of a `call`. It is ignored if the step exists. */
+  readonly child?: FollowUp<Message>;
+}
+
+export type DecodedUpdate = StepUpdate<IncomingMessage>;
+
+export const hasDetails = ({ after, within, started, retry, invalid }: UpdateDetails): boolean =>
+  (after ?? within ?? started ?? retry ?? invalid) !== undefined;
+
+const MESSAGE: Layout<IncomingMessage> = {
+  write: (to, message) => writeNewMessage(to, decodedOf(message)),
+  read: (from) => readNewMessage(from, false),
+};
+
+const REASON = textWithin(0, REASON_BYTES_MAX);
+const DURATION_MS = u64Within(0, DELAY_MS_MAX);
+
+export const STEP_KEY = {
+  name: STEP_NAME,
+  kind: oneOf(['run', 'call', 'signal', 'sleep']),
+};
+
+const DETAILS = flagged<UpdateDetails>({
+  after: optional(1, U64),
+  within: optional(2, STEP_NAME),
+  started: optional(4, oneOf([true])),
+  retry: optional(
+    8,
+    flagged<RetryDecision>({
+      attempt: optional(1, u32Within(1, Infinity)),
+      inMs: optional(2, DURATION_MS),
+      exhausted: optional(4, oneOf([true])),
+    }),
+  ),
+  invalid: optional(16, struct<InvalidSignal>({ order: U64, reason: REASON })),
+});
+
+/** The details share one flag, because an update has only eight. */
+const FIELDS = flagged<Omit<DecodedUpdate, keyof UpdateDetails> & { details?: UpdateDetails }>({
+  ...STEP_KEY,
+  result: optional(1, RESULT),
+  failure: optional(2, struct({ error: STEP_ERROR, reason: REASON, isCaught: BOOLEAN })),
+  durationMs: optional(4, DURATION_MS),
+  child: optional(8, struct({ topic: TOPIC_NAME, message: MESSAGE })),
+  details: optional(16, where(DETAILS, hasDetails)),
+});
+
+export const STEP_UPDATE = where<DecodedUpdate>(
+  {
+    write: (to, update) =>
+      FIELDS.write(to, hasDetails(update) ? { ...update, details: update } : update),
+    read(from) {
+      const { details, ...update } = FIELDS.read(from);
+      return Object.assign(update, details);
+    },
+  },
+  isValidUpdate,
+);
+
+function isValidUpdate(update: DecodedUpdate): boolean {
+  const { kind, result, failure, durationMs, child, started, retry, invalid } = update;
+  if (kind === 'run') return (child ?? invalid) === undefined && isValidRun(update);
+  if ((result ?? started ?? retry) !== undefined) return false;
+  if (kind === 'call')
+    return (durationMs ?? invalid) === undefined && (child === undefined || failure === undefined);
+  if ((failure ?? child) !== undefined) return false;
+  return kind === 'signal' || (durationMs !== undefined && invalid === undefined);
+}
+
+function isValidRun({ result, failure, started, retry }: DecodedUpdate): boolean {
+  if (failure === undefined) return retry === undefined && !(started && result);
+  const isFinal = retry?.exhausted ?? failure.isCaught;
+  return (result ?? started) === undefined && !(isFinal && retry?.inMs !== undefined);
+}
+
+/** Converts the message of a call into the form that decoding produces. */
+export function toDecodedUpdate({ child, ...update }: StepUpdate): DecodedUpdate {
+  if (child === undefined) return update;
+  const message = incomingOf({ ...PLAIN, ...child.message, body: bufferOf(child.message.body) });
+  return { ...update, child: { ...child, message } };
+}

@@ -1,0 +1,38 @@
+// Forgets the steps of a job that is redriven with `fromStep`. The job waits until a `forget` task has visited every step.
+import { type RerunPoint, type StepRow, hasMessage, isOpenStep } from '../state/jobs/flow-rows.ts';
+import type { StepId } from '../state/jobs/flows.ts';
+import { type QueueState, topicByNumber } from '../state/queue-state.ts';
+import { cancelMessage } from './cancellation.ts';
+import { wasCancelled } from './job-outcomes.ts';
+import { changeStep } from './step-changes.ts';
+
+/** Queues the task that forgets the steps of a job from a point on. The caller must then redrive the job. */
+export function startForgetting({ flows, at }: QueueState, flow: number, point: RerunPoint): void {
+  const row = flows.find(flow);
+  if (row === undefined) return;
+  flows.update(flow, row, { ...row, rerunFrom: point });
+  flows.queueCancellation(at, { kind: 'forget', flow, next: 1 });
+}
+
+/** Frees the name and the position of a step, and discards its child unless that child has completed. */
+export function forgetStep(state: QueueState, id: StepId, step: StepRow): void {
+  const { flows } = state;
+  if (step.durable === undefined) return;
+  const { kind, startedAt } = step.durable;
+  if (step.timer !== undefined) flows.cancelTask(step.timer);
+  flows.deletePayloads(id, step);
+  flows.deleteName(id);
+  const cleared = { order: 0, finishedAt: undefined, until: undefined, error: undefined };
+  const after: StepRow = {
+    ...step,
+    status: 'removed',
+    hasFinished: true,
+    hasResult: false,
+    reason: undefined,
+    timer: undefined,
+    durable: { kind, startedAt, phase: 'forgotten', ...cleared },
+  };
+  changeStep(state, id, { before: step, after, wasCancelled: wasCancelled(step) });
+  const topic = hasMessage(step) && isOpenStep(step) && topicByNumber(state, step.topicNumber);
+  if (topic) cancelMessage(state, topic, step.sequence);
+}

@@ -1,0 +1,146 @@
+// Records the outcomes of step functions, and how a handler has dealt with a failed function or child.
+import { has } from '@rrmq/contract/features';
+import type { DurableRow, StoredPhase } from '../state/jobs/durable-rows.ts';
+import { type FlowRow, type StepRow, phaseOfStatus } from '../state/jobs/flow-rows.ts';
+import type { StepId } from '../state/jobs/flows.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import type { StepFailure } from '../views/job-view.ts';
+import { finishStep } from './job-outcomes.ts';
+import { withAttempt } from './new-steps.ts';
+import { changeStep } from './step-changes.ts';
+import { startTimer } from './step-timers.ts';
+
+export interface ReportedFailure {
+  /** The error as JSON text. */
+  readonly error: string;
+  readonly reason: string;
+  readonly isCaught: boolean;
+}
+
+/** What the retry policy of a function makes of a failure. At most one of `inMs` and `exhausted` is set. */
+export interface RetryDecision {
+  /** The number of failed runs, including this one. By default, the queue counts them. */
+  readonly attempt?: number;
+  /** The backoff before the next run. */
+  readonly inMs?: number;
+  readonly exhausted?: true;
+}
+
+interface RunReport {
+  readonly result?: Buffer;
+  readonly failure?: ReportedFailure;
+  readonly retry?: RetryDecision;
+  readonly durationMs?: number;
+}
+
+/** The job's message and attempt. */
+export type RunningJob = Omit<StepFailure, 'failures'>;
+
+interface OpenStep {
+  readonly id: StepId;
+  readonly step: StepRow;
+  /** The flow that `Flows.reserve` returned, if the step has not been stored yet. */
+  readonly reservedIn?: FlowRow | undefined;
+}
+
+const RUNNABLE: readonly StoredPhase[] = ['running', 'retrying', 'due', 'failed', 'exhausted'];
+
+/** Returns whether a new outcome can be recorded for a function. */
+export const mayRunAgain = ({ durable }: StepRow): boolean =>
+  durable !== undefined && RUNNABLE.includes(durable.phase);
+
+/** Applies a report about a function, which is a new outcome, a repeated one, or a change of whether it was caught. */
+export function recordRun(
+  state: QueueState,
+  job: RunningJob,
+  open: OpenStep,
+  run: RunReport,
+): void {
+  const { id, step } = open;
+  const { failure, retry } = run;
+  if (step.durable === undefined) return;
+  const { phase } = step.durable;
+  const isNew =
+    open.reservedIn !== undefined ||
+    (mayRunAgain(step) && (failure === undefined || isNewFailure(job, step.durable, run)));
+  if (isNew) return recordOutcome(state, job, { ...open, durable: step.durable }, run);
+  if (failure === undefined) return;
+  const isFinal = phase === 'failed' || phase === 'exhausted';
+  // A late copy of the request that exhausted the retries must not undo a later `caught`.
+  const mayUncatch = phase === 'caught' && (retry?.inMs ?? retry?.exhausted) === undefined;
+  if (mayUncatch || (isFinal && failure.isCaught)) markFailure(state, id, step, failure);
+}
+
+function countFailures({ topicNumber, sequence }: RunningJob, { failedIn }: DurableRow): number {
+  const isSameMessage = failedIn?.topicNumber === topicNumber && failedIn.sequence === sequence;
+  return isSameMessage ? failedIn.failures : 0;
+}
+
+function isNewFailure(
+  job: RunningJob,
+  durable: DurableRow,
+  { failure, retry }: RunReport,
+): boolean {
+  const { phase } = durable;
+  if (retry?.attempt === undefined)
+    return failure?.isCaught !== true || (phase !== 'failed' && phase !== 'exhausted');
+  const failures = countFailures(job, durable);
+  // A deploy can lower `maxFailures`, which ends the retries without another run.
+  const endsRetries = retry.attempt === failures && retry.exhausted && phase !== 'exhausted';
+  return retry.attempt > failures || endsRetries === true;
+}
+
+function recordOutcome(
+  state: QueueState,
+  job: RunningJob,
+  { id, step, durable, reservedIn }: OpenStep & { readonly durable: DurableRow },
+  { result, failure, retry = {}, durationMs = 0 }: RunReport,
+): void {
+  const { flows, at } = state;
+  const startedAt = Math.max(at - durationMs, 0);
+  const earlier = countFailures(job, durable);
+  const failures = retry.attempt ?? earlier + 1;
+  const history = failure &&
+    failures > earlier &&
+    has(state, 'stepProtocol') && {
+      failedIn: { ...job, failures },
+      attempts: withAttempt(durable, { startedAt, finishedAt: at, reason: failure.reason }),
+    };
+  const unfinished = { phase: 'pending', order: 0, until: undefined } as const;
+  const reopened = { ...durable, ...unfinished, ...history, startedAt, error: failure?.error };
+  const live: StepRow = { ...step, status: 'live', timer: undefined, durable: reopened };
+  if (step.timer !== undefined) flows.cancelTask(step.timer);
+  if (reservedIn === undefined) changeStep(state, id, { before: step, after: live });
+  if (failure === undefined) {
+    if (result !== undefined) flows.addResult(id, result);
+    const hasResult = result !== undefined;
+    return finishStep(state, id, { ...live, hasResult }, { status: 'completed', reservedIn });
+  }
+  const { reason, isCaught } = failure;
+  if (retry.inMs === undefined) {
+    const uncaught = retry.exhausted ? 'exhausted' : 'failed';
+    const phase = isCaught ? 'caught' : uncaught;
+    return finishStep(state, id, live, { status: 'removed', phase, reason, reservedIn });
+  }
+  const retrying = { ...reopened, phase: 'retrying', until: at + retry.inMs } as const;
+  const after = { ...live, reason, durable: retrying };
+  return startTimer(state, id, changeStep(state, id, { before: live, after, reservedIn }));
+}
+
+/** Records whether the handler has caught the failure of a function or a child. The step keeps its times and its order. */
+export function markFailure(
+  state: QueueState,
+  id: StepId,
+  step: StepRow,
+  failure: ReportedFailure,
+): void {
+  const { durable, status } = step;
+  if (durable === undefined) return;
+  const phase = failure.isCaught ? 'caught' : phaseOfStatus(status);
+  const error = failure.isCaught || durable.kind === 'run' ? failure.error : undefined;
+  if (has(state, 'stepProtocol') && phase === durable.phase && error === durable.error) return;
+  changeStep(state, id, {
+    before: step,
+    after: { ...step, durable: { ...durable, phase, error } },
+  });
+}

@@ -1,0 +1,98 @@
+// The stored form of the fields that only the steps of a durable job have.
+import {
+  type Layout,
+  U32,
+  U64,
+  U64_OR_NONE,
+  flagged,
+  listOf,
+  maybe,
+  oneOf,
+  optional,
+  struct,
+  textWithin,
+  u32Within,
+  u64From,
+} from '../../bytes/layout.ts';
+import {
+  ATTEMPT_REASON_BYTES_MAX,
+  SPARE_SIGNALS_MAX,
+  STEP_ATTEMPTS_MAX,
+  STEP_ERROR_BYTES_MAX,
+} from '../../limits.ts';
+import { JOB_ID, STEP_NAME } from '../../message/job-fields.ts';
+import { TOPIC_NAME } from '../../settings/topic-settings.ts';
+import {
+  type DurableStep,
+  STEP_KINDS,
+  STEP_PHASES,
+  type StepAttempt,
+  type StepFailure,
+  type StepPhase,
+} from '../../views/job-view.ts';
+import { RESULT } from './attempts.ts';
+
+/** A `forgotten` step only fills its position until a new step takes it. */
+export type StoredPhase = StepPhase | 'forgotten';
+
+export interface DurableRow extends Omit<DurableStep, 'phase' | 'isCaught'> {
+  readonly phase: StoredPhase;
+  /** The revision at which the step was first recorded, or at which a kept signal was claimed. */
+  readonly firstRevision?: number;
+  /** Set if a signal has a `StepPart.spares` row. */
+  readonly hasSpares?: true | undefined;
+}
+
+export const STEP_ERROR = textWithin(1, STEP_ERROR_BYTES_MAX);
+export const SPARES = listOf(u32Within(1, SPARE_SIGNALS_MAX), RESULT);
+
+type Basics = Pick<DurableRow, 'kind' | 'startedAt' | 'finishedAt' | 'order' | 'until' | 'error'>;
+
+const BASICS = struct<Basics>({
+  kind: oneOf(STEP_KINDS),
+  startedAt: U64,
+  finishedAt: U64_OR_NONE,
+  order: U64,
+  until: U64_OR_NONE,
+  error: maybe(STEP_ERROR),
+});
+
+const ATTEMPT = struct<StepAttempt>({
+  startedAt: U64,
+  finishedAt: U64,
+  reason: textWithin(0, ATTEMPT_REASON_BYTES_MAX),
+});
+
+const DETAILS = flagged<Omit<DurableRow, keyof Basics>>({
+  phase: oneOf([...STEP_PHASES, 'forgotten']),
+  revision: u64From(1),
+  firstRevision: optional(1, u64From(1)),
+  after: optional(2, U64),
+  within: optional(4, STEP_NAME),
+  optional: optional(8, oneOf([true])),
+  recordedIn: optional(16, TOPIC_NAME),
+  failedIn: optional(32, struct<StepFailure>({ ...JOB_ID, attempt: U32, failures: u64From(1) })),
+  attempts: optional(64, listOf(u32Within(1, STEP_ATTEMPTS_MAX), ATTEMPT)),
+  hasSpares: optional(128, oneOf([true])),
+});
+
+const FORM = oneOf(['uncaught', 'caught', 'detailed']);
+
+/**
+ * Encoded as `| BASICS | u8 FORM | [DETAILS] |`. A step without a revision keeps the form that nodes without
+ * `stepProtocol` can read. Decoding such a step gives `pending` unless it is caught, and `STEP_ROW` derives its phase.
+ */
+export const DURABLE_ROW: Layout<DurableRow> = {
+  write(to, row) {
+    BASICS.write(to, row);
+    if (row.revision === undefined)
+      return FORM.write(to, row.phase === 'caught' ? 'caught' : 'uncaught');
+    FORM.write(to, 'detailed');
+    return DETAILS.write(to, row);
+  },
+  read(from) {
+    const [basics, form] = [BASICS.read(from), FORM.read(from)];
+    if (form === 'detailed') return Object.assign(basics, DETAILS.read(from));
+    return Object.assign(basics, { phase: form === 'caught' ? form : 'pending' } as const);
+  },
+};

@@ -1,0 +1,26 @@
+import { has } from '@rrmq/contract/features';
+import type { QueueMachine } from '@rrmq/queue';
+
+/** Keeps a copy of the steps of every job, and updates it only with the changes after its revision, as a worker does. */
+export class StepFollower {
+  readonly #copies = new Map<number, { revision: number; steps: Map<number, string> }>();
+
+  /** Updates the copies, and returns a description of each step that they have missed. */
+  findMissed(machine: QueueMachine): string[] {
+    const { flows } = machine;
+    if (!has(machine, 'stepProtocol')) return [];
+    return [...flows.before(Infinity)].flatMap(({ number, lastOrder, revision = 0 }) => {
+      if (lastOrder === undefined) return [];
+      const read = (position: number): string =>
+        JSON.stringify([flows.step(number, position)?.durable, flows.result(number, position)]);
+      const [all, copy] = [flows.positions(number).slice(1), this.#copies.get(number)];
+      const steps = copy?.steps ?? new Map<number, string>();
+      for (const position of copy ? flows.positions(number, copy.revision) : all)
+        steps.set(position, read(position));
+      this.#copies.set(number, { revision, steps });
+      return all
+        .filter((position) => steps.get(position) !== read(position))
+        .map((position) => `step ${position} of flow ${number} has changed without a revision`);
+    });
+  }
+}
