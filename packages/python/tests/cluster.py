@@ -27,7 +27,7 @@ def until(condition: Callable[[], T | None]) -> T:
 
 
 class Cluster:
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, *flags: str) -> None:
         with ExitStack() as stack:
             ports = [
                 stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(6)
@@ -37,12 +37,21 @@ class Cluster:
         ]
         (folder / "config.json").write_text(json.dumps({"addresses": addresses}))
         self.folder = folder
+        self.flags = flags
         self.urls = [f"http://127.0.0.1:{port}" for port in ports[:3]]
         self.http = httpx.Client(timeout=TIMEOUT)
         self.nodes = [self.spawn(index) for index in range(3)]
 
+    def __enter__(self) -> "Cluster":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for node in self.nodes:
+            node.kill()
+            node.wait()
+
     def spawn(self, index: int) -> subprocess.Popen[bytes]:
-        command = ["node", str(ROOT / "apps/node/bin/rrmq-node.js"), "config.json", str(index)]
+        command = ["node", str(ROOT / "apps/node/bin/rrmq-node.js"), "config.json", str(index), *self.flags]
         with (self.folder / f"{index}.log").open("a") as log:
             return subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log)
 

@@ -8,14 +8,9 @@ import rrmq
 
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    cluster = Cluster(tmp_path_factory.mktemp("cluster"))
-    try:
+    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
         until(cluster.find_leader)
         yield cluster
-    finally:
-        for node in cluster.nodes:
-            node.kill()
-            node.wait()
 
 
 @pytest.fixture(autouse=True)

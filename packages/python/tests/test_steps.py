@@ -1,4 +1,8 @@
+"""Durable steps in both kinds of handler. The rules that all SDKs share are in `handler-rules.test.ts`."""
+
 import asyncio
+import builtins
+import sys
 from contextlib import suppress
 from datetime import date, timedelta
 from typing import Any
@@ -9,8 +13,9 @@ import pytest
 from cluster import TIMEOUT, Cluster, until
 
 import rrmq
-from rrmq._failures import dump_error, load_error
+from rrmq._failures import flatten, list_causes
 from rrmq._messages import encode
+from rrmq._step_errors import dump_error, load_error
 
 
 class Declined(Exception):
@@ -39,7 +44,7 @@ def test_a_resumed_job_sees_the_same_values_and_errors(cluster: Cluster, topic: 
             return job.wait_for_signal("go")
         calls.append("swallowed")
 
-    topic.start(handle)
+    topic.start(handle, idle=0)
     id = topic.publish(1).id
     assert cluster.wait_for_state(topic.name, id, "waiting")["progress"] == "waiting"
     assert topic.signal(id, "go", "yes")
@@ -48,21 +53,72 @@ def test_a_resumed_job_sees_the_same_values_and_errors(cluster: Cluster, topic: 
     assert calls == ["charge"]
 
 
-def test_an_error_that_escapes_runs_its_step_again(topic: rrmq.Topic) -> None:
+@pytest.mark.parametrize("is_wrapped", [False, True])
+def test_an_error_that_escapes_runs_its_step_again(topic: rrmq.Topic, is_wrapped: bool) -> None:
     calls: list[str] = []
 
     def handle(job: rrmq.Job) -> None:
         try:
             job.step("charge", decline, calls)
-        except Declined:
+        except Declined as error:
             job.step("notify", calls.append, "notify")
-            job.sleep("pause", 0.01)
+            if is_wrapped:
+                raise RuntimeError("The payment failed.") from error
             raise
 
     topic.start(handle)
-    with pytest.raises(rrmq.JobFailed, match="declined with 51"):
+    with pytest.raises(rrmq.JobFailed) as raised:
         topic.publish_and_wait(1, timeout=TIMEOUT)
+    assert "declined with 51" in raised.value.reason
+    assert "in decline" in raised.value.reason
     assert calls == ["charge", "notify", "charge"]
+
+
+@pytest.mark.parametrize("is_raised", [False, True])
+def test_a_snooze_in_a_step_passes_except_exception(topic: rrmq.Topic, is_raised: bool) -> None:
+    snoozes = [rrmq.Snooze(0)]
+
+    def ship() -> object:
+        if snoozes and is_raised:
+            raise snoozes.pop()
+        return snoozes.pop() if snoozes else "shipped"
+
+    def handle(job: rrmq.Job) -> Any:
+        try:
+            return job.step("ship", ship), job.attempt
+        except Exception:
+            return "refunded"
+
+    topic.start(handle)
+    assert topic.publish_and_wait(1, timeout=TIMEOUT) == ["shipped", 1]
+
+
+def test_a_step_with_a_policy_gets_every_keyword(topic: rrmq.Topic) -> None:
+    def handle(job: rrmq.Job) -> Any:
+        def work(**keywords: int) -> object:
+            return keywords if job.step_attempt == 4 else ConnectionError()
+
+        steps = job.with_policy(rrmq.StepPolicy(max_failures=4))
+        return steps.step("work", work, name=1, timeout=2, function=3)
+
+    topic.start(handle, step_policy=rrmq.StepPolicy(max_failures=1, backoff_initial=0))
+    assert topic.publish_and_wait(1, timeout=TIMEOUT) == {"name": 1, "timeout": 2, "function": 3}
+
+
+@pytest.mark.parametrize(
+    "fields", [{"max_failures": 0}, {"max_failures": 1.5}, {"timeout": 0}, {"backoff_jitter": 2}]
+)
+def test_an_invalid_policy_names_its_field(fields: dict[str, Any]) -> None:
+    with pytest.raises(ValueError, match=next(iter(fields))):
+        rrmq.StepPolicy(**fields)
+
+
+def test_a_signal_is_loaded_into_its_schema(topic: rrmq.Topic) -> None:
+    id = topic.publish(1).id
+    topic.signal(id, "due", "soon")
+    topic.signal(id, "due", "2020-01-02")
+    topic.start(lambda job: job.wait_for_signal("due", schema=date).day)
+    assert topic.wait_for(id, timeout=TIMEOUT) == 2
 
 
 def test_an_early_signal_is_kept_and_a_wait_can_time_out(topic: rrmq.Topic) -> None:
@@ -109,7 +165,7 @@ def test_a_caught_child_failure_survives_a_redrive_of_the_child(
 
     reasons: list[str] = []
     target.start(lambda job: rrmq.Reject("broken") if job.id == job.original_id else "fixed")
-    topic.start(handle)
+    topic.start(handle, idle=0)
     id = topic.publish(1).id
     until(lambda: reasons)
     cluster.wait_for_state(topic.name, id, "waiting")
@@ -124,7 +180,7 @@ def test_a_paused_child_topic_delays_the_job_without_a_failure(
     cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic
 ) -> None:
     cluster.api("POST", f"topics/{target.name}/pause", publishing=True)
-    topic.start(lambda job: job.call("child", target, 1))
+    topic.start(lambda job: job.call("child", target, 1), idle=0)
     assert cluster.wait_for_state(topic.name, topic.publish(1).id, "delayed")["failures"] == 0
 
 
@@ -140,7 +196,8 @@ def test_a_stopping_worker_hands_the_job_over_between_steps(topic: rrmq.Topic) -
     ("handler", "text"),
     [
         (lambda job: [job.step("a", int), job.step("a", int)], "used twice"),
-        (lambda job: job.step("a", job.sleep, "b", 1), "nested"),
+        (lambda job: job.with_policy({"max_failures": 1}), "StepPolicy"),
+        (lambda job: job.step_attempt, "inside a step function"),
         (lambda job: job.step("a", job.publish, "b", 1), "outside of job.step"),
         (lambda job: job.step("a", set), "cannot be recorded"),
         (lambda job: job.step("a", asyncio.sleep, 0), "connect_async"),
@@ -151,67 +208,6 @@ def test_a_mistake_fails_the_job_with_an_explanation(target: rrmq.Topic, handler
     target.start(handler)
     with pytest.raises(rrmq.JobFailed, match=text):
         target.publish_and_wait(1, timeout=TIMEOUT)
-
-
-@pytest.mark.anyio
-async def test_a_job_suspends_after_its_functions_and_runs_its_cleanup(async_topic: rrmq.AsyncTopic) -> None:
-    calls: list[str] = []
-    cleaned = asyncio.Event()
-
-    async def work() -> None:
-        calls.append("start")
-        await asyncio.sleep(0.05)
-        calls.append("end")
-
-    async def handle(job: rrmq.AsyncJob) -> Any:
-        try:
-            return await asyncio.gather(job.wait_for_signal("go"), job.step("work", work))
-        except Exception:
-            calls.append("swallowed")
-        finally:
-            await asyncio.sleep(0.01)
-            cleaned.set()
-
-    async_topic.start(handle)
-    id = (await async_topic.publish(1)).id
-    await asyncio.wait_for(cleaned.wait(), TIMEOUT)
-    await async_topic.signal(id, "go", 1)
-    assert await async_topic.wait_for(id, timeout=TIMEOUT) == [1, None]
-    assert calls == ["start", "end"]
-
-
-@pytest.mark.anyio
-async def test_a_race_keeps_its_winner(async_topic: rrmq.AsyncTopic) -> None:
-    winners: list[list[str]] = []
-
-    async def handle(job: rrmq.AsyncJob) -> None:
-        tasks = [asyncio.create_task(job.wait_for_signal(name)) for name in "ab"]
-        done, losers = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        for task in losers:
-            task.cancel()
-        winners.append([task.result() for task in done])
-        await job.step("late", async_topic.signal, job.id, "a", "a")
-        await job.sleep("pause", 0.01)
-
-    async_topic.start(handle)
-    id = (await async_topic.publish(1)).id
-    await async_topic.signal(id, "b", "b")
-    await async_topic.wait_for(id, timeout=TIMEOUT)
-    assert winners == [["b"], ["b"]]
-
-
-@pytest.mark.anyio
-async def test_a_failed_gather_repeats_only_the_failed_step(async_topic: rrmq.AsyncTopic) -> None:
-    calls: list[str] = []
-
-    async def work() -> None:
-        calls.append("work")
-        await asyncio.sleep(0.1)
-
-    async_topic.start(lambda job: asyncio.gather(job.step("work", work), job.step("charge", decline, calls)))
-    with pytest.raises(rrmq.JobFailed, match="declined"):
-        await async_topic.publish_and_wait(1, timeout=TIMEOUT)
-    assert calls == ["work", "charge", "charge"]
 
 
 @pytest.mark.parametrize(
@@ -230,3 +226,30 @@ def test_a_recorded_error_keeps_its_class(error: Exception) -> None:
     stored = dump_error(error)
     assert len(encode(stored)) <= 8192
     assert type(load_error(stored)) is type(error)
+
+
+def test_a_recorded_error_keeps_its_causes_and_codes() -> None:
+    error = Declined(code=51)
+    error.__cause__ = FileNotFoundError(2, "missing", "card.txt")
+    restored = load_error(dump_error(error))
+    assert isinstance(restored, Declined) and isinstance(restored.__cause__, FileNotFoundError)
+    assert (restored.code, restored.__cause__.errno) == (51, 2)
+    assert str(restored.__cause__) == str(error.__cause__)
+
+
+def test_large_causes_fit_into_a_recorded_error() -> None:
+    errors = [Declined(code=code) for code in range(10)]
+    for error, cause in zip(errors, [*errors[1:], errors[0]], strict=True):
+        error.args, error.__cause__ = ("\0" * 9000,), cause
+        vars(error).update({f"field{at}": "x" * 50 for at in range(100)})
+    stored = dump_error(errors[0])
+    assert len(encode(stored)) <= 8192
+    assert [vars(each)["code"] for each in list_causes(load_error(stored))] == [1, 2, 3, 4, 5]
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="Python 3.10 has no exception groups.")
+def test_a_recorded_group_keeps_its_members() -> None:
+    group = vars(builtins)["ExceptionGroup"]("Two tasks failed", [KeyError("a"), Declined(code=51)])
+    restored = load_error(dump_error(group))
+    assert str(restored) == str(group)
+    assert [type(each) for each in flatten(restored)] == [type(group), KeyError, Declined]

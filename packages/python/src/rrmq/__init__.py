@@ -1,15 +1,17 @@
 """The Python SDK for RRMQ. Start with `connect` or `connect_async`."""
 
-from ._async import AsyncClient, AsyncJob, AsyncTopic, AsyncWorker, connect_async, run_async
+from ._async import AsyncClient, AsyncJob, AsyncPolicySteps, AsyncTopic, AsyncWorker, connect_async, run_async
 from ._consumer import WorkerOptions
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
 from ._messages import Message, MessageOptions, Receipt
-from ._sync import Client, Job, Topic, Worker, connect, run
+from ._steps.policy import StepPolicy
+from ._sync import Client, Job, PolicySteps, Topic, Worker, connect, run
 from ._transport import ClientOptions
 
 __all__ = [
     "AsyncClient",
     "AsyncJob",
+    "AsyncPolicySteps",
     "AsyncTopic",
     "AsyncWorker",
     "Client",
@@ -18,6 +20,7 @@ __all__ = [
     "JobFailed",
     "Message",
     "MessageOptions",
+    "PolicySteps",
     "Receipt",
     "Reject",
     "RetryLater",
@@ -25,6 +28,7 @@ __all__ = [
     "SignalTimeout",
     "Snooze",
     "StepFailed",
+    "StepPolicy",
     "Topic",
     "Worker",
     "WorkerOptions",

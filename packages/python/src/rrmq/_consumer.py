@@ -14,6 +14,7 @@ from ._isolation import get_isolation
 from ._loop import io_loop, submit
 from ._messages import BATCH_MAX, Duration, TopicCodec, check_options, encode, to_ms, with_field
 from ._settler import Settlement, Settler, expand_results, log, make_settlement
+from ._steps.policy import StepPolicy
 from ._transport import SILENCE_SECONDS, Transport, topic_path
 
 # A stopping worker lets its last poll finish, because an aborted poll could leave messages leased.
@@ -34,6 +35,10 @@ SETTINGS_REFRESH_SECONDS = 30
 EXTEND_SECONDS_MAX = 5
 # A message that has been lost this often may be crashing its workers.
 UNEXPLAINED_MAX = 2
+# A step function starts without asking the cluster while less than this fraction of the lease has passed.
+LEASE_TRUSTED = 0.75
+# A stopping worker gives the handlers that it has unwound this long to run their `finally` blocks.
+UNWIND_SECONDS = 1.0
 
 
 class WorkerOptions(TypedDict, total=False):
@@ -41,6 +46,9 @@ class WorkerOptions(TypedDict, total=False):
     lease: Duration | None
     job_timeout: Duration | None
     shutdown_timeout: Duration | None
+    step_policy: StepPolicy | None
+    idle: Duration | None
+    drain: Duration | None
 
 
 def _to_limit(duration: Duration | None) -> float:
@@ -55,16 +63,18 @@ class Consumer:
         transport: Transport,
         codec: TopicCodec,
         options: WorkerOptions,
-        on_received: Callable[[], object] | None = None,
+        waiting_max: int,
+        on_available: Callable[[], object],
     ) -> None:
+        """`on_available` is called when jobs have arrived, or when a waiting handler has left its slot."""
         check_options(options, WorkerOptions.__annotations__)
         self.concurrency = options.get("concurrency", 1)
         if not isinstance(self.concurrency, int) or self.concurrency < 1:
             raise ValueError(f"concurrency must be a positive integer, but it is {self.concurrency!r}.")
-        self._lease = _to_limit(options.get("lease"))
-        if self._lease < 1:
+        self.lease = _to_limit(options.get("lease"))
+        if self.lease < 1:
             raise ValueError("lease must be at least 1 second.")
-        self._follows_topic = self._lease == math.inf
+        self._follows_topic = self.lease == math.inf
         self._is_lease_reported = False
         self._lease_known_at = -math.inf
         self._job_timeout = _to_limit(options.get("job_timeout"))
@@ -73,25 +83,33 @@ class Consumer:
         self.codec = codec
         self.is_stopping = False
         self._stop_by = math.inf
-        self._on_received = on_received
+        self.waiting_max = waiting_max
+        self._on_available = on_available
         self._loop = io_loop()
         self._isolation = get_isolation(self._loop)
         self._lock = threading.RLock()
         self._available = threading.Condition(self._lock)
         self._buffer: deque[Delivery] = deque()
         self._running: set[Delivery] = set()
+        # The jobs whose handlers wait for a durable call without a slot, and those that need a slot again.
+        self._waiting: set[Delivery] = set()
+        self._returning: dict[Delivery, None] = {}
         # The started jobs whose outcome the cluster has not confirmed yet.
         self._held: set[Delivery] = set()
         self._progress: set[Delivery] = set()
         self._mean_seconds = 0.0
         # The number of jobs in the mean. It starts again from 0 when the worker has prefetched too much.
         self._samples = 0
-        self._is_limited = False
+        self.is_limited = False
         self._is_wake_pending = False
         self._changed = asyncio.Event()
         self._extending_ahead = asyncio.Lock()
         self._settler = Settler(transport, codec.name, self._forget)
         self.done = submit(self._run())
+
+    @property
+    def waiting_count(self) -> int:
+        return len(self._waiting)
 
     def stop(self, timeout: Duration | None = None) -> None:
         """Starts a shutdown. It takes no lock, so a signal handler may call it."""
@@ -103,9 +121,9 @@ class Consumer:
     def take(self, *, block: bool) -> Delivery | None:
         """Occupies a slot with the next job. The caller must pass the job to `free` afterward."""
         with self._lock:
-            while block and not self._buffer and not self.is_stopping:
+            while block and not (self._buffer and self._count_free() > 0) and not self.is_stopping:
                 self._available.wait()
-            if self.is_stopping or not self._buffer or len(self._running) >= self.concurrency:
+            if self.is_stopping or not self._buffer or self._count_free() <= 0:
                 return None
             delivery = self._buffer.popleft()
             delivery.started_at = monotonic()
@@ -124,11 +142,47 @@ class Consumer:
         with self._lock:
             if not delivery.is_decided:
                 self.decide(Settlement(delivery, "release"))
-            self._running.discard(delivery)
-            seconds = monotonic() - delivery.started_at
-            self._samples = min(self._samples + 1, BATCH_MAX)
-            self._mean_seconds += (seconds - self._mean_seconds) / self._samples
+            self._waiting.discard(delivery)
+            self._leave_slot(delivery)
         self._wake()
+
+    def yield_slot(self, delivery: Delivery) -> None:
+        """Frees the slot of a handler that is only waiting."""
+        with self._lock:
+            if delivery in self._running:
+                self._waiting.add(delivery)
+            self._leave_slot(delivery)
+        self._changed.set()
+        self._on_available()
+
+    def request_slot(self, delivery: Delivery) -> bool:
+        """Returns whether a waiting job has a slot again. Otherwise, it gets one ahead of any new job."""
+        with self._lock:
+            if delivery in self._waiting:
+                self._returning[delivery] = None
+                self._grant_slots()
+            return delivery in self._running
+
+    def drop_lease(self, delivery: Delivery) -> None:
+        """Stops extending a lease that a suspension is about to end."""
+        with self._lock:
+            self._held.discard(delivery)
+            self._progress.discard(delivery)
+
+    def hold_lease(self, delivery: Delivery) -> None:
+        with self._lock:
+            self._held.add(delivery)
+            if delivery.progress:
+                self._progress.add(delivery)
+
+    def is_leased(self, delivery: Delivery) -> bool:
+        """Returns whether a lease is known to be valid."""
+        age = monotonic() - delivery.confirmed_at
+        return age < self.lease * LEASE_TRUSTED and not delivery.is_extension_due
+
+    async def confirm_lease(self, delivery: Delivery) -> bool:
+        """Extends a lease now, and returns whether the cluster responded. A lost lease interrupts the job."""
+        return await self._extend([delivery], SILENCE_SECONDS)
 
     def decide(self, settlement: Settlement) -> None:
         """Queues a job's outcome, unless the job already has one."""
@@ -150,7 +204,8 @@ class Consumer:
         with self._lock:
             if not delivery.is_decided:
                 delivery.progress = value
-                self._progress.add(delivery)
+                if delivery in self._held:
+                    self._progress.add(delivery)
 
     def needs_announcement(self, delivery: Delivery) -> bool:
         """Returns whether a crash must count as a failure, or the lease may have expired in the buffer."""
@@ -158,7 +213,7 @@ class Consumer:
             delivery.awaits_turn
             or delivery.is_last_attempt
             or delivery.fields.get("deliveries", 1) - delivery.attempt >= UNEXPLAINED_MAX
-            or delivery.started_at - delivery.confirmed_at > self._lease / 2
+            or delivery.started_at - delivery.confirmed_at > self.lease / 2
         )
 
     async def announce(self, delivery: Delivery) -> None:
@@ -180,6 +235,35 @@ class Consumer:
         await self.transport.request(
             topic_path(self.codec.name, "progress"), body, headers=self.transport.worker_header
         )
+
+    def _count_free(self) -> int:
+        """Returns how many new jobs may start."""
+        return 0 if len(self._waiting) >= self.waiting_max else self.concurrency - len(self._running)
+
+    def _leave_slot(self, delivery: Delivery) -> None:
+        self._returning.pop(delivery, None)
+        if delivery in self._running:
+            self._running.remove(delivery)
+            seconds = monotonic() - delivery.started_at
+            self._samples = min(self._samples + 1, BATCH_MAX)
+            self._mean_seconds += (seconds - self._mean_seconds) / self._samples
+        self._grant_slots()
+        if self._buffer:
+            self._available.notify(self._count_free())
+
+    def _grant_slots(self) -> None:
+        while self._returning and len(self._running) < self.concurrency:
+            delivery = next(iter(self._returning))
+            del self._returning[delivery]
+            self._waiting.remove(delivery)
+            self._running.add(delivery)
+            # The job timeout starts again.
+            delivery.started_at = monotonic()
+            delivery.note_change()
+
+    def _is_drained(self) -> bool:
+        with self._lock:
+            return not self._running and all(each.is_decided or each.is_interrupted for each in self._waiting)
 
     def _flush_progress(self, delivery: Delivery) -> None:
         if delivery in self._progress:
@@ -223,8 +307,10 @@ class Consumer:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         self.stop()
         await asyncio.wait([receiving])
-        await self._wait_until(lambda: not self._running or monotonic() >= self._stop_by)
+        await self._wait_until(lambda: self._is_drained() or monotonic() >= self._stop_by)
         self._sweep()
+        unwound_by = min(self._stop_by, monotonic() + UNWIND_SECONDS)
+        await self._wait_until(lambda: not self._waiting or monotonic() >= unwound_by)
         self._settler.close()
         # This bounds the shutdown when the cluster is unreachable.
         grace = min(self.transport.timeout, max(self._stop_by - monotonic(), 2 * SILENCE_SECONDS))
@@ -243,8 +329,10 @@ class Consumer:
         with self._lock:
             useful = int(self.concurrency * PREFETCH_SECONDS / max(self._mean_seconds, 1e-6))
             # A prefetched message would count toward the topic's limits.
-            ahead = 0 if self._is_limited else min(useful, self._samples * PREFETCH_GROWTH, BATCH_MAX)
-            surplus = len(self._buffer) + len(self._running) - self.concurrency
+            ahead = 0 if self.is_limited else min(useful, self._samples * PREFETCH_GROWTH, BATCH_MAX)
+            surplus = len(self._buffer) - self._count_free()
+            if len(self._waiting) >= self.waiting_max:
+                return 0
         return 0 if self._settler.is_full or surplus > ahead // 2 else min(ahead - surplus, BATCH_MAX)
 
     async def _receive_all(self) -> None:
@@ -270,10 +358,10 @@ class Consumer:
             topic = await self.transport.request(path, timeout=SILENCE_SECONDS, urgent=True)
             self._follow_topic(topic.json()["settings"]["leaseMs"])
         with self._lock:
-            slots = min(max(self.concurrency - len(self._running) - len(self._buffer), 0), BATCH_MAX)
+            slots = min(max(self._count_free() - len(self._buffer), 0), BATCH_MAX)
         body = {"max": max(self._count_wanted(), 1), "waitMs": to_ms(POLL_SECONDS)}
         if not (self._follows_topic and self._is_lease_reported):
-            body["leaseMs"] = to_ms(self._lease)
+            body["leaseMs"] = to_ms(self.lease)
         headers = {
             "Prefer": f"return=minimal, bodies=raw, fetch=ahead, slots={slots}",
             "Accept-Encoding": BYTES_CODING,
@@ -288,22 +376,22 @@ class Consumer:
             urgent=True,
         )
         deliveries, reply = parse_received(response)
-        self._is_limited = reply.get("limited", False)
+        self.is_limited = reply.get("limited", False)
         with self._lock:
             self._buffer += deliveries
             self._available.notify(len(deliveries))
         self._is_lease_reported = "leaseMs" in reply
         if self._is_lease_reported:
             self._follow_topic(reply["leaseMs"])
-        if deliveries and self._on_received:
-            self._on_received()
+        if deliveries:
+            self._on_available()
 
     def _follow_topic(self, lease_ms: int) -> None:
         """Adopts the topic's current lease duration, unless the worker has its own."""
         self._lease_known_at = monotonic()
         lease = max(lease_ms / 1000, 1)
-        if self._follows_topic and lease != self._lease:
-            self._lease = lease
+        if self._follows_topic and lease != self.lease:
+            self.lease = lease
             with self._lock:
                 for each in (*self._held, *self._buffer):
                     each.is_extension_due = True
@@ -344,7 +432,7 @@ class Consumer:
         with self._lock:
             for delivery in list(self._progress):
                 self._flush_progress(delivery)
-            idle = 0 if self.is_stopping else self.concurrency - len(self._running)
+            idle = 0 if self.is_stopping else self._count_free()
             is_stale = self._buffer and now - self._buffer[0].confirmed_at > BUFFERED_SECONDS_MAX
             while len(self._buffer) > idle and (is_stale or self.is_stopping):
                 self.decide(Settlement(self._buffer.pop(), "release"))
@@ -352,11 +440,15 @@ class Consumer:
             if self.is_stopping:
                 self._available.notify_all()
             running = [each for each in self._running if not each.is_decided]
-        for delivery in running:
-            if now >= self._stop_by:
+            stopping = [*running, *self._waiting] if self.is_stopping else []
+        for delivery in stopping:
+            if now >= self._stop_by and delivery in self._held and not delivery.is_decided:
                 self.decide(Settlement(delivery, "release"))
                 delivery.interrupt()
-            elif not delivery.awaits_turn and now - delivery.started_at > self._job_timeout:
+            delivery.note_change()
+        for delivery in running:
+            is_late = not delivery.awaits_turn and now - delivery.started_at > self._job_timeout
+            if is_late and not delivery.is_decided:
                 reason = f"The handler did not finish within the job timeout of {self._job_timeout:g} s."
                 log.error("Job %s in %r failed: %s", delivery.id, self.codec.name, reason)
                 self.decide(make_settlement(delivery, "nack", reason=reason))
@@ -366,7 +458,7 @@ class Consumer:
     async def _extend_all(self) -> None:
         while True:
             await asyncio.sleep(TICK_SECONDS)
-            interval = min(self._lease / 3, EXTEND_SECONDS_MAX)
+            interval = min(self.lease / 3, EXTEND_SECONDS_MAX)
             cutoff = monotonic() - interval
             with self._lock:
                 due = [each for each in self._held if each.confirmed_at <= cutoff or each.is_extension_due]
@@ -379,8 +471,9 @@ class Consumer:
                         await self._extend(ahead, max(interval, 1), is_ahead=True)
 
     async def _extend(self, deliveries: list[Delivery], timeout: float, *, is_ahead: bool = False) -> bool:
-        sent_at, lease = monotonic(), self._lease
-        body = encode({"tokens": [each.token for each in deliveries], "leaseMs": to_ms(lease)})
+        sent_at, lease = monotonic(), self.lease
+        tokens = [each.token for each in deliveries]
+        body = encode({"tokens": tokens, "leaseMs": to_ms(lease)})
         try:
             response = await self.transport.request(
                 topic_path(self.codec.name, "extend"),
@@ -392,11 +485,14 @@ class Consumer:
         except RrmqError:
             for each in deliveries:
                 # Another worker may have the job by now.
-                if monotonic() - each.confirmed_at > self._lease:
+                if each in self._held and monotonic() - each.confirmed_at > self.lease:
                     each.interrupt()
             return False
-        for each, result in zip(deliveries, expand_results(response.json()), strict=True):
-            each.is_extension_due = lease != self._lease
+        for each, token, result in zip(deliveries, tokens, expand_results(response.json()), strict=True):
+            if each not in self._held or each.token != token:
+                # The job has been suspended in the meantime.
+                continue
+            each.is_extension_due = lease != self.lease
             if result["ok"]:
                 each.confirmed_at = sent_at
             elif not each.is_decided:

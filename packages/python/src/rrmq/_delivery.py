@@ -36,6 +36,11 @@ class Delivery:
     is_decided: bool = False
     is_interrupted: bool = False
     on_interrupt: Callable[[], object] | None = None
+    # Tells the job's durable steps about an interruption, a free slot or a shutdown.
+    on_change: Callable[[], object] | None = None
+    # Whether a new step has reset the failure count, and whether the handler was told that no retry follows.
+    is_reset: bool = False
+    is_last_reported: bool = False
 
     @property
     def token(self) -> str:
@@ -52,8 +57,12 @@ class Delivery:
         return int(self.fields.get("failures", 0)) + 1
 
     @property
+    def current_attempt(self) -> int:
+        return 1 if self.is_reset else self.attempt
+
+    @property
     def is_last_attempt(self) -> bool:
-        return self.max_failures is not None and self.attempt >= self.max_failures
+        return self.max_failures is not None and self.current_attempt >= self.max_failures
 
     @property
     def is_suspect(self) -> bool:
@@ -71,6 +80,16 @@ class Delivery:
             self.is_interrupted = True
             if notify := self.on_interrupt:
                 notify()
+            self.note_change()
+
+    def note_change(self) -> None:
+        if notify := self.on_change:
+            notify()
+
+    def renew(self, token: str, confirmed_at: float) -> None:
+        """Adopts the lease of a job that the worker has taken back after a suspension."""
+        self.fields, self.position = {**self.fields, "id": self.id, "token": token}, None
+        self.confirmed_at = confirmed_at
 
 
 current_delivery: ContextVar[Delivery | None] = ContextVar("current_delivery", default=None)

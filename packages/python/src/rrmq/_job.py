@@ -1,6 +1,6 @@
 """What `Job` and `AsyncJob` share: the message's fields, and the rules that settle it."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextvars import ContextVar
 from datetime import datetime
 from time import monotonic
@@ -24,13 +24,13 @@ from ._messages import (
 )
 from ._producer import BaseTopic
 from ._settler import Settlement, log, make_settlement
-from ._steps import Steps
+from ._steps.caller import Caller
+from ._steps.host import StepHost
 from ._transport import topic_path
 
 T = TypeVar("T")
 
-# The job whose step function is running, and the consumer whose handler is running.
-current_step: ContextVar[object] = ContextVar("current_step", default=None)
+# The consumer whose handler is running.
 current_consumer: ContextVar[Consumer | None] = ContextVar("current_consumer", default=None)
 
 
@@ -38,15 +38,23 @@ def to_codec(topic: str | BaseTopic[Any, Any]) -> TopicCodec:
     return topic._codec if isinstance(topic, BaseTopic) else TopicCodec(topic)
 
 
+def encode_children(
+    name: str, codec: TopicCodec, bodies: Iterable[object], options: MessageOptions
+) -> dict[str, bytes]:
+    """Returns the messages of a `call_many` by the names of their steps."""
+    return {f"{name}:{at}": codec.address(each) for at, each in enumerate(codec.encode_many(bodies, options))}
+
+
 class BaseJob(Generic[Body]):
     body: Body
     """The parsed JSON body, or `bytes` for any other content type."""
 
-    def __init__(self, consumer: Consumer, delivery: Delivery) -> None:
-        self._consumer = consumer
+    def __init__(self, host: StepHost, delivery: Delivery) -> None:
+        self._host = host
+        self._consumer = host.consumer
         self._delivery = delivery
         self._follow_ups: list[tuple[str, bytes]] = []
-        self._steps: Steps | None = None
+        self._caller: Caller | None = None
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.id} in {self.topic!r}, attempt {self.attempt}>"
@@ -71,7 +79,19 @@ class BaseJob(Generic[Body]):
 
     @property
     def is_last_attempt(self) -> bool:
-        return self._delivery.is_last_attempt
+        """Whether the job becomes a dead letter if the handler raises now."""
+        is_last = self._delivery.is_last_attempt or bool(self._caller and self._caller.is_latest_final)
+        # Later steps must not reset the failure count, which would make this answer wrong.
+        self._delivery.is_last_reported |= is_last
+        return is_last
+
+    @property
+    def step_attempt(self) -> int:
+        """The number of failures of the running step function so far, plus one."""
+        attempt = self._caller and self._caller.attempt
+        if not attempt:
+            raise RuntimeError("job.step_attempt is available only inside a step function.")
+        return attempt.number
 
     @property
     def key(self) -> str | None:
@@ -99,30 +119,42 @@ class BaseJob(Generic[Body]):
 
     @property
     def cancelled(self) -> bool:
-        """Whether the handler should stop, because this worker no longer holds the job."""
-        return self._delivery.is_interrupted
+        """Whether the handler should stop, because this worker no longer holds the job.
+
+        Inside a step function, it is also true once the timeout of the step's policy has passed.
+        """
+        return self._delivery.is_interrupted or bool(self._caller and self._caller.is_cancelled)
 
     def progress(self, value: object) -> None:
         """Reports progress in the background. An invalid value is logged and does not fail the job."""
         try:
-            self._consumer.report_progress(self._delivery, encode(value, PROGRESS_BYTES_MAX))
+            encoded = encode(value, PROGRESS_BYTES_MAX)
         except (TypeError, ValueError) as error:
             log.warning("The progress of job %s in %r was not stored: %s", self.id, self.topic, error)
+            return
+        if self._caller or "hasSteps" in self._delivery.fields:
+            self._open().report_progress(encoded)
+        else:
+            self._consumer.report_progress(self._delivery, encoded)
 
     def publish(self, topic: str | BaseTopic[T, Any], body: T, **options: Unpack[MessageOptions]) -> None:
         """Adds a follow-up message, which is published atomically with the job's ack."""
         if self._delivery.is_decided and not self.cancelled:
             raise RuntimeError("The job has already finished. Use topic.publish() instead.")
-        if current_step.get() is self:
+        if self._caller and self._caller.attempt:
             raise RuntimeError("Call job.publish() outside of job.step(), which a resumed job skips.")
         codec = to_codec(topic)
         self._follow_ups.append((codec.name, codec.address(codec.encode(body, options))))
 
-    def _durable(self) -> Steps:
-        if current_step.get() is self:
-            raise RuntimeError("Steps cannot be nested. Move this call out of the step function.")
-        self._steps = self._steps or Steps(self._consumer, self._delivery)
-        return self._steps
+    def _create_caller(self) -> Caller:
+        raise NotImplementedError
+
+    def _open(self) -> Caller:
+        if self._caller is None:
+            # Several threads of a handler can make their first durable call at once.
+            with self._host.lock:
+                self._caller = self._caller or self._create_caller()
+        return self._caller
 
     async def _fetch_dependencies(self) -> dict[str, Any]:
         path = topic_path(self.topic, "messages", self.id, "dependencies")
@@ -143,6 +175,9 @@ class BaseJob(Generic[Body]):
         if not self._delivery.is_interrupted:
             self._consumer.decide(self._complete(value) if error is None else self._fail(error))
 
+    def _settle_error(self, error: BaseException) -> None:
+        self._settle(None, error)
+
     def _fail(self, error: BaseException) -> Settlement:
         # A task group wraps the exception that decides the job.
         error = next(
@@ -159,7 +194,7 @@ class BaseJob(Generic[Body]):
 
     def _complete(self, value: object) -> Settlement:
         delivery = self._delivery
-        keeps_result = delivery.keeps_result or self._steps is not None
+        keeps_result = delivery.keeps_result or self._caller is not None
         try:
             value = self._consumer.codec.result.dump(value)
         except Exception as error:

@@ -145,6 +145,10 @@ class Settler:
 
     def _handle_refusal(self, settlement: Settlement, code: str, detail: str) -> None:
         delivery = settlement.delivery
+        if settlement.kind == "progress" and code in LOST_CODES:
+            # A suspension may have overtaken the report, so an extension decides whether the job is lost.
+            delivery.is_extension_due = True
+            return
         reason = f"The cluster refused the {settlement.kind}: {detail}"
         if settlement.targets:
             reason = f"The follow-ups to {sorted(set(settlement.targets))} were not published: {detail}"

@@ -1,0 +1,146 @@
+"""The requests about steps, for every cluster version that has them."""
+
+from contextlib import suppress
+from time import monotonic
+
+from .._delivery import Delivery
+from .._errors import RrmqError
+from .._messages import Json, encode, to_array, to_ms, with_field
+from .._transport import SILENCE_SECONDS, Transport, topic_path
+from .journal import Journal
+from .outbox import Batch
+
+STEPS_VERSION = 12
+PROTOCOL_VERSION = 14
+# The version can only rise, so it is fetched again only while it is too low, and at most this often.
+VERSION_SECONDS = 1.0
+
+
+class StepApi:
+    def __init__(self, transport: Transport, topic: str) -> None:
+        self._transport = transport
+        self._topic = topic
+        self._version = 0
+        self._version_expires_at = 0.0
+
+    async def load(self, delivery: Delivery, cached: Journal | None) -> Journal:
+        """Returns the job's steps, and fetches only those that `cached` lacks."""
+        is_legacy = await self._fetch_version() < PROTOCOL_VERSION
+        if cached and not is_legacy and await self._list(cached, delivery.id, is_full=False):
+            return cached
+        journal = Journal(self._topic, is_legacy=is_legacy)
+        # The nodes of earlier releases do not report `hasSteps`.
+        fields = delivery.fields
+        if "hasSteps" in fields or "originalId" in fields or fields.get("deliveries", 1) > 1:
+            await self._list(journal, delivery.id, is_full=True)
+        return journal
+
+    async def refresh(self, journal: Journal, id: str) -> None:
+        if not await self._list(journal, id, is_full=False):
+            raise RrmqError("The cluster has been restored since the job was received.", "lease-lost")
+
+    async def record(
+        self,
+        journal: Journal,
+        delivery: Delivery,
+        batch: Batch,
+        *,
+        resets: bool = False,
+        suspend: bool = False,
+    ) -> bool:
+        """Records a batch and updates the journal. Returns whether the job is suspended."""
+        fields: Json = {"token": delivery.token}
+        if suspend:
+            fields.update(suspend=True, lastOrder=journal.last_order)
+        if not journal.is_legacy:
+            fields.update(afterRevision=journal.revision, ordered=True, resetFailures=resets)
+        if batch.optional:
+            fields["optional"] = batch.optional
+        body = with_field(encode(fields), b"steps", to_array(each.encoded for each in batch.updates))
+        reply = await self._post(body, "steps")
+        if reply["suspended"]:
+            return True
+        results = {each.call.key: each.result for each in batch.updates if each.result is not None}
+        if not (
+            _apply_legacy(journal, batch, reply)
+            if journal.is_legacy
+            else journal.apply(reply["changes"], results)
+        ):
+            await self.refresh(journal, delivery.id)
+        return False
+
+    async def poll(self, revisions: dict[str, int], wait: float) -> dict[str, Json | None]:
+        """Waits for jobs to change. Returns their changes, or `None` for a job that is gone or unreadable."""
+        jobs = [{"id": id, "afterRevision": revision} for id, revision in revisions.items()]
+        response = await self._transport.request(
+            topic_path(self._topic, "steps", "changes"),
+            encode({"jobs": jobs, "waitMs": to_ms(wait)}),
+            wait=wait,
+            timeout=SILENCE_SECONDS,
+            urgent=True,
+        )
+        return {job["id"]: job.get("changes") for job in response.json()["jobs"]}
+
+    async def resume(self, delivery: Delivery, lease: float) -> str | None:
+        """Takes a suspended job back. Returns the new lease token, unless the job needs a new delivery."""
+        body = encode({"token": delivery.token, "leaseMs": to_ms(lease)})
+        token: str | None = (await self._post(body, "steps", "resume")).get("token")
+        return token
+
+    async def release(self, delivery: Delivery) -> None:
+        await self._post(encode({"release": [delivery.token]}), "settle")
+
+    async def wake(self, delivery: Delivery) -> None:
+        """Tries to end a suspension with a signal, because a legacy cluster cannot resume a job."""
+        name = f"rrmq:resume:{delivery.fields.get('deliveries', 1)}"
+        with suppress(RrmqError):
+            await self._post(encode({"name": name}), "messages", delivery.id, "signals")
+
+    async def _post(self, body: bytes, *segments: str) -> Json:
+        path, headers = topic_path(self._topic, *segments), self._transport.worker_header
+        reply: Json = (await self._transport.request(path, body, headers=headers)).json()
+        return reply
+
+    async def _fetch_version(self) -> int:
+        if self._version < PROTOCOL_VERSION and monotonic() >= self._version_expires_at:
+            cluster = await self._transport.get("/v1/cluster")
+            self._version = max(self._version, cluster.get("clusterVersion", {}).get("current", 0))
+            self._version_expires_at = monotonic() + VERSION_SECONDS
+        if self._version < STEPS_VERSION:
+            text = f"Durable steps need cluster version {STEPS_VERSION}. Upgrade all nodes first."
+            raise RrmqError(text, "member-outdated")
+        return self._version
+
+    async def _list(self, journal: Journal, id: str, *, is_full: bool) -> bool:
+        """Updates the journal. Returns `False` if it belongs to another history of the cluster."""
+        path = topic_path(self._topic, "messages", id, "steps")
+        parameter, field = ("afterOrder", "lastOrder") if journal.is_legacy else ("afterRevision", "revision")
+        query = {} if is_full else {parameter: journal.last_order if journal.is_legacy else journal.revision}
+        steps: list[Json] = []
+        while True:
+            pages = await self._transport.get_pages(path, **query)
+            if not journal.is_legacy and journal.history not in (None, pages[0]["history"]):
+                return False
+            steps += (step for page in pages for step in page["steps"])
+            # The steps of an earlier page can change while the later pages are read.
+            if pages[0][field] == pages[-1][field]:
+                break
+            query = {parameter: pages[0][field]}
+        for step in steps:
+            journal.put(step)
+        journal.advance(pages[0])
+        return True
+
+
+def _apply_legacy(journal: Journal, batch: Batch, reply: Json) -> bool:
+    """Applies a response that has no results or errors. Returns whether the journal is up to date."""
+    for update, step in zip(batch.updates, reply["steps"], strict=True):
+        outcome, known = update.call.outcome, journal.steps.get(update.call.key)
+        if update.purpose == "mark" and known and step.get("order") == known.order:
+            journal.put({**step, **({"error": known.fields["error"]} if "error" in known.fields else {})})
+        elif step["state"] == "pending":
+            journal.put(step)
+        elif update.purpose == "outcome" and outcome and step["order"] == journal.last_order + 1:
+            journal.put({**step, **({"error": outcome.error} if outcome.error else {})}, update.result)
+            journal.last_order += 1
+    return bool(reply["lastOrder"] == journal.last_order)

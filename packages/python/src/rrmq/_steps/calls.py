@@ -1,0 +1,113 @@
+"""Durable calls, and the messages that a handler and its run exchange about them."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from enum import Enum, auto
+
+from .._messages import Json
+from .journal import Key, Kind, Step
+from .order import ReplayOrder
+from .policy import StepPolicy
+
+
+class CallState(Enum):
+    NEW = auto()  # The call has not been compared with the journal yet.
+    RECORDING = auto()  # The cluster has not confirmed the call's update yet.
+    WAITING = auto()  # A child, a sleep, a signal or a backoff is unfinished.
+    QUEUED = auto()  # The result, or another attempt of the function, waits for its turn.
+    STARTABLE = auto()
+    RUNNING = auto()
+    STOPPED = auto()  # The run is ending, so the call will get no result.
+    CLOSED = auto()  # The handler has its result, or has cancelled the call.
+
+
+@dataclass(eq=False)
+class Scope:
+    """The code that makes durable calls: the handler, or one attempt of the function of `owner`."""
+
+    owner: "Call | None"
+    order: ReplayOrder["Call"]
+    calls: list["Call"] = field(default_factory=list)
+    # The number of calls that are not closed, and of those that are new.
+    open_count: int = 0
+    new_count: int = 0
+    # The position that the code has seen, which lags behind `order` while a result is on its way.
+    position: int = 0
+
+    @property
+    def is_in_function(self) -> bool:
+        """Whether this is an attempt that is still running."""
+        return self.owner is not None and self.owner.inner is self and self.owner.state is CallState.RUNNING
+
+
+@dataclass(frozen=True)
+class Start:
+    """Tells the caller to run its function and to report an `Outcome`."""
+
+    attempt: int
+    scope: Scope
+
+
+@dataclass(frozen=True, eq=False)
+class Finished:
+    call: "Call"
+    step: Step
+    position: int
+    error: Exception | None = None
+    # Whether another attempt of the job would get the same error.
+    is_final: bool = False
+
+
+@dataclass(frozen=True)
+class Misuse:
+    error: Exception
+
+
+class Unwind:
+    """Tells the caller that the run has ended."""
+
+
+Reply = Start | Finished | Misuse | Unwind
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """How one attempt of a function ended. It has a result, or an exception and its recorded form."""
+
+    run_ms: int
+    result: bytes = b"null"
+    raised: Exception | None = None
+    error: Json | None = None
+
+
+@dataclass(eq=False)
+class Call:
+    name: str
+    kind: Kind
+    reply: Callable[[Reply], object]
+    scope: Scope
+    # The position of the scope when the call was made.
+    after: int
+    # Whether the call comes from another thread while the handler's own thread runs a function.
+    may_be_nested: bool = False
+    policy: StepPolicy | None = None
+    # The fields of the update that records a wait, and the topic and message of a child.
+    fields: Json = field(default_factory=dict)
+    topic: str = ""
+    message: bytes = b""
+    # The calls of one `call_many` share this object.
+    group: object = None
+
+    # The ledger owns the remaining fields.
+    state: CallState = CallState.CLOSED
+    is_old: bool = False
+    is_cleanup: bool = False
+    # Whether the child has the key and the topic of its job.
+    shares_key: bool = False
+    # The scope and the outcome of the function's latest attempt in this run.
+    inner: Scope | None = None
+    outcome: Outcome | None = None
+
+    @property
+    def key(self) -> Key:
+        return self.kind == "signal", self.name

@@ -1,0 +1,139 @@
+"""Tracks the step failures that a handler has received, and whether it caught them or let them escape."""
+
+from dataclasses import dataclass
+
+from .._errors import JobFailed, Reject, RetryLater, Snooze
+from .._failures import list_causes
+from .._messages import Json, encode
+from .._step_errors import load_error
+from .calls import Call, Scope
+from .journal import Journal, Step
+from .outbox import Outbox, Update
+
+# The search for an escaping error follows this many causes, and one more for each received failure.
+CAUSES_MAX = 100
+
+
+@dataclass(eq=False)
+class Failure:
+    call: Call
+    step: Step
+    error: Exception
+    # The number of calls that the scope had made when it received the error.
+    calls_made: int
+    is_caught: bool
+
+    @property
+    def is_exhausted(self) -> bool:
+        return self.call.policy is not None or self.step.phase == "exhausted"
+
+    @property
+    def is_final(self) -> bool:
+        return self.is_exhausted or self.call.kind == "call"
+
+
+def _read_error(step: Step) -> Json:
+    # A redrive changes the reason and the ID of a child, so both are recorded as the step's error.
+    return step.fields.get("error") or {
+        "name": "JobFailed",
+        "message": step.fields.get("reason", ""),
+        "data": {"id": step.fields.get("child", {}).get("id")},
+    }
+
+
+def _restore_error(call: Call, step: Step) -> Exception:
+    stored = _read_error(step)
+    if call.kind == "call":
+        return JobFailed(call.topic, stored.get("data", {}).get("id") or "", stored["message"])
+    return load_error(stored, call.outcome.raised if call.outcome else None)
+
+
+class Failures:
+    """A failure is caught once the code that received it makes another durable call."""
+
+    def __init__(self, outbox: Outbox) -> None:
+        self._outbox = outbox
+        # The key is the identity of the exception, because an exception's class may define equality.
+        self._received: dict[int, Failure] = {}
+        self._unmarked: dict[Failure, None] = {}
+
+    def receive(self, call: Call, step: Step) -> Failure:
+        failure = Failure(
+            call, step, _restore_error(call, step), len(call.scope.calls), step.phase == "caught"
+        )
+        self._received[id(failure.error)] = failure
+        self._unmarked[failure] = None
+        return failure
+
+    def mark_caught(self, scope: Scope) -> None:
+        """Makes the failures that a scope has received final, because it has continued."""
+        for failure in [each for each in self._unmarked if each.call.scope is scope]:
+            self._mark(failure, is_caught=True)
+
+    def mark_before_suspension(self) -> None:
+        """Keeps a suspension from repeating failed steps. A step with a policy needs no mark."""
+        for failure in [each for each in self._unmarked if not each.is_exhausted]:
+            self._mark(failure, is_caught=True)
+
+    def release(self, scope: Scope, error: BaseException, journal: Journal) -> None:
+        """Lets the steps that caused an error run again, because the error has escaped from `scope`."""
+        escaped = [each for each in self._find(error) if each.call.scope is scope and not each.is_exhausted]
+        for failure in escaped:
+            self._mark(failure, is_caught=False)
+        if escaped and not journal.is_legacy:
+            # The next attempt may not take the branch that these failures caused.
+            for call in scope.calls[min(each.calls_made for each in escaped) :]:
+                self._outbox.add_optional(call.name, call.kind)
+        # `gather` reports only its first failure, but the job has died of the other children too.
+        if first := next((each for each in escaped if each.call.kind == "call"), None):
+            siblings = {call for call in scope.calls[: first.calls_made] if call.kind == "call"}
+            for failure in self._received.values():
+                if failure.call in siblings and failure.step.order > first.step.order:
+                    self._mark(failure, is_caught=False)
+
+    def to_job_error(self, error: BaseException) -> BaseException:
+        """Returns the error that decides the job, for an error that has escaped from the handler."""
+        own = self._received.get(id(error))
+        original = own and own.call.outcome and own.call.outcome.raised
+        final = next((each for each in self._find(error) if each.is_final), None)
+        # The handler's own `RetryLater` is a decision, but a step's `RetryLater` is only its last error.
+        if final is None or isinstance(error, Reject if own else Reject | RetryLater | Snooze):
+            return original or error
+        # Another attempt would only get the same error again.
+        rejection = Reject(_explain(final))
+        if final.call.kind == "run":
+            rejection.__cause__ = original or error
+        return rejection
+
+    def _find(self, error: BaseException) -> list[Failure]:
+        """Returns the failures that an exception is or wraps, also through the functions that they left."""
+        found: dict[Failure, None] = {}
+        errors = [error]
+        for each in errors:
+            for cause in (each, *list_causes(each, len(self._received) + CAUSES_MAX)):
+                failure = self._received.get(id(cause))
+                if failure and failure not in found:
+                    found[failure] = None
+                    if failure.call.outcome and failure.call.outcome.raised:
+                        errors.append(failure.call.outcome.raised)
+        return list(found)
+
+    def _mark(self, failure: Failure, *, is_caught: bool) -> None:
+        self._unmarked.pop(failure, None)
+        if failure.is_caught != is_caught:
+            failure.is_caught = is_caught
+            call, error = failure.call, _read_error(failure.step)
+            fields = {"name": call.name, "kind": call.kind, "error": error, "caught": is_caught}
+            self._outbox.add(Update(call, "mark", encode(fields)))
+
+
+def _explain(failure: Failure) -> str:
+    name = failure.call.name
+    if failure.call.kind == "call":
+        return f'Step "{name}" failed. {failure.error}'
+    summary = _read_error(failure.step)["message"].partition("\n")[0]
+    text = f'Step "{name}" ran out of attempts: {summary}'
+    if failure.is_caught:
+        text += "\nThe handler has run further steps because of this failure."
+        text += " To run the step again, redrive the job with fromStep."
+    return text

@@ -1,0 +1,152 @@
+"""What the runs of one worker share: the options, the cached steps and the bound on waiting handlers."""
+
+import asyncio
+import threading
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import islice
+from typing import Protocol
+
+from .._consumer import Consumer, WorkerOptions
+from .._delivery import Delivery
+from .._errors import RrmqError
+from .._loop import io_loop
+from .._messages import to_ms
+from .api import StepApi
+from .journal import Journal
+from .policy import StepPolicy, check_policy
+from .watcher import POLLED_JOBS_MAX, Watcher
+
+IDLE_SECONDS = 1
+DRAIN_SECONDS = 10
+# These limits bound the memory of cached steps. A job that does not fit fetches all of its steps again.
+CACHED_JOBS_MAX = 10_000
+CACHED_BYTES_MAX = 64 * 1024 * 1024
+# The pause between two requests that look for suspended handlers whose job has moved on.
+REVIEW_SECONDS = 1.0
+
+
+@dataclass(frozen=True)
+class StepSettings:
+    policy: StepPolicy | None
+    idle: float
+    drain: float
+
+
+def parse_settings(options: WorkerOptions) -> StepSettings:
+    policy, idle, drain = options.get("step_policy"), options.get("idle"), options.get("drain")
+    return StepSettings(
+        None if policy is None else check_policy(policy),
+        to_ms(IDLE_SECONDS if idle is None else idle) / 1000,
+        to_ms(DRAIN_SECONDS if drain is None else drain) / 1000,
+    )
+
+
+class HostedRun(Protocol):
+    delivery: Delivery
+
+    def evict(self) -> None: ...
+
+    def discard(self) -> None: ...
+
+
+@dataclass
+class Memory:
+    """What a worker remembers about a job between two runs."""
+
+    journal: Journal | None = None
+    # The idle period that the handler needs, if an earlier run was suspended too early.
+    idle: float = 0
+
+    @property
+    def size_bytes(self) -> int:
+        return self.journal.size_bytes if self.journal else 0
+
+
+class StepHost:
+    """Any thread may call `note_delivery`. Everything else runs on the background loop."""
+
+    def __init__(self, consumer: Consumer, settings: StepSettings) -> None:
+        self.consumer = consumer
+        self.settings = settings
+        self.loop = io_loop()
+        self.lock = threading.Lock()
+        self.api = StepApi(consumer.transport, consumer.codec.name)
+        self.watcher = Watcher(self.api)
+        self._runs: dict[str, HostedRun] = {}
+        # The runs without a slot, oldest first, and those of them that are suspended.
+        self._waiting: dict[HostedRun, None] = {}
+        self._suspended: dict[HostedRun, Journal] = {}
+        self._memories: dict[str, Memory] = {}
+        self._cached_bytes = 0
+        self._review: asyncio.Task[None] | None = None
+        consumer.done.add_done_callback(lambda _: self.loop.call_soon_threadsafe(self._close))
+
+    def note_delivery(self, delivery: Delivery) -> None:
+        """Unwinds an earlier run of the job, which may hold a lock that the new run needs."""
+        if self._runs and (stale := self._runs.get(delivery.id)):
+            self.loop.call_soon_threadsafe(stale.discard)
+
+    def add(self, run: HostedRun) -> None:
+        if stale := self._runs.get(run.delivery.id):
+            stale.discard()
+        self._runs[run.delivery.id] = run
+
+    def remove(self, run: HostedRun) -> None:
+        self.note_active(run)
+        if self._runs.get(run.delivery.id) is run:
+            del self._runs[run.delivery.id]
+
+    def note_active(self, run: HostedRun) -> None:
+        self._waiting.pop(run, None)
+        self._suspended.pop(run, None)
+
+    def note_idle(self, run: HostedRun) -> None:
+        self.note_active(run)
+        self._waiting[run] = None
+        # The consumer starts no job while the bound is reached.
+        for each in islice(self._waiting, max(len(self._waiting) + 1 - self.consumer.waiting_max, 0)):
+            each.evict()
+
+    def note_suspended(self, run: HostedRun, journal: Journal) -> None:
+        self._suspended[run] = journal
+        if self._review is None or self._review.done():
+            self._review = asyncio.create_task(self._review_all())
+
+    def recall(self, id: str) -> Memory:
+        """Removes and returns what the worker knows about a job."""
+        memory = self._memories.pop(id, None) or Memory()
+        self._cached_bytes -= memory.size_bytes
+        return memory
+
+    def remember(self, id: str, memory: Memory) -> None:
+        known = self.recall(id)
+        memory = self._memories[id] = Memory(memory.journal or known.journal, max(memory.idle, known.idle))
+        self._cached_bytes += memory.size_bytes
+        while len(self._memories) > CACHED_JOBS_MAX or self._cached_bytes > CACHED_BYTES_MAX:
+            self.recall(next(iter(self._memories)))
+
+    async def _review_all(self) -> None:
+        """Unwinds the suspended handlers whose job has woken, because another worker may continue it."""
+        while self._suspended:
+            await asyncio.sleep(REVIEW_SECONDS)
+            due = dict(islice(self._suspended.items(), POLLED_JOBS_MAX))
+            for run in due:
+                self._suspended[run] = self._suspended.pop(run)
+            orders = {run: journal.last_order for run, journal in due.items()}
+            with suppress(RrmqError, ValueError):
+                revisions = {run.delivery.id: journal.revision for run, journal in due.items()}
+                changed = await self.api.poll(revisions, 0) if due else {}
+                for run, order in orders.items():
+                    changes = changed.get(run.delivery.id, {"lastOrder": order})
+                    is_unchanged = run in self._suspended and due[run].last_order == order
+                    if is_unchanged and (changes is None or changes["lastOrder"] != order):
+                        run.discard()
+
+    def _close(self) -> None:
+        self.watcher.close()
+        if self._review:
+            self._review.cancel()
+        for run in list(self._runs.values()):
+            run.discard()
+        self._memories.clear()

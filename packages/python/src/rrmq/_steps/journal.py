@@ -1,0 +1,138 @@
+"""A worker's copy of the recorded steps of one job."""
+
+import json
+import math
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Literal
+
+from .._messages import Json
+
+Kind = Literal["run", "call", "signal", "sleep"]
+Phase = Literal[
+    "pending", "running", "retrying", "due", "kept", "completed", "timed-out", "failed", "exhausted", "caught"
+]
+# Whether the step is a signal, and its name. Signals have names of their own.
+Key = tuple[bool, str]
+
+# The approximate memory of a step without its result, and of an error.
+STEP_BYTES = 1000
+ERROR_BYTES = 8192
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    name: str
+    kind: Kind
+    phase: Phase
+    # The position in the order of finishing, or 0.
+    order: int
+    # The result stays encoded, so that the handler always gets a fresh copy.
+    result: bytes
+    # The other fields of the HTTP API's step object.
+    fields: Json
+
+    @property
+    def key(self) -> Key:
+        return self.kind == "signal", self.name
+
+    @property
+    def after(self) -> float:
+        """The position at which the step was called. Before version 14, only its order is known."""
+        after: float = self.fields.get("after", self.order - 1 if self.order else math.inf)
+        return after
+
+    @property
+    def is_expected(self) -> bool:
+        """Whether a resumed handler should call this step again."""
+        # Before version 14, a signal that arrived before its wait differs only in having no duration.
+        has_no_duration = self.fields["startedAt"] == self.fields.get("finishedAt")
+        is_early = self.kind == "signal" and "after" not in self.fields and has_no_duration
+        return not (is_early or self.phase == "kept" or "optional" in self.fields or self.after == math.inf)
+
+    @property
+    def size_bytes(self) -> int:
+        return STEP_BYTES + len(self.result) + (ERROR_BYTES if "error" in self.fields else 0)
+
+    def read_result(self) -> Any:
+        return json.loads(self.result)
+
+    def read_time(self, field: Literal["startedAt", "finishedAt"]) -> float:
+        text: str = self.fields.get(field) or self.fields["startedAt"]
+        return datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
+
+    def count_failures(self, message_id: str) -> int:
+        """Returns how often the function has failed since the job was published or redriven."""
+        is_current = self.fields.get("failedIn", {}).get("id") == message_id
+        return int(self.fields.get("failures", 0)) if is_current else 0
+
+
+def _derive_phase(fields: Json) -> Phase:
+    if fields["state"] == "failed":
+        return "caught" if "caught" in fields else "failed"
+    if fields["state"] == "pending":
+        return "pending"
+    return "timed-out" if "timedOut" in fields else "completed"
+
+
+class Journal:
+    def __init__(self, topic: str, *, is_legacy: bool) -> None:
+        self.topic = topic
+        # Whether the cluster is at version 12 or 13, which have no revisions, policies or resuming.
+        self.is_legacy = is_legacy
+        self.steps: dict[Key, Step] = {}
+        # The keys of the steps that have changed since the ledger last looked.
+        self.changed: list[Key] = []
+        # Every step that finished at or before this position is known.
+        self.last_order = 0
+        self.revision = 0
+        self.history: str | None = None
+        self.size_bytes = 0
+        self._foreign: set[tuple[str, str]] = set()
+        self._by_scope: dict[str | None, set[Key]] = {}
+
+    @property
+    def count(self) -> int:
+        """The number of steps that count toward the job's limit, which includes those of other topics."""
+        return len(self.steps) + len(self._foreign)
+
+    def list_within(self, name: str | None) -> list[Step]:
+        """Returns the steps that the function of step `name`, or else this topic's handler, has recorded."""
+        steps = (self.steps[key] for key in self._by_scope.get(name, ()))
+        return [
+            step
+            for step in steps
+            if step.fields.get("within") == name and step.fields.get("recordedIn", self.topic) == self.topic
+        ]
+
+    def put(self, fields: Json, result: bytes | None = None) -> None:
+        """Stores a step from a response. `result` is the worker's own copy, which a response leaves out."""
+        is_signal = fields["kind"] == "signal"
+        if not is_signal and (topic := fields.get("recordedIn", self.topic)) != self.topic:
+            self._foreign.add((topic, fields["name"]))
+            return
+        if "result" in fields or result is None:
+            result = json.dumps(fields.pop("result", None)).encode()
+        phase = _derive_phase(fields) if self.is_legacy else fields["phase"]
+        step = Step(fields["name"], fields["kind"], phase, fields.get("order", 0), result, fields)
+        known = self.steps.get(step.key)
+        self.size_bytes += step.size_bytes - (known.size_bytes if known else 0)
+        self.steps[step.key] = step
+        self._by_scope.setdefault(fields.get("within"), set()).add(step.key)
+        self.changed.append(step.key)
+
+    def advance(self, position: Json) -> None:
+        """Notes that the copy has every change up to the position that a response reports."""
+        self.last_order = position["lastOrder"]
+        self.revision = position.get("revision", 0)
+        self.history = position.get("history")
+
+    def apply(self, changes: Json, results: dict[Key, bytes]) -> bool:
+        """Applies a `changes` object. Returns `False` if the steps must be listed instead."""
+        if "steps" not in changes or self.history not in (None, changes["history"]):
+            return False
+        if changes["revision"] >= self.revision:
+            for fields in changes["steps"]:
+                self.put(fields, results.get((fields["kind"] == "signal", fields["name"])))
+            self.advance(changes)
+        return True

@@ -1,0 +1,314 @@
+"""Matches the calls of one run with the recorded steps. It has no clock and sends no request."""
+
+import json
+from collections import Counter
+
+from .._delivery import Delivery
+from .._errors import Reject, RrmqError
+from .._messages import Json, encode, with_field
+from .calls import Call, CallState, Finished, Misuse, Outcome, Scope, Start, Unwind
+from .failures import Failures
+from .journal import Journal, Key, Step
+from .order import ReplayOrder, Turn
+from .outbox import Batch, Outbox, Update
+from .policy import plan_retry
+
+# The limit of the HTTP API.
+JOB_STEPS_MAX = 2000
+
+
+class Ledger:
+    """A method that raises an exception has found a problem that must end the run."""
+
+    def __init__(self, delivery: Delivery, topic: str) -> None:
+        self._delivery = delivery
+        self._by_key: dict[Key, Call] = {}
+        self._by_state: dict[CallState, dict[Call, None]] = {
+            state: {} for state in CallState if state is not CallState.CLOSED
+        }
+        self._queued_by_scope: Counter[Scope] = Counter()
+        # The new steps that count toward the job's limit, although the journal does not have them yet.
+        self._reserved: set[Key] = set()
+        self._has_cancelled = False
+        self._is_cleaning_up = False
+        # The journal's last order when the run began.
+        self._old_order = 0
+        self.journal = Journal(topic, is_legacy=False)
+        self.outbox = Outbox()
+        self.failures = Failures(self.outbox)
+        self.root = Scope(None, ReplayOrder(self._by_key))
+        # The number of unfinished children in each topic, and of those that share the job's topic and key.
+        self.children: Counter[str] = Counter()
+        self.children_with_key = 0
+
+    @property
+    def open_count(self) -> int:
+        return sum(map(len, self._by_state.values()))
+
+    @property
+    def has_busy_function(self) -> bool:
+        """Whether a function is running without waiting for a nested call."""
+        return any(call.inner and not call.inner.open_count for call in self._by_state[CallState.RUNNING])
+
+    @property
+    def is_replaying(self) -> bool:
+        """Whether the handler has yet to pass through steps that existed when the run began."""
+        order = self.root.order
+        has_old_result = any(turn.order <= self._old_order for turn in order.list_first())
+        return has_old_result or order.is_behind or (self._old_order > 0 and self.has(CallState.NEW))
+
+    def list_in(self, *states: CallState) -> list[Call]:
+        return [call for state in states for call in self._by_state[state]]
+
+    def has(self, *states: CallState) -> bool:
+        return any(self._by_state[state] for state in states)
+
+    def begin(self, journal: Journal) -> None:
+        self.journal, self._old_order = journal, journal.last_order
+        journal.changed.clear()
+        self.root.order.expect(journal.list_within(None))
+
+    def add(self, call: Call) -> None:
+        if call.scope.owner and not call.scope.is_in_function:
+            # The attempt that made the call has failed, or was cancelled.
+            call.reply(Unwind())
+        elif self._by_key.setdefault(call.key, call) is not call:
+            text = f'Step "{call.name}" is used twice. In a loop, add the index to the name.'
+            call.reply(Misuse(ValueError(text)))
+        else:
+            call.is_cleanup = self._is_cleaning_up
+            call.scope.calls.append(call)
+            self._move(call, CallState.NEW)
+
+    def match(self, call: Call) -> Step | None:
+        """Decides what a new call needs, and returns its step if the journal has one."""
+        step, owner = self.journal.steps.get(call.key), call.scope.owner
+        # An older call could lead a resumed handler away from this one.
+        has_rivals = self._has_cancelled or call.scope.open_count > call.scope.new_count
+        self._move(call, CallState.STOPPED)
+        self._check(call, step)
+        # The branch that an `except` block takes must be final before that branch has any effect.
+        self.failures.mark_caught(call.scope)
+        if owner and call is call.scope.calls[0]:
+            # A redrive from the enclosing step forgets only the steps that were recorded after it.
+            self._record_start(owner)
+        if step is not None and step.phase != "kept":
+            call.is_old = True
+            self._follow(call, step)
+        elif call.kind != "run":
+            encoded = self._encode(call, **call.fields)
+            self._record(
+                Update(
+                    call, "wait", with_field(encoded, b"message", call.message) if call.message else encoded
+                )
+            )
+        elif has_rivals and self._record_start(call):
+            self._move(call, CallState.RECORDING)
+        else:
+            self._move(call, CallState.STARTABLE)
+        return step
+
+    def find_turn(self, *, is_nested_only: bool) -> Turn[Call] | None:
+        """Returns the earliest turn that is not held back, or else the earliest turn."""
+        scopes = (each for each in self._queued_by_scope if each.is_in_function or not is_nested_only)
+        turns = (turn for scope in scopes for turn in scope.order.list_first())
+        return min(turns, key=lambda turn: (turn.call.scope.order.holds(turn), turn.order), default=None)
+
+    def take(self, turn: Turn[Call]) -> Finished | None:
+        """Passes a result to the handler, or lets a function run again. A held turn stops waiting."""
+        call, step, order = turn.call, turn.step, turn.call.scope.order
+        if order.holds(turn):
+            order.skip_for(turn)
+            if order.holds(turn) and not turn.is_rerun and not self.journal.is_legacy:
+                # A deploy has added this step in the middle of the past, so it has no place in the order.
+                self.outbox.add_optional(call.name, call.kind)
+        self._move(call, CallState.STARTABLE if turn.is_rerun else CallState.CLOSED)
+        if turn.is_rerun:
+            return None
+        order.receive(step)
+        finished = Finished(call, step, order.position)
+        if step.phase not in ("completed", "timed-out"):
+            failure = self.failures.receive(call, step)
+            this_attempt = {"id": self._delivery.id, "attempt": self._delivery.current_attempt}
+            is_recent = call.outcome is not None or step.fields.get("failedIn") == this_attempt
+            self._is_cleaning_up |= is_recent and not failure.is_final and call.scope is self.root
+            finished = Finished(call, step, order.position, failure.error, failure.is_final)
+        call.reply(finished)
+        return finished
+
+    def start(self, call: Call) -> None:
+        if call.inner:
+            self._abandon(call.inner)
+        call.inner = Scope(call, ReplayOrder(self._by_key))
+        call.inner.order.expect(self.journal.list_within(call.name))
+        self._move(call, CallState.RUNNING)
+        call.reply(Start(self._count_failures(call) + 1, call.inner))
+
+    def finish(self, call: Call, outcome: Outcome) -> None:
+        if call.state is not CallState.RUNNING or call.inner is None:
+            call.reply(Unwind())
+            return
+        call.outcome = outcome
+        if outcome.raised is None:
+            self.failures.mark_caught(call.inner)
+            encoded = with_field(self._encode(call, runMs=outcome.run_ms), b"result", outcome.result)
+        else:
+            self.failures.release(call.inner, outcome.raised, self.journal)
+            retry = {} if self.journal.is_legacy else self._plan_retry(call, outcome.raised)
+            encoded = self._encode(call, runMs=outcome.run_ms, error=outcome.error, **retry)
+        self._record(Update(call, "outcome", encoded))
+
+    def stop(self, call: Call) -> None:
+        self._move(call, CallState.STOPPED)
+
+    def cancel(self, call: Call, run_ms: int) -> None:
+        """Closes a call that nothing awaits anymore. Its child, sleep or wait continues in the cluster."""
+        if call.state in (CallState.STARTABLE, CallState.RUNNING):
+            # The record keeps a resumed handler from starting the function before it cancels the call again.
+            self._record_start(call, runMs=run_ms)
+        if call.state is not CallState.CLOSED:
+            self._has_cancelled = True
+            self._move(call, CallState.CLOSED)
+
+    def refuse_signal(self, call: Call, order: int, reason: str) -> None:
+        fields = {"name": call.name, "kind": "signal", "invalid": {"order": order, "reason": reason}}
+        self._record(Update(call, "invalid", encode(fields)))
+
+    def record_skipped(self) -> None:
+        """Records the skipped steps that the handler has never called, so that later runs do not wait."""
+        for step in self.root.order.skipped:
+            if step.key not in self._by_key and not self.journal.is_legacy:
+                self.outbox.add_optional(step.name, step.kind)
+        self.root.order.skipped.clear()
+
+    def is_progress(self, batch: Batch) -> bool:
+        """Returns whether a request takes the job further, so that its failure count starts again."""
+        return any(
+            (each.purpose == "wait" or each.result is not None)
+            and (self.journal.is_legacy or not (each.call.is_cleanup or self._delivery.is_last_reported))
+            for each in batch.updates
+        )
+
+    def confirm(self, batch: Batch) -> None:
+        self.outbox.confirm(batch)
+        for update in batch.updates:
+            call = update.call
+            if update.purpose == "mark" or call.state is not CallState.RECORDING:
+                continue
+            if update.purpose != "start":
+                self._follow(call, self.journal.steps[call.key])
+            elif call.inner is None:
+                self._move(call, CallState.STARTABLE)
+
+    def read_changes(self) -> None:
+        for key in self.journal.changed:
+            call, step = self._by_key.get(key), self.journal.steps[key]
+            self._reserved.discard(key)
+            if step.kind == "call" and step.order:
+                self.outbox.retry_children()
+            if call and call.state in (CallState.WAITING, CallState.QUEUED):
+                self._follow(call, step)
+        self.journal.changed.clear()
+
+    def list_refused(self) -> list[str]:
+        """Returns the full or paused topics for which the handler is waiting."""
+        return [
+            topic
+            for topic in self.outbox.list_refused()
+            if any(call.state is not CallState.CLOSED for call in self.outbox.list_children(topic))
+        ]
+
+    def unwind(self) -> None:
+        for call in self.list_in(*self._by_state):
+            call.reply(Unwind())
+
+    def _check(self, call: Call, step: Step | None) -> None:
+        if step and step.kind != call.kind:
+            text = f'Step "{call.name}" was recorded as a {step.kind}. Give the new step another name.'
+            raise RrmqError(text, "step-conflict")
+        if call.policy and self.journal.is_legacy and not (step and step.phase == "completed"):
+            text = (
+                f'Step "{call.name}" has a policy, which needs cluster version 14. Upgrade all nodes first.'
+            )
+            raise RrmqError(text, "member-outdated")
+        if step is None:
+            self._reserved.add(call.key)
+            if self.journal.count + len(self._reserved) > JOB_STEPS_MAX:
+                raise Reject(
+                    f'Step "{call.name}" cannot be recorded, because a job can have at most {JOB_STEPS_MAX} '
+                    "steps. Do more work in each step, or split the job into children."
+                )
+        key = self._delivery.fields.get("key")
+        if key is not None and call.topic == self.journal.topic:
+            call.shares_key = json.loads(call.message).get("key") == key
+
+    def _follow(self, call: Call, step: Step) -> None:
+        """Puts a call into the state that its recorded step calls for."""
+        has_failed_before = call.kind == "run" and call.outcome is None
+        is_redriven = has_failed_before and self._count_failures(call) == 0
+        if (step.phase == "failed" and has_failed_before) or (step.phase == "exhausted" and is_redriven):
+            self._move(call, CallState.STARTABLE)
+        elif step.phase in ("pending", "retrying"):
+            self._move(call, CallState.WAITING)
+        else:
+            self._move(call, CallState.QUEUED)
+            call.scope.order.add(Turn(call, step, call.is_old, is_rerun=step.phase in ("running", "due")))
+
+    def _move(self, call: Call, state: CallState) -> None:
+        before, call.state, scope = call.state, state, call.scope
+        if before is not CallState.CLOSED:
+            del self._by_state[before][call]
+        if state is not CallState.CLOSED:
+            self._by_state[state][call] = None
+        scope.open_count += (before is CallState.CLOSED) - (state is CallState.CLOSED)
+        scope.new_count += (state is CallState.NEW) - (before is CallState.NEW)
+        if state is CallState.QUEUED:
+            self._queued_by_scope[scope] += 1
+        if before is CallState.QUEUED:
+            scope.order.remove(call)
+            self._queued_by_scope[scope] -= 1
+            if not self._queued_by_scope[scope]:
+                del self._queued_by_scope[scope]
+        if call.kind == "call":
+            change = (state is CallState.WAITING) - (before is CallState.WAITING)
+            self.children[call.topic] += change
+            self.children_with_key += change * call.shares_key
+
+    def _abandon(self, scope: Scope) -> None:
+        """Frees the names that a failed attempt has used, so that the next one can make the same calls."""
+        for call in scope.calls:
+            del self._by_key[call.key]
+            if call.inner:
+                self._abandon(call.inner)
+            if call.state is not CallState.CLOSED:
+                self._move(call, CallState.CLOSED)
+                call.reply(Unwind())
+
+    def _count_failures(self, call: Call) -> int:
+        step = self.journal.steps.get(call.key)
+        return step.count_failures(self._delivery.id) if step else 0
+
+    def _plan_retry(self, call: Call, raised: Exception) -> Json:
+        attempt = self._count_failures(call) + 1
+        if call.policy is None:
+            return {"attempt": attempt}
+        delay_ms = plan_retry(call.policy, attempt, raised)
+        return {"attempt": attempt, **({"exhausted": True} if delay_ms is None else {"retryInMs": delay_ms})}
+
+    def _record(self, update: Update) -> None:
+        self._move(update.call, CallState.RECORDING)
+        self.outbox.add(update)
+
+    def _record_start(self, call: Call, **fields: object) -> bool:
+        """Records that a function starts. Returns `False` if that is impossible or unnecessary."""
+        if self.journal.is_legacy or call.key in self.journal.steps:
+            return False
+        self.outbox.add(Update(call, "start", self._encode(call, started=True, **fields)))
+        return True
+
+    def _encode(self, call: Call, **fields: object) -> bytes:
+        if not self.journal.is_legacy:
+            fields["after"] = call.after
+            if call.scope.owner:
+                fields["within"] = call.scope.owner.name
+        return encode({"name": call.name, "kind": call.kind, **fields})

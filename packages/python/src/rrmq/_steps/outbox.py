@@ -1,0 +1,125 @@
+"""The updates of a run that the cluster has not confirmed yet, and how they are split into requests."""
+
+from collections import deque
+from dataclasses import dataclass, field
+from itertools import chain, islice
+from typing import Literal
+
+from .._messages import Json, count_fitting
+from .calls import Call
+
+# The limit of the HTTP API.
+RECORDED_MAX = 250
+# A child that a full or paused topic has refused is tried again after this time.
+REFUSED_SECONDS = 2.0
+
+
+@dataclass(eq=False)
+class Update:
+    call: Call
+    purpose: Literal["wait", "start", "outcome", "mark", "invalid"]
+    encoded: bytes
+
+    @property
+    def is_child(self) -> bool:
+        return self.purpose == "wait" and self.call.kind == "call"
+
+    @property
+    def result(self) -> bytes | None:
+        """The result of the function, if the update records a success."""
+        outcome = self.call.outcome
+        return outcome.result if self.purpose == "outcome" and outcome and outcome.raised is None else None
+
+
+@dataclass
+class Batch:
+    updates: list[Update]
+    optional: list[Json]
+    # The topic of the batch's children, if it has any.
+    topic: str | None = None
+
+
+@dataclass
+class _Children:
+    """The unsent children of one topic. A request is atomic, so a topic with little room gets few at once."""
+
+    updates: deque[Update] = field(default_factory=deque)
+    count_max: int = RECORDED_MAX
+    retry_at: float = 0
+
+
+class Outbox:
+    def __init__(self) -> None:
+        self._updates: deque[Update] = deque()
+        self._children: dict[str, _Children] = {}
+        self._optional: list[Json] = []
+        self.marks = 0
+
+    def add(self, update: Update) -> None:
+        if update.is_child:
+            self._children.setdefault(update.call.topic, _Children()).updates.append(update)
+        else:
+            self._updates.append(update)
+            self.marks += update.purpose == "mark"
+
+    def add_optional(self, name: str, kind: str) -> None:
+        self._optional.append({"name": name, "kind": kind})
+
+    def peek(self, now: float) -> Batch | None:
+        """Returns the next request's updates, which stay here until they are confirmed."""
+        topic = next(
+            (name for name, each in self._children.items() if each.updates and each.retry_at <= now), None
+        )
+        children = _Children() if topic is None else self._children[topic]
+        # Children come last, so they never overtake the mark of a failure that the handler has caught.
+        by_name: dict[str, Update] = {}
+        for update in islice(
+            chain(self._updates, islice(children.updates, children.count_max)), RECORDED_MAX
+        ):
+            if by_name.setdefault(update.call.name, update) is not update:
+                break
+        updates = list(by_name.values())
+        del updates[count_fitting((each.encoded for each in updates), RECORDED_MAX) :]
+        has_children = any(each.is_child for each in updates)
+        # The cluster ignores an optional step that it does not know yet.
+        optional = [] if updates else self._optional[:RECORDED_MAX]
+        return Batch(updates, optional, topic if has_children else None) if updates or optional else None
+
+    def confirm(self, batch: Batch) -> None:
+        del self._optional[: len(batch.optional)]
+        for update in batch.updates:
+            (self._children[update.call.topic].updates if update.is_child else self._updates).popleft()
+            self.marks -= update.purpose == "mark"
+        if batch.topic is not None:
+            children = self._children[batch.topic]
+            children.count_max = min(children.count_max * 2, RECORDED_MAX)
+            children.retry_at = 0
+
+    def refuse(self, batch: Batch, topic: str, now: float) -> None:
+        """Notes that `topic` is full or paused."""
+        children = self._children[topic]
+        count = sum(each.is_child for each in batch.updates)
+        children.count_max = max(count // 2, 1)
+        if count == 1:
+            children.retry_at = now + REFUSED_SECONDS
+
+    def retry_children(self) -> None:
+        for children in self._children.values():
+            children.retry_at = 0
+
+    def list_refused(self) -> dict[str, float]:
+        """Returns the topics that have refused a child, each with the time of the next try."""
+        return {
+            name: each.retry_at for name, each in self._children.items() if each.updates and each.retry_at
+        }
+
+    def list_children(self, topic: str) -> list[Call]:
+        return [each.call for each in self._children[topic].updates]
+
+    def discard(self, batch: Batch) -> None:
+        """Gives up after a permanent error. If a child may be the cause, the other updates are kept."""
+        self._children.clear()
+        if batch.topic is None:
+            self._updates.clear()
+            self._optional.clear()
+            self.marks = 0

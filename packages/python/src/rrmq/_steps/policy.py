@@ -1,0 +1,68 @@
+"""Retry policies of steps."""
+
+import dataclasses
+import random
+from dataclasses import dataclass
+from typing import Literal
+
+from .._errors import Reject, RetryLater
+from .._messages import Duration, to_ms
+
+FAILURES_DEFAULT = 3
+BACKOFF_INITIAL_MS = 1000
+BACKOFF_MAX_MS = 60_000
+# After this many doublings, even one millisecond exceeds the longest duration.
+DOUBLINGS_MAX = 40
+
+
+@dataclass(frozen=True, kw_only=True)
+class StepPolicy:
+    """Retries a step before the handler sees its error. `None` selects the worker's value or the default."""
+
+    max_failures: int | Literal["unlimited"] | None = None
+    """The number of failed attempts after which the error is final. The default is 3."""
+    backoff_initial: Duration | None = None
+    """The delay after the first failure, which doubles with each failure. The default is 1 second."""
+    backoff_max: Duration | None = None
+    """The longest delay. The default is 60 seconds."""
+    backoff_jitter: float | None = None
+    """The fraction by which a delay may be shortened at random, from 0 to 1. The default is 0."""
+    timeout: Duration | None = None
+    """The time after which an attempt fails with `TimeoutError`. By default, there is no limit."""
+
+    def __post_init__(self) -> None:
+        count = self.max_failures
+        if count not in (None, "unlimited") and (type(count) is not int or count < 1):
+            raise ValueError(f'max_failures must be a positive integer or "unlimited", but it is {count!r}.')
+        if not 0 <= (self.backoff_jitter or 0) <= 1:
+            raise ValueError(f"backoff_jitter must be from 0 to 1, but it is {self.backoff_jitter!r}.")
+        if self.timeout is not None and to_ms(self.timeout) == 0:
+            raise ValueError(f"timeout must be more than 0, but it is {self.timeout!r}.")
+        for duration in (self.backoff_initial, self.backoff_max):
+            to_ms(duration or 0)
+
+
+def check_policy(policy: object) -> StepPolicy:
+    if not isinstance(policy, StepPolicy):
+        raise TypeError(f"A step policy must be an rrmq.StepPolicy, but it is {policy!r}.")
+    return policy
+
+
+def merge_policies(default: StepPolicy | None, own: StepPolicy | None) -> StepPolicy | None:
+    if default is None or own is None:
+        return own or default
+    given = {name: value for name, value in vars(own).items() if value is not None}
+    return dataclasses.replace(default, **given)
+
+
+def plan_retry(policy: StepPolicy, failures: int, raised: Exception) -> int | None:
+    """Returns the milliseconds until the next attempt, or `None` if the latest failure is final."""
+    limit = policy.max_failures or FAILURES_DEFAULT
+    if isinstance(raised, Reject) or (limit != "unlimited" and failures >= limit):
+        return None
+    if isinstance(raised, RetryLater):
+        return raised.delay_ms
+    initial_ms = BACKOFF_INITIAL_MS if policy.backoff_initial is None else to_ms(policy.backoff_initial)
+    max_ms = max(BACKOFF_MAX_MS, initial_ms) if policy.backoff_max is None else to_ms(policy.backoff_max)
+    delay_ms = min(initial_ms << min(failures - 1, DOUBLINGS_MAX), max_ms)
+    return round(delay_ms * (1 - (policy.backoff_jitter or 0) * random.random()))

@@ -1,0 +1,114 @@
+"""Durable calls for the tasks of an asyncio handler."""
+
+import asyncio
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from time import monotonic, thread_time
+from typing import Any
+
+from .._delivery import Delivery
+from .._loop import await_on
+from .._messages import Duration, Schema
+from .._returned import resolve
+from .caller import Attempt, Caller, Inbox
+from .calls import Finished, Reply, Start
+from .host import StepHost
+from .policy import StepPolicy
+
+# The time that a handler's tasks get to react to a result. A busy event loop gets several such pauses.
+PAUSE_SECONDS = 0.002
+PAUSES_MAX = 10
+
+
+class TaskCaller(Caller):
+    unwinding = asyncio.CancelledError
+
+    def __init__(
+        self,
+        host: StepHost,
+        delivery: Delivery,
+        fail: Callable[[BaseException], None],
+        loop: asyncio.AbstractEventLoop,
+    ) -> None:
+        self._loop = loop
+        # The tasks that are running a step function.
+        self._working: list[asyncio.Task[Any]] = []
+        super().__init__(host, delivery, fail)
+
+    def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
+        self._schedule(partial(self._wait_for_quiet, on_end, PAUSES_MAX))
+
+    async def step(self, name: str, policy: StepPolicy | None, function: Callable[[], object]) -> Any:
+        replies, inbox = self._create_inbox()
+        call = self._create_step(name, policy, inbox)
+        with self._calling(call):
+            while isinstance(reply := await replies.get(), Start):
+                with self._attempting(call, reply) as attempt:
+                    attempt.value = await self._perform(attempt, function)
+            return self._receive(reply).step.read_result()
+
+    async def call(self, topic: str, messages: dict[str, bytes]) -> list[Any]:
+        replies, inbox = self._create_inbox()
+        calls = self._create_children(topic, messages, inbox)
+        with self._calling(*calls):
+            steps = {each.call: each.step for each in [self._receive(await replies.get()) for _ in calls]}
+        return [steps[call].read_result() for call in calls]
+
+    async def sleep(self, name: str, duration: Duration) -> None:
+        replies, inbox = self._create_inbox()
+        with self._calling(self._create_sleep(name, duration, inbox)):
+            self._receive(await replies.get())
+
+    async def wait_for_signal(self, name: str, timeout: Duration | None, schema: Schema) -> Any:
+        replies, inbox = self._create_inbox()
+        with self._calling(self._create_signal(name, timeout, inbox)):
+            while not (payloads := self._receive_signal(await replies.get(), schema)):
+                pass
+        return payloads[0]
+
+    async def close(self, error: BaseException | None) -> BaseException | None:
+        """Ends the run, and returns the error that decides the job."""
+        # After an interruption, a second cancellation would cut `finally` blocks short.
+        was_interrupted = self._run.delivery.is_interrupted
+        try:
+            return await await_on(self._run.close(error))
+        finally:
+            if error is not None and not was_interrupted:
+                for task in set(self._working):
+                    task.cancel()
+
+    async def _perform(self, attempt: Attempt, function: Callable[[], object]) -> object:
+        async def work() -> object:
+            return await resolve(function(), f'Step "{attempt.call.name}"')
+
+        task = asyncio.current_task()
+        assert task is not None
+        self._working.append(task)
+        try:
+            if attempt.timeout is None:
+                return await work()
+            # This also waits for the cancelled function to end, so two attempts never overlap.
+            return await asyncio.wait_for(work(), attempt.timeout)
+        finally:
+            self._working.remove(task)
+
+    def _create_inbox(self) -> tuple[asyncio.Queue[Reply], Inbox]:
+        replies: asyncio.Queue[Reply] = asyncio.Queue()
+        return replies, lambda reply: self._schedule(partial(replies.put_nowait, reply))
+
+    def _schedule(self, callback: Callable[[], object]) -> None:
+        with suppress(RuntimeError):  # The loop is closed, so its worker is stopping.
+            self._loop.call_soon_threadsafe(callback)
+
+    def _wait_for_quiet(self, on_end: Callable[[], None], pauses_left: int) -> None:
+        started_at, cpu_before = monotonic(), thread_time()
+
+        def check() -> None:
+            is_late = monotonic() - started_at > 2 * PAUSE_SECONDS
+            if pauses_left > 1 and (is_late or thread_time() - cpu_before > PAUSE_SECONDS / 2):
+                self._wait_for_quiet(on_end, pauses_left - 1)
+            else:
+                self._post(on_end)
+
+        self._loop.call_later(PAUSE_SECONDS, check)

@@ -1,0 +1,76 @@
+"""Durable calls that block the calling thread. Several threads of a handler may make them at once."""
+
+import threading
+from collections.abc import Callable
+from queue import SimpleQueue
+from typing import Any
+
+from .._delivery import Delivery
+from .._loop import block_on
+from .._messages import Duration, Schema
+from .._returned import require_finished
+from .caller import Caller, Suspended
+from .calls import Finished, Reply, Start
+from .host import StepHost
+from .policy import StepPolicy
+
+# The time that a handler's threads get to react to a result. It is twice Python's switch interval.
+PAUSE_SECONDS = 0.01
+
+
+class ThreadCaller(Caller):
+    unwinding = Suspended
+
+    def __init__(
+        self, host: StepHost, delivery: Delivery, fail: Callable[[BaseException], None], thread: int
+    ) -> None:
+        self._thread = thread
+        # The number of step functions on the stack of the handler's own thread.
+        self._depth = 0
+        super().__init__(host, delivery, fail)
+
+    def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
+        # The pause starts only when a thread has picked up the result.
+        if self._latest is result or self._run.reacting is not result:
+            self._host.loop.call_later(PAUSE_SECONDS, on_end)
+        else:
+            self._host.loop.call_later(PAUSE_SECONDS / 10, self.pause, result, on_end)
+
+    def step(self, name: str, policy: StepPolicy | None, function: Callable[[], object]) -> Any:
+        inbox: SimpleQueue[Reply] = SimpleQueue()
+        call = self._create_step(name, policy, inbox.put)
+        is_own_thread = threading.get_ident() == self._thread
+        # The threads of a pool do not inherit the context that identifies the enclosing step.
+        call.may_be_nested = self._depth > 0
+        with self._calling(call):
+            while isinstance(reply := inbox.get(), Start):
+                with self._attempting(call, reply) as attempt:
+                    self._depth += is_own_thread
+                    try:
+                        attempt.value = require_finished(function(), f'Step "{name}"')
+                    finally:
+                        self._depth -= is_own_thread
+            return self._receive(reply).step.read_result()
+
+    def call(self, topic: str, messages: dict[str, bytes]) -> list[Any]:
+        inbox: SimpleQueue[Reply] = SimpleQueue()
+        calls = self._create_children(topic, messages, inbox.put)
+        with self._calling(*calls):
+            steps = {each.call: each.step for each in (self._receive(inbox.get()) for _ in calls)}
+        return [steps[call].read_result() for call in calls]
+
+    def sleep(self, name: str, duration: Duration) -> None:
+        inbox: SimpleQueue[Reply] = SimpleQueue()
+        with self._calling(self._create_sleep(name, duration, inbox.put)):
+            self._receive(inbox.get())
+
+    def wait_for_signal(self, name: str, timeout: Duration | None, schema: Schema) -> Any:
+        inbox: SimpleQueue[Reply] = SimpleQueue()
+        with self._calling(self._create_signal(name, timeout, inbox.put)):
+            while not (payloads := self._receive_signal(inbox.get(), schema)):
+                pass
+        return payloads[0]
+
+    def close(self, error: BaseException | None) -> BaseException | None:
+        """Ends the run, and returns the error that decides the job."""
+        return block_on(self._run.close(error))

@@ -1,0 +1,155 @@
+"""Durable steps in asyncio handlers, where any call can be cancelled."""
+
+import asyncio
+import sys
+import time
+from collections.abc import Awaitable
+from typing import Any
+
+import pytest
+from cluster import TIMEOUT, Cluster
+
+import rrmq
+
+pytestmark = pytest.mark.anyio
+
+
+async def race(*branches: Awaitable[Any]) -> Any:
+    """Returns the result of the first listed branch that is done, and cancels the others."""
+    tasks = [asyncio.ensure_future(each) for each in branches]
+    done, losers = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    for task in losers:
+        task.cancel()
+    return next(task for task in tasks if task in done).result()
+
+
+async def finish_after_suspension(cluster: Cluster, topic: rrmq.AsyncTopic, id: str, *signals: str) -> Any:
+    """Lets a new run finish a job that waits for the signal "end"."""
+
+    async def is_waiting() -> bool:
+        steps = await asyncio.to_thread(cluster.api, "GET", f"topics/{topic.name}/messages/{id}/steps")
+        return any(step["name"] == "end" for step in steps["steps"])
+
+    deadline = time.monotonic() + TIMEOUT
+    while not await is_waiting():
+        assert time.monotonic() < deadline
+    await asyncio.to_thread(cluster.wait_for_state, topic.name, id, "waiting")
+    for name in (*signals, "end"):
+        await topic.signal(id, name, name)
+    return await topic.wait_for(id, timeout=TIMEOUT)
+
+
+async def test_a_suspension_reaches_finally_only_when_the_run_is_discarded(
+    cluster: Cluster, async_topic: rrmq.AsyncTopic
+) -> None:
+    events: list[str] = []
+
+    async def handle(job: rrmq.AsyncJob) -> Any:
+        try:
+            return await job.wait_for_signal("go")
+        except Exception:
+            events.append("swallowed")
+        finally:
+            await asyncio.sleep(0.01)
+            events.append("finally")
+            await job.step("cleanup", events.append, "cleanup")
+
+    async with async_topic.start(handle, idle=0):
+        id = (await async_topic.publish(1)).id
+        await asyncio.to_thread(cluster.wait_for_state, async_topic.name, id, "waiting")
+        assert events == []
+    assert events == ["finally"]
+    assert cluster.message(async_topic.name, id)["state"] == "waiting"
+
+
+@pytest.mark.parametrize("is_loop_busy", [False, True])
+async def test_a_winner_that_is_nested_in_tasks_is_not_overtaken(
+    async_topic: rrmq.AsyncTopic, is_loop_busy: bool
+) -> None:
+    async def nest(job: rrmq.AsyncJob, depth: int) -> Any:
+        if is_loop_busy:
+            asyncio.get_running_loop().call_soon(time.sleep, 0.003)
+        value = await (asyncio.create_task(nest(job, depth - 1)) if depth else job.wait_for_signal("first"))
+        if is_loop_busy:
+            time.sleep(0.003)
+        return value
+
+    id = (await async_topic.publish(1)).id
+    for name in ("first", "second"):
+        await async_topic.signal(id, name, name)
+    async_topic.start(lambda job: race(job.wait_for_signal("second"), nest(job, 4 if is_loop_busy else 30)))
+    assert await async_topic.wait_for(id, timeout=TIMEOUT) == "first"
+
+
+async def test_a_wait_that_timed_out_in_asyncio_times_out_on_resume(
+    cluster: Cluster, async_topic: rrmq.AsyncTopic
+) -> None:
+    async def handle(job: rrmq.AsyncJob) -> Any:
+        try:
+            branch = await asyncio.wait_for(job.wait_for_signal("late"), 0.3)
+        except asyncio.TimeoutError:
+            branch = await job.step("fallback", str, "fallback")
+        await job.wait_for_signal("end")
+        return branch
+
+    async_topic.start(handle, idle=0)
+    id = (await async_topic.publish(1)).id
+    assert await finish_after_suspension(cluster, async_topic, id, "late") == "fallback"
+
+
+@pytest.mark.parametrize("deadline", ["durable", "asyncio"])
+async def test_a_cancelled_function_does_not_start_again_on_resume(
+    cluster: Cluster, async_topic: rrmq.AsyncTopic, deadline: str
+) -> None:
+    starts: list[int] = []
+
+    async def work() -> None:
+        starts.append(1)
+        await asyncio.Event().wait()
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        async def expire() -> None:
+            while not starts:
+                await asyncio.sleep(0.01)
+            await (job.sleep("deadline", 0.05) if deadline == "durable" else asyncio.sleep(0.05))
+
+        await race(job.step("work", work), expire())
+        await job.wait_for_signal("end")
+
+    async_topic.start(handle, idle=0)
+    await finish_after_suspension(cluster, async_topic, (await async_topic.publish(1)).id)
+    assert starts == [1]
+
+
+@pytest.mark.parametrize("combinator", ["gather", "task group"])
+async def test_a_retry_repeats_only_the_steps_that_failed_or_were_cancelled(
+    async_topic: rrmq.AsyncTopic, combinator: str
+) -> None:
+    if combinator == "task group" and sys.version_info < (3, 11):
+        pytest.skip("Python 3.10 has no task groups.")
+    calls: list[str] = []
+    has_started = asyncio.Event()
+
+    async def work() -> None:
+        calls.append("work")
+        has_started.set()
+        await asyncio.sleep(0.5)
+
+    async def charge() -> None:
+        await has_started.wait()
+        calls.append("charge")
+        if calls.count("charge") == 1:
+            raise ConnectionError
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        steps = [job.step("work", work), job.step("charge", charge)]
+        if combinator == "gather":
+            await asyncio.gather(*steps)
+            return
+        async with vars(asyncio)["TaskGroup"]() as group:
+            for each in steps:
+                group.create_task(each)
+
+    async_topic.start(handle)
+    await async_topic.publish_and_wait(1, timeout=TIMEOUT)
+    assert (calls.count("charge"), calls.count("work")) == (2, 1 if combinator == "gather" else 2)
