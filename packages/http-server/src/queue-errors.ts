@@ -30,6 +30,7 @@ export interface ErrorSubject {
   readonly source?: string;
   /** Name of a schedule, a step or a signal. */
   readonly name?: string;
+  readonly fromStep?: string;
   /** ID of a message, a flow or a client token. */
   readonly id?: string;
   readonly topicNumber?: number;
@@ -116,6 +117,8 @@ const details = {
     `The job in topic ${topicOf(s)} was cancelled, so the steps were not recorded. Stop working on the job.`,
   'step-conflict': ({ name = '' }) =>
     `Step ${quote(name)} is already recorded with another kind, or is a new call without a message. Give a changed step a new name.`,
+  'unknown-step': ({ id, topic, to = topic, fromStep = '' }) =>
+    `${id === undefined ? 'A selected job' : `Job ${quote(id)}`} has no step ${quote(fromStep)} in topic ${quote(to ?? '')}, so nothing was redriven. Check the name in the job's list of steps.`,
   'too-many-steps': (s) =>
     `A job in topic ${topicOf(s)} cannot have more than ${JOB_STEPS_MAX} steps and signals. Move part of the work into child jobs.`,
   'signal-too-late': (s) =>

@@ -28,6 +28,9 @@ export const supportChecks: Partial<Record<V1EndpointName, Route['checkSupport']
   unsubscribe: preconditions,
   recordSteps: needs('durableSteps', () => true),
   recordStepBatch: needs('durableSteps', () => true),
+  getStepChanges: needs('stepProtocol', () => true),
+  resumeJob: needs('stepProtocol', () => true),
+  listSteps: needs('stepProtocol', (call) => readParameter(call, 'afterRevision') !== undefined),
   sendSignal: needs('durableSteps', () => true),
   restoreBackup: needs('pausedRestores', (call) => readParameter(call, 'restorePaused') === 'true'),
 };

@@ -1,23 +1,12 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { RESULT_BYTES_MAX, STEP_ERROR_BYTES_MAX, v1Endpoints } from '@rrmq/contract';
+import { RESULT_BYTES_MAX, STEP_ERROR_BYTES_MAX } from '@rrmq/contract';
 import { EventClient } from './support/event-client.ts';
 import { CALL, JOB, JobCalls, RUN, SIGNAL, SLEEP } from './support/job-calls.ts';
 import { until } from './support/node-under-test.ts';
+import { SUSPEND, leaseNew, listSteps, signal } from './support/step-calls.ts';
 import { bearerOf } from './support/v1-topic-calls.ts';
 
-const SUSPEND = { suspend: true };
 const JSON_HEAD = { 'Content-Type': 'application/json' };
-
-async function leaseNew(t: JobCalls, fields: object = {}): Promise<string> {
-  await t.publish(fields);
-  return t.lease();
-}
-
-const listSteps = async (t: JobCalls, query = '', head?: object) =>
-  v1Endpoints.listSteps.replies[200].parse(await t.get(`${JOB}/steps${query}`, head));
-
-const signal = (t: JobCalls, payload?: unknown, head?: object) =>
-  t.send('POST', `${JOB}/signals`, { name: SIGNAL.name, payload }, head);
 
 describe('recording steps', () => {
   it('keeps the first result, and publishes a child once', async () => {

@@ -7,6 +7,8 @@ import { stepCalls } from './flows/job-steps.ts';
 import { diagnoseMessage } from './diagnosis/job-diagnosis.ts';
 import { diagnoseTopic } from './diagnosis/topic-diagnosis.ts';
 import { recordingCalls } from './flows/record-steps.ts';
+import { resumeJob } from './flows/resume-job.ts';
+import { getStepChanges } from './flows/step-changes.ts';
 import { rootCauseLister } from './messages/root-causes.ts';
 import { searchCluster } from './search/search.ts';
 import { bulkCalls } from './messages/bulk.ts';
@@ -67,6 +69,8 @@ export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
   ...flowCalls,
   ...stepCalls,
   ...recordingCalls,
+  getStepChanges,
+  resumeJob,
   getResults,
   ...watchingCalls,
   ...subscriptionCalls,

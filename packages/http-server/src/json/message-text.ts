@@ -87,12 +87,13 @@ export class JsonText {
   }
 
   /** Appends a delivery in the format of `deliverySchema`. */
-  addDelivery(topicNumber: number, delivery: Delivery, expiredLeases = 0): this {
+  addDelivery(topicNumber: number, delivery: Delivery, hasSteps: boolean, expiredLeases = 0): this {
     const { message, token, deliveries, failures, leaseExpiresAt } = delivery;
     const expired = expiredLeases === 0 ? '' : `,"expiredLeases":${expiredLeases}`;
+    const steps = hasSteps ? ',"hasSteps":true' : '';
     return this.#addContent(
       message,
-      `${messageText(topicNumber, message, this.#clocks)},"token":"${token.toString('base64url')}","attempt":${failures + 1},"deliveries":${deliveries},"failures":${failures}${expired},"leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#clocks)}"`,
+      `${messageText(topicNumber, message, this.#clocks)},"token":"${token.toString('base64url')}","attempt":${failures + 1},"deliveries":${deliveries},"failures":${failures}${expired}${steps},"leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#clocks)}"`,
     );
   }
 

@@ -190,6 +190,17 @@ export class Workers {
     this.#track(work, activity, { action, token }, 1);
   }
 
+  /** Records the new lease of a resumed job. A repeated request keeps the time of the first one. */
+  resumed(call: WorkerCall, topic: string, token: Settlement['token']): void {
+    const work = this.#workOf(topic);
+    if (work === undefined) return;
+    const deliveredAt = this.#options.queue.time;
+    const activity = this.#seen(call, work, deliveredAt);
+    const range = rangeOfToken(token);
+    if (work.holdings.get(keyOf(range))?.delivery !== range.delivery)
+      this.#hold(work, { ...range, activity, deliveredAt, unsettled: 1 });
+  }
+
   /** Returns the number of workers. */
   count(): number {
     this.#sweep(this.#now());

@@ -234,6 +234,33 @@ const observed: Trials = {
   'unknown-topic': { query: 'topic=unknown' },
 };
 
+const whileRestoring: Trials = {
+  restoring: {
+    withoutTopic: true,
+    prepare(node) {
+      restoring(node);
+      // The request gets this far only once its topic has been restored.
+      node.group.machine.has = () => true;
+    },
+  },
+};
+
+/** The leader serves these polls without a read barrier. */
+const batchPolls: Trials = {
+  'leader-unreachable': {
+    headers: { 'RRMQ-Forward': 'always', 'RRMQ-Hops': '1' },
+    async prepare(node) {
+      node.group.behaviour = 'not-leader';
+      (await followFaithless(node)).close();
+    },
+  },
+  'index-not-reached': { ...reads['index-not-reached'] },
+  ...unjudged,
+  'internal-error': onFollower(broken),
+  'shutting-down': onFollower(common['shutting-down']),
+  'not-committed-in-time': onFollower(common['not-committed-in-time']),
+};
+
 const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   listTopics: reads,
   getTopic: reads,
@@ -252,16 +279,8 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   getFlow: reads,
   getFlowStep: reads,
   getDependencies: reads,
-  recordSteps: {
-    restoring: {
-      withoutTopic: true,
-      prepare(node) {
-        restoring(node);
-        // The request gets this far only once its topic has been restored.
-        node.group.machine.has = () => true;
-      },
-    },
-  },
+  recordSteps: whileRestoring,
+  resumeJob: whileRestoring,
   listSteps: reads,
   watchJob: reads,
   watchFlow: reads,
@@ -271,20 +290,8 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     'shutting-down': { ...common['shutting-down'], ...nowhere },
     'not-committed-in-time': { ...common['not-committed-in-time'], ...nowhere },
   },
-  getResults: {
-    'leader-unreachable': {
-      headers: { 'RRMQ-Forward': 'always', 'RRMQ-Hops': '1' },
-      async prepare(node) {
-        node.group.behaviour = 'not-leader';
-        (await followFaithless(node)).close();
-      },
-    },
-    'index-not-reached': { ...reads['index-not-reached'] },
-    ...unjudged,
-    'internal-error': onFollower(broken),
-    'shutting-down': onFollower(common['shutting-down']),
-    'not-committed-in-time': onFollower(common['not-committed-in-time']),
-  },
+  getResults: batchPolls,
+  getStepChanges: batchPolls,
   patchTopic: { 'member-outdated': { prepare: outdated, body: { concurrency: 2 } } },
   patchMessage: {
     'unknown-message': { params: { id: '1-99' } },

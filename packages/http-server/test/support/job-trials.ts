@@ -46,6 +46,17 @@ async function withSteps(node: NodeUnderTest): Promise<string> {
   return lease;
 }
 
+async function suspendJob(node: NodeUnderTest): Promise<string> {
+  const lease = await leaseJob(node);
+  await new JobCalls(node).record(lease, [SIGNAL], { suspend: true });
+  return lease;
+}
+
+async function withDeadLetter(node: NodeUnderTest): Promise<void> {
+  await withJob(node);
+  await new JobCalls(node).fail();
+}
+
 async function withMostSteps(node: NodeUnderTest): Promise<string> {
   const lease = await leaseJob(node);
   const steps = Array.from({ length: JOB_STEPS_MAX }, (_, at) => ({ ...RUN, name: `step-${at}` }));
@@ -66,6 +77,8 @@ export const jobSamples = {
   cancelFlow: { params, prepare: withFlow },
   recordSteps: { body: { token, steps: [RUN, child] }, lease: withSteps },
   recordStepBatch: { body: { jobs: [{ token, steps: [RUN] }] } },
+  getStepChanges: { body: { jobs: [{ ...job, afterRevision: 0 }] }, prepare: withSteps },
+  resumeJob: { body: { token }, lease: suspendJob },
   listSteps: { params: job, prepare: withSteps },
   sendSignal: { params: job, body: { name: 'approved' }, prepare: withJob },
   watchJob: { params: job, prepare: withCompleted },
@@ -102,6 +115,8 @@ const diskFull = (body: object): Trials => ({
   'disk-full': { body, prepare: ({ group }) => (group.behaviour = 'disk-full') },
 });
 
+const rerun = { ids: [job.id], fromStep: 'unknown' };
+
 const unknownFlow: Trials = { 'unknown-flow': { params: { id: 'flow-2' } } };
 const unknownMessage: Trials = { 'unknown-message': { params: { id: '1-99' } } };
 
@@ -120,7 +135,14 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   },
   release: outdated({ tokens: [token], delayMs: 1 }),
   getMessage: { 'no-retention': { query: 'waitMs=1' } },
-  changeMessages: refusals({ body: { action: 'replay', state: 'completed' } }, withCompleted),
+  redrive: { ...outdated(rerun), 'unknown-step': { body: rerun, prepare: withDeadLetter } },
+  changeMessages: {
+    ...refusals({ body: { action: 'replay', state: 'completed' } }, withCompleted),
+    'unknown-step': {
+      body: { action: 'redrive', state: 'dead', ...rerun },
+      prepare: withDeadLetter,
+    },
+  },
   replayMessage: {
     ...refusals(),
     ...unknownMessage,
@@ -155,7 +177,13 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     'step-conflict': { body: { steps: [{ ...child, name: RUN.name }] } },
     'too-many-steps': { lease: withMostSteps },
   },
-  listSteps: unknownMessage,
+  listSteps: {
+    ...unknownMessage,
+    'member-outdated': {
+      query: 'afterRevision=0',
+      prepare: ({ group }) => group.awaitUpgrade({ supported: 3 }),
+    },
+  },
   sendSignal: {
     ...unknownMessage,
     'signal-too-late': { prepare: completeAll },

@@ -7,7 +7,7 @@ import { type Reply, jsonReply } from '../../reply.ts';
 import { type Scan, scanAsLeader } from '../messages/scanning.ts';
 import { SCAN_BATCH, isInState } from '../messages/selection.ts';
 import { findFirstResponse, findResult, withFirstResponse } from '../shared/repeats.ts';
-import { CascadeWalk, type Change, type Effect } from './cascade-walk.ts';
+import { CascadeWalk, type Change, type Effect, type Rerun } from './cascade-walk.ts';
 
 /** Bounds the delay of a request, and the memory that its count needs. */
 const COUNT_MS_MAX = 5000;
@@ -61,6 +61,7 @@ export function afterCascades(call: Call, waitMs: number, then: () => MaybeReply
 /** The jobs that a request changes directly. */
 export interface Selected {
   readonly change: Change;
+  readonly rerun?: Rerun | undefined;
   /** An `undefined` item only gives other requests their turn. */
   readonly messages: Iterable<PeekedMessage | undefined>;
   includes(step: RelatedStep): boolean;
@@ -77,6 +78,7 @@ export function* countCascade(
   const tally = new CascadeTally();
   const walk = new CascadeWalk(node.queue, {
     change: selected.change,
+    rerun: selected.rerun,
     endsMs,
     onEffect(step, effect) {
       if (!selected.includes(step)) tally.add(step.topic, effect);

@@ -6,6 +6,20 @@ export type Change = 'delete' | 'reject' | 'redrive';
 export type Effect = 'deleted' | 'failed' | 'redriven';
 export type StepTest = (step: RelatedStep) => Scan<boolean>;
 
+/** A redrive into the topic `to` that makes each job forget a step and all later ones. */
+export interface Rerun {
+  readonly fromStep: string;
+  readonly to: string;
+}
+
+/** Returns the positions of the steps that a job would forget, or `undefined` if the job has no such step. */
+export const findForgotten = (
+  queue: QueueView,
+  { ownFlow }: PeekedMessage,
+  { fromStep, to }: Rerun,
+): number[] | undefined =>
+  ownFlow === undefined ? undefined : queue.flows.forgottenBy(ownFlow, to, fromStep);
+
 /** Yields the steps of a flow. This stays valid while entries are applied. */
 export function* readSteps(queue: QueueView, flow: number): Generator<RelatedStep> {
   for (let position = 0; ; position += 1) {
@@ -73,6 +87,7 @@ export function createAncestorTest(
 
 interface WalkOptions {
   readonly change: Change;
+  readonly rerun?: Rerun | undefined;
   /** When the walk gives up, in the time of `performance.now()`. */
   readonly endsMs: number;
   /** Finds the jobs that an earlier step of a dry run has counted, although they are still stored. */
@@ -86,8 +101,8 @@ export class CascadeWalk {
   isComplete = true;
   readonly #queue: QueueView;
   readonly #options: WalkOptions;
-  /** The flows of the durable jobs whose children have been visited. */
-  readonly #parents = new Set<number>();
+  /** The flows of the durable jobs whose children have been visited. A rerun both deletes and redrives children. */
+  readonly #parents = { delete: new Set<number>(), redrive: new Set<number>() };
   /** For each published flow, the positions of the steps that have ended before this walk, and until now. */
   readonly #ended = new Map<number, Record<'before' | 'now', Set<number>>>();
 
@@ -106,9 +121,10 @@ export class CascadeWalk {
   *add(peeked: PeekedMessage): Scan<void> {
     const { change } = this.#options;
     if (peeked.state === 'completed') return;
-    if (change !== 'reject' && peeked.ownFlow !== undefined)
-      yield* this.#addChildren(peeked.ownFlow);
-    const step = change === 'redrive' ? undefined : findStep(this.#queue, peeked);
+    if (change === 'redrive') return yield* this.#addRedriven(peeked);
+    if (change === 'delete' && peeked.ownFlow !== undefined)
+      yield* this.#addChildren(peeked.ownFlow, change, () => true);
+    const step = findStep(this.#queue, peeked);
     if (step === undefined || step.dependents.length === 0) return;
     const { now } = yield* this.#findEnded(step.flow);
     for (const dependent of yield* this.#fail(step, now)) {
@@ -122,15 +138,34 @@ export class CascadeWalk {
     return needsDependency && (yield* this.#findEnded(flow)).before.has(position);
   }
 
-  *#addChildren(first: number): Scan<void> {
-    const { change, wasChanged } = this.#options;
+  *#addRedriven(peeked: PeekedMessage): Scan<void> {
+    const { rerun } = this.#options;
+    const { ownFlow, state } = peeked;
+    if (ownFlow === undefined) return;
+    const forgotten = new Set(rerun && findForgotten(this.#queue, peeked, rerun));
+    if (forgotten.size > 0)
+      yield* this.#addChildren(ownFlow, 'delete', (position) => forgotten.has(position));
+    // A job that returns from a dead-letter topic was live all along, so its other children stay as they are.
+    if (state === 'dead')
+      yield* this.#addChildren(ownFlow, 'redrive', (position) => !forgotten.has(position));
+  }
+
+  /** Follows a change to the children of a job at the positions that `includes` accepts, and to their descendants. */
+  *#addChildren(
+    first: number,
+    change: 'delete' | 'redrive',
+    includes: (position: number) => boolean,
+  ): Scan<void> {
+    const { wasChanged } = this.#options;
+    const parents = this.#parents[change];
     const flows = [first];
     for (const flow of flows) {
-      if (this.#parents.has(flow)) continue;
+      if (parents.has(flow)) continue;
       if (!this.hasTime()) return;
-      this.#parents.add(flow);
+      parents.add(flow);
       for (const step of readSteps(this.#queue, flow)) {
         yield;
+        if (flow === first && !includes(step.position)) continue;
         if (!followsParent(change, step) || (wasChanged && (yield* wasChanged(step)))) continue;
         this.#options.onEffect(step, change === 'delete' ? 'deleted' : 'redriven');
         if (step.ownFlow !== undefined) flows.push(step.ownFlow);

@@ -40,6 +40,7 @@ import { afterPurge, commit, propose } from '../shared/proposals.ts';
 import { maxFailuresBody } from '../shared/retry-fields.ts';
 import { settledText } from './settle.ts';
 import { settlementsOf } from './settlements.ts';
+import { findJobsWithSteps, hidesSteps } from './step-hints.ts';
 
 /**
  * Minimum time to wait for a pending command after the long poll has ended. A short wait is enough, because an outcome
@@ -235,16 +236,21 @@ function receivedReply(call: Call, request: Receive, received: Received): Reply 
   const retains = isStored ? received.retains === true : undefined;
   text.add(`${limit}${settingsText(call, request, settings, retains)}"messages":[`);
   let separator = '';
-  const list = isMinimal ? leased.list(prefersRaw) : received.deliveries;
+  let list = isMinimal ? leased.list(prefersRaw) : received.deliveries;
+  const withSteps = findJobsWithSteps(queue, topic, topicNumber, list);
+  if (withSteps && list.some((each) => hidesSteps(each, withSteps))) list = received.deliveries;
   // A stored result has no `leased`, and its deliveries were already counted.
   if (leased !== undefined) call.node.workers.delivered(call, topic, list);
   for (const each of list) {
     text.add(separator);
     separator = ',';
     if ('bodies' in each) text.addRun(topicNumber, each);
-    else if (isAhead !== true || each.deliveries === 1) text.addDelivery(topicNumber, each);
-    else
-      text.addDelivery(topicNumber, each, queue.countExpiredLeases(topic, each.message.sequence));
+    else {
+      const { sequence } = each.message;
+      const mayHaveExpired = isAhead === true && each.deliveries > 1;
+      const expiredLeases = mayHaveExpired ? queue.countExpiredLeases(topic, sequence) : 0;
+      text.addDelivery(topicNumber, each, withSteps?.has(sequence) === true, expiredLeases);
+    }
   }
   const body = text.add(']}').finish();
   const coding = text.hasTrailingBodies ? [headers.contentEncoding, BYTES_CODING] : [];

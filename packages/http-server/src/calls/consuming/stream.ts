@@ -10,6 +10,7 @@ import { SEND_BUDGET_EXCEEDED } from '../../slow-clients/send-budget.ts';
 import type { Input } from '../../v1-api.ts';
 import { withTopic } from '../shared/proposals.ts';
 import { receiveError } from './receive.ts';
+import { findJobsWithSteps } from './step-hints.ts';
 
 const nothingSettled = ({ topic, credit }: StreamRequest): ErrorReply =>
   new ErrorReply(
@@ -58,16 +59,17 @@ class MessageFeed implements StreamSink {
   }
 
   deliver(topicNumber: number, deliveries: readonly Delivery[]): void {
-    const events = deliveries.map((delivery) =>
-      encodeEvent(
-        'message',
-        new JsonText(this.#call.node.queue).addDelivery(topicNumber, delivery).finish(),
-      ),
-    );
+    const { queue } = this.#call.node;
+    const { topic, leaseMs } = this.#request;
+    const withSteps = findJobsWithSteps(queue, topic, topicNumber, deliveries);
+    const events = deliveries.map((delivery) => {
+      const hasSteps = withSteps?.has(delivery.message.sequence) === true;
+      const json = new JsonText(queue).addDelivery(topicNumber, delivery, hasSteps).finish();
+      return encodeEvent('message', json);
+    });
     const text = Buffer.concat(events);
     this.#isBusy = true;
     this.#events?.write(text, () => this.#sent());
-    const { topic, leaseMs } = this.#request;
     this.#call.node.workers.delivered(this.#call, topic, deliveries);
     const ends = endsOf(events, text.length);
     const writtenBytes = this.#events?.writtenBytes ?? 0;

@@ -2,6 +2,7 @@ import type { Diagnosis } from '@rrmq/contract';
 import { type FlowStep, type PeekedMessage, isParked, messageId } from '@rrmq/queue';
 import { quote } from '../../error-text.ts';
 import { flowId } from '../../json/job-text.ts';
+import { timeText } from '../../json/message-text.ts';
 import { unknownTopic } from '../../queue-errors.ts';
 import { ErrorReply, jsonReply } from '../../reply.ts';
 import type { Handlers } from '../../v1-api.ts';
@@ -142,8 +143,11 @@ function explainDelay(subject: Subject, { message, failures }: PeekedMessage): D
   return { cause: 'retry-backoff', summary, ...remedy, setting: 'backoff.maxMs' };
 }
 
-const isUnfinished = ({ state }: FlowStep): boolean =>
-  state !== 'completed' && state !== 'removed' && state !== 'dead';
+/** A function that is `running` or `due` waits for its job, so the job does not wait for it. */
+const isAwaited = ({ state, durable }: FlowStep): boolean =>
+  durable?.kind === 'run'
+    ? durable.phase === 'retrying'
+    : state !== 'completed' && state !== 'removed' && state !== 'dead';
 
 function explainWait({ call, topic }: Subject, peeked: PeekedMessage): Diagnosis {
   const { flows } = call.node.queue;
@@ -152,10 +156,10 @@ function explainWait({ call, topic }: Subject, peeked: PeekedMessage): Diagnosis
   const positions =
     ownFlow === undefined
       ? (flows.step(flow, message.job?.step?.position ?? 0)?.after ?? [])
-      : Array.from({ length: (flows.find(flow)?.size ?? 1) - 1 }, (_, index) => index + 1);
+      : flows.positions(flow).slice(1);
   const position = positions.findLast((each) => {
     const step = flows.step(flow, each);
-    return step !== undefined && isUnfinished(step);
+    return step !== undefined && isAwaited(step);
   });
   const step = position === undefined ? undefined : flows.step(flow, position);
   const kind = step?.durable?.kind;
@@ -163,9 +167,14 @@ function explainWait({ call, topic }: Subject, peeked: PeekedMessage): Diagnosis
     step === undefined
       ? 'earlier steps'
       : `the ${kind === 'signal' || kind === 'sleep' ? kind : 'step'} ${quote(step.name)}`;
+  const retryAt = kind === 'run' ? step?.durable?.until : undefined;
+  const retry =
+    retryAt === undefined
+      ? ''
+      : ` It will retry the step at ${timeText(retryAt, call.node.queue)}.`;
   return {
     cause: 'waiting-for-steps',
-    summary: `The job is waiting for ${name}${step && waitingFor > 1 ? ` and ${formatCount(waitingFor - 1, 'other step')}` : ''}.`,
+    summary: `The job is waiting for ${name}${step && waitingFor > 1 ? ` and ${formatCount(waitingFor - 1, 'other step')}` : ''}.${retry}`,
     advice:
       kind === 'signal'
         ? 'Send the signal to let the job continue.'

@@ -90,9 +90,9 @@ function getFlowStep(call: Call): Reply {
   const found = findFlow(call, 'receive');
   if (found instanceof ErrorReply) return found;
   const { flow, steps } = found;
-  const position = steps.findIndex((each) => each.name === name);
-  const step = steps[position];
-  if (step === undefined) {
+  const index = steps.findIndex((each) => each.name === name);
+  const [step, position] = [steps[index], queue.flows.positions(flow.number)[index]];
+  if (step === undefined || position === undefined) {
     const detail = `Flow ${quote(id)} has no step ${quote(name)}. List its steps with GET /v1/flows/${id}.`;
     return new ErrorReply('unknown-step', detail);
   }

@@ -1,149 +1,81 @@
-import {
-  RESULT_BYTES_MAX,
-  STEP_ERROR_BYTES_MAX,
-  type StepUpdateBody,
-  type V1BodyOf,
-  type V1ReplyOf,
-} from '@rrmq/contract';
-import {
-  type Command,
-  type QueueResult,
-  type StepUpdate,
-  bufferOf,
-  commandEffect,
-  proposeWhole,
-} from '@rrmq/queue';
+import { type QueueResult, commandEffect, proposeWhole } from '@rrmq/queue';
 import type { Outcome } from '@rrmq/raft';
-import { checkTransfer } from '../../access/transfers.ts';
 import type { Call, MaybeReply } from '../../call.ts';
 import { NOT_COMMITTED_IN_TIME, groupError } from '../../errors.ts';
-import { JsonBytes } from '../../json/parse-json.ts';
 import { queueError } from '../../queue-errors.ts';
-import { ErrorReply, invalidBody, jsonReply, jsonTextReply } from '../../reply.ts';
+import { ErrorReply, jsonTextReply } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
-import { parseLeaseToken, storedJson, truncateReason } from '../consuming/settlements.ts';
-import { checkDeliverAt, newMessage } from '../publishing/new-messages.ts';
 import { propose, retryOrFail, withTopic } from '../shared/proposals.ts';
-import { describeJobStep } from './job-steps.ts';
-
-/** The length of the reason that lists show for a failed step. The whole error is stored beside it. */
-const STEP_REASON_BYTES = 512;
+import { ChangesEncoder } from './step-changes.ts';
+import { describeJobStep } from './step-text.ts';
+import { type JobRequest, parseJobRequest } from './step-updates.ts';
 
 /** Handlers that record the durable steps of leased jobs. */
 export const recordingCalls = { recordSteps, recordStepBatch } satisfies Partial<Handlers>;
 
-type RecordSteps = Extract<Command, { readonly kind: 'record-steps' }>;
-
 function recordSteps(call: Call, { topic, body }: Input<'recordSteps'>): MaybeReply {
-  const command = parseCommand(call, topic, body, '');
-  if (command instanceof ErrorReply) return command;
+  const job = parseJobRequest(call, topic, body, '');
+  if (job instanceof ErrorReply) return job;
   return withTopic(call, topic, () =>
-    propose(call, command, (result) => {
-      const recorded = handleResult(call, command, result);
-      return recorded instanceof ErrorReply ? recorded : jsonReply(200, recorded);
+    propose(call, job.command, (result) => {
+      const recorded = handleResult(call, job, result, new ChangesEncoder(call));
+      return recorded instanceof ErrorReply ? recorded : jsonTextReply(200, recorded);
     }),
   );
 }
 
 function recordStepBatch(call: Call, { topic, body }: Input<'recordStepBatch'>): MaybeReply {
-  const commands: RecordSteps[] = [];
-  for (const [at, job] of body.jobs.entries()) {
-    const command = parseCommand(call, topic, job, `jobs.${at}.`);
-    if (command instanceof ErrorReply) return command;
-    commands.push(command);
+  const jobs: JobRequest[] = [];
+  for (const [at, given] of body.jobs.entries()) {
+    const job = parseJobRequest(call, topic, given, `jobs.${at}.`);
+    if (job instanceof ErrorReply) return job;
+    jobs.push(job);
   }
-  return withTopic(call, topic, () => proposeEach(call, commands));
+  return withTopic(call, topic, () => proposeEach(call, jobs));
 }
 
 /**
  * Proposes one command per job. Once any is in the log, every error belongs to one job, because an error for the whole
  * request would claim that no job was recorded.
  */
-function proposeEach(call: Call, commands: readonly RecordSteps[]): undefined {
-  const items = commands.map(() => '');
-  let left = commands.length;
+function proposeEach(call: Call, jobs: readonly JobRequest[]): undefined {
+  const items = jobs.map(() => '');
+  const changes = new ChangesEncoder(call);
+  let left = jobs.length;
   let isAllRefused = true;
   call.waitReason = undefined;
-  for (const [at, command] of commands.entries()) {
-    proposeWhole(call.node, command, commandEffect(command), (outcome) => {
-      const item = handleOutcome(call, command, outcome);
-      items[at] =
-        item instanceof ErrorReply ? `{"error":${item.body}}` : JSON.stringify({ recorded: item });
+  for (const [at, job] of jobs.entries()) {
+    proposeWhole(call.node, job.command, commandEffect(job.command), (outcome) => {
+      const item = handleOutcome(call, job, outcome, changes);
+      items[at] = item instanceof ErrorReply ? `{"error":${item.body}}` : `{"recorded":${item}}`;
       left -= 1;
       isAllRefused &&= outcome.kind === 'refused';
       if (left > 0) return;
       if (isAllRefused && outcome.kind === 'refused')
-        retryOrFail(call, outcome.reason, () => proposeEach(call, commands));
+        retryOrFail(call, outcome.reason, () => proposeEach(call, jobs));
       else call.respond(jsonTextReply(200, `{"jobs":[${items.join(',')}]}`));
     });
   }
 }
 
-function parseCommand(
+function handleOutcome(
   call: Call,
-  topic: string,
-  body: V1BodyOf<'recordSteps'>,
-  path: string,
-): RecordSteps | ErrorReply {
-  const steps: StepUpdate[] = [];
-  for (const [at, given] of body.steps.entries()) {
-    const step = parseUpdate(call, given, `${path}steps.${at}.`);
-    if (step instanceof ErrorReply) return step;
-    steps.push(step);
-  }
-  const { token, part } = parseLeaseToken(body.token);
-  return {
-    kind: 'record-steps',
-    topic,
-    token: Buffer.from(token),
-    steps,
-    ...(part && { part: part.first }),
-    ...(body.suspend === true && { suspend: true }),
-    ...(body.lastOrder !== undefined && { lastOrder: body.lastOrder }),
-  };
-}
-
-function parseUpdate(call: Call, given: StepUpdateBody, path: string): StepUpdate | ErrorReply {
-  const { name, kind, result, error, caught = false, message } = given;
-  const durationMs = given.runMs ?? given.timeoutMs ?? given.sleepMs;
-  const step = { name, kind, ...(durationMs !== undefined && { durationMs }) };
-  if (result !== undefined) {
-    const json = storedJson(result, `${path}result`, RESULT_BYTES_MAX);
-    return json instanceof ErrorReply ? json : { result: bufferOf(json), ...step };
-  }
-  if (error !== undefined) {
-    const { data, ...texts } = error;
-    const rest = data instanceof JsonBytes ? `,"data":${bufferOf(data).toString()}` : '';
-    const json = `${JSON.stringify(texts).slice(0, -1)}${rest}}`;
-    if (Buffer.byteLength(json) > STEP_ERROR_BYTES_MAX)
-      return invalidBody(
-        `${path}error must be at most ${STEP_ERROR_BYTES_MAX} bytes of JSON. Shorten its stack trace.`,
-      );
-    return {
-      ...step,
-      failure: {
-        error: json,
-        reason: truncateReason(error.message, STEP_REASON_BYTES),
-        isCaught: caught,
-      },
-    };
-  }
-  if (message === undefined) return step;
-  const { topic, ...fields } = message;
-  const parsed = checkTransfer(call.grant, { to: topic }) ?? newMessage(fields, `${path}message.`);
-  if (parsed instanceof ErrorReply) return parsed;
-  return checkDeliverAt(call.node, [parsed]) ?? { ...step, child: { topic, message: parsed } };
-}
-
-type Recorded = V1ReplyOf<'recordSteps'> | ErrorReply;
-
-function handleOutcome(call: Call, command: RecordSteps, outcome: Outcome<QueueResult>): Recorded {
-  if (outcome.kind === 'committed') return handleResult(call, command, outcome.result);
+  job: JobRequest,
+  outcome: Outcome<QueueResult>,
+  changes: ChangesEncoder,
+): string | ErrorReply {
+  if (outcome.kind === 'committed') return handleResult(call, job, outcome.result, changes);
   return outcome.kind === 'unknown' ? NOT_COMMITTED_IN_TIME : groupError(call, outcome.reason);
 }
 
-/** Updates the list of workers and returns the response for one job. */
-function handleResult(call: Call, { topic, token }: RecordSteps, result: QueueResult): Recorded {
+/** Updates the list of workers and returns the JSON response for one job. */
+function handleResult(
+  call: Call,
+  { command, afterRevision }: JobRequest,
+  result: QueueResult,
+  changes: ChangesEncoder,
+): string | ErrorReply {
+  const { topic, token } = command;
   if (!result.ok) {
     const { code, topic: to, step: name = '' } = result;
     return queueError(code === 'unknown-topic' && to !== undefined ? 'unknown-target' : code, {
@@ -155,15 +87,20 @@ function handleResult(call: Call, { topic, token }: RecordSteps, result: QueueRe
   if (result.kind !== 'steps-recorded')
     throw new TypeError(`Unexpected result "${result.kind}" for durable steps.`);
   const { flows } = call.node.queue;
-  const { flow, positions, suspended } = result;
+  const { positions, suspended } = result;
   call.node.workers.recordedSteps(call, topic, token, suspended);
-  const { lastOrder } = flows.find(flow) ?? {};
-  if (suspended) return { suspended, lastOrder: lastOrder ?? 0, steps: [] };
+  const flow = flows.find(result.flow);
   // A later entry may already have removed the job.
-  if (lastOrder === undefined) return queueError('lease-lost', { topic });
-  const topics = flows.topicsOf(flow);
-  const steps = positions.map((position) =>
-    describeJobStep(call, flows.step(flow, position), topics),
+  if (flow === undefined && !suspended) return queueError('lease-lost', { topic });
+  const start = `{"suspended":${suspended},"lastOrder":${flow?.lastOrder ?? 0},"steps":`;
+  if (afterRevision !== undefined) {
+    const sent = new Set(positions.filter((_, at) => command.steps[at]?.result !== undefined));
+    return `${start}[],"changes":${changes.encode(flow, afterRevision, sent)}}`;
+  }
+  if (suspended) return `${start}[]}`;
+  const topics = flows.topicsOf(result.flow);
+  const steps = positions.flatMap(
+    (position) => describeJobStep(call, flows.step(result.flow, position), topics) ?? [],
   );
-  return { suspended, lastOrder, steps: steps.filter((step) => step !== undefined) };
+  return `${start}${JSON.stringify(steps)}}`;
 }

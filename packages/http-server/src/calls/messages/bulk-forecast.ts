@@ -1,5 +1,5 @@
 // Predicts what one command of a bulk operation does. Each job is counted by the first step that changes it.
-import type { Cascading } from '@rrmq/contract';
+import type { BulkStep, Cascading } from '@rrmq/contract';
 import type { PeekedMessage, RelatedStep, TopicView } from '@rrmq/queue';
 import type { Call } from '../../call.ts';
 import { CascadeTally } from '../cascades/cascade-counts.ts';
@@ -12,9 +12,10 @@ import {
 } from '../cascades/cascade-walk.ts';
 import type { Admission, Refusal } from './admission.ts';
 import type { BulkRequest, BulkScope } from './bulk-scope.ts';
+import { ForgottenSteps, toRerun } from './reruns.ts';
 import type { Scan } from './scanning.ts';
 
-export interface Forecast {
+export interface Forecast extends Pick<BulkStep, 'forgottenSteps'> {
   /** The matches that are not blocked. */
   readonly sequences: readonly number[];
   readonly matched: number;
@@ -29,7 +30,8 @@ export interface Forecast {
 
 interface Page {
   readonly scope: BulkScope;
-  /** The topic that holds the messages. */
+  readonly source: TopicView;
+  /** The topic that holds the messages, which is either `source` or one of its dead-letter topics. */
   readonly holder: TopicView;
   readonly messages: readonly PeekedMessage[];
   readonly admission: Admission;
@@ -42,6 +44,7 @@ export class Forecaster {
   readonly #walk: CascadeWalk;
   readonly #hadChangedAncestor: StepTest;
   readonly #hasChangedAncestor: StepTest;
+  readonly #forgotten: ForgottenSteps;
   readonly #tally = new CascadeTally();
   readonly #overtaken = new Map<string, number>();
   /** What the command does with each match. */
@@ -56,6 +59,13 @@ export class Forecaster {
     const change = action === 'replay' ? 'redrive' : action;
     const sequences = new Set(page.messages.map(({ message }) => message.sequence));
     const wasChanged: StepTest = (step) => page.scope.changes(step, true);
+    const rerun = toRerun(request.body, page.source.name);
+    this.#forgotten = new ForgottenSteps(
+      call,
+      request.isDryRun ? rerun : undefined,
+      page.source,
+      page.holder,
+    );
     this.#call = call;
     this.#request = request;
     this.#page = page;
@@ -65,6 +75,7 @@ export class Forecaster {
     );
     this.#walk = new CascadeWalk(queue, {
       change,
+      rerun,
       endsMs: performance.now() + request.countMs,
       wasChanged: request.isDryRun ? wasChanged : undefined,
       onEffect: (step, effect) => {
@@ -91,9 +102,9 @@ export class Forecaster {
     }
     const isAdmitted = this.#admit(peeked);
     this.#verdicts.set(sequence, isAdmitted ? 'changed' : 'refused');
-    // A job that returns from a dead-letter topic was live all along, so its children stay as they are.
-    if (isAdmitted && (body.action !== 'redrive' || peeked.state === 'dead'))
-      yield* this.#walk.add(peeked);
+    if (!isAdmitted) return;
+    this.#forgotten.add(peeked);
+    yield* this.#walk.add(peeked);
   }
 
   *finish(): Scan<Forecast> {
@@ -116,6 +127,7 @@ export class Forecaster {
       refusal: this.#refusal?.code,
       overtaken: this.#overtaken,
       cascade: this.#tally.describe(this.#call.grant, this.#walk.isComplete),
+      ...this.#forgotten.describe(),
     };
   }
 
@@ -144,6 +156,8 @@ export class Forecaster {
 
   #count(step: RelatedStep, effect: Effect): void {
     const { action, limit } = this.#request.body;
+    // A rerun deletes the children of forgotten steps, so it never gets to redrive them.
+    if (action === 'redrive' && effect === 'deleted') return this.#tally.add(step.topic, effect);
     // A client that sets a limit may stop after this step, and relies on `changed` staying within that limit.
     const isSelected = limit === undefined && this.#page.scope.locate(step) !== undefined;
     if (isSelected && (effect !== 'failed' || action === 'reject'))

@@ -36,7 +36,13 @@ export function* planCommand(
   const { messages } = selection;
   const target = queue.topic(body.to ?? topic.name) ?? topic;
   const admission = new Admission(queue, target, isDryRun ? cursor.admitted : NOTHING_ADMITTED);
-  const forecaster = new Forecaster(call, request, { scope, holder, messages, admission });
+  const forecaster = new Forecaster(call, request, {
+    scope,
+    source: topic,
+    holder,
+    messages,
+    admission,
+  });
   // The last job of the page must have time left for its own cascade.
   const endsMs = performance.now() + Math.min(request.countMs / 2, SEARCH_MS_MAX);
   for (const peeked of messages) {

@@ -71,7 +71,7 @@ export function nextHolderCursor(
 }
 
 /** Creates the filter of an operation, which leaves out what has happened since the operation started. */
-function createBulkFilter(queue: QueueView, body: BulkBody, startedAt: number): Filter {
+export function createBulkFilter(queue: QueueView, body: BulkBody, startedAt: number): Filter {
   const filter = createFilter(toFilterFields(body), queue);
   if (startedAt === 0) return filter;
   const test: Matcher = (peeked, topicNumber) => {

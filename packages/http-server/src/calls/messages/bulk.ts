@@ -25,6 +25,7 @@ import { commitRemoval } from './cancel.ts';
 import { readsContent } from './filters.ts';
 import { checkIds } from './id-lists.ts';
 import { commitReplay } from './replay.ts';
+import { checkRerun, checkRerunSupport } from './reruns.ts';
 import { type Scan, findTopic, scanAsLeader, stillExists, topicsFrom } from './scanning.ts';
 import { SEARCH_MS_MAX } from './selection.ts';
 
@@ -44,6 +45,7 @@ export const bulkCalls = {
     checkRepublish(call.grant, topic, body.to) ??
     (readsContent(toFilterFields(body)) ? checkTransfer(call.grant, { from: topic }) : undefined) ??
     checkIds(body.ids) ??
+    checkRerunSupport(call, body) ??
     startStep(call, { query, body, waitMs }, topic),
   changeAllTopics: (call, input) => startStep(call, input),
 } satisfies Partial<Handlers>;
@@ -104,6 +106,8 @@ function* selectInTopic(call: Call, request: BulkRequest, name: string): Scan<Se
       ? cursorAtTopic(topic.number, queue.lastSequence(name), startedAt)
       : parseCursor(cursor);
   if (current.topicNumber !== topic.number) return topicDeleted(name);
+  const missing = yield* checkRerun(call, topic, request.body, current.startedAt);
+  if (missing !== undefined) return missing;
   const plan = yield* planCommand(call, request, topic, current);
   if (!stillExists(queue, topic)) return topicDeleted(name);
   const through = current.holder === 0 ? current.through : queue.lastSequence(name);
@@ -185,12 +189,14 @@ function describeStep(
   const effective = isDryRun || changed > 0 ? step.plans : [];
   for (const [topic, matched] of effective.flatMap(({ overtaken }) => [...overtaken]))
     add(topic, { matched, changed: matched, wouldChange: matched });
+  const { forgottenSteps } = step.plans[0] ?? {};
   return {
     ...count([...byTopic.values()].flat()),
     ...(coversAllTopics && {
       topics: Array.from(byTopic, ([topic, rows]) => ({ topic, ...count(rows) })),
     }),
     ...sumCascades(effective.map(({ cascade }) => cascade)),
+    ...(forgottenSteps && { forgottenSteps }),
     progress: step.progress,
     nextCursor: step.next === undefined ? null : formatCursor(step.next),
     ...(isDryRun && { firstCursor: formatCursor(step.first) }),
@@ -259,15 +265,16 @@ function describeRepeated(
 }
 
 function toCommand(
-  { action, to, reason = '', freeDedupId }: BulkBody,
+  { action, to, reason = '', freeDedupId, fromStep }: BulkBody,
   { topic: source, holder: { name: topic, number: topicNumber }, sequences, state }: BulkPlan,
 ): Redrive | Remove | Replay {
   const isParked = topicNumber !== source.number;
+  const rerun = fromStep === undefined ? {} : { fromStep };
   if (action === 'redrive' && isParked)
-    return { kind: 'redrive', topic, sequences, to: to ?? source.name, parked: true };
+    return { kind: 'redrive', topic, sequences, to: to ?? source.name, parked: true, ...rerun };
   const target = to === undefined ? {} : { to };
   if (action === 'replay') return { kind: 'replay', topic, topicNumber, sequences, ...target };
-  if (action === 'redrive') return { kind: 'redrive', topic, sequences, ...target };
+  if (action === 'redrive') return { kind: 'redrive', topic, sequences, ...target, ...rerun };
   const rejection = action === 'reject' ? { rejectedFor: reason } : {};
   return {
     kind: 'remove',

@@ -1,4 +1,4 @@
-import type { Cascading } from '@rrmq/contract';
+import type { BulkStep, Cascading } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
 import { type PeekedMessage, type QueueView, type Redrive, budgetSizeOf } from '@rrmq/queue';
 import { checkRepublish } from '../../access/transfers.ts';
@@ -20,16 +20,21 @@ import { Admission } from './admission.ts';
 import { cursorAtTopic, formatCursor } from './bulk-cursor.ts';
 import { nextHolderCursor } from './bulk-scope.ts';
 import { checkIds, resolveIds, sortDistinct } from './id-lists.ts';
+import { ForgottenSteps, checkRerun, checkRerunSupport, toRerun } from './reruns.ts';
 import { type Scan, scanAsLeader } from './scanning.ts';
 import { SCAN_BATCH } from './selection.ts';
 
 /** How long a dry run examines dead letters, so that it responds before the request times out. */
 const PREVIEW_MS_MAX = 2000;
 
+/** The bulk operation that selects the same jobs as this endpoint, and those in dead-letter topics. */
+const REDRIVE = { action: 'redrive', state: 'dead' } as const;
+
 export const redriveDead: Handlers['redrive'] = (call, { topic, query, body, waitMs }) => {
   const { queue } = call.node;
   const { ids, ...rest } = body;
-  const refused = checkRepublish(call.grant, topic, body.to) ?? checkIds(ids);
+  const refused =
+    checkRepublish(call.grant, topic, body.to) ?? checkIds(ids) ?? checkRerunSupport(call, body);
   if (refused !== undefined) return refused;
   const isDryRun = query.dryRun === 'true';
   const isPurging = (): boolean => {
@@ -39,19 +44,31 @@ export const redriveDead: Handlers['redrive'] = (call, { topic, query, body, wai
   function* run(): Scan<MaybeReply> {
     const first = findFirstResponse(call);
     if (first !== undefined) return jsonReply(200, first);
+    const source = queue.topic(topic);
+    // An unknown target gets its own error.
+    const missing =
+      source && queue.has(body.to ?? topic)
+        ? yield* checkRerun(call, source, { ...REDRIVE, ...body }, 0)
+        : undefined;
+    if (missing !== undefined) return missing;
     const sequences = ids && (yield* resolveIds(queue, topic, ids));
     const command: Redrive = { kind: 'redrive', topic, ...rest, ...(sequences && { sequences }) };
     const repeated = findRepeated(call, 'redriven');
     const needsPreview = isDryRun || (repeated === undefined && queue.relations.hasSteps(topic));
     const preview = needsPreview
-      ? yield* previewRedrive(call, command, countDeadline(waitMs))
+      ? yield* previewRedrive(call, command, isDryRun, countDeadline(waitMs))
       : undefined;
     if (isPurging()) return start();
     const parked = findParked(call, command);
     if (isDryRun)
       return preview instanceof ErrorReply
         ? preview
-        : jsonReply(200, { ...preview?.counts, ...preview?.cascade, ...parked });
+        : jsonReply(200, {
+            ...preview?.counts,
+            ...preview?.cascade,
+            ...preview?.forgotten,
+            ...parked,
+          });
     if (sequences?.length === 0)
       return confirm(call, () =>
         jsonReply(200, { ...finished(findRepeated(call, 'redriven')?.moved ?? 0), ...parked }),
@@ -84,7 +101,7 @@ const finished = (moved: number): Counts => ({ moved, remaining: 0 });
 function findParked(call: Call, { topic, to }: Redrive): { readonly parkedCursor?: string } {
   const { queue } = call.node;
   const source = queue.topic(topic);
-  const body = { action: 'redrive', state: 'dead', ...(to !== undefined && { to }) } as const;
+  const body = { ...REDRIVE, ...(to !== undefined && { to }) };
   const cursor =
     source && nextHolderCursor(call, body, source, cursorAtTopic(source.number, 0, queue.time));
   return cursor === undefined ? {} : { parkedCursor: formatCursor(cursor) };
@@ -98,24 +115,38 @@ interface Trial {
   onMove(letter: PeekedMessage): void;
 }
 
+interface Preview {
+  readonly counts: Counts;
+  readonly cascade: Cascading;
+  readonly forgotten: Pick<BulkStep, 'forgottenSteps'>;
+}
+
 /** Predicts the result of a redrive, assuming that the dead letters and the target topic do not change. */
 function* previewRedrive(
   call: Call,
   command: Redrive,
+  isDryRun: boolean,
   endsMs: number,
-): Scan<{ readonly counts: Counts; readonly cascade: Cascading } | ErrorReply> {
+): Scan<Preview | ErrorReply> {
   const { queue } = call.node;
   const { topic, to = topic, sequences } = command;
-  const target = queue.topic(to);
-  if (!queue.has(topic)) return unknownTopic(topic);
+  const [source, target] = [queue.topic(topic), queue.topic(to)];
+  if (source === undefined) return unknownTopic(topic);
   if (target === undefined) return queueError('unknown-target', { to });
   if (sequences === undefined && queue.ongoing(topic)?.redrive !== undefined)
     return queueError('in-progress', command);
   const related: { topic: string; sequence: number }[] = [];
+  const rerun = toRerun(command, topic);
+  const forgotten = new ForgottenSteps(call, isDryRun ? rerun : undefined, source, source);
   const trial: Trial = {
     admission: new Admission(queue, target),
     endsMs: Math.min(endsMs, performance.now() + PREVIEW_MS_MAX),
-    onMove({ ownFlow, message: { job, sequence } }) {
+    onMove(letter) {
+      const {
+        ownFlow,
+        message: { job, sequence },
+      } = letter;
+      forgotten.add(letter);
       if ((ownFlow ?? job?.step) !== undefined) related.push({ topic, sequence });
     },
   };
@@ -124,8 +155,13 @@ function* previewRedrive(
       ? yield* previewTask(queue, command, trial)
       : finished(yield* countByIds(queue, command, trial, checksExistence(call, command)));
   const isCut = performance.now() >= trial.endsMs && queue.relations.hasSteps(topic);
-  const [cascade] = yield* countCascade(call, selectListed(queue, 'redrive', related), endsMs);
-  return { counts, cascade: isCut ? { ...cascade, cascadeIncomplete: true } : cascade };
+  const selected = { ...selectListed(queue, 'redrive', related), rerun };
+  const [cascade] = yield* countCascade(call, selected, endsMs);
+  return {
+    counts,
+    cascade: isCut ? { ...cascade, cascadeIncomplete: true } : cascade,
+    forgotten: forgotten.describe(),
+  };
 }
 
 /** The CLI from before cluster version 12 sends a dry run without a target to learn which IDs exist, even in a paused topic. */

@@ -18,7 +18,7 @@ import { unknownMessage, unknownTopic } from '../../queue-errors.ts';
 import { readableMessage } from '../../released-clients.ts';
 import { ErrorReply } from '../../reply.ts';
 import { targetsOfFlow } from '../flows/flow-lookup.ts';
-import { describeJobStep } from '../flows/job-steps.ts';
+import { describeJobStep } from '../flows/step-text.ts';
 import {
   currentIdOf,
   idText,

@@ -45,17 +45,18 @@ export function admitWaiter(call: Call, end: (why: ErrorReply) => void): (() => 
 
 /**
  * Serves a read that can wait for a job or a flow to finish. Only the first read needs a read barrier, because the state
- * of a node never moves backward.
+ * of a node never moves backward. With `seesChanges`, every change of a target makes it read again.
  */
 export function serveLongPoll(
   call: Call,
   input: Pick<Input<'getFlow'>, 'query' | 'waitMs' | 'timeoutMs'>,
   read: Reader,
+  seesChanges = false,
 ): MaybeReply {
   const { outcomeWaits } = call.node;
   const waitMs = Math.min(input.query.waitMs ?? 0, input.timeoutMs);
   const untilMs = performance.now() + waitMs;
-  const wait: Wait = { seesChanges: false, wake: () => attempt(true) };
+  const wait: Wait = { seesChanges, wake: () => attempt(true) };
   let isAdmitted = false;
   const admit = (targets: number): void => {
     const leave = admitWaiter(call, (why) => call.respond(why));
@@ -83,4 +84,20 @@ export function serveLongPoll(
       return call.isDone ? undefined : outcomeWaits.watch(wait, reading.targets);
     });
   return whenFresh(call, input, () => attempt(waitMs > 0));
+}
+
+/**
+ * Serves a long poll for several jobs, whose response reports only what has already happened. The leader therefore needs no
+ * read barrier. A follower uses one because it may not have a new job yet.
+ */
+export function serveBatchPoll(
+  call: Call,
+  input: Input<'getResults' | 'getStepChanges'>,
+  read: Reader,
+  seesChanges = false,
+): MaybeReply {
+  const { waitMs = 0 } = input.body;
+  const consistency = call.node.leaderChanges.isUpToDateLeader ? 'local' : 'linearizable';
+  const query = { waitMs, consistency, ...input.query } as const;
+  return serveLongPoll(call, { ...input, query }, read, seesChanges);
 }

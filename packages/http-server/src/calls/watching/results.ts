@@ -4,16 +4,11 @@ import type { WaitTarget } from '../../outcome-waits.ts';
 import { ErrorReply } from '../../reply.ts';
 import type { Input } from '../../v1-api.ts';
 import { jobReader } from './job-readers.ts';
-import { type Reader, serveLongPoll } from './long-polls.ts';
+import { type Reader, serveBatchPoll } from './long-polls.ts';
 
 /** Returns the results of several jobs, as soon as one of the jobs has finished. */
-export function getResults(call: Call, input: Input<'getResults'>): MaybeReply {
-  const { ids, waitMs = 0 } = input.body;
-  // A completion is final, so it needs no read barrier. A follower uses one because it may not have a new job yet.
-  const consistency = call.node.leaderChanges.isUpToDateLeader ? 'local' : 'linearizable';
-  const query = { waitMs, consistency, ...input.query } as const;
-  return serveLongPoll(call, { ...input, query }, resultsReader(call, input.topic, ids));
-}
+export const getResults = (call: Call, input: Input<'getResults'>): MaybeReply =>
+  serveBatchPoll(call, input, resultsReader(call, input.topic, input.body.ids));
 
 function resultsReader(call: Call, topic: string, ids: readonly string[]): Reader {
   const jobs = ids.map((id) => ({ id, read: jobReader(call, topic, id, true) }));

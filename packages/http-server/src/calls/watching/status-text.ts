@@ -1,6 +1,6 @@
 import type { FlowStep } from '@rrmq/queue';
 
-/** Maximum size of the steps in the status of a watched job or flow. The 2,000 steps of an ordinary job need half of it. */
+/** Maximum size of the steps in the status of a watched job or flow. The 2,000 steps of an ordinary job need about 600 KB. */
 const STEPS_BYTES_MAX = 1_048_576;
 const SHORT_REASON_LENGTH = 80;
 
@@ -10,14 +10,16 @@ type Encode = (step: FlowStep) => string | undefined;
 export function encodeBoundedSteps(steps: readonly FlowStep[], encode: Encode): string {
   const full = encodeWhileFitting(steps, encode);
   if (full.isComplete) return `"steps":[${full.texts.join(',')}]`;
-  const { texts } = encodeWhileFitting(steps, (step) =>
-    encode({
-      ...step,
-      progress: undefined,
-      reason: step.reason?.slice(0, SHORT_REASON_LENGTH).toWellFormed(),
-    }),
-  );
+  const { texts } = encodeWhileFitting(steps, (step) => encode(dropDetails(step)));
   return `"truncated":true,"steps":[${texts.join(',')}]`;
+}
+
+function dropDetails({ durable, ...step }: FlowStep): FlowStep {
+  const reason = step.reason?.slice(0, SHORT_REASON_LENGTH).toWellFormed();
+  const short = { ...step, progress: undefined, reason };
+  if (durable === undefined) return short;
+  const { attempts: _, ...rest } = durable;
+  return { ...short, durable: rest };
 }
 
 function encodeWhileFitting(

@@ -27,6 +27,7 @@ export interface ResponseBody extends ShownMessage {
   readonly nextCursor?: string | null;
   readonly goesOn?: boolean;
   readonly changed?: number;
+  readonly suspended?: boolean;
 }
 
 interface ShownMessage {
@@ -58,6 +59,8 @@ export class Client {
   readonly leases = new Map<string, Lease>();
   /** The leases that the client has not settled, newest first. */
   #held: Lease[] = [];
+  /** The leases that have ended with a suspension, newest first. */
+  readonly #suspended: Lease[] = [];
   /** The IDs of all messages that have existed. */
   readonly #ids = new Set<string>();
   /** Values from earlier responses, newest first. */
@@ -95,13 +98,21 @@ export class Client {
   }
 
   /** Remembers the values in a successful response. */
-  learn({ operationId, params, headers }: Request, answer: Answer, response: ResponseBody): void {
+  learn(
+    { operationId, params, headers, body }: Request,
+    answer: Answer,
+    response: ResponseBody,
+  ): void {
     const { topic = '' } = params;
     const settled = new Set(response.settled?.map(({ token }) => token));
     if (operationId !== 'extend' && operationId !== 'progress')
       this.#held = this.#held.filter(({ token }) => !settled.has(token));
     if (operationId === 'receive')
       for (const each of response.messages ?? []) this.#hold(topic, each);
+    const lease = this.leases.get(String(body['token']));
+    if (lease !== undefined && response.suspended === true) this.#suspended.unshift(lease);
+    if (operationId === 'resumeJob' && response.token !== undefined)
+      this.#hold(topic, { id: lease?.ids[0] ?? '', token: response.token });
     if (operationId === 'publishFlow') this.#add('flows', response.id);
     if (operationId === 'createToken') this.#add('tokens', response.id);
     if ('Producer-Id' in headers) this.#next(`producer-sequence ${topic}`);
@@ -179,8 +190,9 @@ export class Client {
   }
 
   /** Selects a lease that the request does not use yet. The highest indexes may select one that has ended. */
-  #leaseOf(index: number, { topic, leases }: Draft): Lease | undefined {
-    const all = index < 8 ? this.#held : [...this.leases.values()];
+  #leaseOf(index: number, { operationId, topic, leases }: Draft): Lease | undefined {
+    const usual = operationId === 'resumeJob' ? this.#suspended : this.#held;
+    const all = index < 8 ? usual : [...this.leases.values()];
     const lease = at(
       all.filter((each) => each.topic === topic && !leases.has(each)),
       index,
@@ -215,8 +227,11 @@ function repair(operationId: string, body: Json): boolean {
   const schema = endpoints[operationId === 'patchTopic' ? 'putTopic' : operationId]?.body;
   if (typeof schema !== 'object') return true;
   for (let repairs = 0; repairs < REPAIRS_MAX; repairs++) {
-    const issue = schema.safeParse(body).error?.issues[0];
+    const [issue, ...others] = schema.safeParse(body).error?.issues ?? [];
     if (issue === undefined) return true;
+    // Most fields of a step are meant for other kinds of steps, so those are removed in one pass.
+    for (const { path, message } of others)
+      if (message.startsWith('is not allowed in a step')) removeAt(body, path);
     if (!removeAt(body, issue.path)) return false;
   }
   return false;

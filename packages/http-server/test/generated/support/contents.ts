@@ -36,7 +36,7 @@ export function describeContents(queue: QueueView): string[] {
   const messages = [...listMessages(queue).values()].map((each) => ({ ...each, cursor: 0 }));
   const flows = [...queue.flows.before(Infinity)].map((flow) => ({
     ...flow,
-    steps: Array.from({ length: flow.size }, (_, position) => ({
+    steps: queue.flows.positions(flow.number).map((position) => ({
       ...queue.flows.step(flow.number, position),
       result: queue.flows.result(flow.number, position),
     })),

@@ -92,6 +92,8 @@ const WEIGHTS: Readonly<Record<string, readonly number[]>> = {
   nack: [0, 10, 20],
   recordSteps: [0, 30, 80],
   recordStepBatch: [0, 20],
+  getStepChanges: [0, 5],
+  resumeJob: [0, 30],
   sendSignal: [0, 10, 20],
   reject: [0, 10, 20],
   redrive: [10, 30],
@@ -233,7 +235,9 @@ function requestsOf(place: Place, values: Values, leasesMin: number): fc.Arbitra
       contentType: fc.constantFrom(...Array<string>(10).fill('application/json'), ...types),
       isForced: fc.nat(19).map((number) => number === 0),
       leasesMin: fc.constant(
-        ['receive', 'recordSteps', 'recordStepBatch'].includes(operationId) ? 0 : leasesMin,
+        ['receive', 'recordSteps', 'recordStepBatch', 'resumeJob'].includes(operationId)
+          ? 0
+          : leasesMin,
       ),
       overlapsNext: fc.nat(4).map((number) => number === 0),
     })

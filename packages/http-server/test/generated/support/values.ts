@@ -63,6 +63,7 @@ const TEXTS: Readonly<Record<string, readonly string[]>> = {
 const POOLS: Readonly<Record<string, Pool>> = {
   to: 'other-topic',
   source: 'other-topic',
+  id: 'messages',
   ids: 'messages',
   after: 'earlier-step',
   cursor: 'cursor',
@@ -156,7 +157,7 @@ export class Values {
     const all = Object.keys(properties);
     const group = ALTERNATIVES.find((names) => names.every((name) => all.includes(name))) ?? [];
     const fields = Object.entries(properties).map(([name, schema]) => {
-      if (name === 'name' && all.includes('after'))
+      if (name === 'name' && all.includes('runAnyway'))
         return [name, placeholders('new-step')] as const;
       if (name === 'topic' && parent === 'deadLetterTo')
         return [name, placeholders('other-topic')] as const;

@@ -1,0 +1,112 @@
+// Tells workers which steps have changed since a revision. The work does not depend on the number of other steps.
+import type { Flow, JobId, QueueView } from '@rrmq/queue';
+import type { Call, MaybeReply } from '../../call.ts';
+import { type WaitTarget, flowTarget } from '../../outcome-waits.ts';
+import { unknownTopic } from '../../queue-errors.ts';
+import { ErrorReply } from '../../reply.ts';
+import type { Input } from '../../v1-api.ts';
+import { currentIdOf, lookUpJob, parseMessageId } from '../messages/job-lookup.ts';
+import { type Reader, serveBatchPoll } from '../watching/long-polls.ts';
+import { StepEncoder } from './step-text.ts';
+
+/** Larger changes are left to the list of steps, which has pages. */
+const JOB_BYTES_MAX = 1_048_576;
+/** The size of a page of steps, which all jobs in a response share. */
+const RESPONSE_BYTES_MAX = 4_194_304;
+
+/** Serializes the `changes` objects of one response. */
+export class ChangesEncoder {
+  readonly #call: Call;
+  #bytesLeft: number;
+
+  constructor(call: Call) {
+    this.#call = call;
+    // The response to a write cannot be refused, so it stays small while clients leave too much data unread.
+    this.#bytesLeft = call.node.sendBudget.admitsReceives ? RESPONSE_BYTES_MAX : 0;
+  }
+
+  /** `flow` is `undefined` if the job has no steps. The client already has the results at the positions in `known`. */
+  encode(flow: Flow | undefined, afterRevision: number, known?: ReadonlySet<number>): string {
+    const { revision = 0, lastOrder = 0 } = flow ?? {};
+    const history = JSON.stringify(this.#call.node.queue.history);
+    const texts =
+      flow !== undefined && revision >= afterRevision
+        ? this.#encodeSteps(flow.number, afterRevision, known)
+        : undefined;
+    const steps = texts === undefined ? '' : `,"steps":[${texts.join(',')}]`;
+    return `{"history":${history},"revision":${revision},"lastOrder":${lastOrder}${steps}}`;
+  }
+
+  /** Returns `undefined` if the steps are too large, or if the client may not read one of them. */
+  #encodeSteps(
+    flow: number,
+    afterRevision: number,
+    known: ReadonlySet<number> | undefined,
+  ): string[] | undefined {
+    if (this.#bytesLeft <= 0) return undefined;
+    const { flows } = this.#call.node.queue;
+    const encoder = new StepEncoder(this.#call, flow);
+    const texts: string[] = [];
+    const bytesLeftMin = Math.max(this.#bytesLeft - JOB_BYTES_MAX, 0);
+    for (const position of flows.positions(flow, afterRevision)) {
+      const text = encoder.encode(position, flows.step(flow, position), !known?.has(position));
+      if (text === undefined) continue;
+      if (text instanceof ErrorReply) return undefined;
+      // Text that is then dropped counts too, which bounds the time that a response takes.
+      this.#bytesLeft -= Buffer.byteLength(text);
+      if (this.#bytesLeft < bytesLeftMin) return undefined;
+      texts.push(text);
+    }
+    return texts;
+  }
+}
+
+/** Returns the changed steps of several jobs, as soon as one of the jobs has changed or is gone. */
+export const getStepChanges = (call: Call, input: Input<'getStepChanges'>): MaybeReply =>
+  serveBatchPoll(call, input, changesReader(call, input), true);
+
+function changesReader(call: Call, { topic, body }: Input<'getStepChanges'>): Reader {
+  const { queue } = call.node;
+  return () => {
+    const topicNumber = queue.topic(topic)?.number;
+    if (topicNumber === undefined) return unknownTopic(topic);
+    const { flows } = queue;
+    const changed: { id: string; afterRevision: number; flow: Flow | undefined }[] = [];
+    const targets: WaitTarget[] = [];
+    for (const job of body.jobs) {
+      const found = findInPlace(queue, topicNumber, job.id) ?? findAnywhere(call, topic, job.id);
+      const flow = found?.ownFlow === undefined ? undefined : flows.find(found.ownFlow);
+      if (found === undefined || (flow?.revision ?? 0) > job.afterRevision)
+        changed.push({ flow, ...job });
+      else targets.push(found.message, ...(flow ? [flowTarget(flow.number)] : []));
+    }
+    const toJson = (): string => {
+      const encoder = new ChangesEncoder(call);
+      const items = changed.map(({ id, afterRevision, flow }) => {
+        const changes = flow ? `,"changes":${encoder.encode(flow, afterRevision)}` : '';
+        return `{"id":${JSON.stringify(id)}${changes}}`;
+      });
+      return `{"jobs":[${items.join(',')}]}`;
+    };
+    return { isFinished: changed.length > 0, targets, toJson };
+  };
+}
+
+interface FoundSteps {
+  readonly message: JobId;
+  readonly ownFlow: number | undefined;
+}
+
+/** Finds a job with steps by its current ID, which is the usual case, without reading its message. */
+function findInPlace(queue: QueueView, topicNumber: number, id: string): FoundSteps | undefined {
+  const message = parseMessageId(id);
+  const ownFlow = message?.topicNumber === topicNumber ? queue.jobs.ownFlowOf(message) : undefined;
+  return message === undefined || ownFlow === undefined ? undefined : { message, ownFlow };
+}
+
+function findAnywhere({ node, grant }: Call, topic: string, id: string): FoundSteps | undefined {
+  const found = lookUpJob(node.queue, topic, id);
+  return found !== undefined && grant.may('receive', found.topic)
+    ? { message: currentIdOf(found), ownFlow: found.peeked.ownFlow }
+    : undefined;
+}

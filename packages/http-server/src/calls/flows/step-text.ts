@@ -1,0 +1,114 @@
+// Converts the durable steps of a job to the format of `jobStepSchema`.
+import type { JobStepBody } from '@rrmq/contract';
+import type { FlowStep, QueueView, StepPhase } from '@rrmq/queue';
+import { forbidden } from '../../access/guard.ts';
+import type { Call } from '../../call.ts';
+import { storedText } from '../../json/job-text.ts';
+import { timeText } from '../../json/message-text.ts';
+import type { ErrorReply } from '../../reply.ts';
+import { idText } from '../messages/job-lookup.ts';
+
+/** A worker that knows no phases runs a `failed` function again, so every function without a result has that state. */
+const STATES: Readonly<Record<StepPhase, JobStepBody['state']>> = {
+  pending: 'pending',
+  running: 'failed',
+  retrying: 'failed',
+  due: 'failed',
+  kept: 'completed',
+  completed: 'completed',
+  'timed-out': 'completed',
+  failed: 'failed',
+  exhausted: 'failed',
+  caught: 'failed',
+};
+
+/** Returns whether a step is a child that an operator has moved to a topic that the client may not read. */
+const isHidden = (
+  { grant }: Call,
+  { durable, topic }: FlowStep,
+  topics: readonly string[],
+): boolean => durable?.kind === 'call' && !grant.may('receive', topic) && !topics.includes(topic);
+
+/** Describes a durable step without its result and error. Returns `undefined` for the job itself. */
+export function describeJobStep(
+  call: Call,
+  step: FlowStep | undefined,
+  topics: readonly string[],
+): JobStepBody | undefined {
+  if (step?.durable === undefined) return undefined;
+  const { queue } = call.node;
+  const { name, topic, reason, durable } = step;
+  const { kind, phase, order, after, within, optional, recordedIn } = durable;
+  const { startedAt, finishedAt, until } = durable;
+  if (kind === 'job') return undefined;
+  return {
+    name,
+    kind,
+    phase,
+    state: STATES[phase],
+    ...(order > 0 && { order }),
+    ...(after !== undefined && { after }),
+    ...(within !== undefined && { within }),
+    ...(optional && { optional }),
+    ...(recordedIn !== undefined && { recordedIn }),
+    startedAt: timeText(startedAt, queue),
+    ...(finishedAt !== undefined && { finishedAt: timeText(finishedAt, queue) }),
+    ...(until !== undefined && { until: timeText(until, queue) }),
+    ...(phase === 'timed-out' && { timedOut: true }),
+    ...(kind === 'call' && { child: { topic, id: idText(step), state: step.state } }),
+    ...(reason !== undefined && !isHidden(call, step, topics) && { reason }),
+    ...(phase === 'caught' && { caught: true }),
+    ...describeFailures(durable, queue),
+  };
+}
+
+function describeFailures(
+  { failedIn, attempts }: NonNullable<FlowStep['durable']>,
+  queue: QueueView,
+): Pick<JobStepBody, 'failures' | 'failedIn' | 'attempts'> {
+  return {
+    ...(failedIn && {
+      failures: failedIn.failures,
+      failedIn: { id: idText(failedIn), attempt: failedIn.attempt },
+    }),
+    ...(attempts && {
+      attempts: attempts.map(({ startedAt, finishedAt, reason }) => ({
+        startedAt: timeText(startedAt, queue),
+        finishedAt: timeText(finishedAt, queue),
+        reason,
+      })),
+    }),
+  };
+}
+
+/** Serializes the steps of one job with their results and errors. Finish using it before another entry is applied. */
+export class StepEncoder {
+  readonly #call: Call;
+  readonly #flow: number;
+  readonly #topics: readonly string[];
+
+  constructor(call: Call, flow: number) {
+    this.#call = call;
+    this.#flow = flow;
+    this.#topics = call.node.queue.flows.topicsOf(flow);
+  }
+
+  /** Returns `undefined` for the job itself, and an error if the client may not read the result. */
+  encode(
+    position: number,
+    step: FlowStep | undefined,
+    withResult = true,
+  ): string | ErrorReply | undefined {
+    const call = this.#call;
+    const body = describeJobStep(call, step, this.#topics);
+    if (step === undefined || body === undefined) return undefined;
+    const result =
+      withResult && body.state === 'completed'
+        ? call.node.queue.flows.result(this.#flow, position)
+        : undefined;
+    if (result !== undefined && isHidden(call, step, this.#topics))
+      return forbidden('receive', step.topic);
+    const error = step.durable?.error === undefined ? '' : `,"error":${step.durable.error}`;
+    return `${JSON.stringify(body).slice(0, -1)}${error}${storedText('result', result)}}`;
+  }
+}

@@ -1,0 +1,106 @@
+// Converts a request to record steps into a command.
+import {
+  RESULT_BYTES_MAX,
+  STEP_ERROR_BYTES_MAX,
+  type StepUpdateBody,
+  type V1BodyOf,
+} from '@rrmq/contract';
+import { type Command, type StepUpdate, bufferOf, commandFeature } from '@rrmq/queue';
+import { checkTransfer } from '../../access/transfers.ts';
+import type { Call } from '../../call.ts';
+import { checkFeature } from '../../cluster-version.ts';
+import { JsonBytes } from '../../json/parse-json.ts';
+import { ErrorReply, invalidBody } from '../../reply.ts';
+import { parseLeaseToken, storedJson, truncateReason } from '../consuming/settlements.ts';
+import { checkDeliverAt, newMessage } from '../publishing/new-messages.ts';
+
+/** The length of the reason that lists show for a failed step. The whole error is stored beside it. */
+const STEP_REASON_BYTES = 512;
+
+/** The part of a request that concerns one job. */
+export interface JobRequest {
+  readonly command: Extract<Command, { readonly kind: 'record-steps' }>;
+  readonly afterRevision: number | undefined;
+}
+
+/** Parses the steps of one job, and checks the client's scopes and the cluster version. `path` prefixes field names in errors. */
+export function parseJobRequest(
+  call: Call,
+  topic: string,
+  body: V1BodyOf<'recordSteps'>,
+  path: string,
+): JobRequest | ErrorReply {
+  const steps: StepUpdate[] = [];
+  for (const [at, given] of body.steps.entries()) {
+    const step = parseUpdate(call, given, `${path}steps.${at}.`);
+    if (step instanceof ErrorReply) return step;
+    steps.push(step);
+  }
+  const { suspend, lastOrder, afterRevision, ordered, resetFailures, optional = [] } = body;
+  const { token, part } = parseLeaseToken(body.token);
+  const command: JobRequest['command'] = {
+    kind: 'record-steps',
+    topic,
+    token: Buffer.from(token),
+    steps,
+    ...(part && { part: part.first }),
+    ...(suspend === true && { suspend }),
+    ...(lastOrder !== undefined && { lastOrder }),
+    ...(ordered === true && { ordered }),
+    ...(resetFailures !== undefined && { resetFailures }),
+    ...(optional.length > 0 && { optional }),
+  };
+  const feature = afterRevision === undefined ? commandFeature(command) : 'stepProtocol';
+  return checkFeature(call.node, feature) ?? { command, afterRevision };
+}
+
+function parseUpdate(call: Call, given: StepUpdateBody, path: string): StepUpdate | ErrorReply {
+  const { name, kind, after, within, started, result, error, message, invalid } = given;
+  const durationMs = given.runMs ?? given.timeoutMs ?? given.sleepMs;
+  const step: StepUpdate = {
+    name,
+    kind,
+    ...(durationMs !== undefined && { durationMs }),
+    ...(after !== undefined && { after }),
+    ...(within !== undefined && { within }),
+    ...(started && { started }),
+    ...(invalid && {
+      invalid: { order: invalid.order, reason: truncateReason(invalid.reason, STEP_REASON_BYTES) },
+    }),
+  };
+  if (result !== undefined) {
+    const json = storedJson(result, `${path}result`, RESULT_BYTES_MAX);
+    return json instanceof ErrorReply ? json : { result: bufferOf(json), ...step };
+  }
+  if (error !== undefined) {
+    const failure = parseFailure(given, error, path);
+    return failure instanceof ErrorReply ? failure : { ...step, ...failure };
+  }
+  if (message === undefined) return step;
+  const { topic, ...fields } = message;
+  const parsed = checkTransfer(call.grant, { to: topic }) ?? newMessage(fields, `${path}message.`);
+  if (parsed instanceof ErrorReply) return parsed;
+  return checkDeliverAt(call.node, [parsed]) ?? { ...step, child: { topic, message: parsed } };
+}
+
+function parseFailure(
+  { caught = false, attempt, retryInMs, exhausted }: StepUpdateBody,
+  { data, ...texts }: NonNullable<StepUpdateBody['error']>,
+  path: string,
+): Pick<StepUpdate, 'failure' | 'retry'> | ErrorReply {
+  const rest = data instanceof JsonBytes ? `,"data":${bufferOf(data).toString()}` : '';
+  const error = `${JSON.stringify(texts).slice(0, -1)}${rest}}`;
+  if (Buffer.byteLength(error) > STEP_ERROR_BYTES_MAX)
+    return invalidBody(
+      `${path}error must be at most ${STEP_ERROR_BYTES_MAX} bytes of JSON. Shorten its stack trace.`,
+    );
+  const reason = truncateReason(texts.message, STEP_REASON_BYTES);
+  const failure = { error, reason, isCaught: caught };
+  if ((attempt ?? retryInMs ?? exhausted) === undefined) return { failure };
+  const retry = {
+    ...(attempt !== undefined && { attempt }),
+    ...(retryInMs !== undefined && { inMs: retryInMs }),
+    ...(exhausted && { exhausted }),
+  };
+  return { failure, retry };
+}

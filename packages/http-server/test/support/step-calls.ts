@@ -1,0 +1,36 @@
+// Reads and writes the durable steps of the first job in `orders`, and checks each response against the contract.
+import { type JobStepBody, type V1ReplyOf, v1Endpoints } from '@rrmq/contract';
+import { JOB, type JobCalls, type Json, SIGNAL } from './job-calls.ts';
+
+export const SUSPEND = { suspend: true };
+
+/** A run of the function `ship` that has failed. */
+export const FAILED = { name: 'ship', kind: 'run', error: { message: 'no truck' } };
+
+/** Publishes a job and returns its lease token. */
+export async function leaseNew(t: JobCalls, fields: object = {}): Promise<string> {
+  await t.publish(fields);
+  return t.lease();
+}
+
+export const listSteps = async (
+  t: JobCalls,
+  query = '',
+  head?: object,
+): Promise<V1ReplyOf<'listSteps'>> =>
+  v1Endpoints.listSteps.replies[200].parse(await t.get(`${JOB}/steps${query}`, head));
+
+/** Returns one field of every step, by the name of the step. */
+export async function readField(t: JobCalls, field: keyof JobStepBody): Promise<Json> {
+  const { steps } = await listSteps(t);
+  return Object.fromEntries(steps.map((step) => [step.name, step[field]]));
+}
+
+export const signal = (t: JobCalls, payload?: unknown, head?: object): Promise<Json> =>
+  t.send('POST', `${JOB}/signals`, { name: SIGNAL.name, payload }, head);
+
+export const getChanges = (t: JobCalls, body: object, head?: object): Promise<Json> =>
+  t.send('POST', 'topics/orders/steps/changes', body, head);
+
+export const resume = (t: JobCalls, body: object, head?: object): Promise<Json> =>
+  t.send('POST', 'topics/orders/steps/resume', body, head);

@@ -1,0 +1,77 @@
+import { describe, expect, it } from '@jest/globals';
+import { CALL, JobCalls } from './support/job-calls.ts';
+import { listJobs, settle } from './support/job-families.ts';
+import { SUSPEND, leaseNew } from './support/step-calls.ts';
+
+const REDRIVE = { action: 'redrive', state: 'dead' };
+const call = (topic: string, name: string, fields: object = {}) => ({
+  ...CALL,
+  name,
+  message: { topic, body: name, ...fields },
+});
+
+/** Fails a parent, which dies of two children. One child has the parent's key, and the other has died of its own child. */
+async function failFamily(t: JobCalls): Promise<void> {
+  const reject = async (topic: string, reason: string) =>
+    t.settle('reject', await t.lease(topic), { reason }, topic);
+  const children = [call('mails', 'keyed', { key: 'ann' }), call('mails', 'middle')];
+  const token = await leaseNew(t, { key: 'ann', attributes: { region: 'eu' } });
+  await t.record(token, children, SUSPEND);
+  await reject('mails', 'mailbox is full');
+  const middle = { token: await t.lease('mails'), steps: [call('mails', 'leaf')], ...SUSPEND };
+  await t.ok('POST', 'topics/mails/steps', middle);
+  await reject('mails', 'no such address');
+  await reject('mails', 'the leaf failed');
+  await reject('orders', 'the children failed');
+  await t.advance(1000);
+}
+
+/** Works like a durable handler, which fails again if it sees a failed child, and waits for unfinished ones. */
+async function runWorkers(t: JobCalls): Promise<void> {
+  for (let isBusy = true; isBusy;) {
+    isBusy = false;
+    await t.advance(1000);
+    await settle(t);
+    for (const topic of ['orders', 'mails']) {
+      const { id, token } = (await t.receive(topic)) ?? {};
+      if (token === undefined) continue;
+      isBusy = true;
+      const { steps } = await t.get(`topics/${topic}/messages/${id}/steps`);
+      const states = (steps as { state: string }[]).map(({ state }) => state);
+      if (states.includes('pending') && !states.includes('failed'))
+        await t.ok('POST', `topics/${topic}/steps`, { token, steps: [], ...SUSPEND });
+      else await t.settle(states.includes('failed') ? 'reject' : 'ack', token, {}, topic);
+    }
+  }
+}
+
+/** Runs a redrive to its end. The workers run between its requests. */
+async function redrive(t: JobCalls, path: string, body: object): Promise<void> {
+  const { nextCursor, parkedCursor } = await t.ok('POST', path, body);
+  const cursor = nextCursor ?? parkedCursor;
+  await runWorkers(t);
+  if (cursor !== undefined)
+    await redrive(t, path.replace('dead/redrive', 'bulk'), { ...REDRIVE, ...body, cursor });
+}
+
+describe('one redrive of a parent resumes the children that it died of', () => {
+  it.each<[string, object]>([
+    ['topics/orders/dead/redrive', {}],
+    ['topics/orders/dead/redrive', { ids: ['1-1'] }],
+    ['topics/orders/bulk', { ...REDRIVE, ids: ['1-1'] }],
+    ['topics/orders/bulk', { ...REDRIVE, filter: { key: 'ann' } }],
+    ['bulk', REDRIVE],
+    ['bulk', { ...REDRIVE, limit: 1 }],
+    ['bulk', { ...REDRIVE, filter: { key: 'ann' } }],
+    ['bulk', { ...REDRIVE, filter: { attribute: 'region=eu' } }],
+    ['bulk', { ...REDRIVE, filter: { reason: 'failed' } }],
+    ['bulk', { ...REDRIVE, filter: { cause: 'the children failed (blocked)' } }],
+    ['bulk', { ...REDRIVE, search: 'order' }],
+  ])('through %s with %j', async (path, body) => {
+    await using t = await JobCalls.start({ deadLetterTo: { topic: 'failed' } });
+    await failFamily(t);
+    await redrive(t, path, body);
+    expect([...(await listJobs(t)).keys()]).toEqual([]);
+    expect(await t.get('topics/orders')).toMatchObject({ stats: { acked: 1 } });
+  });
+});
