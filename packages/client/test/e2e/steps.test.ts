@@ -252,16 +252,28 @@ describe('a durable job', () => {
     });
   });
 
-  it('is not suspended for a wait that lost a race or is not awaited yet', async () => {
+  it.each<[string, Handler<unknown>, object]>([
+    ['runs a step', (job) => job.step('a', () => 7), { state: 'completed', result: 7 }],
+    ['returns', () => 7, { state: 'completed', result: 7 }],
+    ['throws', () => Promise.reject(new Reject('no')), { state: 'dead' }],
+    ['acks', (job) => job.ack({ result: 7 }), { state: 'completed', result: 7 }],
+    ['rejects without awaiting', (job) => void job.reject('no'), { state: 'dead' }],
+  ])('is taken back if its handler %s after the suspension', async (_, proceed, expected) => {
     await run(async (job) => {
-      const later = job.waitForSignal('later');
-      await Promise.race([job.waitForSignal('never').then(String), job.sleep('timeout', 5)]);
-      await topic.message(JOB);
-      log.push((await topic.message(JOB)).state);
-      return later;
+      log.push('started');
+      void job.waitForSignal('never');
+      await logged('continue');
+      await job.progress('late');
+      return proceed(job);
     });
-    await topic.signal(JOB, 'later', 7);
-    expect([await result(), log]).toEqual([7, ['leased', 'leased']]);
+    expect((await topic.message(JOB)).state).toBe('waiting');
+    log.push('continue');
+    await result().catch(() => undefined);
+    expect([await topic.message(JOB), log, errors]).toMatchObject([
+      expected,
+      ['started', 'continue'],
+      [],
+    ]);
   });
 
   it('dies of a failed child at once, and one redrive resumes both', async () => {
