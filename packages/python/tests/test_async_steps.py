@@ -67,8 +67,6 @@ async def test_a_winner_that_is_nested_in_tasks_is_not_overtaken(
     async_topic: rrmq.AsyncTopic, is_loop_busy: bool
 ) -> None:
     async def nest(job: rrmq.AsyncJob, depth: int) -> Any:
-        if is_loop_busy:
-            asyncio.get_running_loop().call_soon(time.sleep, 0.003)
         value = await (asyncio.create_task(nest(job, depth - 1)) if depth else job.wait_for_signal("first"))
         if is_loop_busy:
             time.sleep(0.003)

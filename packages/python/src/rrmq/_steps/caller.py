@@ -178,7 +178,7 @@ class Caller:
             raise reply.error
         if not isinstance(reply, Finished):
             raise self.unwinding
-        scope = reply.call.scope
+        scope, reply.is_seen = reply.call.scope, True
         self._latest, scope.position = reply, max(scope.position, reply.position)
         if scope.owner is None:
             self.is_latest_final = reply.is_final
@@ -192,6 +192,7 @@ class Caller:
             try:
                 payload = schema.load(reply.step.read_result())
             except ValueError as error:
+                reply.is_seen = True
                 self._post(partial(self._run.refuse_signal, reply, summarize(error)))
                 return []
             self._receive(reply)

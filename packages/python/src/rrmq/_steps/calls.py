@@ -48,7 +48,7 @@ class Start:
     scope: Scope
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(eq=False)
 class Finished:
     call: "Call"
     step: Step
@@ -56,6 +56,8 @@ class Finished:
     error: Exception | None = None
     # Whether another attempt of the job would get the same error.
     is_final: bool = False
+    # Whether the caller has picked up the result, or has stopped waiting for it.
+    is_seen: bool = False
 
 
 @dataclass(frozen=True)

@@ -31,7 +31,7 @@ class ThreadCaller(Caller):
 
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
         # The pause starts only when a thread has picked up the result.
-        if self._latest is result or self._run.reacting is not result:
+        if result.is_seen:
             self._host.loop.call_later(PAUSE_SECONDS, on_end)
         else:
             self._host.loop.call_later(PAUSE_SECONDS / 10, self.pause, result, on_end)

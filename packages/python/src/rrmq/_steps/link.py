@@ -1,0 +1,192 @@
+"""Sends the requests of one run, one at a time, and keeps its journal up to date."""
+
+import asyncio
+import math
+from collections.abc import Awaitable, Callable
+from functools import partial
+from time import monotonic
+from typing import TypeVar
+
+from .._delivery import Delivery
+from .._errors import RrmqError
+from .._messages import Json
+from .._settler import log
+from .._transport import BLOCKED_CODES
+from .host import StepHost
+from .journal import Journal
+from .ledger import Ledger
+from .outbox import Batch
+from .turns import Turns
+from .watcher import RETRY_SECONDS, Watch
+
+T = TypeVar("T")
+
+# A legacy cluster does not report changes, so a waiting run reads its steps this often.
+LEGACY_POLL_SECONDS = 0.1
+# The waits of one race must share a request, in which the cluster orders the signals that it has kept.
+GATHER_SECONDS = 0.02
+
+
+class Link:
+    """The run passes the coroutines of this class to `start`. Every response schedules a turn."""
+
+    def __init__(
+        self,
+        host: StepHost,
+        delivery: Delivery,
+        ledger: Ledger,
+        turns: Turns,
+        on_error: Callable[[Exception], None],
+    ) -> None:
+        self.is_loaded = False
+        self._host = host
+        self._api = host.api
+        self._consumer = host.consumer
+        self._delivery = delivery
+        self._ledger = ledger
+        self._turns = turns
+        self._on_error = on_error
+        self._request: asyncio.Task[None] | None = None
+        self._watch: Watch | None = None
+        self._refresh_at = math.inf
+        self._send_at = 0.0
+        self._flushed_progress = b""
+
+    @property
+    def is_busy(self) -> bool:
+        return self._request is not None
+
+    def start(self, request: Callable[[], Awaitable[None]]) -> None:
+        """Starts a request, unless one is in flight. The turn after its response can then try again."""
+        if self._request is None:
+            # The response brings the changes, and the journal takes them from one source at a time.
+            self.stop_watching()
+            self._request = asyncio.create_task(self._perform(request))
+
+    def close(self) -> None:
+        self.stop_watching()
+        if self._request:
+            self._request.cancel()
+            self._request = None
+
+    def gather_waits(self) -> None:
+        self._send_at = monotonic() + GATHER_SECONDS
+
+    def send_updates(self) -> bool:
+        """Returns whether a request is in flight or about to be sent."""
+        if self.is_busy:
+            return True
+        outbox = self._ledger.outbox
+        if batch := outbox.peek(monotonic()):
+            if self._turns.has_passed(self._send_at):
+                self.start(partial(self._record, batch))
+            return True
+        if self._turns.has_passed(min(outbox.list_refused().values(), default=math.inf)):
+            self._turns.schedule()
+        return False
+
+    def send_progress(self) -> bool:
+        """Stores the latest progress before the lease ends. Returns whether that takes a request."""
+        if self._delivery.progress == self._flushed_progress:
+            return False
+        self._flushed_progress = self._delivery.progress
+        self.start(partial(self._persist, partial(self._consumer.send_progress, self._delivery)))
+        return True
+
+    def watch(self) -> None:
+        journal = self._ledger.journal
+        if self.is_busy:
+            return
+        if journal.is_legacy:
+            self._refresh_at = min(self._refresh_at, monotonic() + LEGACY_POLL_SECONDS)
+        if self._turns.has_passed(self._refresh_at):
+            self._refresh_at = math.inf
+            self.start(partial(self._persist, partial(self._api.refresh, journal, self._delivery.id)))
+        elif self._watch is None and self._refresh_at == math.inf:
+            self._watch = Watch(self._delivery.id, journal.revision, self._on_change)
+            self._host.watcher.add(self._watch)
+
+    def stop_watching(self) -> None:
+        if self._watch:
+            self._host.watcher.remove(self._watch)
+            self._watch = None
+
+    async def load(self, cached: Journal | None) -> None:
+        self._ledger.begin(await self._persist(partial(self._api.load, self._delivery, cached)))
+        self.is_loaded = True
+
+    async def confirm_lease(self) -> None:
+        if not await self._consumer.confirm_lease(self._delivery):
+            await asyncio.sleep(RETRY_SECONDS)
+
+    async def suspend(self) -> bool:
+        """Returns whether the job is suspended. Otherwise, the run keeps its lease."""
+        record = partial(self._api.record, self._ledger.journal, self._delivery, Batch([], []), suspend=True)
+        self._consumer.drop_lease(self._delivery)
+        try:
+            if await self._persist(record):
+                return True
+        except Exception:
+            self._consumer.hold_lease(self._delivery)
+            raise
+        self._consumer.hold_lease(self._delivery)
+        return False
+
+    async def take_back(self) -> bool:
+        """Returns whether a suspended job has a lease again. Otherwise, it gets a new delivery."""
+        delivery, sent_at = self._delivery, monotonic()
+        if self._ledger.journal.is_legacy:
+            text = "Job %s in %r was suspended during work outside a step. Move that work into job.step()."
+            log.error(text, delivery.id, self._consumer.codec.name)
+            await self._api.wake(delivery)
+            return False
+        token = await self._persist(partial(self._api.resume, delivery, self._consumer.lease))
+        if token is not None:
+            delivery.renew(token, sent_at)
+        return token is not None
+
+    async def wake_job(self) -> None:
+        """Makes a suspended job ready, because its handler was unwound before it had made all its calls."""
+        if await self.take_back():
+            await self._api.release(self._delivery)
+
+    async def _perform(self, request: Callable[[], Awaitable[None]]) -> None:
+        try:
+            await request()
+            self._ledger.read_changes()
+        except Exception as error:
+            self._on_error(error)
+        self._request = None
+        self._turns.schedule()
+
+    async def _persist(self, request: Callable[[], Awaitable[T]]) -> T:
+        """Repeats a request during an outage, to keep the finished work. A lost lease cancels it."""
+        while True:
+            try:
+                return await request()
+            except RrmqError as error:
+                if not error.retryable or error.code in BLOCKED_CODES or self._consumer.is_stopping:
+                    raise
+            await asyncio.sleep(RETRY_SECONDS)
+
+    async def _record(self, batch: Batch) -> None:
+        ledger, delivery = self._ledger, self._delivery
+        resets, was_reset = ledger.is_progress(batch), delivery.is_reset
+        # From now on, the handler must not be told that this is its last attempt.
+        delivery.is_reset |= resets
+        try:
+            await self._persist(partial(self._api.record, ledger.journal, delivery, batch, resets=resets))
+        except Exception as error:
+            delivery.is_reset = was_reset
+            if batch.topic is not None and isinstance(error, RrmqError) and error.code in BLOCKED_CODES:
+                return ledger.outbox.refuse(batch, batch.topic, monotonic())
+            ledger.outbox.discard(batch)
+            raise
+        ledger.confirm(batch)
+
+    def _on_change(self, changes: Json | None) -> None:
+        self._watch = None
+        if changes is None or not self._ledger.journal.apply(changes, {}):
+            self._refresh_at = monotonic() + (RETRY_SECONDS if changes is None else 0)
+        self._ledger.read_changes()
+        self._turns.schedule()
