@@ -25,7 +25,7 @@ LIMITED_IDLE_SECONDS = 0.05
 # Even a full worker keeps a handler alive for this long, so that its other branches can reach their calls.
 WAITING_SECONDS_MIN = 1.0
 # The longest idle period that a run asks for after it was suspended too early.
-IDLE_SECONDS_MAX = 3600.0
+IDLE_SECONDS_MAX = 600.0
 # The delay of a job that needs a higher cluster version.
 OUTDATED_SECONDS = 5.0
 # A legacy cluster does not report that a job has moved on, so a suspended handler lives for a fixed time.
@@ -202,7 +202,7 @@ class Run:
             return self._interrupt(Snooze(0))
         if self._is_only_waiting():
             self._wait_idly()
-        if ledger.has(CallState.WAITING) and self.state is not RunState.DRAINING:
+        if ledger.has(CallState.WAITING) and self._own_error is None:
             self._link.watch()
         else:
             self._link.stop_watching()
