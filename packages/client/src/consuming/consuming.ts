@@ -113,7 +113,8 @@ export function startHandlerConsumer<Body>(
 ): HandlerConsumer<Body> {
   const { urls } = parts.thread;
   const { jobTimeoutMs, stepPolicy, drainMs = DRAIN_MS } = options;
-  const { idleMs = isEmbeddedQueue(urls) ? IDLE_MS.embedded : IDLE_MS.cluster } = options;
+  const isEmbedded = isEmbeddedQueue(urls);
+  const { idleMs = isEmbedded ? IDLE_MS.embedded : IDLE_MS.cluster } = options;
   const concurrency = wholeNumber('concurrency', options.concurrency ?? 1, CONCURRENCY_MAX);
   if (jobTimeoutMs !== undefined) wholeNumber('jobTimeoutMs', jobTimeoutMs, TIMER_MS_MAX);
   const extendForMs = options.extendForMs ?? Math.max(jobTimeoutMs ?? 0, EXTEND_FOR_MS);
@@ -128,6 +129,7 @@ export function startHandlerConsumer<Body>(
       policy: stepPolicy === undefined ? undefined : parsePolicy('stepPolicy', stepPolicy),
       idleMs: wholeNumber('idleMs', idleMs, TIMER_MS_MAX, 0),
       drainMs: wholeNumber('drainMs', drainMs, TIMER_MS_MAX, 0),
+      returnsForRetries: !isEmbedded,
     },
   };
   return startConsumer(

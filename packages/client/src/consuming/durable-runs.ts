@@ -56,6 +56,11 @@ export class DurableRuns {
     }
   }
 
+  /** Lets the idle runs notice that the consumer is stopping, including the suspended ones that plan to return. */
+  wakeAll(): void {
+    for (const run of this.#idle) run.execution.wake();
+  }
+
   addIdle(run: RunHost): void {
     this.#queued.delete(run);
     this.#idle.add(run);
@@ -148,8 +153,8 @@ class RunHost implements ExecutionHost {
     this.#control.moveTo('idle');
   }
 
-  onSuspended(): void {
-    this.#runs.remove(this);
+  onSuspended(willReturn: boolean): void {
+    if (!willReturn) this.#runs.remove(this);
     this.#leases.extender.drop(this.job);
     Delivery.noteSuspension(this.job);
     this.#control.moveTo('away');

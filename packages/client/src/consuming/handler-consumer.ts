@@ -177,6 +177,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   async #stop(): Promise<void> {
     for (const { delivery } of this.#jobs) Delivery.executionOf(delivery)?.wake();
+    this.#runs.wakeAll();
     await this.#prefetcher.close();
     await this.#idle(false);
     await this.#prefetcher.end();

@@ -22,6 +22,8 @@ export interface DurableOptions {
   readonly policy: Policy | undefined;
   readonly idleMs: number;
   readonly drainMs: number;
+  /** Whether the worker's clock predicts the end of a backoff. It does not if a test moves the queue's clock. */
+  readonly returnsForRetries: boolean;
 }
 
 /** What an execution needs from its consumer. */
@@ -47,7 +49,8 @@ export interface ExecutionHost {
   /** Returns whether the job has a concurrency slot. If it has none, it gets the next one, and its execution is woken. */
   takeSlot(): boolean;
   leaveSlot(): void;
-  onSuspended(): void;
+  /** With `willReturn`, the run still counts toward the limit on idle handlers. */
+  onSuspended(willReturn: boolean): void;
   /** Takes a suspended job back with the token that `request` returns, and resolves to whether there was one. */
   resume(request: (leaseMs: number) => Promise<string | undefined>): Promise<boolean>;
   flushProgress(): Promise<void> | undefined;

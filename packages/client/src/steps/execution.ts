@@ -25,6 +25,15 @@ const LIMITED_IDLE_MS = 50;
 /** The longest idle period that a job gets because its handler has needed that long. */
 const IDLE_MS_MAX = 600_000;
 
+/**
+ * A run takes its job back shortly before a backoff of at most this length ends. A new run would wait forever for a
+ * limiter that the suspended run holds around the step.
+ */
+const RETURN_MS_MAX = 60_000;
+
+/** How long before the end of a backoff a run takes its job back, so that no other worker receives the job. */
+const RETURN_LEAD_MS = 200;
+
 /** How long a run waits for a slot before it leaves its job to other workers. */
 const SLOT_WAIT_MS = 5000;
 
@@ -86,6 +95,8 @@ export class Execution {
   #respondedMs = 0;
   /** The time at which the code last made a call or received a result, before any suspension. */
   #activityMs = 0;
+  /** The end of the backoff for which a suspended run will take its job back. */
+  #returnMs = Infinity;
   #timer: Timer | undefined;
   #timerMs = Infinity;
   /** Reports the latest progress, if it could not be reported yet. */
@@ -178,6 +189,7 @@ export class Execution {
   /** Ends the idle period early. */
   suspendSoon(): void {
     if (this.#state === 'idle') this.#sinceMs = -Infinity;
+    this.#returnMs = Infinity;
     this.wake();
   }
 
@@ -209,10 +221,8 @@ export class Execution {
       case 'idle':
       case 'queued':
         return this.#ending === undefined ? this.#advance() : this.#decide(this.#ending);
-      case 'suspended': {
-        const isNeeded = this.#calls.hasUnmatched || this.#reclaiming.length > 0;
-        return isNeeded || this.#ending !== undefined ? this.#resume() : undefined;
-      }
+      case 'suspended':
+        return this.#needsJob() ? this.#resume() : undefined;
       case 'draining':
         return this.#ending && this.#drain(this.#ending);
       case 'suspending':
@@ -233,6 +243,7 @@ export class Execution {
       return this.#interrupt({ kind: 'lost' });
     calls.match(journal, false);
     if (this.#ending !== undefined) return undefined;
+    this.#failures.markSurvived();
     if (this.#heldProgress !== undefined && !this.#isReplaying) this.#heldProgress();
     const survey = calls.survey(journal, false);
     const hasWork = this.#serve(journal, survey);
@@ -245,9 +256,11 @@ export class Execution {
   }
 
   /** Starts functions or passes on one result. Returns whether there is any such work, even if it has to wait. */
-  #serve(journal: StepJournal, { startable, held, next, isBusy }: Survey): boolean {
+  #serve(journal: StepJournal, { startable, waiting, held, next, isBusy }: Survey): boolean {
     if (startable.length > 0) {
-      if (this.#mayStart(startable)) for (const call of startable) this.#calls.start(call);
+      if (!this.#mayStart(startable)) return true;
+      for (const call of startable) this.#calls.start(call);
+      if (next !== undefined || waiting.length + held.length > 0) this.wake();
       return true;
     }
     if (isBusy) return true;
@@ -305,15 +318,39 @@ export class Execution {
       this.#host.leaveSlot();
     }
     if (!this.#hasLasted(Math.max(this.#idleMsFor(waiting), journal.idleMsMin))) return;
+    const retryMs = this.#sinceMs === -Infinity ? Infinity : this.#findRetry(waiting);
+    if (retryMs - performance.now() <= RETURN_LEAD_MS)
+      return this.#wakeAt(retryMs + RETURN_LEAD_MS);
+    this.#returnMs = retryMs;
     // Only a child that finishes can wake a suspended job to publish the children that did not fit.
     for (const call of waiting) unsent.delete(childOf(call)?.topic ?? '');
     if (unsent.size > 0) return this.#handBack(BLOCKED_DELAY_MS);
-    this.#failures.markBeforeSuspension();
     this.#calls.recordSkipped();
     const reported = this.#host.flushProgress();
     if (reported !== undefined) this.#request(() => reported);
     else if (this.#recorder.hasWork) this.#send(journal);
     else this.#suspend(journal);
+  }
+
+  /** Returns the end of the next short backoff. Shortly after that time, the run has learned that the step is due. */
+  #findRetry(waiting: readonly StepCall[]): number {
+    const leftMs = waiting
+      .map(({ retryMs }) => retryMs - performance.now())
+      .filter((ms) => ms > -RETURN_LEAD_MS && ms <= RETURN_MS_MAX);
+    return this.#host.options.returnsForRetries
+      ? performance.now() + Math.min(...leftMs)
+      : Infinity;
+  }
+
+  /** Returns whether a suspended run must take its job back now. If it must do so later, it schedules a turn. */
+  #needsJob(): boolean {
+    if (this.#calls.hasUnmatched || this.#reclaiming.length > 0 || this.#ending) return true;
+    clearTimeout(this.#timer);
+    this.#timerMs = Infinity;
+    if (this.#host.isStopping()) return false;
+    const dueMs = this.#returnMs - RETURN_LEAD_MS;
+    if (performance.now() < dueMs) this.#wakeAt(dueMs);
+    return performance.now() >= dueMs;
   }
 
   #idleMsFor(waiting: readonly StepCall[]): number {
@@ -336,7 +373,7 @@ export class Execution {
       this.#enter(isSuspended ? 'suspended' : 'idle');
       if (!isSuspended) return;
       this.#host.journals.keep(journal);
-      this.#host.onSuspended();
+      this.#host.onSuspended(this.#returnMs < Infinity);
     });
   }
 
@@ -344,14 +381,15 @@ export class Execution {
   #resume(): void {
     const [host, journal] = [this.#host, this.#journal];
     if (journal === undefined || this.#isSending) return;
-    const neededMs = performance.now() - this.#activityMs;
+    const hasContinued = this.#calls.hasUnmatched || this.#ending !== undefined;
+    const neededMs = hasContinued ? performance.now() - this.#activityMs : 0;
     this.#enter('resuming');
     this.#request(async () => {
       const isResumed = await host.resume((leaseMs) => journal.resume(host.job, leaseMs));
       if (this.#state !== 'resuming') return;
       if (isResumed) return this.#enter('idle');
       // The next run repeats the same work, and must not be suspended during it again.
-      journal.idleMsMin = Math.min(2 * neededMs, IDLE_MS_MAX);
+      journal.idleMsMin = Math.min(Math.max(2 * neededMs, journal.idleMsMin), IDLE_MS_MAX);
       return this.#finish({ kind: 'handed-back', delayMs: 0 });
     });
   }

@@ -78,7 +78,7 @@ export class StepAttempts {
         const error = recordError(outcome.thrown);
         const members = `${timing},"error":${JSON.stringify(error)}`;
         const retry =
-          call.state === 'running' ? this.#plan(operation, attempt, outcome.thrown) : '';
+          call.state === 'running' ? this.#plan(call, operation, attempt, outcome.thrown) : '';
         this.#failures.release(scope, outcome.thrown);
         return {
           members,
@@ -92,11 +92,12 @@ export class StepAttempts {
   }
 
   /** Returns the members that say what follows a failed attempt. */
-  #plan({ policy }: RunOperation, attempt: number, thrown: unknown): string {
+  #plan(call: StepCall, { policy }: RunOperation, attempt: number, thrown: unknown): string {
     if (policy === undefined) return '';
     // The handler may never see this error.
     if (!isExpected(thrown)) this.#host.report(thrown);
     const retryInMs = planRetry(policy, attempt, thrown);
+    call.retryMs = performance.now() + (retryInMs ?? Infinity);
     return retryInMs === undefined ? ',"exhausted":true' : `,"retryInMs":${retryInMs}`;
   }
 }

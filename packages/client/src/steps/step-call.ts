@@ -71,6 +71,8 @@ export interface StepCall extends StepName {
   inner: Scope | undefined;
   /** The outcome of the function's latest attempt in this run. */
   outcome: FunctionOutcome | undefined;
+  /** When the backoff after that attempt ends. */
+  retryMs: number;
 }
 
 /** Returns the members that tell a later run where a call belongs. */

@@ -133,6 +133,7 @@ export class StepCalls {
         isOld: false,
         inner: undefined,
         outcome: undefined,
+        retryMs: Infinity,
       };
       this.#prepareStart(call);
       this.#byKey.set(key, call);

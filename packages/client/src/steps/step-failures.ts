@@ -26,7 +26,8 @@ export class StepFailures {
   readonly #recorder: StepRecorder;
   /** The failures by the error that the code received. */
   readonly #received = new Map<unknown, Failure>();
-  readonly #uncaught = new Set<Failure>();
+  /** The failures after which their scope has made no call. */
+  readonly #undecided = new Set<Failure>();
   /** Whether the handler has received a failure that would fail the job's current attempt if it escaped. */
   isCleaningUp = false;
   /** Whether the handler's latest result is a failure that makes the job a dead letter if it escapes. */
@@ -50,7 +51,7 @@ export class StepFailures {
     const callsBefore = scope.calls.length;
     const failure: Failure = { call, error, remedy, order, callsBefore, isCaught };
     this.#received.set(restored, failure);
-    if (!isCaught) this.#uncaught.add(failure);
+    if (!isCaught) this.#undecided.add(failure);
     if (scope.owner !== undefined) return restored;
     const isCurrent = failedIn?.id === this.#job.id && failedIn.attempt === this.#job.failures + 1;
     this.isCleaningUp ||= remedy === 'retry' && (outcome !== undefined || isCurrent);
@@ -60,13 +61,19 @@ export class StepFailures {
 
   /** Makes the failures that a scope has received final, because it has continued. */
   markCaught(scope: Scope): void {
-    for (const failure of this.#uncaught)
-      if (failure.call.scope === scope) this.#mark(failure, true);
+    for (const failure of this.#undecided) {
+      if (failure.call.scope !== scope) continue;
+      this.#undecided.delete(failure);
+      this.#mark(failure, true);
+    }
   }
 
-  /** Keeps a suspension from repeating failed steps. A step with a policy stays failed without a mark. */
-  markBeforeSuspension(): void {
-    for (const failure of this.#uncaught)
+  /**
+   * Keeps a crash or a suspension from changing the failures that the code has survived so far. The marks are
+   * withdrawn if the code throws before its next call. A step with a policy stays failed without a mark.
+   */
+  markSurvived(): void {
+    for (const failure of this.#undecided)
       if (failure.remedy !== 'redrive') this.#mark(failure, true);
   }
 
@@ -74,7 +81,8 @@ export class StepFailures {
   release(scope: Scope, error: unknown): void {
     const causes = this.#listCauses(error).filter(({ call }) => call.scope === scope);
     const repeated = causes.filter(({ remedy }) => remedy !== 'redrive');
-    for (const failure of repeated) this.#mark(failure, false);
+    const undecided = [...this.#undecided].filter(({ call }) => call.scope === scope);
+    for (const failure of [...repeated, ...undecided]) this.#mark(failure, false);
     // The next attempt may not take the branch that these failures caused.
     const branch = Math.min(...repeated.map(({ callsBefore }) => callsBefore));
     for (const call of scope.calls.slice(branch)) this.#recorder.markOptional(call);
@@ -121,7 +129,7 @@ export class StepFailures {
   }
 
   #mark(failure: Failure, isCaught: boolean): void {
-    this.#uncaught.delete(failure);
+    if (!isCaught) this.#undecided.delete(failure);
     if (failure.isCaught === isCaught) return;
     failure.isCaught = isCaught;
     const { name, kind } = failure.call;
