@@ -1,6 +1,7 @@
-"""The threaded and asyncio interpreters of `client/test/e2e/handler-rules/program.ts`.
+"""The threaded and asyncio interpreters of `apps/node/test/support/handler-rules/program.ts`.
 
-`handler-rules.test.ts` starts this program, and sends it the commands of `worker-process.ts`.
+`worker-process.ts`, in the same directory, starts this program and sends it commands. The upgrade test also
+runs it with the SDK of the previous release.
 """
 
 import asyncio
@@ -97,7 +98,7 @@ def convert(source: Json, **names: str) -> Json:
     }
 
 
-def to_policy(policy: Json) -> "rrmq.StepPolicy":
+def to_policy(policy: Json) -> "rrmq.StepPolicy":  # The previous release lacks this class.
     return rrmq.StepPolicy(
         **convert(policy, max_failures="maxFailures", timeout="timeoutMs"),
         **convert(policy.get("backoff", {}), backoff_initial="initialMs", backoff_max="maxMs"),

@@ -1,30 +1,50 @@
-/**
- * Runs the table in `handler-rules/scenarios` through every engine, with real worker processes and a real queue.
- * `RRMQ_SCENARIOS` selects tests with a regular expression for their titles, such as `^asyncio signals`.
- */
+/** Runs the scenarios in `handler-rules` through every engine, with real worker processes and a real queue. */
+import { readdirSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
-import { ScenarioRun } from './handler-rules/scenario-run.ts';
-import { ENGINES, RULES, readScenarios } from './handler-rules/scenario.ts';
-import { WorkerProcess } from './handler-rules/worker-process.ts';
+import { type RrmqClient, connect } from '@rrmq/client';
+import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { Host } from '../../../../apps/node/test/support/handler-rules/host.ts';
+import { ScenarioRun } from '../../../../apps/node/test/support/handler-rules/scenario-run.ts';
+import {
+  ENGINES,
+  listPlays,
+  readScenarios,
+} from '../../../../apps/node/test/support/handler-rules/scenario.ts';
+import { PATIENCE_MS } from '../../../../apps/node/test/support/until.ts';
 
 /** Scenarios mostly wait, so many run at once. Jest's own concurrency is limited to five tests. */
 const LANES_PER_ENGINE = 20;
 
-const scenarios = readScenarios();
-const engines = process.env['RRMQ_TEST_PYTHON'] === '1' ? ENGINES : (['typescript'] as const);
-const selection = new RegExp(process.env['RRMQ_SCENARIOS'] ?? '');
-const tests = engines
-  .flatMap((engine) =>
-    scenarios
-      .filter(({ except }) => except[engine] === undefined)
-      .map((scenario) => ({
-        engine,
-        scenario,
-        title: `${engine} ${scenario.subject}: ${scenario.title}`,
-      })),
-  )
-  .filter(({ title }) => selection.test(title));
+/** What a scenario can test. The rules for durable steps have numbers. */
+const RULES = {
+  1: 'A waiting handler gives up its slot, and continues in place if the wait ends within the idle period.',
+  2: 'A suspended job holds no lease, slot or key, and a parent never deadlocks with its child.',
+  3: 'A handler that continues after its suspension takes the job back, unless another run has it.',
+  4: 'A worker fetches only the steps that it does not have.',
+  5: '`catch` and `finally` never see a suspension, and a run that has thrown is drained and unwound.',
+  6: 'A resumed handler receives results in the same order as the earlier run.',
+  7: 'A value or an error looks the same on the first run and on a resume.',
+  8: 'Steps are matched by name within their topic.',
+  9: 'Progress and output are not repeated while a handler passes through recorded steps.',
+  10: 'A step with a policy is retried before the handler sees its error, which is final.',
+  11: 'Without a policy, a caught failure is final and one that escapes runs again. Cleanup is not progress.',
+  12: 'One redrive resumes a parent and all the children that it died of.',
+  13: '`catch` sees only the errors of the step itself.',
+  14: 'A step function starts only if its result can be recorded.',
+  15: 'An early signal is kept, and the first valid signal of a name wins.',
+  16: 'A stopping worker hands the job back at the next step boundary, without counting a failure.',
+  policies: 'The count of a retry policy survives crashes, and a long backoff suspends the job.',
+  reruns: 'A redrive with `fromStep` forgets that step and all later ones.',
+  'fan-out': "A fan-out that is wider than its topic's limit proceeds in parts.",
+  isolation: 'One bad job never fails another.',
+  acks: 'A job is acked only if its work ran.',
+  leases: "A worker follows the topic's lease, and aborts a handler whose job is gone.",
+};
+
+const folder = fileURLToPath(new URL('handler-rules/', import.meta.url));
+const scenarios = readdirSync(folder).flatMap((file) => readScenarios(folder + file));
+const plays = listPlays(scenarios);
 
 /** Returns a function that runs tasks in order, up to `lanes` at a time. */
 function createLimiter(lanes: number): (task: () => Promise<string>) => Promise<string> {
@@ -49,18 +69,19 @@ describe('the table of scenarios', () => {
 });
 
 describe('a handler', () => {
-  let connected: Awaited<ReturnType<typeof startConnected>>;
-  const processes: WorkerProcess[] = [];
+  let queue: Awaited<ReturnType<typeof startEmbedded>>;
+  let client: RrmqClient;
+  const hosts: Host[] = [];
   const deviations = new Map<string, Promise<string>>();
 
   beforeAll(async () => {
-    connected = await startConnected();
-    const { client, queue } = connected;
-    for (const engine of new Set(tests.map((each) => each.engine))) {
-      const host = { engine, url: queue.url, shared: new WorkerProcess(engine, queue.url) };
-      processes.push(host.shared);
+    queue = await startEmbedded();
+    client = connect(queue.url, { timeoutMs: PATIENCE_MS });
+    for (const engine of new Set(plays.map((each) => each.engine))) {
+      const host = new Host(engine, queue.url);
+      hosts.push(host);
       const limit = createLimiter(LANES_PER_ENGINE);
-      for (const { title, scenario } of tests.filter((each) => each.engine === engine))
+      for (const { title, scenario } of plays.filter((each) => each.engine === engine))
         deviations.set(
           title,
           limit(() => new ScenarioRun(client, host, scenario).play()),
@@ -70,11 +91,12 @@ describe('a handler', () => {
 
   afterAll(async () => {
     await Promise.all(deviations.values());
-    for (const each of processes) each[Symbol.dispose]();
-    await connected[Symbol.asyncDispose]();
+    for (const each of hosts) each[Symbol.dispose]();
+    await client.close();
+    await queue.close();
   });
 
-  it.each(tests.map(({ title }) => title))('%s', async (title) => {
+  it.each(plays.map(({ title }) => title))('%s', async (title) => {
     const deviation = await deviations.get(title);
     if (deviation !== '') throw new Error(deviation);
   });

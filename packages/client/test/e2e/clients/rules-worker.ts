@@ -1,4 +1,4 @@
-/** The TypeScript interpreter of `handler-rules/program.ts`. Its Python twin is `python/tests/rules_worker.py`. */
+/** The TypeScript interpreter of `support/handler-rules/program.ts`. Its Python twin is `python/tests/rules_worker.py`. */
 import { randomBytes } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { writeSync } from 'node:fs';
@@ -13,10 +13,20 @@ import {
   type StandardSchema,
   connect,
 } from '@rrmq/client';
-import type { ErrorSpec, Instruction, Program, Work } from '../handler-rules/program.ts';
-import type { Report, Request, WorkerSetup } from '../handler-rules/worker-process.ts';
+import type {
+  ErrorSpec,
+  Instruction,
+  Program,
+  Work,
+} from '../../../../../apps/node/test/support/handler-rules/program.ts';
+import type {
+  Report,
+  Request,
+  WorkerSetup,
+} from '../../../../../apps/node/test/support/handler-rules/worker-process.ts';
 
-const client = connect(process.argv[1] ?? '');
+// On a busy machine, the queue can be silent for several seconds.
+const client = connect(process.argv[1] ?? '', { answerTimeoutMs: 15_000, timeoutMs: 60_000 });
 
 /** The write is synchronous, so that a crash cannot lose an effect. */
 const report = (line: Report): void => void writeSync(1, `${JSON.stringify(line)}\n`);
@@ -51,7 +61,6 @@ const VALUES: Record<string, () => unknown> = {
 const NUMBER: StandardSchema<unknown, number> = {
   '~standard': {
     version: 1,
-    vendor: 'rules',
     validate: (value) =>
       typeof value === 'number' ? { value } : { issues: [{ message: 'Expected a number.' }] },
   },
@@ -72,8 +81,8 @@ function createError(spec: ErrorSpec | 'caught', caught: unknown): unknown {
 }
 
 function describeError(error: unknown): string {
-  const { name, code, cause } = error as Error & { code?: string };
-  const title = code === undefined ? name : `${name}:${code}`;
+  const { name, code, cause } = error as Error & { code?: unknown };
+  const title = typeof code === 'string' ? `${name}:${code}` : name;
   return cause === undefined ? title : `${title} < ${describeError(cause)}`;
 }
 
@@ -191,12 +200,10 @@ function run(op: Program, scope: Scope): unknown {
   const { job, worker, branches } = scope;
   const start = (program: Program) => new Promise((resolve) => resolve(run(program, scope)));
   if (Array.isArray(op)) return runSequence(op, scope);
-  if ('step' in op)
-    return job.step(
-      op.step,
-      (step?: Scope['step']) => perform(op.step, op, { ...scope, step }),
-      op.policy,
-    );
+  if ('step' in op) {
+    const body = (step?: Scope['step']) => perform(op.step, op, { ...scope, step });
+    return op.policy === undefined ? job.step(op.step, body) : job.step(op.step, body, op.policy);
+  }
   if ('call' in op) return call(op, scope);
   if ('sleep' in op) return job.sleep(op.sleep, op.ms);
   if ('signal' in op) {

@@ -1,19 +1,19 @@
 /** Plays the outside world of one scenario, and compares what happens with the scenario's expectations. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { expect } from '@jest/globals';
 import { type JobStatus, type RrmqClient, RrmqError, type Topic } from '@rrmq/client';
-import { PATIENCE_MS, until } from '../../../../../apps/node/test/support/until.ts';
-import { type Host, ScenarioWorkers } from './scenario-workers.ts';
+import { PATIENCE_MS, until } from '../until.ts';
+import type { Host } from './host.ts';
+import { ScenarioWorkers } from './scenario-workers.ts';
 import type { Action, Expectation, Scenario, Status } from './scenario.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** The lease is so long that no scenario sees a periodic extension, or recovers because a lease expired. */
 const SETTINGS = {
   maxFailures: 3,
   backoff: { initialMs: 20, maxMs: 20 },
-  leaseMs: HOUR_MS,
+  // If a stall loses the response to a receive request, the job returns before the test gives up.
+  leaseMs: PATIENCE_MS / 3,
   retention: { completedMs: HOUR_MS },
 };
 
@@ -31,11 +31,21 @@ function project(status: JobStatus, wanted: Status): Record<string, unknown> {
     job: wanted.job,
     topic: status.topic.slice(status.topic.indexOf('-') + 1),
     reason: status.reason?.includes(reason) === true ? reason : status.reason,
-    steps: mapKeys(wanted.steps ?? {}, (name) => find(name)?.phase ?? 'absent'),
+    // The nodes of earlier releases report only a state.
+    steps: mapKeys(
+      wanted.steps ?? {},
+      (name) => find(name)?.phase ?? find(name)?.state ?? 'absent',
+    ),
     attempts: mapKeys(wanted.attempts ?? {}, (name) => find(name)?.attempts?.length ?? 0),
     stepCount: status.steps.length,
   };
   return mapKeys(wanted, (key) => all[key]);
+}
+
+function compare(what: string, actual: unknown, ...allowed: unknown[]): void {
+  if (allowed.some((each) => isDeepStrictEqual(actual, each))) return;
+  const expected = allowed.map((each) => JSON.stringify(each ?? null)).join(' or ');
+  throw new Error(`Expected the ${what} ${expected}, but got ${JSON.stringify(actual)}.`);
 }
 
 /** Returns the outcome of a request, or the code of its error. */
@@ -50,9 +60,11 @@ export class ScenarioRun {
   readonly #prefix = `s${++runs}-`;
   readonly #workers: ScenarioWorkers;
   readonly #jobs = new Map<string, { readonly topic: Topic; readonly id: string }>();
+  readonly #upgrade: (() => Promise<void>) | undefined;
   #lastStatus: JobStatus | undefined;
 
-  constructor(client: RrmqClient, host: Host, scenario: Scenario) {
+  constructor(client: RrmqClient, host: Host, scenario: Scenario, upgrade?: () => Promise<void>) {
+    this.#upgrade = upgrade;
     this.#client = client;
     this.#scenario = scenario;
     this.#workers = new ScenarioWorkers(host, scenario, this.#prefix);
@@ -60,18 +72,28 @@ export class ScenarioRun {
 
   /** Resolves to a description of the first deviation from the scenario, or to an empty string. */
   async play(): Promise<string> {
-    const { handler, options, process, key, before, world, expect: outcome } = this.#scenario;
+    const {
+      handler,
+      options,
+      process,
+      release,
+      key,
+      before,
+      world,
+      expect: outcome,
+    } = this.#scenario;
     using workers = this.#workers;
     let current: unknown = 'the setup';
     try {
       await this.#createTopics();
-      const start = { start: { handler, options, process } };
+      const start = { start: { handler, options, process, release } };
       for (const action of [{ publish: 'job', key }, ...before, start, ...world]) {
         current = action;
         await this.#perform(action);
       }
       current = { expect: outcome };
       await this.#check(outcome, 'finish-stop');
+      await this.#checkLeases();
       return '';
     } catch (error) {
       const { steps = [], ...status } = this.#lastStatus ?? {};
@@ -82,7 +104,7 @@ export class ScenarioRun {
         `Effects: ${JSON.stringify(workers.effects.slice(-40))}`,
         `Last status: ${JSON.stringify(status)}`,
         `Steps: ${phases.join(' ')}`,
-        workers.errorOutput,
+        workers.errorOutput.slice(-2000),
       ].join('\n');
     }
   }
@@ -113,7 +135,7 @@ export class ScenarioRun {
       const sent = topic
         .signal(id, signal, payload)
         .then(({ duplicate }) => (duplicate ? 'duplicate' : undefined));
-      return expect(await toResponse(sent)).toBe(action.response);
+      return compare('response', await toResponse(sent), action.response);
     }
     if ('redrive' in action) {
       const { topic, id } = this.#job(action.redrive);
@@ -125,7 +147,7 @@ export class ScenarioRun {
       const response = toResponse(
         sent.then(({ moved }) => (moved === 1 ? undefined : `moved ${moved}`)),
       );
-      return expect(await response).toBe(action.response);
+      return compare('response', await response, action.response);
     }
     if ('cancel' in action)
       return this.#job(action.cancel).topic.cancel(this.#job(action.cancel).id);
@@ -145,6 +167,8 @@ export class ScenarioRun {
     if ('kill' in action) return workers.kill();
     if ('freeze' in action) return workers.freeze();
     if ('thaw' in action) return workers.thaw();
+    if ('upgrade' in action)
+      return this.#upgrade?.() ?? Promise.reject(new Error('This test has no cluster to upgrade.'));
     if ('until' in action) return this.#waitFor(action.until);
     if ('untilEffect' in action)
       return until(
@@ -178,16 +202,32 @@ export class ScenarioRun {
     if (state !== undefined) await this.#waitFor({ job, state });
     await this.#workers.performAll({ kind: command });
     const seen = this.#workers.effects;
-    if (effects !== undefined) expect(seen).toEqual(effects);
-    if (effectsOneOf !== undefined) expect(effectsOneOf).toContainEqual(seen);
-    if (counts !== undefined) expect(mapKeys(counts, (name) => this.#count(name))).toEqual(counts);
-    if (leaseHours !== undefined) expect(await this.#readLeaseHours(job)).toBe(leaseHours);
-    if (receivedBytes !== undefined) {
-      expect(this.#workers.meter.bytes).toBeGreaterThan(receivedBytes[0]);
-      expect(this.#workers.meter.bytes).toBeLessThan(receivedBytes[1]);
-    }
+    if (effects !== undefined) compare('effects', seen, effects);
+    if (effectsOneOf !== undefined) compare('effects', seen, ...effectsOneOf);
+    if (counts !== undefined)
+      compare(
+        'runs',
+        mapKeys(counts, (name) => this.#count(name)),
+        counts,
+      );
+    if (leaseHours !== undefined) compare('lease', await this.#readLeaseHours(job), leaseHours);
+    const { bytes } = this.#workers.meter;
+    if (receivedBytes !== undefined && (bytes < receivedBytes[0] || bytes > receivedBytes[1]))
+      throw new Error(`The worker received ${bytes} bytes.`);
     if (Object.keys(wanted).length > 0)
-      expect(project(await this.#waitFor({ job }), wanted)).toEqual(wanted);
+      compare('status', project(await this.#waitFor({ job }), wanted), wanted);
+  }
+
+  /** Fails if an engine has abandoned the job, which the expiry of its lease would otherwise conceal. */
+  async #checkLeases(): Promise<void> {
+    if (this.#scenario.process === 'own' || this.#scenario.expect.state === undefined) return;
+    const { topic, id } = this.#job();
+    const { history } = await topic.message(id);
+    compare(
+      'expired leases',
+      history.filter(({ kind }) => kind === 'lease-expired'),
+      [],
+    );
   }
 
   /** Watches a job until it has the status. It fails at once if the job ends in another way. */

@@ -1,6 +1,6 @@
 /**
- * The notation for handlers. `clients/rules-worker.ts` and `python/tests/rules_worker.py` interpret it with the public
- * API of their SDK. Durations are in milliseconds, and topics have the names that the scenario gives them.
+ * The notation for handlers. `client/test/e2e/clients/rules-worker.ts` and `python/tests/rules_worker.py` interpret it
+ * with the public API of their SDK. Durations are in milliseconds, and topics have their names from the scenario.
  */
 
 /** An instruction, or a sequence whose value is that of its last program. */

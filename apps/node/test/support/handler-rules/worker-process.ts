@@ -1,10 +1,11 @@
 /** Starts the interpreters, and exchanges lines of JSON with them. One process can host the workers of many scenarios. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { transformSync } from 'esbuild';
-import { until } from '../../../../../apps/node/test/support/until.ts';
+import { THIS_RELEASE } from '../release.ts';
+import { until } from '../until.ts';
 import type { Program } from './program.ts';
 import type { Engine, WorkerSpec } from './scenario.ts';
 
@@ -35,14 +36,14 @@ export type Report =
 /** The exit code of the instruction `crash`. */
 const CRASH_CODE = 9;
 
-const toPath = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
-
 let compiled: string | undefined;
 
 function toArguments(engine: Engine): [string, ...string[]] {
   if (engine !== 'typescript')
-    return ['python3', toPath('../../../../python/tests/rules_worker.py'), engine];
-  const source = readFileSync(toPath('../clients/rules-worker.ts'));
+    return ['python3', join(THIS_RELEASE, 'packages/python/tests/rules_worker.py'), engine];
+  const source = readFileSync(
+    join(THIS_RELEASE, 'packages/client/test/e2e/clients/rules-worker.ts'),
+  );
   compiled ??= transformSync(source, { loader: 'ts', format: 'cjs' }).code;
   return [process.execPath, '--input-type=commonjs', '--eval', compiled];
 }
@@ -55,11 +56,12 @@ export class WorkerProcess implements Disposable {
   #errorOutput = '';
   #state: 'running' | 'killed' | 'crashed' | 'failed' = 'running';
 
-  constructor(engine: Engine, url: string, onCrash?: () => void) {
+  /** The interpreter loads its SDK from the directory `release`. */
+  constructor(engine: Engine, release: string, url: string, onCrash?: () => void) {
     const [command, ...args] = toArguments(engine);
     this.#child = spawn(command, [...args, url], {
-      cwd: toPath('../clients'),
-      env: { ...process.env, PYTHONPATH: toPath('../../../../python/src') },
+      cwd: join(release, 'packages/client'),
+      env: { ...process.env, PYTHONPATH: join(release, 'packages/python/src') },
     });
     this.#child.on('error', (error) => (this.#errorOutput += error.message));
     this.#child.stdin.on('error', (error) => (this.#errorOutput += error.message));

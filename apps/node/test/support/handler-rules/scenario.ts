@@ -1,5 +1,6 @@
-/** The format of the files in `scenarios`. It is strict, because a misspelled expectation would check nothing. */
-import { readFileSync, readdirSync } from 'node:fs';
+/** The format of a file of scenarios. It is strict, because a misspelled expectation would check nothing. */
+import { readFileSync } from 'node:fs';
+import { basename } from 'node:path';
 import type { TopicSettings } from '@rrmq/client';
 import * as z from 'zod';
 import type { Policy, Program } from './program.ts';
@@ -30,6 +31,8 @@ const worker = z
     options,
     /** Gives the worker its own process and short leases, so that it can be killed, frozen or metered. */
     process: z.enum(['own', 'metered']),
+    /** Runs the worker with the SDK of the earlier release, in an upgrade test. */
+    release: z.literal('earlier'),
   })
   .partial();
 
@@ -107,6 +110,8 @@ const action = z.union([
   /** Stops the process with SIGSTOP. `thaw` continues it. */
   z.strictObject({ freeze: yes }),
   z.strictObject({ thaw: yes }),
+  /** Waits until all scenarios of an upgrade test have reached this action, and the cluster has been upgraded. */
+  z.strictObject({ upgrade: yes }),
 
   z.strictObject({ until: status }),
   z.strictObject({ untilEffect: name, runs: z.number().optional() }),
@@ -124,7 +129,7 @@ const action = z.union([
  */
 const scenario = worker.extend({
   title: z.string(),
-  /** The rules that the expectations follow from, as named in `RULES`. */
+  /** The rules that the expectations follow from. `handler-rules.test.ts` lists them. */
   rules: z.array(z.string()).min(1),
   /** The engines that cannot express the scenario, each with the reason. */
   except: z.partialRecord(z.enum(ENGINES), z.string()).default({}),
@@ -148,39 +153,34 @@ export type Expectation = z.infer<typeof expectation>;
 export type Action = z.infer<typeof action>;
 export type Scenario = z.infer<typeof scenario> & { readonly subject: string };
 
-/** What a scenario can test. The rules for durable steps have numbers. */
-export const RULES = {
-  1: 'A waiting handler gives up its slot, and continues in place if the wait ends within the idle period.',
-  2: 'A suspended job holds no lease, slot or key, and a parent never deadlocks with its child.',
-  3: 'A handler that continues after its suspension takes the job back, unless another run has it.',
-  4: 'A worker fetches only the steps that it does not have.',
-  5: '`catch` and `finally` never see a suspension, and a run that has thrown is drained and unwound.',
-  6: 'A resumed handler receives results in the same order as the earlier run.',
-  7: 'A value or an error looks the same on the first run and on a resume.',
-  8: 'Steps are matched by name within their topic.',
-  9: 'Progress and output are not repeated while a handler passes through recorded steps.',
-  10: 'A step with a policy is retried before the handler sees its error, which is final.',
-  11: 'Without a policy, a caught failure is final and one that escapes runs again. Cleanup is not progress.',
-  12: 'One redrive resumes a parent and all the children that it died of.',
-  13: '`catch` sees only the errors of the step itself.',
-  14: 'A step function starts only if its result can be recorded.',
-  15: 'An early signal is kept, and the first valid signal of a name wins.',
-  16: 'A stopping worker hands the job back at the next step boundary, without counting a failure.',
-  policies: 'The count of a retry policy survives crashes, and a long backoff suspends the job.',
-  reruns: 'A redrive with `fromStep` forgets that step and all later ones.',
-  'fan-out': "A fan-out that is wider than its topic's limit proceeds in parts.",
-  isolation: 'One bad job never fails another.',
-  acks: 'A job is acked only if its work ran.',
-  leases: "A worker follows the topic's lease, and aborts a handler whose job is gone.",
-};
+export interface Play {
+  readonly title: string;
+  readonly engine: Engine;
+  readonly scenario: Scenario;
+}
 
-export function readScenarios(): Scenario[] {
-  const folder = new URL('scenarios/', import.meta.url);
-  return readdirSync(folder).flatMap((file) => {
-    const parsed = z
-      .array(scenario)
-      .safeParse(JSON.parse(readFileSync(new URL(file, folder), 'utf8')));
-    if (!parsed.success) throw new Error(`${file} is invalid:\n${z.prettifyError(parsed.error)}`);
-    return parsed.data.map((each) => ({ ...each, subject: file.replace('.json', '') }));
-  });
+export function readScenarios(file: string): Scenario[] {
+  const parsed = z.array(scenario).safeParse(JSON.parse(readFileSync(file, 'utf8')));
+  if (!parsed.success) throw new Error(`${file} is invalid:\n${z.prettifyError(parsed.error)}`);
+  return parsed.data.map((each) => ({ ...each, subject: basename(file, '.json') }));
+}
+
+/**
+ * Pairs the scenarios with the engines that can run them here. `RRMQ_SCENARIOS` selects some with a regular expression
+ * for their titles, such as `^asyncio signals`.
+ */
+export function listPlays(scenarios: readonly Scenario[]): Play[] {
+  const engines = process.env['RRMQ_TEST_PYTHON'] === '1' ? ENGINES : (['typescript'] as const);
+  const selection = new RegExp(process.env['RRMQ_SCENARIOS'] ?? '');
+  return engines
+    .flatMap((engine) =>
+      scenarios.map((each) => ({
+        title: `${engine} ${each.subject}: ${each.title}`,
+        engine,
+        scenario: each,
+      })),
+    )
+    .filter(
+      (play) => play.scenario.except[play.engine] === undefined && selection.test(play.title),
+    );
 }

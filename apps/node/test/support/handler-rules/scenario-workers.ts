@@ -1,20 +1,15 @@
 import { ByteMeter } from './byte-meter.ts';
-import type { Engine, Scenario, WorkerSpec } from './scenario.ts';
-import { type Command, WorkerProcess, type WorkerSetup } from './worker-process.ts';
+import type { Host } from './host.ts';
+import type { Scenario, WorkerSpec } from './scenario.ts';
+import type { Command, WorkerProcess, WorkerSetup } from './worker-process.ts';
 
 /** A killed worker's job waits this long. A shorter lease could expire by accident on a busy machine. */
 const SHORT_LEASE_MS = 3000;
 
-/** Where the workers of one engine run. */
-export interface Host {
-  readonly engine: Engine;
-  readonly url: string;
-  readonly shared: WorkerProcess;
-}
-
 interface Worker {
   readonly process: WorkerProcess;
   readonly number: number;
+  readonly isShared: boolean;
 }
 
 /** The workers of one scenario, with the effects and gates that they share. */
@@ -41,7 +36,7 @@ export class ScenarioWorkers implements Disposable {
   }
 
   async start(spec: WorkerSpec): Promise<void> {
-    this.#spec = { ...this.#spec, process: undefined, ...spec };
+    this.#spec = { ...this.#spec, process: undefined, release: undefined, ...spec };
     const { url } = this.#host;
     await this.#add(spec.process === 'metered' ? await this.meter.listen(url) : url);
   }
@@ -78,8 +73,8 @@ export class ScenarioWorkers implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const { process, number } of this.#workers) {
-      if (process === this.#host.shared) process.post(number, { kind: 'begin-stop' });
+    for (const { process, number, isShared } of this.#workers) {
+      if (isShared) process.post(number, { kind: 'begin-stop' });
       else process[Symbol.dispose]();
     }
     this.meter[Symbol.dispose]();
@@ -92,20 +87,20 @@ export class ScenarioWorkers implements Disposable {
   }
 
   #ownProcess(): WorkerProcess {
-    const { process } = this.#latest;
-    if (process === this.#host.shared) throw new Error('This action needs "process": "own".');
+    const { process, isShared } = this.#latest;
+    if (isShared) throw new Error('This action needs "process": "own".');
     return process;
   }
 
   async #add(url: string): Promise<void> {
-    const { engine, shared } = this.#host;
-    const process =
-      this.#spec.process === undefined
-        ? shared
-        : new WorkerProcess(engine, url, () => void this.#add(url).catch(() => undefined));
-    const worker = { process, number: process.addWorker((effect) => this.effects.push(effect)) };
-    this.#workers.push(worker);
-    await process.perform(worker.number, { kind: 'start', setup: this.#describe() });
+    const { release } = this.#spec;
+    const isShared = this.#spec.process === undefined;
+    // If the restart fails, the scenario's next command reports it.
+    const restart = (): void => void this.#add(url).catch(() => undefined);
+    const process = isShared ? this.#host.share(release) : this.#host.spawn(release, url, restart);
+    const number = process.addWorker((effect) => this.effects.push(effect));
+    this.#workers.push({ process, number, isShared });
+    await process.perform(number, { kind: 'start', setup: this.#describe() });
   }
 
   #describe(): WorkerSetup {
