@@ -248,7 +248,8 @@ const keepsSteps: Check = async (t, operate) => {
   await t.publish();
   const steps = await recordSteps(t);
   await operate();
-  expect(await t.get(`${JOB}/steps`)).toEqual(steps);
+  // A restore starts a new history.
+  expect(await t.get(`${JOB}/steps`)).toEqual({ ...steps, history: expect.any(String) });
 };
 
 const RESULT_CHECKS: Readonly<Record<string, Check>> = {

@@ -97,11 +97,11 @@ describe('the changes in a response', () => {
   it('cost the same for the first and the thousandth child', async () => {
     await using t = await JobCalls.start();
     const token = await leaseNew(t);
+    let { revision } = await record(t, token, [RUN], 0);
     const { machine } = t.node.group;
-    const flows = { ...machine.flows };
+    const { flows } = machine;
     const [reads, snapshots] = [jest.spyOn(flows, 'step'), jest.spyOn(flows, 'snapshot')];
     Object.defineProperty(machine, 'flows', { value: flows });
-    let revision = 0;
     async function callChild(name: string): Promise<[number, number]> {
       reads.mockClear();
       const called = await record(t, token, [{ ...CALL, name }], revision);
