@@ -55,31 +55,46 @@ class Failures:
         self._outbox = outbox
         # The key is the identity of the exception, because an exception's class may define equality.
         self._received: dict[int, Failure] = {}
-        self._unmarked: dict[Failure, None] = {}
+        # The failures after which their scope has made no call, and those that `mark_survived` has not seen.
+        self._undecided: dict[Failure, None] = {}
+        self._fresh: list[Failure] = []
+
+    @property
+    def has_fresh(self) -> bool:
+        return bool(self._fresh)
 
     def receive(self, call: Call, step: Step) -> Failure:
         failure = Failure(
             call, step, _restore_error(call, step), len(call.scope.calls), step.phase == "caught"
         )
         self._received[id(failure.error)] = failure
-        self._unmarked[failure] = None
+        if not failure.is_caught:
+            self._undecided[failure] = None
+            # A step with a policy stays failed without a mark.
+            if not failure.is_exhausted:
+                self._fresh.append(failure)
         return failure
 
     def mark_caught(self, scope: Scope) -> None:
         """Makes the failures that a scope has received final, because it has continued."""
-        for failure in [each for each in self._unmarked if each.call.scope is scope]:
-            self._mark(failure, is_caught=True)
+        for failure in self._list_undecided(scope):
+            self._decide(failure, is_caught=True)
 
-    def mark_before_suspension(self) -> None:
-        """Keeps a suspension from repeating failed steps. A step with a policy needs no mark."""
-        for failure in [each for each in self._unmarked if not each.is_exhausted]:
-            self._mark(failure, is_caught=True)
+    def mark_survived(self) -> None:
+        """Keeps a crash or a suspension from changing the failures that the code has survived so far.
+
+        The marks are withdrawn if the code raises before its next call.
+        """
+        for failure in self._fresh:
+            if failure in self._undecided:
+                self._mark(failure, is_caught=True)
+        self._fresh.clear()
 
     def release(self, scope: Scope, error: BaseException, journal: Journal) -> None:
         """Lets the steps that caused an error run again, because the error has escaped from `scope`."""
         escaped = [each for each in self._find(error) if each.call.scope is scope and not each.is_exhausted]
-        for failure in escaped:
-            self._mark(failure, is_caught=False)
+        for failure in (*escaped, *self._list_undecided(scope)):
+            self._decide(failure, is_caught=False)
         if escaped and not journal.is_legacy:
             # The next attempt may not take the branch that these failures caused.
             for call in scope.calls[min(each.calls_made for each in escaped) :]:
@@ -89,7 +104,7 @@ class Failures:
             siblings = {call for call in scope.calls[: first.calls_made] if call.kind == "call"}
             for failure in self._received.values():
                 if failure.call in siblings and failure.step.order > first.step.order:
-                    self._mark(failure, is_caught=False)
+                    self._decide(failure, is_caught=False)
 
     def to_job_error(self, error: BaseException) -> BaseException:
         """Returns the error that decides the job, for an error that has escaped from the handler."""
@@ -118,8 +133,14 @@ class Failures:
                         errors.append(failure.call.outcome.raised)
         return list(found)
 
+    def _list_undecided(self, scope: Scope) -> list[Failure]:
+        return [each for each in self._undecided if each.call.scope is scope]
+
+    def _decide(self, failure: Failure, *, is_caught: bool) -> None:
+        self._undecided.pop(failure, None)
+        self._mark(failure, is_caught=is_caught)
+
     def _mark(self, failure: Failure, *, is_caught: bool) -> None:
-        self._unmarked.pop(failure, None)
         if failure.is_caught != is_caught:
             failure.is_caught = is_caught
             call, error = failure.call, _read_error(failure.step)

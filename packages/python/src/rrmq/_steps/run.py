@@ -191,6 +191,8 @@ class Run:
         if not self._link.is_loaded:
             return self._link.start(self._load)
         self._match_calls()
+        if ledger.failures.has_fresh and self._is_settled():
+            ledger.failures.mark_survived()
         if self._needs_slot() and self._take_slot():
             self._start_functions(is_nested_only=self._consumer.is_stopping)
             self._pass_results(is_nested_only=False)
@@ -263,7 +265,7 @@ class Run:
             if not (group and group is turn.call.group) and not self._is_settled():
                 return
             self._reacting = ledger.take(turn)
-            if self._reacting is None:
+            if self._reacting is None or self._reacting.error:
                 self._turns.schedule()
 
     def _start_functions(self, *, is_nested_only: bool) -> None:
@@ -302,7 +304,6 @@ class Run:
         if any(not ledger.children[topic] for topic in ledger.list_refused()):
             # No child of this job would make room in the topic, so nothing would wake the job.
             return self._interrupt(Snooze(REFUSED_SECONDS))
-        ledger.failures.mark_before_suspension()
         if not self._link.send_updates() and not self._link.send_progress():
             self.state = RunState.SUSPENDING
             self._link.start(self._suspend)
