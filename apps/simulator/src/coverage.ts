@@ -189,6 +189,10 @@ export const DURABLE_PATHS = [
   'durable-job-completed',
   'redriven-job-completed',
   'redriven-child-completed',
+  'job-resumed',
+  'step-due',
+  'signal-invalid',
+  'step-forgotten',
 ] as const;
 
 export type RarePath = (

@@ -5,7 +5,8 @@ import { SimCluster, SimRandom } from '@rrmq/raft/testing';
 import { Audit } from './audit/audit.ts';
 import { Replay } from './audit/replay.ts';
 import { Client } from './clients/client.ts';
-import { startDurableAdmin, startDurableWorker } from './clients/durable-clients.ts';
+import { startDurableAdmin } from './clients/durable-admin.ts';
+import { startDurableWorker } from './clients/durable-worker.ts';
 import { startMoveAdmin, startMoveWorker } from './clients/move-clients.ts';
 import {
   type Boot,

@@ -172,6 +172,9 @@ export const ATTEMPT_REASON_BYTES_MAX = 256;
 /** Maximum number of later payloads that are kept for a signal, in case the first is invalid. They share one row. */
 export const SPARE_SIGNALS_MAX = 4;
 
+/** The steps of the budget that forgetting one durable step costs. Discarding its child takes about 100 µs. */
+export const FORGOTTEN_STEP_COST = 5;
+
 /** Number of recent step changes that a job can list without reading all of its steps. Each adds 2 bytes to its flow. */
 export const RECENT_CHANGES_MAX = 64;
 

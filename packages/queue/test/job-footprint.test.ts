@@ -9,6 +9,7 @@ import { newMemory, runStep } from './support/history.ts';
 import { openMachineTarget } from './support/machine-target.ts';
 import { Script } from './support/script.ts';
 import { someDurableHistories } from './support/some-durable-jobs.ts';
+import { someRetriedHistories } from './support/some-step-retries.ts';
 import { RAISE } from './support/some-upgrades.ts';
 import { logOf } from './support/test-log.ts';
 
@@ -40,7 +41,7 @@ it('suspended jobs need no entry and change no row until a step is due', async (
 
 it('the job index and the steps leave no rows behind once their jobs are gone', async () => {
   await fc.assert(
-    fc.asyncProperty(someDurableHistories, async (steps) => {
+    fc.asyncProperty(fc.oneof(someDurableHistories, someRetriedHistories), async (steps) => {
       const host = new MemoryStoreHost();
       const [target, memory] = [await openMachineTarget({ host }), newMemory()];
       for (const [at, step] of steps.entries()) {

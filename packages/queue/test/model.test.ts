@@ -10,6 +10,7 @@ import {
   someDurableHistories,
   someDurableSteps,
   someResumedSteps,
+  withResumes,
 } from './support/some-durable-jobs.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
@@ -138,7 +139,9 @@ describe('the machine', () => {
   );
 
   it('matches the model for conditional changes and paused restores', async () => {
-    const histories = someLife(fc.oneof(someConditionalSteps, someResumedSteps));
+    const histories = someLife(
+      fc.oneof(someConditionalSteps, someResumedSteps, withResumes(someRetriedHistories)),
+    );
     await fc.assert(
       fc.asyncProperty(histories, async ([steps, events]) =>
         compare([RAISE, ...steps], events, true),

@@ -9,6 +9,7 @@ import { MachineTarget } from './support/machine-target.ts';
 import { someDurableHistories } from './support/some-durable-jobs.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someMovingSteps } from './support/some-moves.ts';
+import { someRetriedHistories } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
 import { withSmallBudget } from './support/some-upgrades.ts';
 import { someWorkflowSteps } from './support/some-workflows.ts';
@@ -35,6 +36,7 @@ describe('store verification', () => {
           withSmallBudget(someJobSteps),
           withSmallBudget(someMovingSteps),
           someDurableHistories,
+          someRetriedHistories,
         ),
         someFlushes,
         async (steps, flushes) => {

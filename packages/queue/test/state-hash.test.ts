@@ -53,6 +53,7 @@ const refusals: Readonly<Record<QueueRefusal, number>> = {
   'step-conflict': 3070669919522008,
   'too-many-steps': 2994958844243824,
   'signal-too-late': 4809735505302886,
+  'unknown-step': 5475664656728945,
 };
 
 const others: [QueueResult & { ok: true }, number][] = [

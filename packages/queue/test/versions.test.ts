@@ -17,6 +17,7 @@ import {
   goldenVersion11Commands,
   goldenVersion12Commands,
   goldenVersion13Commands,
+  goldenVersion14Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -68,40 +69,20 @@ describe('the cluster version', () => {
     expect(commandVersion(command)).toBe(version);
   });
 
-  it.each(goldenJobCommands)('that %s needs is 8', async (_, _hex, command) => {
-    expect(commandVersion(command)).toBe(8);
-    const machine = await machineAfter([raise(7), create('t')]);
-    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
-  });
-
-  it.each(goldenMoveCommands)('that %s needs is 9', async (_, _hex, command) => {
-    expect(commandVersion(command)).toBe(9);
-    const machine = await machineAfter([raise(8), create('t')]);
-    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
-  });
-
-  it.each(goldenVersion12Commands)('that %s needs is 12', async (_, _hex, command) => {
-    expect(commandVersion(command)).toBe(12);
-    const machine = await machineAfter([raise(11), create('t')]);
-    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
-  });
-
-  it.each(goldenVersion13Commands)('that %s needs is 13', async (_, _hex, command) => {
-    expect(commandVersion(command)).toBe(13);
-    const machine = await machineAfter([raise(12), create('t')]);
-    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
-  });
-
-  it.each(goldenVersion11Commands)('that %s needs is 11', async (_, _hex, command) => {
-    expect(commandVersion(command)).toBe(11);
-    const machine = await machineAfter([raise(10), create('t')]);
-    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
-  });
-
-  it.each(goldenVersion10Commands)('that %s needs is 10', async (_, _hex, command) => {
-    expect(commandVersion(command)).toBe(10);
-    const machine = await machineAfter([raise(9), create('t')]);
-    expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
+  describe.each([
+    [8, goldenJobCommands],
+    [9, goldenMoveCommands],
+    [10, goldenVersion10Commands],
+    [11, goldenVersion11Commands],
+    [12, goldenVersion12Commands],
+    [13, goldenVersion13Commands],
+    [14, goldenVersion14Commands],
+  ])('%i', (version, commands) => {
+    it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
+      expect(commandVersion(command)).toBe(version);
+      const machine = await machineAfter([raise(version - 1), create('t')]);
+      expect(run(machine, command)).toEqual({ ok: false, code: 'malformed-command' });
+    });
   });
 
   it.each<[Command[], boolean]>([

@@ -13,14 +13,37 @@ import { type Step, peekAll } from './rules.ts';
 
 const PAGE = 50;
 
-const isUnfinished = ({ state }: FlowStep): boolean =>
-  !['completed', 'dead', 'removed'].includes(state);
+type Redrive = Extract<DecodedPlainCommand, { kind: 'redrive' }>;
+
+/** Returns whether a step can end while its job is suspended. */
+const endsByItself = ({ state, durable }: FlowStep): boolean =>
+  !['completed', 'dead', 'removed'].includes(state) &&
+  (durable?.kind !== 'run' || durable.phase === 'retrying');
+
+/** Identifies a step within its job. */
+const keyOf = ({ name, durable }: FlowStep): string =>
+  durable?.kind === 'signal'
+    ? `signal "${name}"`
+    : `"${name}" of ${durable?.recordedIn ?? 'any topic'}`;
+
+/** What the audit has seen of one durable job. */
+interface SeenJob {
+  /** The job's message after the previous entry. */
+  readonly sequence: number;
+  readonly topic: string;
+  /** The outcome of each step, which must not change once it is set, by the key of the step. */
+  readonly outcomes: Map<string, string | undefined>;
+  /** The step that a redrive has asked to forget, until the job is ready. */
+  fromStep: string | undefined;
+}
 
 /** Checks that a job keeps its ID and its recorded steps, and that no durable job is stuck or leaves steps behind. */
 export class DurableAudit {
   readonly #coverage: Coverage;
   /** The values that must never change once they are set, by their description. */
   readonly #facts = new Map<string, unknown>();
+  /** The durable jobs by flow. */
+  readonly #jobs = new Map<number, SeenJob>();
   #index = 0;
 
   constructor(coverage: Coverage) {
@@ -34,11 +57,15 @@ export class DurableAudit {
     if ('suspended' in result && result.suspended) this.#coverage.add('job-suspended');
     if (result.ok && result.kind === 'flow-repeated') this.#coverage.add(result.kind);
     if (!result.ok && result.code === 'signal-too-late') this.#coverage.add(result.code);
+    if ('lease' in result && result.lease) this.#coverage.add('job-resumed');
+    if (command.kind === 'redrive' && command.fromStep !== undefined && result.ok)
+      this.#noteRerun(view, command);
     if (command.kind === 'signal' && 'created' in result && result.created) {
       const { ownFlow = 0 } = view.message(command.topic, command.sequence) ?? {};
-      const steps = view.flows.snapshot(ownFlow)?.steps ?? [];
-      const position = steps.findIndex(({ name }) => name === command.name);
-      if (position < 0 || !view.flows.result(ownFlow, position)?.equals(command.payload))
+      const position = view.flows
+        .positions(ownFlow)
+        .find((each) => view.flows.step(ownFlow, each)?.name === command.name);
+      if (position === undefined || !view.flows.result(ownFlow, position)?.equals(command.payload))
         this.#fail(`the signal for message ${command.sequence} was lost`);
       this.#coverage.add('signal-accepted');
     }
@@ -48,6 +75,13 @@ export class DurableAudit {
     }
     for (const { number, lastOrder } of view.flows.before(Infinity))
       if (lastOrder !== undefined) this.#checkSteps(view, number);
+  }
+
+  #noteRerun(view: QueueView, { topic, sequences = [], fromStep }: Redrive): void {
+    for (const job of this.#jobs.values()) {
+      const isListed = job.topic === topic && sequences.includes(job.sequence);
+      if (isListed && view.message(topic, job.sequence) === undefined) job.fromStep = fromStep;
+    }
   }
 
   #checkJob(view: QueueView, topic: string, { message, ownFlow, state }: PeekedMessage): void {
@@ -64,7 +98,9 @@ export class DurableAudit {
     if (original.dedupId !== undefined && !view.jobs.idOf(DURABLE_TOPICS[0], original.dedupId))
       this.#fail(`job ${id} is not found by its dedup ID`);
     this.#keep(`the flow of job ${id}`, ownFlow);
-    if (job?.step) this.#keep(`the job of "${job.step.name}" in flow ${job.step.flow}`, id);
+    // The completed child of a forgotten step can stay in the history of its topic.
+    if (job?.step && state !== 'completed')
+      this.#keep(`the job of "${job.step.name}" in flow ${job.step.flow}`, id);
     if (ownFlow === undefined) return;
     if (view.flows.find(ownFlow) === undefined) this.#fail(`job ${id} has lost its steps`);
     if (state === 'completed')
@@ -72,26 +108,55 @@ export class DurableAudit {
   }
 
   #checkSteps(view: QueueView, flow: number): void {
-    const [own, ...steps] = view.flows.snapshot(flow)?.steps ?? [];
+    const positions = view.flows.positions(flow);
+    const [own, ...steps] = positions.flatMap((position) => view.flows.step(flow, position) ?? []);
+    if (own === undefined) return;
     const isIdle = (view.nextDue() ?? Infinity) > view.time;
-    for (const [at, { name, state, durable, original }] of steps.entries()) {
-      const which = `"${name}" in flow ${flow}`;
-      const result = view.flows.result(flow, at + 1)?.toString();
-      this.#keep(
-        `the outcome of ${which}`,
-        state === 'completed' ? `${durable?.order} ${result}` : undefined,
+    const outcomes = new Map<string, string | undefined>();
+    for (const [at, step] of steps.entries()) {
+      const { name, state, durable, original } = step;
+      const { kind, phase, order, until = Infinity, attempts = [] } = durable ?? {};
+      const result = view.flows.result(flow, positions[at + 1] ?? 0)?.toString();
+      // Each payload of a signal has an outcome of its own.
+      const key =
+        kind === 'signal'
+          ? `${keyOf(step)} ${attempts.length} ${attempts.at(-1)?.finishedAt}`
+          : keyOf(step);
+      outcomes.set(
+        key,
+        phase === 'completed' || phase === 'timed-out' ? `${order} ${result}` : undefined,
       );
-      const { until = Infinity } = durable ?? {};
       if (isIdle && state === 'waiting' && until <= view.time)
-        this.#fail(`${which} has missed its time`);
-      if (state === 'completed' && durable?.kind === 'sleep' && until > view.time)
-        this.#fail(`${which} ended early`);
+        this.#fail(`"${name}" in flow ${flow} has missed its time`);
+      if (state === 'completed' && kind === 'sleep' && until > view.time)
+        this.#fail(`"${name}" in flow ${flow} ended early`);
       if (state === 'completed' && original) this.#coverage.add('redriven-child-completed');
+      if (phase === 'due') this.#coverage.add('step-due');
+      if (kind === 'signal' && attempts.length > 0) this.#coverage.add('signal-invalid');
     }
+    this.#checkChanges(flow, own, outcomes);
     if (!isIdle) return;
-    if (own?.state === 'waiting' && !steps.some(isUnfinished))
+    if (own.state === 'waiting' && !steps.some(endsByItself))
       this.#fail(`the job of flow ${flow} waits forever`);
-    if (own?.state === 'removed') this.#fail(`the steps of flow ${flow} have outlived their job`);
+    if (own.state === 'removed') this.#fail(`the steps of flow ${flow} have outlived their job`);
+  }
+
+  /** Checks that outcomes never change, and that steps disappear only between a redrive from a step and the next run. */
+  #checkChanges(flow: number, own: FlowStep, outcomes: SeenJob['outcomes']): void {
+    const { fromStep, outcomes: before = [] } = this.#jobs.get(flow) ?? {};
+    for (const [key, outcome] of before) {
+      if (outcomes.has(key)) {
+        if ((outcome ?? outcomes.get(key)) !== outcomes.get(key))
+          this.#fail(`the outcome of ${key} in flow ${flow} has changed`);
+      } else if (fromStep !== undefined) this.#coverage.add('step-forgotten');
+      else if (!key.startsWith('signal')) this.#fail(`${key} in flow ${flow} has disappeared`);
+    }
+    const mayRun = own.state === 'ready' || own.state === 'leased';
+    if (mayRun && outcomes.has(`"${fromStep}" of ${own.topic}`))
+      this.#fail(`the job of flow ${flow} is ready before "${fromStep}" was forgotten`);
+    if (fromStep !== undefined) this.#facts.delete(`the job of "page" in flow ${flow}`);
+    const { topic, sequence } = own;
+    this.#jobs.set(flow, { topic, sequence, outcomes, fromStep: mayRun ? undefined : fromStep });
   }
 
   #keep(what: string, value: unknown): void {

@@ -99,10 +99,10 @@ const BUGS: readonly Mutant[] = [
     what: 'a second execution replaces the result of a step',
     patches: [
       {
-        file: 'queue/src/commands/record-steps.ts',
-        find: 'const id = known?.id ?? addStep(state, owner, update);',
+        file: 'queue/src/lifecycle/step-runs.ts',
+        find: 'if (failure === undefined) return;',
         replace:
-          'const id = known?.id ?? addStep(state, owner, update);\nif (known && update.result) state.flows.addResult(id, update.result);',
+          'if (run.result) state.flows.addResult(id, run.result);\nif (failure === undefined) return;',
       },
     ],
   },
@@ -121,7 +121,11 @@ const BUGS: readonly Mutant[] = [
     name: 'second-signal-accepted',
     what: 'a signal is accepted although the job already has one of that name',
     patches: [
-      { file: 'queue/src/commands/signal.ts', find: 'step?.hasResult === true', replace: 'false' },
+      {
+        file: 'queue/src/commands/signal.ts',
+        find: 'known?.step.hasResult === true',
+        replace: 'known && state.at < 0',
+      },
     ],
   },
   {
@@ -165,6 +169,127 @@ const BUGS: readonly Mutant[] = [
         file: 'queue/src/commands/record-steps.ts',
         find: 'planned.some(isProgress)',
         replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'due-step-is-awaited',
+    what: 'a job is suspended although only its handler can finish its steps',
+    patches: [
+      {
+        file: 'queue/src/state/jobs/flow-rows.ts',
+        find: ' - (phases?.runnable ?? 0)',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'backoff-never-ends',
+    what: 'a retrying step gets no timer',
+    patches: [
+      {
+        file: 'queue/src/lifecycle/step-runs.ts',
+        find: 'return startTimer(state, id, changeStep(state, id, { before: live, after, reservedIn }));',
+        replace: 'changeStep(state, id, { before: live, after, reservedIn });',
+      },
+    ],
+  },
+  {
+    name: 'repeated-failure-counted',
+    what: 'a repeated report of a failure restarts the backoff',
+    patches: [
+      {
+        file: 'queue/src/lifecycle/step-runs.ts',
+        find: 'retry.attempt > failures ||',
+        replace: 'retry.attempt >= failures ||',
+      },
+    ],
+  },
+  {
+    name: 'claim-keeps-order',
+    what: 'a claimed signal keeps the order of its arrival',
+    patches: [
+      {
+        file: 'queue/src/lifecycle/signals.ts',
+        find: "phase: 'completed', order: 0,",
+        replace: "phase: 'completed',",
+      },
+    ],
+  },
+  {
+    name: 'kept-signal-not-released',
+    what: 'a signal stays kept after a worker without claims may have seen it',
+    patches: [
+      {
+        file: 'queue/src/commands/record-steps.ts',
+        find: '!command.ordered &&',
+        replace: 'state.at < 0 &&',
+      },
+    ],
+  },
+  {
+    name: 'spare-signal-dropped',
+    what: 'a later payload does not replace an invalid one',
+    patches: [
+      {
+        file: 'queue/src/commands/signal.ts',
+        find: 'addSpare(state, known.id, known.step, payload);',
+        replace: ';',
+      },
+    ],
+  },
+  {
+    name: 'names-shared-by-topics',
+    what: "the handler of another topic gets the steps of the job's first topic",
+    patches: [
+      {
+        file: 'queue/src/state/jobs/flows.ts',
+        find: "topic === undefined ? 'step' :",
+        replace: "topic !== '' ? 'step' :",
+      },
+    ],
+  },
+  {
+    name: 'resume-takes-foreign-lease',
+    what: "a worker that resumes a job gets another worker's lease",
+    patches: [
+      {
+        file: 'queue/src/commands/resume-job.ts',
+        find: 'isResumed ? heldLease',
+        replace: 'isResumed || state.at > 0 ? heldLease',
+      },
+    ],
+  },
+  {
+    name: 'resume-after-redelivery',
+    what: 'a worker resumes a job that has been delivered since',
+    patches: [
+      {
+        file: 'queue/src/commands/resume-job.ts',
+        find: 'if (history.deliveries !== delivery) return;',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'rerun-keeps-named-step',
+    what: 'a redrive from a step forgets only the later steps',
+    patches: [
+      {
+        file: 'queue/src/state/jobs/rerun-points.ts',
+        find: 'point.position) >= 0',
+        replace: 'point.position) > 0',
+      },
+    ],
+  },
+  {
+    name: 'rerun-spares-children',
+    what: 'the child of a forgotten step keeps running',
+    patches: [
+      {
+        file: 'queue/src/lifecycle/forgotten-steps.ts',
+        find: 'if (topic) cancelMessage(state, topic, step.sequence);',
+        replace: '',
       },
     ],
   },

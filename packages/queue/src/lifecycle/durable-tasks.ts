@@ -1,4 +1,4 @@
-// Runs the tasks that `durable-jobs.ts` queues. Each visited step costs one step of the budget.
+// Runs the tasks that `durable-jobs.ts` queues. Each visited step costs at least one step of the budget.
 import { hasBudget } from '../limits.ts';
 import {
   type DurableTask,

@@ -1,4 +1,5 @@
 // Forgets the steps of a job that is redriven with `fromStep`. The job waits until a `forget` task has visited every step.
+import { FORGOTTEN_STEP_COST } from '../limits.ts';
 import { type RerunPoint, type StepRow, hasMessage, isOpenStep } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
@@ -19,6 +20,8 @@ export function forgetStep(state: QueueState, id: StepId, step: StepRow): void {
   const { flows } = state;
   if (step.durable === undefined) return;
   const { kind, startedAt } = step.durable;
+  // The visit has paid for one step.
+  state.budget.left -= FORGOTTEN_STEP_COST - 1;
   if (step.timer !== undefined) flows.cancelTask(step.timer);
   flows.deletePayloads(id, step);
   flows.deleteName(id);

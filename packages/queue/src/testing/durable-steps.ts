@@ -45,8 +45,8 @@ const findStep = (
   { topic, flow }: Handler,
   { kind, name }: StepKey,
 ): DurableModelStep | undefined =>
-  flow?.job?.calls.find(({ durable, ...step }) => {
-    if (step.name !== name) return false;
+  flow?.job?.calls.find(({ durable, name: known }) => {
+    if (known !== name) return false;
     if (kind === 'signal' || durable.kind === 'signal') return kind === durable.kind;
     return [undefined, topic.name].includes(durable.recordedIn);
   });

@@ -24,7 +24,7 @@ export function listFlows(flows: StoredFlows): ListedFlow[] {
     topics: flows.topicsOf(flow.number),
     steps: flows.positions(flow.number).map((position) => {
       const { durable, ...step } = flows.step(flow.number, position) ?? {};
-      const { revision: _stepRevision, isCaught: _isCaught, ...shared } = durable ?? {};
+      const { revision: _stepRevision, ...shared } = durable ?? {};
       return { ...step, position, durable: shared, result: flows.result(flow.number, position) };
     }),
   }));

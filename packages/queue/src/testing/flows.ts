@@ -2,6 +2,7 @@ import { has } from '@rrmq/contract/features';
 import type { CancelFlow, PublishFlow } from '../commands/flows.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
 import type { Signal } from '../commands/signal.ts';
+import { FORGOTTEN_STEP_COST } from '../limits.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
 import {
@@ -26,7 +27,7 @@ import {
 } from './flow-steps.ts';
 import { addNew, admitSteps, delayIn, statusOf } from './publishing.ts';
 import { cancel } from './removing.ts';
-import { forget, redriveStep } from './reruns.ts';
+import { redriveStep } from './reruns.ts';
 import { note } from './settling.ts';
 import {
   type FlowTask,
@@ -242,6 +243,17 @@ export function wake(state: ReferenceState, own: ModelStep): void {
   job.isSuspended = false;
   cancelTask(state, 'wake', own);
   endWait(state, own);
+}
+
+function forget(state: ReferenceState, step: ModelStep): void {
+  const { flow, topic, held, wasCancelled } = step;
+  const hasChild = hasMessage(step) && isOpen(step) && state.topics.includes(topic);
+  if (flow.job) flow.job.calls = flow.job.calls.filter((each) => each !== step);
+  if (flow.failures && wasCancelled) flow.failures.cancelled -= 1;
+  state.spent.steps += FORGOTTEN_STEP_COST - 1;
+  cancelTask(state, 'timer', step);
+  [step.isForgotten, step.status, step.result] = [true, 'removed', undefined];
+  if (hasChild) cancel(state, topic, held);
 }
 
 function closeStep(state: ReferenceState, step: ModelStep, cancelsChild: boolean): void {

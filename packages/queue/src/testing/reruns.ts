@@ -5,10 +5,7 @@ import type { Redrive } from '../commands/redrive.ts';
 import { type Refused, refused } from '../results/result.ts';
 import { charge } from './budget.ts';
 import {
-  cancelTask,
   hasDeadChildren,
-  hasMessage,
-  isOpen,
   ownStepOf,
   queueTask,
   setStatus,
@@ -17,7 +14,6 @@ import {
 } from './flow-steps.ts';
 import { type MessageStatus, type ModelMessage, originalOf } from './model-message.ts';
 import { statusOf } from './publishing.ts';
-import { cancel } from './removing.ts';
 import { noteReached } from './scheduled-jobs.ts';
 import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -99,16 +95,6 @@ export function planForgetting(
   if (fromStep === undefined || !flow?.job || !flow.steps[1]) return;
   flow.job.forgetting = new Set(stepsFrom(flow, topic, fromStep));
   queueTask(state, { at: state.at, kind: 'forget', step: flow.steps[1] });
-}
-
-export function forget(state: ReferenceState, step: ModelStep): void {
-  const { flow, topic, held, wasCancelled } = step;
-  const hasChild = hasMessage(step) && isOpen(step) && state.topics.includes(topic);
-  if (flow.job) flow.job.calls = flow.job.calls.filter((each) => each !== step);
-  if (flow.failures && wasCancelled) flow.failures.cancelled -= 1;
-  cancelTask(state, 'timer', step);
-  [step.isForgotten, step.status, step.result] = [true, 'removed', undefined];
-  if (hasChild) cancel(state, topic, held);
 }
 
 /** Redrives a dead step within its topic. */

@@ -124,8 +124,6 @@ export interface DurableStep {
   readonly until: number | undefined;
   /** The error that the handler has reported, as JSON text. */
   readonly error: string | undefined;
-  /** Set in the `caught` phase. */
-  readonly isCaught?: boolean;
   /** The job's revision at the last change of the step. It is omitted if the step last changed without `stepProtocol`. */
   readonly revision?: number;
   /** The highest `order` that the handler had received when it first made this call. */

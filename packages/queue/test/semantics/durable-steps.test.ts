@@ -1,35 +1,19 @@
 import { expect, it } from '@jest/globals';
-import type { Command, NewMessage, StepUpdate } from '@rrmq/queue';
+import type { Command } from '@rrmq/queue';
 import { JOB_STEPS_MAX, RECORDED_STEPS_MAX } from '../../src/limits.ts';
-import { type Script, type Settings, describeRules } from '../support/script.ts';
-
-const JOB = { topic: 't', topicNumber: 1 };
-const SUSPEND = { suspend: true } as const;
-const APPROVAL: StepUpdate = { kind: 'signal', name: 'ok', durationMs: 5000 };
-
-const step = (name: string, result = '1'): StepUpdate => ({
-  kind: 'run',
-  name,
-  result: Buffer.from(result),
-});
-const call = (name: string, fields: Partial<NewMessage> = {}, topic = 'u'): StepUpdate => ({
-  kind: 'call',
-  name,
-  child: { topic, message: { contentType: '', body: name, ...fields } },
-});
-const failed = (kind: 'run' | 'call', name: string, isCaught: boolean): StepUpdate => ({
-  kind,
-  name,
-  failure: { error: '{}', reason: 'failed', isCaught },
-});
-const signal = (t: Script, payload = '1') =>
-  t.run({ kind: 'signal', ...JOB, sequence: 1, name: 'ok', payload: Buffer.from(payload) });
-const resultOf = (t: Script, position: number) => t.flows.result(1, position)?.toString();
-
-function settleChild(t: Script, action: 'ack' | 'reject'): void {
-  const [text = ''] = t.receive(1, { topic: 'u' });
-  t.settle({ action, token: t.delivery(text).token }, 'u');
-}
+import { type Script, describeRules } from '../support/script.ts';
+import {
+  APPROVAL,
+  JOB,
+  SUSPEND,
+  call,
+  failed,
+  resultOf,
+  settleChild,
+  signal,
+  step,
+  withLeasedJob,
+} from '../support/step-updates.ts';
 
 /** Makes the job's only child a dead letter, which makes the job ready. */
 function failChild(t: Script): void {
@@ -38,13 +22,7 @@ function failChild(t: Script): void {
 }
 
 describeRules('a durable job', (start) => {
-  async function leased(settings?: Settings): Promise<Script> {
-    const t = await start(settings);
-    t.create('u');
-    t.publish({ text: 'job', key: 'k' });
-    t.receive();
-    return t;
-  }
+  const leased = withLeasedJob(start);
 
   it('keeps the first result of a step and publishes a child once, in any order and after a redrive', async () => {
     const t = await leased();
@@ -233,12 +211,17 @@ describeRules('a durable job', (start) => {
     expect([t.states('u'), t.message('job').ownFlow]).toEqual([{ child: 'ready' }, undefined]);
   });
 
-  it('can have 2,000 steps, including its signals', async () => {
+  it('can have 2,000 steps, including its signals but not the forgotten ones', async () => {
     const t = await leased();
     const steps = Array.from({ length: JOB_STEPS_MAX }, (_, at) => step(`${at}`));
     while (steps.length > 0)
       expect(t.record('job', steps.splice(0, RECORDED_STEPS_MAX)).ok).toBe(true);
     for (const result of [t.record('job', [step('more')]), signal(t)])
       expect(result).toEqual({ ok: false, code: 'too-many-steps' });
+    t.reject('job');
+    t.run({ kind: 'redrive', topic: 't', sequences: [1], fromStep: `${JOB_STEPS_MAX - 1}` });
+    while (t.receive().length === 0 && t.advance() > 0);
+    const results = ['x', 'y'].map((name) => t.record('job', [step(name)]).ok);
+    expect(results).toEqual([true, false]);
   });
 });

@@ -13,6 +13,7 @@ import { logIndex, logTime } from '@rrmq/raft';
 import { INITIAL_BUDGET } from '../../src/limits.ts';
 import { create, machineAfter, run } from './commands.ts';
 import { SECRET, START, smallSettings } from './histories.ts';
+import { failed, step } from './step-updates.ts';
 
 export const message = (body: string, more: Partial<NewMessage> = {}): NewMessage => ({
   contentType: '',
@@ -166,6 +167,27 @@ export function addDurableJob(machine: QueueMachine): void {
     retentionMs: 0,
     identity: { key: 'k', dedupId: 'd' },
   });
+  addRerunJob(machine);
+}
+
+/** Adds a job with a backoff, a spare signal and a forgotten step, whose redrive has yet to forget another step. */
+function addRerunJob(machine: QueueMachine): void {
+  const at = (command: Command) => run(machine, command, machine.time);
+  const topic = 'r';
+  at({ kind: 'raise-version', version: FEATURES.stepReruns });
+  at({ kind: 'create-topic', topic, settings: smallSettings });
+  at(publishAll(topic, [message('rerun')]));
+  const received = at({ kind: 'receive', topic, max: 1, settle: [] });
+  assert('deliveries' in received && received.deliveries[0] !== undefined);
+  const [{ token }, { topicNumber }] = [received.deliveries[0], received];
+  const retried = { ...failed('run', 'a', false), retry: { inMs: 9000 } };
+  at({ kind: 'record-steps', topic, token, steps: [retried, step('b'), step('c')] });
+  for (const payload of [Buffer.from('1'), Buffer.from('2')])
+    at({ kind: 'signal', topic, topicNumber, sequence: 1, name: 'ok', payload });
+  at({ kind: 'settle', topic, settle: [{ action: 'reject', token }] });
+  at({ kind: 'set-budget', limits: { ...INITIAL_BUDGET, steps: 2 } });
+  at({ kind: 'redrive', topic, sequences: [1], fromStep: 'b' });
+  at({ kind: 'set-budget', limits: INITIAL_BUDGET });
 }
 
 interface Contents {

@@ -14,6 +14,7 @@ import {
   goldenVersion11Commands,
   goldenVersion12Commands,
   goldenVersion13Commands,
+  goldenVersion14Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -548,6 +549,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion11Commands,
   ...goldenVersion12Commands,
   ...goldenVersion13Commands,
+  ...goldenVersion14Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

@@ -352,3 +352,51 @@ export const goldenVersion13Commands: Row[] = [
     { kind: 'replan-schedules', plans: [{ name: 's', version: 2, dueAt: 9, nextAt: 7 }] },
   ],
 ];
+
+const LEASE = { topic: 't', token: Buffer.from(token) };
+const LEASE_HEX = `01000000 74 1c000000 ${LEASE.token.toString('hex')}`;
+const FAILURE = { error: '{}', reason: 'r', isCaught: false };
+
+/** The commands and fields of cluster version 14. Add rows but never change one. */
+export const goldenVersion14Commands: Row[] = [
+  [
+    'record-steps with options',
+    `01 29 3800 ${LEASE_HEX} 00000000 00 00 01000000 01000000 61 02`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [],
+      ordered: true,
+      resetFailures: false,
+      optional: [{ name: 'a', kind: 'signal' }],
+    },
+  ],
+  [
+    'record-steps with details',
+    `01 29 0000 ${LEASE_HEX} 04000000
+     10 01000000 61 00 07 0300000000000000 01000000 77 00
+     12 01000000 62 00 02000000 7b7d 01000000 72 00 08 03 02000000 0900000000000000
+     12 01000000 63 00 02000000 7b7d 01000000 72 00 08 04 00
+     10 01000000 64 02 10 0500000000000000 01000000 72`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [
+        { name: 'a', kind: 'run', after: 3, within: 'w', started: true },
+        { name: 'b', kind: 'run', failure: FAILURE, retry: { attempt: 2, inMs: 9 } },
+        { name: 'c', kind: 'run', failure: FAILURE, retry: { exhausted: true } },
+        { name: 'd', kind: 'signal', invalid: { order: 5, reason: 'r' } },
+      ],
+    },
+  ],
+  [
+    'resume-job',
+    `01 2c 0300 ${LEASE_HEX} 02000000 e8030000`,
+    { kind: 'resume-job', ...LEASE, part: 2, leaseMs: 1000 },
+  ],
+  [
+    'redrive from a step',
+    '01 0c 2100 01000000 74 01000000 0200000000000000 01000000 61',
+    { kind: 'redrive', topic: 't', sequences: [2], fromStep: 'a' },
+  ],
+];

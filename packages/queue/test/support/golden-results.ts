@@ -328,6 +328,22 @@ export const goldenResults: [name: string, hex: string, hash: number, result: Su
     { ok: true, kind: 'steps-recorded', flow: 7, positions: [2], suspended: true },
   ],
   [
+    'job-resumed without a lease',
+    '01 12 00',
+    1709942758876748,
+    { ok: true, kind: 'job-resumed', lease: undefined },
+  ],
+  [
+    'job-resumed',
+    `01 12 01 1c000000 ${'07'.repeat(28)} 03000000 0900000000000000`,
+    417552118573108,
+    {
+      ok: true,
+      kind: 'job-resumed',
+      lease: { token: Buffer.alloc(28, 7), deliveries: 3, leaseExpiresAt: 9 },
+    },
+  ],
+  [
     'popped job with every link',
     `01 06 0300000001000000 10000000 0500000000000000 0068e5cf8b010000 04 03000000 612f62 02000000 00ff
      80 0f 0100000000000000 0200000000000000 01 01000000 64 01000000 73

@@ -19,10 +19,12 @@ import { someConditionalSteps } from './some-conditions.ts';
 import { someDurableSteps, someResumedSteps } from './some-durable-jobs.ts';
 import { someJobSteps } from './some-jobs.ts';
 import { someMovingSteps } from './some-moves.ts';
+import { someRetriedSteps } from './some-step-retries.ts';
 import { someSteps } from './some-steps.ts';
 import { someSubscriptionSteps } from './some-subscriptions.ts';
 import { withSkippedIds, withSmallBudget } from './some-upgrades.ts';
 import { someRecheckSteps, someWorkflowSteps } from './some-workflows.ts';
+import { APPROVAL, ORDERED, call, durableOf, failed, signal, step } from './step-updates.ts';
 
 /** The `@rrmq/queue` package of this release or of an earlier one. */
 export type Release = typeof current;
@@ -228,6 +230,35 @@ const RARE_RULE_LOGS: Record<string, (script: Script) => void> = {
   },
 };
 
+/** Logs for the limits of version 14 that the random logs rarely reach. */
+const STEP_LIMIT_LOGS: Record<string, (script: Script) => void> = {
+  'more failures and signals than a step keeps'(script) {
+    script.publish('job');
+    script.receive();
+    for (let run = 0; run < 12; run += 1) script.pass(1).record('job', [failed('run', 'a', false)]);
+    for (let size = 1; size < 8; size += 1) signal(script, '1'.repeat(size));
+    for (let left = 6; left > 0; left -= 1) {
+      const invalid = { order: durableOf(script, 2)?.order ?? 0, reason: 'invalid' };
+      script.record('job', [{ ...APPROVAL, invalid }], ORDERED);
+    }
+  },
+  'a redrive from the first of many steps'(script) {
+    script.create('u');
+    script.publish('job');
+    script.receive();
+    for (let round = 0; round < 6; round += 1)
+      script.record(
+        'job',
+        many(250).map((_, at) => (at % 2 === 0 ? step : call)(`${round}-${at}`)),
+      );
+    script.reject('job');
+    script.run({ kind: 'redrive', topic: 't', sequences: [1], fromStep: '0-0' });
+    for (let left = 8; left > 0; left -= 1) script.advance();
+    script.receive();
+    script.record('job', [step('0-0')]);
+  },
+};
+
 const RESTORE_LOGS = 30;
 
 /** Returns logs that restore the backup of a random history paused, and then continue with another history. */
@@ -242,12 +273,12 @@ async function pausedRestores(version: number): Promise<((recorder: Recorder) =>
     samples.map(async ([before, after]) => {
       const [source, memory] = [new MachineTarget(await openMachine()), newMemory()];
       source.run({ kind: 'raise-version', version }, 0);
-      for (const step of before) runStep(source, step, memory);
+      for (const each of before) runStep(source, each, memory);
       await source.machine.flush();
       const commands = restoreOf(await chunksOf(source.machine), true);
       return (recorder: Recorder) => {
         for (const command of commands) recorder.run(command, memory.at);
-        for (const step of after) runStep(recorder, step, memory);
+        for (const each of after) runStep(recorder, each, memory);
       };
     }),
   );
@@ -289,6 +320,7 @@ export async function record(release: Release, version: number): Promise<Recordi
     ...(hasJobs && LARGE_JOB_LOGS),
     ...(version >= FEATURES.finalOutcomes && REPEAT_AND_CHARGE_LOGS),
     ...(version >= FEATURES.batchRetries && RARE_RULE_LOGS),
+    ...(version >= FEATURES.stepReruns && STEP_LIMIT_LOGS),
   })) {
     await add(name, (recorder) => {
       const script = new Script(recorder);
@@ -307,6 +339,10 @@ export async function record(release: Release, version: number): Promise<Recordi
     version < FEATURES.durableSteps
       ? []
       : [someDurableSteps, someDurableSteps, withSmallBudget(someDurableSteps, version)];
+  const retried =
+    version < FEATURES.stepProtocol
+      ? []
+      : [someRetriedSteps, someRetriedSteps, withSmallBudget(someRetriedSteps, version)];
   const histories =
     version < current.VERSION_5
       ? someSteps
@@ -319,13 +355,14 @@ export async function record(release: Release, version: number): Promise<Recordi
           ...conditions,
           ...options,
           ...durable,
+          ...retried,
           ...(version < FEATURES.skippedIds ? [] : [withSkippedIds(someDurableSteps)]),
         );
   const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });
   for (const [number, steps] of samples.entries()) {
     const memory = newMemory();
     await add(`random ${number}`, (recorder) =>
-      steps.forEach((step) => runStep(recorder, step, memory)),
+      steps.forEach((each) => runStep(recorder, each, memory)),
     );
   }
   const restores = version < VERSION_10 ? [] : await pausedRestores(version);

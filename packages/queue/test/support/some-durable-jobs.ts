@@ -249,10 +249,9 @@ export const someDurableHistories = fc.oneof(
   withSmallBudget(someDurableSteps),
 );
 
-/** Histories that regularly resume the topics that a restore has paused. */
-export const someResumedSteps: fc.Arbitrary<Step[]> = fc
-  .tuple(someDurableHistories, fc.integer({ min: 2, max: 9 }))
-  .map(([steps, every]) =>
+/** Makes histories regularly resume the topics that a restore has paused. */
+export const withResumes = (histories: fc.Arbitrary<Step[]>): fc.Arbitrary<Step[]> =>
+  fc.tuple(histories, fc.integer({ min: 2, max: 9 })).map(([steps, every]) =>
     steps.flatMap((step, at): Step[] => {
       const act: Act =
         at % 3 === 0
@@ -261,3 +260,5 @@ export const someResumedSteps: fc.Arbitrary<Step[]> = fc
       return at % every === 1 ? [step, { wait: 1000, act: ADVANCE }, { wait: 0, act }] : [step];
     }),
   );
+
+export const someResumedSteps = withResumes(someDurableHistories);

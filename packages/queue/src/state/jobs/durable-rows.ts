@@ -35,7 +35,7 @@ import { RESULT } from './attempts.ts';
 /** A `forgotten` step only fills its position until a new step takes it. */
 export type StoredPhase = StepPhase | 'forgotten';
 
-export interface DurableRow extends Omit<DurableStep, 'phase' | 'isCaught'> {
+export interface DurableRow extends Omit<DurableStep, 'phase'> {
   readonly phase: StoredPhase;
   /** The revision at which the step was first recorded, or at which a kept signal was claimed. */
   readonly firstRevision?: number;

@@ -67,9 +67,7 @@ export function snapshotFlow(state: QueueState, flow: number): FlowSnapshot | un
 
 function describeDurable(row: DurableRow): DurableStep | undefined {
   const { phase, firstRevision: _firstRevision, hasSpares: _hasSpares, ...fields } = row;
-  return phase === 'forgotten'
-    ? undefined
-    : Object.assign(fields, { phase, isCaught: phase === 'caught' });
+  return phase === 'forgotten' ? undefined : Object.assign(fields, { phase });
 }
 
 function stepOf(state: QueueState, id: StepId): FlowStep | undefined {

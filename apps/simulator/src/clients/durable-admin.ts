@@ -1,12 +1,5 @@
 import { has } from '@rrmq/contract/features';
-import {
-  type NewMessage,
-  type PlainCommand,
-  type QueueView,
-  SECRET_BYTES,
-  type StepUpdate,
-  defaultTopicSettings,
-} from '@rrmq/queue';
+import { type PlainCommand, type QueueView, defaultTopicSettings } from '@rrmq/queue';
 import { DURABLE_TOPICS } from '../durable-topics.ts';
 import { type Client, requireResult } from './client.ts';
 import { JobMessages, repeat } from './job-client.ts';
@@ -14,7 +7,6 @@ import { JobMessages, repeat } from './job-client.ts';
 const [PARENTS, CHILDREN] = DURABLE_TOPICS;
 
 const ADMIN_THINK_MS = 80;
-const WORKER_THINK_MS = 15;
 
 const EXPECTED_ERRORS = [
   'topic-exists',
@@ -22,6 +14,7 @@ const EXPECTED_ERRORS = [
   'unknown-flow',
   'signal-too-late',
   'in-progress',
+  'unknown-step',
 ] as const;
 
 const SETTINGS = {
@@ -67,6 +60,14 @@ export function startDurableAdmin(client: Client): void {
         name: 'approved',
         payload: Buffer.from(`${view.appliedIndex}`),
       };
+    const dead = view.peek(PARENTS, { state: 'dead', after: 0, limit: 2 })?.messages ?? [];
+    if (dead.length > 0 && has(view, 'stepReruns') && random.chance(0.2))
+      return {
+        kind: 'redrive',
+        topic: PARENTS,
+        sequences: dead.map(({ message }) => message.sequence),
+        fromStep: random.pick(['split', 'page', 'charge', 'approved']),
+      };
     if (random.chance(0.25))
       return {
         kind: 'redrive',
@@ -93,58 +94,6 @@ export function startDurableAdmin(client: Client): void {
     return client.retry(client.once(command), (result) => {
       requireResult(command.kind, result, EXPECTED_ERRORS);
       done();
-    });
-  });
-}
-
-/** Returns the steps of a handler, grouped by the points at which the handler waits. */
-const stagesOf = (child: NewMessage, result: Buffer): StepUpdate[][] => [
-  [
-    { kind: 'run', name: 'split', result },
-    { kind: 'call', name: 'page', child: { topic: CHILDREN, message: child } },
-  ],
-  [{ kind: 'signal', name: 'approved', durationMs: 250 }],
-  [{ kind: 'sleep', name: 'cooling-off', durationMs: 50 }],
-];
-
-/** Runs a job from the top until it is suspended or settled. Every execution offers new results and a new child. */
-function execute(
-  client: Client,
-  { topic, token }: { readonly topic: string; readonly token: Buffer },
-  stages: readonly StepUpdate[][],
-  done: () => void,
-): void {
-  const { random } = client;
-  const settle = (action: 'ack' | 'nack' | 'reject'): void =>
-    client.retry({ kind: 'settle', topic, settle: [{ action, token }] }, done);
-  const runStage = (stage: number): void => {
-    const steps = stages[stage];
-    if (random.chance(0.08)) return settle('nack');
-    if (steps === undefined) return settle(random.chance(0.35) ? 'reject' : 'ack');
-    return client.retry({ kind: 'record-steps', topic, token, steps, suspend: true }, (result) => {
-      requireResult('record-steps', result, ['lease-lost', 'cancelled']);
-      if (!('suspended' in result) || result.suspended) return done();
-      const recorded = client.target()?.machine.flows.snapshot(result.flow)?.steps ?? [];
-      return recorded.some(({ state }) => state === 'dead')
-        ? settle('reject')
-        : runStage(stage + 1);
-    });
-  };
-  runStage(0);
-}
-
-export function startDurableWorker(client: Client): void {
-  const messages = new JobMessages(client);
-  repeat(client, WORKER_THINK_MS, (view, done) => {
-    const topic = client.random.pick(DURABLE_TOPICS);
-    if (view.available(topic) === 0) return done();
-    const secret = Buffer.alloc(SECRET_BYTES, client.name);
-    return client.retry({ kind: 'receive', topic, max: 1, settle: [], secret }, (result) => {
-      const [delivery] = 'deliveries' in result ? result.deliveries : [];
-      if (delivery === undefined) return done();
-      const stages =
-        topic === PARENTS ? stagesOf(messages.plain(), Buffer.from(`${view.appliedIndex}`)) : [];
-      return execute(client, { topic, token: delivery.token }, stages, done);
     });
   });
 }
