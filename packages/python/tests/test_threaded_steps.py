@@ -12,10 +12,8 @@ import rrmq
 
 
 def test_waiting_handlers_use_no_slot_and_a_bounded_number_of_threads(
-    cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, topic: rrmq.Topic
 ) -> None:
-    monkeypatch.setattr("rrmq._sync.WAITING_MAX", 4)
-    monkeypatch.setattr("rrmq._steps.run.WAITING_SECONDS_MIN", 0.05)
     alive: list[str] = []
     counts: list[int] = []
 
@@ -27,7 +25,7 @@ def test_waiting_handlers_use_no_slot_and_a_bounded_number_of_threads(
         finally:
             alive.remove(job.id)
 
-    topic.start(handle, idle=TIMEOUT * 2)
+    topic.start(handle, idle=TIMEOUT * 2, max_waiting=4)
     receipts = topic.publish_many(range(12))
     until(lambda: len(counts) == 12)
     cluster.wait_for_state(topic.name, receipts[0].id, "waiting")
@@ -37,23 +35,19 @@ def test_waiting_handlers_use_no_slot_and_a_bounded_number_of_threads(
     assert max(counts) == 4
 
 
-def test_a_thread_that_outlives_the_unwinding_wakes_its_job(
-    cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("rrmq._sync.WAITING_MAX", 1)
-    monkeypatch.setattr("rrmq._steps.run.WAITING_SECONDS_MIN", 0)
-    is_loaded = threading.Event()
+@pytest.mark.parametrize("makes_call", [False, True])
+def test_a_thread_that_outlives_the_unwinding_wakes_its_job(topic: rrmq.Topic, makes_call: bool) -> None:
+    is_unwound = threading.Event()
 
     def handle(job: rrmq.Job) -> Any:
-        with ThreadPoolExecutor() as pool:
-            approval = pool.submit(job.wait_for_signal, "approved")
-            approval.add_done_callback(lambda _: is_loaded.set())
-            is_loaded.wait(TIMEOUT)
-            job.step("ask", topic.signal, job.id, "approved", "yes")
-            return approval.result()
+        pool = ThreadPoolExecutor()
+        pool.submit(job.wait_for_signal, "never").add_done_callback(lambda _: is_unwound.set())
+        pool.shutdown(wait=False)
+        is_unwound.wait(TIMEOUT)
+        return job.step("ask", str, "done") if makes_call else "done"
 
-    topic.start(handle)
-    assert topic.publish_and_wait(1, timeout=TIMEOUT) == "yes"
+    topic.start(handle, max_waiting=1)
+    assert topic.publish_and_wait(1, timeout=TIMEOUT) == "done"
 
 
 def test_a_suspended_handler_releases_its_lock_when_another_worker_continues(

@@ -26,7 +26,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 # Each handler that waits for a durable call keeps its task, its body and its steps in memory.
-WAITING_MAX = 2000
+WAITING_DEFAULT = 2000
 
 
 class AsyncPolicySteps:
@@ -117,7 +117,7 @@ class AsyncWorker:
         self._tasks: dict[asyncio.Task[None], Delivery] = {}
         self._context = copy_context()
         settings, dispatch = parse_settings(options), partial(self._schedule, self._dispatch)
-        self._consumer = Consumer(topic._transport, topic._codec, options, WAITING_MAX, dispatch)
+        self._consumer = Consumer(topic._transport, topic._codec, options, WAITING_DEFAULT, dispatch)
         self._host = StepHost(self._consumer, settings)
         # `asyncio.run` cancels this task when it ends, so the worker cannot outlive its loop.
         self._lifetime = self._loop.create_task(await_on(wait_for_any([self._consumer])))

@@ -49,10 +49,17 @@ class WorkerOptions(TypedDict, total=False):
     step_policy: StepPolicy | None
     idle: Duration | None
     drain: Duration | None
+    max_waiting: int
 
 
 def _to_limit(duration: Duration | None) -> float:
     return math.inf if duration is None else to_ms(duration) / 1000
+
+
+def _check_count(name: str, count: object) -> int:
+    if not isinstance(count, int) or count < 1:
+        raise ValueError(f"{name} must be a positive integer, but it is {count!r}.")
+    return count
 
 
 class Consumer:
@@ -63,14 +70,13 @@ class Consumer:
         transport: Transport,
         codec: TopicCodec,
         options: WorkerOptions,
-        waiting_max: int,
+        waiting_default: int,
         on_available: Callable[[], object],
     ) -> None:
         """`on_available` is called when jobs have arrived, or when a waiting handler has left its slot."""
         check_options(options, WorkerOptions.__annotations__)
-        self.concurrency = options.get("concurrency", 1)
-        if not isinstance(self.concurrency, int) or self.concurrency < 1:
-            raise ValueError(f"concurrency must be a positive integer, but it is {self.concurrency!r}.")
+        self.concurrency = _check_count("concurrency", options.get("concurrency", 1))
+        self.waiting_max = _check_count("max_waiting", options.get("max_waiting", waiting_default))
         self.lease = _to_limit(options.get("lease"))
         if self.lease < 1:
             raise ValueError("lease must be at least 1 second.")
@@ -83,7 +89,6 @@ class Consumer:
         self.codec = codec
         self.is_stopping = False
         self._stop_by = math.inf
-        self.waiting_max = waiting_max
         self._on_available = on_available
         self._loop = io_loop()
         self._isolation = get_isolation(self._loop)

@@ -25,8 +25,8 @@ from ._transport import ClientOptions, Transport
 P = ParamSpec("P")
 T = TypeVar("T")
 
-# Each handler that waits for a durable call keeps its thread.
-WAITING_MAX = 256
+# Each waiting handler keeps its thread, and with it any thread-local database connection.
+WAITING_DEFAULT = 64
 
 
 class PolicySteps:
@@ -109,7 +109,9 @@ class Worker:
         self._lock = threading.Lock()
         settings = parse_settings(options)
         with self._lock:
-            self._consumer = Consumer(topic._transport, topic._codec, options, WAITING_MAX, self._add_threads)
+            self._consumer = Consumer(
+                topic._transport, topic._codec, options, WAITING_DEFAULT, self._add_threads
+            )
             self._host = StepHost(self._consumer, settings)
         self._add_threads()
 
@@ -152,7 +154,8 @@ class Worker:
         job._settle(value, error)
 
     def _count_missing_threads(self) -> int:
-        return self._consumer.concurrency + min(self._consumer.waiting_count, WAITING_MAX) - self._threads
+        consumer = self._consumer
+        return consumer.concurrency + min(consumer.waiting_count, consumer.waiting_max) - self._threads
 
     def _add_threads(self) -> None:
         with self._lock:

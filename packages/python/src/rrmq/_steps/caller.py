@@ -1,7 +1,6 @@
 """The handler's side of a run. It turns each durable call into messages for the background loop."""
 
 import sys
-from asyncio import CancelledError
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -59,6 +58,7 @@ class Caller:
 
     # The exception that unwinds a handler.
     unwinding: type[BaseException]
+    protected_seconds: float
 
     def __init__(self, host: StepHost, delivery: Delivery, fail: Callable[[BaseException], None]) -> None:
         self.fail = fail
@@ -127,7 +127,7 @@ class Caller:
     def _calling(self, *calls: Call) -> Iterator[None]:
         """Makes calls, and withdraws those that are still open when the caller stops waiting."""
         run, latest, started_at = self._run, self._latest, monotonic()
-        is_unwinding = isinstance(sys.exc_info()[1], Suspended | CancelledError)
+        is_unwinding = isinstance(sys.exc_info()[1], self.unwinding)
         self._post(partial(run.add, calls, latest, is_unwinding=is_unwinding))
         try:
             yield

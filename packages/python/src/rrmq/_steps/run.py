@@ -22,8 +22,8 @@ from .turns import Turns
 SLOT_SECONDS_MAX = 5.0
 # A lease counts toward a topic's delivery limits, so a job gives it up sooner there.
 LIMITED_IDLE_SECONDS = 0.05
-# Even a full worker keeps a handler alive for this long, so that its other branches can reach their calls.
-WAITING_SECONDS_MIN = 1.0
+# A full worker starts no job until it can unwind a handler, so no handler is protected for longer than this.
+PROTECTED_SECONDS_MAX = 10.0
 # The longest idle period that a run asks for after it was suspended too early.
 IDLE_SECONDS_MAX = 600.0
 # The delay of a job that needs a higher cluster version.
@@ -44,6 +44,9 @@ class RunState(Enum):
 
 class Handler(Protocol):
     """The handler's side of a run."""
+
+    # How long even a full worker keeps the handler alive, so that its other branches can reach their calls.
+    protected_seconds: float
 
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
         """Gives the handler a moment to react to its latest result."""
@@ -94,10 +97,8 @@ class Run:
         if self.state is RunState.ENDED:
             for call in calls:
                 call.reply(Unwind())
-            if self._may_wake and not is_unwinding:
-                self._may_wake = False
-                self._host.remember(self.delivery.id, Memory(None, self._measure_idle_need()))
-                self._link.start(self._link.wake_job)
+            if not is_unwinding:
+                self._wake_job()
             return
         if calls and latest is self._reacting:
             self._reacting = None
@@ -145,8 +146,10 @@ class Run:
         if not is_held:
             self._consumer.report_progress(self.delivery, value)
 
-    async def close(self, error: BaseException | None) -> BaseException | None:
+    async def close(self, error: BaseException | None, *, is_unwinding: bool) -> BaseException | None:
         """Records what is left after the handler has ended, and returns the error that decides the job."""
+        if not is_unwinding:
+            self._wake_job()
         if self.state is not RunState.ENDED:
             self._handler_error = error
             self._closed = self._host.loop.create_future()
@@ -345,17 +348,25 @@ class Run:
 
     def _stay_suspended(self) -> None:
         is_legacy = self._ledger.journal.is_legacy
+        protected = min(max(self._handler.protected_seconds, self._idle_seconds_min), PROTECTED_SECONDS_MAX)
         if self._closed or self._ledger.has(CallState.NEW):
             self.state = RunState.RESUMING
             self._host.note_idle(self)
             self._link.start(self._resume)
         elif self._consumer.is_stopping or (
-            (self._is_evicted and self._turns.has_passed(self._idle_since + WAITING_SECONDS_MIN))
+            (self._is_evicted and self._turns.has_passed(self._idle_since + protected))
             or (is_legacy and self._turns.has_passed(self._idle_since + LEGACY_SUSPENDED_SECONDS))
         ):
-            # Another thread or task of the handler can outlive the unwinding and still make a call.
+            # A handler that reacts to its unwinding with a call must not wake its job again and again.
             self._may_wake = not self._idle_seconds_min
             self.discard()
+
+    def _wake_job(self) -> None:
+        """Lets the job run again, because part of its handler has outlived the unwinding and continued."""
+        if self._may_wake:
+            self._may_wake = False
+            self._host.remember(self.delivery.id, Memory(None, self._measure_idle_need()))
+            self._link.start(self._link.wake_job)
 
     def _interrupt(self, error: BaseException) -> None:
         """Ends the run without the handler, whose `except` block would take an unrecorded branch."""

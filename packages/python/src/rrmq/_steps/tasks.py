@@ -23,6 +23,7 @@ PAUSES_MAX = 10
 
 class TaskCaller(Caller):
     unwinding = asyncio.CancelledError
+    protected_seconds = 1
 
     def __init__(
         self,
@@ -72,7 +73,7 @@ class TaskCaller(Caller):
         # After an interruption, a second cancellation would cut `finally` blocks short.
         was_interrupted = self._run.delivery.is_interrupted
         try:
-            return await await_on(self._run.close(error))
+            return await await_on(self._run.close(error, is_unwinding=isinstance(error, self.unwinding)))
         finally:
             if error is not None and not was_interrupted:
                 for task in set(self._working):

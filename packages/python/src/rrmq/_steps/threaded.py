@@ -20,6 +20,8 @@ PAUSE_SECONDS = 0.01
 
 class ThreadCaller(Caller):
     unwinding = Suspended
+    # Unwinding does not stop a working thread, whose next durable call wakes the job.
+    protected_seconds = 0
 
     def __init__(
         self, host: StepHost, delivery: Delivery, fail: Callable[[BaseException], None], thread: int
@@ -73,4 +75,4 @@ class ThreadCaller(Caller):
 
     def close(self, error: BaseException | None) -> BaseException | None:
         """Ends the run, and returns the error that decides the job."""
-        return block_on(self._run.close(error))
+        return block_on(self._run.close(error, is_unwinding=isinstance(error, Suspended)))
