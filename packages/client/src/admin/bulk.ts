@@ -6,7 +6,12 @@ import {
   runBulkSteps,
 } from '@rrmq/contract';
 import type { ApiCaller } from '../transport/api-caller.ts';
-import { DEDUP_REFS, outdatedError, requireFeature } from '../transport/feature-support.ts';
+import {
+  DEDUP_REFS,
+  type Requirement,
+  outdatedError,
+  requireFeature,
+} from '../transport/feature-support.ts';
 import { invalidCall } from '../common/error.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
 import { type JobRef, encodeRef, isDedupRef } from '../common/job-ref.ts';
@@ -35,12 +40,31 @@ export interface BulkOptions extends JobFilter, DryRunOptions {
 export interface BulkResult extends BulkTotals {
   /** Returned by a dry run. See `BulkOptions.cursor`. */
   readonly cursor?: string;
+  /** Returned by a dry run with `fromStep`. The steps that each job would forget. */
+  readonly forgottenSteps?: NonNullable<BulkStep['forgottenSteps']>;
 }
+
+export const RERUNS: Requirement = ['stepReruns', 'a redrive from a step'];
+
+type BulkAction = Pick<BulkBody, 'action' | 'state' | 'to' | 'fromStep'>;
+
+export const toRedriveAction = ({
+  to,
+  fromStep,
+}: {
+  readonly to?: TopicTarget | undefined;
+  readonly fromStep?: string | undefined;
+}): BulkAction => ({
+  action: 'redrive',
+  state: 'dead',
+  ...(to !== undefined && { to: topicName(to) }),
+  ...(fromStep !== undefined && { fromStep }),
+});
 
 /** Runs the steps of a bulk operation until it is complete. */
 export async function runBulk(
   api: ApiCaller,
-  action: Pick<BulkBody, 'action' | 'state' | 'to'>,
+  action: BulkAction,
   options: BulkOptions,
 ): Promise<BulkResult> {
   const { search, signal, max = Infinity, ratePerSecond = Infinity } = options;
@@ -63,6 +87,7 @@ export async function runBulk(
   });
   if (filter !== undefined || options.topic === undefined)
     await requireFeature(api, FILTERS, options);
+  if (action.fromStep !== undefined) await requireFeature(api, RERUNS, options);
   if (ids?.some(isDedupRef)) await requireFeature(api, DEDUP_REFS, options);
   const isDryRun = options.dryRun === true;
   const lacksLimit =
@@ -94,12 +119,24 @@ export async function runBulk(
   let result: BulkResult = { matched: 0, changed: 0, blocked: 0, topics: [] };
   for await (const { totals, step, pauseMs } of steps) {
     const { cursor = step.firstCursor } = result;
-    result = { ...totals, ...(cursor !== undefined && { cursor }) };
+    result = { ...totals, ...(cursor !== undefined && { cursor }), ...joinForgotten(result, step) };
     options.onProgress?.(result);
     const leftMs = sentMs + pauseMs - performance.now();
     if (leftMs > 0) await delay(leftMs, signal && { signal });
   }
   return result;
+}
+
+type Forgetting = Pick<BulkResult, 'forgottenSteps'>;
+
+/** Joins the lists of forgotten steps from two responses, and leaves out their other fields. */
+export function joinForgotten(
+  { forgottenSteps: first }: Forgetting,
+  { forgottenSteps: second }: Forgetting,
+): Forgetting {
+  return (first ?? second) === undefined
+    ? {}
+    : { forgottenSteps: [...(first ?? []), ...(second ?? [])] };
 }
 
 function sendStep(api: ApiCaller, text: string, options: BulkOptions): Promise<BulkStep> {

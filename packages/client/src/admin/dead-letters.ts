@@ -1,7 +1,7 @@
-import type { DeadReasons, V1BodyOf, V1ReplyOf } from '@rrmq/contract';
-import { runBulk } from './bulk.ts';
+import { type DeadReasons, type V1BodyOf, type V1ReplyOf, sumCascades } from '@rrmq/contract';
+import { RERUNS, joinForgotten, runBulk, toRedriveAction } from './bulk.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
-import { requestWith } from '../transport/feature-support.ts';
+import { requestWith, requireFeature } from '../transport/feature-support.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import type { CallOptions } from '../common/options.ts';
@@ -9,7 +9,10 @@ import { type DryRunOptions, dryRunQuery } from './topics.ts';
 import { type TopicTarget, topicName } from '../common/topic-definition.ts';
 import { checkBody, once } from './requests.ts';
 
-/** Selects which dead letters to republish (`ids` or `max`), the target topic (`to`) and the rate (`ratePerSecond`). */
+/**
+ * Selects which dead letters to republish (`ids` or `max`), the target topic (`to`) and the rate (`ratePerSecond`). With
+ * `fromStep`, each job in `ids` forgets that durable step and all later ones, so that they run again.
+ */
 export interface RedriveOptions extends DryRunOptions, Omit<V1BodyOf<'redrive'>, 'to'> {
   readonly to?: TopicTarget | undefined;
 }
@@ -41,18 +44,14 @@ export class DeadLetters {
       headers: once(),
       body: checkBody('redrive', { ...which, to: topicName(to) }),
     } as const;
+    if (which.fromStep !== undefined) await requireFeature(this.#api, RERUNS, options);
     const { parkedCursor: cursor, ...own } = await this.#api.request(request, {
       signal,
       timeoutMs,
     });
     const max = (which.max ?? Infinity) - own.moved - own.remaining;
     if (cursor === undefined || max === 0) return own;
-    const action = {
-      action: 'redrive',
-      state: 'dead',
-      ...(to !== undefined && { to: topicName(to) }),
-    } as const;
-    const parked = await runBulk(this.#api, action, {
+    const parked = await runBulk(this.#api, toRedriveAction(options), {
       ...which,
       signal,
       timeoutMs,
@@ -61,7 +60,12 @@ export class DeadLetters {
       cursor,
       max,
     });
-    return { ...own, moved: own.moved + parked.changed };
+    return {
+      ...own,
+      moved: own.moved + parked.changed,
+      ...sumCascades([own, parked]),
+      ...joinForgotten(own, parked),
+    };
   }
 
   /** Groups the dead letters by the root cause of their last failure, largest group first. */

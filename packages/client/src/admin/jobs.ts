@@ -4,7 +4,7 @@ import {
   PAGE_LIMIT_DEFAULT,
   type V1ReplyOf,
 } from '@rrmq/contract';
-import { type BulkOptions, type BulkResult, runBulk } from './bulk.ts';
+import { type BulkOptions, type BulkResult, runBulk, toRedriveAction } from './bulk.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith } from '../transport/feature-support.ts';
 import { FILTERS, type JobFilter, encodeFilter } from './job-filter.ts';
@@ -32,6 +32,8 @@ export interface SearchOptions extends CausesOptions {
 export interface RedriveJobsOptions extends BulkOptions {
   /** Topic to move the jobs to. Requires `topic`. Default: the topic of each job. */
   readonly to?: TopicTarget | undefined;
+  /** Makes each job forget this durable step and all later ones, so that they run again. Requires `ids`. */
+  readonly fromStep?: string | undefined;
 }
 
 export interface DeleteJobsOptions extends BulkOptions {
@@ -84,8 +86,7 @@ export class JobsClient {
   /** Retries each matching dead letter once. The operation continues through a leader change. */
   async redrive(options: RedriveJobsOptions = {}): Promise<BulkResult> {
     checkOptions('jobs.redrive()', options, OPTIONS.redriveJobs);
-    const target = options.to === undefined ? {} : { to: topicName(options.to) };
-    return runBulk(this.#api, { action: 'redrive', state: 'dead', ...target }, options);
+    return runBulk(this.#api, toRedriveAction(options), options);
   }
 
   /** Permanently deletes the matching jobs. */
