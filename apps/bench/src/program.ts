@@ -17,6 +17,7 @@ import { RECLAIM_FLAGS, runReclaim } from './reclaim.ts';
 import { type Run, RUN_FLAGS, runAndExit, type RunOptions } from './run.ts';
 import { runSdk, SDK_FLAGS } from './sdk/sdk.ts';
 import { runTraffic, TRAFFIC_FLAGS } from './sdk/traffic.ts';
+import { runSequences, SEQUENCES_FLAGS } from './sequences/sequences.ts';
 import { runSmoke, SMOKE_FLAGS } from './smoke.ts';
 import { runTorture, TORTURE_FLAGS } from './torture/torture.ts';
 
@@ -60,6 +61,12 @@ export function createProgram(): Command {
   add('sqs', 'Compare the SQS API with an in-memory ElasticMQ server', SQS_FLAGS, runSqs);
   add('outbox', 'Compare the delay from commit to handler with pg-boss', OUTBOX_FLAGS, runOutbox);
   add('steps', 'Compare durable steps with DBOS', STEPS_FLAGS, runSteps);
+  add(
+    'sequences',
+    'Measure how the cost of a durable job grows with its children and sleeps',
+    SEQUENCES_FLAGS,
+    runSequences,
+  );
   add(
     'growth',
     'Measure how throughput scales with the workload and cluster size',

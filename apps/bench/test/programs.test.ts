@@ -107,6 +107,21 @@ describe('the bench command', () => {
     expect(code).toBe(0);
   });
 
+  it('sequences counts the CPU time and the bytes of children and sleeps', async () => {
+    const sizes = ['--length=1', '--workers=2', '--rounds=1', '--nodes=1'];
+    const json = join(folder, 'sequences.json');
+    const { code } = await run(['sequences', ...sizes, `--directory=${data}`, `--json=${json}`]);
+    expect(code).toBe(0);
+    const { tables } = JSON.parse(readFileSync(json, 'utf8')) as {
+      tables: Record<string, number>[][];
+    };
+    const [[children, sleeps] = [], [comparison] = []] = tables;
+    // A worker sends each 1 KB result once and receives it once.
+    expect(children?.['bytes/step']).toBeGreaterThan(2000);
+    expect(sleeps?.['bytes ratio']).toBeGreaterThan(1);
+    expect(comparison?.['time ratio']).toBeGreaterThan(0);
+  });
+
   it('budget finds every hop of a call', async () => {
     const { code, output } = await run([
       'budget',

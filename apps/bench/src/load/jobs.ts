@@ -2,6 +2,7 @@ import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { connect } from '@rrmq/client';
 import type { ProposalJob, RaftMember } from '../put/raft-node.ts';
+import { countSequenceBytes, startSequenceWorker } from '../sequences/sequence-worker.ts';
 import { startJobWorker } from '../torture/loads/job-worker.ts';
 import { loadByBareClient } from './bare-client.ts';
 import { loadByClient } from './client-load.ts';
@@ -19,6 +20,8 @@ const JOBS = {
   loadByClient,
   loadByBareClient,
   startJobWorker,
+  startSequenceWorker,
+  countSequenceBytes,
   openRaft: async (member: RaftMember) => (await raftNode()).openRaft(member),
   leadsRaft: async () => (await raftNode()).leadsRaft(),
   propose: async (job: ProposalJob, onStart: () => void) =>
