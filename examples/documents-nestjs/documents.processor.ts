@@ -3,7 +3,8 @@ import { type JobOf, Processor } from '@rrmq/nestjs';
 import { type Outcome, documents, processDocument } from '../documents/pipeline.ts';
 import { Database } from './database.ts';
 
-@Processor(documents, { concurrency: 10 })
+// The default policy retries `save` for about five minutes while the database is down.
+@Processor(documents, { concurrency: 10, stepPolicy: { maxFailures: 10 } })
 export class DocumentsProcessor {
   constructor(@Inject(Database) private readonly db: Database) {}
 

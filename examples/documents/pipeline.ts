@@ -1,4 +1,5 @@
 // The topics and the durable handler of the document pipeline. The Express and NestJS servers share this module.
+import { setTimeout as delay } from 'node:timers/promises';
 import { type Handler, defineTopic } from '@rrmq/client';
 import * as z from 'zod';
 
@@ -41,7 +42,9 @@ export const documents = defineTopic<Upload, Outcome>('documents', {
 /** Each job is the text of one page, and its result is the number of words. */
 export const pages = defineTopic<string, number>('documents.pages', { settings });
 
-function summarize(wordCounts: readonly number[]): string {
+/** Stands in for a request to a language model, which `signal` cancels. */
+async function summarize(wordCounts: readonly number[], signal: AbortSignal): Promise<string> {
+  await delay(10, undefined, { signal });
   const words = wordCounts.reduce((sum, count) => sum + count, 0);
   return `Pages: ${wordCounts.length}. Words: ${words}.`;
 }
@@ -51,7 +54,12 @@ export async function processDocument(
 ): Promise<Outcome> {
   const texts = await job.step('split', () => split(job.body.text));
   const counts = await Promise.all(texts.map((text, i) => job.call(`page-${i + 1}`, pages, text)));
-  const summary = await job.step('summarize', () => summarize(counts));
+  // A real summary comes from a remote service, so this step has its own retries and timeout.
+  const summary = await job.step('summarize', ({ signal }) => summarize(counts, signal), {
+    maxFailures: 5,
+    backoff: { initialMs: 1000 },
+    timeoutMs: 30_000,
+  });
   await job.progress(summary);
   const approval = await job.waitForSignal('approved', {
     schema: approvalSchema,

@@ -14,7 +14,7 @@ import {
   type RrmqOptions,
   type TopicOf,
 } from '@rrmq/nestjs';
-import { EMPTY, NEVER, finalize, of, throwError } from 'rxjs';
+import { EMPTY, NEVER, finalize, from, of, throwError } from 'rxjs';
 import { z } from 'zod';
 import { readyBodies, startConnected } from '../../../../apps/node/test/support/embedded.ts';
 import { until } from '../../../../apps/node/test/support/until.ts';
@@ -99,6 +99,28 @@ describe('the NestJS module', () => {
     await expect(topic.publishAndWait('failing')).rejects.toThrow('refused');
     await expect(topic.publishAndWait('endless')).rejects.toThrow('job timeout');
     expect(isUnsubscribed).toBe(true);
+    await app.close();
+  });
+
+  it('runs durable steps with the options of the processor', async () => {
+    const durable = defineTopic('durable', { settings: { ...settings, maxFailures: 1 } });
+    const stepPolicy = { maxFailures: 2, backoff: { initialMs: 1 } };
+    let [runs, charges] = [0, 0];
+    @Processor(durable, { stepPolicy, idleMs: 60_000, drainMs: 0, onError: () => undefined })
+    class Worker {
+      async process(job: Delivery): Promise<unknown> {
+        runs += 1;
+        await job.step('charge', () => {
+          charges += 1;
+          if (charges === 1) throw new Error('The bank is offline.');
+        });
+        return from(job.sleep('pause', 50).then(() => 'paid'));
+      }
+    }
+    const app = await start([Worker]);
+    expect(await client.topic(durable).publishAndWait(1)).toBe('paid');
+    // The long idle period keeps the first run alive through the backoff and the sleep.
+    expect({ runs, charges }).toEqual({ runs: 1, charges: 2 });
     await app.close();
   });
 
