@@ -53,6 +53,7 @@ const calls: Partial<Record<V1EndpointName, readonly Call[]>> = {
   ack: [{ body: ({ token }) => ({ tokens: [token] }) }],
   nack: [{ body: ({ token }) => ({ tokens: [token], delayMs: 1000 }) }],
   extend: [{ body: ({ token }) => ({ tokens: [token], leaseMs: 60_000 }) }],
+  resumeJob: [{ body: ({ token }) => ({ token }) }],
   peekMessages: [{ query: '?state=dead' }, { query: '?state=none' }],
   redrive: [{ body: ({ deadId }) => ({ ids: [deadId] }) }, { body: () => ({ to: 'nowhere' }) }],
   changeMessages: [{ body: () => ({ action: 'reject', state: 'all' }) }],

@@ -100,7 +100,7 @@ const approved = {
   recordedIn: 'invoices',
   startedAt,
 };
-const history = '1.0';
+const history = 'c6f44f8b0c424d5b';
 
 const PHASES = `| Phase | Meaning | \`state\` |
 | --- | --- | --- |
