@@ -14,7 +14,7 @@ import {
 import { PATIENCE_MS } from '../../../../apps/node/test/support/until.ts';
 
 /** Scenarios mostly wait, so many run at once. Jest's own concurrency is limited to five tests. */
-const LANES_PER_ENGINE = 20;
+const LANES_PER_ENGINE = 40;
 
 /** What a scenario can test. The rules for durable steps have numbers. */
 const RULES = {
@@ -44,7 +44,10 @@ const RULES = {
 
 const folder = fileURLToPath(new URL('handler-rules/', import.meta.url));
 const scenarios = readdirSync(folder).flatMap((file) => readScenarios(folder + file));
-const plays = listPlays(scenarios);
+// The scenarios that wait for a lease to expire take the longest, so they start first.
+const plays = listPlays(
+  scenarios.toSorted((a, b) => Number(b.process === 'own') - Number(a.process === 'own')),
+);
 
 /** Returns a function that runs tasks in order, up to `lanes` at a time. */
 function createLimiter(lanes: number): (task: () => Promise<string>) => Promise<string> {

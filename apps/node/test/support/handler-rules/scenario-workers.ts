@@ -4,7 +4,7 @@ import type { Scenario, WorkerSpec } from './scenario.ts';
 import type { Command, WorkerProcess, WorkerSetup } from './worker-process.ts';
 
 /** A killed worker's job waits this long. A shorter lease could expire by accident on a busy machine. */
-const SHORT_LEASE_MS = 3000;
+const SHORT_LEASE_MS = 8000;
 
 interface Worker {
   readonly process: WorkerProcess;
@@ -112,7 +112,7 @@ export class ScenarioWorkers implements Disposable {
       ([topic, { handler, options }]) => ({
         topic,
         handler,
-        options: { ...options, ...lease },
+        options: { ...lease, ...options },
       }),
     );
     return {

@@ -17,6 +17,7 @@ const settings = z.custom<TopicSettings>();
 const options = z
   .strictObject({
     concurrency: z.number(),
+    leaseMs: z.number(),
     jobTimeoutMs: z.number(),
     idleMs: z.number(),
     drainMs: z.number(),

@@ -15,7 +15,7 @@ export interface WorkerSetup {
   readonly consumers: readonly {
     readonly topic: string;
     readonly handler?: Program | undefined;
-    readonly options: WorkerSpec['options'] & { readonly leaseMs?: number };
+    readonly options: WorkerSpec['options'];
   }[];
   /** The effects of the scenario's earlier workers. */
   readonly effects: readonly unknown[];
