@@ -1,11 +1,8 @@
-import { EventEmitter, once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { VERSION_MAX } from '@rrmq/queue';
 import { freePorts } from '../support/free-ports.ts';
-import { Host } from '../support/handler-rules/host.ts';
-import { ScenarioRun } from '../support/handler-rules/scenario-run.ts';
-import { listPlays, readScenarios } from '../support/handler-rules/scenario.ts';
+import { playAcrossUpgrade } from '../support/handler-rules/across-upgrade.ts';
 import { IDS, MixedCluster } from '../support/mixed-cluster.ts';
 import { THIS_RELEASE, buildRelease, hasCommit } from '../support/release.ts';
 import { RoundTripLoad } from '../support/round-trip-load.ts';
@@ -102,55 +99,12 @@ const heldUpgradeFrom = (version: number) => (earlier: () => string) => {
   });
 };
 
-/** Plays all scenarios at once, and upgrades the cluster when each has reached its action `upgrade` or has failed. */
-async function playAcrossUpgrade(earlier: string): Promise<string[]> {
-  await using cluster = new MixedCluster(await freePorts(6));
-  for (const id of IDS) cluster.start(id, earlier);
-  await cluster.caughtUp();
-  const plays = listPlays(readScenarios(fileURLToPath(new URL('upgrade.json', import.meta.url))));
-  const hosts = new Map(
-    plays.map(({ engine }) => [engine, new Host(engine, cluster.urls.join(), earlier)]),
-  );
-  const events = new EventEmitter().setMaxListeners(0);
-  const upgraded = once(events, 'upgraded');
-  const runs = [...hosts].flatMap(([engine, host]) =>
-    plays
-      .filter((play) => play.engine === engine)
-      .map(({ title, scenario }) => {
-        const arrived = once(events, title);
-        const upgrade = async (): Promise<void> => {
-          events.emit(title);
-          await upgraded;
-        };
-        const played = new ScenarioRun(cluster.client, host, scenario, upgrade).play();
-        return {
-          ready: Promise.race([arrived, played]),
-          played: played.then((text) => text && `${title}\n${text}`),
-        };
-      }),
-  );
-  try {
-    await Promise.all(runs.map(({ ready }) => ready));
-    for (const id of IDS) {
-      await cluster.stop(id);
-      cluster.start(id, THIS_RELEASE);
-      await cluster.caughtUp();
-    }
-    await cluster.reaches(VERSION_MAX, 'complete');
-  } finally {
-    events.emit('upgraded');
-    await Promise.all(runs.map(({ played }) => played));
-    for (const host of hosts.values()) host[Symbol.dispose]();
-  }
-  return await Promise.all(runs.map(({ played }) => played));
-}
-
 describeRelease('6a8e3122', 'RRMQ_TEST_UPGRADE', (earlier) => {
   heldUpgradeFrom(12)(earlier);
 
   it('durable jobs finish correctly across an upgrade, with the workers of either release', async () => {
-    const deviations = await playAcrossUpgrade(earlier());
-    expect(deviations.filter((text) => text !== '').join('\n\n')).toBe('');
+    const file = fileURLToPath(new URL('upgrade.json', import.meta.url));
+    expect(await playAcrossUpgrade(file, earlier())).toBe('');
   });
 });
 describeRelease('1c222295', 'RRMQ_TEST_LONG', heldUpgradeFrom(10));

@@ -5,14 +5,14 @@ import { WorkerProcess } from './worker-process.ts';
 /** Provides the processes for the workers of one engine. */
 export class Host implements Disposable {
   readonly url: string;
-  readonly #engine: Engine;
+  readonly engine: Engine;
   readonly #earlierRelease: string | undefined;
   readonly #shared = new Map<WorkerSpec['release'], WorkerProcess>();
 
   /** `earlierRelease` is the directory of a build whose SDK a scenario can ask for. */
   constructor(engine: Engine, url: string, earlierRelease?: string) {
     this.url = url;
-    this.#engine = engine;
+    this.engine = engine;
     this.#earlierRelease = earlierRelease;
   }
 
@@ -27,7 +27,7 @@ export class Host implements Disposable {
   spawn(release: WorkerSpec['release'], url: string, onCrash?: () => void): WorkerProcess {
     const directory = release === 'earlier' ? this.#earlierRelease : THIS_RELEASE;
     if (directory === undefined) throw new Error('This test has no build of an earlier release.');
-    return new WorkerProcess(this.#engine, directory, url, onCrash);
+    return new WorkerProcess(this.engine, directory, url, onCrash);
   }
 
   [Symbol.dispose](): void {

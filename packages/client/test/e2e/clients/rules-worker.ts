@@ -107,6 +107,7 @@ class Worker {
         .consume((job) => run(job.body ?? handler, { worker: this, job, branches: new Map() }), {
           ...options,
           onError: () => undefined,
+          onReceiveError: () => undefined,
         }),
     );
     for (const { done } of this.#consumers) done.catch(ignoreDeletedTopic);

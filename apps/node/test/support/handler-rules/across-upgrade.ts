@@ -1,0 +1,61 @@
+import { EventEmitter, once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { connect } from '@rrmq/client';
+import { VERSION_MAX } from '@rrmq/queue';
+import { freePorts } from '../free-ports.ts';
+import { ReleaseNode, THIS_RELEASE } from '../release.ts';
+import { TempFolder } from '../temp-folder.ts';
+import { PATIENCE_MS, until } from '../until.ts';
+import { Host } from './host.ts';
+import { ScenarioRun } from './scenario-run.ts';
+import { listPlays, readScenarios } from './scenario.ts';
+
+/**
+ * Plays a file of scenarios against a node of the release in the directory `earlier`. The node is upgraded when every
+ * scenario has reached its action `upgrade` or has failed. Resolves to the deviations, or to an empty string.
+ */
+export async function playAcrossUpgrade(file: string, earlier: string): Promise<string> {
+  const plays = listPlays(readScenarios(file));
+  using folder = new TempFolder();
+  const [port, internal] = await freePorts(2);
+  const addresses = [{ ip: '127.0.0.1', port, internal_port: internal }];
+  writeFileSync(folder.file('config.json'), JSON.stringify({ addresses }));
+  const url = `http://127.0.0.1:${port}`;
+  await using client = connect(url, { timeoutMs: PATIENCE_MS });
+  const hosts = [...new Set(plays.map(({ engine }) => engine))].map(
+    (engine) => new Host(engine, url, earlier),
+  );
+  const events = new EventEmitter().setMaxListeners(0);
+  const upgraded = once(events, 'upgraded');
+  let node = new ReleaseNode(earlier, ['config.json', '0'], folder.path);
+  try {
+    const runs = hosts.flatMap((host) =>
+      plays
+        .filter(({ engine }) => engine === host.engine)
+        .map(({ title, scenario }) => {
+          const arrived = once(events, title);
+          const upgrade = async (): Promise<void> => {
+            events.emit(title);
+            await upgraded;
+          };
+          const played = new ScenarioRun(client, host, scenario, upgrade).play();
+          return {
+            ready: Promise.race([arrived, played]),
+            deviation: played.then((text) => text && `${title}\n${text}\n`),
+          };
+        }),
+    );
+    await Promise.all(runs.map(({ ready }) => ready));
+    await node.end('SIGTERM');
+    node = new ReleaseNode(THIS_RELEASE, ['config.json', '0'], folder.path);
+    await until('the cluster has the newest version', async () => {
+      const { clusterVersion } = await client.cluster.status();
+      return clusterVersion?.current === VERSION_MAX || undefined;
+    });
+    events.emit('upgraded');
+    return (await Promise.all(runs.map(({ deviation }) => deviation))).join('');
+  } finally {
+    for (const host of hosts) host[Symbol.dispose]();
+    await node.end('SIGKILL');
+  }
+}
