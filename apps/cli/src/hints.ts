@@ -116,6 +116,7 @@ const fieldsByFlag: Readonly<Record<string, string>> = {
   '--dead-letter-to': 'deadLetterTo',
   '--filter': 'filter',
   '--for-key': 'exceptions',
+  '--from-step': 'fromStep',
   '--idempotency-key': 'idempotencyKey',
   '--key': 'key',
   '--lease': 'leaseMs',
@@ -177,6 +178,10 @@ function topicHints({ reason }: RrmqError, { command, names }: Invocation): Hint
     'not-waiting': `Check the message's state with \`rrmq peek ${topic} --id ID\`, or delete the message with \`rrmq cancel ${topic} ID\`.`,
     'no-retention': `Keep results with \`rrmq topic set ${topic} --retention 1d\`.`,
     'not-completed': `Check the message's state with \`rrmq show ${topic} ID\`. To retry a dead letter, run \`rrmq dead redrive ${topic} ID\`.`,
+    'unknown-step':
+      command === 'rrmq dead redrive'
+        ? `Run \`rrmq show ${topic} ID\` to list the job's steps. If another topic recorded the step, pass that topic to --to.`
+        : 'Run the command without a step name to list the steps.',
     'unknown-subscription': checkOrder,
     'subscription-loop': checkOrder,
     'no-redrive': `Run \`rrmq topic show ${topic}\` to see the topic's running operations.`,
@@ -225,7 +230,6 @@ const hints: Hints = {
   'too-many-copies': 'Use fewer or smaller attributes, or remove some subscribers.',
   'too-many-subscriptions': 'Remove a subscription with `rrmq topic unsubscribe`.',
   'unknown-flow': 'Run `rrmq flow ls` to list the flow IDs.',
-  'unknown-step': 'Run the command without a step name to list the steps.',
   'unknown-schedule': 'Run `rrmq schedule ls` to list the schedules.',
   'too-many-schedules':
     'Find unused schedules with `rrmq schedule ls`, and remove them with `rrmq schedule delete`.',

@@ -142,6 +142,13 @@ export {
   /** @internal */ describeCascade,
   /** @internal */ sumCascades,
 } from './cascades.ts';
+export {
+  /** @internal */ type StepAttempt,
+  /** @internal */ findStepStart,
+  /** @internal */ hasForeignSteps,
+  /** @internal */ listStepAttempts,
+  /** @internal */ resolveStepPhase,
+} from './step-timeline.ts';
 export type { /** @internal */ BulkBody, /** @internal */ BulkStep } from './calls/bulk.ts';
 export type { /** @internal */ Diagnosis } from './calls/incidents.ts';
 export {

@@ -108,12 +108,18 @@ export async function showMessage(session: Session, topic: string, id: string): 
   const hasStarted = message.state === 'leased' || message.state === 'completed';
   const diagnosis = hasStarted ? undefined : await tryDiagnosis(handle.diagnose(id, call));
   const facts = factsOf(message, output);
+  const holder = message.topic ?? topic;
   if (!output.isTable) {
     const failures = message.history.map(
       ({ at, kind, reason }) => [kind, reason === '' ? at : `${at} ${reason}`] as const,
     );
     const record = { ...recordOf(message), steps: steps?.map(withExactValues), diagnosis };
-    const rows = [...facts, ...failures, ...stepFacts(steps ?? []), ...diagnosisFacts(diagnosis)];
+    const rows = [
+      ...facts,
+      ...failures,
+      ...stepFacts(steps ?? [], holder),
+      ...diagnosisFacts(diagnosis),
+    ];
     return output.facts(record, ['message', message.id], rows);
   }
   const colors = colorsOf(io);
@@ -133,6 +139,7 @@ export async function showMessage(session: Session, topic: string, id: string): 
   const timeline = timelineText(
     session,
     steps ?? [],
+    holder,
     message.completedAt ?? new Date().toISOString(),
   );
   await output.text(`${lines.join('\n')}\n${timeline}${diagnosisText(io, diagnosis)}\n`);

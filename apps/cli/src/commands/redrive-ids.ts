@@ -29,7 +29,11 @@ export async function moveByIds(
   return { ...(await redrive(request)), unknown };
 }
 
-async function findUnknown(redrive: Redrive, ids: readonly string[]): Promise<readonly string[]> {
+/** Returns the IDs that are not dead letters. */
+export async function findUnknown(
+  redrive: Redrive,
+  ids: readonly string[],
+): Promise<readonly string[]> {
   const { matched } = await redrive({ ids, dryRun: true });
   if (matched === ids.length) return [];
   if (matched === 0) return ids;

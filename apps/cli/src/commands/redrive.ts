@@ -19,11 +19,13 @@ import {
 } from './filters.ts';
 import { POLL_MS, confirm } from './purge.ts';
 import { moveByIds } from './redrive-ids.ts';
+import { rerunFromStep } from './rerun.ts';
 import { reportChange } from './cascades.ts';
 
 interface RedriveOptions extends FilterOptions {
   readonly yes?: true;
   readonly to?: string;
+  readonly fromStep?: string;
   readonly max?: number;
   /** Dead letters per second. The value can be fractional. */
   readonly rate?: number;
@@ -38,6 +40,10 @@ export function addRedrive(dead: RrmqCommand): void {
     )
     .option('--to <topic>', 'Destination topic (default: the same topic)')
     .option(
+      '--from-step <name>',
+      'Forget this durable step and all later ones in the jobs with the given IDs, so that they run again (default: keep all steps)',
+    )
+    .option(
       '--max <n>',
       'Maximum number of dead letters to move, oldest first (default: all)',
       parseInteger(1, 1e12),
@@ -47,7 +53,10 @@ export function addRedrive(dead: RrmqCommand): void {
       'Maximum rate, e.g. 10 (per second) or 600/min, rounded down to a whole number per second (default: no limit)',
       parseRedriveRate,
     )
-    .option('--yes', 'Skip the confirmation prompt that --all-topics shows on a terminal')
+    .option(
+      '--yes',
+      'Skip the confirmation prompt that --all-topics and --from-step show on a terminal',
+    )
     .option('--dry-run', 'Count the dead letters without moving them')
     .details(`
 The command waits until the redrive finishes. It also returns the jobs that the
@@ -60,10 +69,14 @@ An ID can be a job's original ID, or "dedup:" followed by its deduplication ID.
 If an ID is not a dead letter, the others are still moved, and the command exits
 with code 3.
 
+With --from-step, a terminal lists the steps that each job will forget, and asks
+for confirmation. If a job has no such step, nothing is changed.
+
 Examples:
   $ rrmq dead redrive orders
   $ rrmq dead redrive --all-topics --since 15:00 --rate 100
   $ rrmq dead redrive orders 7-1041 7-1055
+  $ rrmq dead redrive orders 7-1041 --from-step ship
   $ rrmq dead redrive orders --max 100 --rate 600/min
   $ rrmq dead redrive orders --to orders-review --dry-run`)
     .runConnected(redrive);
@@ -75,6 +88,11 @@ async function redrive(
   ids: string[],
   options: RedriveOptions,
 ): Promise<void> {
+  if (options.fromStep !== undefined && ids.length === 0)
+    throw usageFailure(
+      '--from-step requires a topic and the IDs of the jobs to rerun.',
+      `Run \`rrmq dead ls ${topicArgument(topic)}\` to list the dead letters.`,
+    );
   checkScope(topic, options);
   const filter = resolveFilter(session.io, options);
   if (topic !== undefined && isEmpty(filter)) {
@@ -116,8 +134,8 @@ async function redriveMatching(
   filter: JobFilter,
   options: RedriveOptions,
 ): Promise<void> {
-  const { io, client, output } = session;
-  const { to, max, rate, yes, dryRun = false } = options;
+  const { client } = session;
+  const { to, max, rate, dryRun = false } = options;
   const selection = {
     ...filter,
     ...defined({ topic }),
@@ -125,23 +143,22 @@ async function redriveMatching(
     max,
     ratePerSecond: rate && Math.floor(rate),
   };
-  // A redrive deletes nothing, so scripts need no --yes.
-  const asks =
-    topic === undefined &&
-    !yes &&
-    output.isInteractive &&
-    io.isTerminal.stdin &&
-    io.isTerminal.stderr;
   const result = await runBulkCommand(session, {
     verb: 'move',
     isDryRun: dryRun,
     fields: { topic, to: to ?? topic },
     run: (step) => client.jobs.redrive({ ...step, ...selection }),
     describe: (count) => describeMove(count, topic, to),
-    confirm: asks ? (question) => confirm(io, question) : undefined,
+    confirm: topic === undefined ? confirmOnTerminal(session, options) : undefined,
   });
   reportSkipped(session, result, options);
   if (!dryRun && result.changed === 0 && result.stranded !== undefined) throw onlyBlocked();
+}
+
+/** Returns the prompt for a user at a terminal. A redrive loses no job that it selects, so scripts need no --yes. */
+function confirmOnTerminal({ io, output }: Session, { yes }: RedriveOptions) {
+  const asks = !yes && output.isInteractive && io.isTerminal.stdin && io.isTerminal.stderr;
+  return asks ? (question: string) => confirm(io, question) : undefined;
 }
 
 const PER_SECOND_MAX = 1_000_000;
@@ -226,13 +243,24 @@ async function redriveIds(
   ids: readonly string[],
   options: RedriveOptions,
 ): Promise<void> {
-  const { to, max, rate, dryRun = false } = options;
+  const { to, max, rate, fromStep, dryRun = false } = options;
   if ((max ?? rate) !== undefined) {
     const hint = 'Remove the options to move the given dead letters, or remove the IDs.';
     throw new Failure('--max and --rate cannot be combined with IDs.', hint);
   }
-  const { unknown, ...result } = await moveByIds(session, topic, { ids, to, dryRun });
-  await report(session, topic, { ...result, moved: result.changed }, options);
+  const { unknown, ...result } =
+    fromStep === undefined
+      ? await moveByIds(session, topic, { ids, to, dryRun })
+      : await rerunFromStep(session, {
+          topic,
+          ids,
+          fromStep,
+          to,
+          isDryRun: dryRun,
+          confirm: confirmOnTerminal(session, options),
+        });
+  if (fromStep === undefined)
+    await report(session, topic, { ...result, moved: result.changed }, options);
   if (unknown.length > 0) {
     throw new Failure(
       `Topic "${topic}" has no dead letter with ID ${unknown.join(' or ')}.`,

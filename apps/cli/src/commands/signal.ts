@@ -16,9 +16,9 @@ export function addSignalCommand(program: RrmqCommand): void {
     .description('Send a signal, such as an approval, to a job')
     .argument('[payload]', 'JSON or text, or - to read standard input (default: null)')
     .details(`
-A signal that arrives before the job waits for it is kept. The first signal of a
-name wins, so it is safe to repeat the command. The command exits with code 1 if
-the wait has timed out or the job has completed.
+A signal that arrives before the job waits for it is kept. The first valid
+signal of a name wins, so it is safe to repeat the command. The command exits
+with code 1 if the wait has timed out or the job has completed.
 
 ${ID_HELP}
 
@@ -31,7 +31,10 @@ Examples:
         const { duplicate } = await client.topic(topic).signal(id, name, payload, gracefulCall);
         if (output.isJson) return output.record({ topic, id, name, duplicate }, []);
         if (duplicate)
-          return warn(io, `Job ${id} already has the signal "${name}", so this one was ignored.`);
+          return warn(
+            io,
+            `Job ${id} already has the signal "${name}". This one can be used only if the earlier one is invalid.`,
+          );
         return output.note(`Sent the signal "${name}" to job ${id}.`);
       },
     );

@@ -1,5 +1,6 @@
 // Renders the durable steps of a job.
 import type { JobStep } from '@rrmq/client';
+import { findStepStart, hasForeignSteps, listStepAttempts, resolveStepPhase } from '@rrmq/contract';
 import { valueCell } from '../job-values.ts';
 import type { Facts } from '../output.ts';
 import type { Session } from '../session.ts';
@@ -10,79 +11,119 @@ import { reasonLines, valueLines } from './row-details.ts';
 
 const BAR_WIDTH = 16;
 
-function describeState({ state, timedOut, caught }: JobStep): string {
-  if (timedOut) return 'timed out';
-  return caught ? 'failed (caught)' : state;
-}
+const PHASES = {
+  pending: ['pending', 'yellow'],
+  running: ['running', 'yellow'],
+  retrying: ['retrying', 'yellow'],
+  due: ['retry due', 'yellow'],
+  kept: ['kept', 'green'],
+  completed: ['completed', 'green'],
+  'timed-out': ['timed out', 'green'],
+  failed: ['failed', 'red'],
+  exhausted: ['exhausted', 'red'],
+  caught: ['failed (caught)', 'red'],
+} as const;
+
+const describePhase = (step: JobStep): string => PHASES[resolveStepPhase(step)][0];
 
 /** Says what a step is waiting for, or which child it has called. */
-function describeWait({ name, kind, state, child, until }: JobStep): string | undefined {
+function describeWait({ name, kind, state, phase, child, until }: JobStep): string | undefined {
   const isPending = state === 'pending';
   if (child !== undefined)
     return `${isPending ? 'waiting for' : 'called'} job ${child.id} in "${child.topic}" (${child.state})`;
+  if (phase === 'retrying' && until !== undefined) return `next attempt at ${until}`;
   if (!isPending) return undefined;
   const end = until === undefined ? '' : ` until ${until}`;
   return kind === 'signal' ? `waiting for signal "${name}"${end}` : `sleeping${end}`;
 }
 
-const describeFailure = ({ error, reason = '' }: JobStep): string =>
-  (error?.message ?? reason).split('\n')[0] ?? '';
+const firstLineOf = (text: string): string => text.split('\n')[0] ?? '';
 
-/** Returns one row of plain output for each step. */
-export const stepFacts = (steps: readonly JobStep[]): Facts =>
-  steps.map((step) => {
+const describeFailure = ({ error, reason = '' }: JobStep): string =>
+  firstLineOf(error?.message ?? reason);
+
+/** Describes each failed attempt of a function, or each invalid payload of a signal. */
+function describeAttempts(step: JobStep): string[] {
+  return listStepAttempts(step).map(({ number, startedAt, finishedAt, reason }, index, all) => {
+    // The reason of an attempt is shortened, but a failed step has the whole error of its last one.
+    const isLast = step.state === 'failed' && index === all.length - 1;
+    const what =
+      step.kind === 'signal'
+        ? `invalid signal at ${finishedAt}`
+        : `attempt ${number} failed at ${finishedAt} after ${formatSpan(startedAt, finishedAt)}`;
+    return `${what}: ${(isLast && describeFailure(step)) || firstLineOf(reason)}`;
+  });
+}
+
+/** Returns one row of plain output for each step of a job in `topic`, followed by a row for each of its attempts. */
+export function stepFacts(steps: readonly JobStep[], topic: string): Facts {
+  const showsTopics = hasForeignSteps(steps, topic);
+  return steps.flatMap((step): Facts => {
     const took = step.finishedAt && formatSpan(step.startedAt, step.finishedAt);
     const parts = [
       step.kind,
-      describeState(step),
+      // Scripts expect a kept signal to be reported as completed.
+      step.phase === 'kept' ? step.state : describePhase(step),
       took,
+      showsTopics && step.recordedIn !== undefined && `recorded in "${step.recordedIn}"`,
       describeWait(step),
       describeFailure(step),
       valueCell(step.result),
     ];
-    return [`step ${step.name}`, parts.filter(Boolean).join(', ')];
+    return [
+      [`step ${step.name}`, parts.filter(Boolean).join(', ')],
+      ...describeAttempts(step).map((text) => [`attempt ${step.name}`, text] as const),
+    ];
   });
+}
 
-/** Formats the steps as a table after an empty line. The duration of a pending step is measured until `now`. */
+/** Formats the steps of a job in `topic` as a table after an empty line. An unfinished step is measured until `now`. */
 export function timelineText(
   { io, output }: Session,
   steps: readonly JobStep[],
+  topic: string,
   now: string,
 ): string {
   if (steps.length === 0) return '';
   // The clock of this machine can be behind that of the cluster.
   const endOf = ({ startedAt, finishedAt = now }: JobStep): string =>
     finishedAt < startedAt ? startedAt : finishedAt;
-  const startMs = Math.min(...steps.map(({ startedAt }) => Date.parse(startedAt)));
+  const startMs = Math.min(...steps.map((step) => Date.parse(findStepStart(step))));
   const spanMs = Math.max(1, ...steps.map((step) => Date.parse(endOf(step)) - startMs));
   const cellAt = (time: string): number =>
     Math.min(BAR_WIDTH - 1, Math.floor(((Date.parse(time) - startMs) / spanMs) * BAR_WIDTH));
   const drawBar = (step: JobStep): string =>
     '·'
-      .repeat(cellAt(step.startedAt))
+      .repeat(cellAt(findStepStart(step)))
       .padEnd(cellAt(endOf(step)) + 1, '━')
       .padEnd(BAR_WIDTH, '·');
-  const color: NonNullable<Column<JobStep>['color']> = ({ state }) =>
-    ({ pending: 'yellow', completed: 'green', failed: 'red' } as const)[state];
+  const color: NonNullable<Column<JobStep>['color']> = (step) => PHASES[resolveStepPhase(step)][1];
   const [heading, ...rows] = output.tableLines<JobStep>(steps, [
     field('name', 'step'),
+    ...(hasForeignSteps(steps, topic) ? [field('recordedIn', 'topic')] : []),
     field('kind'),
-    { title: 'state', text: describeState, color, keepIntact: true },
+    { title: 'state', text: describePhase, color, keepIntact: true },
     {
       title: 'start',
-      text: ({ startedAt }) => `+${formatSpan(new Date(startMs).toISOString(), startedAt)}`,
+      text: (step) => `+${formatSpan(new Date(startMs).toISOString(), findStepStart(step))}`,
       align: 'right',
     },
-    { title: 'duration', text: (step) => formatSpan(step.startedAt, endOf(step)), align: 'right' },
+    {
+      title: 'duration',
+      text: (step) => formatSpan(findStepStart(step), endOf(step)),
+      align: 'right',
+    },
     { title: 'timeline', text: drawBar, color, keepIntact: true },
   ]);
   const colors = colorsOf(io);
   const lines = steps.flatMap((step, index) => {
     const wait = describeWait(step);
+    const attempts = describeAttempts(step);
     return [
       rows[index],
+      ...attempts.flatMap((text) => reasonLines(text, colors)),
       ...(wait === undefined ? [] : [`  ${colors.dim('│')} ${onOneLine(wait)}`]),
-      ...reasonLines(describeFailure(step), colors),
+      ...(attempts.length === 0 ? reasonLines(describeFailure(step), colors) : []),
       ...valueLines(io, step.kind === 'signal' ? 'payload' : 'result', step.result),
     ];
   });

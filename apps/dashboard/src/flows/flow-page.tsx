@@ -41,7 +41,10 @@ async function fetchFlow(id: string, cache: StepCache, signal: AbortSignal) {
   const flow = await read<'getFlow'>(flowPath(id), { signal });
   const job = flow.durable && flow.steps[0];
   const steps = job && (await attempt(fetchSteps(job, cache, flow.isStale, signal))).value;
-  return { ...flow, timeline: job && steps && { job, steps } };
+  // A flow does not say which topic moved its job to a dead-letter topic, but the steps do.
+  const foreign = steps?.findLast(({ recordedIn = job?.topic }) => recordedIn !== job?.topic);
+  const failedIn = flow.state === 'failed' ? foreign?.recordedIn : undefined;
+  return { ...flow, timeline: job && steps && { job: { ...job, failedIn }, steps } };
 }
 
 export function FlowPage({ id, query }: { id: string; query: Query }) {

@@ -7,8 +7,9 @@ import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { PageActions } from '../components/page-actions.tsx';
 import { Pairs } from '../components/pairs.tsx';
 import { noteChange } from '../polling.ts';
-import { flowHref, go, searchHref, topicHref, topicsHref } from '../route.ts';
+import { flowHref, go, messageHref, searchHref, topicHref, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
+import type { Rerun } from '../steps/rerun-dialog.tsx';
 import { SignalDialog } from '../steps/signal-dialog.tsx';
 import { StepTimeline } from '../steps/step-timeline.tsx';
 import { BodyView, JsonTree } from './body-view.tsx';
@@ -97,10 +98,26 @@ function Whereabouts({ message, topic }: Loaded) {
   );
 }
 
-function Steps({ message: { id, state, completedAt, death }, topic, steps, isGone }: Loaded) {
+function Steps({ message, topic: { name }, steps, isGone }: Loaded) {
+  const { id, originalId = id, state, origin, completedAt, death } = message;
   if (steps?.value === undefined) return <Problem error={steps?.error} />;
-  const job = { topic: topic.name, id, state: isGone ? 'removed' : state };
-  return <StepTimeline job={job} steps={steps.value} endedAt={completedAt ?? death?.at} />;
+  const job = {
+    topic: name,
+    id,
+    originalId,
+    state: isGone ? 'removed' : state,
+    failedIn: origin?.topic,
+  };
+  // A dead-letter topic no longer finds a job that has left it.
+  const follow = ({ to }: Rerun) => to !== name && go(messageHref(to, originalId));
+  return (
+    <StepTimeline
+      job={job}
+      steps={steps.value}
+      endedAt={completedAt ?? death?.at}
+      onRerun={follow}
+    />
+  );
 }
 
 function MessageActions({ message, topic: { name }, isGone }: Loaded) {

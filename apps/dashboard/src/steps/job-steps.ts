@@ -9,6 +9,9 @@ export interface Job {
   readonly topic: string;
   readonly id: string;
   readonly state: string;
+  readonly originalId?: string | undefined;
+  /** The topic that moved the job to its dead-letter topic, if one did. */
+  readonly failedIn?: string | undefined;
 }
 
 /** The results of one job can add up to many megabytes, so polling loads at most 100 KB of them per second on average. */

@@ -26,7 +26,9 @@ export function SignalDialog({
       body: `{"name":${JSON.stringify(name)},"payload":${payload}}`,
     });
     if (duplicate)
-      throw new Error(`The job already has the signal “${name}”, so this payload was ignored.`);
+      throw new Error(
+        `The job already has the signal “${name}”. This payload can be used only if the earlier one is invalid.`,
+      );
     return `Sent the signal “${name}”.`;
   };
   return (
@@ -38,7 +40,7 @@ export function SignalDialog({
     >
       <Field
         label="Name"
-        hint="The job keeps the first signal of each name, even if it is not waiting yet."
+        hint="The job keeps the first valid signal of each name, even if it is not waiting yet."
       >
         <input
           name="name"

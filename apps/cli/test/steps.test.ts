@@ -1,0 +1,194 @@
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { Topic } from '@rrmq/client';
+import { RealNodes, until } from './support/real-nodes.ts';
+
+const onTerminal = { isTerminal: true, env: { NO_COLOR: '1' }, size: { columns: 120, rows: 24 } };
+const quiet = { onError: () => undefined };
+const retention = { completedMs: 3_600_000 };
+const twice = { maxFailures: 2, backoff: { initialMs: 1 } };
+
+let real: RealNodes;
+let topics = 0;
+
+beforeAll(async () => {
+  real = await RealNodes.start(1);
+});
+
+afterAll(() => real[Symbol.asyncDispose]());
+
+const run = (line: string, around = {}) => real.run(line.split(' '), around);
+const stats = async ({ name }: Topic) => (await real.client.topics.get(name)).stats;
+const namesOf = async (topic: Topic, id: string) => (await topic.steps(id)).map(({ name }) => name);
+
+async function create(settings = {}): Promise<Topic> {
+  topics += 1;
+  await real.client.topics.create(`topic${topics}`, { retention, ...settings });
+  return real.client.topic(`topic${topics}`);
+}
+
+/** Runs an order that is refunded because it cannot be shipped. `fix` starts a worker that can ship. */
+async function failOrder(orders: Topic) {
+  const effects: string[] = [];
+  const consume = (canShip: boolean) =>
+    orders.consume(async (job) => {
+      for (const name of ['reserve', 'charge']) await job.step(name, () => effects.push(name));
+      try {
+        await job.step(
+          'ship',
+          ({ attempt }) => {
+            if (!canShip) throw new Error(`Carrier ${attempt} is \u001b[31moffline`);
+            effects.push('ship');
+          },
+          twice,
+        );
+      } catch (error) {
+        await job.step('refund', () => effects.push('refund'));
+        throw error;
+      }
+    }, quiet);
+  await using _ = consume(false);
+  const { id } = await orders.publish(1);
+  await until('the failure', async () => (await orders.message(id)).state === 'dead' || undefined);
+  return { id, effects, fix: () => consume(true) };
+}
+
+describe('rrmq dead redrive --from-step', () => {
+  it.each(['its dead-letter queue', 'a dead-letter topic'])('reruns a job in %s', async (place) => {
+    const failed = place === 'a dead-letter topic' ? await create() : undefined;
+    const orders = await create(failed && { deadLetterTo: { topic: failed.name } });
+    const { id, effects, fix } = await failOrder(orders);
+    const line = `dead redrive ${orders.name} ${id} --from-step charge`;
+    const answering = (answer: string) => ({
+      ...onTerminal,
+      isStdinTerminal: true,
+      stdin: [answer],
+    });
+
+    const declined = await run(line, answering('n\n'));
+    expect(declined.out).toMatch(
+      /^job +step to forget.*\n\S+ +charge .*\n\S+ +ship .*\n\S+ +refund .*\n$/,
+    );
+    expect(declined.err).toContain(
+      `Move 1 job to "${orders.name}" to rerun from step "charge"? [y/N]`,
+    );
+    expect(JSON.parse((await run(`${line} --dry-run -o json`)).out)).toMatchObject({
+      moved: 1,
+      forgottenSteps: [{ steps: [{ name: 'charge' }, { name: 'ship' }, { name: 'refund' }] }],
+    });
+    expect(await namesOf(orders, id)).toHaveLength(4);
+
+    expect(await run(line, answering('y\n'))).toMatchObject({ code: 0 });
+    await using _ = fix();
+    await orders.waitFor(id);
+    expect(effects).toEqual(['reserve', 'charge', 'refund', 'charge', 'ship']);
+  });
+
+  it('changes nothing after bad input, and needs no confirmation in a script', async () => {
+    const orders = await create();
+    const { id } = await failOrder(orders);
+    for (const [rest, code, text] of [
+      ['--from-step ship', 2, 'requires a topic and the IDs'],
+      [`${id} --from-step ship --key a`, 2, 'Filters cannot be combined with IDs'],
+      [`${id} --from-step `, 1, 'Invalid value for --from-step'],
+      [`${id} --from-step ${'x'.repeat(2000)}`, 1, 'Invalid value for --from-step'],
+      [`${id} --from-step shp`, 3, `Run \`rrmq show ${orders.name} ID\``],
+      [`${id}99 --from-step ship`, 3, 'has no dead letter with ID'],
+    ] as const)
+      expect(await run(`dead redrive ${orders.name} ${rest}`)).toMatchObject({
+        code,
+        err: expect.stringContaining(text),
+      });
+    expect(await stats(orders)).toMatchObject({ dead: 1 });
+    expect((await run(`dead redrive ${orders.name} ${id} --from-step ship`)).out).toBe('1\n');
+    expect(await namesOf(orders, id)).toEqual(['reserve', 'charge']);
+  });
+
+  it('names the cluster version that it needs', async () => {
+    await using old = await RealNodes.start(1, ['--hold-version', '13']);
+    await old.client.topics.create('orders');
+    const message = 'Cluster version 14 is required for a redrive from a step';
+    const { err } = await old.run('dead redrive orders 1-1 --from-step ship'.split(' '));
+    expect(err).toContain(message);
+    await expect(
+      old.client.topic('orders').deadLetters.redrive({ ids: ['1-1'], fromStep: 'ship' }),
+    ).rejects.toThrow(message);
+  });
+});
+
+describe('deadLetters.redrive() with fromStep', () => {
+  it('reruns a dead letter and a job in a dead-letter topic together, or neither', async () => {
+    const [orders, failed] = [await create(), await create()];
+    const first = await failOrder(orders);
+    await real.client.topics.update(orders.name, { deadLetterTo: { topic: failed.name } });
+    const ids = [first.id, (await failOrder(orders)).id];
+    const { deadLetters } = orders;
+    await expect(deadLetters.redrive({ fromStep: 'ship' })).rejects.toThrow('requires ids');
+    const { id: plain } = await orders.publish(1);
+    for (const job of await orders.receive()) await job.reject('It has no steps.');
+    for (const { redrive } of [
+      { redrive: (all: string[]) => deadLetters.redrive({ ids: all, fromStep: 'ship' }) },
+      {
+        redrive: (all: string[]) =>
+          real.client.jobs.redrive({ topic: orders.name, ids: all, fromStep: 'ship' }),
+      },
+    ])
+      await expect(redrive([...ids, plain])).rejects.toMatchObject({ code: 'unknown-step' });
+    const preview = await deadLetters.redrive({ ids, fromStep: 'ship', dryRun: true });
+    expect(preview.forgottenSteps?.map(({ steps }) => steps.length)).toEqual([2, 2]);
+    expect(await deadLetters.redrive({ ids, fromStep: 'ship' })).toEqual({
+      moved: 2,
+      remaining: 0,
+    });
+    for (const id of ids) expect(await namesOf(orders, id)).toEqual(['reserve', 'charge']);
+  });
+});
+
+describe('the timeline of rrmq show', () => {
+  it('lists each attempt, and the topic of steps with the same name', async () => {
+    const failed = await create();
+    const orders = await create({ deadLetterTo: { topic: failed.name } });
+    const { id } = await failOrder(orders);
+    await using _ = failed.consume((job) => job.step('ship', () => 'by hand'));
+    await until('the ack', async () => (await stats(failed)).acked === 1 || undefined);
+    const { out } = await run(`show ${orders.name} ${id}`, onTerminal);
+    expect(out).toMatch(
+      new RegExp(
+        String.raw`^ship +${orders.name} +run +failed \(caught\).*\n.*attempt 1 failed at .*Carrier 1 .*\n.*attempt 2 failed at .*Carrier 2 `,
+        'm',
+      ),
+    );
+    expect(out).toMatch(new RegExp(`^ship +${failed.name} +run +completed`, 'm'));
+    const plain = (await run(`show ${orders.name} ${id}`)).out;
+    expect(plain).toMatch(/^attempt ship\tattempt 2 failed at /m);
+    expect(out + plain).not.toContain('\u001b');
+  });
+
+  it('shows the next retry, an invalid signal and a kept signal', async () => {
+    const topic = await create();
+    const issues = [{ message: 'The name is missing.' }];
+    const schema = {
+      '~standard': { version: 1, vendor: 'test', validate: () => ({ issues }) },
+    } as const;
+    const slowly = { backoff: { initialMs: 3_600_000, maxMs: 3_600_000 } };
+    const { id } = await topic.publish(1);
+    for (const name of ['approved', 'early']) await topic.signal(id, name, {});
+    await using _ = topic.consume(
+      (job) =>
+        Promise.all([
+          job.step('scan', () => Promise.reject(new Error('No scanner')), slowly),
+          job.waitForSignal('approved', { schema }),
+        ]),
+      { ...quiet, idleMs: 0 },
+    );
+    await until('both attempts', async () => {
+      const steps = await topic.steps(id);
+      return steps.filter(({ attempts }) => attempts?.length === 1).length === 2 || undefined;
+    });
+    const { out } = await run(`show ${topic.name} ${id}`, onTerminal);
+    expect(out).toMatch(/^scan +run +retrying.*\n.*attempt 1 .*No scanner\n.*next attempt at 20/m);
+    expect(out).toMatch(
+      /^approved +signal +pending.*\n.*invalid signal at .*The name is missing.*\n.*waiting for signal/m,
+    );
+    expect(out).toMatch(/^early +signal +kept/m);
+  });
+});

@@ -1,0 +1,123 @@
+// What a timeline shows below a step: its child, its attempts, its outcome and what it is waiting for.
+import { type StepAttempt, listStepAttempts } from '@rrmq/contract';
+import { useState } from 'preact/hooks';
+import { Name } from '../components/name.tsx';
+import { formatDuration } from '../format.ts';
+import { JsonTree } from '../messages/body-view.tsx';
+import { Moment } from '../messages/moment.tsx';
+import { Reason } from '../messages/reason.tsx';
+import { messageHref } from '../route.ts';
+import { may } from '../session.ts';
+import type { JobStep } from './job-steps.ts';
+
+const INLINE_RESULT_CHARS_MAX = 100;
+
+interface Props {
+  readonly step: JobStep;
+  /** Whether the job can never run again. */
+  readonly isOver: boolean;
+  readonly onSignal: ((name: string) => void) | undefined;
+}
+
+export function StepDetails({ step, isOver, onSignal }: Props) {
+  const attempts = listStepAttempts(step);
+  const failure = describeFailure(step);
+  return (
+    <div class="outcome">
+      {step.child && <Child {...step.child} />}
+      {attempts.map((attempt, index) => (
+        <Attempt
+          key={attempt.number}
+          {...attempt}
+          isSignal={step.kind === 'signal'}
+          // The last attempt of a failed step has its whole error.
+          reason={(index === attempts.length - 1 ? failure : undefined) ?? attempt.reason}
+        />
+      ))}
+      {failure !== undefined && attempts.length === 0 && <Reason text={failure} isOpen={false} />}
+      {step.state === 'completed' && <Result {...step} />}
+      {!isOver && <Wait step={step} onSignal={onSignal} />}
+    </div>
+  );
+}
+
+function describeFailure({ state, error, reason }: JobStep): string | undefined {
+  const { message = reason, stack = '' } = error ?? {};
+  if (state !== 'failed' || message === undefined) return undefined;
+  return stack.includes(message) ? stack : `${message}\n${stack}`;
+}
+
+function Attempt(attempt: StepAttempt & { readonly isSignal: boolean }) {
+  const { number, startedAt, finishedAt, reason, isSignal } = attempt;
+  const duration = formatDuration(Date.parse(finishedAt) - Date.parse(startedAt));
+  return (
+    <div class="attempt">
+      <p>
+        {isSignal
+          ? 'An invalid signal was ignored'
+          : `Attempt ${number} ran for ${duration} and failed`}{' '}
+        <Moment at={finishedAt} />
+      </p>
+      {reason !== '' && <Reason text={reason} isOpen={false} />}
+    </div>
+  );
+}
+
+function Child({ topic, id, state }: NonNullable<JobStep['child']>) {
+  const label = (
+    <>
+      <Name text={topic} /> / {id}
+    </>
+  );
+  const canOpen = state !== 'removed' && may('receive', topic);
+  return (
+    <p class="muted">
+      Child job {canOpen ? <a href={messageHref(topic, id)}>{label}</a> : label} is {state}.
+    </p>
+  );
+}
+
+function Wait({ step: { name, kind, state, phase, until }, onSignal }: Omit<Props, 'isOver'>) {
+  if (phase === 'kept') return <p class="muted">The job has not waited for this signal yet.</p>;
+  if (phase === 'due') return <p>The backoff has ended, so the next attempt is due.</p>;
+  const isSleeping = state === 'pending' && kind === 'sleep';
+  if (until !== undefined && (isSleeping || phase === 'retrying')) {
+    return (
+      <p>
+        {isSleeping ? 'The sleep ends' : 'The next attempt starts'} <Moment at={until} />
+      </p>
+    );
+  }
+  if (state !== 'pending' || kind !== 'signal') return null;
+  return (
+    <div class="actions">
+      <p>
+        The job is waiting for this signal.{' '}
+        {until !== undefined && (
+          <>
+            The wait times out <Moment at={until} />
+          </>
+        )}
+      </p>
+      {onSignal && (
+        <button class="primary" aria-label={`Send signal ${name}`} onClick={() => onSignal(name)}>
+          Send signal
+        </button>
+      )}
+    </div>
+  );
+}
+
+function Result({ resultText }: JobStep) {
+  const [isOpen, setOpen] = useState(false);
+  if (resultText === undefined) return null;
+  if (resultText.length <= INLINE_RESULT_CHARS_MAX) return <code>{resultText}</code>;
+  return (
+    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>
+        <code>{resultText.slice(0, INLINE_RESULT_CHARS_MAX)}…</code>
+      </summary>
+      {isOpen && <JsonTree source={resultText} />}
+    </details>
+  );
+}
