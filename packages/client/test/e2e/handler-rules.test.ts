@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
 import { Host } from '../../../../apps/node/test/support/handler-rules/host.ts';
+import { createLimiter } from '../../../../apps/node/test/support/handler-rules/limiter.ts';
 import { ScenarioRun } from '../../../../apps/node/test/support/handler-rules/scenario-run.ts';
 import {
   ENGINES,
@@ -14,7 +15,7 @@ import {
 import { PATIENCE_MS } from '../../../../apps/node/test/support/until.ts';
 
 /** Scenarios mostly wait, so many run at once. Jest's own concurrency is limited to five tests. */
-const LANES_PER_ENGINE = 40;
+const LANES_PER_ENGINE = 30;
 
 /** What a scenario can test. The rules for durable steps have numbers. */
 const RULES = {
@@ -48,21 +49,6 @@ const scenarios = readdirSync(folder).flatMap((file) => readScenarios(folder + f
 const plays = listPlays(
   scenarios.toSorted((a, b) => Number(b.process === 'own') - Number(a.process === 'own')),
 );
-
-/** Returns a function that runs tasks in order, up to `lanes` at a time. */
-function createLimiter(lanes: number): (task: () => Promise<string>) => Promise<string> {
-  const waiting: (() => void)[] = [];
-  let free = lanes;
-  return async (task) => {
-    if (free-- <= 0) await new Promise<void>((resolve) => waiting.push(resolve));
-    try {
-      return await task();
-    } finally {
-      free++;
-      waiting.shift()?.();
-    }
-  };
-}
 
 describe('the table of scenarios', () => {
   it.each(ENGINES)('covers exactly the known rules in %s', (engine) => {

@@ -13,7 +13,7 @@ const SETTINGS = {
   maxFailures: 3,
   backoff: { initialMs: 20, maxMs: 20 },
   // If a stall loses the response to a receive request, the job returns before the test gives up.
-  leaseMs: PATIENCE_MS / 3,
+  leaseMs: PATIENCE_MS / 2,
   retention: { completedMs: HOUR_MS },
 };
 

@@ -1,10 +1,14 @@
 import { ByteMeter } from './byte-meter.ts';
 import type { Host } from './host.ts';
+import { createLimiter } from './limiter.ts';
 import type { Scenario, WorkerSpec } from './scenario.ts';
 import type { Command, WorkerProcess, WorkerSetup } from './worker-process.ts';
 
 /** A killed worker's job waits this long. A shorter lease could expire by accident on a busy machine. */
 const SHORT_LEASE_MS = 8000;
+
+/** Many processes that start at once can starve the queue until leases expire. */
+const limitSpawning = createLimiter(2);
 
 interface Worker {
   readonly process: WorkerProcess;
@@ -38,7 +42,8 @@ export class ScenarioWorkers implements Disposable {
   async start(spec: WorkerSpec): Promise<void> {
     this.#spec = { ...this.#spec, process: undefined, release: undefined, ...spec };
     const { url } = this.#host;
-    await this.#add(spec.process === 'metered' ? await this.meter.listen(url) : url);
+    const target = spec.process === 'metered' ? await this.meter.listen(url) : url;
+    await (spec.process === undefined ? this.#add(target) : limitSpawning(() => this.#add(target)));
   }
 
   async stop(kind: 'begin-stop' | 'finish-stop'): Promise<void> {
