@@ -1,5 +1,6 @@
 """The requests about steps, for every cluster version that has them."""
 
+import asyncio
 from contextlib import suppress
 from time import monotonic
 
@@ -22,6 +23,7 @@ class StepApi:
         self._topic = topic
         self._version = 0
         self._version_expires_at = 0.0
+        self._fetching_version = asyncio.Lock()
 
     async def load(self, delivery: Delivery, cached: Journal | None) -> Journal:
         """Returns the job's steps, and fetches only those that `cached` lacks."""
@@ -102,10 +104,11 @@ class StepApi:
         return reply
 
     async def _fetch_version(self) -> int:
-        if self._version < PROTOCOL_VERSION and monotonic() >= self._version_expires_at:
-            cluster = await self._transport.get("/v1/cluster")
-            self._version = max(self._version, cluster.get("clusterVersion", {}).get("current", 0))
-            self._version_expires_at = monotonic() + VERSION_SECONDS
+        async with self._fetching_version:
+            if self._version < PROTOCOL_VERSION and monotonic() >= self._version_expires_at:
+                cluster = await self._transport.get("/v1/cluster")
+                self._version = max(self._version, cluster.get("clusterVersion", {}).get("current", 0))
+                self._version_expires_at = monotonic() + VERSION_SECONDS
         if self._version < STEPS_VERSION:
             text = f"Durable steps need cluster version {STEPS_VERSION}. Upgrade all nodes first."
             raise RrmqError(text, "member-outdated")
