@@ -27,7 +27,7 @@ const SLOW = [
 /** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters. */
 const BASIC = [
   'apps/node/test/e2e/{first-start,start,root-api-clients,receive,retries,sqs-sdk}',
-  'packages/client/test/e2e/steps',
+  'packages/client/test/e2e/{steps,generated-handlers}',
 ];
 
 /** @param {string} pattern */

@@ -1,0 +1,187 @@
+import {
+  type Block,
+  type Durable,
+  OUTER,
+  type Program,
+  type Statement,
+  type Step,
+} from './program.ts';
+import { Random } from './random.ts';
+
+/** Where a block stands. The restrictions keep every program within the contract of durable steps. */
+interface Place {
+  readonly depth: number;
+  /**
+   * Whether the time at which the block proceeds can decide something, such as a race. Nothing records the duration of
+   * ordinary work, so a durable call must directly follow such work here.
+   */
+  readonly isContested: boolean;
+  /** A recorded step never runs again, so its function must leave no branch running. */
+  readonly isInStep: boolean;
+  readonly hasLimiter: boolean;
+  /** Failures are more frequent where the handler survives them. */
+  readonly isGuarded: boolean;
+}
+
+const DEPTH_MAX = 3;
+
+/** Returns the program for a seed. Without `hasPolicies`, it uses only what release 6a8e3122 supports. */
+export function generateProgram(seed: number, hasPolicies: boolean): Program {
+  return { seed, body: new Generator(seed, hasPolicies).program() };
+}
+
+class Generator {
+  readonly #random: Random;
+  readonly #hasPolicies: boolean;
+  /** How many more durable calls the program should get. */
+  #budget: number;
+  #names = 0;
+
+  constructor(seed: number, hasPolicies: boolean) {
+    this.#random = new Random('program', seed);
+    this.#hasPolicies = hasPolicies;
+    this.#budget = this.#random.integer(3, 10);
+  }
+
+  program(): Block {
+    const place = {
+      depth: 0,
+      isContested: false,
+      isInStep: false,
+      hasLimiter: false,
+      isGuarded: false,
+    };
+    const body: Statement[] = [];
+    while (this.#budget > 0) body.push(this.#statement(place));
+    // A last wait makes the job resume after everything else has happened.
+    if (this.#random.chance(0.5)) body.push(this.#wait(place));
+    if (this.#random.chance(0.3)) body.push(this.#ordinary(place));
+    return body;
+  }
+
+  #name(prefix: string): string {
+    return `${prefix}${++this.#names}`;
+  }
+
+  #block(outer: Place, changes: Partial<Place> = {}): Statement[] {
+    const place = { ...outer, depth: outer.depth + 1, ...changes };
+    const length = this.#budget > 0 ? this.#random.pick([1, 1, 1, 2, 2, 3]) : 1;
+    return Array.from({ length }, () => this.#statement(place));
+  }
+
+  #statement(place: Place): Statement {
+    const random = this.#random;
+    if (place.hasLimiter && random.chance(0.6))
+      return { kind: 'limited', body: this.#block(place, { hasLimiter: false }) };
+    if (random.chance(0.22)) return this.#ordinary(place);
+    const mayNest = this.#budget > 0 && place.depth < DEPTH_MAX;
+    if (!mayNest || random.chance(place.depth === 0 ? 0.25 : 0.65)) return this.#durable(place);
+    const kind = random.pick([
+      ...Array.from({ length: 6 }, () => 'parallel' as const),
+      ...(['try', 'try', 'nested', 'nested', 'loop', 'helper', 'timeout'] as const),
+    ]);
+    if (kind === 'try') return this.#try(place);
+    if (kind === 'nested') return this.#nested(place);
+    if (kind === 'loop') return { kind, times: random.integer(2, 3), body: this.#block(place) };
+    if (kind === 'parallel' || place.isInStep) return this.#parallel(place);
+    const name = this.#name(kind);
+    if (kind === 'helper')
+      return { kind, name, helper: this.#block(place), body: this.#block(place) };
+    const body = this.#block(place, { isContested: true });
+    return { kind, name, body, ifLate: this.#durable(place) };
+  }
+
+  #ordinary(place: Place): Statement {
+    const kind = this.#random.chance(0.7) ? 'io' : 'progress';
+    const name = this.#name(kind);
+    return { kind, name, next: place.isContested ? this.#durable(place) : undefined };
+  }
+
+  #durable(place: Place): Durable {
+    return this.#random.chance(0.45) ? this.#step(place) : this.#wait(place);
+  }
+
+  #fails({ isGuarded }: Place): boolean {
+    return this.#random.chance(isGuarded ? 0.4 : 0.04);
+  }
+
+  #wait(place: Place): Durable {
+    this.#budget--;
+    const kind = this.#random.pick(['child', 'sleep', 'signal'] as const);
+    const name = this.#name(kind);
+    if (kind === 'child') return { kind, name, fails: this.#fails(place) };
+    if (kind === 'sleep') return { kind, name };
+    const arrival = this.#random.pick(['early', 'early', 'late', 'timely', 'too-late'] as const);
+    return { kind, name, arrival };
+  }
+
+  #step(place: Place): Step {
+    this.#budget--;
+    const random = this.#random;
+    const fails = this.#fails(place);
+    const pace = random.pick(['slow', 'slow', 'quick'] as const);
+    const step = { kind: 'step', name: this.#name('step'), pace, body: [] } as const;
+    if (!this.#hasPolicies || random.chance(0.55))
+      return { ...step, maxFailures: undefined, failures: fails ? 1 : 0 };
+    const maxFailures = random.integer(1, 3);
+    const failures = fails ? maxFailures : random.integer(0, maxFailures - 1);
+    const hangs = failures > 0 && maxFailures < 3 && random.chance(0.25);
+    return { ...step, maxFailures, failures, pace: hangs ? 'hung' : pace };
+  }
+
+  #nested(place: Place): Step {
+    const step = { ...this.#step(place), name: this.#name(OUTER), pace: 'slow' } as const;
+    if ((step.maxFailures ?? 1) === 1)
+      return { ...step, body: this.#block(place, { isInStep: true, hasLimiter: false }) };
+    // A retry makes the same calls again. They succeed in sequence, so that the oracle only has to remember them.
+    const inner = { ...this.#step(place), failures: 0, pace: 'slow' } as const;
+    const sleep = { kind: 'sleep', name: this.#name('sleep') } as const;
+    return { ...step, body: this.#random.chance(0.5) ? [inner] : [inner, sleep] };
+  }
+
+  #try(place: Place): Statement {
+    const random = this.#random;
+    const catches = random.chance(0.85);
+    const rethrows = catches && random.chance(place.isGuarded ? 0.4 : 0.15);
+    return {
+      kind: 'try',
+      name: this.#name('try'),
+      body: this.#block(place, { isGuarded: true }),
+      onError: catches ? (random.chance(0.8) ? this.#block(place) : []) : undefined,
+      rethrows,
+      cleanup: !catches || random.chance(0.3) ? this.#block(place) : [],
+    };
+  }
+
+  #parallel(place: Place): Statement {
+    const random = this.#random;
+    const combinator = random.pick(['all', 'all', 'allSettled', 'race', 'race', 'any'] as const);
+    const name = this.#name(combinator);
+    const limit = random.chance(0.2) ? random.integer(1, 2) : undefined;
+    const hasWinner = combinator === 'race' || combinator === 'any';
+    const changes = {
+      isContested: place.isContested || combinator !== 'allSettled' || limit !== undefined,
+      hasLimiter: place.hasLimiter || limit !== undefined,
+      isGuarded: place.isGuarded || combinator === 'allSettled' || combinator === 'any',
+    };
+    const branches = Array.from({ length: random.pick([2, 2, 3]) }, () => {
+      const branch = this.#block(place, changes);
+      // Work at the end of a branch cannot fail, so it does not decide which error `all` throws.
+      if (combinator === 'all' && !place.isContested && random.chance(0.2))
+        branch.push(this.#ordinary(place));
+      return branch;
+    });
+    const consequence = (): Block =>
+      hasWinner && random.chance(0.5) ? [this.#durable(place)] : [];
+    return {
+      kind: 'parallel',
+      name,
+      combinator,
+      branches,
+      limit,
+      joins: combinator !== 'allSettled' && (place.isInStep || random.chance(0.15)),
+      ifFirst: consequence(),
+      otherwise: consequence(),
+    };
+  }
+}

@@ -1,0 +1,82 @@
+import type { Block, Program, Statement, Step } from './program.ts';
+
+/** Returns a program as the code of a handler. */
+export const printProgram = ({ body }: Program): string => `async (job) => ${printBlock(body)}`;
+
+const indent = (text: string): string => text.replaceAll(/^/gm, '  ');
+
+function braces(lines: readonly string[]): string {
+  const text = lines.filter((line) => line !== '').join('\n');
+  return text === '' ? '{}' : `{\n${indent(text)}\n}`;
+}
+
+const printBlock = (block: Block, last = ''): string =>
+  braces([...block.map(printStatement), last]);
+
+const printHelper = (block: Block): string => `(async () => ${printBlock(block)})()`;
+
+function printStep({ name, maxFailures, failures, pace, body }: Step): string {
+  const work = `${pace}Work(${failures === 0 ? '' : `{ failures: ${failures} }`})`;
+  const run =
+    body.length === 0 ? `() => ${work}` : `async () => ${printBlock(body, `await ${work};`)}`;
+  const policy = maxFailures === undefined ? '' : `, { maxFailures: ${maxFailures} }`;
+  return `await job.step('${name}', ${run}${policy});`;
+}
+
+function printParallel(statement: Extract<Statement, { kind: 'parallel' }>): string {
+  const { name, combinator, branches, limit, joins, ifFirst, otherwise } = statement;
+  const list = `[\n${branches.map((branch) => `${indent(printHelper(branch))},\n`).join('')}]`;
+  const combined = `await Promise.${combinator}(${name})`;
+  return [
+    ...(limit === undefined ? [] : [`const limit = pLimit(${limit});`]),
+    `const ${name} = ${list};`,
+    joins ? `${combined}.finally(() => Promise.allSettled(${name}));` : `${combined};`,
+    ...(ifFirst.length + otherwise.length === 0
+      ? []
+      : [`if (firstBranchWon) ${printBlock(ifFirst)} else ${printBlock(otherwise)}`]),
+  ].join('\n');
+}
+
+function printStatement(statement: Statement): string {
+  switch (statement.kind) {
+    case 'step':
+      return printStep(statement);
+    case 'child':
+      return `await job.call('${statement.name}', children, { fails: ${statement.fails} });`;
+    case 'sleep':
+      return `await job.sleep('${statement.name}', ms);`;
+    case 'signal': {
+      const { name, arrival } = statement;
+      const options = arrival === 'timely' || arrival === 'too-late' ? ', { timeoutMs }' : '';
+      return `await job.waitForSignal('${name}'${options}); // ${arrival}`;
+    }
+    case 'io':
+    case 'progress': {
+      const work = `await ${statement.kind === 'io' ? 'io' : 'job.progress'}('${statement.name}');`;
+      return statement.next === undefined ? work : `${work}\n${printStatement(statement.next)}`;
+    }
+    case 'parallel':
+      return printParallel(statement);
+    case 'timeout': {
+      const race = `await Promise.race([timer('${statement.name}'), ${printHelper(statement.body)}]);`;
+      return `${race}\nif (timerWon) ${printBlock([statement.ifLate])}`;
+    }
+    case 'helper':
+      return [
+        `const ${statement.name} = ${printHelper(statement.helper)};`,
+        ...statement.body.map(printStatement),
+        `await ${statement.name};`,
+      ].join('\n');
+    case 'limited':
+      return `await limit(async () => ${printBlock(statement.body)});`;
+    case 'loop':
+      return `for (let i = 0; i < ${statement.times}; i++) ${printBlock(statement.body)}`;
+    case 'try': {
+      const { body, onError, rethrows, cleanup } = statement;
+      const caught =
+        onError && ` catch (error) ${printBlock(onError, rethrows ? 'throw error;' : '')}`;
+      const hasFinally = onError === undefined || cleanup.length > 0;
+      return `try ${printBlock(body)}${caught ?? ''}${hasFinally ? ` finally ${printBlock(cleanup)}` : ''}`;
+    }
+  }
+}

@@ -1,0 +1,75 @@
+/** A handler as data. `runProgram` executes a program, and `printProgram` shows the equivalent code. */
+export interface Program {
+  /** Seeds the times of the program's events. */
+  readonly seed: number;
+  readonly body: Block;
+}
+
+export type Block = readonly Statement[];
+
+/** A statement that makes a durable call as soon as it is reached. */
+export type Durable =
+  | Step
+  | { readonly kind: 'child'; readonly name: string; readonly fails: boolean }
+  | { readonly kind: 'sleep'; readonly name: string }
+  | { readonly kind: 'signal'; readonly name: string; readonly arrival: Arrival };
+
+/** `timely` and `too-late` have a timeout. An `early` signal arrives before its wait, unless that would cause a tie. */
+export type Arrival = 'early' | 'late' | 'timely' | 'too-late';
+
+export interface Step {
+  readonly kind: 'step';
+  readonly name: string;
+  /** The limit of the retry policy, if the step has one. */
+  readonly maxFailures: number | undefined;
+  /** How many attempts fail before one succeeds. */
+  readonly failures: number;
+  /** A `quick` function returns at once, and a `hung` one fails by exceeding its timeout, unless that would cause a tie. */
+  readonly pace: 'slow' | 'quick' | 'hung';
+  /** The statements that the function runs. */
+  readonly body: Block;
+}
+
+/** The prefix of the names of steps that have a body. */
+export const OUTER = 'outer';
+
+export const isOuterStep = (name: string): boolean => name.startsWith(OUTER);
+
+type Combinator = 'all' | 'allSettled' | 'race' | 'any';
+
+export type Statement =
+  | Durable
+  /** Ordinary asynchronous work, and the call that must directly follow it. */
+  | { readonly kind: 'io' | 'progress'; readonly name: string; readonly next: Durable | undefined }
+  | {
+      readonly kind: 'parallel';
+      readonly name: string;
+      readonly combinator: Combinator;
+      readonly branches: readonly Block[];
+      /** The size of the limiter that `limited` statements in the branches share. */
+      readonly limit: number | undefined;
+      /** Whether the handler afterwards waits for the remaining branches. */
+      readonly joins: boolean;
+      /** What the handler does next if the first branch of a `race` or `any` wins, and if another one wins. */
+      readonly ifFirst: Block;
+      readonly otherwise: Block;
+    }
+  /** Races `body` against an ordinary timer. */
+  | {
+      readonly kind: 'timeout';
+      readonly name: string;
+      readonly body: Block;
+      readonly ifLate: Durable;
+    }
+  /** Starts an async helper, runs `body`, and only then awaits the helper. */
+  | { readonly kind: 'helper'; readonly name: string; readonly helper: Block; readonly body: Block }
+  | { readonly kind: 'limited'; readonly body: Block }
+  | { readonly kind: 'loop'; readonly times: number; readonly body: Block }
+  | {
+      readonly kind: 'try';
+      readonly name: string;
+      readonly body: Block;
+      readonly onError: Block | undefined;
+      readonly rethrows: boolean;
+      readonly cleanup: Block;
+    };
