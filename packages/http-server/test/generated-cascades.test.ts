@@ -89,11 +89,21 @@ function bulk({ t, random, jobs }: World): Operation {
     (action !== 'delete' || state !== 'all') && random.chance(0.2)
       ? random.between(1, 6)
       : undefined;
-  const body = { action, state, filter, ids };
+  const selectsParked = action === 'redrive' || cause !== undefined;
+  return runBulk(t, topic, { action, state, filter, ids }, max, selectsParked);
+}
+
+function runBulk(
+  t: JobCalls,
+  topic: string | undefined,
+  body: Json & { readonly action: keyof typeof EFFECTS },
+  max: number | undefined,
+  selectsParked: boolean,
+): Operation {
   const path = topic === undefined ? 'bulk' : `topics/${topic}/bulk`;
   return {
     title: `${path} ${JSON.stringify({ ...body, max })}`,
-    selectsParked: action === 'redrive' || cause !== undefined,
+    selectsParked,
     async run(isDryRun) {
       const sendStep: BulkRun['send'] = async (fields) =>
         (await send(t, ['POST', path, { ...body, ...fields }], isDryRun)) as BulkStep;
@@ -102,7 +112,9 @@ function bulk({ t, random, jobs }: World): Operation {
         report = totals;
       return {
         report,
-        direct: report.topics.flatMap((row) => repeat(row.changed, EFFECTS[action], row.topic)),
+        direct: report.topics.flatMap((row) =>
+          repeat(row.changed, EFFECTS[body.action], row.topic),
+        ),
       };
     },
   };
@@ -159,6 +171,28 @@ function redrive({ t, random, jobs }: World): Operation {
   );
 }
 
+/** Redrives durable jobs from their first or second child. */
+async function rerun(world: World): Promise<Operation> {
+  const { t, random, jobs } = world;
+  const fromStep = random.pick(['child-0', 'child-1']);
+  const candidates: { readonly topic: string; readonly id: string }[] = [];
+  for (const { topic, id, state, origin, ownFlow, flow } of jobs) {
+    const source = state === 'dead' ? topic : state === 'ready' ? origin?.topic : undefined;
+    // A request must not list both a job and its descendant.
+    if (source === undefined || ownFlow === undefined || flow?.step.startsWith('child')) continue;
+    const { steps } = await t.get(`topics/${topic}/messages/${id}/steps`);
+    if (
+      (steps as Json[]).some((step) => step['name'] === fromStep && step['recordedIn'] === source)
+    )
+      candidates.push({ topic: source, id: state === 'dead' ? id : (origin?.id ?? id) });
+  }
+  const [first, ...others] = candidates;
+  if (first === undefined) return bulk(world);
+  const { topic } = random.pick([first, ...others]);
+  const ids = candidates.filter((job) => job.topic === topic).map(({ id }) => id);
+  return runBulk(t, topic, { action: 'redrive', state: 'dead', ids, fromStep }, undefined, true);
+}
+
 function deleteTopic({ t, random }: World): Operation {
   const topic = random.pick(TOPICS);
   return request(t, ['DELETE', `topics/${topic}`], ({ messages }) =>
@@ -192,7 +226,7 @@ it.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
       const create =
         left === 1
           ? deleteTopic
-          : random.pick([bulk, bulk, bulk, bulk, purge, cancel, cancelFlow, redrive]);
+          : random.pick([bulk, bulk, bulk, bulk, purge, cancel, cancelFlow, redrive, rerun]);
       const operation = await create({ t, random, jobs: [first, ...others] });
       // A small budget spreads an operation over many steps and log entries. A redrive task reports only its first entry.
       const isSpread = create !== redrive && random.chance(0.6) && operation.needsOneEntry !== true;
@@ -234,6 +268,8 @@ it('has generated every kind of cascade', () => {
     'deleteTopic failed',
     'bulk redriven',
     'redrive redriven',
+    'rerun deleted',
+    'rerun redriven',
   ];
   expect(wanted.filter((each) => !seen.has(each))).toEqual([]);
 });

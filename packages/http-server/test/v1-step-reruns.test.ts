@@ -145,3 +145,18 @@ it('`fromStep` needs a redrive by IDs', async () => {
   ]);
   expect(responses.map(({ code }) => code)).toEqual(responses.map(() => 'invalid-body'));
 });
+
+it('`fromStep` is refused for a job together with its descendant', async () => {
+  await using t = await JobCalls.start();
+  const child = { ...CALL, name: 'ship', message: { topic: 'orders', body: 1 } };
+  await t.publish();
+  for (const step of [child, child, FAILED]) {
+    const token = await t.lease();
+    await t.record(token, [step]);
+    await t.settle('reject', token);
+  }
+  const body = { ...RERUN, ids: ['1-3', '1-1'] };
+  const error = { code: 'invalid-body', detail: expect.stringMatching(/"1-1".*"1-3"/) };
+  expect([await redrive(t, body), await bulk(t, body)]).toMatchObject([error, error]);
+  expect(await redrive(t, { ...RERUN, ids: ['1-3'] })).toMatchObject({ moved: 1 });
+});

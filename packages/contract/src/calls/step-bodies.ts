@@ -190,7 +190,7 @@ export type JobStepBody = z.infer<typeof jobStepSchema>;
 /** The fields of a redrive that reruns jobs from a step. */
 export const fromStepField = [
   stepName.exactOptional(),
-  'Name of a durable step. Each job in `ids` forgets this step and all later ones, so that they run again, and their children are discarded. If a job has no such step, the request fails and changes nothing.',
+  'Name of a durable step. Each job in `ids` forgets this step and all later ones, so that they run again, and their children are discarded. If a job has no such step, or descends from another job in `ids`, the request fails and changes nothing.',
 ] as const;
 
 export const forgottenStepsField = [

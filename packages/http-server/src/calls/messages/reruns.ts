@@ -1,11 +1,12 @@
 // Checks and previews a redrive with `fromStep`, which makes jobs forget a durable step and all later ones.
 import type { BulkBody, BulkStep } from '@rrmq/contract';
-import type { FoundJob, PeekedMessage, TopicView } from '@rrmq/queue';
+import type { FoundJob, PeekedMessage, QueueView, RelatedStep, TopicView } from '@rrmq/queue';
 import type { Call } from '../../call.ts';
 import { checkFeature } from '../../cluster-version.ts';
+import { quote } from '../../error-text.ts';
 import { queueError } from '../../queue-errors.ts';
-import type { ErrorReply } from '../../reply.ts';
-import { type Rerun, findForgotten } from '../cascades/cascade-walk.ts';
+import { type ErrorReply, invalidBody } from '../../reply.ts';
+import { type Rerun, findForgotten, findStep } from '../cascades/cascade-walk.ts';
 import { findResult } from '../shared/repeats.ts';
 import { createBulkFilter, findHolders } from './bulk-scope.ts';
 import { passes } from './filters.ts';
@@ -45,11 +46,45 @@ export function* checkRerun(
       ? peeked.state === 'dead' && passes(filter, peeked, topicNumber)
       : holders.some(({ number }) => number === topicNumber) &&
         passes(inHolder, peeked, topicNumber);
+  const selected: SelectedJob[] = [];
   for (const id of body.ids ?? []) {
-    const found = lookUpJob(queue, source.name, id);
-    if (found && isSelected(found) && findForgotten(queue, found.peeked, rerun) === undefined)
-      return queueError('unknown-step', { id, topic: source.name, ...rerun });
     yield;
+    const found = lookUpJob(queue, source.name, id);
+    if (found === undefined || !isSelected(found)) continue;
+    const { peeked } = found;
+    if (findForgotten(queue, peeked, rerun) === undefined)
+      return queueError('unknown-step', { id, topic: source.name, ...rerun });
+    selected.push({ id, ownFlow: peeked.ownFlow, step: findStep(queue, peeked) });
+  }
+  return yield* checkUnrelated(queue, selected);
+}
+
+interface SelectedJob {
+  readonly id: string;
+  readonly ownFlow: number | undefined;
+  readonly step: RelatedStep | undefined;
+}
+
+/** Returns an error if one job descends from another, whose rerun would delete it or redrive it with all of its steps. */
+function* checkUnrelated(
+  queue: QueueView,
+  jobs: readonly SelectedJob[],
+): Scan<ErrorReply | undefined> {
+  const idsByFlow = new Map(jobs.map(({ id, ownFlow }) => [ownFlow, id]));
+  const visited = new Set<number>();
+  for (const job of jobs) {
+    for (let { step } = job; step?.isChild === true && !visited.has(step.flow); yield) {
+      const ancestor = idsByFlow.get(step.flow);
+      if (ancestor !== undefined)
+        return invalidBody(
+          `ids lists both job ${quote(ancestor)} and its descendant ${quote(job.id)}, which fromStep does not allow. Redrive only one of them.`,
+        );
+      visited.add(step.flow);
+      const parent = queue.relations.step({ flow: step.flow, position: 0 });
+      step = parent?.isStored
+        ? findStep(queue, queue.message(parent.topic, parent.sequence))
+        : undefined;
+    }
   }
   return undefined;
 }
