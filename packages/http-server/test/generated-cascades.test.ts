@@ -89,21 +89,19 @@ function bulk({ t, random, jobs }: World): Operation {
     (action !== 'delete' || state !== 'all') && random.chance(0.2)
       ? random.between(1, 6)
       : undefined;
-  const selectsParked = action === 'redrive' || cause !== undefined;
-  return runBulk(t, topic, { action, state, filter, ids }, max, selectsParked);
+  const operation = runBulk(t, topic, { action, state, filter, ids }, max);
+  return { ...operation, selectsParked: action === 'redrive' || cause !== undefined };
 }
 
 function runBulk(
   t: JobCalls,
   topic: string | undefined,
   body: Json & { readonly action: keyof typeof EFFECTS },
-  max: number | undefined,
-  selectsParked: boolean,
+  max?: number,
 ): Operation {
   const path = topic === undefined ? 'bulk' : `topics/${topic}/bulk`;
   return {
     title: `${path} ${JSON.stringify({ ...body, max })}`,
-    selectsParked,
     async run(isDryRun) {
       const sendStep: BulkRun['send'] = async (fields) =>
         (await send(t, ['POST', path, { ...body, ...fields }], isDryRun)) as BulkStep;
@@ -190,7 +188,8 @@ async function rerun(world: World): Promise<Operation> {
   if (first === undefined) return bulk(world);
   const { topic } = random.pick([first, ...others]);
   const ids = candidates.filter((job) => job.topic === topic).map(({ id }) => id);
-  return runBulk(t, topic, { action: 'redrive', state: 'dead', ids, fromStep }, undefined, true);
+  const operation = runBulk(t, topic, { action: 'redrive', state: 'dead', ids, fromStep });
+  return { ...operation, selectsParked: true };
 }
 
 function deleteTopic({ t, random }: World): Operation {

@@ -20,10 +20,9 @@ async function record(
   token: string,
   steps: readonly object[],
   afterRevision: number,
-  head?: object,
 ): Promise<StepChangesBody> {
   const body = { token, steps, afterRevision, ordered: true };
-  const reply = await t.ok('POST', 'topics/orders/steps', body, head);
+  const reply = await t.ok('POST', 'topics/orders/steps', body);
   const { changes } = v1Endpoints.recordSteps.replies[200].required().parse(reply);
   return changes;
 }
@@ -292,8 +291,11 @@ describe('a client token', () => {
     const head = await bearerOf(t.node, 'receive:orders', 'publish:mails');
     const token = await leaseNew(t);
     const read = async () =>
-      JSON.stringify([await getChanges(t, FIRST, head), await record(t, token, [], 0, head)]);
-    await record(t, token, [CALL, { ...CALL, name: 'moved' }], 0, head);
+      JSON.stringify([
+        await getChanges(t, FIRST, head),
+        await t.record(token, [], { afterRevision: 0 }, head),
+      ]);
+    await t.record(token, [CALL, { ...CALL, name: 'moved' }], {}, head);
     await t.complete('sent', 'mails');
     await t.ok('POST', 'topics/mails/moves', { to: 'failed' });
     await t.fail('failed');

@@ -1,5 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { nodeId } from '@rrmq/raft';
+import { ReadPacer } from '../src/read-pacer.ts';
 import { type Answer, until } from './support/node-under-test.ts';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
@@ -64,13 +65,14 @@ describe('a long poll for a message or a flow', () => {
     await using job = await start();
     const { t, tokens } = job;
     const { answer } = await job.wait(MESSAGE);
-    const reads = jest.spyOn(t.node.group.machine, 'jobs', 'get');
+    using reads = jest.spyOn(ReadPacer.prototype, 'run');
     await t.settle({ ack: await t.lease(2, 3) });
     await t.settle({ tokens, delayMs: 0 }, 'nack');
     const [retry] = (await t.receive()).messages;
     expect(reads).not.toHaveBeenCalled();
     await t.settle({ tokens: [retry?.token], result: 7 }, 'ack');
     expect(json((await answer).text)).toMatchObject({ result: 7, failures: 1 });
+    expect(reads).toHaveBeenCalledTimes(1);
   });
 
   it('fails as soon as the retention is removed', async () => {
