@@ -1,9 +1,20 @@
 import type { NewMessage, RrmqClient, RrmqError } from '@rrmq/client';
 import { GENERATED_ID_PREFIX } from './schema.ts';
-import type { Row, Session } from './session.ts';
+import { LEASE_MS, type Outcome, type Row } from './store.ts';
+import { waitAtMost } from './waiting.ts';
 
 /** The SDK retries a paused or full topic until this timeout, which also bounds how long a stopping relay waits. */
 const CALL = { timeoutMs: 5000 };
+
+/** A request that starts within this time after the claim ends early enough to record its outcome during the lease. */
+const START_MS_MAX = LEASE_MS - CALL.timeoutMs - 2000;
+
+/** Keys that are sent separately start in groups. If a group takes longer, it is probably blocked, and more keys start. */
+const GROUP_WAIT_MS = 100;
+const BLOCKED_GROUP_KEYS = 16;
+
+/** Each refused row needs a request of its own. After this time, the batch ends so that other rows get their turn. */
+const REFUSING_MS_MAX = 1000;
 
 /** The longest retry delays, in polling intervals. A topic or cluster usually recovers sooner than a rejected row. */
 const TOPIC_BACKOFF_MAX = 16;
@@ -43,68 +54,153 @@ function parseMessage(row: Row): NewMessage {
     : { ...message, body: Buffer.from(bodyBase64, 'base64') };
 }
 
-/** Publishes the claimed rows of one topic in order. */
+/**
+ * Tells what a failure affects. A `refused` row is at fault itself. A row is `blocked` by a paused or full topic or
+ * subscriber, which may still accept other rows. An `unavailable` topic or cluster accepts none.
+ */
+export type Trouble = 'refused' | 'blocked' | 'unavailable';
+
+function classify(error: unknown): Trouble {
+  const { code, retryable } = inspect(error);
+  if (code === 'paused' || code === 'topic-full') return 'blocked';
+  return retryable === true || TOPIC_CODES.includes(code) ? 'unavailable' : 'refused';
+}
+
+interface Plan {
+  readonly expectsFailure: boolean;
+  /** Reverses the order of the keys if there may not be enough time for all of them. */
+  readonly startsWithNewest: boolean;
+}
+
+/** Groups the rows by key. Each row without a key forms its own group. */
+function groupByKey(rows: readonly Row[]): Row[][] {
+  const groups = new Map<string | Row, Row[]>();
+  for (const row of rows) {
+    const group = groups.get(row.key ?? row) ?? [];
+    groups.set(row.key ?? row, group);
+    group.push(row);
+  }
+  return [...groups.values()];
+}
+
+/** Publishes the claimed rows of one topic, in order within each key. It does not access the database. */
 export class Batch {
+  readonly troubles = new Set<Trouble>();
+  publishedCount = 0;
   readonly #topic: string;
-  readonly #rows: readonly Row[];
-  readonly #session: Session;
   readonly #settings: BatchSettings;
+  readonly #claimedMs: number;
+  readonly #size: number;
+  /** The rows without an outcome, in order. */
+  readonly #open: Set<Row>;
+  readonly #outcomes: Outcome[] = [];
   /** For each row that may already be published, the earliest time at which that could have happened. */
   readonly #sentAtMs = new Map<Row, number>();
-  #dedupMs: number | undefined;
+  readonly #reported = new Set<Trouble>();
+  #dedupMs: Promise<number> | undefined;
 
-  constructor(topic: string, rows: readonly Row[], session: Session, settings: BatchSettings) {
+  /** `claimedMs` is a time before the start of the lease. */
+  constructor(topic: string, rows: readonly Row[], claimedMs: number, settings: BatchSettings) {
     this.#topic = topic;
-    this.#rows = rows;
-    this.#session = session;
+    this.#open = new Set(rows);
+    this.#claimedMs = claimedMs;
+    this.#size = rows.length;
     this.#settings = settings;
     for (const row of rows) {
-      if (row.sentAgoMs !== null) this.#sentAtMs.set(row, Date.now() - row.sentAgoMs);
+      if (row.sentAgoMs !== null) this.#sentAtMs.set(row, claimedMs - row.sentAgoMs);
     }
   }
 
-  /**
-   * Returns whether the topic accepts messages. Rejects only if the database fails. After a failure, requests start with
-   * one row and double in size, so that a rejected row is found and holds back only its own key.
-   */
-  async publish(): Promise<boolean> {
-    const left = new Set(this.#rows);
-    let pending = this.#rows;
-    let size = pending.some((row) => row.failures > 0) ? 1 : pending.length;
-    let isAvailable = true;
-    for (let first = pending[0]; first !== undefined; first = pending[0]) {
-      if (!isAvailable || this.#settings.signal.aborted) break;
-      const rows = pending.slice(0, size);
-      try {
-        await this.#send(rows);
-      } catch (error) {
-        size = 1;
-        if (rows.length > 1) continue;
-        const { retryable, code } = inspect(error);
-        isAvailable = retryable !== true && !TOPIC_CODES.includes(code);
-        await this.#postpone(first, error, isAvailable ? ROW_BACKOFF_MAX : TOPIC_BACKOFF_MAX);
-        pending = pending.slice(1).filter(({ key }) => key === null || key !== first?.key);
-        continue;
-      }
-      await this.#session.remove(rows);
-      for (const row of rows) left.delete(row);
-      pending = pending.slice(size);
-      size *= 2;
-    }
-    const unsent = [...left].filter((row) => !this.#sentAtMs.has(row));
-    if (unsent.length > 0) await this.#session.markUnsent(unsent);
-    return isAvailable;
+  get openCount(): number {
+    return this.#open.size;
   }
 
-  async #send(candidates: readonly Row[]): Promise<void> {
+  /** Returns the outcomes since the last call. */
+  takeOutcomes(): Outcome[] {
+    return this.#outcomes.splice(0);
+  }
+
+  /** Gives every row an outcome. The rows share one request, unless a failure is expected or that request fails. */
+  async publish({ expectsFailure, startsWithNewest }: Plan): Promise<void> {
+    const rows = [...this.#open];
+    if (!expectsFailure && rows.every(({ failures }) => failures === 0)) await this.#attempt(rows);
+    const keys = groupByKey([...this.#open]);
+    if (startsWithNewest && keys.length > BLOCKED_GROUP_KEYS) keys.reverse();
+    await this.#publishKeys(keys);
+    for (const row of this.#open)
+      this.#end({ kind: 'released', row, isSent: this.#sentAtMs.has(row) });
+  }
+
+  /** Until a row has an outcome, requests may use the whole lease, so that a slow database cannot prevent all progress. */
+  get #maySend(): boolean {
+    if (this.#settings.signal.aborted || this.troubles.has('unavailable')) return false;
+    const hasProgressed = this.#open.size < this.#size || this.troubles.has('blocked');
+    return Date.now() - this.#claimedMs < (hasProgressed ? START_MS_MAX : LEASE_MS);
+  }
+
+  /** The SDK combines the requests of a group. Groups double in size while they succeed. */
+  async #publishKeys(keys: Row[][]): Promise<void> {
+    const started: Promise<unknown>[] = [];
+    const startedMs = performance.now();
+    for (let size = 1; keys.length > 0 && this.#maySend;) {
+      const group = Promise.all(keys.splice(0, size).map((rows) => this.#publishKey(rows)));
+      started.push(group);
+      const hasEnded = await waitAtMost(
+        group,
+        this.troubles.has('refused') ? REFUSING_MS_MAX : GROUP_WAIT_MS,
+      );
+      if (hasEnded && (await group).every(Boolean)) size *= 2;
+      else if (!this.troubles.has('refused')) size = BLOCKED_GROUP_KEYS;
+      else if (performance.now() - startedMs < REFUSING_MS_MAX) size = 1;
+      else break;
+    }
+    await Promise.all(started);
+  }
+
+  /** Requests start with one row and double in size, which finds the row that fails. Returns whether all rows were published. */
+  async #publishKey(rows: Row[]): Promise<boolean> {
+    for (let size = 1; rows.length > 0 && this.#maySend;) {
+      if (await this.#attempt(rows.slice(0, size))) {
+        rows.splice(0, size);
+        size *= 2;
+      } else if (size > 1 && rows.length > 1) size = 1;
+      else break;
+    }
+    return rows.length === 0;
+  }
+
+  /** Returns whether the rows were published. After a failure, they stay open unless the first one is known to be affected. */
+  async #attempt(rows: readonly Row[]): Promise<boolean> {
+    try {
+      if (!(await this.#send(rows))) return false;
+    } catch (error) {
+      const trouble = classify(error);
+      this.troubles.add(trouble);
+      if (rows[0] !== undefined && (rows.length === 1 || trouble === 'unavailable'))
+        this.#fail(rows[0], error, trouble);
+      return false;
+    }
+    this.publishedCount += rows.length;
+    for (const row of rows) this.#end({ kind: 'published', row });
+    return true;
+  }
+
+  /** Returns `false` if it is too late to send. */
+  async #send(candidates: readonly Row[]): Promise<boolean> {
     const rows: Row[] = [];
-    for (const row of candidates) if (await this.#needsSending(row)) rows.push(row);
-    if (rows.length === 0) return;
-    await this.#session.confirmLock();
-    const messages = rows.map(parseMessage);
+    for (const row of candidates) {
+      if (Date.now() - this.#claimedMs >= LEASE_MS) break;
+      if (!this.#open.has(row)) continue;
+      if (await this.#needsSending(row)) rows.push(row);
+      else this.#end({ kind: 'published', row });
+    }
     const startedMs = Date.now();
+    if (startedMs - this.#claimedMs >= LEASE_MS) return false;
+    if (rows.length === 0) return true;
+    const messages = rows.map(parseMessage);
     try {
       await this.#settings.client.topic(this.#topic).publishMany(messages, CALL);
+      return true;
     } catch (error) {
       const { outcome, published = 0 } = inspect(error);
       for (const row of outcome === 'unknown' ? rows : rows.slice(0, published)) {
@@ -119,8 +215,9 @@ export class Batch {
     const sentAtMs = this.#sentAtMs.get(row);
     if (sentAtMs === undefined) return true;
     const { client, whenUncertain, report } = this.#settings;
-    this.#dedupMs ??= (await client.topics.get(this.#topic, CALL)).settings.dedupMs;
-    if (Date.now() + CALL.timeoutMs < sentAtMs + this.#dedupMs) return true;
+    this.#dedupMs ??= client.topics.get(this.#topic, CALL).then(({ settings }) => settings.dedupMs);
+    const dedupMs = await this.#dedupMs;
+    if (Date.now() + CALL.timeoutMs < sentAtMs + dedupMs) return true;
     if (await this.#isInTopic(row, sentAtMs)) return false;
     const problem = `An earlier attempt may have published row ${row.id}, and the deduplication window of topic "${this.#topic}" has ended.`;
     if (whenUncertain === 'hold')
@@ -147,14 +244,24 @@ export class Batch {
     }
   }
 
-  async #postpone(row: Row, cause: unknown, backoffMax: number): Promise<void> {
+  /** Reports every refused row, but only the first of the rows that fail because of their topic. */
+  #fail(row: Row, cause: unknown, trouble: Trouble): void {
     const { pollMs, report } = this.#settings;
     const reason = inspect(cause).message ?? String(cause);
-    await this.#session.postpone(row, pollMs * Math.min(2 ** row.failures, backoffMax), reason);
+    const delayMs =
+      pollMs *
+      Math.min(2 ** row.failures, trouble === 'refused' ? ROW_BACKOFF_MAX : TOPIC_BACKOFF_MAX);
+    this.#end({ kind: 'failed', row, isSent: this.#sentAtMs.has(row), delayMs, reason });
+    if (trouble !== 'refused' && this.#reported.has(trouble)) return;
+    this.#reported.add(trouble);
     report(
       new Error(`Could not publish outbox row ${row.id} to topic "${this.#topic}": ${reason}`, {
         cause,
       }),
     );
+  }
+
+  #end(outcome: Outcome): void {
+    if (this.#open.delete(outcome.row)) this.#outcomes.push(outcome);
   }
 }

@@ -5,7 +5,7 @@ import {
   type TopicTarget,
   serializeMessage,
 } from '@rrmq/client';
-import { CHANNEL, GENERATED_ID_PREFIX } from './schema.ts';
+import { GENERATED_ID_PREFIX } from './schema.ts';
 import { type Transaction, execute } from './transaction.ts';
 
 type InputOf<Target> = Target extends { publish(body: infer Input): unknown }
@@ -20,9 +20,8 @@ export interface Enqueued {
   readonly dedupId: string;
 }
 
-// PostgreSQL delivers the notification only if the transaction commits.
-const INSERT = `WITH added AS (INSERT INTO rrmq_outbox (topic, key, message) VALUES ($1, nullif($2, ''), $3))
-SELECT pg_notify('${CHANNEL}', '')::text`;
+// The relay polls instead of listening, because NOTIFY holds a server-wide lock until the commit is on disk.
+const INSERT = `INSERT INTO rrmq_outbox (topic, key, message) VALUES ($1, nullif($2, ''), $3)`;
 
 /**
  * Adds a job to an open PostgreSQL transaction. The relay publishes the job after the transaction commits.

@@ -1,144 +1,144 @@
-import { setMaxListeners } from 'node:events';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { RrmqClient } from '@rrmq/client';
-import { Batch, type BatchSettings } from './batch.ts';
-import { Session } from './session.ts';
+import { Database } from './database.ts';
+import { Poller } from './poller.ts';
+import { Store } from './store.ts';
+import { Table } from './table.ts';
+import { pause } from './waiting.ts';
 
-/** Polls also keep the connection alive, so they must be well within the session's timeout. */
+/** Retry delays are multiples of `pollMs`, and reach 43 minutes at this value. */
 const POLL_MS_MAX = 10_000;
+
+/** The interval for checking the table's indexes and its oldest row. */
+const INSPECT_MS = 5000;
 
 export interface RelayOptions {
   readonly client: RrmqClient;
-  /** A connection string, or the options of a `pg.Client`, or a `pg.Pool` whose options the relay copies. */
+  /** A connection string, the options of a `pg.Pool`, or a `pg.Pool` whose options and `connect` listeners the relay copies. */
   readonly database: string | object;
-  /** Interval for retries, reconnects and takeovers, in milliseconds (10 to 10,000). Default: 1,000. */
+  /** The schema of the outbox table. By default, the relay finds the table through the `search_path`. */
+  readonly schema?: string | undefined;
+  /** Interval for retries and reconnects, in milliseconds (10 to 10,000). Default: 1,000. */
   readonly pollMs?: number | undefined;
+  /** The age at which an unpublished row is reported to `onError`, in milliseconds. Default: 60,000. */
+  readonly stallMs?: number | undefined;
   /** What to do with a row that may have been published before the topic's deduplication window. Default: `publish`. */
   readonly whenUncertain?: 'publish' | 'hold' | undefined;
   /** Called for each failure. The relay keeps retrying. By default, failures become process warnings. */
   readonly onError?: ((error: Error) => void) | undefined;
 }
 
+export interface RelayStatus {
+  /** Time since the `enqueue` call of the oldest unpublished row, or 0 if the table is empty. */
+  readonly oldestAgeMs: number;
+}
+
 export interface Relay extends AsyncDisposable {
+  /** Reads the status from the table. Rejects if PostgreSQL is unreachable or the relay has stopped. */
+  status(): Promise<RelayStatus>;
   /** Finishes the publishes in flight and disconnects from PostgreSQL. The RRMQ client stays open. */
   stop(): Promise<void>;
 }
 
 const warn = (error: unknown): void => process.emitWarning(String(error), { code: 'RRMQ_OUTBOX' });
 
-/**
- * Starts publishing committed jobs, and creates the outbox table if it is missing. One relay is active for each table,
- * and the others stand by. Rejects if the first connection to PostgreSQL fails.
- */
-export async function startRelay(options: RelayOptions): Promise<Relay> {
-  const { client, database, pollMs = 1000, whenUncertain = 'publish', onError = warn } = options;
+function parseOptions(options: RelayOptions) {
+  const {
+    client,
+    database,
+    schema,
+    pollMs = 1000,
+    stallMs = 60_000,
+    whenUncertain = 'publish',
+    onError = warn,
+  } = options;
   if (typeof client?.topic !== 'function' || !database)
     throw new TypeError(
       'startRelay() needs an RRMQ client and a PostgreSQL connection string, as in { client, database }.',
     );
+  if (schema !== undefined && (typeof schema !== 'string' || schema === ''))
+    throw new TypeError('schema must be the name of a PostgreSQL schema, such as "public".');
   if (!(Number.isInteger(pollMs) && pollMs >= 10 && pollMs <= POLL_MS_MAX))
     throw new RangeError(`pollMs must be a whole number from 10 to ${POLL_MS_MAX}.`);
+  if (!(stallMs >= 10)) throw new RangeError('stallMs must be a number of at least 10.');
   if (!['publish', 'hold'].includes(whenUncertain))
     throw new RangeError('whenUncertain must be "publish" or "hold".');
-  const stopping = new AbortController();
-  const { signal } = stopping;
-  setMaxListeners(0, signal);
   // A callback that throws must not stop the relay.
   const report = (failure: Error): void => void Promise.resolve(failure).then(onError).catch(warn);
-  const loop = new RelayLoop(resolveDatabase(database), {
-    client,
-    pollMs,
-    whenUncertain,
-    signal,
-    report,
+  const reportDatabase = (cause: unknown): void =>
+    report(
+      new Error(
+        `The outbox relay will reconnect to PostgreSQL after this failure: ${String(cause)}`,
+        { cause },
+      ),
+    );
+  return { client, schema, pollMs, stallMs, whenUncertain, report, reportDatabase };
+}
+
+/**
+ * Starts publishing committed jobs, and creates the outbox table if it is missing. Several relays can share a table.
+ * Rejects if the first connection to PostgreSQL fails.
+ */
+export async function startRelay(options: RelayOptions): Promise<Relay> {
+  const settings = parseOptions(options);
+  const database = new Database(options.database, settings.reportDatabase);
+  const table = await openTable(database, settings).catch(async (error: unknown) => {
+    await database.close();
+    throw error;
   });
-  const done = loop.run(await loop.connect());
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  const poller = new Poller({ ...settings, signal, store: new Store(database, table) }, () =>
+    table.create(),
+  );
+  const done = Promise.all([poller.run(), inspect(table, settings, signal)]).then(() =>
+    database.close(),
+  );
   const stop = async (): Promise<void> => {
     stopping.abort();
-    loop.wake();
+    poller.wake();
     await done;
   };
-  return { stop, [Symbol.asyncDispose]: stop };
+  const status = async (): Promise<RelayStatus> => ({
+    oldestAgeMs: (await table.readOldest())?.ageMs ?? 0,
+  });
+  return { status, stop, [Symbol.asyncDispose]: stop };
 }
 
-/** Refuses an ORM or a connection, which pg would read as empty options that select the default database. */
-function resolveDatabase(database: string | object): string | object {
-  if (typeof database === 'string') return database;
-  if ('totalCount' in database && 'options' in database) return database.options as object;
-  if (['query', 'executeQuery', '$executeRawUnsafe'].some((method) => method in database))
-    throw new TypeError(
-      'database must be a connection string, pg options or a pg.Pool, because the relay opens its own connection.',
-    );
-  return database;
+type Settings = ReturnType<typeof parseOptions>;
+
+async function openTable(database: Database, { schema, report }: Settings): Promise<Table> {
+  const table = await Table.find(database, schema);
+  await table.create();
+  await table.upgrade(report);
+  return table;
 }
 
-class RelayLoop {
-  readonly #database: string | object;
-  readonly #settings: BatchSettings;
-  /** Each topic has at most one batch in flight, which keeps its order. Topics do not wait for each other. */
-  readonly #batches = new Map<string, Promise<void>>();
-  #endWait: (() => void) | undefined;
-
-  constructor(database: string | object, settings: BatchSettings) {
-    this.#database = database;
-    this.#settings = settings;
-  }
-
-  connect(): Promise<Session> {
-    return Session.open(this.#database, () => this.wake());
-  }
-
-  wake(): void {
-    this.#endWait?.();
-  }
-
-  async run(first: Session): Promise<void> {
-    const { signal, report } = this.#settings;
-    for (let session: Session | undefined = first; !signal.aborted; session = undefined) {
-      try {
-        session ??= await this.connect();
-        while (!signal.aborted) await this.#poll(session);
-      } catch (cause) {
-        report(
-          new Error(
-            `The outbox relay will reconnect to PostgreSQL after this failure: ${String(cause)}`,
-            { cause },
-          ),
-        );
-      }
-      await Promise.all(this.#batches.values());
-      await session?.close();
-      await this.#pause();
+/** Watches for the problems that cause no error by themselves. A stall is reported once in each `stallMs`. */
+async function inspect(
+  table: Table,
+  { stallMs, report, reportDatabase }: Settings,
+  signal: AbortSignal,
+): Promise<void> {
+  let quietUntilMs = 0;
+  for (;;) {
+    await pause(Math.min(INSPECT_MS, stallMs), signal);
+    if (signal.aborted) return;
+    try {
+      await table.upgrade(report);
+      await table.checkChoice(report);
+      const oldest = await table.readOldest();
+      if (oldest === undefined || oldest.ageMs < stallMs || performance.now() < quietUntilMs)
+        continue;
+      quietUntilMs = performance.now() + stallMs;
+      const { id, topic, ageMs, lastError } = oldest;
+      const advice =
+        lastError === null
+          ? 'Check for a backlog, and for a session that holds a lock on the row or the table.'
+          : `Its last error was: ${lastError}`;
+      const message = `Outbox row ${id} for topic "${topic}" is still unpublished after ${Math.round(ageMs / 1000)} s. ${advice}`;
+      report(Object.assign(new Error(message), { code: 'outbox-stalled', oldestAgeMs: ageMs }));
+    } catch (error) {
+      reportDatabase(error);
     }
-  }
-
-  async #poll(session: Session): Promise<void> {
-    // The wait begins before the query, so that a commit during the query is not missed.
-    const woken = new Promise<void>((resolve) => (this.#endWait = resolve));
-    const rows = await session.claim([...this.#batches.keys()]);
-    for (const topic of new Set(rows.map((row) => row.topic))) {
-      const own = rows.filter((row) => row.topic === topic);
-      this.#batches.set(
-        topic,
-        this.#publish(topic, new Batch(topic, own, session, this.#settings)),
-      );
-    }
-    // The size limit of a claim may have left out other topics.
-    if (rows.length > 0) return;
-    const timer = setTimeout(() => this.wake(), this.#settings.pollMs);
-    await woken;
-    clearTimeout(timer);
-  }
-
-  async #publish(topic: string, batch: Batch): Promise<void> {
-    // A database error also fails the next poll, which reports it.
-    if (!(await batch.publish().catch(() => true))) await this.#pause();
-    this.#batches.delete(topic);
-    this.wake();
-  }
-
-  async #pause(): Promise<void> {
-    const { pollMs, signal } = this.#settings;
-    await delay(pollMs, undefined, { signal }).catch(() => undefined);
   }
 }

@@ -1,17 +1,26 @@
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect, defineTopic } from '@rrmq/client';
-import { type RelayOptions, type Transaction, enqueue, startRelay } from '@rrmq/outbox';
+import {
+  CREATE_TABLE_SQL,
+  type RelayOptions,
+  type Transaction,
+  enqueue,
+  startRelay,
+} from '@rrmq/outbox';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { Kysely, PostgresDialect } from 'kysely';
-import type { Pool } from 'pg';
+import { Client, Pool, type PoolClient, type PoolConfig } from 'pg';
 import { z } from 'zod';
 import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
 import { hasPostgres, startPostgres } from '../../../../apps/node/test/support/postgres.ts';
 import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 import { until } from '../../../../apps/node/test/support/until.ts';
+import { hasPgBouncer, startPgBouncer } from '../support/pgbouncer.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/rrmq-outbox.js', import.meta.url));
 const HOUR_MS = 3_600_000;
@@ -39,7 +48,38 @@ const untilRow = (sql: string) =>
   until(sql, async () => (await pool.query<Record<string, string>>(sql)).rows[0]);
 const untilLeft = (count: number) => untilRow(`SELECT FROM rrmq_outbox HAVING count(*) = ${count}`);
 const untilError = (text: string) => until(text, () => errors.find((each) => each.includes(text)));
-const ACTIVE_RELAY = `FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE locktype = 'advisory'`;
+const RELAYS = `FROM pg_stat_activity WHERE application_name = 'rrmq-outbox'`;
+const untilBodies = (count: number, name = topic) =>
+  until(`${count} jobs are published`, async () => {
+    const bodies = await listBodies(name);
+    return bodies.length >= count ? bodies : undefined;
+  });
+
+/** Replaces the indexes with those of the first release. */
+const DOWNGRADE = `DROP INDEX rrmq_outbox_due, rrmq_outbox_leased; CREATE INDEX rrmq_outbox_order ON rrmq_outbox (topic, id)`;
+
+/** Adds rows whose body is their position. `key` and `retryAt` are SQL expressions of that position, `n`. */
+const fill = (count: number, key: string, retryAt = 'NULL') =>
+  pool.query(`INSERT INTO rrmq_outbox (topic, key, message, retry_at, failures)
+    SELECT '${topic}', to_json(${key}), json_strip_nulls(json_build_object('body', n, 'key', ${key})), ${retryAt}, (${retryAt} IS NOT NULL)::int
+    FROM generate_series(1, ${count}) n`);
+
+/** Runs statements in a transaction that stays open until it is disposed of, and then rolls back. */
+async function hold(sql: string): Promise<AsyncDisposable> {
+  const session = await pool.connect();
+  await session.query(`BEGIN; ${sql}`);
+  return {
+    [Symbol.asyncDispose]: async () => {
+      await session.query('ROLLBACK');
+      session.release();
+    },
+  };
+}
+
+function openPool(options: PoolConfig = {}): Pool & AsyncDisposable {
+  const own = new Pool({ connectionString: postgres.url, ...options });
+  return Object.assign(own, { [Symbol.asyncDispose]: () => own.end() });
+}
 
 async function listBodies(name = topic, from = client): Promise<unknown[]> {
   const bodies: unknown[] = [];
@@ -74,7 +114,8 @@ async function publishWithoutDeleting(): Promise<void> {
   const dying = await relay();
   await untilError('reconnect');
   await dying.stop();
-  await pool.query('DROP TRIGGER die ON rrmq_outbox');
+  // This ends the leases, which would otherwise take ten seconds.
+  await pool.query('DROP TRIGGER die ON rrmq_outbox; UPDATE rrmq_outbox SET retry_at = now()');
 }
 
 (hasPostgres ? describe : describe.skip)('the outbox', () => {
@@ -89,7 +130,9 @@ async function publishWithoutDeleting(): Promise<void> {
     topics += 1;
     [topic, errors] = [`jobs-${topics}`, []];
     await client.topics.create(topic);
-    await pool.query('DELETE FROM rrmq_outbox');
+    await pool.query(
+      `DROP SCHEMA IF EXISTS "My App" CASCADE; DROP TABLE IF EXISTS rrmq_outbox; ${CREATE_TABLE_SQL}`,
+    );
   });
 
   afterAll(async () => {
@@ -196,10 +239,10 @@ async function publishWithoutDeleting(): Promise<void> {
     for (const name of ['paused', 'missing']) expect(await listBodies(name)).toEqual([1, 2]);
   });
 
-  it('is woken by each commit', async () => {
+  it('publishes each commit promptly, whatever pollMs is', async () => {
     await using _ = await relay({ pollMs: 10_000 });
     let published = 0;
-    // Polling alone could publish only a few of these jobs before `until` gives up.
+    // One poll in each pollMs could publish only a few of these jobs before `until` gives up.
     await until('20 jobs in a row are published', async () => {
       await enqueue(pool, topic, ++published);
       await untilLeft(0);
@@ -210,9 +253,7 @@ async function publishWithoutDeleting(): Promise<void> {
 
   it('publishes what was committed while its connection was lost', async () => {
     await using _ = await relay();
-    await untilRow(
-      `SELECT pg_terminate_backend(pid) FROM (SELECT pid ${ACTIVE_RELAY} LIMIT 1) active`,
-    );
+    await untilRow(`SELECT pg_terminate_backend(pid) ${RELAYS}`);
     await enqueue(pool, topic, 1);
     await untilError('reconnect');
     await untilLeft(0);
@@ -257,67 +298,325 @@ async function publishWithoutDeleting(): Promise<void> {
     expect(await listBodies()).toEqual([1]);
   });
 
-  it('publishes each committed job once and in order while relays and leaders are killed', async () => {
-    await using cluster = await TestCluster.start(3);
-    await using remote = connect(cluster.urls);
-    await cluster.leader();
-    await remote.topics.create(topic);
-    const spawnRelay = (name: number) => {
-      const args = [
-        '--url',
-        cluster.urls.join(),
-        '--database-url',
-        `${postgres.url}&application_name=${name}`,
-        '--poll-ms',
-        '20',
-      ];
-      const child = spawn(process.execPath, [COMMAND, ...args], { stdio: 'ignore' });
-      return { child, exited: once(child, 'exit') };
+  it('holds back only the key of a locked row, and resumes the key when the row is deleted', async () => {
+    for (const body of ['a1', 'a2', 'b1'])
+      await enqueue(pool, topic, body, { key: body.charAt(0) });
+    await enqueue(pool, topic, 'unkeyed');
+    const operator = await pool.connect();
+    await operator.query('BEGIN; DELETE FROM rrmq_outbox WHERE id = 1');
+    await using _ = await relay();
+    await enqueue(pool, topic, 'a3', { key: 'a' });
+    await untilLeft(3);
+    await operator.query('COMMIT');
+    operator.release();
+    expect(await untilBodies(4)).toEqual(['b1', 'unkeyed', 'a2', 'a3']);
+  });
+
+  it('publishes the rows that a paused subscriber does not block', async () => {
+    const subscriber = `${topic}-subscriber`;
+    await client.topics.create(subscriber);
+    await client.topics.subscribe(subscriber, topic, { filter: { type: ['paid'] } });
+    await client.topics.pause(subscriber);
+    for (let n = 0; n < 20; n++)
+      await enqueue(pool, topic, n, { key: `${n}`, attributes: { type: 'paid' } });
+    await enqueue(pool, topic, 'follower', { key: '0' });
+    await enqueue(pool, topic, 'other', { key: 'other' });
+    await using _ = await relay();
+    expect(await untilBodies(1)).toEqual(['other']);
+    await client.topics.resume(subscriber);
+    await untilLeft(0);
+    const bodies = await listBodies();
+    expect(bodies).toHaveLength(22);
+    expect(bodies.indexOf('follower')).toBeGreaterThan(bodies.indexOf(0));
+  });
+
+  it('publishes a good row before it has tried thousands of refused rows ahead of it', async () => {
+    await pool.query(
+      `INSERT INTO rrmq_outbox (topic, message) SELECT $1, 'not JSON' FROM generate_series(1, 20000)`,
+      [topic],
+    );
+    await enqueue(pool, topic, 'good');
+    const started = await relay({ pollMs: 1000 });
+    await untilBodies(1);
+    await started.stop();
+    expect((await pool.query('SELECT FROM rrmq_outbox WHERE failures = 0 LIMIT 1')).rowCount).toBe(
+      1,
+    );
+  });
+
+  it.each([
+    { rows: 'refused', key: 'n::text', retryAt: `now() + interval '1 hour'`, lock: '' },
+    {
+      rows: 'waiting',
+      key: `'a'::text`,
+      retryAt: `CASE n WHEN 1 THEN now() + interval '1 hour' END`,
+      lock: '',
+    },
+    { rows: 'locked', key: 'NULL::text', retryAt: 'NULL', lock: 'DELETE FROM rrmq_outbox' },
+  ])('does not read $rows rows again for each job', async ({ key, retryAt, lock }) => {
+    const [stuck, jobs] = [5000, 20];
+    // The statistics usually describe a table that is almost empty.
+    await enqueue(pool, topic, 0);
+    await pool.query('ANALYZE rrmq_outbox; DELETE FROM rrmq_outbox');
+    await fill(stuck, key, retryAt);
+    // A session reports its statistics when it ends.
+    const countReads = async (): Promise<number> => {
+      await untilRow(`SELECT ${RELAYS} HAVING count(*) = 0`);
+      const row = await untilRow(
+        `SELECT seq_tup_read + idx_tup_fetch AS reads FROM pg_stat_user_tables WHERE relname = 'rrmq_outbox'`,
+      );
+      return Number(row['reads']);
     };
-    const relays = [0, 1, 2, 3].map(spawnRelay);
-    const findActive = async () =>
-      relays[
-        Number(
+    await using _ = await hold(lock);
+    if (lock === '') {
+      const first = await relay();
+      await using watcher = openPool({ application_name: 'rrmq-outbox' });
+      await until(
+        'the rows are set aside',
+        async () =>
           (
-            await untilRow(
-              `SELECT application_name ${ACTIVE_RELAY} AND application_name ~ '^\\d' AND application_name::text <> ALL ('{${relays.flatMap(({ child }, n) => (child.killed ? n : [])).join()}}')`,
+            await watcher.query(
+              'SELECT FROM rrmq_outbox WHERE retry_at IS NULL HAVING count(*) = 0',
             )
-          )['application_name'],
-        )
-      ];
-    const committed: string[] = [];
-    const stopping = new AbortController();
-    const write = async (key: string): Promise<void> => {
-      for (let n = 0; !stopping.signal.aborted; n++) {
-        await transact((tx) => enqueue(tx, topic, `${key}${n}`, { key }));
-        committed.push(`${key}${n}`);
-        await expect(transact(failAfterEnqueue)).rejects.toThrow('Roll back.');
-      }
-    };
-    try {
-      await findActive();
-      const writers = ['a', 'b', 'c'].map(write);
-      for (let round = 0; round < 3; round++) {
-        const [active, { index }] = [await findActive(), await cluster.leader()];
-        await untilRow('SELECT FROM rrmq_outbox WHERE sent_at IS NOT NULL');
-        active?.child.kill('SIGKILL');
-        await findActive();
-        await cluster.node(index).kill();
-        await cluster.startAll([index]);
-      }
-      stopping.abort();
-      await Promise.all(writers);
-      await untilLeft(0);
-      const last = await findActive();
-      last?.child.kill('SIGTERM');
-      expect(await last?.exited).toEqual([0, null]);
-    } finally {
-      stopping.abort();
-      for (const { child } of relays) child.kill('SIGKILL');
+          ).rowCount || undefined,
+      );
+      await first.stop();
     }
-    // The sort is stable, so it keeps the order within each key.
-    const byKey = (a: unknown, b: unknown): number =>
-      String(a).charCodeAt(0) - String(b).charCodeAt(0);
-    expect((await listBodies(topic, remote)).toSorted(byKey)).toEqual(committed.toSorted(byKey));
+    const before = await countReads();
+    const second = await relay({ pollMs: 10_000 });
+    for (let n = 1; n <= jobs; n++) {
+      await enqueue(pool, topic, n);
+      await untilBodies(n);
+    }
+    await second.stop();
+    expect((await countReads()) - before).toBeLessThan((stuck * jobs) / 2);
+  });
+
+  it('reports the age of the oldest unpublished row', async () => {
+    await using started = await relay({ stallMs: 100 });
+    expect(await started.status()).toEqual({ oldestAgeMs: 0 });
+    await pool.query(
+      `INSERT INTO rrmq_outbox (topic, message, created_at) VALUES ('absent', '{"body":1}', now() - interval '1 hour')`,
+    );
+    expect(await untilError('still unpublished')).toMatch(
+      /^Outbox row 1 for topic "absent" is still unpublished after 36\d\d s/,
+    );
+    const { stdout } = await promisify(execFile)(process.execPath, [
+      COMMAND,
+      '--status',
+      '--database-url',
+      postgres.url,
+    ]);
+    for (const status of [await started.status(), JSON.parse(stdout) as { oldestAgeMs: number }])
+      expect(status.oldestAgeMs / HOUR_MS).toBeCloseTo(1, 1);
+  });
+
+  describe('with a table in another schema', () => {
+    const setPath = (connection: Pick<PoolClient, 'query'>) =>
+      void connection.query('SET search_path = "My App"');
+    const options = '-c search_path="My\\ App"';
+
+    beforeEach(async () => {
+      await pool.query(
+        `CREATE SCHEMA "My App"; SET LOCAL search_path = "My App"; ${CREATE_TABLE_SQL}`,
+      );
+    });
+
+    it.each<[string, () => Pool & AsyncDisposable]>([
+      ['a startup option', () => openPool({ options })],
+      ['onConnect', () => openPool({ onConnect: setPath })],
+      ['a connect listener', () => openPool().on('connect', setPath)],
+      [
+        'a connect listener of a pool without a free connection',
+        () => openPool({ max: 1 }).on('connect', setPath),
+      ],
+    ])('follows a search_path that is set by %s', async (_name, open) => {
+      await using own = open();
+      const busy = await own.connect();
+      await using _ = await relay({ database: own });
+      await enqueue(busy, topic, 1);
+      busy.release();
+      expect(await untilBodies(1)).toEqual([1]);
+    });
+
+    it('asks for the schema option instead of creating a second table', async () => {
+      await pool.query('DROP TABLE rrmq_outbox');
+      await expect(relay()).rejects.toThrow('is in the schema "My App"');
+      await using own = openPool({ options });
+      await using _ = await relay({ schema: 'My App' });
+      await enqueue(own, topic, 1);
+      expect(await untilBodies(1)).toEqual([1]);
+    });
+
+    it('reports that it watches an unused table', async () => {
+      await using own = openPool({ options });
+      await enqueue(own, topic, 1);
+      await using _ = await relay({ stallMs: 20 });
+      expect(await untilError('watches the empty table')).toContain('"My App"');
+    });
+  });
+
+  it.each<[string, () => object]>([
+    ['a pg.Client', () => new Client()],
+    ['Drizzle', () => drizzle(pool)],
+    ['Kysely', () => new Kysely({ dialect: new PostgresDialect({ pool }) })],
+    ['a Kysely dialect', () => new PostgresDialect({ pool })],
+    ['a function, such as Knex or Postgres.js', () => () => undefined],
+    ['a URL', () => new URL(postgres.url)],
+    ['a promise', () => Promise.resolve(pool)],
+    ['the options of Knex', () => ({ client: 'pg', connection: postgres.url })],
+    ['the options of TypeORM', () => ({ type: 'postgres', host: '/nonexistent', username: 'app' })],
+  ])('refuses %s as its database', async (_name, create) => {
+    await expect(relay({ database: create() })).rejects.toThrow(
+      'database must be a connection string',
+    );
+  });
+
+  describe('with a table of the first release', () => {
+    const INDEXED = `SELECT WHERE to_regclass('rrmq_outbox_due') IS NOT NULL`;
+
+    beforeEach(async () => {
+      await pool.query(DOWNGRADE);
+      await fill(600, `'a'::text`, 'CASE n WHEN 1 THEN now() END');
+    });
+
+    const expectAllInOrder = async (): Promise<void> => {
+      await untilLeft(0);
+      expect(await listBodies()).toEqual(Array.from({ length: 600 }, (_, n) => n + 1));
+    };
+
+    it('publishes during an open transaction, and adds the indexes after it', async () => {
+      const open = await hold(`INSERT INTO rrmq_outbox (topic, message) VALUES ('', '')`);
+      await using _ = await relay({ stallMs: 500 });
+      await expectAllInOrder().finally(() => open[Symbol.asyncDispose]());
+      await untilRow(INDEXED);
+    });
+
+    it('publishes with a role that may not add the indexes', async () => {
+      await pool.query(
+        'CREATE ROLE relay LOGIN; GRANT SELECT, UPDATE, DELETE ON rrmq_outbox TO relay',
+      );
+      await using _ = await relay({ database: postgres.url.replace('postgres@', 'relay@') });
+      await expectAllInOrder();
+      expect(errors).toEqual([expect.stringContaining('--print-sql')]);
+      await pool.query(CREATE_TABLE_SQL);
+      await untilRow(INDEXED);
+    });
+
+    it('stands by while a relay of that release holds its lock', async () => {
+      const old = await hold(
+        `SELECT pg_advisory_xact_lock(x'72726d71'::int, 'rrmq_outbox'::regclass::oid::int)`,
+      );
+      await using _ = await relay({ stallMs: 300 });
+      await untilError('still unpublished');
+      const early = await listBodies();
+      await old[Symbol.asyncDispose]();
+      expect(early).toEqual([]);
+      await expectAllInOrder();
+    });
+  });
+
+  (hasPgBouncer ? describe : describe.skip)('behind PgBouncer in transaction mode', () => {
+    it('shares one server connection with the application, and leaves its session unchanged', async () => {
+      await using bouncer = await startPgBouncer(postgres.url, 1);
+      await bouncer.pool.query(`SET default_transaction_isolation = 'serializable'`);
+      const readSession = async () =>
+        (
+          await bouncer.pool.query<object>(`SELECT name, setting FROM pg_settings
+            UNION ALL SELECT 'lock', objid::text FROM pg_locks WHERE locktype = 'advisory'
+            UNION ALL SELECT 'channel', pg_listening_channels()
+            UNION ALL SELECT 'statement', name FROM pg_prepared_statements`)
+        ).rows;
+      const before = await readSession();
+      await using _ = await relay({ database: bouncer.url });
+      await enqueue(bouncer.pool, topic, 1);
+      await untilLeft(0);
+      expect([await listBodies(), errors, await readSession()]).toEqual([[1], [], before]);
+    });
+
+    it('publishes each job once and in order through a backlog, dead relays, a leader kill and a SIGTERM', async () => {
+      await using bouncer = await startPgBouncer(postgres.url, 3);
+      await using cluster = await TestCluster.start(3);
+      await using remote = connect(cluster.urls);
+      await cluster.leader();
+      await remote.topics.create(topic);
+      const committed: string[] = [];
+      const add = async (key: string): Promise<void> => {
+        const body = `${key}:${committed.length}`;
+        await enqueue(bouncer.pool, topic, body, { key });
+        committed.push(body);
+      };
+      for (let n = 0; n < 600; n++) await add(`backlog${n % 3}`);
+
+      const relays: { child: ReturnType<typeof spawn>; exited: Promise<unknown> }[] = [];
+      const spawnRelay = async () => {
+        const args = [
+          '--url',
+          cluster.urls.join(),
+          '--database-url',
+          bouncer.url,
+          '--poll-ms',
+          '20',
+        ];
+        const child = spawn(process.execPath, [COMMAND, ...args], {
+          stdio: ['ignore', 'ignore', 'pipe'],
+        });
+        const started = { child, exited: once(child, 'exit') };
+        relays.push(started);
+        await once(child.stderr, 'data');
+        return started;
+      };
+      let round = 0;
+      const stopping = new AbortController();
+      const write = async (name: string): Promise<void> => {
+        while (!stopping.signal.aborted) {
+          await add(`${name}${round}`);
+          await expect(transact(failAfterEnqueue)).rejects.toThrow('Roll back.');
+          await delay(5);
+        }
+      };
+      /** Starts the only working relay, and freezes it while it holds a lease. Later jobs get new keys. */
+      const freezeRelay = async () => {
+        const frozen = await spawnRelay();
+        await until('the relay freezes during a lease', async () => {
+          frozen.child.kill('SIGSTOP');
+          const { rowCount } = await pool.query(
+            `SELECT FROM rrmq_outbox WHERE retry_at > now() AND key LIKE '"_${round}"'`,
+          );
+          return rowCount ? true : void frozen.child.kill('SIGCONT');
+        });
+        round += 1;
+        return frozen;
+      };
+      try {
+        const writers = ['a', 'b'].map(write);
+        (await freezeRelay()).child.kill('SIGKILL');
+        const frozen = await freezeRelay();
+        const [first, second] = await Promise.all([spawnRelay(), spawnRelay()]);
+        await cluster.node((await cluster.leader()).index).kill();
+        await cluster.leader();
+        round += 1;
+        await until('the relays publish again', async () =>
+          (await listBodies(topic, remote)).find((body) => String(body).startsWith(`a${round}:`)),
+        );
+        first.child.kill('SIGTERM');
+        expect(await first.exited).toEqual([0, null]);
+        stopping.abort();
+        await Promise.all(writers);
+        await untilLeft(0);
+        frozen.child.kill('SIGCONT');
+        for (const { child, exited } of [frozen, second]) {
+          child.kill('SIGTERM');
+          expect(await exited).toEqual([0, null]);
+        }
+      } finally {
+        stopping.abort();
+        for (const { child } of relays) child.kill('SIGKILL');
+      }
+      // The sort is stable, so it keeps the order within each key.
+      const readKey = (body: unknown): string => String(body).replace(/:.*/, '');
+      const byKey = (a: unknown, b: unknown): number => readKey(a).localeCompare(readKey(b));
+      expect((await listBodies(topic, remote)).toSorted(byKey)).toEqual(committed.toSorted(byKey));
+    });
   });
 });
