@@ -47,20 +47,16 @@ function flowOf({ random }: Client, messages: JobMessages): PlainCommand {
 export function startDurableAdmin(client: Client): void {
   const { random } = client;
   const messages = new JobMessages(client);
+  const newPayload = (): Buffer => Buffer.from(`${random.between(1, 1_000_000)}`);
   const commandFor = (view: QueueView): PlainCommand => {
     const missing = DURABLE_TOPICS.find((each) => !view.has(each));
     if (missing !== undefined) return { kind: 'create-topic', topic: missing, settings: SETTINGS };
     const place = { topic: PARENTS, topicNumber: view.topic(PARENTS)?.number ?? 1 };
     const sequence = Math.max(view.lastSequence(PARENTS) - random.between(0, 5), 1);
     if (random.chance(0.3))
-      return {
-        kind: 'signal',
-        ...place,
-        sequence,
-        name: 'approved',
-        payload: Buffer.from(`${view.appliedIndex}`),
-      };
+      return { kind: 'signal', ...place, sequence, name: 'approved', payload: newPayload() };
     const dead = view.peek(PARENTS, { state: 'dead', after: 0, limit: 2 })?.messages ?? [];
+    if (dead.length > 0 && random.chance(0.2)) return { kind: 'redrive', topic: CHILDREN };
     if (dead.length > 0 && has(view, 'stepReruns') && random.chance(0.2))
       return {
         kind: 'redrive',
@@ -72,7 +68,7 @@ export function startDurableAdmin(client: Client): void {
       return {
         kind: 'redrive',
         topic: random.pick(DURABLE_TOPICS),
-        ...(random.chance(0.2) && { to: CHILDREN }),
+        ...(random.chance(0.4) && { to: CHILDREN }),
       };
     if (random.chance(0.15))
       return { kind: 'remove', ...place, sequences: [sequence], state: 'all', mustExist: true };
@@ -93,7 +89,10 @@ export function startDurableAdmin(client: Client): void {
     const command = commandFor(view);
     return client.retry(client.once(command), (result) => {
       requireResult(command.kind, result, EXPECTED_ERRORS);
-      done();
+      // A second payload is a spare for a first one that turns out to be invalid.
+      if (command.kind === 'signal' && result.ok && random.chance(0.7))
+        client.retry({ ...command, payload: newPayload() }, done);
+      else done();
     });
   });
 }

@@ -27,9 +27,10 @@ const findStep = (seen: readonly FlowStep[], name: string): FlowStep['durable'] 
 function charge({ random }: Client, seen: readonly FlowStep[]): StepUpdate[] {
   const { phase, failedIn } = findStep(seen, 'charge') ?? {};
   const step = { kind: 'run', name: 'charge' } as const;
-  if (phase === 'retrying') return [];
-  if (random.chance(0.5)) return [step];
-  const attempt = (failedIn?.failures ?? 0) + 1;
+  // During a backoff, the worker repeats its report, as it would after a lost response.
+  const isRepeat = phase === 'retrying';
+  if (!isRepeat && random.chance(0.5)) return [step];
+  const attempt = (failedIn?.failures ?? 0) + (isRepeat ? 0 : 1);
   const failure = { error: '{}', reason: 'declined', isCaught: false };
   const outcome = attempt < CHARGE_FAILURES_MAX ? { inMs: 30 } : ({ exhausted: true } as const);
   return [{ ...step, failure, retry: { attempt, ...outcome } }];
@@ -49,6 +50,7 @@ function stagesOf(
   client: Client,
   messages: JobMessages,
   { topic, isOrdered }: Omit<Run, 'token' | 'stages'>,
+  isRerun: boolean,
 ): Stage[] {
   const message = messages.plain();
   const split = {
@@ -56,14 +58,15 @@ function stagesOf(
     name: 'split',
     result: Buffer.from(JSON.stringify(message.body)),
   } as const;
-  // The handler of the other topic uses the same name, and also gets parents that were redriven there.
-  if (topic !== PARENTS) return client.random.chance(0.3) ? [() => [split]] : [];
+  // The handler of the other topic uses the same name for the jobs that were redriven there, which include parents.
+  if (topic !== PARENTS) return isRerun ? [() => [split]] : [];
   const call = { kind: 'call', name: 'page', child: { topic: CHILDREN, message } } as const;
   const sleep: Stage = () => [{ kind: 'sleep', name: 'cooling-off', durationMs: 50 }];
   if (!isOrdered) return [() => [split, call], () => [APPROVAL], sleep];
   return [
     () => [split, call, { kind: 'run', name: 'charge', started: true, after: 0 }],
     (seen) => charge(client, seen),
+    (seen) => (findStep(seen, 'charge')?.phase === 'retrying' ? charge(client, seen) : []),
     () => [APPROVAL],
     (seen) => validate(client, seen),
     sleep,
@@ -85,12 +88,15 @@ function execute(client: Client, run: Run, done: () => void): void {
     const steps = stages[stage]?.(seen);
     if (random.chance(0.06)) return settle('nack');
     if (steps === undefined) return settle(random.chance(0.35) ? 'reject' : 'ack');
-    const options = { suspend: true, ...(isOrdered && ({ ordered: true } as const)) } as const;
+    const options = {
+      ...(isOrdered && ({ ordered: true } as const)),
+      ...((!isOrdered || random.chance(0.7)) && ({ suspend: true } as const)),
+    };
     return client.retry({ kind: 'record-steps', topic, token, steps, ...options }, (result) => {
       requireResult('record-steps', result, ['lease-lost', 'cancelled']);
       if (!('suspended' in result)) return done();
       if (result.suspended)
-        return isOrdered && random.chance(0.3) ? client.later(resume, 4 * THINK_MS) : done();
+        return isOrdered && random.chance(0.5) ? client.later(resume, 10 * THINK_MS) : done();
       const recorded = client.target()?.machine.flows.snapshot(result.flow)?.steps ?? [];
       return recorded.some(({ state }) => state === 'dead')
         ? settle('reject')
@@ -110,7 +116,7 @@ export function startDurableWorker(client: Client): void {
       const [delivery] = 'deliveries' in result ? result.deliveries : [];
       if (delivery === undefined) return done();
       const handler = { topic, isOrdered: has(view, 'stepProtocol') && client.random.chance(0.8) };
-      const stages = stagesOf(client, messages, handler);
+      const stages = stagesOf(client, messages, handler, delivery.message.job?.links !== undefined);
       return execute(client, { ...handler, token: delivery.token, stages }, done);
     });
   });
