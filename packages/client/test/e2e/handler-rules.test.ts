@@ -9,13 +9,14 @@ import { createLimiter } from '../../../../apps/node/test/support/handler-rules/
 import { ScenarioRun } from '../../../../apps/node/test/support/handler-rules/scenario-run.ts';
 import {
   ENGINES,
+  type Engine,
   listPlays,
   readScenarios,
 } from '../../../../apps/node/test/support/handler-rules/scenario.ts';
 import { PATIENCE_MS } from '../../../../apps/node/test/support/until.ts';
 
 /** Scenarios mostly wait, so many run at once. Jest's own concurrency is limited to five tests. */
-const LANES_PER_ENGINE = 30;
+const LANES = 30;
 
 /** What a scenario can test. The rules for durable steps have numbers. */
 const RULES = {
@@ -60,27 +61,24 @@ describe('the table of scenarios', () => {
 describe('a handler', () => {
   let queue: Awaited<ReturnType<typeof startEmbedded>>;
   let client: RrmqClient;
-  const hosts: Host[] = [];
+  const hosts = new Map<Engine, Host>();
   const deviations = new Map<string, Promise<string>>();
 
   beforeAll(async () => {
     queue = await startEmbedded();
     client = connect(queue.url, { timeoutMs: PATIENCE_MS });
-    for (const engine of new Set(plays.map((each) => each.engine))) {
-      const host = new Host(engine, queue.url);
-      hosts.push(host);
-      const limit = createLimiter(LANES_PER_ENGINE);
-      for (const { title, scenario } of plays.filter((each) => each.engine === engine))
-        deviations.set(
-          title,
-          limit(() => new ScenarioRun(client, host, scenario).play()),
-        );
+    const limit = createLimiter(LANES);
+    for (const { title, engine, scenario } of plays) {
+      const host = hosts.get(engine) ?? new Host(engine, queue.url);
+      hosts.set(engine, host);
+      const deviation = limit(() => new ScenarioRun(client, host, scenario).play());
+      deviations.set(title, deviation);
     }
   });
 
   afterAll(async () => {
     await Promise.all(deviations.values());
-    for (const each of hosts) each[Symbol.dispose]();
+    for (const each of hosts.values()) each[Symbol.dispose]();
     await client.close();
     await queue.close();
   });

@@ -173,9 +173,9 @@ export function readScenarios(file: string): Scenario[] {
 export function listPlays(scenarios: readonly Scenario[]): Play[] {
   const engines = process.env['RRMQ_TEST_PYTHON'] === '1' ? ENGINES : (['typescript'] as const);
   const selection = new RegExp(process.env['RRMQ_SCENARIOS'] ?? '');
-  return engines
-    .flatMap((engine) =>
-      scenarios.map((each) => ({
+  return scenarios
+    .flatMap((each) =>
+      engines.map((engine) => ({
         title: `${engine} ${each.subject}: ${each.title}`,
         engine,
         scenario: each,
