@@ -7,11 +7,13 @@ import { flag, NODES_FLAG, type OptionsOf } from '../flags.ts';
 import { makeOrders, type Order } from '../load/orders.ts';
 import { type Run, versionOf } from '../run.ts';
 import { poll, stopwatch } from '../waiting.ts';
+import { compareCommitRates } from './outbox-commits.ts';
 import { startPostgres } from './postgres.ts';
 
 export const OUTBOX_FLAGS = {
   nodes: NODES_FLAG,
   rate: flag.count('Transactions per second', 1000).or(100),
+  clients: flag.count('Concurrent transactions in the comparison of commit rates', 64).or(32),
   seconds: flag.duration('Duration of each measurement, in seconds', 600).or(10),
   warmUpSeconds: flag.duration('Warm-up before each measurement, in seconds', 60).or(3),
 };
@@ -100,6 +102,7 @@ export async function runOutbox(run: Run, options: Options): Promise<void> {
     rows.push({ system, ...(await measure(pool, contender, options)) });
   }
   run.table(rows);
+  await compareCommitRates(run, { client, url: postgres.url, topic: TOPIC }, options);
 }
 
 async function measure(pool: Pool, contender: Contender, options: Options): Promise<Row> {
