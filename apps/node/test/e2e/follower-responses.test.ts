@@ -74,7 +74,8 @@ const names = (Object.keys(v1Endpoints) as V1EndpointName[]).filter((name) => {
 
 /** Creates a topic with two ready messages, a leased message and a dead letter. */
 async function prepare(url: string, topic: string, backup: Buffer): Promise<Prepared> {
-  await v1(url, 'PUT', `topics/${topic}`, {});
+  // On a slow machine, a default lease could expire between two lists of workers.
+  await v1(url, 'PUT', `topics/${topic}`, { leaseMs: 600_000 });
   const messages = [1, 2, 3, 4].map((body) => ({ body }));
   await v1(url, 'POST', `topics/${topic}/messages`, { messages });
   const [dead, leased] = await receive(url, topic, { max: 2 });
