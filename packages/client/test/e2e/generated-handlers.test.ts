@@ -96,6 +96,7 @@ describe(`${SWEPT} generated handlers from seed ${SEED}`, () => {
         // A script that has no point for one plan is left for the next plan.
         let left: Script[] = [];
         let seed = SEED + SWEPT;
+        const reports: string[] = [];
         for (let round = 0; seed < SEED + SWEPT + SAMPLED || left.length > 0; round++) {
           const plan = disruptive[round % disruptive.length];
           if (plan === undefined || performance.now() > endMs) break;
@@ -109,10 +110,13 @@ describe(`${SWEPT} generated handlers from seed ${SEED}`, () => {
             left.push(script);
             return [];
           });
-          expect(await findFailures(plan, cases)).toBe('');
+          const report = await findFailures(plan, cases);
+          if (report !== '') reports.push(report);
           const programs = seed - SEED - left.length;
-          process.stderr.write(`Passed: ${JSON.stringify({ programs, ...totals })}\n`);
+          const progress = { programs, ...totals, failedBatches: reports.length };
+          process.stderr.write(`${report}${report && '\n'}${JSON.stringify(progress)}\n`);
         }
+        expect(reports.join('\n\n')).toBe('');
       },
       (MINUTES + 15) * 60_000,
     );

@@ -40,6 +40,9 @@ interface Gate {
 /** The timeout of a signal that arrives in time, and the duration of a wait that outlasts the handler. */
 const DAY_MS = 86_400_000;
 
+/** Slow I/O ends after this time even if the batch is still busy, because the SDK holds a result for only 3 seconds. */
+const SLOW_MS_MAX = 300;
+
 const never = (): Promise<never> => new Promise(() => undefined);
 
 /** Runs one script as one job on the real SDK, and compares everything that its handlers do with the script. */
@@ -66,7 +69,7 @@ export class Trial {
   readonly #repeatable = new Set<string>();
   #gates: Gate[] = [];
   /** Repeated I/O that takes longer than the SDK needs to deliver the recorded results. */
-  readonly #slow: (() => void)[] = [];
+  readonly #slow = new Set<() => void>();
   #hasEnded = false;
 
   constructor(host: TrialHost, index: number, script: Script, point: number) {
@@ -120,9 +123,7 @@ export class Trial {
 
   /** Ends one piece of slow I/O, if there is any. */
   endSlowWork(): void {
-    const [open] = this.#slow.splice(this.#random.integer(0, this.#slow.length - 1), 1);
-    if (open !== undefined) this.actions++;
-    open?.();
+    if (this.#slow.size > 0) this.#random.pick([...this.#slow])();
   }
 
   /** Allows the functions that an interruption in this tick cuts short to run once more. */
@@ -218,8 +219,15 @@ export class Trial {
       kind === 'work' ? 'instant' : this.#random.pick(['instant', 'quick', 'slow', 'slow']);
     if (pace === 'instant') return Promise.resolve();
     return new Promise((open) => {
-      if (pace === 'quick') setImmediate(open);
-      else this.#slow.push(open);
+      if (pace === 'quick') return void setImmediate(open);
+      const end = (): void => {
+        clearTimeout(timer);
+        this.#slow.delete(end);
+        this.actions++;
+        open();
+      };
+      const timer = setTimeout(end, SLOW_MS_MAX);
+      this.#slow.add(end);
     });
   }
 
