@@ -548,7 +548,7 @@ export class Execution {
 function chooseRelease({ kind }: Ending, { job }: ExecutionHost): Release {
   if (kind === 'handed-back') return KEEP_PENDING;
   if (kind !== 'returned')
-    return { errorOf: () => job.signal.reason, keepsOutcomes: kind === 'threw' };
+    return { errorOf: (): unknown => job.signal.reason, keepsOutcomes: kind === 'threw' };
   // The losers of a race keep waiting, as they would without RRMQ, but their functions must not keep a limiter busy.
   const text = 'The handler has returned, so it cannot run further steps.';
   return {

@@ -52,7 +52,7 @@ export class ReplayOrder {
     this.#expected = [...steps]
       .filter((step) => step.within === within && (step.recordedIn ?? topic) === topic)
       .filter((step) => step.optional !== true && !isKept(step) && afterOf(step) < Infinity)
-      .sort((a, b) => afterOf(b) - afterOf(a));
+      .toSorted((a, b) => afterOf(b) - afterOf(a));
   }
 
   /** Whether the code has yet to make a call that the earlier run made. */

@@ -81,9 +81,9 @@ export function encodePlace({ after, scope: { owner } }: StepCall): string {
 }
 
 /** Returns a rejected promise for a call that can have no effect. Nothing may be left to handle the rejection. */
-export function refuse(error: unknown): Promise<never> {
-  if (typeof error === 'object' && error !== null) excuseRejection(error);
-  const refused = Promise.reject(error);
+export function refuse(reason: unknown): Promise<never> {
+  if (typeof reason === 'object' && reason !== null) excuseRejection(reason);
+  const refused = Promise.reject(reason);
   refused.catch(() => undefined);
   return refused;
 }

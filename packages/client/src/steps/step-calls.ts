@@ -51,7 +51,7 @@ export interface Survey {
 /** What happens to the calls of a run that has ended. */
 export interface Release {
   /** Returns the error for a call of this kind. Without an error, the call stays pending. */
-  errorOf(kind: StepCall['kind']): unknown;
+  readonly errorOf: (kind: StepCall['kind']) => unknown;
   /** Whether a function that has succeeded passes on its result instead. */
   readonly keepsOutcomes?: boolean;
   /** Whether a function that is still running passes on its outcome when it finishes. */

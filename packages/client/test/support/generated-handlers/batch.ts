@@ -5,7 +5,6 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type RrmqClient, RrmqError, type Topic } from '@rrmq/client';
-import type { EmbeddedQueue } from '../../../../../apps/node/src/embedded/index.ts';
 import { backoffName } from './interpreter.ts';
 import type { Activity, Script } from './oracle.ts';
 import { type Fleet, type Plan, isIdle, openAfter } from './plan.ts';
@@ -14,7 +13,9 @@ import { Trial, type TrialChild, type TrialHost } from './trial.ts';
 import { Worker } from './worker.ts';
 
 export interface Environment {
-  readonly queue: EmbeddedQueue;
+  readonly queue: {
+    advance(ms: number, options: { waitForConsumers: boolean; timeoutMs: number }): Promise<void>;
+  };
   readonly client: RrmqClient;
   /** Whether the SDK has retry policies and the options `idleMs` and `drainMs`. */
   readonly hasPolicies: boolean;
