@@ -52,8 +52,8 @@ describe('The OpenAPI document', () => {
       'FollowUp.body',
       'GetDependenciesReply.result',
       'GetResultsReply.result',
-      'JobStep.data',
-      'JobStep.result',
+      'ListStepsReply.data',
+      'ListStepsReply.result',
       'Message.body',
       'Message.progress',
       'Message.result',
@@ -62,6 +62,8 @@ describe('The OpenAPI document', () => {
       'ProgressRequest.progress',
       'PublishFlowRequest.body',
       'PutScheduleRequest.body',
+      'RecordStepsReply.data',
+      'RecordStepsReply.result',
       'RecordStepsRequest.body',
       'RecordStepsRequest.data',
       'RecordStepsRequest.result',
@@ -70,6 +72,8 @@ describe('The OpenAPI document', () => {
       'SendSignalRequest.payload',
       'Settlements.progress',
       'Settlements.result',
+      'StepChanges.data',
+      'StepChanges.result',
     ]);
   });
 

@@ -20,7 +20,7 @@ import {
 import { schedulePageSchema, scheduleSchema } from '../calls/schedules.ts';
 import { refusalSchema, successSchema } from '../calls/root-api.ts';
 import { followUpSchema, settleBodySchema, settledSchema } from '../calls/settling.ts';
-import { jobStepSchema, stepChangesSchema } from '../calls/step-bodies.ts';
+import { stepChangesSchema } from '../calls/step-bodies.ts';
 import { subscriptionSchema } from '../calls/subscriptions.ts';
 import {
   rateSchema,
@@ -63,7 +63,6 @@ const named: Readonly<Record<string, z.ZodType>> = {
   Flow: flowSchema,
   FlowPage: flowPageSchema,
   FlowStep: flowStepSchema,
-  JobStep: jobStepSchema,
   StepChanges: stepChangesSchema,
   Rate: rateSchema,
   Subscription: subscriptionSchema,
