@@ -70,6 +70,8 @@ export class Trial {
   #gates: Gate[] = [];
   /** Repeated I/O that takes longer than the SDK needs to deliver the recorded results. */
   readonly #slow = new Set<() => void>();
+  /** The latest tick whose event has been released. It lags behind `tick` while the clock moves. */
+  #releasedTick = -1;
   #hasEnded = false;
 
   constructor(host: TrialHost, index: number, script: Script, point: number) {
@@ -113,6 +115,7 @@ export class Trial {
 
   /** Ends the function, I/O or timer that the script ends in this tick. */
   openGates(): void {
+    this.#releasedTick = this.tick;
     this.#open(({ activity }) => activity.endTick <= this.tick);
   }
 
@@ -213,7 +216,7 @@ export class Trial {
     const activity = this.#find(kind, name);
     if (activity === undefined || activity.twist === 'cleared' || !this.#isLive(run))
       return never();
-    if (activity.endTick > this.tick)
+    if (activity.endTick > this.#releasedTick)
       return new Promise((open) => void this.#gates.push({ run, activity, open }));
     const pace =
       kind === 'work' ? 'instant' : this.#random.pick(['instant', 'quick', 'slow', 'slow']);
