@@ -158,6 +158,7 @@ class Batch implements TrialHost {
       for (const trial of active) trial.interrupt(interruption);
       const stopped = Promise.all(this.#firstWorkers.map((worker) => worker[interruption]()));
       if (interruption === 'abort') await stopped;
+      await Promise.all(this.#firstWorkers.map((worker) => worker.awaitReceives()));
     }
     await Promise.all(active.map((trial) => this.#sendEarlySignals(trial)));
     await this.#advanceTo(this.#timeOf(tick));
@@ -246,7 +247,9 @@ class Batch implements TrialHost {
       if (this.#crashed !== undefined) return;
       for (const trial of trials) {
         trial.endSlowWork();
-        if (this.#newsUntilCrash === Infinity) trial.finishFunctions();
+        // Without `drainMs`, the SDK waits for the functions of a handler that has thrown.
+        if (!this.#environment.hasPolicies && this.#newsUntilCrash === Infinity)
+          trial.finishFunctions();
       }
       if (countActions() > actions) quietMs = 0;
       else if (quietMs > this.#patienceMs)

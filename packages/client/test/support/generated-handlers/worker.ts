@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, type Socket, connect as connectSocket, createServer } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 import {
   type HandleOptions,
   type Handler,
@@ -21,6 +22,8 @@ export class Worker {
   readonly #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   /** The connections to the queue, by the connection from the client. */
   readonly #links = new Map<Socket, Socket>();
+  /** The connections on which the queue has not answered a receive request yet. */
+  readonly #receiving = new Set<Socket>();
   #isCut = false;
   #client: RrmqClient | undefined;
   #consumer: HandlerConsumer<number> | undefined;
@@ -66,6 +69,14 @@ export class Worker {
     await this.#consumer?.stop({ timeoutMs: 0 });
   }
 
+  /**
+   * Waits until the queue has ended the receive requests of a stopping worker. A job that went to a canceled long poll
+   * would stay leased until its lease expires, which would change the script's times.
+   */
+  async awaitReceives(): Promise<void> {
+    while (this.#receiving.size > 0) await delay(1);
+  }
+
   async close(): Promise<void> {
     await this.abort();
     await this.#client?.close();
@@ -76,12 +87,16 @@ export class Worker {
     const upstream = connectSocket({ host: '127.0.0.1', port: this.#queuePort, noDelay: true });
     this.#links.set(socket, upstream);
     upstream.on('error', () => socket.destroy()).on('close', () => this.#links.delete(socket));
+    for (const event of ['data', 'close'])
+      upstream.on(event, () => this.#receiving.delete(upstream));
     upstream.pipe(socket);
-    socket.on('error', () => undefined).on('close', () => upstream.end());
+    socket.on('error', () => undefined).on('close', () => upstream.unpipe().resume().end());
     socket.on('data', (chunk) => {
+      const start = chunk.toString('latin1', 0, 100);
       // The client of a crashed worker stops retrying only if it finds the node, and then gets a permanent error.
-      if (!this.#isCut || chunk.toString().startsWith('GET /status ')) upstream.write(chunk);
-      else socket.end(REFUSAL);
+      if (this.#isCut && !start.startsWith('GET /status ')) return void socket.end(REFUSAL);
+      if (/^POST \S+\/receive\b/.test(start)) this.#receiving.add(upstream);
+      upstream.write(chunk);
     });
   }
 }
