@@ -25,7 +25,7 @@ const setting = (name: string, fallback: number): number =>
 
 /** The seed of the first program. The others follow it. */
 const SEED = setting('SEED', 7);
-/** How many programs are interrupted at every point with every plan. */
+/** How many programs are interrupted at every point. */
 const SWEPT = setting('SWEPT', 3);
 /** How many further programs each run with one plan and one random point. */
 const SAMPLED = setting('SAMPLED', 0);
@@ -38,6 +38,16 @@ const SHRUNK = setting('SHRUNK', 1);
 
 // Release 6a8e3122 always suspends a waiting job.
 const plans = PLANS.filter(({ before }) => HAS_POLICIES || before !== 'keeps');
+/** Unless the number of programs is given, only these plans run, which keeps `npm test` short. */
+const QUICK_PLANS = [
+  'alternates',
+  'keeps, crash-before, keeps',
+  'suspends, crash-during, keeps',
+  'keeps, stop, keeps',
+];
+const isQuick = process.env['RRMQ_HANDLER_SWEPT'] === undefined;
+const sweptPlans = plans.filter((plan) => !isQuick || QUICK_PLANS.includes(describePlan(plan)));
+
 const totals = { jobs: 0, handlerRuns: 0, repeatedFunctions: 0 };
 let environment: Environment;
 
@@ -76,7 +86,7 @@ async function findFailures(plan: Plan, cases: readonly Case[]): Promise<string>
 }
 
 describe(`${SWEPT} generated handlers from seed ${SEED}`, () => {
-  it.each(plans.map((plan) => [describePlan(plan), plan] as const))(
+  it.each(sweptPlans.map((plan) => [describePlan(plan), plan] as const))(
     'match the oracle at every point: %s',
     async (_, plan) => {
       const cases = (await scriptsFrom(SEED, SWEPT)).flatMap((script) => sweep(script, plan));

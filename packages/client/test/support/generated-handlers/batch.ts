@@ -14,6 +14,8 @@ import { Worker } from './worker.ts';
 
 export interface Environment {
   readonly queue: {
+    readonly url: string;
+    close(): Promise<void>;
     advance(ms: number, options: { waitForConsumers: boolean; timeoutMs: number }): Promise<void>;
   };
   readonly client: RrmqClient;
