@@ -18,26 +18,40 @@ export const LIST_PAUSE_MS = 200;
 
 type Polled = StepChangesBody | 'unchanged';
 
-const batchers = new WeakMap<ApiCaller, JobBatcher<Polled>>();
+class ChangePoller {
+  readonly #api: ApiCaller;
+  readonly #batcher = new JobBatcher((topic, items) => this.#send(topic, items));
+  #longPolls = 0;
+  /** The jobs that find no free long poll share this pause, so that they also share their requests. */
+  #pause: Promise<void> | undefined;
 
-function createBatcher(api: ApiCaller): JobBatcher<Polled> {
-  let polls = 0;
-  return new JobBatcher(async (topic, items) => {
-    const waitMs = polls < POLLS_MAX ? POLL_MS_MAX : 0;
-    if (waitMs === 0) await delay(CROWDED_PAUSE_MS);
+  constructor(api: ApiCaller) {
+    this.#api = api;
+  }
+
+  async poll(topic: string, id: string, afterRevision: number): Promise<Polled | undefined> {
+    if (this.#longPolls >= POLLS_MAX)
+      await (this.#pause ??= delay(CROWDED_PAUSE_MS).finally(() => (this.#pause = undefined)));
+    return this.#batcher.add(topic, JSON.stringify({ id, afterRevision }));
+  }
+
+  async #send(topic: string, items: readonly string[]): Promise<(Polled | undefined)[]> {
+    const waitMs = this.#longPolls < POLLS_MAX ? POLL_MS_MAX : 0;
     const text = `{"jobs":[${items.join(',')}],"waitMs":${waitMs}}`;
-    polls += Math.sign(waitMs);
+    this.#longPolls += Math.sign(waitMs);
     try {
       const request = { name: 'getStepChanges', topic, text } as const;
-      const { jobs } = await sendStepRequest(api, request, 'jobs', waitMs);
+      const { jobs } = await sendStepRequest(this.#api, request, 'jobs', waitMs);
       const changed = new Map(jobs.map(({ id, changes }) => [id, changes]));
       const ids = items.map((item) => (JSON.parse(item) as { id: string }).id);
       return ids.map((id) => (changed.has(id) ? changed.get(id) : 'unchanged'));
     } finally {
-      polls -= Math.sign(waitMs);
+      this.#longPolls -= Math.sign(waitMs);
     }
-  });
+  }
 }
+
+const pollers = new WeakMap<ApiCaller, ChangePoller>();
 
 /** Waits up to a second for a change. Resolves to `undefined` if the caller must list the steps to learn more. */
 export function pollChanges(
@@ -45,7 +59,7 @@ export function pollChanges(
   id: string,
   afterRevision: number,
 ): Promise<Polled | undefined> {
-  const batcher = batchers.get(api) ?? createBatcher(api);
-  batchers.set(api, batcher);
-  return batcher.add(topic, JSON.stringify({ id, afterRevision }));
+  const poller = pollers.get(api) ?? new ChangePoller(api);
+  pollers.set(api, poller);
+  return poller.poll(topic, id, afterRevision);
 }

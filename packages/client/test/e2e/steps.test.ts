@@ -431,6 +431,21 @@ describe('job identity', () => {
 });
 
 describe('the steps of concurrent jobs', () => {
+  it('are suspended early once 1,000 handlers are idle', async () => {
+    const jobs = await topic.publishMany(Array.from({ length: 1000 }, (_, body) => ({ body })));
+    const options = { concurrency: 100, idleMs: DAY, onError };
+    topic.consume((job) => log.push(job.body) && job.waitForSignal('go'), options);
+    await until('all handlers have started', () => log.length === jobs.length || undefined);
+    const last = await topic.publish('last');
+    const stats = await until('a job is suspended', async () => {
+      const counts = (await client.topics.get(topic.name)).stats;
+      return counts.waitingMessages ? counts : undefined;
+    });
+    expect(stats).toMatchObject({ waitingMessages: 1, leased: 1000 });
+    await topic.signal(last.id, 'go', 'continued');
+    expect([await topic.waitFor(last.id), log.length, errors]).toEqual(['continued', 1001, []]);
+  });
+
   it('share a request, and a cancelled job does not affect the others', async () => {
     const calls: string[] = [];
     await using worker = connect(queue.url, { onRequest: ({ call }) => calls.push(call) });
