@@ -20,7 +20,7 @@ import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
 import { hasPostgres, startPostgres } from '../../../../apps/node/test/support/postgres.ts';
 import { TestCluster } from '../../../../apps/node/test/support/test-cluster.ts';
 import { until } from '../../../../apps/node/test/support/until.ts';
-import { hasPgBouncer, startPgBouncer } from '../support/pgbouncer.ts';
+import { hasPgBouncer, startPgBouncer } from './pgbouncer.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/rrmq-outbox.js', import.meta.url));
 const HOUR_MS = 3_600_000;

@@ -8,7 +8,7 @@ export interface StoredFlows extends Omit<FlowsView, 'snapshot' | 'recent' | 'po
   positions(flow: number): number[];
 }
 
-interface ListedFlow extends Omit<Flow, 'revision'> {
+export interface ListedFlow extends Omit<Flow, 'revision'> {
   readonly topics: readonly string[];
   readonly steps: readonly (Partial<Omit<FlowStep, 'durable'>> & {
     readonly position: number;

@@ -16,6 +16,8 @@ export interface Environment {
   readonly queue: {
     readonly url: string;
     close(): Promise<void>;
+    readonly url: string;
+    close(): Promise<void>;
     advance(ms: number, options: { waitForConsumers: boolean; timeoutMs: number }): Promise<void>;
   };
   readonly client: RrmqClient;
