@@ -45,6 +45,9 @@ class ChangePoller {
       const changed = new Map(jobs.map(({ id, changes }) => [id, changes]));
       const ids = items.map((item) => (JSON.parse(item) as { id: string }).id);
       return ids.map((id) => (changed.has(id) ? changed.get(id) : 'unchanged'));
+    } catch (error) {
+      if (this.#api.pending.closing.aborted) return items.map(() => 'unchanged');
+      throw error;
     } finally {
       this.#longPolls -= Math.sign(waitMs);
     }

@@ -82,5 +82,6 @@ export function sendStepRequest<Name extends 'recordSteps' | 'recordStepBatch' |
     },
     shouldRetry: ({ retryable, code }) => retryable && !isBlockedCode(code),
   };
-  return api.pending.runUncounted({}, (scope) => api.send(request, scope));
+  const signal = name === 'getStepChanges' ? api.pending.closing : undefined;
+  return api.pending.runUncounted({ signal }, (scope) => api.send(request, scope));
 }

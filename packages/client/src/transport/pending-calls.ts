@@ -15,6 +15,7 @@ export class PendingCalls {
   #calls = 0;
   #bytes = 0;
   #closed = false;
+  readonly #closing = new AbortController();
   #emptied: (() => void) | undefined;
 
   constructor(limits: Settings) {
@@ -24,6 +25,11 @@ export class PendingCalls {
   /** Whether a publish is queued or in flight. Only publishes are counted with a size. */
   get hasPublishes(): boolean {
     return this.#bytes > 0;
+  }
+
+  /** Aborted when the client closes. It ends background requests that would keep the process alive. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
   }
 
   /** The default timeout for a call. */
@@ -94,6 +100,7 @@ export class PendingCalls {
   /** Rejects new calls and resolves when all pending calls have finished. */
   async close(): Promise<void> {
     this.#closed = true;
+    this.#closing.abort();
     if (this.#calls === 0) return;
     await new Promise<void>((resolve) => {
       const before = this.#emptied;
