@@ -62,9 +62,9 @@ describe(`kill -9 of leaders and workers during ${JOBS} durable jobs (seed ${SEE
       for (const { dedupId } of jobs) {
         expect(await documents.waitFor({ dedupId })).toBe(dedupId);
         const steps = await documents.steps({ dedupId });
-        expect(steps.map(({ order = 0 }) => order).toSorted((a, b) => a - b)).toEqual([
-          1, 2, 3, 4, 5, 6, 7,
-        ]);
+        // An early signal gets a new order when its wait begins, so the orders can have a gap.
+        const orders = steps.map(({ order = 0 }) => order);
+        expect([orders.length, new Set(orders).size, orders.includes(0)]).toEqual([7, 7, false]);
         for (const { name, result } of steps) recorded.set(name, result);
       }
       const seen = pool.journal().filter(({ event }) => event === 'end');

@@ -69,11 +69,16 @@ async function runPipeline(client: RrmqClient): Promise<void> {
 async function runSteps(client: RrmqClient): Promise<void> {
   await client.topics.create('durable', { retention: { maxMessages: 1 } });
   const durable = client.topic('durable');
-  durable.consume(async (job) => {
-    await job.step('split', () => inSpan('query', async () => 1));
-    await job.sleep('pause', 1);
-  });
-  await durable.publishAndWait(1);
+  durable.consume(
+    async (job) => {
+      await job.step('split', () => inSpan('query', async () => 1));
+      await job.waitForSignal('resume');
+    },
+    { idleMs: 0 },
+  );
+  const { id } = await durable.publish(1);
+  for await (const { state } of durable.watch(id))
+    if (state === 'waiting') await durable.signal(id, 'resume');
 }
 
 async function main(): Promise<void> {
