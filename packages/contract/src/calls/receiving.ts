@@ -66,7 +66,7 @@ export const deliverySchema = object({
   ],
   hasSteps: [
     z.literal(true).exactOptional(),
-    'Present if the job has durable steps or signals. A repeated request shows the current value. Earlier releases omit this field.',
+    'Present if the job has durable steps or signals, unless the request has an idempotency key. Earlier releases omit this field.',
   ],
   leaseExpiresAt: [
     timeSchema,

@@ -237,7 +237,11 @@ function receivedReply(call: Call, request: Receive, received: Received): Reply 
   text.add(`${limit}${settingsText(call, request, settings, retains)}"messages":[`);
   let separator = '';
   let list = isMinimal ? leased.list(prefersRaw) : received.deliveries;
-  const withSteps = findJobsWithSteps(queue, topic, topicNumber, list);
+  // A repeated request must get its original response, but a job can gain steps in between.
+  const withSteps =
+    call.idempotencyKey === undefined
+      ? findJobsWithSteps(queue, topic, topicNumber, list)
+      : undefined;
   if (withSteps && list.some((each) => hidesSteps(each, withSteps))) list = received.deliveries;
   // A stored result has no `leased`, and its deliveries were already counted.
   if (leased !== undefined) call.node.workers.delivered(call, topic, list);

@@ -306,11 +306,7 @@ function isSameResponse(first: Answer, repeated: Answer): boolean {
   if (repeated.status === 504) return true;
   // A client waits for a running purge by repeating its request, so that response is not final.
   if (parseResponse(first.text)?.goesOn === true) return repeated.status === first.status;
-  // `hasSteps` shows the current state, because a worker must not miss steps that were recorded since.
-  const [before, after] = [first, repeated].map(({ text }) =>
-    text.replaceAll(',"hasSteps":true', ''),
-  );
-  return first.status === repeated.status && before === after;
+  return first.status === repeated.status && first.text === repeated.text;
 }
 
 /** Abbreviates a long word, such as the body of a large message. */

@@ -44,9 +44,11 @@ export class StepLedger {
   /** Checks the complete list of a job's steps. */
   listed(job: string, steps: readonly JobStepBody[], sentAt: number): void {
     const shown = new Map<string, string>();
-    for (const { name, kind, state, result } of steps) {
+    for (const { name, kind, state, result, recordedIn } of steps) {
       shown.set(`kind of ${name}`, kind);
-      if (state === 'completed') shown.set(`result of ${name}`, brief(result));
+      // Each topic has its own step names, but a signal belongs to the job.
+      const step = kind === 'signal' ? name : `${name} in ${recordedIn}`;
+      if (state === 'completed') shown.set(`result of ${step}`, brief(result));
     }
     for (const [subject, { at }] of this.#jobs.get(job) ?? [])
       if (at < sentAt && !shown.has(subject) && !subject.startsWith('child'))

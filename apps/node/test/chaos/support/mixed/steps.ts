@@ -8,11 +8,11 @@ import { newJob, someContent, someOptions } from './publishing.ts';
 const SIGNALS = ['approved', 'paid'] as const;
 
 /** Returns steps with recurring names and new values. Every wait has a short timeout, so that the topics can be drained. */
-function someSteps(actor: Actor, job: string): StepUpdateBody[] {
+function someSteps(actor: Actor, job: string, jobTopic: string): StepUpdateBody[] {
   const { random, era } = actor;
   const [topic, name] = [actor.topic(), `call-${random.between(1, 2)}`];
   const child = newJob(actor, topic);
-  era.ledger.steps.offerChild(job, name, child.tag);
+  era.ledger.steps.offerChild(job, `${name} in ${jobTopic}`, child.tag);
   const outcome = random.chance(0.8)
     ? { result: actor.unique('value') }
     : { error: { message: 'timeout' }, caught: random.chance(0.5) };
@@ -39,7 +39,7 @@ async function checkSteps(actor: Actor, message: KnownMessage): Promise<void> {
 async function record(actor: Actor, delivery: Delivery, suspend: boolean): Promise<boolean> {
   const { topic, token } = delivery;
   const job = jobIdOf(delivery);
-  const steps = someSteps(actor, job);
+  const steps = someSteps(actor, job, topic);
   const request = { params: { topic }, body: { token, steps, suspend }, isRepeatable: true };
   const batch = { ...request, body: { jobs: [request.body, request.body] } };
   const body = actor.random.chance(0.3)
