@@ -31,6 +31,11 @@ function someSteps(actor: Actor, job: string, jobTopic: string): StepUpdateBody[
 
 async function checkSteps(actor: Actor, message: KnownMessage): Promise<void> {
   const { topic, id } = message;
+  if (actor.random.chance(0.3))
+    await actor.call('getStepChanges', {
+      params: { topic },
+      body: { jobs: [{ id, afterRevision: 0 }] },
+    });
   const { body, sentAt } = await actor.call('listSteps', { params: { topic, id } });
   if (body !== undefined) actor.era.ledger.steps.listed(jobIdOf(message), body.steps, sentAt);
 }
@@ -63,6 +68,11 @@ async function signal(actor: Actor, message = actor.oneOf(actor.era.messages)): 
   await checkSteps(actor, message);
 }
 
+/** Takes a job back, as a worker that crashes right afterward would. */
+async function resume(actor: Actor, { topic, token }: Delivery): Promise<void> {
+  await actor.call('resumeJob', { params: { topic }, body: { token, leaseMs: 1_000 } });
+}
+
 /** Runs jobs as a durable handler would, while their signals race with the suspension. */
 async function workDurably(actor: Actor): Promise<void> {
   const { random } = actor;
@@ -76,13 +86,16 @@ async function workDurably(actor: Actor): Promise<void> {
     ]);
     if (!isSuspended) await settleOne(actor, delivery);
     else if (random.chance(0.3)) await touchMessage(actor, delivery);
+    else if (random.chance(0.5)) await resume(actor, delivery);
   }
 }
 
 /** Records steps for a delivery that may have expired or been settled. */
 async function recordLate(actor: Actor): Promise<void> {
   const delivery = actor.oneOf(actor.era.held);
-  if (delivery !== undefined) await record(actor, delivery, actor.random.chance(0.5));
+  if (delivery === undefined) return;
+  await record(actor, delivery, actor.random.chance(0.5));
+  await resume(actor, delivery);
 }
 
 export const STEPS: readonly Action[] = [
