@@ -8,14 +8,14 @@ export interface StoredFlows extends Omit<FlowsView, 'snapshot' | 'recent' | 'po
   positions(flow: number): number[];
 }
 
-export interface ListedFlow extends Omit<Flow, 'revision'> {
+type ListedFlow = Omit<Flow, 'revision'> & {
   readonly topics: readonly string[];
   readonly steps: readonly (Partial<Omit<FlowStep, 'durable'>> & {
     readonly position: number;
     readonly durable: Partial<DurableStep>;
     readonly result: Buffer | undefined;
   })[];
-}
+};
 
 /** Returns every flow with its steps and their results, newest first. It omits the revisions, which the model lacks. */
 export function listFlows(flows: StoredFlows): ListedFlow[] {

@@ -14,7 +14,6 @@ import { Worker } from './worker.ts';
 
 export interface Environment {
   readonly queue: {
-    readonly url: string;
     close(): Promise<void>;
     readonly url: string;
     close(): Promise<void>;
