@@ -14,7 +14,6 @@ import { Worker } from './worker.ts';
 
 export interface Environment {
   readonly queue: {
-    close(): Promise<void>;
     readonly url: string;
     close(): Promise<void>;
     advance(ms: number, options: { waitForConsumers: boolean; timeoutMs: number }): Promise<void>;
