@@ -1,11 +1,13 @@
 """The Python SDK for RRMQ. Start with `connect` or `connect_async`."""
 
-from ._async import AsyncClient, AsyncJob, AsyncPolicySteps, AsyncTopic, AsyncWorker, connect_async, run_async
+from ._async import AsyncClient, AsyncTopic, connect_async
+from ._async_worker import AsyncJob, AsyncPolicySteps, AsyncWorker, run_async
 from ._consumer import WorkerOptions
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
 from ._messages import Message, MessageOptions, Receipt
 from ._steps.policy import StepPolicy
-from ._sync import Client, Job, PolicySteps, Topic, Worker, connect, run
+from ._sync import Client, Topic, connect
+from ._sync_worker import Job, PolicySteps, Worker, run
 from ._transport import ClientOptions
 
 __all__ = [

@@ -1,188 +1,18 @@
-"""The asyncio API, whose handlers run as tasks on the caller's event loop."""
+"""Clients and topics of the asyncio API."""
 
-import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from contextvars import copy_context
-from functools import partial
-from typing import Any, ParamSpec, TypeVar, cast
 from weakref import WeakSet
 
 from typing_extensions import Self, Unpack
 
-from ._consumer import Consumer, WorkerOptions
-from ._delivery import Delivery, current_delivery
-from ._job import BaseJob, current_consumer, encode_children, to_codec
+from ._async_worker import AsyncJob, AsyncWorker, run_async
+from ._consumer import WorkerOptions
+from ._job import current_consumer
 from ._loop import await_on
-from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, Schema, TopicCodec
+from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec
 from ._producer import BaseTopic
-from ._returned import resolve
-from ._shutdown import stop_all, stop_on_signals, wait_for_any
-from ._steps.host import StepHost, parse_settings
-from ._steps.policy import StepPolicy, check_policy
-from ._steps.tasks import TaskCaller
+from ._shutdown import stop_all
 from ._transport import ClientOptions, Transport
-
-P = ParamSpec("P")
-T = TypeVar("T")
-
-# Each handler that waits for a durable call keeps its task, its body and its steps in memory.
-WAITING_DEFAULT = 2000
-
-
-class AsyncPolicySteps:
-    """Runs steps with a retry policy. Get one from `AsyncJob.with_policy`."""
-
-    def __init__(self, caller: TaskCaller, policy: StepPolicy) -> None:
-        self._caller = caller
-        self._policy = policy
-
-    async def step(
-        self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Any:
-        """Works like `AsyncJob.step`, but retries `function` before the handler sees its error."""
-        return await self._caller.step(name, self._policy, partial(function, *args, **kwargs))
-
-
-class AsyncJob(BaseJob[Body]):
-    """A message, as a handler sees it."""
-
-    def __init__(self, host: StepHost, delivery: Delivery) -> None:
-        super().__init__(host, delivery)
-        self._loop = asyncio.get_running_loop()
-
-    async def step(
-        self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Any:
-        """Calls `function` unless the step is already recorded, and returns the result's JSON form."""
-        return await self._durable().step(name, None, partial(function, *args, **kwargs))
-
-    def with_policy(self, policy: StepPolicy) -> AsyncPolicySteps:
-        """Returns an object whose `step` method retries its function according to `policy`."""
-        return AsyncPolicySteps(self._durable(), check_policy(policy))
-
-    async def call(
-        self, name: str, topic: str | BaseTopic[T, Result], body: T, **options: Unpack[MessageOptions]
-    ) -> Result:
-        """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
-        codec = to_codec(topic)
-        [value] = await self._durable().call(codec.name, {name: codec.address(codec.encode(body, options))})
-        return cast(Result, codec.result.load(value))
-
-    async def call_many(
-        self,
-        name: str,
-        topic: str | BaseTopic[T, Result],
-        bodies: Iterable[T | Message[T]],
-        **options: Unpack[MessageOptions],
-    ) -> list[Result]:
-        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
-        codec = to_codec(topic)
-        values = await self._durable().call(codec.name, encode_children(name, codec, bodies, options))
-        return [codec.result.load(value) for value in values]
-
-    async def sleep(self, name: str, duration: Duration) -> None:
-        """Waits for `duration` without occupying a worker."""
-        await self._durable().sleep(name, duration)
-
-    async def wait_for_signal(
-        self, name: str, timeout: Duration | None = None, *, schema: object = None
-    ) -> Any:
-        """Waits for a signal, and returns its payload or raises `SignalTimeout`.
-
-        Pydantic validates the payload against `schema`, if given. The wait ignores an invalid signal.
-        """
-        return await self._durable().wait_for_signal(name, timeout, Schema(schema))
-
-    async def dependencies(self) -> dict[str, Any]:
-        """Returns the results of the completed flow steps that this job depends on, by name."""
-        return await await_on(self._fetch_dependencies())
-
-    def _create_caller(self) -> TaskCaller:
-        return TaskCaller(self._host, self._delivery, self._settle_error, self._loop)
-
-    def _durable(self) -> TaskCaller:
-        return cast(TaskCaller, self._open())
-
-
-class AsyncWorker:
-    """Calls a handler for each job, in a task of its own."""
-
-    def __init__(
-        self, topic: BaseTopic, handler: Callable[[AsyncJob], object], options: WorkerOptions
-    ) -> None:
-        if not callable(handler):
-            raise TypeError("The handler must be an async function.")
-        self._handler = handler
-        self._loop = asyncio.get_running_loop()
-        self._tasks: dict[asyncio.Task[None], Delivery] = {}
-        self._context = copy_context()
-        settings, dispatch = parse_settings(options), partial(self._schedule, self._dispatch)
-        self._consumer = Consumer(topic._transport, topic._codec, options, WAITING_DEFAULT, dispatch)
-        self._host = StepHost(self._consumer, settings)
-        # `asyncio.run` cancels this task when it ends, so the worker cannot outlive its loop.
-        self._lifetime = self._loop.create_task(await_on(wait_for_any([self._consumer])))
-        self._lifetime.add_done_callback(lambda _: self._consumer.stop())
-
-    async def wait(self) -> None:
-        """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
-        await asyncio.shield(asyncio.wrap_future(self._consumer.done))
-
-    async def stop(self, timeout: Duration | None = None) -> None:
-        """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
-
-        In one of this worker's handlers, the call returns at once.
-        """
-        self._consumer.stop(timeout)
-        if current_consumer.get() is not self._consumer:
-            await self.wait()
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        await self.stop()
-
-    async def _handle(self, delivery: Delivery) -> None:
-        current_consumer.set(self._consumer)
-        current_delivery.set(delivery)
-        self._host.note_delivery(delivery)
-        if self._consumer.needs_announcement(delivery):
-            await await_on(self._consumer.announce(delivery))
-        if delivery.is_interrupted:
-            return
-        job: AsyncJob = AsyncJob(self._host, delivery)
-        try:
-            job._load_body()
-            value = await resolve(self._handler(job))
-        except BaseException as raised:
-            if isinstance(raised, KeyboardInterrupt | GeneratorExit):
-                raise
-            if isinstance(raised, asyncio.CancelledError):
-                # If the loop is shutting down, the job is released instead of failed.
-                await asyncio.sleep(0)
-                delivery.is_interrupted |= self._lifetime.done()
-            value = raised
-        error = value if isinstance(value, BaseException) else None
-        if job._caller:
-            error = await job._durable().close(error)
-        job._settle(value, error)
-
-    def _schedule(self, callback: Callable[[], object]) -> None:
-        try:
-            self._loop.call_soon_threadsafe(callback, context=self._context)
-        except RuntimeError:  # The loop is closed.
-            self._consumer.stop(0)
-
-    def _dispatch(self) -> None:
-        while delivery := self._consumer.take(block=False):
-            task = self._loop.create_task(self._handle(delivery))
-            self._tasks[task] = delivery
-            delivery.on_interrupt = partial(self._schedule, task.cancel)
-            task.add_done_callback(self._free)
-
-    def _free(self, task: asyncio.Task[None]) -> None:
-        self._consumer.free(self._tasks.pop(task))
-        self._dispatch()
 
 
 class AsyncTopic(BaseTopic[Body, Result]):
@@ -269,15 +99,3 @@ class AsyncClient:
 def connect_async(urls: str | Sequence[str], **options: Unpack[ClientOptions]) -> AsyncClient:
     """Creates a client from a list or a comma-separated string of node URLs. It connects on first use."""
     return AsyncClient(Transport(urls, options))
-
-
-async def run_async(*workers: AsyncWorker) -> None:
-    """Waits for SIGTERM, SIGINT or the end of any worker, and then stops all the workers gracefully."""
-    consumers = [worker._consumer for worker in workers]
-    with stop_on_signals(consumers):
-        try:
-            await await_on(wait_for_any(consumers))
-        finally:
-            await await_on(stop_all(consumers))
-    for worker in workers:
-        await worker.wait()

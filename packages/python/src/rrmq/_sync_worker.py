@@ -1,0 +1,186 @@
+"""Jobs and workers of the synchronous API, whose handlers run in threads."""
+
+import inspect
+import threading
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any, ParamSpec, TypeVar, cast
+
+from typing_extensions import Self, Unpack
+
+from ._consumer import Consumer, WorkerOptions
+from ._delivery import Delivery, current_delivery
+from ._job import BaseJob, current_consumer, encode_children, to_codec
+from ._loop import block_on
+from ._messages import Body, Duration, Message, MessageOptions, Result, Schema
+from ._producer import BaseTopic
+from ._returned import require_finished
+from ._shutdown import stop_all, stop_on_signals, wait_for_any
+from ._steps.host import StepHost, parse_settings
+from ._steps.policy import StepPolicy, check_policy
+from ._steps.threaded import ThreadCaller
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+# Each waiting handler keeps its thread, and with it any thread-local database connection.
+WAITING_DEFAULT = 64
+
+
+class PolicySteps:
+    """Runs steps with a retry policy. Get one from `Job.with_policy`."""
+
+    def __init__(self, caller: ThreadCaller, policy: StepPolicy) -> None:
+        self._caller = caller
+        self._policy = policy
+
+    def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
+        """Works like `Job.step`, but retries `function` before the handler sees its error."""
+        return self._caller.step(name, self._policy, partial(function, *args, **kwargs))
+
+
+class Job(BaseJob[Body]):
+    """A message, as a handler sees it."""
+
+    def __init__(self, host: StepHost, delivery: Delivery) -> None:
+        super().__init__(host, delivery)
+        self._thread = threading.get_ident()
+
+    def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
+        """Calls `function` unless the step is already recorded, and returns the result's JSON form."""
+        return self._durable().step(name, None, partial(function, *args, **kwargs))
+
+    def with_policy(self, policy: StepPolicy) -> PolicySteps:
+        """Returns an object whose `step` method retries its function according to `policy`."""
+        return PolicySteps(self._durable(), check_policy(policy))
+
+    def call(
+        self, name: str, topic: str | BaseTopic[T, Result], body: T, **options: Unpack[MessageOptions]
+    ) -> Result:
+        """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
+        codec = to_codec(topic)
+        [value] = self._durable().call(codec.name, {name: codec.address(codec.encode(body, options))})
+        return cast(Result, codec.result.load(value))
+
+    def call_many(
+        self,
+        name: str,
+        topic: str | BaseTopic[T, Result],
+        bodies: Iterable[T | Message[T]],
+        **options: Unpack[MessageOptions],
+    ) -> list[Result]:
+        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
+        codec = to_codec(topic)
+        values = self._durable().call(codec.name, encode_children(name, codec, bodies, options))
+        return [codec.result.load(value) for value in values]
+
+    def sleep(self, name: str, duration: Duration) -> None:
+        """Waits for `duration` without occupying a worker."""
+        self._durable().sleep(name, duration)
+
+    def wait_for_signal(self, name: str, timeout: Duration | None = None, *, schema: object = None) -> Any:
+        """Waits for a signal, and returns its payload or raises `SignalTimeout`.
+
+        Pydantic validates the payload against `schema`, if given. The wait ignores an invalid signal.
+        """
+        return self._durable().wait_for_signal(name, timeout, Schema(schema))
+
+    def dependencies(self) -> dict[str, Any]:
+        """Returns the results of the completed flow steps that this job depends on, by name."""
+        return block_on(self._fetch_dependencies())
+
+    def _create_caller(self) -> ThreadCaller:
+        return ThreadCaller(self._host, self._delivery, self._settle_error, self._thread)
+
+    def _durable(self) -> ThreadCaller:
+        return cast(ThreadCaller, self._open())
+
+
+class Worker:
+    """Calls a handler for each job, in one thread per concurrency slot and one per waiting handler."""
+
+    def __init__(self, topic: BaseTopic, handler: Callable[[Job], object], options: WorkerOptions) -> None:
+        if not callable(handler) or inspect.iscoroutinefunction(handler):
+            raise TypeError("The handler must be a regular function. For asyncio, use rrmq.connect_async().")
+        self._handler = handler
+        self._threads = 0
+        self._lock = threading.Lock()
+        settings = parse_settings(options)
+        with self._lock:
+            self._consumer = Consumer(
+                topic._transport, topic._codec, options, WAITING_DEFAULT, self._add_threads
+            )
+            self._host = StepHost(self._consumer, settings)
+        self._add_threads()
+
+    def wait(self) -> None:
+        """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
+        self._consumer.done.result()
+
+    def stop(self, timeout: Duration | None = None) -> None:
+        """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
+
+        In one of this worker's handlers, the call returns at once.
+        """
+        self._consumer.stop(timeout)
+        if current_consumer.get() is not self._consumer:
+            self.wait()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def _handle(self, delivery: Delivery) -> None:
+        current_consumer.set(self._consumer)
+        current_delivery.set(delivery)
+        self._host.note_delivery(delivery)
+        if self._consumer.needs_announcement(delivery):
+            block_on(self._consumer.announce(delivery))
+        if delivery.is_interrupted:
+            return
+        job: Job = Job(self._host, delivery)
+        try:
+            job._load_body()
+            value = require_finished(self._handler(job))
+        except BaseException as raised:
+            value = raised
+        error = value if isinstance(value, BaseException) else None
+        if job._caller:
+            error = job._durable().close(error)
+        job._settle(value, error)
+
+    def _count_missing_threads(self) -> int:
+        consumer = self._consumer
+        return consumer.concurrency + min(consumer.waiting_count, consumer.waiting_max) - self._threads
+
+    def _add_threads(self) -> None:
+        with self._lock:
+            while self._count_missing_threads() > 0 and not self._consumer.is_stopping:
+                threading.Thread(target=self._work, name=f"rrmq-handler-{self._threads}", daemon=True).start()
+                self._threads += 1
+
+    def _work(self) -> None:
+        while delivery := self._consumer.take(block=True):
+            try:
+                self._handle(delivery)
+            finally:
+                self._consumer.free(delivery)
+            with self._lock:
+                # Some spare threads stay, so that not every short wait starts a thread.
+                if self._count_missing_threads() < -self._consumer.concurrency:
+                    self._threads -= 1
+                    return
+
+
+def run(*workers: Worker) -> None:
+    """Waits for SIGTERM, SIGINT or the end of any worker, and then stops all the workers gracefully."""
+    consumers = [worker._consumer for worker in workers]
+    with stop_on_signals(consumers):
+        try:
+            block_on(wait_for_any(consumers))
+        finally:
+            block_on(stop_all(consumers))
+    for worker in workers:
+        worker.wait()
