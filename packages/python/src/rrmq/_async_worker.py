@@ -1,20 +1,20 @@
 """Jobs and workers of the asyncio API, whose handlers run as tasks on the caller's event loop."""
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextvars import copy_context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar, cast
 
 from typing_extensions import Self, Unpack
 
-from ._consumer import Consumer, WorkerOptions
+from ._consumer import Consumer, Middleware, WorkerOptions
 from ._delivery import Delivery, current_delivery
 from ._job import BaseJob, current_consumer, encode_children, to_codec
 from ._loop import await_on
 from ._messages import Body, Duration, Message, MessageOptions, Result, Schema
+from ._middleware import call_handler_async, check_middleware
 from ._producer import BaseTopic
-from ._returned import resolve
 from ._shutdown import stop_all, stop_on_signals, wait_for_any
 from ._steps.host import StepHost, parse_settings
 from ._steps.policy import StepPolicy, check_policy
@@ -102,6 +102,38 @@ class AsyncJob(BaseJob[Body]):
         return cast(TaskCaller, self._open())
 
 
+async def handle(
+    host: StepHost,
+    handler: Callable[[AsyncJob], object],
+    delivery: Delivery,
+    middleware: Sequence[Middleware],
+    is_loop_ending: Callable[[], bool],
+) -> None:
+    """Runs one job in the calling task, and decides its outcome."""
+    current_consumer.set(host.consumer)
+    current_delivery.set(delivery)
+    host.note_delivery(delivery)
+    if host.consumer.needs_announcement(delivery):
+        await await_on(host.consumer.announce(delivery))
+    if delivery.is_interrupted:
+        return
+    job: AsyncJob = AsyncJob(host, delivery)
+    try:
+        value = await call_handler_async(middleware, handler, job)
+    except BaseException as raised:
+        if isinstance(raised, KeyboardInterrupt | GeneratorExit):
+            raise
+        if isinstance(raised, asyncio.CancelledError):
+            # If the loop is shutting down, the job is released instead of failed.
+            await asyncio.sleep(0)
+            delivery.is_interrupted |= is_loop_ending()
+        value = raised
+    error = value if isinstance(value, BaseException) else None
+    if job._caller:
+        error = await job._durable().close(error)
+    job._settle(value, error)
+
+
 class AsyncWorker:
     """Calls a handler for each job, in a task of its own."""
 
@@ -111,6 +143,7 @@ class AsyncWorker:
         if not callable(handler):
             raise TypeError("The handler must be an async function.")
         self._handler = handler
+        self._middleware = check_middleware(options.get("middleware"), is_async=True)
         self._loop = asyncio.get_running_loop()
         self._tasks: dict[asyncio.Task[None], Delivery] = {}
         self._context = copy_context()
@@ -140,31 +173,6 @@ class AsyncWorker:
     async def __aexit__(self, *_: object) -> None:
         await self.stop()
 
-    async def _handle(self, delivery: Delivery) -> None:
-        current_consumer.set(self._consumer)
-        current_delivery.set(delivery)
-        self._host.note_delivery(delivery)
-        if self._consumer.needs_announcement(delivery):
-            await await_on(self._consumer.announce(delivery))
-        if delivery.is_interrupted:
-            return
-        job: AsyncJob = AsyncJob(self._host, delivery)
-        try:
-            job._load_body()
-            value = await resolve(self._handler(job))
-        except BaseException as raised:
-            if isinstance(raised, KeyboardInterrupt | GeneratorExit):
-                raise
-            if isinstance(raised, asyncio.CancelledError):
-                # If the loop is shutting down, the job is released instead of failed.
-                await asyncio.sleep(0)
-                delivery.is_interrupted |= self._lifetime.done()
-            value = raised
-        error = value if isinstance(value, BaseException) else None
-        if job._caller:
-            error = await job._durable().close(error)
-        job._settle(value, error)
-
     def _schedule(self, callback: Callable[[], object]) -> None:
         try:
             self._loop.call_soon_threadsafe(callback, context=self._context)
@@ -173,7 +181,8 @@ class AsyncWorker:
 
     def _dispatch(self) -> None:
         while delivery := self._consumer.take(block=False):
-            task = self._loop.create_task(self._handle(delivery))
+            work = handle(self._host, self._handler, delivery, self._middleware, self._lifetime.done)
+            task = self._loop.create_task(work)
             self._tasks[task] = delivery
             delivery.on_interrupt = partial(self._schedule, task.cancel)
             task.add_done_callback(self._free)

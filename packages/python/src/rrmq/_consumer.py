@@ -4,9 +4,9 @@ import asyncio
 import math
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from time import monotonic
-from typing import TypedDict
+from typing import Any, TypedDict
 
 from ._delivery import BYTES_CODING, Delivery, parse_received
 from ._errors import RrmqError
@@ -40,6 +40,9 @@ LEASE_TRUSTED = 0.75
 # A stopping worker gives the handlers that it has unwound this long to run their `finally` blocks.
 UNWIND_SECONDS = 1.0
 
+# Takes the job and `call_next`. Their types depend on the kind of worker.
+Middleware = Callable[[Any, Callable[[], Any]], Any]
+
 
 class WorkerOptions(TypedDict, total=False):
     concurrency: int
@@ -50,6 +53,7 @@ class WorkerOptions(TypedDict, total=False):
     idle: Duration | None
     drain: Duration | None
     max_waiting: int
+    middleware: Sequence[Middleware] | None
 
 
 def _to_limit(duration: Duration | None) -> float:

@@ -46,8 +46,7 @@ def encode_children(
 
 
 class BaseJob(Generic[Body]):
-    body: Body
-    """The parsed JSON body, or `bytes` for any other content type."""
+    _body: Body
 
     def __init__(self, host: StepHost, delivery: Delivery) -> None:
         self._host = host
@@ -58,6 +57,16 @@ class BaseJob(Generic[Body]):
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.id} in {self.topic!r}, attempt {self.attempt}>"
+
+    @property
+    def body(self) -> Body:
+        """The parsed JSON body, or `bytes` for any other content type. Raises `Reject` if it is invalid."""
+        self._load_body()
+        return self._body
+
+    @body.setter
+    def body(self, value: Body) -> None:
+        self._body = value
 
     @property
     def id(self) -> str:
@@ -164,10 +173,12 @@ class BaseJob(Generic[Body]):
         return {step["name"]: step.get("result") for step in steps if step["state"] == "completed"}
 
     def _load_body(self) -> None:
+        if hasattr(self, "_body"):
+            return
         try:
-            self.body = self._consumer.codec.body.load(self._delivery.decode())
+            self._body = self._consumer.codec.body.load(self._delivery.decode())
         except (TypeError, ValueError, RecursionError) as error:
-            log.warning("Job %s in %r was rejected because its body is invalid.", self.id, self.topic)
+            log.warning("Job %s in %r has an invalid body.", self.id, self.topic)
             raise Reject(f"The body is invalid: {error}") from None
 
     def _settle(self, value: object, error: BaseException | None) -> None:

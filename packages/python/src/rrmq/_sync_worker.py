@@ -2,19 +2,20 @@
 
 import inspect
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
+from contextvars import Context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar, cast
 
 from typing_extensions import Self, Unpack
 
-from ._consumer import Consumer, WorkerOptions
+from ._consumer import Consumer, Middleware, WorkerOptions
 from ._delivery import Delivery, current_delivery
 from ._job import BaseJob, current_consumer, encode_children, to_codec
 from ._loop import block_on
 from ._messages import Body, Duration, Message, MessageOptions, Result, Schema
+from ._middleware import call_handler, check_middleware
 from ._producer import BaseTopic
-from ._returned import require_finished
 from ._shutdown import stop_all, stop_on_signals, wait_for_any
 from ._steps.host import StepHost, parse_settings
 from ._steps.policy import StepPolicy, check_policy
@@ -96,6 +97,28 @@ class Job(BaseJob[Body]):
         return cast(ThreadCaller, self._open())
 
 
+def handle(
+    host: StepHost, handler: Callable[[Job], object], delivery: Delivery, middleware: Sequence[Middleware]
+) -> None:
+    """Runs one job in the calling thread, and decides its outcome."""
+    current_consumer.set(host.consumer)
+    current_delivery.set(delivery)
+    host.note_delivery(delivery)
+    if host.consumer.needs_announcement(delivery):
+        block_on(host.consumer.announce(delivery))
+    if delivery.is_interrupted:
+        return
+    job: Job = Job(host, delivery)
+    try:
+        value = call_handler(middleware, handler, job)
+    except BaseException as raised:
+        value = raised
+    error = value if isinstance(value, BaseException) else None
+    if job._caller:
+        error = job._durable().close(error)
+    job._settle(value, error)
+
+
 class Worker:
     """Calls a handler for each job, in one thread per concurrency slot and one per waiting handler."""
 
@@ -103,6 +126,7 @@ class Worker:
         if not callable(handler) or inspect.iscoroutinefunction(handler):
             raise TypeError("The handler must be a regular function. For asyncio, use rrmq.connect_async().")
         self._handler = handler
+        self._middleware = check_middleware(options.get("middleware"), is_async=False)
         self._threads = 0
         self._lock = threading.Lock()
         settings = parse_settings(options)
@@ -132,25 +156,6 @@ class Worker:
     def __exit__(self, *_: object) -> None:
         self.stop()
 
-    def _handle(self, delivery: Delivery) -> None:
-        current_consumer.set(self._consumer)
-        current_delivery.set(delivery)
-        self._host.note_delivery(delivery)
-        if self._consumer.needs_announcement(delivery):
-            block_on(self._consumer.announce(delivery))
-        if delivery.is_interrupted:
-            return
-        job: Job = Job(self._host, delivery)
-        try:
-            job._load_body()
-            value = require_finished(self._handler(job))
-        except BaseException as raised:
-            value = raised
-        error = value if isinstance(value, BaseException) else None
-        if job._caller:
-            error = job._durable().close(error)
-        job._settle(value, error)
-
     def _count_missing_threads(self) -> int:
         consumer = self._consumer
         return consumer.concurrency + min(consumer.waiting_count, consumer.waiting_max) - self._threads
@@ -164,7 +169,8 @@ class Worker:
     def _work(self) -> None:
         while delivery := self._consumer.take(block=True):
             try:
-                self._handle(delivery)
+                # Each job starts with the empty context of a new thread.
+                Context().run(handle, self._host, self._handler, delivery, self._middleware)
             finally:
                 self._consumer.free(delivery)
             with self._lock:
