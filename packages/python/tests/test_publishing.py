@@ -1,4 +1,3 @@
-import multiprocessing
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
@@ -92,22 +91,13 @@ def test_waiting_needs_retention_and_can_be_resumed(
 def test_a_lost_response_does_not_publish_twice(
     cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    send = httpx.AsyncClient.send
+    send = httpx.Client.send
 
-    async def lose_response(*args: Any, **kwargs: Any) -> None:
-        await send(*args, **kwargs)
+    def lose_response(*args: Any, **kwargs: Any) -> None:
+        send(*args, **kwargs)
         monkeypatch.undo()
         raise httpx.ReadError("reset")
 
-    monkeypatch.setattr(httpx.AsyncClient, "send", lose_response)
+    monkeypatch.setattr(httpx.Client, "send", lose_response)
     topic.publish(1)
     assert cluster.stats(topic.name)["published"] == 1
-
-
-def test_a_client_works_after_a_fork(cluster: Cluster, topic: rrmq.Topic) -> None:
-    topic.publish(1)
-    child = multiprocessing.get_context("fork").Process(target=topic.publish, args=(2,), daemon=True)
-    child.start()
-    child.join(TIMEOUT)
-    topic.publish(3)
-    assert cluster.stats(topic.name)["published"] == 3

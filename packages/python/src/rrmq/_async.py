@@ -1,7 +1,8 @@
 """Clients and topics of the asyncio API."""
 
+import os
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from typing_extensions import Self, Unpack
 
@@ -19,7 +20,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
     """A named queue. Get one from `AsyncClient.topic`."""
 
     def __init__(self, client: "AsyncClient", codec: TopicCodec) -> None:
-        super().__init__(client._transport, codec)
+        super().__init__(client._transport, client._transport, codec)
         self._workers = client._workers
 
     async def publish(self, body: Body, **options: Unpack[MessageOptions]) -> Receipt:
@@ -56,7 +57,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
     ) -> AsyncWorker:
         """Starts a worker in the background, without handling process signals."""
         worker = AsyncWorker(self, handler, options)
-        self._workers.add(worker)
+        self._workers[worker] = os.getpid()
         return worker
 
     async def consume(
@@ -73,7 +74,8 @@ class AsyncClient:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._workers: WeakSet[AsyncWorker] = WeakSet()
+        # The value is the process ID, because a forked child must not stop its parent's workers.
+        self._workers: WeakKeyDictionary[AsyncWorker, int] = WeakKeyDictionary()
 
     def topic(
         self, name: str, *, schema: type[Body] | None = None, result: type[Result] | None = None
@@ -83,7 +85,7 @@ class AsyncClient:
 
     async def close(self) -> None:
         """Stops the client's workers gracefully and closes its connections."""
-        consumers = [worker._consumer for worker in self._workers]
+        consumers = [worker._consumer for worker, pid in list(self._workers.items()) if pid == os.getpid()]
         if current_consumer.get() in consumers:
             raise RuntimeError("A handler cannot close its own client. Call worker.stop() instead.")
         await await_on(stop_all(consumers))

@@ -1,7 +1,8 @@
-"""The background event loop that sends all requests, so that a blocked handler cannot delay them."""
+"""The background event loop for workers and asyncio clients. A blocked handler cannot delay its requests."""
 
 import asyncio
 import os
+import socket
 import threading
 from collections.abc import Coroutine
 from concurrent.futures import Future
@@ -13,14 +14,31 @@ T = TypeVar("T")
 _loops: dict[int, asyncio.AbstractEventLoop] = {}
 
 
+class _Loop(asyncio.SelectorEventLoop):
+    async def getaddrinfo(self, *args: Any, **kwargs: Any) -> Any:
+        try:
+            return await super().getaddrinfo(*args, **kwargs)
+        except RuntimeError:
+            # Python shuts down all executors when the main thread ends, although the program may continue.
+            return socket.getaddrinfo(*args, **kwargs)
+
+
+def has_loop() -> bool:
+    return os.getpid() in _loops
+
+
 def io_loop() -> asyncio.AbstractEventLoop:
     pid = os.getpid()
     if pid not in _loops:
-        loop = asyncio.new_event_loop()
-        if _loops.setdefault(pid, loop) is loop:
+        loop = _Loop()
+        try:
             threading.Thread(target=loop.run_forever, name="rrmq-io", daemon=True).start()
-        else:
+        except RuntimeError as error:
             loop.close()
+            text = "Cannot start the SDK's thread. At exit, publish with a client from rrmq.connect()."
+            raise RuntimeError(text) from error
+        if _loops.setdefault(pid, loop) is not loop:
+            loop.call_soon_threadsafe(loop.stop)
     return _loops[pid]
 
 

@@ -1,6 +1,6 @@
-"""Publishes messages, waits for results and sends signals. The coroutines run on the background loop."""
+"""Publishes messages, waits for results and sends signals."""
 
-import asyncio
+from functools import partial
 from typing import Generic
 
 from ._delivery import note_wait
@@ -18,6 +18,7 @@ from ._messages import (
     to_array,
     to_ms,
 )
+from ._network import LimitReached
 from ._transport import POLL_SECONDS, Transport, topic_path
 
 # A request's timeouts double with each retry, so a wait starts over often to notice the end of an outage.
@@ -43,9 +44,11 @@ def _describe_death(message: Json) -> str:
 class BaseTopic(Generic[Body, Result]):
     """The logic that `Topic` and `AsyncTopic` share."""
 
-    def __init__(self, transport: Transport, codec: TopicCodec) -> None:
+    def __init__(self, transport: Transport, sender: Transport, codec: TopicCodec) -> None:
         self.name = codec.name
+        # Workers use `_transport` on the background loop. The methods below use `_sender`, which may block.
         self._transport = transport
+        self._sender = sender
         self._codec = codec
 
     async def _publish(self, messages: list[bytes]) -> list[Receipt]:
@@ -55,7 +58,7 @@ class BaseTopic(Generic[Body, Result]):
             count = count_fitting(batch, count_max)
             body = b'{"messages":%b}' % to_array(batch[:count])
             try:
-                response = await self._transport.request(topic_path(self.name, "messages"), body, once=True)
+                response = await self._sender.request(topic_path(self.name, "messages"), body, once=True)
             except RrmqError as error:
                 if (
                     error.code in ("too-many-copies", "body-too-large")
@@ -71,7 +74,7 @@ class BaseTopic(Generic[Body, Result]):
 
     async def _publish_and_wait(self, message: bytes, timeout: Duration | None) -> object:
         to_ms(timeout or 0)  # An invalid timeout must fail before the message is published.
-        if not (await self._transport.get(topic_path(self.name)))["settings"].get("retention"):
+        if not (await self._sender.get(topic_path(self.name)))["settings"].get("retention"):
             text = f'Topic "{self.name}" has no retention, so it keeps no results. Nothing was published.'
             raise RrmqError(text, "no-retention")
         [receipt] = await self._publish([message])
@@ -84,8 +87,10 @@ class BaseTopic(Generic[Body, Result]):
     async def _wait_for(self, id: str, timeout: Duration | None) -> object:
         note_wait(self.name)
         try:
-            return await asyncio.wait_for(self._poll(id), None if timeout is None else to_ms(timeout) / 1000)
-        except asyncio.TimeoutError:
+            if timeout is None:
+                return await self._poll(id, self._sender)
+            return await self._sender.limit(to_ms(timeout) / 1000, partial(self._poll, id))
+        except LimitReached:
             text = f'Message {id} in topic "{self.name}" did not finish in time. It was not cancelled.'
             failure = RrmqError(text, "timeout", retryable=True)
         except RrmqError as error:
@@ -93,17 +98,17 @@ class BaseTopic(Generic[Body, Result]):
         failure.message_id = id
         raise failure
 
-    async def _poll(self, id: str) -> object:
+    async def _poll(self, id: str, sender: Transport) -> object:
         pinned = id
         while True:
             path = f"{topic_path(self.name, 'messages', pinned)}?waitMs={to_ms(POLL_SECONDS)}"
             try:
-                response = await self._transport.request(path, wait=POLL_SECONDS, timeout=ROUND_SECONDS)
+                response = await sender.request(path, wait=POLL_SECONDS, timeout=ROUND_SECONDS)
             except RrmqError as error:
                 # Only the caller's timeout ends a wait during an outage.
                 if not error.retryable:
                     raise
-                await asyncio.sleep(RETRY_SECONDS)
+                await sender.network.sleep(RETRY_SECONDS)
                 continue
             message = response.json()
             if pinned.startswith("dedup:"):  # A later poll must not find a newer job.
@@ -122,4 +127,4 @@ class BaseTopic(Generic[Body, Result]):
             topic_path(self.name, "messages", id, "signals"),
             encode({"name": name, "payload": payload}),
         )
-        return not (await self._transport.request(path, body, once=True)).json()["duplicate"]
+        return not (await self._sender.request(path, body, once=True)).json()["duplicate"]

@@ -1,14 +1,16 @@
 """Clients and topics of the synchronous API."""
 
+import os
 from collections.abc import Callable, Iterable, Sequence
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from typing_extensions import Self, Unpack
 
 from ._consumer import WorkerOptions
 from ._job import current_consumer
-from ._loop import block_on
+from ._loop import block_on, has_loop
 from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec
+from ._network import run_blocking
 from ._producer import BaseTopic
 from ._shutdown import stop_all
 from ._sync_worker import Job, Worker, run
@@ -19,40 +21,45 @@ class Topic(BaseTopic[Body, Result]):
     """A named queue. Get one from `Client.topic`."""
 
     def __init__(self, client: "Client", codec: TopicCodec) -> None:
-        super().__init__(client._transport, codec)
+        super().__init__(client._transport, client._sender, codec)
         self._workers = client._workers
+
+    def _send(self, messages: list[bytes]) -> list[Receipt]:
+        return run_blocking(self._publish(messages))
 
     def publish(self, body: Body, **options: Unpack[MessageOptions]) -> Receipt:
         """Publishes a message. The client's retries never add it twice."""
-        [receipt] = block_on(self._publish([self._codec.encode(body, options)]))
+        [receipt] = self._send([self._codec.encode(body, options)])
         return receipt
 
     def publish_many(
         self, bodies: Iterable[Body | Message[Body]], **options: Unpack[MessageOptions]
     ) -> list[Receipt]:
         """Publishes messages in order, in batches of up to 1,000."""
-        return block_on(self._publish(self._codec.encode_many(bodies, options)))
+        return self._send(self._codec.encode_many(bodies, options))
 
     def publish_and_wait(
         self, body: Body, *, timeout: Duration | None = None, **options: Unpack[MessageOptions]
     ) -> Result:
         """Publishes a job, and then waits up to `timeout` for its result. The topic needs retention."""
-        return self._load_result(block_on(self._publish_and_wait(self._codec.encode(body, options), timeout)))
+        return self._load_result(
+            run_blocking(self._publish_and_wait(self._codec.encode(body, options), timeout))
+        )
 
     def wait_for(self, id: str, *, timeout: Duration | None = None) -> Result:
         """Waits for a job's result. Raises `JobFailed` if the job becomes a dead letter."""
-        return self._load_result(block_on(self._wait_for(id, timeout)))
+        return self._load_result(run_blocking(self._wait_for(id, timeout)))
 
     def signal(self, id: str, name: str, payload: object = None) -> bool:
         """Sends a signal to a job. Returns `False` if the job already had a signal of that name."""
-        return block_on(self._signal(id, name, payload))
+        return run_blocking(self._signal(id, name, payload))
 
     def start(
         self, handler: Callable[[Job[Body]], Result | Exception], **options: Unpack[WorkerOptions]
     ) -> Worker:
         """Starts a worker in the background, without handling process signals."""
         worker = Worker(self, handler, options)
-        self._workers.add(worker)
+        self._workers[worker] = os.getpid()
         return worker
 
     def consume(
@@ -67,7 +74,9 @@ class Client:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._workers: WeakSet[Worker] = WeakSet()
+        self._sender = transport.to_blocking()
+        # The value is the process ID, because a forked child must not stop its parent's workers.
+        self._workers: WeakKeyDictionary[Worker, int] = WeakKeyDictionary()
 
     def topic(
         self, name: str, *, schema: type[Body] | None = None, result: type[Result] | None = None
@@ -77,11 +86,13 @@ class Client:
 
     def close(self) -> None:
         """Stops the client's workers gracefully and closes its connections."""
-        consumers = [worker._consumer for worker in self._workers]
+        consumers = [worker._consumer for worker, pid in list(self._workers.items()) if pid == os.getpid()]
         if current_consumer.get() in consumers:
             raise RuntimeError("A handler cannot close its own client. Call worker.stop() instead.")
-        block_on(stop_all(consumers))
-        block_on(self._transport.close())
+        if has_loop():
+            block_on(stop_all(consumers))
+            block_on(self._transport.close())
+        run_blocking(self._sender.close())
 
     def __enter__(self) -> Self:
         return self

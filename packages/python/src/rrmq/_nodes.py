@@ -1,0 +1,50 @@
+"""What a client knows about the cluster's nodes, and which node gets the next request. It does no I/O."""
+
+import re
+from collections.abc import Mapping, Sequence
+
+import httpx
+
+
+class Nodes:
+    """Threads share this state without a lock, which a fork could leave held. A race costs one retry."""
+
+    def __init__(self, urls: str | Sequence[str]) -> None:
+        self.urls = [url.strip().rstrip("/") for url in (urls.split(",") if isinstance(urls, str) else urls)]
+        if not self.urls or not all(re.match(r"https?://[^/]", u) and httpx.URL(u).host for u in self.urls):
+            raise ValueError("Specify at least one node, and start each URL with http:// or https://.")
+        self.current = 0
+        # The nodes that have failed since the client last reached the leader.
+        self.failed: set[int] = set()
+        self.search_at = 0.0
+        # The recent response time. Timing out early on a slow link would only add load.
+        self.latency = 0.0
+        self._epoch = ("", 0)
+
+    @property
+    def epoch_header(self) -> dict[str, str]:
+        """Nodes that a takeover has left behind reject requests that carry a newer epoch."""
+        cluster, epoch = self._epoch
+        return {"RRMQ-Cluster": f"{cluster}/{epoch}"} if cluster else {}
+
+    def skip(self, index: int) -> None:
+        if len(self.urls) > 1:
+            self.failed.add(index)
+        if self.current == index:
+            self.current = (index + 1) % len(self.urls)
+
+    def note_leader(self, index: int) -> None:
+        self.current = index
+        self.failed.clear()
+
+    def observe(self, headers: Mapping[str, str], latency: float) -> None:
+        if latency >= 0:
+            self.latency = max(latency, self.latency * 0.9)
+        # Followers forward requests, so the client never needs an address that it was not given.
+        leader = headers.get("RRMQ-Leader")
+        if leader in self.urls and self.urls.index(leader) not in self.failed:
+            self.current = self.urls.index(leader)
+        if match := re.fullmatch(r"(\w{1,64})/(\d{1,15})", headers.get("RRMQ-Cluster", ""), re.ASCII):
+            cluster, epoch = match[1], int(match[2])
+            if cluster != self._epoch[0] or epoch > self._epoch[1]:
+                self._epoch = (cluster, epoch)
