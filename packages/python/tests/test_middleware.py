@@ -118,7 +118,7 @@ async def test_asyncio_middleware_must_await_call_next(async_topic: rrmq.AsyncTo
     async def middleware(job: rrmq.AsyncJob, call_next: AsyncNext) -> object:
         tenant.set(job.body)
         pending = asyncio.ensure_future(call_next()) if job.body == "task" else call_next()
-        if job.body == "dropped":
+        if job.body in ("dropped", "returned"):
             asyncio.get_running_loop().call_soon(cast(Any, pending).close)
         return {"returned": pending}.get(job.body, "early") if job.body != "awaited" else await pending
 

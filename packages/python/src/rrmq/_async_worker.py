@@ -14,8 +14,10 @@ from ._job import BaseJob, current_consumer, encode_children, to_codec
 from ._loop import await_on
 from ._messages import Body, Duration, Message, MessageOptions, Result, Schema
 from ._middleware import call_handler_async, check_middleware
+from ._process import require_real_threads
 from ._producer import BaseTopic
-from ._shutdown import stop_all, stop_on_signals, wait_for_any
+from ._shutdown import stop_all, wait_for_any
+from ._signals import stop_on_signals
 from ._steps.host import StepHost, parse_settings
 from ._steps.policy import StepPolicy, check_policy
 from ._steps.tasks import TaskCaller
@@ -117,6 +119,7 @@ async def handle(
         await await_on(host.consumer.announce(delivery))
     if delivery.is_interrupted:
         return
+    host.consumer.observer.note_started(host.consumer, delivery, is_new=True)
     job: AsyncJob = AsyncJob(host, delivery)
     try:
         value = await call_handler_async(middleware, handler, job)
@@ -142,6 +145,7 @@ class AsyncWorker:
     ) -> None:
         if not callable(handler):
             raise TypeError("The handler must be an async function.")
+        require_real_threads()
         self._handler = handler
         self._middleware = check_middleware(options.get("middleware"), is_async=True)
         self._loop = asyncio.get_running_loop()
@@ -156,7 +160,8 @@ class AsyncWorker:
 
     async def wait(self) -> None:
         """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
-        await asyncio.shield(asyncio.wrap_future(self._consumer.done))
+        if not self._consumer.is_inherited:
+            await asyncio.shield(asyncio.wrap_future(self._consumer.done))
 
     async def stop(self, timeout: Duration | None = None) -> None:
         """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.

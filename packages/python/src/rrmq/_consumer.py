@@ -2,9 +2,10 @@
 
 import asyncio
 import math
+import os
 import threading
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from time import monotonic
 from typing import Any, TypedDict
 
@@ -37,8 +38,10 @@ EXTEND_SECONDS_MAX = 5
 UNEXPLAINED_MAX = 2
 # A step function starts without asking the cluster while less than this fraction of the lease has passed.
 LEASE_TRUSTED = 0.75
-# A stopping worker gives the handlers that it has unwound this long to run their `finally` blocks.
+# The worker gives a handler that it has interrupted or unwound this long to run its `finally` blocks.
 UNWIND_SECONDS = 1.0
+# Each timed-out handler that never returns keeps a thread and its connections, so their number is limited.
+HUNG_MAX = 64
 
 # Takes the job and `call_next`. Their types depend on the kind of worker.
 Middleware = Callable[[Any, Callable[[], Any]], Any]
@@ -66,8 +69,24 @@ def _check_count(name: str, count: object) -> int:
     return count
 
 
+class Observer:
+    """Learns which jobs a process holds and runs. The worker command overrides these methods."""
+
+    def note_worker(self, consumer: "Consumer") -> None: ...
+
+    def note_held(self, consumer: "Consumer", deliveries: Iterable[Delivery]) -> None: ...
+
+    def note_dropped(self, delivery: Delivery) -> None: ...
+
+    def note_started(self, consumer: "Consumer", delivery: Delivery, *, is_new: bool) -> None: ...
+
+    def note_ended(self, delivery: Delivery) -> None: ...
+
+
 class Consumer:
     """The coroutines run on the background loop. Any thread may call the other public methods."""
+
+    observer = Observer()
 
     def __init__(
         self,
@@ -94,6 +113,7 @@ class Consumer:
         self.is_stopping = False
         self._stop_by = math.inf
         self._on_available = on_available
+        self._pid = os.getpid()
         self._loop = io_loop()
         self._isolation = get_isolation(self._loop)
         self._lock = threading.RLock()
@@ -103,6 +123,9 @@ class Consumer:
         # The jobs whose handlers wait for a durable call without a slot, and those that need a slot again.
         self._waiting: set[Delivery] = set()
         self._returning: dict[Delivery, None] = {}
+        # The timed-out jobs whose handlers have lost their slots and are still running.
+        self._hung: set[Delivery] = set()
+        self._is_clogged = False
         # The started jobs whose outcome the cluster has not confirmed yet.
         self._held: set[Delivery] = set()
         self._progress: set[Delivery] = set()
@@ -114,11 +137,21 @@ class Consumer:
         self._changed = asyncio.Event()
         self._extending_ahead = asyncio.Lock()
         self._settler = Settler(transport, codec.name, self._forget)
+        self.observer.note_worker(self)
         self.done = submit(self._run())
 
     @property
     def waiting_count(self) -> int:
         return len(self._waiting)
+
+    @property
+    def hung_count(self) -> int:
+        return len(self._hung)
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether this is a copy in a forked child, where the consumer does not run."""
+        return os.getpid() != self._pid
 
     def stop(self, timeout: Duration | None = None) -> None:
         """Starts a shutdown. It takes no lock, so a signal handler may call it."""
@@ -152,6 +185,8 @@ class Consumer:
             if not delivery.is_decided:
                 self.decide(Settlement(delivery, "release"))
             self._waiting.discard(delivery)
+            self._hung.discard(delivery)
+            self.observer.note_ended(delivery)
             self._leave_slot(delivery)
         self._wake()
 
@@ -160,6 +195,7 @@ class Consumer:
         with self._lock:
             if delivery in self._running:
                 self._waiting.add(delivery)
+                self.observer.note_ended(delivery)
             self._leave_slot(delivery)
         self._changed.set()
         self._on_available()
@@ -172,13 +208,23 @@ class Consumer:
                 self._grant_slots()
             return delivery in self._running
 
+    def note_nested_wait(self, delivery: Delivery, *, is_waiting: bool) -> None:
+        """Stops or restarts the hard timeout of a job that keeps its slot while a step function waits."""
+        with self._lock:
+            if is_waiting:
+                self.observer.note_ended(delivery)
+            elif delivery in self._running:
+                self.observer.note_started(self, delivery, is_new=False)
+
     def drop_lease(self, delivery: Delivery) -> None:
         """Stops extending a lease that a suspension is about to end."""
         with self._lock:
             self._held.discard(delivery)
             self._progress.discard(delivery)
+        self.observer.note_dropped(delivery)
 
     def hold_lease(self, delivery: Delivery) -> None:
+        self.observer.note_held(self, [delivery])
         with self._lock:
             self._held.add(delivery)
             if delivery.progress:
@@ -205,8 +251,7 @@ class Consumer:
         """Interrupts a job whose lease has ended."""
         with self._lock:
             delivery.is_decided = True
-            self._held.discard(delivery)
-            self._progress.discard(delivery)
+            self.drop_lease(delivery)
         delivery.interrupt()
 
     def report_progress(self, delivery: Delivery, value: bytes) -> None:
@@ -268,11 +313,12 @@ class Consumer:
             self._running.add(delivery)
             # The job timeout starts again.
             delivery.started_at = monotonic()
+            self.observer.note_started(self, delivery, is_new=False)
             delivery.note_change()
 
     def _is_drained(self) -> bool:
         with self._lock:
-            return not self._running and all(each.is_decided or each.is_interrupted for each in self._waiting)
+            return all(each.is_decided or each.is_interrupted for each in (*self._running, *self._waiting))
 
     def _flush_progress(self, delivery: Delivery) -> None:
         if delivery in self._progress:
@@ -283,6 +329,7 @@ class Consumer:
     def _forget(self, delivery: Delivery) -> None:
         with self._lock:
             self._held.discard(delivery)
+        self.observer.note_dropped(delivery)
         self._changed.set()
 
     def _wake(self) -> None:
@@ -319,7 +366,7 @@ class Consumer:
         await self._wait_until(lambda: self._is_drained() or monotonic() >= self._stop_by)
         self._sweep()
         unwound_by = min(self._stop_by, monotonic() + UNWIND_SECONDS)
-        await self._wait_until(lambda: not self._waiting or monotonic() >= unwound_by)
+        await self._wait_until(lambda: not (self._running or self._waiting) or monotonic() >= unwound_by)
         self._settler.close()
         # This bounds the shutdown when the cluster is unreachable.
         grace = min(self.transport.timeout, max(self._stop_by - monotonic(), 2 * SILENCE_SECONDS))
@@ -385,6 +432,7 @@ class Consumer:
             urgent=True,
         )
         deliveries, reply = parse_received(response)
+        self.observer.note_held(self, deliveries)
         self.is_limited = reply.get("limited", False)
         with self._lock:
             self._buffer += deliveries
@@ -462,7 +510,28 @@ class Consumer:
                 log.error("Job %s in %r failed: %s", delivery.id, self.codec.name, reason)
                 self.decide(make_settlement(delivery, "nack", reason=reason))
                 delivery.interrupt()
+        self._replace_hung(now - self._job_timeout - UNWIND_SECONDS)
         self._notify()
+
+    def _replace_hung(self, cutoff: float) -> None:
+        """Frees the slots of the handlers that have ignored their timeout."""
+        with self._lock:
+            overdue = [each for each in self._running if each.is_interrupted and each.started_at < cutoff]
+            replaced = overdue[: HUNG_MAX - len(self._hung)]
+            for delivery in replaced:
+                self._hung.add(delivery)
+                self._leave_slot(delivery)
+        for delivery in replaced:
+            text = "The handler of job %s in %r has ignored its timeout, and keeps running without a slot."
+            log.warning(text, delivery.id, self.codec.name)
+        was_clogged, self._is_clogged = self._is_clogged, len(overdue) > len(replaced)
+        if self._is_clogged and not was_clogged:
+            text = "%d timed-out handlers in %r are still running, so further ones keep their slots. %s"
+            log.error(
+                text, HUNG_MAX, self.codec.name, "Restart the process, or use rrmq-worker --hard-timeout."
+            )
+        if replaced:
+            self._on_available()
 
     async def _extend_all(self) -> None:
         while True:

@@ -2,7 +2,6 @@
 
 import base64
 import io
-import json
 from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -10,10 +9,14 @@ from time import monotonic
 
 import httpx
 
+from ._json import parse_response, parse_value, require_parsed
 from ._messages import Json
 
 BYTES_CODING = "rrmq-bytes"
 JSON_TYPE = "application/json"
+
+# The jobs that were running in a frozen process when the worker command killed it.
+suspect_ids: set[str] = set()
 
 
 @dataclass(eq=False, slots=True)
@@ -68,12 +71,13 @@ class Delivery:
     def is_suspect(self) -> bool:
         """Whether the job may be crashing its workers. A last attempt cannot risk a second expiry."""
         expired: int = self.fields.get("expiredLeases", 0)
-        return expired > 1 or (expired == 1 and self.is_last_attempt)
+        is_listed = bool(suspect_ids) and self.id in suspect_ids
+        return is_listed or expired > 1 or (expired == 1 and self.is_last_attempt)
 
     def decode(self) -> object:
         if isinstance(self.content, bytes) and self.fields.get("contentType", JSON_TYPE) == JSON_TYPE:
-            return json.loads(self.content)
-        return self.content
+            return parse_value(self.content)
+        return require_parsed(self.content)
 
     def interrupt(self) -> None:
         if not self.is_interrupted:
@@ -102,13 +106,10 @@ def note_wait(topic: str) -> None:
 
 
 def parse_received(response: httpx.Response) -> tuple[list[Delivery], Json]:
-    """Returns the deliveries, and the response's JSON, which has some of the topic's settings.
-
-    Large bodies stay raw, so a body that Python cannot parse fails only its own job.
-    """
+    """Returns the deliveries, and the response's JSON, which has some of the topic's settings."""
     data = io.BytesIO(response.content)
     is_binary = response.headers.get("Content-Encoding") == BYTES_CODING
-    reply = json.loads(data.read(int(data.readline()) if is_binary else -1))
+    reply = parse_response(data.read(int(data.readline()) if is_binary else -1))
     deliveries: list[Delivery] = []
     now = monotonic()
     for fields in reply["messages"]:

@@ -1,5 +1,6 @@
 """What `Job` and `AsyncJob` share: the message's fields, and the rules that settle it."""
 
+import os
 from collections.abc import Iterable, Mapping
 from contextvars import ContextVar
 from datetime import datetime
@@ -12,6 +13,7 @@ from ._consumer import Consumer
 from ._delivery import JSON_TYPE, Delivery
 from ._errors import Reject, RetryLater, Snooze
 from ._failures import describe, flatten
+from ._json import require_parsed
 from ._messages import (
     PROGRESS_BYTES_MAX,
     RESULT_BYTES_MAX,
@@ -32,6 +34,8 @@ T = TypeVar("T")
 
 # The consumer whose handler is running.
 current_consumer: ContextVar[Consumer | None] = ContextVar("current_consumer", default=None)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: current_consumer.set(None))
 
 
 def to_codec(topic: str | BaseTopic[Any, Any]) -> TopicCodec:
@@ -159,6 +163,10 @@ class BaseJob(Generic[Body]):
         raise NotImplementedError
 
     def _open(self) -> Caller:
+        if self._consumer.is_inherited:
+            raise RuntimeError(
+                "A forked child cannot use its parent's job. Call it in the handler's process."
+            )
         if self._caller is None:
             # Several threads of a handler can make their first durable call at once.
             with self._host.lock:
@@ -170,7 +178,8 @@ class BaseJob(Generic[Body]):
         steps = [
             step for page in await self._consumer.transport.get_pages(path) for step in page["dependencies"]
         ]
-        return {step["name"]: step.get("result") for step in steps if step["state"] == "completed"}
+        completed = (step for step in steps if step["state"] == "completed")
+        return {step["name"]: require_parsed(step.get("result")) for step in completed}
 
     def _load_body(self) -> None:
         if hasattr(self, "_body"):

@@ -7,7 +7,12 @@ from typing import Any
 
 from ._consumer import Middleware
 from ._job import BaseJob
+from ._process import ending_forks
 from ._returned import require_finished, resolve
+
+# A framework integration adds its middleware here, and each new worker puts it outside of its own.
+HOST_MIDDLEWARE: list[Middleware] = []
+ASYNC_HOST_MIDDLEWARE: list[Middleware] = []
 
 
 def _name(item: object) -> str:
@@ -21,7 +26,7 @@ def check_middleware(items: Sequence[Middleware] | None, *, is_async: bool) -> t
         if any(map(inspect.iscoroutinefunction, (item, type(item).__call__))) != is_async:
             kind = "an async function in an asyncio" if is_async else "a regular function in a synchronous"
             raise TypeError(f"{_name(item)} must be {kind} worker.")
-    return tuple(items or ())
+    return (*(ASYNC_HOST_MIDDLEWARE if is_async else HOST_MIDDLEWARE), *(items or ()))
 
 
 def _unwrap(value: object) -> object:
@@ -76,7 +81,8 @@ def call_handler(
     """Returns the job's result, or raises the exception that decides the job."""
     if not middleware:
         job._load_body()
-        return _unwrap(require_finished(handler(job)))
+        with ending_forks():
+            return _unwrap(require_finished(handler(job)))
     rest = _Next(middleware[0], job)
 
     def call_next() -> object:
@@ -94,7 +100,8 @@ async def call_handler_async(
     """Works like `call_handler`, for an asyncio worker."""
     if not middleware:
         job._load_body()
-        return _unwrap(await resolve(handler(job)))
+        with ending_forks():
+            return _unwrap(await resolve(handler(job)))
     rest, has_returned = _Next(middleware[0], job), False
 
     async def run_rest() -> object:

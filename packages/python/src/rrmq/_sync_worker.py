@@ -15,8 +15,10 @@ from ._job import BaseJob, current_consumer, encode_children, to_codec
 from ._loop import block_on
 from ._messages import Body, Duration, Message, MessageOptions, Result, Schema
 from ._middleware import call_handler, check_middleware
+from ._process import require_real_threads
 from ._producer import BaseTopic
-from ._shutdown import stop_all, stop_on_signals, wait_for_any
+from ._shutdown import stop_all, wait_for_any
+from ._signals import stop_on_signals
 from ._steps.host import StepHost, parse_settings
 from ._steps.policy import StepPolicy, check_policy
 from ._steps.threaded import ThreadCaller
@@ -108,6 +110,7 @@ def handle(
         block_on(host.consumer.announce(delivery))
     if delivery.is_interrupted:
         return
+    host.consumer.observer.note_started(host.consumer, delivery, is_new=True)
     job: Job = Job(host, delivery)
     try:
         value = call_handler(middleware, handler, job)
@@ -125,6 +128,7 @@ class Worker:
     def __init__(self, topic: BaseTopic, handler: Callable[[Job], object], options: WorkerOptions) -> None:
         if not callable(handler) or inspect.iscoroutinefunction(handler):
             raise TypeError("The handler must be a regular function. For asyncio, use rrmq.connect_async().")
+        require_real_threads()
         self._handler = handler
         self._middleware = check_middleware(options.get("middleware"), is_async=False)
         self._threads = 0
@@ -139,7 +143,8 @@ class Worker:
 
     def wait(self) -> None:
         """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
-        self._consumer.done.result()
+        if not self._consumer.is_inherited:
+            self._consumer.done.result()
 
     def stop(self, timeout: Duration | None = None) -> None:
         """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
@@ -158,7 +163,8 @@ class Worker:
 
     def _count_missing_threads(self) -> int:
         consumer = self._consumer
-        return consumer.concurrency + min(consumer.waiting_count, consumer.waiting_max) - self._threads
+        slotless = min(consumer.waiting_count, consumer.waiting_max) + consumer.hung_count
+        return consumer.concurrency + slotless - self._threads
 
     def _add_threads(self) -> None:
         with self._lock:

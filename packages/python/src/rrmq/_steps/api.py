@@ -6,6 +6,7 @@ from time import monotonic
 
 from .._delivery import Delivery
 from .._errors import RrmqError
+from .._json import parse_response
 from .._messages import Json, encode, to_array, to_ms, with_field
 from .._transport import SILENCE_SECONDS, Transport, topic_path
 from .journal import Journal
@@ -81,7 +82,7 @@ class StepApi:
             timeout=SILENCE_SECONDS,
             urgent=True,
         )
-        return {job["id"]: job.get("changes") for job in response.json()["jobs"]}
+        return {job["id"]: job.get("changes") for job in parse_response(response.content)["jobs"]}
 
     async def resume(self, delivery: Delivery, lease: float) -> str | None:
         """Takes a suspended job back. Returns the new lease token, unless the job needs a new delivery."""
@@ -100,7 +101,7 @@ class StepApi:
 
     async def _post(self, body: bytes, *segments: str) -> Json:
         path, headers = topic_path(self._topic, *segments), self._transport.worker_header
-        reply: Json = (await self._transport.request(path, body, headers=headers)).json()
+        reply: Json = parse_response((await self._transport.request(path, body, headers=headers)).content)
         return reply
 
     async def _fetch_version(self) -> int:

@@ -13,6 +13,7 @@ from .._delivery import Delivery, note_wait
 from .._errors import Reject, RetryLater, SignalTimeout, Snooze
 from .._failures import flatten, summarize
 from .._messages import RESULT_BYTES_MAX, Duration, Schema, encode, to_ms
+from .._process import ending_forks
 from .._settler import log
 from .._step_errors import dump_error
 from .calls import Call, Finished, Misuse, Outcome, Reply, Scope, Start
@@ -143,7 +144,8 @@ class Caller:
         attempt = Attempt(self, call, start.attempt, start.scope, monotonic(), timeout, self.attempt)
         marker = _current_attempt.set(attempt)
         try:
-            yield attempt
+            with ending_forks():
+                yield attempt
         except Exception as raised:
             attempt.value = raised
         finally:

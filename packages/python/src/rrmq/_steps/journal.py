@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal
 
+from .._json import Unparsed, parse_value
 from .._messages import Json
 
 Kind = Literal["run", "call", "signal", "sleep"]
@@ -55,7 +56,7 @@ class Step:
         return STEP_BYTES + len(self.result) + (ERROR_BYTES if "error" in self.fields else 0)
 
     def read_result(self) -> Any:
-        return json.loads(self.result)
+        return parse_value(self.result)
 
     def read_time(self, field: Literal["startedAt", "finishedAt"]) -> float:
         text: str = self.fields.get(field) or self.fields["startedAt"]
@@ -112,7 +113,8 @@ class Journal:
             self._foreign.add((topic, fields["name"]))
             return
         if "result" in fields or result is None:
-            result = json.dumps(fields.pop("result", None)).encode()
+            value = fields.pop("result", None)
+            result = value.data if isinstance(value, Unparsed) else json.dumps(value).encode()
         phase = _derive_phase(fields) if self.is_legacy else fields["phase"]
         step = Step(fields["name"], fields["kind"], phase, fields.get("order", 0), result, fields)
         known = self.steps.get(step.key)

@@ -76,6 +76,7 @@ class Run:
         self._slot_deadline = math.inf
         self._is_evicted = False
         self._may_wake = False
+        self._is_in_nested_wait = False
         self._held_progress = b""
         # The error that decides the job. The run's own reason for ending overrides the handler's outcome.
         self._handler_error: BaseException | None = None
@@ -194,6 +195,7 @@ class Run:
         if not self._link.is_loaded:
             return self._link.start(self._load)
         self._match_calls()
+        self._note_nested_wait(ledger.has(CallState.RUNNING) and not self._is_working())
         if ledger.failures.has_fresh and self._is_settled():
             ledger.failures.mark_survived()
         if self._needs_slot() and self._take_slot():
@@ -230,6 +232,11 @@ class Run:
                 self._held_progress = b""
             if self.state is RunState.IDLE:
                 self._idle_since = monotonic()
+
+    def _note_nested_wait(self, is_waiting: bool) -> None:
+        if is_waiting != self._is_in_nested_wait:
+            self._is_in_nested_wait = is_waiting
+            self._consumer.note_nested_wait(self.delivery, is_waiting=is_waiting)
 
     def _needs_slot(self) -> bool:
         return self._ledger.has(CallState.QUEUED, CallState.STARTABLE) or not self._ledger.open_count
@@ -377,6 +384,7 @@ class Run:
     def _start_draining(self) -> None:
         if self.state is not RunState.DRAINING:
             self.state = RunState.DRAINING
+            self._note_nested_wait(False)
             self._drain_deadline = monotonic() + self._host.settings.drain
             self._link.stop_watching()
             if self._own_error:
@@ -411,6 +419,7 @@ class Run:
         is_unfinished = self._own_error or self._handler_error or not self._closed
         self.state, self._reacting = RunState.ENDED, None
         self.delivery.on_change = None
+        self._note_nested_wait(False)
         self._host.remove(self)
         self._link.close()
         self._turns.cancel_timer()

@@ -1,0 +1,42 @@
+"""Protects workers from what an application can do to its process: forking it and patching its threads."""
+
+import os
+import sys
+import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import NoReturn
+
+
+def require_real_threads() -> None:
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey and monkey.is_module_patched("threading"):
+        raise RuntimeError(
+            "A worker cannot run in a process that gevent has patched, because a busy handler would keep it "
+            "from extending its leases. Run the worker in a separate process, for example with rrmq-worker."
+        )
+
+
+def exit_now(code: int) -> NoReturn:
+    """Ends the process without waiting for its threads or running its exit hooks."""
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(Exception):
+            stream.flush()
+    os._exit(code)
+
+
+@contextmanager
+def ending_forks() -> Iterator[None]:
+    """Ends a forked child that leaves the block, because only its parent can continue the job."""
+    pid = os.getpid()
+    try:
+        yield
+    except BaseException as error:
+        if os.getpid() == pid:
+            raise
+        if isinstance(error, SystemExit) and isinstance(error.code, int | None):
+            exit_now(error.code or 0)
+        traceback.print_exc()
+        exit_now(1)
+    if os.getpid() != pid:
+        exit_now(0)
