@@ -1,0 +1,44 @@
+"""What the supervisor and its children share. They exchange JSON arrays on a socket, one per line.
+
+The supervisor sends `stop` with a timeout, and `suspects` with the IDs of jobs that must run alone.
+A child sends `worker` for each of its workers. With a hard timeout, it also sends `beat` while it can run
+Python code, `hold` and `drop` for each lease, and `start` and `end` when a handler takes and leaves a slot.
+"""
+
+import logging
+from dataclasses import dataclass
+
+from .._messages import encode
+from .._settler import log
+
+# The exit codes of a child that cannot work. They are EX_UNAVAILABLE and EX_CONFIG of sysexits.h.
+SETUP_FAILED = 69
+WORKER_REFUSED = 78
+BEAT_SECONDS = 0.1
+# The time that a process gets to release its jobs and to run its exit hooks.
+EXIT_SECONDS = 5.0
+
+
+@dataclass(frozen=True)
+class Settings:
+    target: str
+    arguments: list[str]
+    setup: str | None
+    hard_timeout: float | None
+    max_jobs: int | None
+    log_level: int
+
+
+def to_line(*message: object) -> bytes:
+    return encode(message) + b"\n"
+
+
+def enable_logging(level: int) -> None:
+    """Logs to stderr, unless the application has configured logging."""
+    if not log.hasHandlers():
+        logging.basicConfig(
+            level=level, format="%(asctime)s %(levelname)s [%(process)d] %(name)s: %(message)s"
+        )
+    # httpx logs each request, and a worker polls every second.
+    if not (http := logging.getLogger("httpx")).level:
+        http.setLevel(logging.WARNING)

@@ -1,0 +1,61 @@
+"""The application that the tests of the worker command run. Each job notes its start in a file."""
+
+import asyncio
+import os
+import re
+import time
+from pathlib import Path
+
+import rrmq
+
+rrmq._consumer.POLL_SECONDS = 0.05
+
+
+def note(job: rrmq.Job | rrmq.AsyncJob) -> None:
+    with Path(f"{job.body}.started").open("a") as file:
+        print(os.getpid(), file=file)
+
+
+def is_first_run(job: rrmq.Job | rrmq.AsyncJob) -> bool:
+    return len(Path(f"{job.body}.started").read_text().split()) == 1
+
+
+def handle(job: rrmq.Job[str]) -> object:
+    note(job)
+    if job.body == "spin":
+        re.match(r"(a+)+$", "a" * 100 + "b")
+    elif job.body == "hang" or (job.body == "innocent" and is_first_run(job)):
+        time.sleep(600)
+    elif job.body == "crash" and is_first_run(job):
+        os._exit(3)
+    elif job.body == "wait":
+        job.sleep("outer", 1.2)
+        job.step("step", job.sleep, "inner", 1.2)
+    while job.body == "gated" and not Path("gate").exists():
+        time.sleep(0.01)
+    return os.getpid()
+
+
+async def handle_async(job: rrmq.AsyncJob[str]) -> object:
+    note(job)
+    if job.body == "spin":
+        time.sleep(600)
+    elif is_first_run(job):
+        await asyncio.sleep(600)
+    return os.getpid()
+
+
+def start(urls: str, topic: str) -> rrmq.Worker:
+    return rrmq.connect(urls).topic(topic).start(handle, concurrency=2)
+
+
+async def start_async(urls: str, topic: str) -> list[rrmq.AsyncWorker]:
+    return [rrmq.connect_async(urls).topic(topic).start(handle_async, concurrency=2)]
+
+
+def start_missing(urls: str, topic: str) -> rrmq.Worker:
+    return start(urls, "missing")
+
+
+def forget_to_return(urls: str, topic: str) -> None:
+    start(urls, topic)

@@ -1,0 +1,162 @@
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+from cluster import ROOT, TIMEOUT, Cluster, until
+from scenarios import run_selected
+
+import rrmq
+from rrmq._command import main
+
+
+class Command:
+    def __init__(self, cluster: Cluster, topic: rrmq.Topic, folder: Path) -> None:
+        self.cluster, self.topic, self.folder = cluster, topic, folder
+
+    def start(self, target: str, *flags: str) -> None:
+        paths = (str(ROOT / "packages/python" / each) for each in ("src", "tests"))
+        arguments = [target, *flags, ",".join(self.cluster.urls), self.topic.name]
+        self.process = subprocess.Popen(
+            [sys.executable, "-m", "rrmq", *arguments],
+            cwd=self.folder,
+            env={**os.environ, "PYTHONPATH": os.pathsep.join(paths)},
+            stderr=subprocess.PIPE,
+            text=True,
+            start_new_session=True,
+        )
+
+    def begin_job(self, body: str, max_failures: int = 1) -> str:
+        id = self.topic.publish(body, max_failures=max_failures).id
+        until((self.folder / f"{body}.started").exists)
+        return id
+
+    def finish(self, code: int) -> str:
+        """Returns the log, which ends when the last child has exited."""
+        log = self.process.communicate(timeout=TIMEOUT)[1]
+        assert self.process.returncode == code, log
+        return log
+
+    def wait_for(self, id: str, state: str) -> Any:
+        return self.cluster.wait_for_state(self.topic.name, id, state)
+
+
+def fails_only_the_culprit(command: Command, function: str, body: str) -> None:
+    # The limit is longer than the lease, which a frozen process cannot extend.
+    command.cluster.api("PATCH", f"topics/{command.topic.name}", leaseMs=2000)
+    command.start(f"command_app:{function}", "--hard-timeout", "2.5")
+    # A frozen process keeps an older job from finishing, so that job reaches the limit first.
+    ids = {each: command.begin_job(each) for each in sorted([body, "innocent"])}
+    assert "hard timeout of 2.5 s" in str(command.wait_for(ids[body], "dead")["history"])
+    assert command.wait_for(ids["innocent"], "completed")["failures"] == 0
+    command.process.terminate()
+    assert f"Job {ids[body]} in" in command.finish(0)
+
+
+def does_not_count_waiting(command: Command) -> None:
+    command.start("command_app:start", "--hard-timeout", "1")
+    assert command.wait_for(command.begin_job("wait"), "completed")["failures"] == 0
+    command.process.terminate()
+    assert "hard timeout" not in command.finish(0)
+
+
+def replaces_processes(command: Command) -> None:
+    command.cluster.api("PATCH", f"topics/{command.topic.name}", leaseMs=1000)
+    command.start("command_app:start", "--max-jobs", "1")
+    pids = {command.topic.publish_and_wait(body, timeout=TIMEOUT) for body in ("crash", "quick")}
+    assert len(pids) == 2
+    command.process.terminate()
+    assert "exited with code 3, and will be replaced in 0.5 s" in command.finish(0)
+
+
+def stops_gracefully(command: Command, number: int, code: int) -> None:
+    command.start("command_app:start", "--processes", "2")
+    id = command.begin_job("gated")
+    os.killpg(command.process.pid, number)
+    if number != signal.SIGKILL:
+        # A service manager signals every process.
+        os.kill(int(until((command.folder / "gated.started").read_text)), number)
+    lines = iter(command.process.stderr or ())
+    next(line for line in lines if "finishing its jobs" in line or "supervisor has gone" in line)
+    (command.folder / "gate").touch()
+    command.finish(code)
+    assert command.wait_for(id, "completed")["deliveries"] == 1
+
+
+def hurries_after_a_second_signal(command: Command) -> None:
+    command.start("command_app:start")
+    id = command.begin_job("hang")
+    command.process.send_signal(signal.SIGINT)
+    command.process.terminate()
+    command.finish(0)
+    assert command.wait_for(id, "ready")["failures"] == 0
+
+
+def fails_to_start(command: Command, target: str, text: str) -> None:
+    command.start(target)
+    assert text in command.finish(1)
+
+
+SCENARIOS: dict[str, Callable[[Command], None]] = {
+    "blames the handler that holds the GIL": partial(fails_only_the_culprit, function="start", body="spin"),
+    "blames the handler that blocks the loop": partial(
+        fails_only_the_culprit, function="start_async", body="spin"
+    ),
+    "blames the handler that hangs": partial(fails_only_the_culprit, function="start", body="hang"),
+    "does not count durable waits": does_not_count_waiting,
+    "replaces crashed and used processes": replaces_processes,
+    "finishes its jobs after SIGTERM": partial(stops_gracefully, number=signal.SIGTERM, code=0),
+    "leaves no child after SIGKILL": partial(stops_gracefully, number=signal.SIGKILL, code=-signal.SIGKILL),
+    "releases its jobs after a second signal": hurries_after_a_second_signal,
+    "reports a missing module": partial(
+        fails_to_start, target="absent:start", text="No module named 'absent'"
+    ),
+    "reports a missing topic": partial(
+        fails_to_start, target="command_app:start_missing", text="'missing' has stopped"
+    ),
+    "reports a missing worker": partial(
+        fails_to_start, target="command_app:forget_to_return", text="must return a worker"
+    ),
+}
+
+
+@pytest.fixture(scope="module")
+def outcomes(
+    request: pytest.FixtureRequest, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[dict[str, Future[None]]]:
+    def play(scenario: Callable[[Command], None], folder: Path) -> None:
+        with rrmq.connect(cluster.urls) as client:
+            command = Command(cluster, client.topic(cluster.create_topic()), folder)
+            try:
+                scenario(command)
+            except BaseException:
+                command.process.kill()
+                for pid in (pid for file in folder.glob("*.started") for pid in file.read_text().split()):
+                    with suppress(ProcessLookupError):
+                        os.kill(int(pid), signal.SIGKILL)
+                raise
+
+    plays = {
+        name: partial(play, each, tmp_path_factory.mktemp("command")) for name, each in SCENARIOS.items()
+    }
+    with run_selected(request, plays) as futures:
+        yield futures
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_the_command(outcomes: dict[str, Future[None]], name: str) -> None:
+    outcomes[name].result()
+
+
+@pytest.mark.parametrize("line", ["app", "app.py:start", "a:b --processes 0", "a:b --hard-timeout nan"])
+def test_the_command_refuses_bad_arguments(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        main(line.split())
+    assert "expected a" in capsys.readouterr().err
