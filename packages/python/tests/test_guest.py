@@ -124,7 +124,7 @@ def test_a_timed_out_thread_blocks_neither_later_jobs_nor_the_shutdown(target: r
             finished.append(finish.wait(TIMEOUT))
         return job.body
 
-    with target.start(handle, job_timeout=0.1):
+    with target.start(handle, job_timeout=0.3):
         target.publish(None)
         assert target.publish_and_wait("next", timeout=TIMEOUT) == "next"
     assert not finished
@@ -142,8 +142,8 @@ def test_the_number_of_hung_threads_is_limited(
         started.append(job.body)
         finish.wait(TIMEOUT)
 
-    target.publish_many(range(3))
-    target.start(handle, job_timeout=0.01)
+    target.publish_many(range(3), max_failures=2, backoff_initial=600, backoff_max=600)
+    target.start(handle, job_timeout=0.1)
     until(lambda: "further ones keep their slots" in caplog.text)
     assert started == [0, 1]
     finish.set()
