@@ -5,33 +5,45 @@ from ._async_worker import AsyncJob, AsyncPolicySteps, AsyncWorker, run_async
 from ._consumer import WorkerOptions
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
 from ._messages import Message, MessageOptions, Receipt
+from ._schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
 from ._steps.policy import StepPolicy
 from ._sync import Client, Topic, connect
 from ._sync_worker import Job, PolicySteps, Worker, run
+from ._topics import AsyncTopics, KeyLimits, Rate, TopicInfo, Topics, TopicSettings
 from ._transport import ClientOptions
 
 __all__ = [
     "AsyncClient",
     "AsyncJob",
     "AsyncPolicySteps",
+    "AsyncSchedules",
     "AsyncTopic",
+    "AsyncTopics",
     "AsyncWorker",
     "Client",
     "ClientOptions",
     "Job",
     "JobFailed",
+    "KeyLimits",
     "Message",
     "MessageOptions",
     "PolicySteps",
+    "Rate",
     "Receipt",
     "Reject",
     "RetryLater",
     "RrmqError",
+    "Schedule",
+    "ScheduleOptions",
+    "Schedules",
     "SignalTimeout",
     "Snooze",
     "StepFailed",
     "StepPolicy",
     "Topic",
+    "TopicInfo",
+    "TopicSettings",
+    "Topics",
     "Worker",
     "WorkerOptions",
     "connect",

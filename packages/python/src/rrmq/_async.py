@@ -10,9 +10,11 @@ from ._async_worker import AsyncJob, AsyncWorker, run_async
 from ._consumer import WorkerOptions
 from ._job import current_consumer
 from ._loop import await_on
-from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec
+from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec, encode_signal
 from ._producer import BaseTopic
+from ._schedules import AsyncSchedules
 from ._shutdown import stop_all
+from ._topics import AsyncTopics
 from ._transport import ClientOptions, Transport
 
 
@@ -48,7 +50,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
 
     async def signal(self, id: str, name: str, payload: object = None) -> bool:
         """Sends a signal to a job. Returns `False` if the job already had a signal of that name."""
-        return await await_on(self._signal(id, name, payload))
+        return await await_on(self._signal(id, encode_signal(name, payload)))
 
     def start(
         self,
@@ -74,6 +76,8 @@ class AsyncClient:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
+        self.topics = AsyncTopics(transport)
+        self.schedules = AsyncSchedules(transport)
         # The value is the process ID, because a forked child must not stop its parent's workers.
         self._workers: WeakKeyDictionary[AsyncWorker, int] = WeakKeyDictionary()
 

@@ -1,17 +1,16 @@
-"""Encoding and validation of messages, results and durations."""
+"""Encoding of messages, results and durations."""
 
 import base64
 import dataclasses
-import json
 import math
 from collections.abc import Callable, Iterable, Mapping
-from datetime import date, datetime, time, timedelta
-from decimal import Decimal
-from enum import Enum
+from datetime import datetime, timedelta
 from typing import Any, Generic, Literal, TypedDict
-from uuid import UUID
 
 from typing_extensions import TypeVar, Unpack
+
+from ._schema import Schema as Schema
+from ._schema import check_keys, to_json
 
 Body = TypeVar("Body", default=Any)
 Result = TypeVar("Result", default=Any)
@@ -27,21 +26,26 @@ DURATION_SECONDS_MAX = 31_536_000
 BATCH_BYTES_MAX = 1_000_000
 
 
-class MessageOptions(TypedDict, total=False):
-    """Options of a message. `None` selects the default."""
+class RepeatableOptions(TypedDict, total=False):
+    """The options of a message that a schedule can repeat. `None` selects the default."""
 
     key: str | None
     priority: int | None
     delay: Duration | None
-    deliver_at: datetime | None
     ttl: Duration | None
-    dedup_id: str | None
     attributes: Mapping[str, str] | None
     content_type: str | None
     max_failures: int | Literal["unlimited"] | None
     backoff_initial: Duration | None
     backoff_max: Duration | None
     backoff_jitter: float | None
+
+
+class MessageOptions(RepeatableOptions, total=False):
+    """Options of a message. `None` selects the default."""
+
+    deliver_at: datetime | None
+    dedup_id: str | None
 
 
 class Message(Generic[Body]):
@@ -60,11 +64,12 @@ class Receipt:
     duplicate: bool
 
 
-def to_ms(duration: Duration) -> int:
+def to_ms(duration: Duration, years_max: int = 1) -> int:
     """Converts a duration to milliseconds. A negative duration has already passed, so it becomes 0."""
     seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
-    if not seconds <= DURATION_SECONDS_MAX:
-        raise ValueError(f"A duration must be in seconds and at most one year, but it is {duration!r}.")
+    if isinstance(seconds, str) or not seconds <= years_max * DURATION_SECONDS_MAX:
+        limit = "one year" if years_max == 1 else f"{years_max} years"
+        raise ValueError(f"A duration must be in seconds and at most {limit}, but it is {duration!r}.")
     return math.ceil(max(seconds, 0) * 1000)
 
 
@@ -74,29 +79,26 @@ def check_options(options: Iterable[str], known: Mapping[str, object]) -> None:
             raise TypeError(f"Unknown option {name!r}. The options are: {', '.join(known)}.")
 
 
-def _to_plain(value: Any) -> object:
-    if hasattr(value, "model_dump"):
-        return value.model_dump(mode="json", by_alias=True)
-    if dataclasses.is_dataclass(value):
-        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    if isinstance(value, date | time):
-        return value.isoformat()
-    if isinstance(value, UUID | Decimal):
-        return str(value)
-    if isinstance(value, Enum):
-        return value.value
-    raise TypeError(f"A value of type {type(value).__name__} cannot be converted to JSON.")
-
-
-_encoder = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False, default=_to_plain)
-
-
 def encode(value: object, bytes_max: int | None = None) -> bytes:
-    # The backslash form of a lone surrogate is also its JSON escape.
-    data = _encoder.encode(value).encode(errors="backslashreplace")
+    """Encodes a request, or a value for display, in which secrets stay masked."""
+    return _check_size(to_json(value, is_for_display=True), bytes_max)
+
+
+def encode_value(value: object, bytes_max: int | None = None) -> bytes:
+    """Encodes a value that code will read. Raises `ValueChanged` if a model in it would arrive changed."""
+    return _check_size(to_json(value), bytes_max)
+
+
+def _check_size(data: bytes, bytes_max: int | None) -> bytes:
     if bytes_max is not None and len(data) > bytes_max:
         raise ValueError(f"The value has {len(data)} bytes as JSON, but the limit is {bytes_max}.")
     return data
+
+
+def encode_signal(name: str, payload: object) -> bytes:
+    encoded = encode_value({"name": name, "payload": payload})
+    check_keys(payload)
+    return encoded
 
 
 def with_field(encoded: bytes, name: bytes, value: bytes) -> bytes:
@@ -119,48 +121,41 @@ def count_fitting(items: Iterable[bytes], count_max: int) -> int:
     return count
 
 
-class Schema:
-    """Validates values with Pydantic. Without a type, it passes them through."""
-
-    def __init__(self, annotation: Any = None) -> None:
-        self._adapter = None
-        if annotation is not None and annotation is not bytes:
-            try:
-                from pydantic import TypeAdapter
-            except ImportError as error:
-                raise ImportError("Validation needs Pydantic. Run `pip install pydantic`.") from error
-            self._adapter = TypeAdapter[Any](annotation)
-
-    def dump(self, value: object) -> object:
-        if self._adapter is None:
-            return value
-        valid = self._adapter.validate_python(value)
-        return self._adapter.dump_python(valid, mode="json", by_alias=True, round_trip=True)
-
-    def load(self, value: object) -> Any:
-        # Strict models accept dates and UUIDs as strings only in JSON mode.
-        return value if self._adapter is None else self._adapter.validate_json(encode(value))
-
-
-def _to_timestamp(moment: datetime) -> str:
-    if moment.utcoffset() is None:
-        raise ValueError("deliver_at needs a time zone. Use, for example, datetime.now(timezone.utc).")
+def to_timestamp(moment: datetime, option: str = "deliver_at") -> str:
+    if not isinstance(moment, datetime) or moment.utcoffset() is None:
+        raise ValueError(f"{option} needs a datetime with a time zone, such as datetime.now(timezone.utc).")
     return moment.isoformat(timespec="milliseconds")
 
 
-_FIELDS: dict[str, tuple[str, Callable[[Any], object] | None]] = {
+# The path of each option in the request, and its conversion.
+Fields = Mapping[str, tuple[str, Callable[[Any], object] | None]]
+
+
+def to_request(options: Mapping[str, object], fields: Fields) -> Json:
+    check_options(options, fields)
+    request: Json = {}
+    for name, value in options.items():
+        if value is not None:
+            path, convert = fields[name]
+            group, _, field = path.rpartition(".")
+            parent = request.setdefault(group, {}) if group else request
+            parent[field] = convert(value) if convert else value
+    return request
+
+
+_FIELDS: Fields = {
     "key": ("key", None),
     "priority": ("priority", None),
     "delay": ("delayMs", to_ms),
-    "deliver_at": ("deliverAt", _to_timestamp),
+    "deliver_at": ("deliverAt", to_timestamp),
     "ttl": ("ttlMs", to_ms),
     "dedup_id": ("dedupId", None),
     "attributes": ("attributes", dict),
     "content_type": ("contentType", None),
     "max_failures": ("maxFailures", None),
-    "backoff_initial": ("initialMs", to_ms),
-    "backoff_max": ("maxMs", to_ms),
-    "backoff_jitter": ("jitter", None),
+    "backoff_initial": ("backoff.initialMs", to_ms),
+    "backoff_max": ("backoff.maxMs", to_ms),
+    "backoff_jitter": ("backoff.jitter", None),
 }
 
 
@@ -177,17 +172,14 @@ class TopicCodec:
     def encode(self, body: object, options: Mapping[str, object]) -> bytes:
         if isinstance(body, Message):
             body, options = body.body, {**options, **body.options}
-        check_options(options, _FIELDS)
+        fields = to_request(options, _FIELDS)
         body = self.body.dump(body)
         message: Json = {"body": body}
         if isinstance(body, bytes | bytearray | memoryview):
             message = {"bodyBase64": base64.b64encode(body).decode()}
-        for name, value in options.items():
-            if value is not None:
-                field, convert = _FIELDS[name]
-                parent = message.setdefault("backoff", {}) if name.startswith("backoff") else message
-                parent[field] = convert(value) if convert else value
-        return encode(message)
+        encoded = encode_value({**message, **fields})
+        check_keys(body)
+        return encoded
 
     def encode_many(self, bodies: Iterable[object], options: Mapping[str, object]) -> list[bytes]:
         if isinstance(bodies, str | bytes | Mapping):

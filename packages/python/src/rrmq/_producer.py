@@ -1,10 +1,11 @@
 """Publishes messages, waits for results and sends signals."""
 
 from functools import partial
-from typing import Generic
+from typing import Any, Generic
 
 from ._delivery import note_wait
 from ._errors import JobFailed, RrmqError
+from ._json import parse_response, require_parsed
 from ._messages import (
     BATCH_MAX,
     Body,
@@ -14,7 +15,6 @@ from ._messages import (
     Result,
     TopicCodec,
     count_fitting,
-    encode,
     to_array,
     to_ms,
 )
@@ -110,11 +110,11 @@ class BaseTopic(Generic[Body, Result]):
                     raise
                 await sender.network.sleep(RETRY_SECONDS)
                 continue
-            message = response.json()
+            message = parse_response(response.content)
             if pinned.startswith("dedup:"):  # A later poll must not find a newer job.
                 pinned = message.get("originalId", message["id"])
             if message["state"] == "completed":
-                return message.get("result")
+                return require_parsed(message.get("result"))
             if message["state"] == "dead":
                 raise JobFailed(self.name, id, _describe_death(message))
 
@@ -122,9 +122,13 @@ class BaseTopic(Generic[Body, Result]):
         result: Result = self._codec.result.load(value)
         return result
 
-    async def _signal(self, id: str, name: str, payload: object) -> bool:
-        path, body = (
-            topic_path(self.name, "messages", id, "signals"),
-            encode({"name": name, "payload": payload}),
-        )
-        return not (await self._sender.request(path, body, once=True)).json()["duplicate"]
+    async def _signal(self, id: str, signal: bytes) -> bool:
+        path = topic_path(self.name, "messages", id, "signals")
+        return not (await self._sender.request(path, signal, once=True)).json()["duplicate"]
+
+
+TopicRef = str | BaseTopic[Any, Any]
+
+
+def to_codec(topic: TopicRef) -> TopicCodec:
+    return topic._codec if isinstance(topic, BaseTopic) else TopicCodec(topic)

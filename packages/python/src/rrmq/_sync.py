@@ -9,11 +9,13 @@ from typing_extensions import Self, Unpack
 from ._consumer import WorkerOptions
 from ._job import current_consumer
 from ._loop import block_on, has_loop
-from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec
+from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec, encode_signal
 from ._network import run_blocking
 from ._producer import BaseTopic
+from ._schedules import Schedules
 from ._shutdown import stop_all
 from ._sync_worker import Job, Worker, run
+from ._topics import Topics
 from ._transport import ClientOptions, Transport
 
 
@@ -52,7 +54,7 @@ class Topic(BaseTopic[Body, Result]):
 
     def signal(self, id: str, name: str, payload: object = None) -> bool:
         """Sends a signal to a job. Returns `False` if the job already had a signal of that name."""
-        return run_blocking(self._signal(id, name, payload))
+        return run_blocking(self._signal(id, encode_signal(name, payload)))
 
     def start(
         self, handler: Callable[[Job[Body]], Result | Exception], **options: Unpack[WorkerOptions]
@@ -75,6 +77,8 @@ class Client:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._sender = transport.to_blocking()
+        self.topics = Topics(self._sender)
+        self.schedules = Schedules(self._sender)
         # The value is the process ID, because a forked child must not stop its parent's workers.
         self._workers: WeakKeyDictionary[Worker, int] = WeakKeyDictionary()
 

@@ -17,6 +17,7 @@ from urllib.parse import quote
 import httpx
 
 from ._errors import RrmqError
+from ._json import parse_response
 from ._messages import Duration, Json, check_options, to_ms
 from ._network import BlockingNetwork, Connector, LoopNetwork, Network
 from ._nodes import Nodes
@@ -126,7 +127,7 @@ class Transport:
         await self.network.close()
 
     async def get(self, path: str, wait: float = 0) -> Json:
-        body: Json = (await self.request(path, wait=wait)).json()
+        body: Json = parse_response((await self.request(path, wait=wait)).content)
         return body
 
     async def get_pages(self, path: str, **query: int | str) -> list[Json]:

@@ -1,0 +1,144 @@
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime, timedelta, timezone
+from typing import Any
+from zoneinfo import ZoneInfo
+
+import pytest
+from cluster import Cluster, until
+
+import rrmq
+
+
+@pytest.fixture
+def name() -> str:
+    return f"a/{uuid.uuid4().hex}"
+
+
+def test_every_setting_reaches_the_topic(client: rrmq.Client, target: rrmq.Topic, name: str) -> None:
+    settings = rrmq.TopicSettings(
+        lease=2,
+        max_failures="unlimited",
+        backoff_initial=0.5,
+        backoff_max=3,
+        backoff_jitter=0.1,
+        dead_letter_to=target,
+        dead_letter_restart_ttl=True,
+        late_acks=True,
+        delay=4,
+        retention=timedelta(days=1000),
+        retention_max_messages=5,
+        retention_max_bytes=6,
+        ttl=7,
+        on_expiry="discard",
+        dedup=8,
+        dedup_strict=True,
+        max_messages=9,
+        max_bytes=11,
+        max_message_bytes=10,
+        overflow="drop-oldest",
+        max_in_flight=13,
+        concurrency=12,
+        rate=rrmq.Rate(14, period=60, burst=2),
+        key_concurrency="unlimited",
+        key_rate=rrmq.Rate(1),
+        key_exceptions={"k": {"concurrency": 2, "rate": "unlimited"}},
+        on_copied="remove",
+        tags={"a": "b"},
+    )
+    assert settings.keys() == rrmq.TopicSettings.__annotations__.keys()
+    assert client.topics.ensure(name, **settings).settings == {
+        "ordering": "fifo",
+        "leaseMs": 2000,
+        "maxFailures": None,
+        "backoff": {"initialMs": 500, "maxMs": 3000, "jitter": 0.1},
+        "deadLetterTo": {"topic": target.name, "restartTtl": True},
+        "lateAcks": True,
+        "delayMs": 4000,
+        "retention": {"completedMs": 86_400_000_000, "maxMessages": 5, "maxBytes": 6},
+        "ttlMs": 7000,
+        "onExpiry": "discard",
+        "dedupMs": 8000,
+        "dedupStrict": True,
+        "limits": {
+            "maxMessages": 9,
+            "maxBytes": 11,
+            "maxMessageBytes": 10,
+            "overflow": "drop-oldest",
+            "maxInFlight": 13,
+        },
+        "concurrency": 12,
+        "rate": {"limit": 14, "periodMs": 60_000, "burst": 2},
+        "keys": {
+            "concurrency": None,
+            "rate": {"limit": 1, "periodMs": 1000, "burst": 1},
+            "exceptions": {"k": {"concurrency": 2, "rate": None}},
+        },
+        "onCopied": "remove",
+        "tags": {"a": "b"},
+    }
+
+
+def test_processes_that_start_at_once_share_one_topic_and_schedule(client: rrmq.Client, name: str) -> None:
+    def start(_: int) -> tuple[bool, rrmq.Schedule]:
+        return client.topics.ensure(name, lease=5).created, client.schedules.put(name, name, every=3600)
+
+    with ThreadPoolExecutor(8) as pool:
+        created, schedules = zip(*pool.map(start, range(8)), strict=True)
+    assert (sum(created), len(set(schedules))) == (1, 1)
+    # A restart keeps the settings, the next run time and an operator's pause.
+    assert client.topics.ensure([name], lease=9)[0].settings["leaseMs"] == 5000
+    assert start(0) == (False, schedules[0])
+    client.schedules.pause(name)
+    assert start(0)[1].paused
+    assert client.schedules.resume(name) == client.schedules.get(name) == schedules[0]
+    assert client.schedules.list(name) == [schedules[0]]
+
+
+def test_a_schedule_publishes_its_message(client: rrmq.Client, topic: rrmq.Topic, name: str) -> None:
+    seen: list[object] = []
+    topic.start(lambda job: seen.append((job.body, job.key, job.attributes["rrmq-schedule"])))
+    client.schedules.put(name, topic, b"\xff", at=datetime.now(timezone.utc), key="k")
+    assert until(lambda: seen) == [(b"\xff", "k", name)]
+
+
+@pytest.mark.anyio
+async def test_the_asyncio_client_manages_topics_and_schedules(cluster: Cluster, name: str) -> None:
+    zone = ZoneInfo("Europe/Berlin")
+    async with rrmq.connect_async(cluster.urls) as client:
+        topic, schedules = client.topic(cluster.create_topic(), schema=int), client.schedules
+        assert [each.created for each in await client.topics.ensure([topic, name])] == [False, True]
+        await schedules.put(name, topic, 1, cron="@daily", dry_run=True)
+        assert await schedules.list(topic) == []
+        put = await schedules.put(
+            name, topic, "7", cron="30 4 1 1 *", time_zone=zone, overlap="skip", catch_up=False
+        )
+        assert put.next_at and f"{put.next_at.astimezone(zone):%m-%d %H:%M}" == "01-01 04:30"
+        assert (put.overlap, put.catch_up) == ("skip", False)
+        assert (await schedules.pause(name)).next_at is None
+        assert cluster.message(topic.name, await schedules.run(name))["body"] == 7
+        assert await schedules.resume(name) == await schedules.get(name) == put
+        await schedules.delete(name)
+        await schedules.delete(name, missing_ok=True)
+        with pytest.raises(rrmq.RrmqError) as raised:
+            await schedules.delete(name)
+        assert raised.value.code == "unknown-schedule"
+
+
+@pytest.mark.parametrize(
+    ("options", "text"),
+    [
+        ({}, "exactly one"),
+        ({"cron": "@daily", "every": 60}, "exactly one"),
+        ({"cron": "61 * * * *"}, "cron"),
+        ({"every": "1h"}, "in seconds"),
+        ({"at": datetime(2030, 1, 1)}, "time zone"),
+        ({"every": 60, "dedup_id": "a"}, "Unknown option"),
+    ],
+)
+def test_an_invalid_schedule_is_not_saved(
+    client: rrmq.Client, topic: rrmq.Topic, options: Any, text: str
+) -> None:
+    with pytest.raises((TypeError, ValueError, rrmq.RrmqError), match=text):
+        client.schedules.put("invalid", topic, **options)
+    assert client.schedules.list(topic) == []
