@@ -32,6 +32,7 @@ const EXPECTED: Readonly<Record<string, readonly (string | RegExp)[]>> = {
 const TESTED_ELSEWHERE = [
   'docs/guides/browsers-and-edge.md',
   'docs/guides/dashboard.md',
+  'docs/guides/django.md',
   'docs/guides/incidents.md',
   'docs/guides/nestjs.md',
   'docs/guides/other-languages.md',

@@ -1,0 +1,34 @@
+"""Publishes a message when a database transaction commits."""
+
+from django.db import DEFAULT_DB_ALIAS, connections, transaction
+from typing_extensions import Unpack
+
+from .._messages import Body, MessageOptions, Result
+from .._sync import Topic
+
+
+def publish_on_commit(
+    topic: Topic[Body, Result],
+    body: Body,
+    *,
+    using: str | None = None,
+    robust: bool = False,
+    **options: Unpack[MessageOptions],
+) -> None:
+    """Validates and encodes a message now, and publishes it after the current transaction commits.
+
+    `using` and `robust` have the same meaning as in Django's `transaction.on_commit`.
+    """
+    if not isinstance(topic, Topic):
+        raise TypeError(f"Expected a topic from get_client().topic(name), but got {type(topic).__name__}.")
+    message = topic._codec.encode(body, options)
+    active = [each.alias for each in connections.all(initialized_only=True) if each.in_atomic_block]
+    if using is None and active and DEFAULT_DB_ALIAS not in active:
+        raise transaction.TransactionManagementError(
+            f'The open transaction is not on the default database. Pass using="{active[0]}" to wait for it.'
+        )
+
+    def publish() -> None:
+        topic._send([message])
+
+    transaction.on_commit(publish, using, robust)

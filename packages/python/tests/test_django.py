@@ -1,0 +1,309 @@
+"""Runs Django in this process, against a real PostgreSQL server."""
+
+import asyncio
+import os
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import Any
+
+import django
+import pydantic
+import pytest
+from asgiref.sync import sync_to_async
+from cluster import ROOT, TIMEOUT, Cluster, until
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.db import DatabaseError, connections, transaction
+from django.test import override_settings
+from postgres import Postgres, start_postgres
+
+import rrmq
+from rrmq._middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
+from rrmq.django import get_async_client, get_client, publish_on_commit
+
+DATABASES: dict[str, dict[str, object]] = {
+    "default": {},
+    "persistent": {"CONN_MAX_AGE": None},
+    "pooled": {"CONN_HEALTH_CHECKS": True, "OPTIONS": {"pool": {"min_size": 1, "max_size": 1}}},
+    "manual": {"AUTOCOMMIT": False, "CONN_MAX_AGE": None},
+}
+CONNECTED = ["default", "persistent", "pooled"]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def postgres(cluster: Cluster) -> Iterator[Postgres]:
+    with start_postgres() as postgres:
+        base = {"ENGINE": "django.db.backends.postgresql", "HOST": postgres.folder, "PORT": 5432}
+        base |= {"USER": "postgres", "NAME": "postgres"}
+        sqlite = {"ENGINE": "django.db.backends.sqlite3", "NAME": f"{postgres.folder}/sqlite"}
+        settings.configure(
+            DEBUG=True,
+            LOGGING_CONFIG=None,
+            INSTALLED_APPS=["rrmq.django"],
+            DATABASES={"sqlite": sqlite, **{alias: base | each for alias, each in DATABASES.items()}},
+            RRMQ={"URLS": cluster.urls},
+        )
+        django.setup()
+        for alias in ("default", "sqlite"):
+            query(alias, "CREATE TABLE notes (id text)")
+        yield postgres
+        get_client().close()
+        connections.close_all()
+        connections["pooled"].close_pool()  # type: ignore[attr-defined]
+    # The other test modules run without Django.
+    HOST_MIDDLEWARE.clear()
+    ASYNC_HOST_MIDDLEWARE.clear()
+
+
+def query(alias: str, sql: str = "SELECT pg_backend_pid()", *params: Any) -> Any:
+    with connections[alias].cursor() as cursor:
+        cursor.execute(sql, params)
+        return cursor.fetchone()[0] if cursor.description else None
+
+
+def terminate(postgres: Postgres, pid: int) -> None:
+    postgres.query("SELECT pg_terminate_backend(%s)", pid)
+    until(lambda: not is_connected(postgres, pid))
+
+
+def is_connected(postgres: Postgres, pid: int) -> bool:
+    return bool(postgres.query("SELECT pid FROM pg_stat_activity WHERE pid = %s", pid))
+
+
+def run(topic: rrmq.Topic, body: object = None) -> Any:
+    """Returns the result of a job that gets only one attempt."""
+    return topic.publish_and_wait(body, max_failures=1, timeout=TIMEOUT)
+
+
+@pytest.mark.parametrize("alias", CONNECTED)
+def test_a_connection_dropped_between_jobs_fails_no_job(
+    postgres: Postgres, topic: rrmq.Topic, alias: str
+) -> None:
+    # The topic belongs to a plain client, which must get the middleware too.
+    topic.start(lambda job: query(alias))
+    first = run(topic)
+    terminate(postgres, first)
+    assert run(topic) != first
+
+
+@pytest.mark.parametrize("alias", CONNECTED)
+@pytest.mark.parametrize("is_atomic", [False, True])
+def test_a_connection_dropped_during_a_job_fails_only_that_job(
+    postgres: Postgres, topic: rrmq.Topic, alias: str, is_atomic: bool
+) -> None:
+    def handle(job: rrmq.Job[bool]) -> Any:
+        if job.body:
+            terminate(postgres, query(alias))
+        return query(alias, "SELECT 7")
+
+    topic.start(transaction.atomic(alias)(handle) if is_atomic else handle)
+    with pytest.raises(rrmq.JobFailed, match="connection"):
+        run(topic, True)
+    assert run(topic, False) == 7
+
+
+@pytest.mark.parametrize("alias", CONNECTED)
+def test_the_next_attempt_of_a_step_reconnects(postgres: Postgres, topic: rrmq.Topic, alias: str) -> None:
+    def handle(job: rrmq.Job) -> Any:
+        job.step("drop", terminate, postgres, query(alias))
+        return job.step("read", lambda: query(alias, "SELECT %s", job.step_attempt))
+
+    topic.start(handle, idle=TIMEOUT, step_policy=rrmq.StepPolicy(max_failures=2, backoff_initial=0.01))
+    assert run(topic) == 2
+
+
+def test_connections_live_as_long_as_their_settings_say(postgres: Postgres, topic: rrmq.Topic) -> None:
+    topic.start(lambda job: {alias: query(alias) for alias in CONNECTED})
+    first, second = run(topic), run(topic)
+    assert [alias for alias in CONNECTED if first[alias] == second[alias]] == ["persistent", "pooled"]
+    until(lambda: not is_connected(postgres, second["default"]))
+    # The pool's only connection is available to other threads.
+    assert query("pooled") == second["pooled"]
+    connections["pooled"].close()
+
+
+def test_each_job_starts_with_an_empty_query_log(topic: rrmq.Topic) -> None:
+    topic.start(lambda job: query("persistent") and len(connections["persistent"].queries))
+    assert [run(topic), run(topic)] == [1, 1]
+
+
+OPENERS: dict[str, Callable[[str], object]] = {
+    "atomic": lambda alias: transaction.atomic(alias).__enter__(),
+    "autocommit": lambda alias: transaction.set_autocommit(False, alias),
+    "begin": lambda alias: query(alias, "BEGIN"),
+}
+
+
+@pytest.mark.parametrize("alias", ["persistent", "pooled", "sqlite"])
+@pytest.mark.parametrize("opener", OPENERS)
+def test_an_open_transaction_fails_its_job_and_not_the_next(
+    topic: rrmq.Topic, alias: str, opener: str
+) -> None:
+    def handle(job: rrmq.Job[str]) -> None:
+        if job.body == "lost":
+            OPENERS[opener](alias)
+        query(alias, "INSERT INTO notes VALUES (%s)", topic.name + job.body)
+
+    topic.start(handle)
+    with pytest.raises(rrmq.JobFailed, match=f'left a transaction open on database "{alias}"'):
+        run(topic, "lost")
+    run(topic, "kept")
+    reader, count = "sqlite" if alias == "sqlite" else "default", "SELECT count(*) FROM notes WHERE id = %s"
+    assert [query(reader, count, topic.name + body) for body in ("lost", "kept")] == [0, 1]
+
+
+@pytest.mark.parametrize("alias", ["persistent", "manual"])
+def test_a_committed_manual_transaction_succeeds(topic: rrmq.Topic, alias: str) -> None:
+    def handle(job: rrmq.Job) -> bool:
+        autocommit = transaction.get_autocommit(alias)
+        transaction.set_autocommit(False, alias)
+        query(alias)
+        transaction.commit(alias)
+        return autocommit
+
+    topic.start(handle)
+    assert [run(topic), run(topic)] == [alias == "persistent"] * 2
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("alias", CONNECTED)
+async def test_an_asyncio_worker_recovers_from_a_dropped_connection(
+    postgres: Postgres, topic: rrmq.Topic, alias: str
+) -> None:
+    async def handle(job: rrmq.AsyncJob[str]) -> Any:
+        pid = await sync_to_async(query)(alias)
+        if job.body == "drop":
+            await asyncio.to_thread(terminate, postgres, pid)
+        if job.body == "open":
+            await sync_to_async(OPENERS["atomic"])(alias)
+        return await sync_to_async(query)(alias)
+
+    async with get_async_client().topic(topic.name).start(handle):
+        for body, reason in [("drop", "connection"), ("open", "left a transaction open")]:
+            with pytest.raises(rrmq.JobFailed, match=reason):
+                await asyncio.to_thread(run, topic, body)
+            pid = await asyncio.to_thread(run, topic)
+    until(lambda: is_connected(postgres, pid) == (alias == "pooled"))
+
+
+@pytest.mark.anyio
+async def test_concurrent_asyncio_jobs_have_their_own_connections(async_topic: rrmq.AsyncTopic) -> None:
+    barrier = threading.Barrier(3, timeout=TIMEOUT)
+
+    def meet() -> Any:
+        barrier.wait()
+        return query("default")
+
+    async_topic.start(lambda job: sync_to_async(meet)(), concurrency=3)
+    assert len(set(await asyncio.gather(*(async_topic.publish_and_wait(at) for at in range(3))))) == 3
+
+
+@pytest.mark.anyio
+async def test_a_cancelled_asyncio_job_returns_its_pooled_connection(async_topic: rrmq.AsyncTopic) -> None:
+    async def handle(job: rrmq.AsyncJob[bool]) -> None:
+        await sync_to_async(query)("pooled")
+        if job.body:
+            await asyncio.Event().wait()
+
+    async with async_topic.start(handle, job_timeout=0.3):
+        with pytest.raises(rrmq.JobFailed):
+            await async_topic.publish_and_wait(True, max_failures=1)
+    async_topic.start(handle)
+    assert await async_topic.publish_and_wait(False, max_failures=1) is None
+
+
+@pytest.mark.parametrize("using", [None, "persistent"])
+def test_only_committed_messages_are_published_as_they_were_at_the_call(
+    cluster: Cluster, topic: rrmq.Topic, using: str | None
+) -> None:
+    with suppress(DatabaseError), transaction.atomic(using):
+        publish_on_commit(topic, "rolled back", using=using)
+        query(using or "default", "SELECT 1 / 0")
+    with transaction.atomic(using):
+        body = ["original"]
+        publish_on_commit(topic, body, using=using, dedup_id="kept")
+        body.clear()
+        with transaction.atomic(using):
+            publish_on_commit(topic, "rolled back to a savepoint", using=using)
+            transaction.set_rollback(True, using)
+        assert cluster.stats(topic.name)["published"] == 0
+    assert cluster.stats(topic.name)["published"] == 1
+    assert cluster.message(topic.name, "dedup:kept")["body"] == ["original"]
+    publish_on_commit(topic, "outside a transaction", using=using)
+    assert cluster.stats(topic.name)["published"] == 2
+
+
+def test_mistakes_are_reported_before_the_commit(cluster: Cluster, topic: rrmq.Topic) -> None:
+    numbers: Any = get_client().topic(topic.name, schema=int)
+    with transaction.atomic():
+        with pytest.raises(pydantic.ValidationError):
+            publish_on_commit(numbers, "seven")
+        with pytest.raises(TypeError, match="JSON"):
+            publish_on_commit(topic, object())
+        with pytest.raises(TypeError, match="countdown"):
+            publish_on_commit(topic, 1, countdown=1)  # type: ignore[call-arg]
+        with pytest.raises(TypeError, match="get_client"):
+            publish_on_commit(get_async_client().topic(topic.name), 1)  # type: ignore[arg-type]
+    with transaction.atomic("persistent"), pytest.raises(DatabaseError, match='using="persistent"'):
+        publish_on_commit(topic, 1)
+    assert cluster.stats(topic.name)["published"] == 0
+
+
+@pytest.mark.parametrize("robust", [False, True])
+def test_a_failed_publish_leaves_the_transaction_committed(
+    cluster: Cluster, topic: rrmq.Topic, caplog: pytest.LogCaptureFixture, robust: bool
+) -> None:
+    with caplog.at_level("ERROR") if robust else pytest.raises(rrmq.RrmqError), transaction.atomic():
+        query("default", "INSERT INTO notes VALUES (%s)", topic.name)
+        publish_on_commit(get_client().topic("missing"), 1, robust=robust)
+        publish_on_commit(topic, 2)
+    assert query("default", "SELECT count(*) FROM notes WHERE id = %s", topic.name) == 1
+    assert cluster.stats(topic.name)["published"] == robust
+    assert ("missing" in caplog.text) == robust
+
+
+@pytest.mark.parametrize(
+    ("value", "text"),
+    [
+        (None, "has no URLS"),
+        ("http://127.0.0.1:1", "has no URLS"),
+        ({"URLS": "127.0.0.1:1"}, "http://"),
+        ({"URLS": "http://127.0.0.1:1", "token": "secret"}, "Unknown option 'token'.*TOKEN"),
+        ({"URLS": "http://127.0.0.1:1", "TIMEOUT": 0}, "timeout must be"),
+    ],
+)
+def test_an_invalid_setting_is_explained(value: object, text: str) -> None:
+    assert get_client() is get_client()
+    with override_settings(RRMQ=value), pytest.raises(ImproperlyConfigured, match=text):
+        get_client()
+
+
+def test_the_client_requires_the_app(cluster: Cluster) -> None:
+    changed = override_settings(INSTALLED_APPS=[], RRMQ={"URLS": cluster.urls})
+    with changed, pytest.raises(ImproperlyConfigured, match="INSTALLED_APPS"):
+        get_client()
+
+
+WITHOUT_EXTRAS = """
+import sys
+sys.modules.update(dict.fromkeys(["django", "asgiref", "pydantic", "pydantic_core"]))
+import rrmq
+with rrmq.connect(sys.argv[1]) as client:
+    topic = client.topic(sys.argv[2])
+    topic.start(lambda job: job.body["number"] + 1)
+    print(topic.publish_and_wait({"number": 1}))
+try:
+    import rrmq.django
+except ImportError as error:
+    print(error)
+"""
+
+
+def test_the_sdk_works_without_django_and_pydantic(cluster: Cluster, topic: rrmq.Topic) -> None:
+    command = [sys.executable, "-c", WITHOUT_EXTRAS, cluster.urls[0], topic.name]
+    env = {**os.environ, "PYTHONPATH": str(ROOT / "packages/python/src")}
+    output = subprocess.check_output(command, env=env, text=True, timeout=TIMEOUT)
+    assert output == "2\nrrmq.django needs Django. Run `pip install django`.\n"
