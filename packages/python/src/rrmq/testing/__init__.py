@@ -1,0 +1,67 @@
+"""Runs a handler, with its steps, signals and children, without a server. Waits take no real time."""
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from typing_extensions import Unpack
+
+from ._execution import Execution
+from ._outcome import Outcome, Published, Step
+from ._setup import Handler, RunOptions, Signal, create_cluster
+
+__all__ = ["Outcome", "Published", "RunOptions", "Signal", "Step", "run_handler", "run_handler_async"]
+
+
+def run_handler(handler: Handler, body: Any = None, **options: Unpack[RunOptions]) -> Outcome:
+    """Runs a job in the calling thread until it is completed or dead.
+
+    Raises `AssertionError` if the job can never end.
+    """
+    __tracebackhide__ = True
+    cluster = create_cluster(handler, body, options)
+    with _own_loop() as loop:
+        while job := cluster.receive():
+            with Execution(cluster, job) as execution:
+                if job.topic.is_async:
+                    _check_no_running_loop()
+                    loop.run_until_complete(execution.run_async())
+                else:
+                    execution.run()
+    return cluster.describe()
+
+
+async def run_handler_async(handler: Handler, body: Any = None, **options: Unpack[RunOptions]) -> Outcome:
+    """Works like `run_handler`, but runs async handlers on the running event loop."""
+    __tracebackhide__ = True
+    cluster = create_cluster(handler, body, options)
+    while job := cluster.receive():
+        with Execution(cluster, job) as execution:
+            if job.topic.is_async:
+                await execution.run_async()
+            else:
+                execution.run()
+    return cluster.describe()
+
+
+def _check_no_running_loop() -> None:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return
+    raise RuntimeError("An event loop is running. Use `await run_handler_async(...)` for an async handler.")
+
+
+@contextmanager
+def _own_loop() -> Iterator[asyncio.AbstractEventLoop]:
+    """Provides one loop for all runs. Unlike `asyncio.run`, it leaves the thread's current loop in place."""
+    loop = asyncio.new_event_loop()
+    try:
+        yield loop
+    finally:
+        if tasks := asyncio.all_tasks(loop):
+            for task in tasks:
+                task.cancel()
+            loop.run_until_complete(asyncio.wait(tasks))
+        loop.close()

@@ -1,0 +1,225 @@
+"""Stands in for the cluster. It holds the job of a test and its children, and leases one at a time."""
+
+import base64
+import json
+from collections import deque
+from collections.abc import Callable
+from copy import deepcopy
+from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
+from functools import partial
+from time import monotonic
+from typing import Any, Literal, cast
+
+from .._consumer import WorkerOptions
+from .._delivery import JSON_TYPE, Delivery
+from .._failures import describe
+from .._messages import _FIELDS, Json, MessageOptions, TopicCodec, to_ms
+from .._settler import Settlement
+from ._clock import Clock
+from ._outcome import Outcome, Published, Step
+from ._store import StepStore, format_now
+
+# The defaults of a topic and of a message.
+FAILURES_DEFAULT = 10
+BACKOFF_INITIAL_MS = 1000
+BACKOFF_MAX_MS = 60_000
+PRIORITY_DEFAULT = 4
+# The highest finite `maxFailures`. A job or a step that is repeated more often is in an endless loop.
+REPEATS_MAX = 1000
+
+
+@dataclass(frozen=True)
+class Topic:
+    codec: TopicCodec
+    handler: Callable[[Any], object]
+    is_async: bool
+    options: WorkerOptions
+
+
+def _read_body(message: Json) -> Any:
+    return deepcopy(message["body"]) if "body" in message else base64.b64decode(message["bodyBase64"])
+
+
+def _read_delay_ms(message: Json) -> int:
+    if "deliverAt" in message:
+        return to_ms(datetime.fromisoformat(message["deliverAt"]) - datetime.now(timezone.utc))
+    return int(message.get("delayMs", 0))
+
+
+def _to_published(message: Json) -> Published:
+    fields = {**message, **message.get("backoff", {})}
+    options = {
+        name: fields[field] / 1000 if field.endswith("Ms") else fields[field]
+        for name, (field, _) in _FIELDS.items()
+        if field in fields
+    }
+    if "deliver_at" in options:
+        options["deliver_at"] = datetime.fromisoformat(options["deliver_at"])
+    return Published(message["topic"], _read_body(message), cast(MessageOptions, options))
+
+
+class StoredJob:
+    def __init__(self, cluster: "Cluster", topic: Topic, message: Json) -> None:
+        self.id = f"1-{len(cluster.jobs) + 1}"
+        self.topic = topic
+        self.message = message
+        self.state: Literal["delayed", "ready", "leased", "waiting", "completed", "dead"] = "delayed"
+        self.steps = StepStore(cluster.clock, self._wake)
+        self.runs = self.failures = self.retries = self.suspensions = self.deviations = self.depth = 0
+        # Whether the handler has been made to run again after it had returned.
+        self.has_lost_ack = False
+        self.ack: Json = {}
+        self.reason: str | None = None
+        self.error: BaseException | None = None
+        self.progress: list[Any] = []
+        self.children: list[Json] = []
+        # Reports the end of a child to its parent.
+        self.on_end: Callable[..., None] | None = None
+        self._cluster = cluster
+        self._published_at = format_now()
+        cluster.jobs.append(self)
+        cluster.clock.add(_read_delay_ms(message), self.make_ready)
+
+    @property
+    def max_failures(self) -> int | None:
+        limit = self.message.get("maxFailures", FAILURES_DEFAULT)
+        return None if limit == "unlimited" else int(limit)
+
+    def make_ready(self) -> None:
+        self.state = "ready"
+        self._cluster.ready.append(self)
+
+    def lease(self) -> Delivery:
+        self.state, self.error = "leased", None
+        self.runs += 1
+        fields: Json = {
+            "priority": PRIORITY_DEFAULT,
+            "contentType": JSON_TYPE if "body" in self.message else "application/octet-stream",
+            **deepcopy(self.message),
+            "id": self.id,
+            "token": self.id,
+            "failures": self.failures,
+            "publishedAt": self._published_at,
+            **({"hasSteps": True} if self.steps.by_key else {}),
+            **({"flow": {}} if self.on_end else {}),
+        }
+        return Delivery(fields, None, _read_body(self.message), True, self.max_failures, monotonic())
+
+    def settle(self, settlement: Settlement) -> None:
+        item = json.loads(settlement.item or b"{}")
+        self.failures += settlement.kind in ("nack", "reject")
+        if settlement.kind == "ack":
+            self.state, self.ack, self.error = "completed", item, None
+        elif settlement.kind == "reject" or self.failures == self.max_failures:
+            self.state, self.reason = "dead", item["reason"]
+        else:
+            self.state = "delayed"
+            self.retries += 1
+            if self.retries > REPEATS_MAX:
+                text = f"The job has been retried or snoozed {REPEATS_MAX} times, and seems never to end."
+                raise AssertionError(text) from self.error
+            backoff_ms = self._measure_backoff_ms() if settlement.kind == "nack" else 0
+            return self._cluster.clock.add(item.get("delayMs", backoff_ms), self.make_ready)
+        if self.on_end:
+            self.on_end(self.id, self.ack.get("result"), self.reason)
+
+    def _wake(self) -> None:
+        if self.state == "waiting":
+            self.make_ready()
+
+    def _measure_backoff_ms(self) -> int:
+        backoff = self.message.get("backoff", {})
+        initial_ms: int = backoff.get("initialMs", BACKOFF_INITIAL_MS)
+        max_ms: int = backoff.get("maxMs", max(BACKOFF_MAX_MS, initial_ms))
+        return min(initial_ms << (self.failures - 1), max_ms)
+
+
+class Cluster:
+    """The background loop uses this object during a run, and the test's thread uses it between runs."""
+
+    def __init__(self, topic: Topic, message: Json, dependencies: Json, *, resumes: bool) -> None:
+        self.clock = Clock()
+        self.resumes = resumes
+        self.dependencies = dependencies
+        # A child gets its topic's fixed result or exception, or else runs the topic's handler.
+        self.answers: dict[str, object] = {}
+        self.topics = {topic.codec.name: topic}
+        self.jobs: list[StoredJob] = []
+        self.ready: deque[StoredJob] = deque()
+        self.root = StoredJob(self, topic, message)
+
+    def receive(self) -> StoredJob | None:
+        """Skips to the time when a job is ready. Returns `None` once the job of the test has ended."""
+        __tracebackhide__ = True
+        while self.root.state not in ("completed", "dead"):
+            self.clock.fire_due()
+            if self.ready and self.ready[0].depth > REPEATS_MAX:
+                raise AssertionError(
+                    f"The job has {REPEATS_MAX} generations of children, and seems never to end."
+                )
+            if self.ready:
+                return self.ready.popleft()
+            if self.clock.next_in_ms is None:
+                raise AssertionError("\n".join(["The job can never end.", *self._explain_waits()]))
+            self.clock.skip()
+        return None
+
+    def add_child(self, parent: StoredJob, name: str, message: Json) -> None:
+        step, topic = parent.steps.by_key[False, name], message["topic"]
+        step["topic"] = topic
+        parent.children.append(message)
+
+        def end(id: str, result: object, reason: str | None) -> None:
+            if reason is None:
+                parent.steps.finish(step, "completed", result=result)
+            else:
+                step["errors"].append(reason)
+                parent.steps.finish(step, "failed", reason=reason, child={"id": id})
+
+        if topic in self.answers:
+            answer = self.answers[topic]
+            reason = describe(answer) if isinstance(answer, Exception) else None
+            self.clock.add(_read_delay_ms(message), partial(end, f"2-{len(parent.children)}", answer, reason))
+        elif topic in self.topics:
+            child = StoredJob(self, self.topics[topic], message)
+            child.on_end, child.depth = end, parent.depth + 1
+
+    def describe(self) -> Outcome:
+        job = self.root
+        steps = {
+            key: Step(step["kind"], step["phase"], step.get("result"), step["errors"])
+            for key, step in job.steps.by_key.items()
+        }
+        is_completed = job.state == "completed"
+        return Outcome(
+            state="completed" if is_completed else "dead",
+            reason=job.reason,
+            error=job.error,
+            failures=job.failures,
+            runs=job.runs,
+            elapsed=timedelta(milliseconds=self.clock.now_ms),
+            steps={name: step for (is_signal, name), step in steps.items() if not is_signal},
+            signals={name: step for (is_signal, name), step in steps.items() if is_signal},
+            progress=job.progress,
+            follow_ups=[_to_published(each) for each in job.ack.get("publish", ())],
+            children=[_to_published(each) for each in job.children],
+            _result=job.topic.codec.result.load(job.ack.get("result")) if is_completed else None,
+        )
+
+    def _explain_waits(self) -> list[str]:
+        lines: dict[str, None] = {}
+        for job in (each for each in self.jobs if each.state == "waiting"):
+            subject = "It" if job is self.root else f'A child in topic "{job.topic.codec.name}"'
+            for step in job.steps.list_in("pending"):
+                if step["kind"] == "signal":
+                    fix = f'Pass signals={{"{step["name"]}": payload}}.'
+                    if job is not self.root:
+                        fix = "A child gets no signals, so pass its result in children."
+                    elif step["errors"]:
+                        fix = f"The last one was invalid: {step['errors'][-1]}"
+                    lines[f'{subject} waits for the signal "{step["name"]}". {fix}'] = None
+                elif step["topic"] not in self.topics:
+                    fix = f'Pass children={{"{step["topic"]}": result_or_handler}}.'
+                    lines[f'{subject} waits for a child in topic "{step["topic"]}". {fix}'] = None
+        return list(lines)

@@ -1,0 +1,329 @@
+"""One run of a handler, with the worker's own code for jobs and steps."""
+
+import asyncio
+import json
+from asyncio import sleep  # Tests often patch `asyncio.sleep`.
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import Context
+from dataclasses import replace
+from functools import partial
+from time import monotonic
+from typing import Any, cast
+
+from typing_extensions import Self
+
+from .. import _async_worker, _sync_worker
+from .._consumer import Consumer
+from .._delivery import Delivery
+from .._errors import RrmqError
+from .._messages import DURATION_SECONDS_MAX, Json
+from .._middleware import check_middleware
+from .._settler import Settlement
+from .._steps.api import StepApi
+from .._steps.caller import Suspended
+from .._steps.calls import CallState
+from .._steps.host import StepHost, parse_settings
+from .._steps.journal import Journal
+from .._steps.outbox import Batch
+from .._steps.run import Run, RunState
+from .._steps.watcher import Watcher
+from ._activity import Activity, Tasks, Threads
+from ._cluster import REPEATS_MAX, Cluster, StoredJob
+
+REVIEW_SECONDS = 0.001
+# A wrong verdict fails the test, so a handler with several threads or tasks gets this long before it.
+VERDICT_SECONDS = 0.5
+# Each resume passes through all earlier steps, so a job with more waits than this continues in place.
+SUSPENSIONS_MAX = 20
+# A job may take another branch now and then, but one that keeps missing its steps never gets past them.
+DEVIATIONS_MAX = 2
+
+
+class _Consumer(Consumer):
+    """Holds one job whose lease never ends, and sends no request."""
+
+    def __init__(self, job: StoredJob, delivery: Delivery, api: "_Api") -> None:
+        self.settlement: Settlement | None = None
+        self._job = job
+        # A job uses its consumer's transport only to fetch its dependencies.
+        super().__init__(cast(Any, api), job.topic.codec, job.topic.options, 2, lambda: None)
+        # The only waiting handler must not be evicted, whatever `max_waiting` says.
+        self.waiting_max = 2
+        delivery.started_at = monotonic()
+        self._running.add(delivery)
+
+    def needs_announcement(self, delivery: Delivery) -> bool:
+        return False
+
+    def is_leased(self, delivery: Delivery) -> bool:
+        return True
+
+    def decide(self, settlement: Settlement) -> None:
+        with self._lock:
+            if not settlement.delivery.is_decided:
+                settlement.delivery.is_decided, self.settlement = True, settlement
+
+    def report_progress(self, delivery: Delivery, value: bytes) -> None:
+        if not delivery.is_decided:
+            self._job.progress.append(json.loads(value))
+
+    async def _run(self) -> None:
+        await self._wait_until(lambda: self.is_stopping)
+
+
+class _Api(StepApi):
+    """Answers the requests of a run from the stored job."""
+
+    def __init__(self, cluster: Cluster, job: StoredJob, on_completed: Callable[[Batch], None]) -> None:
+        self._cluster = cluster
+        self._job = job
+        self._on_completed = on_completed
+
+    async def load(self, delivery: Delivery, cached: Journal | None) -> Journal:
+        journal = Journal(self._job.topic.codec.name, is_legacy=False)
+        await self.refresh(journal, delivery.id)
+        return journal
+
+    async def refresh(self, journal: Journal, id: str) -> None:
+        journal.apply(self._job.steps.list_changes(journal.revision), {})
+
+    async def record(
+        self,
+        journal: Journal,
+        delivery: Delivery,
+        batch: Batch,
+        *,
+        resets: bool = False,
+        suspend: bool = False,
+    ) -> bool:
+        job = self._job
+        if suspend and journal.revision == job.steps.revision:
+            # A child needs the job's key.
+            job.state = "waiting"
+            raise RrmqError("The job is suspended.", "lease-lost")
+        if resets:
+            job.failures = 0
+        updates = [json.loads(each.encoded) for each in batch.updates]
+        job.steps.record(updates, {"id": job.id, "attempt": job.failures + 1})
+        for update in updates:
+            if "message" in update:
+                self._cluster.add_child(job, update["name"], update["message"])
+        for each in batch.optional:
+            job.steps.mark_optional((each["kind"] == "signal", each["name"]))
+        if any("result" in each for each in updates):
+            self._on_completed(batch)
+        await self.refresh(journal, delivery.id)
+        return False
+
+    async def poll(self, revisions: dict[str, int], wait: float) -> dict[str, Json | None]:
+        steps, revision = self._job.steps, revisions[self._job.id]
+        if steps.revision == revision:
+            await sleep(REVIEW_SECONDS)
+        return {self._job.id: steps.list_changes(revision)} if steps.revision > revision else {}
+
+    async def get_pages(self, path: str) -> list[Json]:
+        results = self._cluster.dependencies if self._job is self._cluster.root else {}
+        steps = [{"name": name, "state": "completed", "result": each} for name, each in results.items()]
+        return [{"dependencies": json.loads(json.dumps(steps))}]
+
+
+class _Host(StepHost):
+    run: Run | None = None
+
+    def add(self, run: Any) -> None:
+        self.run = run
+        super().add(run)
+
+
+class Execution:
+    """While the handler runs, the background loop decides when to skip time and when to suspend the job."""
+
+    def __init__(self, cluster: Cluster, job: StoredJob) -> None:
+        options = job.topic.options
+        self._cluster = cluster
+        self._job = job
+        self._resumes = cluster.resumes and job is cluster.root
+        self._middleware = check_middleware(options.get("middleware"), is_async=job.topic.is_async)
+        settings = parse_settings(options)
+        self._idle_ms = settings.idle * 1000
+        self._delivery = job.lease()
+        api = _Api(cluster, job, self._on_completed)
+        self._consumer = _Consumer(job, self._delivery, api)
+        # The engine measures its idle period in real time, so this class suspends the job instead.
+        self._host = _Host(self._consumer, replace(settings, idle=DURATION_SECONDS_MAX))
+        self._host.api, self._host.watcher = api, Watcher(api)
+        self._is_suspended = False
+        self._failure: BaseException | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        __tracebackhide__ = True
+        self._consumer.stop()
+        if kind is None:
+            if self._failure:
+                raise self._failure
+            self._check_skipped_steps()
+            self._settle()
+
+    def run(self) -> None:
+        def observe(_: object, call_next: Callable[[], object]) -> object:
+            with self._noting_error():
+                return call_next()
+
+        middleware = (observe, *self._middleware)
+        with self._supervised(Threads()):
+            Context().run(
+                _sync_worker.handle, self._host, self._job.topic.handler, self._delivery, middleware
+            )
+
+    async def run_async(self) -> None:
+        async def observe(_: object, call_next: Callable[[], Any]) -> object:
+            with self._noting_error():
+                return await call_next()
+
+        tasks, loop, middleware = Tasks(), asyncio.get_running_loop(), (observe, *self._middleware)
+        task = loop.create_task(
+            _async_worker.handle(
+                self._host, self._job.topic.handler, self._delivery, middleware, lambda: False
+            )
+        )
+        self._delivery.on_interrupt = partial(loop.call_soon_threadsafe, task.cancel)
+        with self._supervised(tasks):
+            try:
+                # Awaiting the task itself would turn a cancellation of the test into a failure of the job.
+                await asyncio.wait([task])
+            finally:
+                self._delivery.on_interrupt = None
+                task.cancel()
+        if not task.cancelled():
+            task.result()
+
+    @contextmanager
+    def _noting_error(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException as error:
+            if isinstance(error, Exception | SystemExit) or hasattr(error, "exceptions"):
+                self._job.error = error
+            elif not isinstance(error, Suspended | asyncio.CancelledError):
+                # Ctrl-C, `pytest.fail` and `pytest.skip` end the test instead of the attempt.
+                self._failure = error
+            raise
+
+    @contextmanager
+    def _supervised(self, handler: Threads | Tasks) -> Iterator[None]:
+        supervisor = asyncio.run_coroutine_threadsafe(self._supervise(handler), self._host.loop)
+        try:
+            yield
+        finally:
+            supervisor.cancel()
+            # The test's thread takes over the cluster once the loop has passed the cancellation.
+            asyncio.run_coroutine_threadsafe(sleep(0), self._host.loop).result()
+
+    async def _supervise(self, handler: Threads | Tasks) -> None:
+        cluster, steps = self._cluster, self._job.steps
+        seen: object = None
+        since = 0.0
+        try:
+            while not self._delivery.is_decided:
+                cluster.clock.fire_due()
+                self._consumer._sweep()
+                self._check_retries()
+                activity = await handler.estimate() if self._is_blocked() else None
+                # Two reviews must agree, because the handler's latest calls may still be on their way.
+                if activity is None or (activity, steps.revision) != seen or not self._is_blocked():
+                    seen, since = (activity, steps.revision), monotonic()
+                elif monotonic() - since >= self._choose_patience(activity):
+                    self._pass_time()
+                await sleep(REVIEW_SECONDS)
+        except Exception as error:
+            self._failure = error
+            self._interrupt()
+
+    def _is_blocked(self) -> bool:
+        """Returns whether the run has an open wait, and has nothing to do until a step changes."""
+        run = self._host.run
+        if run is None or run.state not in (RunState.ACTIVE, RunState.IDLE) or run._link.is_busy:
+            return False
+        ledger = run._ledger
+        return (
+            ledger.has(CallState.WAITING)
+            and not ledger.has(CallState.NEW, CallState.RECORDING, CallState.QUEUED, CallState.STARTABLE)
+            and not (ledger.has_busy_function or ledger.failures.has_fresh)
+            and ledger.journal.revision == self._job.steps.revision
+            and run._is_settled()
+        )
+
+    def _is_in_function(self) -> bool:
+        return self._host.run is not None and self._host.run._ledger.has(CallState.RUNNING)
+
+    def _choose_patience(self, activity: Activity) -> float:
+        is_last_chance = not self._cluster.ready and self._cluster.clock.next_in_ms is None
+        return VERDICT_SECONDS if is_last_chance and activity is Activity.JOINING else activity.value
+
+    def _pass_time(self) -> None:
+        cluster, job = self._cluster, self._job
+        wait_ms = cluster.clock.next_in_ms
+        if wait_ms is not None and not cluster.ready:
+            is_long = self._resumes or (wait_ms > self._idle_ms and job.suspensions < SUSPENSIONS_MAX)
+            if not is_long or self._is_in_function():
+                return cluster.clock.skip()
+        # A child needs the test's thread, or the wait is long or endless.
+        self._is_suspended = True
+        job.suspensions += 1
+        job.state = "waiting"
+        self._interrupt()
+
+    def _may_crash(self) -> bool:
+        # After a crash, a failure that no later step has made final would run again.
+        return self._resumes and not self._job.steps.list_in("failed")
+
+    def _on_completed(self, batch: Batch) -> None:
+        """Crashes the worker after a step, unless that would lose other work."""
+        run = self._host.run
+        if self._may_crash() and run and run.state is RunState.ACTIVE and not run.root.order.is_behind:
+            unrecorded = set(run._ledger.list_in(CallState.RUNNING, CallState.RECORDING))
+            if unrecorded <= {each.call for each in batch.updates if each.purpose == "outcome"}:
+                self._job.make_ready()
+                raise RrmqError("The worker has crashed.", "lease-lost")
+
+    def _interrupt(self) -> None:
+        if self._host.run:
+            self._host.run.discard()
+        self._consumer.abandon(self._delivery)
+
+    def _check_retries(self) -> None:
+        for step in self._job.steps.list_in("due"):
+            if len(step["errors"]) > REPEATS_MAX:
+                text = f'Step "{step["name"]}" has failed {REPEATS_MAX} times, and seems never to succeed'
+                raise AssertionError(f"{text}: {step['errors'][-1]}")
+
+    def _check_skipped_steps(self) -> None:
+        __tracebackhide__ = True
+        job, run, settlement = self._job, self._host.run, self._consumer.settlement
+        if run is None:
+            return
+        has_made_all_calls = self._is_suspended or (settlement and settlement.kind == "ack")
+        missed = [*run.root.order.skipped, *(run.root.order._list_due() if has_made_all_calls else ())]
+        skipped = [step for step in missed if step.key not in run._ledger._by_key]
+        for step in skipped:
+            job.steps.mark_optional(step.key)
+        job.deviations += bool(skipped)
+        if skipped and (self._resumes or job.deviations > DEVIATIONS_MAX):
+            raise AssertionError(
+                f'The resumed handler did not call the recorded step "{skipped[0].name}". '
+                "Compute anything that decides a step's name or a branch inside a step."
+            )
+
+    def _settle(self) -> None:
+        job, settlement = self._job, self._consumer.settlement
+        if settlement is None:
+            return
+        if settlement.kind == "ack" and self._may_crash() and not job.has_lost_ack:
+            job.has_lost_ack = True
+            job.make_ready()
+        else:
+            job.settle(settlement)

@@ -1,0 +1,58 @@
+"""What a test can assert about a job that has ended."""
+
+from dataclasses import dataclass, field
+from datetime import timedelta
+from typing import Any, Literal
+
+from .._messages import MessageOptions
+from .._steps.journal import Kind, Phase
+
+
+@dataclass(frozen=True)
+class Step:
+    kind: Kind
+    phase: Phase
+    result: Any = None
+    """The JSON form of the result, or of a signal's payload."""
+    errors: list[str] = field(default_factory=list)
+    """The messages of the function's failed attempts, or of the signals that were invalid."""
+
+
+@dataclass(frozen=True)
+class Published:
+    """A follow-up message or a child job. `body` is its JSON form, and durations are in seconds."""
+
+    topic: str
+    body: Any
+    options: MessageOptions = field(default_factory=MessageOptions)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Outcome:
+    state: Literal["completed", "dead"]
+    reason: str | None
+    """The failure reason of a dead job, as the cluster would store it."""
+    error: BaseException | None
+    """The exception that the handler of a dead job raised last, if it raised one."""
+    failures: int
+    """The job's failure count. As in a cluster, a new step resets it."""
+    runs: int
+    """How often the handler was called."""
+    elapsed: timedelta
+    """The time that the job has spent in waits and backoffs."""
+    steps: dict[str, Step]
+    """The functions, children and sleeps by name, in the order in which they were recorded."""
+    signals: dict[str, Step]
+    progress: list[Any]
+    follow_ups: list[Published]
+    children: list[Published]
+    _result: Any = field(repr=False)
+
+    @property
+    def result(self) -> Any:
+        """The result, as `wait_for` would return it. Raises `AssertionError` if the job is dead."""
+        __tracebackhide__ = True
+        if self.state == "dead":
+            summary = str(self.reason).partition("\n")[0]
+            raise AssertionError(f"The job is dead, so it has no result: {summary}") from self.error
+        return self._result

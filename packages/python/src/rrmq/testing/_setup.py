@@ -1,0 +1,108 @@
+"""Turns the arguments of a test into a cluster that holds its job."""
+
+import inspect
+import json
+import time
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import KW_ONLY, dataclass
+from functools import partial
+from time import monotonic
+from typing import Any, cast
+
+from .._consumer import WorkerOptions
+from .._job import to_codec
+from .._messages import (
+    RESULT_BYTES_MAX,
+    Duration,
+    MessageOptions,
+    TopicCodec,
+    check_options,
+    encode,
+    to_ms,
+)
+from .._producer import BaseTopic
+from ._cluster import Cluster, Topic
+
+Handler = Callable[[Any], object]
+
+
+@dataclass(frozen=True)
+class Signal:
+    """A signal that is sent once `after` has passed since the job was published."""
+
+    name: str
+    payload: object = None
+    _: KW_ONLY
+    after: Duration = 0
+
+
+class RunOptions(WorkerOptions, MessageOptions, total=False):
+    """The options of the worker and of the message, and those that describe the job's surroundings."""
+
+    topic: str | BaseTopic[Any, Any]
+    schema: object
+    result: object
+    signals: Mapping[str, object] | Iterable[Signal]
+    children: Mapping[Any, object]
+    dependencies: Mapping[str, object]
+    resume: bool
+
+
+def _is_async(handler: Handler) -> bool:
+    functions = (handler, inspect.unwrap(handler), type(handler).__call__)
+    return any(inspect.iscoroutinefunction(each) for each in functions)
+
+
+def _select(options: RunOptions, kind: type) -> Any:
+    return {name: value for name, value in options.items() if name in kind.__annotations__}
+
+
+def _create_codec(options: RunOptions) -> TopicCodec:
+    topic = options.get("topic", "test")
+    if isinstance(topic, str):
+        return TopicCodec(topic, options.get("schema"), options.get("result"))
+    if "schema" in options or "result" in options:
+        raise TypeError("A topic object has its own schemas. Omit schema and result, or pass a topic name.")
+    return to_codec(topic)
+
+
+def _list_signals(given: Mapping[str, object] | Iterable[Signal]) -> list[Signal]:
+    signals = [Signal(*each) for each in given.items()] if isinstance(given, Mapping) else list(given)
+    if not all(isinstance(each, Signal) for each in signals):
+        raise TypeError(f"signals must be a dict of payloads or a list of Signal objects, not {given!r}.")
+    return signals
+
+
+def create_cluster(handler: Handler, body: object, options: RunOptions) -> Cluster:
+    if not callable(handler):
+        raise TypeError(f"The handler must be a function, but it is {handler!r}.")
+    if not inspect.isbuiltin(time.monotonic) and monotonic is time.monotonic:
+        raise RuntimeError(
+            'The SDK needs a running clock for its timers. Pass ignore=["rrmq"] and real_asyncio=True to '
+            "freeze_time()."
+        )
+    check_options(options, RunOptions.__annotations__)
+    for name in ("children", "dependencies"):
+        if not isinstance(given := options.get(name, {}), Mapping):
+            raise TypeError(f"{name} must be a dict, but it is {given!r}.")
+    main = Topic(_create_codec(options), handler, _is_async(handler), _select(options, WorkerOptions))
+    cluster = Cluster(
+        main,
+        json.loads(main.codec.encode(body, _select(options, MessageOptions))),
+        json.loads(encode(dict(options.get("dependencies", {})))),
+        resumes=options.get("resume", False),
+    )
+    for topic, given in options.get("children", {}).items():
+        codec = to_codec(topic)
+        if isinstance(given, type) and issubclass(given, Exception):
+            given = given()
+        if callable(given):
+            cluster.topics[codec.name] = Topic(codec, cast(Handler, given), _is_async(given), {})
+        elif isinstance(given, Exception):
+            cluster.answers[codec.name] = given
+        else:
+            cluster.answers[codec.name] = json.loads(encode(codec.result.dump(given), RESULT_BYTES_MAX))
+    for signal in _list_signals(options.get("signals", ())):
+        payload = json.loads(encode(signal.payload, RESULT_BYTES_MAX))
+        cluster.clock.add(to_ms(signal.after), partial(cluster.root.steps.signal, signal.name, payload))
+    return cluster

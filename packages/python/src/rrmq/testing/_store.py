@@ -1,0 +1,111 @@
+"""Stores the steps of one job, by the rules of `docs/reference/semantics.md#durable-steps`."""
+
+from collections.abc import Callable
+from copy import deepcopy
+from datetime import datetime, timezone
+from functools import partial
+
+from .._messages import Json
+from .._steps.journal import Key, Phase
+from ._clock import Clock
+
+# A cluster keeps this many further payloads of a signal, in case the first one is invalid.
+SPARE_SIGNALS_MAX = 4
+
+
+def format_now() -> str:
+    return datetime.now(timezone.utc).isoformat()
+
+
+class StepStore:
+    """Each step has the form that the HTTP API gives it. No request is ever lost or repeated."""
+
+    def __init__(self, clock: Clock, on_outcome: Callable[[], None]) -> None:
+        self.by_key: dict[Key, Json] = {}
+        self.revision = 0
+        self._last_order = 0
+        self._clock = clock
+        self._on_outcome = on_outcome
+
+    def list_changes(self, revision: int) -> Json:
+        steps = [deepcopy(step) for step in self.by_key.values() if step["revision"] > revision]
+        return {"steps": steps, "revision": self.revision, "lastOrder": self._last_order, "history": ""}
+
+    def list_in(self, phase: Phase) -> list[Json]:
+        return [step for step in self.by_key.values() if step["phase"] == phase]
+
+    def record(self, updates: list[Json], attempt: Json) -> None:
+        """Applies the updates of one request. `attempt` has the job's ID and the number of its attempt."""
+        claimed: list[Json] = []
+        for update in updates:
+            step = self._open(update["name"], update["kind"])
+            for name in update.keys() & {"after", "within"}:
+                step.setdefault(name, update[name])
+            if "invalid" in update:
+                self._drop_signal(step, update["invalid"]["reason"])
+            elif "caught" in update:
+                self._change(step, phase="caught" if update["caught"] else "failed", error=update["error"])
+            elif "started" in update:
+                self._change(step, phase="running")
+            elif step["kind"] == "run":
+                self._record_outcome(step, update, attempt)
+            elif step["phase"] == "kept":
+                claimed.append(step)
+            if (delay_ms := update.get("sleepMs", update.get("timeoutMs"))) is not None:
+                self._clock.add(delay_ms, partial(self._end_wait, step))
+        for step in sorted(claimed, key=lambda step: step["order"]):
+            self.finish(step, "completed", startedAt=format_now())
+
+    def mark_optional(self, key: Key) -> None:
+        if key in self.by_key and self.by_key[key]["phase"] != "kept":
+            self._change(self.by_key[key], optional=True)
+
+    def signal(self, name: str, payload: object) -> None:
+        is_early = (True, name) not in self.by_key
+        step = self._open(name, "signal")
+        if step["phase"] == "pending":
+            self.finish(step, "kept" if is_early else "completed", result=payload)
+        elif "result" in step and payload not in (step["result"], *step.get("spares", ())):
+            step["spares"] = [*step.get("spares", [])[: SPARE_SIGNALS_MAX - 1], payload]
+
+    def finish(self, step: Json, phase: Phase, **fields: object) -> None:
+        self._last_order += 1
+        self._change(step, phase=phase, order=self._last_order, finishedAt=format_now(), **fields)
+        self._on_outcome()
+
+    def _open(self, name: str, kind: str) -> Json:
+        key = (kind == "signal", name)
+        if key not in self.by_key:
+            self.by_key[key] = {"name": name, "kind": kind, "startedAt": format_now(), "errors": []}
+            self._change(self.by_key[key], phase="pending")
+        return self.by_key[key]
+
+    def _change(self, step: Json, **fields: object) -> None:
+        self.revision += 1
+        step.update(fields, revision=self.revision)
+
+    def _record_outcome(self, step: Json, update: Json, attempt: Json) -> None:
+        if "error" not in update:
+            step.pop("error", None)
+            return self.finish(step, "completed", result=update["result"])
+        step["errors"].append(update["error"]["message"])
+        step.update(error=update["error"], failures=update["attempt"], failedIn=attempt)
+        if "retryInMs" in update:
+            self._change(step, phase="retrying", order=0)
+            self._clock.add(update["retryInMs"], partial(self.finish, step, "due"))
+        else:
+            self.finish(step, "exhausted" if "exhausted" in update else "failed")
+
+    def _end_wait(self, step: Json) -> None:
+        step["isOver"] = True
+        if step["phase"] == "pending":
+            self.finish(step, "timed-out" if step["kind"] == "signal" else "completed")
+
+    def _drop_signal(self, step: Json, reason: str) -> None:
+        step["errors"].append(reason)
+        del step["result"]
+        self._change(step, phase="pending", order=0)
+        if step.get("spares"):
+            self.finish(step, "completed", result=step["spares"].pop(0))
+        elif "isOver" in step:
+            self._end_wait(step)
