@@ -131,6 +131,8 @@ class Worker:
         self.gates: dict[str, Any] = defaultdict(primitives.Event)
         self.permit = primitives.Lock()
         self.consumers: list[Any] = []
+        # The message options of the children in each topic.
+        self.child_options: dict[str, Json] = {}
         self.lock = threading.RLock()
         for name in setup["openGates"]:
             self.gate(name).set()
@@ -171,7 +173,7 @@ class Scope(Generic[JobType]):
         return op.get("do", {"value": name})
 
     def call(self, op: Json) -> Any:
-        options = convert(op, key="key")
+        options = convert(op, key="key") | self.worker.child_options.get(self.topic(op), {})
         if "count" not in op:
             return self.job.call(op["call"], self.topic(op), to_child(op), **options)
         bodies = [to_child(op, index) for index in range(op["count"])]
@@ -418,4 +420,5 @@ async def serve(engine: str, url: str) -> None:
     os._exit(0)
 
 
-asyncio.run(serve(*sys.argv[1:]))
+if __name__ == "__main__":
+    asyncio.run(serve(*sys.argv[1:]))

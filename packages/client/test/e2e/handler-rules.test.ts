@@ -4,6 +4,10 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import {
+  HelperHost,
+  explainExclusion,
+} from '../../../../apps/node/test/support/handler-rules/helper-run.ts';
 import { Host } from '../../../../apps/node/test/support/handler-rules/host.ts';
 import { createLimiter } from '../../../../apps/node/test/support/handler-rules/limiter.ts';
 import { ScenarioRun } from '../../../../apps/node/test/support/handler-rules/scenario-run.ts';
@@ -50,11 +54,23 @@ const scenarios = readdirSync(folder).flatMap((file) => readScenarios(folder + f
 const plays = listPlays(
   scenarios.toSorted((a, b) => Number(b.process === 'own') - Number(a.process === 'own')),
 );
+// Python's `rrmq.testing` runs the scenarios once for each kind of handler.
+const helperPlays = listPlays(
+  scenarios.filter((each) => explainExclusion(each) === undefined),
+  'helper ',
+).filter(({ engine }) => engine !== 'typescript');
 
 describe('the table of scenarios', () => {
   it.each(ENGINES)('covers exactly the known rules in %s', (engine) => {
     const played = scenarios.filter(({ except }) => except[engine] === undefined);
     expect(new Set(played.flatMap(({ rules }) => rules))).toEqual(new Set(Object.keys(RULES)));
+  });
+
+  it("covers every rule in Python's test helper, except those about workers, limits and operators", () => {
+    const played = scenarios.filter((each) => explainExclusion(each) === undefined);
+    const covered = new Set(played.flatMap(({ rules }) => rules));
+    const missing = ['12', '14', '16', 'reruns', 'fan-out', 'isolation', 'leases'];
+    expect(Object.keys(RULES).filter((rule) => !covered.has(rule))).toEqual(missing);
   });
 });
 
@@ -62,6 +78,7 @@ describe('a handler', () => {
   let queue: Awaited<ReturnType<typeof startEmbedded>>;
   let client: RrmqClient;
   const hosts = new Map<Engine, Host>();
+  const helpers = new Map<Engine, HelperHost>();
   const deviations = new Map<string, Promise<string>>();
 
   beforeAll(async () => {
@@ -74,16 +91,21 @@ describe('a handler', () => {
       const deviation = limit(() => new ScenarioRun(client, host, scenario).play());
       deviations.set(title, deviation);
     }
+    for (const { title, engine, scenario } of helperPlays) {
+      const helper = helpers.get(engine) ?? new HelperHost(engine);
+      helpers.set(engine, helper);
+      deviations.set(title, helper.play(scenario));
+    }
   });
 
   afterAll(async () => {
     await Promise.all(deviations.values());
-    for (const each of hosts.values()) each[Symbol.dispose]();
+    for (const each of [...hosts.values(), ...helpers.values()]) each[Symbol.dispose]();
     await client.close();
     await queue.close();
   });
 
-  it.each(plays.map(({ title }) => title))('%s', async (title) => {
+  it.each([...plays, ...helperPlays].map(({ title }) => title))('%s', async (title) => {
     const deviation = await deviations.get(title);
     if (deviation !== '') throw new Error(deviation);
   });

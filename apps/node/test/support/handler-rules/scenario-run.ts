@@ -9,7 +9,7 @@ import type { Action, Expectation, Scenario, Status } from './scenario.ts';
 
 const HOUR_MS = 3_600_000;
 
-const SETTINGS = {
+export const SETTINGS = {
   maxFailures: 3,
   backoff: { initialMs: 20, maxMs: 20 },
   // If a stall loses the response to a receive request, the job returns before the test gives up.
@@ -22,8 +22,20 @@ let runs = 0;
 const mapKeys = (object: object, read: (key: string) => unknown): Record<string, unknown> =>
   Object.fromEntries(Object.keys(object).map((key) => [key, read(key)]));
 
+/** The parts of a job's status that `project` does not merely copy. */
+export interface Observed {
+  readonly topic: string;
+  readonly reason?: string | undefined;
+  readonly steps: readonly {
+    readonly name: string;
+    readonly phase?: string | undefined;
+    readonly state?: string;
+    readonly attempts?: readonly unknown[] | undefined;
+  }[];
+}
+
 /** Returns the parts of a job's status that `wanted` mentions, in the same form. */
-function project(status: JobStatus, wanted: Status): Record<string, unknown> {
+export function project(status: Observed, wanted: Status): Record<string, unknown> {
   const find = (name: string) => status.steps.findLast((step) => step.name === name);
   const { reason = '' } = wanted;
   const all: Record<string, unknown> = {
@@ -42,10 +54,18 @@ function project(status: JobStatus, wanted: Status): Record<string, unknown> {
   return mapKeys(wanted, (key) => all[key]);
 }
 
-function compare(what: string, actual: unknown, ...allowed: unknown[]): void {
+export function compare(what: string, actual: unknown, ...allowed: unknown[]): void {
   if (allowed.some((each) => isDeepStrictEqual(actual, each))) return;
   const expected = allowed.map((each) => JSON.stringify(each ?? null)).join(' or ');
   throw new Error(`Expected the ${what} ${expected}, but got ${JSON.stringify(actual)}.`);
+}
+
+export function compareEffects(seen: readonly unknown[], expectation: Expectation): void {
+  const { effects, effectsOneOf, runs: counts } = expectation;
+  const count = (name: string): number => seen.filter((each) => each === name).length;
+  if (effects !== undefined) compare('effects', seen, effects);
+  if (effectsOneOf !== undefined) compare('effects', seen, ...effectsOneOf);
+  if (counts !== undefined) compare('runs', mapKeys(counts, count), counts);
 }
 
 /** Returns the outcome of a request, or the code of its error. */
@@ -201,15 +221,7 @@ export class ScenarioRun {
     const { job, state } = wanted;
     if (state !== undefined) await this.#waitFor({ job, state });
     await this.#workers.performAll({ kind: command });
-    const seen = this.#workers.effects;
-    if (effects !== undefined) compare('effects', seen, effects);
-    if (effectsOneOf !== undefined) compare('effects', seen, ...effectsOneOf);
-    if (counts !== undefined)
-      compare(
-        'runs',
-        mapKeys(counts, (name) => this.#count(name)),
-        counts,
-      );
+    compareEffects(this.#workers.effects, { effects, effectsOneOf, runs: counts });
     if (leaseHours !== undefined) compare('lease', await this.#readLeaseHours(job), leaseHours);
     const { bytes } = this.#workers.meter;
     if (receivedBytes !== undefined && (bytes < receivedBytes[0] || bytes > receivedBytes[1]))

@@ -168,15 +168,15 @@ export function readScenarios(file: string): Scenario[] {
 
 /**
  * Pairs the scenarios with the engines that can run them here. `RRMQ_SCENARIOS` selects some with a regular expression
- * for their titles, such as `^asyncio signals`.
+ * for their titles, such as `^asyncio signals` or `^helper`.
  */
-export function listPlays(scenarios: readonly Scenario[]): Play[] {
+export function listPlays(scenarios: readonly Scenario[], prefix = ''): Play[] {
   const engines = process.env['RRMQ_TEST_PYTHON'] === '1' ? ENGINES : (['typescript'] as const);
   const selection = new RegExp(process.env['RRMQ_SCENARIOS'] ?? '');
   return scenarios
     .flatMap((each) =>
       engines.map((engine) => ({
-        title: `${engine} ${each.subject}: ${each.title}`,
+        title: `${prefix}${engine} ${each.subject}: ${each.title}`,
         engine,
         scenario: each,
       })),
