@@ -24,7 +24,7 @@ export class Database extends Kysely<Tables> implements OnModuleInit, OnApplicat
     )`.execute(this);
   }
 
-  // Nest calls this hook after the running handlers have finished.
+  // Nest calls this hook after the running handlers and HTTP requests have finished.
   async onApplicationShutdown(): Promise<void> {
     await this.destroy();
   }

@@ -1,10 +1,4 @@
-import {
-  Logger,
-  type OnApplicationBootstrap,
-  type OnApplicationShutdown,
-  type OnModuleDestroy,
-  type OnModuleInit,
-} from '@nestjs/common';
+import { Logger } from '@nestjs/common';
 import type { DiscoveryService } from '@nestjs/core';
 import { type HandlerConsumer, type RrmqClient, connect } from '@rrmq/client';
 import { type TopicReference, getTopicName } from './decorators.ts';
@@ -14,17 +8,17 @@ import { type FoundProcessor, findProcessors } from './processors.ts';
 /** Leaves time to release jobs within the default grace period of Kubernetes, which is 30 seconds. */
 const SHUTDOWN_TIMEOUT_MS = 25_000;
 
-/** Starts and stops the client, the consumers and the relay with the application. */
-export class RrmqLifecycle
-  implements OnModuleInit, OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown
-{
+/** Starts and stops the client, the consumers and the relay. `module.ts` ties each method to a lifecycle hook. */
+export class RrmqLifecycle {
   readonly client: RrmqClient;
   readonly #options: Pick<RrmqOptions, 'ensureTopics' | 'consume' | 'relay' | 'shutdownTimeoutMs'>;
   readonly #discovery: DiscoveryService;
   readonly #topics = new Map<string, TopicReference>();
   readonly #consumers: HandlerConsumer[] = [];
   #processors: readonly FoundProcessor[] = [];
-  #relay: { stop(): Promise<void> } | undefined;
+  #relay: Promise<{ stop(): Promise<void> }> | undefined;
+  // A hybrid application can run its hooks twice, and `close()` can overtake a slow startup.
+  #phase: 'created' | 'prepared' | 'running' | 'stopped' = 'created';
 
   constructor(options: RrmqOptions, discovery: DiscoveryService) {
     const {
@@ -42,21 +36,28 @@ export class RrmqLifecycle
     this.client = connect(urls, connection);
   }
 
-  /** Adds a topic to create at startup. A definition takes precedence over a plain name. */
-  register(topic: TopicReference): void {
-    const name = getTopicName(topic);
-    if (typeof this.#topics.get(name) !== 'object') this.#topics.set(name, topic);
+  /** Adds a topic to create at startup. The topic of a lazily loaded module is created at once. */
+  async register(topic: TopicReference): Promise<void> {
+    this.#addTopic(topic);
+    if (this.#phase !== 'created') await this.#ensure([topic]);
   }
 
-  async onModuleInit(): Promise<void> {
+  async prepare(): Promise<void> {
+    if (this.#phase !== 'created') return;
+    this.#phase = 'prepared';
     this.#processors = findProcessors(this.#discovery);
-    for (const { topic } of this.#processors) this.register(topic);
-    if (this.#options.ensureTopics !== false)
-      await this.client.topics.ensure([...this.#topics.values()]);
-    this.#relay = await this.#options.relay?.(this.client);
+    for (const { topic } of this.#processors) this.#addTopic(topic);
+    await this.#ensure([...this.#topics.values()]);
   }
 
-  onApplicationBootstrap(): void {
+  /** Runs early, because the relay creates the table that the application's hooks may write to. */
+  async onModuleInit(): Promise<void> {
+    if (this.#phase === 'prepared') await (this.#relay ??= this.#options.relay?.(this.client));
+  }
+
+  start(): void {
+    if (this.#phase !== 'prepared') return;
+    this.#phase = 'running';
     if (this.#options.consume === false) return;
     for (const { name, topic, handler, options } of this.#processors) {
       const logger = new Logger(name);
@@ -74,14 +75,23 @@ export class RrmqLifecycle
     }
   }
 
-  async onModuleDestroy(): Promise<void> {
+  async stop(): Promise<void> {
+    this.#phase = 'stopped';
     const timeoutMs = this.#options.shutdownTimeoutMs;
-    await Promise.all(this.#consumers.map((consumer) => consumer.stop({ timeoutMs })));
+    // A consumer that has failed must not prevent the rest of the application's shutdown.
+    await Promise.allSettled(this.#consumers.map((consumer) => consumer.stop({ timeoutMs })));
+    // The startup has already reported a relay that could not start.
+    const relay = await Promise.resolve(this.#relay).catch(() => undefined);
+    await relay?.stop();
   }
 
-  /** Runs after the HTTP server has closed, so requests in flight can still publish. */
-  async onApplicationShutdown(): Promise<void> {
-    await this.#relay?.stop();
-    await this.client.close();
+  /** Keeps a definition rather than a plain name. */
+  #addTopic(topic: TopicReference): void {
+    const name = getTopicName(topic);
+    if (typeof this.#topics.get(name) !== 'object') this.#topics.set(name, topic);
+  }
+
+  async #ensure(topics: readonly TopicReference[]): Promise<void> {
+    if (this.#options.ensureTopics !== false) await this.client.topics.ensure(topics);
   }
 }

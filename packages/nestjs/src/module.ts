@@ -1,5 +1,5 @@
-import type { DynamicModule } from '@nestjs/common';
-import { DiscoveryModule, DiscoveryService } from '@nestjs/core';
+import { type DynamicModule, Module, type Type } from '@nestjs/common';
+import { DiscoveryModule, DiscoveryService, ModulesContainer } from '@nestjs/core';
 import { RRMQ_CLIENT, type TopicReference, getTopicToken } from './decorators.ts';
 import { RrmqLifecycle } from './lifecycle.ts';
 import {
@@ -25,8 +25,8 @@ export class RrmqModule {
     const providers = topics.map((topic) => ({
       provide: getTopicToken(topic),
       inject: [RrmqLifecycle],
-      useFactory(lifecycle: RrmqLifecycle) {
-        lifecycle.register(topic);
+      async useFactory(lifecycle: RrmqLifecycle) {
+        await lifecycle.register(topic);
         return lifecycle.client.topic(topic);
       },
     }));
@@ -34,11 +34,49 @@ export class RrmqModule {
   }
 }
 
+/** Its hooks run before all others at startup, and after all others at shutdown. */
+@Module({})
+class RrmqClientModule {}
+
+/** Its hooks run after all others at startup, and before all others at shutdown. */
+@Module({})
+class RrmqWorkersModule {}
+
+/**
+ * Gives lifecycle hooks a fixed place among those of the application. Nest starts modules by descending distance from the
+ * root module and stops them in reverse. It has no hook for "every module has started", so we set the distance.
+ */
+function placeHooks(
+  module: Type,
+  distance: number,
+  createHooks: (lifecycle: RrmqLifecycle) => object,
+): DynamicModule {
+  const useFactory = (lifecycle: RrmqLifecycle, modules: ModulesContainer): object => {
+    for (const each of modules.values()) if (each.metatype === module) each.distance = distance;
+    return createHooks(lifecycle);
+  };
+  return {
+    module,
+    providers: [{ provide: 'rrmq:hooks', inject: [RrmqLifecycle, ModulesContainer], useFactory }],
+  };
+}
+
 function createRoot({ imports = [], providers = [] }: DynamicModule): DynamicModule {
   return {
     module: RrmqModule,
     global: true,
-    imports: [...imports, DiscoveryModule],
+    imports: [
+      ...imports,
+      DiscoveryModule,
+      placeHooks(RrmqClientModule, Infinity, (lifecycle) => ({
+        onModuleInit: () => lifecycle.prepare(),
+        onApplicationShutdown: () => lifecycle.client.close(),
+      })),
+      placeHooks(RrmqWorkersModule, -Infinity, (lifecycle) => ({
+        onApplicationBootstrap: () => lifecycle.start(),
+        onModuleDestroy: () => lifecycle.stop(),
+      })),
+    ],
     providers: [
       ...providers,
       {
