@@ -16,6 +16,7 @@ catalog:
   '@nats-io/transport-node': 3.3.1
   '@nestjs/common': 11.2.14
   '@nestjs/core': 11.2.14
+  '@nestjs/cqrs': 11.0.3
   '@nestjs/platform-express': 11.2.14
   '@nestjs/testing': 11.2.14
   '@opentelemetry/api': 1.9.1

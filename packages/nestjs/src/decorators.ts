@@ -43,9 +43,17 @@ export const InjectTopic = (topic: TopicReference): PropertyDecorator & Paramete
 /** Injects the `RrmqClient`. */
 export const InjectClient = (): PropertyDecorator & ParameterDecorator => Inject(RRMQ_CLIENT);
 
+/** Every class that uses `@Processor`, whether or not an application provides it. */
+export const processorClasses = new Set<{ readonly name: string; readonly prototype: object }>();
+
 /** Makes a method handle a topic's jobs. On a class, it selects the `process` method. The options are those of `consume`. */
-export const Processor = (
+export function Processor(
   topic: TopicReference,
   options: HandleOptions = {},
-): ClassDecorator & MethodDecorator =>
-  SetMetadata<string, ProcessorMetadata>(PROCESSOR, { topic, options });
+): ClassDecorator & MethodDecorator {
+  const decorate = SetMetadata<string, ProcessorMetadata>(PROCESSOR, { topic, options });
+  return (target: object, key?: string | symbol, descriptor?: PropertyDescriptor): void => {
+    processorClasses.add(typeof target === 'function' ? target : target.constructor);
+    Reflect.apply(decorate, undefined, [target, key, descriptor]);
+  };
+}

@@ -1,3 +1,4 @@
+import { Logger } from '@nestjs/common';
 import {
   ContextIdFactory,
   type DiscoveryService,
@@ -5,11 +6,13 @@ import {
   ModuleRef,
   Reflector,
 } from '@nestjs/core';
+import { REQUEST_CONTEXT_ID } from '@nestjs/core/router/request/request-constants.js';
 import type { Handler } from '@rrmq/client';
 import { fromEvent, isObservable, lastValueFrom, takeUntil } from 'rxjs';
-import { PROCESSOR, type ProcessorMetadata } from './decorators.ts';
+import { PROCESSOR, type ProcessorMetadata, processorClasses } from './decorators.ts';
 
 type Wrapper = ReturnType<DiscoveryService['getProviders']>[number];
+type Job = Parameters<Handler<unknown>>[0];
 type Methods = Readonly<Record<string, Handler<unknown> | undefined>>;
 
 export interface FoundProcessor extends ProcessorMetadata {
@@ -29,11 +32,39 @@ export function findProcessors(discovery: DiscoveryService): FoundProcessor[] {
     ({ isAlias }) => !isAlias,
   );
   // An instance that is provided under several tokens must get only one consumer.
-  const unique = new Map(wrappers.map((wrapper) => [wrapper.instance as unknown, wrapper]));
-  return [...unique].flatMap(([instance, wrapper]) => {
-    const prototype = Object.getPrototypeOf(instance ?? {}) as Methods | null;
-    return prototype === null ? [] : listProcessors(wrapper, prototype);
-  });
+  const unique = new Map(wrappers.map((each) => [(each.instance as unknown) ?? each, each]));
+  const prototypes = [...unique.values()].map((each) => [each, findPrototype(each)] as const);
+  warnOfHiddenProcessors(prototypes);
+  return prototypes.flatMap(([wrapper, prototype]) =>
+    prototype === undefined ? [] : listProcessors(wrapper, prototype),
+  );
+}
+
+const isSingleton = (wrapper: Wrapper): boolean =>
+  wrapper.isDependencyTreeStatic() && !wrapper.isTransient;
+
+/** Returns the prototype of a provider's instances. A scoped factory has not run yet, so only its token can tell. */
+function findPrototype(wrapper: Wrapper): Methods | undefined {
+  if (isSingleton(wrapper) || !wrapper.isFactory)
+    return (Object.getPrototypeOf(wrapper.instance ?? {}) as Methods | null) ?? undefined;
+  return typeof wrapper.token === 'function' ? (wrapper.token.prototype as Methods) : undefined;
+}
+
+/** Logs the processors that have no visible provider, if a scoped factory could be creating them. */
+function warnOfHiddenProcessors(
+  providers: readonly (readonly [Wrapper, Methods | undefined])[],
+): void {
+  const isOpaque = ([wrapper, prototype]: (typeof providers)[number]): boolean =>
+    prototype === undefined && !isSingleton(wrapper) && wrapper.host?.name !== 'InternalCoreModule';
+  if (!providers.some(isOpaque)) return;
+  for (const { name, prototype: wanted } of processorClasses) {
+    const isMatch = (each: object = {}): boolean =>
+      each === wanted || Object.prototype.isPrototypeOf.call(wanted, each);
+    if (!providers.some(([, prototype]) => isMatch(prototype)))
+      new Logger(name).warn(
+        `${name} has @Processor() but receives no jobs, because no provider is known to create it. If a request-scoped or transient factory creates it, use the class as the token: { provide: ${name}, useFactory }.`,
+      );
+  }
 }
 
 function listProcessors(wrapper: Wrapper, prototype: Methods): FoundProcessor[] {
@@ -45,11 +76,9 @@ function listProcessors(wrapper: Wrapper, prototype: Methods): FoundProcessor[] 
   return candidates.flatMap(([method, metadata]) => {
     if (metadata === undefined) return [];
     const { name } = prototype.constructor;
-    if (typeof (wrapper.instance as Methods)[method] !== 'function')
-      throw new TypeError(
-        `${name} has @Processor() but no process() method. Add the method, or move the decorator to a method.`,
-      );
-    const handler = subscribing(createHandler(wrapper, method));
+    const owner = isSingleton(wrapper) ? (wrapper.instance as Methods) : prototype;
+    if (typeof owner[method] !== 'function') throw createMissingMethodError(name);
+    const handler = subscribing(createHandler(wrapper, name, method));
     return [{ ...metadata, name: `${name}.${method}`, handler }];
   });
 }
@@ -61,21 +90,37 @@ function subscribing(handler: Handler<unknown>): Handler<unknown> {
     if (!isObservable(returned)) return returned;
     job.signal.throwIfAborted();
     const values = returned.pipe(takeUntil(fromEvent(job.signal, 'abort')));
-    return lastValueFrom(values, { defaultValue: undefined });
+    const last = await lastValueFrom(values, { defaultValue: undefined });
+    // An abort also completes `values`, but the work is not done.
+    job.signal.throwIfAborted();
+    return last;
   };
 }
 
-function createHandler(wrapper: Wrapper, method: string): Handler<unknown> {
+const createMissingMethodError = (name: string): TypeError =>
+  new TypeError(
+    `${name} has @Processor() but no process() method. Add the method, or move the decorator to a method.`,
+  );
+
+function createHandler(wrapper: Wrapper, name: string, method: string): Handler<unknown> {
+  const call = (instance: Methods, job: Job): unknown => {
+    if (typeof instance[method] !== 'function') throw createMissingMethodError(name);
+    return instance[method](job);
+  };
   const { host } = wrapper;
-  if (host === undefined || (wrapper.isDependencyTreeStatic() && !wrapper.isTransient))
-    return (job) => (wrapper.instance as Methods)[method]?.(job);
+  if (host === undefined || isSingleton(wrapper))
+    return (job) => call(wrapper.instance as Methods, job);
   const { instance: moduleRef } = host.getProviderByKey<ModuleRef>(ModuleRef);
+  const isDurable = wrapper.isDependencyTreeDurable();
+  // This follows Nest's router, with the job in the place of the request.
   return async (job) => {
-    const context = ContextIdFactory.create();
-    moduleRef.registerRequestByContextId(job, context);
-    const instance = await moduleRef.resolve<unknown, Methods>(wrapper.token, context, {
-      strict: true,
-    });
-    return instance[method]?.(job);
+    const context = ContextIdFactory.getByRequest(job);
+    Object.defineProperty(job, REQUEST_CONTEXT_ID, { value: context });
+    const request = isDurable ? context.payload : Object.assign(job, context.payload);
+    moduleRef.registerRequestByContextId(request, context);
+    return call(
+      await moduleRef.resolve<unknown, Methods>(wrapper.token, context, { strict: true }),
+      job,
+    );
   };
 }

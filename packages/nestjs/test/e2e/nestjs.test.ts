@@ -1,7 +1,17 @@
 import { once } from 'node:events';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { Inject, Injectable, type ModuleMetadata, type Provider, Scope } from '@nestjs/common';
-import { REQUEST } from '@nestjs/core';
+import { setTimeout as delay } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import {
+  Global,
+  Inject,
+  Injectable,
+  Logger,
+  Module,
+  type ModuleMetadata,
+  type Provider,
+  Scope,
+} from '@nestjs/common';
+import { ContextIdFactory, LazyModuleLoader, ModuleRef, REQUEST } from '@nestjs/core';
 import { Test } from '@nestjs/testing';
 import { type Delivery, type RrmqClient, defineTopic } from '@rrmq/client';
 import {
@@ -138,6 +148,80 @@ describe('the NestJS module', () => {
     await app.close();
   });
 
+  it.each([
+    ['class', Scope.REQUEST],
+    ['factory', Scope.REQUEST],
+    ['factory', Scope.TRANSIENT],
+  ])('lets a processor from a %s with scope %d find the scope of its job', async (kind, scope) => {
+    const topic = defineTopic(`found-${kind}-${scope}`, { settings });
+    @Injectable({ scope: Scope.REQUEST })
+    class Tenant {}
+    @Processor(topic)
+    class Worker {
+      @Inject(Tenant) tenant!: Tenant;
+      @Inject(ModuleRef) moduleRef!: ModuleRef;
+      async process(job: Delivery): Promise<boolean> {
+        return (
+          this.tenant === (await this.moduleRef.resolve(Tenant, ContextIdFactory.getByRequest(job)))
+        );
+      }
+    }
+    const useFactory = (tenant: Tenant, moduleRef: ModuleRef) =>
+      Object.assign(new Worker(), { tenant, moduleRef });
+    const provider =
+      kind === 'class'
+        ? Worker
+        : { provide: Worker, scope, inject: [Tenant, ModuleRef], useFactory };
+    const other = { provide: Date, scope, useFactory: () => new Date() };
+    const app = await start([Tenant, provider, other]);
+    expect(await client.topic(topic).publishAndWait(1)).toBe(true);
+    await app.close();
+  });
+
+  it('shares a durable provider between the jobs of one tenant, and injects the payload', async () => {
+    const tenants = defineTopic('tenants', { settings });
+    const contexts = { a: ContextIdFactory.create(), b: ContextIdFactory.create() };
+    const attach = (own: { id: number }, { key }: { key: 'a' | 'b' }) => ({
+      resolve: ({ isTreeDurable }: { isTreeDurable: boolean }) =>
+        isTreeDurable ? contexts[key] : own,
+      payload: { tenant: key },
+    });
+    @Processor(tenants)
+    @Injectable({ scope: Scope.REQUEST, durable: true })
+    class Worker {
+      @Inject(REQUEST) readonly payload!: { tenant: string };
+      count = 0;
+      process(): string {
+        return `${this.payload.tenant}${(this.count += 1)}`;
+      }
+    }
+    const app = await start([Worker]);
+    ContextIdFactory.apply({ attach });
+    const results = [];
+    try {
+      for (const key of ['a', 'b', 'a'])
+        results.push(await client.topic(tenants).publishAndWait(1, { key }));
+    } finally {
+      Reflect.deleteProperty(ContextIdFactory, 'strategy');
+      await app.close();
+    }
+    expect(results).toEqual(['a1', 'b1', 'a2']);
+  });
+
+  it('warns of a processor that only a scoped factory with another token creates', async () => {
+    @Processor('hidden')
+    class Hidden {
+      process(): void {}
+    }
+    using warn = jest.spyOn(Logger.prototype, 'warn').mockReturnValue();
+    await (await start([])).close();
+    expect(warn).not.toHaveBeenCalled();
+    await (
+      await start([{ provide: 'hidden', scope: Scope.REQUEST, useFactory: () => new Hidden() }])
+    ).close();
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('{ provide: Hidden, useFactory }'));
+  });
+
   it('injects the dependencies of a transient processor', async () => {
     const transient = defineTopic('transient', { settings });
     @Processor(transient)
@@ -167,33 +251,91 @@ describe('the NestJS module', () => {
     expect(await readyBodies(client, 'tuned')).toEqual([1]);
   });
 
-  it('finishes running jobs before it stops the relay and the client', async () => {
+  it('runs jobs only between the last startup hook and the first shutdown hook', async () => {
     const events: string[] = [];
-    const closing = new EventTarget();
-    @Injectable()
+    const hooked = defineTopic<string>('hooked');
+    const [STARTUP, SHUTDOWN] = [
+      ['onModuleInit', 'onApplicationBootstrap'],
+      ['onModuleDestroy', 'beforeApplicationShutdown', 'onApplicationShutdown'],
+    ];
+    const createModule = (
+      name: string,
+      imports: ModuleMetadata['imports'] = [],
+      providers: Provider[] = [],
+    ) => {
+      @Module({ imports, providers })
+      class Hooked {
+        @InjectClient() readonly client!: RrmqClient;
+      }
+      for (const hook of [...STARTUP, ...SHUTDOWN])
+        Object.assign(Hooked.prototype, {
+          async [hook](this: Hooked) {
+            await this.client.topic(hooked).publish(`${name}.${hook}`);
+            await delay(20);
+            events.push(STARTUP.includes(hook) ? 'startup' : 'shutdown');
+          },
+        });
+      return Hooked;
+    };
+    @Processor(hooked)
     class Worker {
-      @InjectClient() readonly client!: RrmqClient;
-      @Processor('draining')
-      async handle(): Promise<void> {
-        events.push('started');
-        await once(closing, 'close');
-        await this.client.topics.get('draining');
-        events.push('finished');
-      }
-      onModuleDestroy(): void {
-        closing.dispatchEvent(new Event('close'));
-      }
-      onApplicationShutdown(): void {
-        events.push('resources closed');
+      async process(): Promise<void> {
+        events.push('job');
+        await delay(20);
+        events.push('job');
       }
     }
+    const [before, after] = [createModule('before'), createModule('after')];
+    for (const each of [before, after]) Global()(each);
     const relay = async () => ({ stop: async () => void events.push('relay stopped') });
-    const app = await start([Worker, { provide: 'alias', useExisting: Worker }], { relay });
-    await client.topic('draining').publishMany([{ body: 1 }, { body: 2 }]);
-    await until('the job starts', () => events[0]);
+    const root = createModule('root', [
+      before,
+      RrmqModule.forRoot({ urls: embedded.queue.url, relay }),
+      createModule('feature', [], [Worker, { provide: 'alias', useExisting: Worker }]),
+      after,
+    ]);
+    const app = await (await Test.createTestingModule({ imports: [root] }).compile()).init();
+    await until('a job starts', () => events.find((each) => each === 'job'));
     await app.close();
-    expect(events).toEqual(['started', 'finished', 'resources closed', 'relay stopped']);
-    expect(await readyBodies(client, 'draining')).toEqual([2]);
+    expect(events.filter((each, at) => each !== events[at - 1])).toEqual([
+      'startup',
+      'job',
+      'relay stopped',
+      'shutdown',
+    ]);
+    const { published, acked } = (await client.topics.get('hooked')).stats;
+    expect({ published, acked }).toEqual({
+      published: 20,
+      acked: events.filter((each) => each === 'job').length / 2,
+    });
+  });
+
+  it.each(['fails', 'is overtaken by close()'])('runs no job if the startup %s', async (how) => {
+    const topic = `unstarted-${how.length}`;
+    @Processor(topic)
+    class Worker {
+      process(): void {}
+      async onApplicationBootstrap(): Promise<void> {
+        await client.topic(topic).publish(1);
+        if (how === 'fails') throw new Error('The database is down.');
+        await app.close();
+      }
+    }
+    const imports = [RrmqModule.forRoot({ urls: embedded.queue.url })];
+    const module = await Test.createTestingModule({ imports, providers: [Worker] }).compile();
+    const app = module.createNestApplication();
+    await app.init().catch(async () => embedded.queue.advance(1000).then(async () => app.close()));
+    await embedded.queue.advance(1000);
+    expect(await readyBodies(client, topic)).toEqual([1]);
+  });
+
+  it('creates the topics of a lazily loaded module', async () => {
+    @Module({ imports: [RrmqModule.registerTopics(defineTopic('lazy', { settings }))] })
+    class Lazy {}
+    const app = await start([]);
+    await app.get(LazyModuleLoader).load(() => Lazy);
+    expect((await client.topics.get('lazy')).settings).toMatchObject(settings);
+    await app.close();
   });
 
   it('releases a job that outlasts the shutdown timeout', async () => {
