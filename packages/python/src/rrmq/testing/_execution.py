@@ -144,7 +144,9 @@ class Execution:
         self._cluster = cluster
         self._job = job
         self._resumes = cluster.resumes and job is cluster.root
-        self._middleware = check_middleware(options.get("middleware"), is_async=job.topic.is_async)
+        check_middleware(options.get("middleware"), is_async=job.topic.is_async)
+        # The test owns its connections, so the housekeeping that `rrmq.django` adds to a worker is left out.
+        self._middleware = options.get("middleware") or ()
         settings = parse_settings(options)
         self._idle_ms = settings.idle * 1000
         self._delivery = job.lease()
