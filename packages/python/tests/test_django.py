@@ -12,7 +12,7 @@ from typing import Any
 import django
 import pydantic
 import pytest
-from asgiref.sync import sync_to_async
+from asgiref.sync import async_to_sync, sync_to_async
 from cluster import ROOT, TIMEOUT, Cluster, until
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
@@ -166,6 +166,17 @@ def test_a_committed_manual_transaction_succeeds(topic: rrmq.Topic, alias: str) 
 
     topic.start(handle)
     assert [run(topic), run(topic)] == [alias == "persistent"] * 2
+
+
+def test_a_worker_in_an_async_test_case_leaves_its_transaction_open(topic: rrmq.Topic) -> None:
+    async def test() -> Any:
+        jobs = get_async_client().topic(topic.name)
+        async with jobs.start(lambda job: sync_to_async(query)("default", "SELECT txid_current()")):
+            return await jobs.publish_and_wait(None, max_failures=1, timeout=TIMEOUT)
+
+    # Django's `TestCase` runs an async test method in this way.
+    with transaction.atomic():
+        assert async_to_sync(test)() == query("default", "SELECT txid_current()")
 
 
 @pytest.mark.anyio
