@@ -171,6 +171,19 @@ async def test_a_task_that_ignores_its_cancellation_does_not_block_the_shutdown(
         finish.set()
 
 
+@pytest.mark.anyio
+async def test_sys_exit_fails_the_job_and_leaves_the_event_loop_running(async_topic: rrmq.AsyncTopic) -> None:
+    async def handle(job: rrmq.AsyncJob) -> None:
+        if job.body == "step":
+            await job.with_policy(rrmq.StepPolicy(max_failures=1, timeout=TIMEOUT)).step("exit", sys.exit, 3)
+        sys.exit(3)
+
+    async_topic.start(handle)
+    for body in ("step", "handler"):
+        with pytest.raises(rrmq.JobFailed, match=r"sys.exit\(3\)|SystemExit: 3"):
+            await async_topic.publish_and_wait(body, timeout=TIMEOUT)
+
+
 @pytest.mark.parametrize(
     "bad", [b"9" * 5000, b'{"body":[-%b]}' % (b"9" * 5000), b"[" * 100_000 + b"]" * 100_000], ids=len
 )

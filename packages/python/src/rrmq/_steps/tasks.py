@@ -81,7 +81,11 @@ class TaskCaller(Caller):
 
     async def _perform(self, attempt: Attempt, function: Callable[[], object]) -> object:
         async def work() -> object:
-            return await resolve(function(), f'Step "{attempt.call.name}"')
+            try:
+                return await resolve(function(), f'Step "{attempt.call.name}"')
+            except SystemExit as error:
+                # In the task that `wait_for` creates, this exception would stop the application's event loop.
+                raise RuntimeError(f'Step "{attempt.call.name}" called sys.exit({error.code!r}).') from error
 
         task = asyncio.current_task()
         assert task is not None
