@@ -4,6 +4,7 @@ import asyncio
 import os
 import re
 import time
+from importlib import import_module
 from pathlib import Path
 
 import rrmq
@@ -59,3 +60,8 @@ def start_missing(urls: str, topic: str) -> rrmq.Worker:
 
 def forget_to_return(urls: str, topic: str) -> None:
     start(urls, topic)
+
+
+def start_patched(urls: str, topic: str) -> rrmq.Worker:
+    import_module("gevent.monkey").patch_all(ssl=False)
+    return start(urls, topic)

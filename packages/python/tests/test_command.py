@@ -115,6 +115,7 @@ SCENARIOS: dict[str, Callable[[Command], None]] = {
     "finishes its jobs after SIGTERM": partial(stops_gracefully, number=signal.SIGTERM, code=0),
     "leaves no child after SIGKILL": partial(stops_gracefully, number=signal.SIGKILL, code=-signal.SIGKILL),
     "releases its jobs after a second signal": hurries_after_a_second_signal,
+    "refuses gevent": partial(fails_to_start, target="command_app:start_patched", text="gevent has patched"),
     "reports a missing module": partial(
         fails_to_start, target="absent:start", text="No module named 'absent'"
     ),

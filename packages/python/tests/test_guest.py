@@ -212,6 +212,14 @@ def test_an_unparsable_body_fails_only_its_own_job(cluster: Cluster, client: rrm
     until(lambda: {"acked": 300, "dead": 1}.items() <= cluster.stats(topic.name).items())
 
 
+def test_an_unparsable_signal_is_ignored(cluster: Cluster, topic: rrmq.Topic) -> None:
+    id = topic.publish(1).id
+    post(cluster, f"{topic.name}/messages/{id}/signals", '{"name":"go","payload":HUGE}')
+    topic.start(lambda job: job.wait_for_signal("go"))
+    until(lambda: topic.signal(id, "go", "valid"))
+    assert topic.wait_for(id, timeout=TIMEOUT) == "valid"
+
+
 def test_an_unparsable_result_fails_the_parent(
     cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic
 ) -> None:

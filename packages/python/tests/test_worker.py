@@ -6,6 +6,7 @@ import threading
 from datetime import date
 from typing import Any
 
+import pydantic
 import pytest
 from cluster import ROOT, TIMEOUT, Cluster, until
 
@@ -81,6 +82,22 @@ def test_a_result_that_cannot_be_stored_fails_only_a_flow_step(
     flow = cluster.api("POST", "flows", messages=[{"name": "a", "topic": topic.name, "body": 1}])
     with pytest.raises(rrmq.JobFailed, match="result is invalid"):
         topic.wait_for(flow["messages"][0]["id"], timeout=TIMEOUT)
+
+
+def test_a_model_in_a_result_keeps_its_value_or_rejects_the_job(topic: rrmq.Topic) -> None:
+    class Login(pydantic.BaseModel):
+        password: pydantic.SecretStr
+        note: str = pydantic.Field("", exclude=True)
+
+    def handle(job: rrmq.Job) -> object:
+        login = Login(password=pydantic.SecretStr("secret"), note=job.body["note"])
+        return job.step("log in", lambda: login) if job.body["in_step"] else login
+
+    topic.start(handle)
+    for in_step in (False, True):
+        assert topic.publish_and_wait({"note": "", "in_step": in_step}) == {"password": "secret"}
+        with pytest.raises(rrmq.JobFailed, match="note"):
+            topic.publish_and_wait({"note": "lost", "in_step": in_step})
 
 
 def test_a_flow_step_reads_its_dependencies(cluster: Cluster, topic: rrmq.Topic) -> None:

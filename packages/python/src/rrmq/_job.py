@@ -21,10 +21,12 @@ from ._messages import (
     MessageOptions,
     TopicCodec,
     encode,
+    encode_value,
     to_array,
     with_field,
 )
-from ._producer import BaseTopic
+from ._producer import BaseTopic, to_codec
+from ._schema import ValueChanged
 from ._settler import Settlement, log, make_settlement
 from ._steps.caller import Caller
 from ._steps.host import StepHost
@@ -36,10 +38,6 @@ T = TypeVar("T")
 current_consumer: ContextVar[Consumer | None] = ContextVar("current_consumer", default=None)
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: current_consumer.set(None))
-
-
-def to_codec(topic: str | BaseTopic[Any, Any]) -> TopicCodec:
-    return topic._codec if isinstance(topic, BaseTopic) else TopicCodec(topic)
 
 
 def encode_children(
@@ -216,7 +214,8 @@ class BaseJob(Generic[Body]):
         delivery = self._delivery
         keeps_result = delivery.keeps_result or self._caller is not None
         try:
-            value = self._consumer.codec.result.dump(value)
+            schema = self._consumer.codec.result
+            value = schema.dump(value) if keeps_result else schema.validate(value)
         except Exception as error:
             return self._reject_result(error)
         if not keeps_result and not self._follow_ups:
@@ -224,10 +223,10 @@ class BaseJob(Generic[Body]):
         ack = make_settlement(delivery, "ack", runMs=int((monotonic() - delivery.started_at) * 1000))
         if keeps_result and value is not None:
             try:
-                ack.item = with_field(ack.item, b"result", encode(value, RESULT_BYTES_MAX))
+                ack.item = with_field(ack.item, b"result", encode_value(value, RESULT_BYTES_MAX))
             except Exception as error:
                 # The work is done, so the job fails only if another job depends on the result.
-                if "flow" in delivery.fields:
+                if "flow" in delivery.fields or isinstance(error, ValueChanged):
                     return self._reject_result(error)
                 log.warning("The result of job %s in %r was not stored: %s", self.id, self.topic, error)
         if self._follow_ups:

@@ -11,12 +11,13 @@ from typing_extensions import Self, Unpack
 
 from ._consumer import Consumer, Middleware, WorkerOptions
 from ._delivery import Delivery, current_delivery
-from ._job import BaseJob, current_consumer, encode_children, to_codec
+from ._job import BaseJob, current_consumer, encode_children
 from ._loop import block_on
-from ._messages import Body, Duration, Message, MessageOptions, Result, Schema
+from ._messages import Body, Duration, Message, MessageOptions, Result
 from ._middleware import call_handler, check_middleware
 from ._process import require_real_threads
-from ._producer import BaseTopic
+from ._producer import BaseTopic, to_codec
+from ._schema import Schema
 from ._shutdown import stop_all, wait_for_any
 from ._signals import stop_on_signals
 from ._steps.host import StepHost, parse_settings

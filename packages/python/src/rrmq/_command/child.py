@@ -19,7 +19,7 @@ from .._async_worker import AsyncWorker
 from .._consumer import Consumer, Observer
 from .._delivery import Delivery, suspect_ids
 from .._errors import RrmqError
-from .._loop import await_on
+from .._loop import await_on, block_on
 from .._process import exit_now
 from .._settler import log
 from .._shutdown import stop_all, wait_for_any
@@ -108,7 +108,8 @@ class Child(Observer):
             started = resolve_name(settings.target)(*settings.arguments)
         except BaseException:
             self._log_failed_setup()
-            asyncio.run(await_on(stop_all(self._consumers)))
+            if self._consumers:
+                block_on(stop_all(self._consumers))
             return SETUP_FAILED
         return asyncio.run(self._serve(started))
 

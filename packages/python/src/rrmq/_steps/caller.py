@@ -12,8 +12,9 @@ from typing import Any
 from .._delivery import Delivery, note_wait
 from .._errors import Reject, RetryLater, SignalTimeout, Snooze
 from .._failures import flatten, summarize
-from .._messages import RESULT_BYTES_MAX, Duration, Schema, encode, to_ms
+from .._messages import RESULT_BYTES_MAX, Duration, encode_value, to_ms
 from .._process import ending_forks
+from .._schema import Schema
 from .._settler import log
 from .._step_errors import dump_error
 from .calls import Call, Finished, Misuse, Outcome, Reply, Scope, Start
@@ -162,7 +163,7 @@ class Caller:
         if not isinstance(value, Exception):
             attempt.has_succeeded = True
             try:
-                return partial(run.finish, call, Outcome(run_ms, encode(value, RESULT_BYTES_MAX)))
+                return partial(run.finish, call, Outcome(run_ms, encode_value(value, RESULT_BYTES_MAX)))
             except Exception as cause:
                 # A retry would only repeat the function's side effects.
                 text = f'The result of step "{call.name}" cannot be recorded: {cause}'

@@ -9,8 +9,9 @@ from typing import Any
 
 from .._delivery import Delivery
 from .._loop import await_on
-from .._messages import Duration, Schema
+from .._messages import Duration
 from .._returned import resolve
+from .._schema import Schema
 from .caller import Attempt, Caller, Inbox
 from .calls import Finished, Reply, Start
 from .host import StepHost

@@ -7,8 +7,9 @@ from typing import Any
 
 from .._delivery import Delivery
 from .._loop import block_on
-from .._messages import Duration, Schema
+from .._messages import Duration
 from .._returned import require_finished
+from .._schema import Schema
 from .caller import Caller, Suspended
 from .calls import Finished, Reply, Start
 from .host import StepHost
