@@ -38,6 +38,7 @@ const TESTED_ELSEWHERE = [
   'docs/guides/other-languages.md',
   'docs/guides/outbox.md',
   'docs/guides/python.md',
+  'docs/guides/python-workers.md',
   'docs/guides/sqs.md',
   'docs/guides/testing.md',
   'docs/guides/tracing.md',
