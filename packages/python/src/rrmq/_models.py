@@ -23,12 +23,12 @@ def get_field_infos(value: object) -> Mapping[str, Any] | None:
 
 def get_fields(value: Any) -> dict[str, Any] | None:
     """Returns the field values of a model or a dataclass."""
+    if hasattr(value, "__pydantic_fields_set__") and (infos := get_field_infos(value)) is not None:
+        fields = {name: each for name, each in value.__dict__.items() if name in infos}
+        return {**fields, **(value.__pydantic_extra__ or {})}
     if dataclasses.is_dataclass(value):
         return {each.name: getattr(value, each.name, None) for each in dataclasses.fields(value)}
-    if (infos := get_field_infos(value)) is None:
-        return None
-    fields = {name: value.__dict__[name] for name in infos if name in value.__dict__}
-    return {**fields, **(value.__pydantic_extra__ or {})}
+    return None
 
 
 def _get_private(value: object) -> dict[str, Any]:
@@ -59,6 +59,8 @@ def find_change(sent: Any, received: Any, to_json: Callable[[Any], Any] | None =
     With `to_json`, a value may also be replaced by its JSON form. Models are compared by field, because their
     `==` may skip fields or include resources.
     """
+    if type(sent) in _SCALARS:
+        return None if sent == received else ""
 
     def find_in(pattern: str, pairs: Iterable[tuple[object, Any, Any]]) -> str | None:
         for key, left, right in pairs:
@@ -66,8 +68,6 @@ def find_change(sent: Any, received: Any, to_json: Callable[[Any], Any] | None =
                 return pattern.format(key) + path
         return None
 
-    if type(sent) in _SCALARS:
-        return None if sent == received else ""
     if isinstance(sent, _SEQUENCES) and isinstance(received, _SEQUENCES) and len(sent) == len(received):
         return find_in("[{}]", zip(range(len(sent)), sent, received, strict=True))
     if isinstance(sent, Mapping) and isinstance(received, Mapping) and len(sent) == len(received):
@@ -75,7 +75,7 @@ def find_change(sent: Any, received: Any, to_json: Callable[[Any], Any] | None =
         pairs = zip(sent.items(), keys, strict=False)
         return find_in("[{!r}]", ((key, each, received.get(at, _MISSING)) for (key, each), at in pairs))
     if (fields := get_fields(sent)) is not None:
-        if _get_class(sent) is _get_class(received):
+        if type(sent) is type(received) or _get_class(sent) is _get_class(received):
             fields.update(_get_private_data(sent))
             others = {**_get_private(received), **(get_fields(received) or {})}
         elif to_json and getattr(sent, "__pydantic_root_model__", False):
