@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { TOPIC_NAME_BYTES_MAX } from './limits.ts';
+import { DELAY_MS_MAX, TOPIC_NAME_BYTES_MAX } from './limits.ts';
 
 /**
  * Schema builders for request and response fields. `parseBody` prefixes the schemas' error messages with the field
@@ -94,6 +94,12 @@ export const messageStates = ['ready', 'leased', 'delayed', 'dead'] as const;
 /** Every state of a message, including those that only flows and retention produce. */
 export const allMessageStates = [...messageStates, 'waiting', 'completed'] as const;
 
+/** The values of a message's `dedupUntil`. */
+export const dedupRules = ['finished', 'started'] as const;
+
+/** The values of a message's `onDuplicate`. */
+export const duplicateActions = ['drop', 'replace'] as const;
+
 export const flowStates = ['running', 'completed', 'failed', 'cancelled'] as const;
 
 export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER) {
@@ -103,6 +109,14 @@ export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER) 
       : `must be an integer from ${min} to ${max}`;
   return z.number(text).check(z.int(text), z.gte(min, text), z.lte(max, text));
 }
+
+const DELAY = `must be a number of at most ${DELAY_MS_MAX} (one year)`;
+
+/** A delay in milliseconds. Applications compute delays, so a fraction is rounded up and a negative value means 0. */
+export const delaySchema = z
+  .number(DELAY)
+  .check(z.lte(DELAY_MS_MAX, DELAY))
+  .overwrite((ms) => Math.max(0, Math.ceil(ms)));
 
 export const oneOf = <const Values extends readonly [string, ...string[]]>(values: Values) =>
   z.enum(values, `must be one of ${values.join(', ')}`);

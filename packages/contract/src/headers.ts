@@ -12,13 +12,16 @@ export const headers = {
   producerSequence: 'Producer-Sequence',
   /** Makes a request safe to retry. See `idempotencyKeySchema`. */
   idempotencyKey: 'Idempotency-Key',
-  /** This and the next eight headers set message options when publishing a raw body. See `newMessageSchema`. */
+  /** This and the next eleven headers set message options when publishing a raw body. See `newMessageSchema`. */
   key: 'RRMQ-Key',
   priority: 'RRMQ-Priority',
   delayMs: 'RRMQ-Delay-Ms',
   ttlMs: 'RRMQ-Ttl-Ms',
   dedupId: 'RRMQ-Dedup-Id',
+  dedupUntil: 'RRMQ-Dedup-Until',
+  onDuplicate: 'RRMQ-On-Duplicate',
   maxFailures: 'RRMQ-Max-Failures',
+  maxCrashes: 'RRMQ-Max-Crashes',
   backoffInitialMs: 'RRMQ-Backoff-Initial-Ms',
   backoffMaxMs: 'RRMQ-Backoff-Max-Ms',
   backoffJitter: 'RRMQ-Backoff-Jitter',

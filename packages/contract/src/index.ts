@@ -332,6 +332,7 @@ export { /** @internal */ readSize, /** @internal */ sizeText } from './sizes.ts
 export {
   /** @internal */ buildSettings,
   /** @internal */ type FieldFeature,
+  /** @internal */ inheritBackoffCap,
   /** @internal */ listSettingFeatures,
   /** @internal */ type SettingPath,
   /** @internal */ type SwitchName,

@@ -1,11 +1,14 @@
 import * as z from 'zod';
-import { backoffFields, maxFailuresSchema } from './calls/retries.ts';
+import { backoffFields, maxCrashesSchema, maxFailuresSchema } from './calls/retries.ts';
 import { FEATURES } from './features/features.ts';
 import {
   type ParsedBody,
   allMessageStates,
   anyString,
   decimal,
+  dedupRules,
+  delaySchema,
+  duplicateActions,
   flowStates,
   messageStates,
   oneOf,
@@ -15,7 +18,6 @@ import {
 } from './fields.ts';
 import { headers } from './headers.ts';
 import {
-  DELAY_MS_MAX,
   KEY_BYTES_MAX,
   LEASE_MS_MAX,
   LEASE_MS_MIN,
@@ -372,10 +374,13 @@ export const v1Parameters = {
   },
   key: optionHeader(headers.key, 'key', shortText(KEY_BYTES_MAX)),
   priority: optionHeader(headers.priority, 'priority', wholeNumber(0, PRIORITY_MAX)),
-  delayMs: optionHeader(headers.delayMs, 'delayMs', wholeNumber(0, DELAY_MS_MAX)),
+  delayMs: optionHeader(headers.delayMs, 'delayMs', delaySchema),
   ttlMs: optionHeader(headers.ttlMs, 'ttlMs', wholeNumber(1, TTL_MS_MAX)),
   dedupId: optionHeader(headers.dedupId, 'dedupId', shortText(KEY_BYTES_MAX)),
+  dedupUntil: optionHeader(headers.dedupUntil, 'dedupUntil', oneOf(dedupRules)),
+  onDuplicate: optionHeader(headers.onDuplicate, 'onDuplicate', oneOf(duplicateActions)),
   maxFailures: optionHeader(headers.maxFailures, 'maxFailures', maxFailuresSchema.unwrap()),
+  maxCrashes: optionHeader(headers.maxCrashes, 'maxCrashes', maxCrashesSchema),
   backoffInitialMs: optionHeader(
     headers.backoffInitialMs,
     'backoff.initialMs',

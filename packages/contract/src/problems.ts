@@ -43,7 +43,7 @@ export const problemCodes = {
   'unknown-path': none(404, false, 'Endpoint not found'),
   'unknown-topic': none(404, false, 'Topic not found'),
   'unknown-message': none(404, false, 'Message not found'),
-  /** The destination topic of a redrive, replay, move task or `deadLetterTo` does not exist. */
+  /** The destination topic of a redrive, replay, move task, `deadLetterTo` or `copyDeadTo` does not exist. */
   'unknown-target': none(404, false, 'Target topic not found'),
   'unknown-source': none(404, false, 'Source topic not found'),
   'unknown-subscription': none(404, false, 'Subscription not found'),
@@ -71,7 +71,7 @@ export const problemCodes = {
   'not-completed': none(409, false, 'Message is not completed'),
   /** The topic does not keep completed messages, so a request cannot wait for the outcome of a message. */
   'no-retention': none(409, false, 'Topic has no retention'),
-  /** The lease has ended, so its former holder cannot record steps. */
+  /** The lease has ended, so its former holder cannot record steps or update the job. */
   'lease-lost': none(409, false, 'Lease has ended'),
   /** Another client cancelled the job while it was leased. */
   cancelled: none(409, false, 'Job was cancelled'),

@@ -80,6 +80,17 @@ export const TOPIC_SETTINGS = {
     description:
       'Number of failures after which a message becomes a dead letter. With `null` or `unlimited`, messages are retried forever.',
   },
+  maxCrashes: {
+    kind: 'count',
+    bounds: [1, FAILURES_MAX],
+    default: null,
+    feature: 'crashLimits',
+    label: 'Max crashes',
+    flag: '--max-crashes',
+    help: `Number of expired leases before a message is dead-lettered, 1 to ${FAILURES_MAX} (default: they count as failures)`,
+    description:
+      'Number of crashes after which a message becomes a dead letter. A crash is the expiry of a lease whose job had started. If this is set, crashes do not count toward `maxFailures`.',
+  },
   'backoff.initialMs': {
     kind: 'duration',
     bounds: [0, DELAY_MS_MAX],
@@ -99,7 +110,8 @@ export const TOPIC_SETTINGS = {
     label: 'Max backoff',
     flag: '--backoff-max',
     help: 'Maximum delay between retries',
-    description: 'Maximum retry delay.',
+    description:
+      'Maximum retry delay. If you set only `initialMs`, and the inherited maximum is not above it, the delay keeps doubling up to one year.',
   },
   'backoff.jitter': {
     kind: 'fraction',
@@ -227,6 +239,26 @@ export const TOPIC_SETTINGS = {
     help: 'Keep acked messages up to this total size, e.g. 1GiB (default: none)',
     description: 'Maximum total size of their bodies and results.',
   },
+  'deadRetention.maxAgeMs': {
+    kind: 'duration',
+    bounds: [COMPLETED_MS_MIN, COMPLETED_MS_MAX],
+    default: null,
+    feature: 'deadRetention',
+    label: 'Dead-letter retention',
+    flag: '--dead-retention',
+    help: 'Delete dead letters this long after they failed, e.g. 14d (default: never)',
+    description: 'How long a message is kept after it becomes a dead letter.',
+  },
+  'deadRetention.maxMessages': {
+    kind: 'count',
+    bounds: [0],
+    default: null,
+    feature: 'deadRetention',
+    label: 'Max dead letters',
+    flag: '--dead-retention-messages',
+    help: 'Keep up to this many dead letters, and delete the oldest (default: no limit)',
+    description: 'Maximum number of dead letters. With 0, they are deleted immediately.',
+  },
   concurrency: {
     kind: 'count',
     bounds: [1, IN_FLIGHT_MAX],
@@ -312,6 +344,15 @@ export const TOPIC_SETTINGS = {
     description:
       "Whether the target's `ttlMs` counts from the move instead of the first publish. Default: `false`.",
   },
+  'copyDeadTo.topic': {
+    kind: 'topic',
+    default: null,
+    feature: 'deadCopies',
+    label: 'Copy dead letters to',
+    flag: '--copy-dead-to',
+    help: 'Publish a copy of each new dead letter to this topic (default: none)',
+    description: 'Name of another topic, which must exist.',
+  },
   lateAcks: {
     kind: 'switch',
     default: false,
@@ -386,6 +427,10 @@ export function buildSettings(
   }
   return built;
 }
+
+/** Returns the `backoff.maxMs` of a policy that sets only `initialMs`. A cap that would prevent any doubling is lifted. */
+export const inheritBackoffCap = (initialMs: number, inheritedMs: number): number =>
+  initialMs > 0 && inheritedMs <= initialMs ? DELAY_MS_MAX : inheritedMs;
 
 /** The feature that a field of a request needs, either always or only for one value. */
 export type FieldFeature = readonly [path: string, feature: Feature, value?: string];

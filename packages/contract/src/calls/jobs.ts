@@ -1,14 +1,33 @@
 import type { V1Endpoint } from '../endpoint.ts';
 import { anyString, object, strictObject } from '../fields.ts';
-import { targetTopicField } from './publishing.ts';
-import { INVOICE, progressBodySchema, settlingEndpoints } from './settling.ts';
+import { checkMessage, newMessageFields, targetTopicField } from './publishing.ts';
+import { INVOICE, progressBodySchema, settlingEndpoints, singleToken } from './settling.ts';
 
 /** `POST /v1/topics/{topic}/messages/{id}/replay` */
 const replayBodySchema = strictObject({
   to: [targetTopicField[0].exactOptional(), 'Topic to publish to. Default: the same topic.'],
 });
 
-/** Endpoints that report the progress of a job and run a completed job again. */
+const { body, bodyBase64, contentType, priority } = newMessageFields;
+
+/** `POST /v1/topics/{topic}/update` */
+const updateJobBodySchema = strictObject({
+  token: [singleToken, 'Lease token of the job.'],
+  body: [
+    body[0],
+    'New message body. To change the body, a client token also needs the `publish` scope.',
+  ],
+  bodyBase64,
+  contentType,
+  priority: [priority[0], 'New priority.'],
+}).superRefine((update, context) => {
+  if (['body', 'bodyBase64', 'contentType'].some((name) => name in update))
+    checkMessage(update, context);
+  else if (update.priority === undefined)
+    context.addIssue({ code: 'custom', message: 'must contain body, bodyBase64 or priority' });
+});
+
+/** Endpoints that change a running job or report its progress, and run a completed job again. */
 export const jobEndpoints = {
   progress: {
     ...settlingEndpoints.nack,
@@ -23,6 +42,37 @@ export const jobEndpoints = {
         params: { topic: 'invoices' },
         body: { tokens: [INVOICE], progress: { pages: 3 } },
         answer: { settled: [{ token: INVOICE, ok: true }] },
+      },
+    ],
+  },
+  updateJob: {
+    method: 'POST',
+    path: '/v1/topics/:topic/update',
+    title: 'Update a running job',
+    summary: 'Changes the body or the priority of a leased message for its later attempts.',
+    notes:
+      'The change is stored immediately, so it survives a crash of the worker. The lease is neither extended nor ended, and you can safely repeat the request. To change a message that is not leased, use [Update a message](#update-a-message).',
+    access: 'receive',
+    answeredBy: 'leader',
+    parameters: ['timeoutMs'],
+    body: updateJobBodySchema,
+    keepsBody: true,
+    replies: { 200: object({}) },
+    errors: [
+      'unknown-topic',
+      'lease-lost',
+      'cancelled',
+      'message-too-large',
+      'topic-full',
+      'member-outdated',
+      'restoring',
+      'disk-full',
+    ],
+    examples: [
+      {
+        params: { topic: 'invoices' },
+        body: { token: INVOICE, body: { order: 4711 }, priority: 4 },
+        answer: {},
       },
     ],
   },

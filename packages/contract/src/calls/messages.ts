@@ -3,6 +3,7 @@ import type { V1Endpoint } from '../endpoint.ts';
 import {
   allMessageStates,
   anyString,
+  dedupRules,
   integer,
   nextCursor,
   object,
@@ -17,6 +18,13 @@ import { responseRetryFields } from './retries.ts';
 import { typedAttributesField } from './typed-attributes.ts';
 import { cascadeFields } from './cascades.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';
+
+const deathReason = z.enum(['failures', 'rejected', 'expired', 'overflow']);
+
+export const crashesField = [
+  integer.exactOptional(),
+  'Number of expired leases that counted toward `maxCrashes` instead of `failures`. Omitted if it is 0.',
+] as const;
 
 /** Fields shared by peeked and delivered messages. */
 export const messageFields = {
@@ -45,6 +53,10 @@ export const messageFields = {
   publishedAt: [timeSchema, 'Time the message was published.'],
   expiresAt: [timeSchema.exactOptional(), "Time the message's TTL expires."],
   dedupId: [anyString.exactOptional(), 'Deduplication ID set by the producer.'],
+  dedupUntil: [
+    z.enum(dedupRules).exactOptional(),
+    'When the `dedupId` becomes free again, if the producer set that.',
+  ],
   ...responseRetryFields,
   flow: [
     object({
@@ -62,8 +74,14 @@ export const messageFields = {
       deliveries: [integer, 'Number of deliveries in all earlier topics.'],
       firstDeliveredAt: [timeSchema.exactOptional(), 'Time of the first of those deliveries.'],
       reason: [anyString, 'Reason for the last failure, or an empty string.'],
+      copy: [
+        z.literal(true).exactOptional(),
+        'Present if the message is a copy that `copyDeadTo` made of a dead letter.',
+      ],
+      death: [deathReason.exactOptional(), 'Why the original of a copy became a dead letter.'],
+      dedupId: [anyString.exactOptional(), 'Deduplication ID of the original of a copy.'],
     }).exactOptional(),
-    "Present if another topic's `deadLetterTo` moved the message here.",
+    "Present if another topic's `deadLetterTo` moved the message here, or its `copyDeadTo` copied the message.",
   ],
 } as const;
 
@@ -85,6 +103,7 @@ export const peekedSchema = object({
   ],
   deliveries: [integer, 'Number of times the message has been delivered.'],
   failures: [integer, 'Number of failed attempts so far.'],
+  crashes: crashesField,
   history: [
     z.array(
       object({
@@ -104,9 +123,9 @@ export const peekedSchema = object({
   death: [
     object({
       at: timeSchema,
-      reason: z.enum(['failures', 'rejected', 'expired', 'overflow']),
+      reason: deathReason,
     }).exactOptional(),
-    'When and why the message became a dead letter.',
+    'When and why the message became a dead letter. The reason `failures` includes reaching `maxCrashes`.',
   ],
   waitingFor: [
     integer.exactOptional(),

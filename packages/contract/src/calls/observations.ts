@@ -67,6 +67,10 @@ export const deadReasonFields = {
   count: integer,
   lastAt: [timeSchema, 'Time the latest of these messages became a dead letter.'],
   exampleId: [anyString, 'ID of that message.'],
+  names: [
+    z.array(object({ name: anyString, count: integer })).exactOptional(),
+    'The ten most frequent values of the `name` attribute among these messages, most frequent first. Omitted if none has a name.',
+  ],
   parked: [
     z.array(object({ topic: anyString, count: integer })).exactOptional(),
     'How many of these messages are ready in each dead-letter topic, because `deadLetterTo` moved them there.',

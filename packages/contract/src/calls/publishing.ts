@@ -5,9 +5,13 @@ import {
   anyBoolean,
   anyString,
   base64Schema,
+  dedupRules,
+  delaySchema,
+  duplicateActions,
   integer,
   isWellFormed,
   object,
+  oneOf,
   shortText,
   strictObject,
   timeSchema,
@@ -19,7 +23,6 @@ import {
   ATTRIBUTES_MAX,
   CONTENT_TYPE_LENGTH_MAX,
   COPIES_MAX,
-  DELAY_MS_MAX,
   KEY_BYTES_MAX,
   MESSAGES_PER_CALL_MAX,
   PRIORITY_MAX,
@@ -66,8 +69,8 @@ export const newMessageFields = {
     'Messages with a higher priority are delivered first. Default: 4.',
   ],
   delayMs: [
-    wholeNumber(0, DELAY_MS_MAX).exactOptional(),
-    "Delay before the message can be received. Default: the topic's `delayMs`.",
+    delaySchema.exactOptional(),
+    "Delay before the message can be received. A fraction is rounded up, and a negative delay means 0. Default: the topic's `delayMs`.",
   ],
   deliverAt: [
     timeSchema.exactOptional(),
@@ -92,11 +95,26 @@ export const newMessageFields = {
   ...requestRetryFields,
 } as const;
 
+/** The options of unique jobs. Flow steps, children and scheduled messages do not have them. */
+export const uniqueJobFields = {
+  dedupUntil: [
+    oneOf(dedupRules).exactOptional(),
+    'When the `dedupId` becomes free again, instead of after `dedupMs`. With `finished`, that is when the job completes, becomes a dead letter or is removed. With `started`, it is when the job starts.',
+  ],
+  onDuplicate: [
+    oneOf(duplicateActions).exactOptional(),
+    'With `replace`, the message replaces the content, options and delay of the job that has its `dedupId`, which keeps its ID. Requires `dedupUntil: "started"`. Default: `drop`.',
+  ],
+} as const;
+
 /** Unlike the errors of `topicNameSchema`, the errors of this field start with its position in the request. */
 export const targetTopicField = [shortText(TOPIC_NAME_BYTES_MAX), 'Topic to publish to.'] as const;
 
 /** A message to publish. It must have exactly one of `body` and `bodyBase64`. */
-export const newMessageSchema = strictObject(newMessageFields).superRefine(checkMessage);
+export const newMessageSchema = strictObject({
+  ...newMessageFields,
+  ...uniqueJobFields,
+}).superRefine(checkMessage);
 
 /** Validates the rules that involve more than one field of a message. */
 export function checkMessage(
@@ -125,6 +143,11 @@ export const publishManySchema = strictObject({
 /** A single message or a batch. */
 export const publishMessagesSchema = z.union([publishManySchema, newMessageSchema]);
 
+const replaced = [
+  z.literal(true).exactOptional(),
+  'Present if the duplicate replaced the earlier job, because of `onDuplicate`.',
+] as const;
+
 /** The response to a publish request, with one result per message. */
 export const publishedSchema = object({
   messages: [
@@ -143,6 +166,7 @@ export const publishedSchema = object({
           anyBoolean,
           'True if the message was published earlier and was not added again.',
         ],
+        replaced,
       }),
     ),
     'One result per message, in request order.',
@@ -169,6 +193,7 @@ export const publishedRangesSchema = object({
           anyBoolean,
           'True if the messages were published earlier and were not added again.',
         ],
+        replaced,
         count: [integer, 'Number of messages in the range.'],
       }),
     ),
@@ -183,6 +208,10 @@ export const publishedLinesSchema = object({
   lines: [integer, 'Number of lines read from the upload, including blank lines.'],
   published: [integer, 'Number of messages added.'],
   duplicates: [integer, 'Number of messages skipped because their `dedupId` was already known.'],
+  replaced: [
+    integer.exactOptional(),
+    'Number of those duplicates that replaced an earlier job. Omitted if it is 0.',
+  ],
 });
 
 export type PublishedLines = z.infer<typeof publishedLinesSchema>;
@@ -219,6 +248,8 @@ export const publishingEndpoints = {
     summary: 'Publishes one message or a batch of messages. A batch is published atomically.',
     notes: `Send a single message object, or \`{"messages":[…]}\` for a batch. Returns 201 if any message was added, or 200 if all of them were duplicates. To retry safely, use one of the following: a \`dedupId\` on each message, an \`Idempotency-Key\` header, or the \`Producer-*\` headers.
 
+**Unique jobs.** With \`dedupUntil\`, a \`dedupId\` is taken only while its newest job is unfinished (\`finished\`) or has not started (\`started\`). A prefetched job has not started. To debounce, combine \`"dedupUntil":"started"\`, \`"onDuplicate":"replace"\` and \`delayMs\`. The ID can be free again by the time you retry such a request, so send an \`Idempotency-Key\` too.
+
 **Raw body.** A request body of any type other than JSON or NDJSON is published as one message.
 
 **Options in headers.** Set a message's options with the headers below, and its attributes with \`RRMQ-Attribute-<name>\` headers. In a JSON or NDJSON request, the headers apply to each message that does not set the same option. Header values are UTF-8, and attribute names are converted to lowercase. If a subscription filter spells a name with other capitalization, the message also gets the attribute under that spelling.
@@ -246,7 +277,10 @@ To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYT
       'delayMs',
       'ttlMs',
       'dedupId',
+      'dedupUntil',
+      'onDuplicate',
       'maxFailures',
+      'maxCrashes',
       'backoffInitialMs',
       'backoffMaxMs',
       'backoffJitter',
@@ -344,6 +378,9 @@ function findFieldConflict(message: {
   readonly contentType?: string;
   readonly delayMs?: number;
   readonly deliverAt?: string;
+  readonly dedupId?: string;
+  readonly dedupUntil?: string;
+  readonly onDuplicate?: string;
 }): FieldConflict | undefined {
   const { bodyBase64, contentType, delayMs, deliverAt } = message;
   const hasBody = Object.hasOwn(message, 'body');
@@ -356,6 +393,11 @@ function findFieldConflict(message: {
       `must be ${JSON_TYPE} when body is set (use bodyBase64 for other content)`,
     ];
   }
+  const { dedupId, dedupUntil, onDuplicate } = message;
+  if (dedupId === undefined && (dedupUntil ?? onDuplicate) !== undefined)
+    return [dedupUntil === undefined ? 'onDuplicate' : 'dedupUntil', 'requires dedupId'];
+  if (onDuplicate === 'replace' && dedupUntil !== 'started')
+    return ['onDuplicate', 'can only be "replace" if dedupUntil is "started"'];
   if (delayMs === undefined || deliverAt === undefined) return undefined;
   return ['deliverAt', 'cannot be combined with delayMs'];
 }

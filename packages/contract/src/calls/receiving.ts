@@ -9,7 +9,7 @@ import {
   RECEIVE_WAIT_MS_DEFAULT,
   RECEIVE_WAIT_MS_MAX,
 } from '../limits.ts';
-import { exampleMessage, messageFields } from './messages.ts';
+import { crashesField, exampleMessage, messageFields } from './messages.ts';
 import { followUpsOf, settleBodySchema, settledSchema } from './settling.ts';
 
 const LEASE = `must be an integer from ${LEASE_MS_MIN} to ${LEASE_MS_MAX}, or 0`;
@@ -60,6 +60,7 @@ export const deliverySchema = object({
     'Number of times the message has been leased, including this lease and leases that were only prefetched.',
   ],
   failures: [integer, 'Number of failed attempts so far.'],
+  crashes: crashesField,
   expiredLeases: [
     integer.exactOptional(),
     'Number of earlier leases that expired in a row, which suggests that the job crashes its workers. Present if it is not 0 and the request has `Prefer: fetch=ahead`.',
@@ -81,6 +82,10 @@ const receivedFields = {
   maxFailures: [
     integer.nullable().exactOptional(),
     "The topic's `maxFailures`, where `null` means unlimited. Present when the request has `Prefer: fetch=ahead`.",
+  ],
+  maxCrashes: [
+    integer.exactOptional(),
+    "The topic's `maxCrashes`. Present if it is set and the request has `Prefer: fetch=ahead`.",
   ],
   leaseMs: [
     integer.exactOptional(),

@@ -13,6 +13,8 @@ export const maxFailuresSchema = z
   )
   .nullable();
 
+export const maxCrashesSchema = wholeNumber(...TOPIC_SETTINGS.maxCrashes.bounds);
+
 /** After its nth failure, a nacked message is delayed by `initialMs * 2 ** (n - 1)`, capped at `maxMs`. */
 export const backoffFields = settingFields('backoff');
 
@@ -22,6 +24,7 @@ export const requestRetryFields = {
     maxFailuresSchema.exactOptional(),
     "Overrides the topic's `maxFailures`. With `null` or `unlimited`, the message is retried forever.",
   ],
+  maxCrashes: [maxCrashesSchema.exactOptional(), "Overrides the topic's `maxCrashes`."],
   backoff: [
     partialObject(backoffFields)
       .refine(({ initialMs = 0, maxMs = Infinity }) => initialMs <= maxMs, {
@@ -38,6 +41,10 @@ export const responseRetryFields = {
   maxFailures: [
     integer.nullable().exactOptional(),
     "Present if the message overrides the topic's `maxFailures`. `null` means unlimited.",
+  ],
+  maxCrashes: [
+    integer.exactOptional(),
+    "Present if the message overrides the topic's `maxCrashes`.",
   ],
   backoff: [
     object({

@@ -63,7 +63,7 @@ export const putScheduleBodySchema = strictObject({
   ],
   cron: [
     shortText(CRON_LENGTH_MAX).exactOptional(),
-    'Cron expression with minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`, or a shortcut such as `@daily`.',
+    'Cron expression with minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`, or a shortcut such as `@daily`. With six fields, the first one is the second.',
   ],
   timeZone: [
     shortText(CRON_LENGTH_MAX).exactOptional(),

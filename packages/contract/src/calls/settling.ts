@@ -1,7 +1,15 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../endpoint.ts';
 import { FEATURES } from '../features/features.ts';
-import { anyString, integer, object, strictObject, timeSchema, wholeNumber } from '../fields.ts';
+import {
+  anyString,
+  delaySchema,
+  integer,
+  object,
+  strictObject,
+  timeSchema,
+  wholeNumber,
+} from '../fields.ts';
 import { deliveriesOf, tokenSchema } from '../lease-token.ts';
 import {
   DELAY_MS_MAX,
@@ -13,7 +21,7 @@ import {
   REASON_BYTES_MAX,
   RESULT_BYTES_MAX,
 } from '../limits.ts';
-import { checkMessage, newMessageFields, targetTopicField } from './publishing.ts';
+import { checkMessage, newMessageFields, targetTopicField, uniqueJobFields } from './publishing.ts';
 
 const token = [tokenSchema, 'Lease token of the delivery.'] as const;
 const reason = [
@@ -21,7 +29,7 @@ const reason = [
   `Reason or stack trace, stored in the message history with its line breaks. Truncated to ${FAILURE_REASON_BYTES_MAX} bytes (${REASON_BYTES_MAX} below cluster version ${FEATURES.longReasons}).`,
 ] as const;
 const delayMs = [
-  wholeNumber(0, DELAY_MS_MAX).exactOptional(),
+  delaySchema.exactOptional(),
   "Delay before the message is retried. Default: the topic's backoff.",
 ] as const;
 const leaseMs = [
@@ -38,6 +46,7 @@ const listOf = <Item extends z.ZodType>(item: Item) =>
 export const followUpSchema = strictObject({
   topic: targetTopicField,
   ...newMessageFields,
+  ...uniqueJobFields,
 }).superRefine(checkMessage);
 
 export type FollowUpBody = z.infer<typeof followUpSchema>;

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import {
   anyString,
+  delaySchema,
   integer,
   object,
   oneOf,
@@ -96,7 +97,10 @@ export const stepUpdateSchema = strictObject({
     wholeNumber(1, COUNT_MAX).exactOptional(),
     'Number of failed runs of the function, including the one with this `error`. Default: one more than before.',
   ],
-  retryInMs: [durationMs, 'Backoff after the `error`. When it ends, the step becomes `due`.'],
+  retryInMs: [
+    delaySchema.exactOptional(),
+    'Backoff after the `error`. When it ends, the step becomes `due`.',
+  ],
   exhausted: [onlyTrue, 'Marks the `error` as the last one that the retry policy allows.'],
   runMs: [durationMs, 'How long a `run` took.'],
   message: [
@@ -113,7 +117,7 @@ export const stepUpdateSchema = strictObject({
     }).exactOptional(),
     'Discards the payload of a `signal`, unless its `order` has changed. The next spare payload takes its place, or else the wait continues.',
   ],
-  sleepMs: [durationMs, 'Duration of a `sleep`.'],
+  sleepMs: [delaySchema.exactOptional(), 'Duration of a `sleep`.'],
 }).superRefine(({ name: _name, kind, after: _after, within: _within, ...fields }, context) => {
   const reject = (field: string, message: string): void =>
     context.addIssue({ code: 'custom', path: [field], message });

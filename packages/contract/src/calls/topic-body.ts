@@ -48,12 +48,18 @@ const commonFields = {
 };
 
 const retentionFields = settingFields('retention');
+const deadRetentionFields = settingFields('deadRetention');
 const limitFields = settingFields('limits');
 const keyLimitFields = {
   ...settingFields('keys.concurrency'),
   rate: customField('keys.rate', rateSchema.nullable()),
 };
-const { concurrency, onCopied, delayMs } = settingFields('concurrency', 'onCopied', 'delayMs');
+const { concurrency, onCopied, delayMs, maxCrashes } = settingFields(
+  'concurrency',
+  'onCopied',
+  'delayMs',
+  'maxCrashes',
+);
 
 const responseRate = object({ limit: integer, periodMs: integer, burst: integer }).nullable();
 const responseLimits = { concurrency: integer.nullable(), rate: responseRate };
@@ -64,10 +70,17 @@ const KEYS =
   'Per-key limits. When a key reaches a limit, messages with that key wait without blocking other keys.';
 const DEAD_LETTER_TO =
   'Dead-letter topic for messages that run out of attempts or are rejected. If that topic is missing, paused or full, they stay here as dead letters.';
+const COPY_DEAD_TO =
+  'Topic that gets a copy of each new dead letter, even if that topic is paused or full. The copy has an `origin`, and the dead letter stays where it is.';
+const TARGET_SCOPES =
+  'To set it, a client token also needs the `receive` scope on this topic and the `publish` scope on the target.';
+
+const hasBound = (bounds: object): boolean => Object.values(bounds).some((bound) => bound !== null);
 
 /** Settings that are off by default. A response omits them while they are off. */
 const optionalFields = {
   ...settingFields(...switchNames),
+  maxCrashes: customField('maxCrashes', maxCrashes[0].exactOptional()),
   delayMs: customField('delayMs', delayMs[0].exactOptional()),
   tags: customField(
     'tags',
@@ -114,6 +127,11 @@ export const topicSettingsSchema = object({
     }).exactOptional(),
     DEAD_LETTER_TO,
   ],
+  deadRetention: [
+    object(deadRetentionFields).exactOptional(),
+    'Bounds on the dead letters that the topic keeps, where `null` means unlimited. Omitted if the topic keeps all of them.',
+  ],
+  copyDeadTo: [object({ topic: anyString }).exactOptional(), COPY_DEAD_TO],
   ...optionalFields,
 });
 
@@ -140,7 +158,7 @@ export const putTopicBodySchema = partialObject({
   retention: [
     partialObject(retentionFields)
       .refine(
-        (bounds) => Object.values(bounds).some((bound) => bound !== null),
+        hasBound,
         'must set completedMs, maxMessages or maxBytes. To keep no completed messages, set retention to null',
       )
       .nullable(),
@@ -151,7 +169,22 @@ export const putTopicBodySchema = partialObject({
       topic: customField('deadLetterTo.topic', shortText(TOPIC_NAME_BYTES_MAX)),
       ...settingFields('deadLetterTo.restartTtl'),
     }).nullable(),
-    `${DEAD_LETTER_TO} To set it, a client token also needs the \`receive\` scope on this topic and the \`publish\` scope on the target.`,
+    `${DEAD_LETTER_TO} ${TARGET_SCOPES}`,
+  ],
+  deadRetention: [
+    partialObject(deadRetentionFields)
+      .refine(
+        hasBound,
+        'must set maxAgeMs or maxMessages. To keep all dead letters, set deadRetention to null',
+      )
+      .nullable(),
+    'Deletes the oldest dead letters when a bound is exceeded, including those that the topic already has. Set at least one bound. With `null`, all dead letters are kept.',
+  ],
+  copyDeadTo: [
+    strictObject({
+      topic: customField('copyDeadTo.topic', shortText(TOPIC_NAME_BYTES_MAX)),
+    }).nullable(),
+    `${COPY_DEAD_TO} ${TARGET_SCOPES}`,
   ],
   ...optionalFields,
 });
@@ -200,6 +233,19 @@ export const topicStatsSchema = object({
   discarded: [
     object({ expired: integer, overflow: integer, purged: integer }),
     'Number of messages removed without an ack, by cause.',
+  ],
+  deduplicated: [
+    integer.exactOptional(),
+    'Number of messages dropped because their `dedupId` was taken. This counter and the next three are omitted while they are 0.',
+  ],
+  replaced: [
+    integer.exactOptional(),
+    'Number of messages that replaced the job with their `dedupId`.',
+  ],
+  deadRemoved: [integer.exactOptional(), 'Number of dead letters that `deadRetention` deleted.'],
+  deadCopiesLost: [
+    integer.exactOptional(),
+    'Number of dead letters that were not copied, because the `copyDeadTo` topic did not exist.',
   ],
   oldestPublishedAt: [
     timeSchema.nullable(),

@@ -108,6 +108,7 @@ const sequence: readonly (string | Step)[] = [
   { operation: 'publishMessages', params: INVOICES, body: { body: { order: 4711 } }, status: 201 },
   { operation: 'receive', params: INVOICES, tokens: [INVOICE], body: {} },
   'progress',
+  'updateJob',
   'ack',
   'getMessage',
   'getResults',
