@@ -35,6 +35,24 @@ describe('GET /v1/topics/:topic/dead/reasons', () => {
     });
   });
 
+  it('counts the names of the jobs in each group, as root causes do', async () => {
+    await using calls = await TopicCalls.start();
+    const given = ['reset', 'welcome', 'welcome', '', 'x'.repeat(600)];
+    await calls.publish({ messages: given.map((name) => ({ body: 1, attributes: { name } })) });
+    await calls.post('bulk', { action: 'reject', state: 'ready', reason: 'Timeout' });
+    const names = [
+      { name: 'welcome', count: 2 },
+      { name: 'reset', count: 1 },
+    ];
+    expect((await reasonsOf(calls)).reasons).toMatchObject([{ count: 5, names }]);
+    const get = async (path: string) => json((await calls.node.call('GET', `/v1/${path}`)).text);
+    expect(await get('dead/causes')).toMatchObject({ causes: [{ names }] });
+    expect(await get('dead/causes?attribute=name=reset')).toMatchObject({ causes: [{ count: 1 }] });
+    expect(await get('search?search=reset')).toMatchObject({
+      messages: [{ attributes: { name: 'reset' } }],
+    });
+  });
+
   it('returns reasons that find their dead letters in a search', async () => {
     await using calls = await TopicCalls.start({
       limits: { maxMessages: 3, overflow: 'dead-letter' },

@@ -54,6 +54,11 @@ function shorten(text: string): string {
   return start.toString('utf8', 0, start.write(text)) + end;
 }
 
+const NAMES_SHOWN_MAX = 10;
+
+/** Applications have a few dozen names. The limit bounds the memory of a group whose jobs all have different names. */
+const NAMES_COUNTED_MAX = 200;
+
 /** The dead letters of one topic whose reasons have the same pattern. */
 export class ReasonGroup {
   count = 0;
@@ -64,6 +69,7 @@ export class ReasonGroup {
   #lastId = '';
   /** The number of parked jobs in each dead-letter topic. */
   readonly #parked = new Map<string, number>();
+  readonly #names = new Map<string, number>();
 
   add({ death, message }: PeekedMessage, holder: TopicView, { line, pattern }: Cause): void {
     const at = death?.at ?? message.publishedAt;
@@ -77,14 +83,26 @@ export class ReasonGroup {
     if (at >= this.lastAt) [this.lastAt, this.#lastId] = [at, messageId(topicNumber, sequence)];
     if (death === undefined)
       this.#parked.set(holder.name, (this.#parked.get(holder.name) ?? 0) + 1);
+    this.#countName(message.attributes.find(([attribute]) => attribute === 'name')?.[1]);
+  }
+
+  #countName(name = ''): void {
+    // A longer name could not be used as a filter, and would bloat the response.
+    if (name === '' || Buffer.byteLength(`name=${name}`) > SEARCH_BYTES_MAX) return;
+    const count = this.#names.get(name) ?? 0;
+    if (count > 0 || this.#names.size < NAMES_COUNTED_MAX) this.#names.set(name, count + 1);
   }
 
   describe(clocks: Clocks): DeadReason {
+    const names = Array.from(this.#names, ([name, count]) => ({ name, count }))
+      .toSorted((a, b) => b.count - a.count)
+      .slice(0, NAMES_SHOWN_MAX);
     return {
       reason: this.#reason ?? '',
       count: this.count,
       lastAt: timeText(this.lastAt, clocks),
       exampleId: this.#lastId,
+      ...(names.length > 0 && { names }),
       ...(this.#parked.size > 0 && {
         parked: Array.from(this.#parked, ([topic, count]) => ({ topic, count })),
       }),
