@@ -141,7 +141,7 @@ describe('PUT /v1/topics/{topic}', () => {
       'limits.overflow must be one of reject, drop-oldest, dead-letter.',
     ],
     [
-      { backoff: { initialMs: 70_000 } },
+      { backoff: { initialMs: 70_000, maxMs: 60_000 } },
       'backoff.initialMs (70000) must not exceed backoff.maxMs (60000). Lower the initial delay, or raise the maximum.',
     ],
   ])('rejects %j with an explanation', async (body, detail) => {

@@ -8,6 +8,8 @@ import {
   type TopicStatsBody,
   type V1ParameterValue,
   emptyTopicStats,
+  fieldAt,
+  inheritBackoffCap,
   messageStates,
   parseBody,
   putTopicBodySchema,
@@ -249,6 +251,8 @@ export function settingsOf(
   const { leaseMs, maxFailures, ttlMs, onExpiry, dedupMs } = { ...defaults, ...body };
   const limits = { ...defaults.limits, ...body.limits };
   const { jitter = 0, ...backoff } = { ...defaults.backoff, ...body.backoff };
+  if (body.backoff?.maxMs === undefined)
+    backoff.maxMs = inheritBackoffCap(backoff.initialMs, backoff.maxMs);
   // This rule depends on the defaults, so the schema cannot check it.
   if (backoff.initialMs > backoff.maxMs) {
     return invalidBody(
@@ -290,7 +294,14 @@ export function patchedSettings(
     return invalidBody(`${unknown.path.join('.') || 'the body'} ${unknown.message}`);
   const before = { ...settingsBody(settings), ...limitsBody(settings, withoutDefaultBurst) };
   const body = parseBody(putTopicBodySchema, mergePatch(before, patch, []));
-  return body.ok ? settingsOf(body.value, settings) : invalidBody(body.text);
+  if (!body.ok) return invalidBody(body.text);
+  const { backoff } = body.value;
+  const { initialMs, maxMs } = settings.backoff;
+  const setsCap = fieldAt(patch, 'backoff.maxMs') !== undefined;
+  // A patch that repeats the current initial delay must not turn a fixed delay into a growing one.
+  if (!setsCap && backoff?.initialMs !== undefined && backoff.initialMs !== initialMs)
+    backoff.maxMs = inheritBackoffCap(backoff.initialMs, maxMs);
+  return settingsOf(body.value, settings);
 }
 
 /** Maximum nesting depth of topic settings. Anything deeper is left for the schema to reject. */
