@@ -184,7 +184,7 @@ describe('a settle request with bad job fields', () => {
     ['ack.0 must be a lease token or an object', 'settle', { ack: [7] }],
     ['ack.0.token must be a lease token', 'settle', { ack: [{ result: 1 }] }],
     ['ack.0 has an unknown field: "output"', 'settle', { ack: [{ token, output: 1 }] }],
-    ['release.0.delayMs must be an integer', 'settle', { release: [{ token, delayMs: '5s' }] }],
+    ['release.0.delayMs must be a number', 'settle', { release: [{ token, delayMs: '5s' }] }],
     ['publish.0.body or bodyBase64 is', 'ack', { tokens, publish: [{ topic: 'orders' }] }],
     ['publish.0.topic must be a string', 'ack', { tokens, publish: [{ body: 1 }] }],
     ['publish must be an array', 'ack', { tokens, publish: mail }],

@@ -318,7 +318,7 @@ describe('POST /v1/topics/{topic}/messages', () => {
     [{ body: 1, key: 'é'.repeat(129) }, 'key must be at most 256 bytes in UTF-8.'],
     [{ body: 1, key: '\ud800' }, 'key must be well-formed Unicode.'],
     [{ body: 1, priority: 10 }, 'priority must be an integer from 0 to 9.'],
-    [{ body: 1, delayMs: -1 }, 'delayMs must be an integer from 0 to 31536000000.'],
+    [{ body: 1, delayMs: 4e10 }, 'delayMs must be a number of at most 31536000000 (one year).'],
     [{ body: 1, deliverAt: 'soon' }, 'deliverAt must be a timestamp such as 2026-03-01T12:00:00Z.'],
     [
       { body: 1, delayMs: 1, deliverAt: '2026-01-01T00:00:00Z' },
@@ -389,7 +389,7 @@ describe('POST /v1/topics/{topic}/messages', () => {
     [{ [headers.priority]: '10' }, 'The RRMQ-Priority header must be an integer from 0 to 9.'],
     [
       { [headers.delayMs]: 'x' },
-      'The RRMQ-Delay-Ms header must be an integer from 0 to 31536000000.',
+      'The RRMQ-Delay-Ms header must be a number of at most 31536000000 (one year).',
     ],
     [{ [headers.key]: '\xff' }, 'The RRMQ-Key header must be valid UTF-8.'],
     [

@@ -15,6 +15,7 @@ const BACKOFF_HEADERS = new Map([
   ['maxMs', headers.backoffMaxMs],
   ['jitter', headers.backoffJitter],
 ]);
+const NUMBER = /^-?\d{1,15}(?:\.\d+)?$/;
 const ATTRIBUTE_PREFIX = headers.attributePrefix.toLowerCase();
 
 const FIELD_HEADERS: ReadonlySet<string> = new Set(
@@ -115,13 +116,12 @@ function readFields(call: Call): Record<string, unknown> | ErrorReply {
   for (const field of numbers) {
     const given = call.headers[headers[field].toLowerCase()]?.toString();
     // Pass anything that is not a number to the schema, which reports the error.
-    if (given !== undefined) fields[field] = /^\d{1,15}$/.test(given) ? Number(given) : given;
+    if (given !== undefined) fields[field] = NUMBER.test(given) ? Number(given) : given;
   }
   const backoff: Record<string, unknown> = {};
   for (const [field, name] of BACKOFF_HEADERS) {
     const given = call.headers[name.toLowerCase()]?.toString();
-    if (given !== undefined)
-      backoff[field] = /^\d{1,15}(?:\.\d+)?$/.test(given) ? Number(given) : given;
+    if (given !== undefined) backoff[field] = NUMBER.test(given) ? Number(given) : given;
   }
   if (Object.keys(backoff).length > 0) fields['backoff'] = backoff;
   for (const field of texts) {
