@@ -137,6 +137,9 @@ export const FEATURES = {
   stepProtocol: 14,
   /** A redrive can forget a step of a job and all later steps. */
   stepReruns: 14,
+
+  /** A dedup ID can last until its job starts or finishes, a duplicate can replace a job, and duplicates are counted. */
+  uniqueJobs: 15,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

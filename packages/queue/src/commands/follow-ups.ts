@@ -5,8 +5,8 @@ import type { IncomingMessage } from '../message/incoming-message.ts';
 import type { FollowUpRefusal } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
-import { deduplicate } from './publish.ts';
 import type { DecodedFollowUp } from './settlement.ts';
+import { applyDuplicates, checkReplacements, deduplicate } from '../lifecycle/duplicates.ts';
 
 /** Publishes the follow-up messages of the acks in one command. */
 export class FollowUps {
@@ -35,16 +35,23 @@ export class FollowUps {
       messages.push(inherit(message));
     }
     const { matchWork } = state.budget;
-    const allRoutes = [...byTopic].flatMap(([topic, messages]) => {
-      const { added } = deduplicate(state, topic, messages);
-      return added.length === 0 || !mayMatchPatterns(state, matchWork)
+    const publishes = Array.from(byTopic, ([topic, messages]) => ({
+      topic,
+      found: deduplicate(state, topic, messages, topic === source ? sequence : undefined),
+    }));
+    const code = publishes.map(({ topic, found }) => checkReplacements(topic, found)).find(Boolean);
+    if (code !== undefined) return code;
+    const allRoutes = publishes.flatMap(({ topic, found: { added } }) =>
+      added.length === 0 || !mayMatchPatterns(state, matchWork)
         ? []
-        : [routesOf(state, topic, added)];
-    });
+        : [routesOf(state, topic, added)],
+    );
     const copies = allRoutes.reduce((sum, routes) => sum + copyStepsOf(routes), this.#copies);
     if (copies > COPIES_MAX || !mayMatchPatterns(state, matchWork)) return 'too-many-copies';
     const refusal = addAllWithCopies(state, allRoutes);
-    if (refusal === undefined) this.#copies = copies;
-    return refusal;
+    if (refusal !== undefined) return refusal;
+    this.#copies = copies;
+    for (const { topic, found } of publishes) applyDuplicates(state, topic, found);
+    return undefined;
   }
 }

@@ -12,13 +12,18 @@ import { messagesFeature } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type NewRun, endsOfRun, readRun, writeRun } from '../message/new-run.ts';
-import { type QueueResult, type Refused, type Repeated, refused } from '../results/result.ts';
+import { type QueueResult, type Refused, refused } from '../results/result.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
-import { findRerunWith } from '../state/jobs/job-lookup.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
+import {
+  NO_MESSAGES,
+  applyDuplicates,
+  checkReplacements,
+  deduplicate,
+} from '../lifecycle/duplicates.ts';
 
 export interface Publish {
   readonly kind: 'publish';
@@ -80,8 +85,10 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
   const forwards = topic.subscribers.length > 0 || onCopied === 'remove-all';
   const isPlain = ttlMs === undefined && delayMs === undefined && !forwards;
   const run = isPlain ? command.run : undefined;
-  const { added, repeated } =
-    run === undefined ? deduplicate(state, topic, command.incoming) : { added: [], repeated: [] };
+  const found = run === undefined ? deduplicate(state, topic, command.incoming) : NO_MESSAGES;
+  const { added, repeated } = found;
+  const code = checkReplacements(topic, found);
+  if (code !== undefined) return refused(code);
   const count = run?.bodies.count ?? added.length;
   const firstSequence = topic.lastSequence + 1;
   if (count > 0) {
@@ -90,6 +97,7 @@ function publish(state: QueueState, topic: Topic, command: DecodedPublish): Queu
       : addToTopic(state, topic, added, run);
     if (refusal !== undefined) return refusal;
   }
+  applyDuplicates(state, topic, found);
   if (producer !== undefined) {
     state.producers.remember(topic.slot, producer, { first: firstSequence, count });
   }
@@ -134,54 +142,6 @@ function addWithFanOut(
 function noteIfEmpty(topic: Topic): void {
   if (liveCount(topic) === 0) topic.ready.keys.noteNoKeys();
 }
-
-interface Deduplicated {
-  /** The messages that are not duplicates. */
-  readonly added: readonly IncomingMessage[];
-  readonly repeated: readonly Repeated[];
-}
-
-/**
- * Filters out duplicates. A message is a duplicate if its dedup ID is already known to the topic or is used by an
- * earlier message in the command.
- */
-export function deduplicate(
-  state: QueueState,
-  topic: Topic,
-  messages: readonly IncomingMessage[],
-): Deduplicated {
-  if (messages.every(({ dedupId }) => dedupId === undefined)) {
-    return { added: messages, repeated: NONE };
-  }
-  const added: IncomingMessage[] = [];
-  const repeated: Repeated[] = [];
-  const earlier = new Map<string, number>();
-  for (const [position, message] of messages.entries()) {
-    const { dedupId } = message;
-    const sequence =
-      dedupId === undefined
-        ? undefined
-        : (earlier.get(dedupId) ?? knownSequenceOf(state, topic, dedupId));
-    if (sequence !== undefined) {
-      repeated.push({ position, sequence });
-      continue;
-    }
-    added.push(message);
-    if (dedupId !== undefined) earlier.set(dedupId, topic.lastSequence + added.length);
-  }
-  return { added, repeated };
-}
-
-function knownSequenceOf(state: QueueState, topic: Topic, id: string): number | undefined {
-  const sequence = state.dedup.find(topic.slot, id, state.at);
-  if (sequence === undefined) return findRerunWith(state, topic, id);
-  if (sequence > topic.dedupAfter) return sequence;
-  // A message from before `dedupStrict` was set stores its ID, and reserves it until the purge reaches the message.
-  const message = topic.live.find(sequence)?.readHead() ?? topic.dead.find(sequence)?.message;
-  return message?.dedupId === undefined ? undefined : sequence;
-}
-
-const NONE: readonly Repeated[] = [];
 
 /** These numbers are stored on disk, so never reuse one. */
 const PublishFlag = { producer: 1, run: 2 } as const;

@@ -39,7 +39,6 @@ import { SettledAs } from '../state/leases/settlements.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { type CommandDefinition, defineCommand, onTopic } from './definition.ts';
-import { deduplicate } from './publish.ts';
 import {
   type DecodedUpdate,
   STEP_KEY,
@@ -49,6 +48,7 @@ import {
   hasDetails,
   toDecodedUpdate,
 } from './step-update.ts';
+import { deduplicate } from '../lifecycle/duplicates.ts';
 
 /** Atomically records durable steps of a leased job, and can suspend the job. Repeating the command changes nothing. */
 export interface RecordSteps<Message = NewMessage> {

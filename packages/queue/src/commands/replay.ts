@@ -5,7 +5,13 @@ import { checkAdmission } from '../lifecycle/capacity.ts';
 import { addMessage } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, hasBytes } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
-import { type JobFields, hasJobFields, typedCostOf, withLinks } from '../message/job-fields.ts';
+import {
+  type JobFields,
+  hasJobFields,
+  typedCostOf,
+  withLinks,
+  withoutUniqueness,
+} from '../message/job-fields.ts';
 import { type QueueRefusal, type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
@@ -61,7 +67,7 @@ function replay(state: QueueState, topic: Topic, command: Replay): QueueResult {
       body: Buffer.from(message.body),
       dedupId: undefined,
       delayMs: 0,
-      job: replayedFields(state, message.job),
+      job: replayedFields(state, withoutUniqueness(message.job)),
     };
     addMessage(state, target, incomingOf({ ...message, ...copy }));
     budget.bytes += bytes + typedCostOf(message.job);

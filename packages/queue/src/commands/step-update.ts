@@ -115,6 +115,7 @@ function isValidUpdate(update: DecodedUpdate): boolean {
   const { kind, result, failure, durationMs, child, started, retry, invalid } = update;
   if (kind === 'run') return (child ?? invalid) === undefined && isValidRun(update);
   if ((result ?? started ?? retry) !== undefined) return false;
+  if (child?.message.job?.dedupUntil !== undefined) return false;
   if (kind === 'call')
     return (durationMs ?? invalid) === undefined && (child === undefined || failure === undefined);
   if ((failure ?? child) !== undefined) return false;

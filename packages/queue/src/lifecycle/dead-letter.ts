@@ -2,7 +2,7 @@
 import { has } from '@rrmq/contract/features';
 import { encode, viewOf } from '../bytes/byte-writer.ts';
 import { needsJobRules } from '../message/job-fields.ts';
-import { jobFieldsIn, writeHead } from '../message/message-encoding.ts';
+import { headFieldsIn, writeHead } from '../message/message-encoding.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import { type Lifetime, type MessageMeta, metaOf } from '../message/message.ts';
 import type { Removal } from '../views/job-view.ts';
@@ -77,7 +77,7 @@ export function addDeadLetter(
   state.outcomes?.message(topic.number, sequence);
   if (state.jobIndex.isLinked(topic, sequence)) {
     state.jobIndex.unlink(topic, sequence);
-    state.jobIndex.link(topic, { sequence, job: jobFieldsIn(message.head()) }, 'dead');
+    state.jobIndex.link(topic, headFieldsIn(message.head(), sequence), 'dead');
   }
   state.budget.deadBytes += sizeOfRun(state, message);
   removeBodies(state, topic, sequence, [bytes]);

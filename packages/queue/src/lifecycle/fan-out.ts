@@ -8,7 +8,7 @@ import {
 } from '../limits.ts';
 import { withCopySource } from '../message/copy-source.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
-import { typedCostOf } from '../message/job-fields.ts';
+import { typedCostOf, withoutUniqueness } from '../message/job-fields.ts';
 import type { NewRun } from '../message/new-run.ts';
 import type { Refused, CapacityRefusal } from '../results/result.ts';
 import { type QueueState, wallTime } from '../state/queue-state.ts';
@@ -115,7 +115,7 @@ function startPublication(
   const copy: Publication['copy'] = (original, link) => {
     if (!link?.subscriber.recordSource) return copyOf(original);
     positions ??= new Map(shares[0]?.messages.map((message, position) => [message, position]));
-    const job = withCopySource(original.job, {
+    const job = withCopySource(withoutUniqueness(original.job), {
       source: link.source.name,
       topicNumber: source.number,
       sequence: first + (positions.get(original) ?? 0),
@@ -280,7 +280,9 @@ function addShare(state: QueueState, share: Share, publication: Publication): vo
 }
 
 const copyOf = (original: IncomingMessage): IncomingMessage =>
-  original.dedupId === undefined ? original : { ...original, dedupId: undefined };
+  original.dedupId === undefined
+    ? original
+    : { ...original, dedupId: undefined, job: withoutUniqueness(original.job) };
 
 /**
  * Returns why the topic cannot accept the message without dropping another message, or `undefined` if the topic can

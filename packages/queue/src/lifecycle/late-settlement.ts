@@ -24,6 +24,8 @@ export function reviveLease(
   { sequence, delivery, acceptsLate }: LateDelivery,
   action: 'ack' | 'extend',
 ): Lease | undefined {
+  const attempt = state.attempts.find(topic, sequence);
+  if (delivery <= (attempt?.revokedThrough ?? 0)) return undefined;
   const isAnyDelivery = acceptsLate && action === 'ack';
   const expired = topic.leases.get(sequence);
   if (expired !== undefined) {
@@ -37,7 +39,7 @@ export function reviveLease(
   const before = row?.history ?? topic.ready.historyOf(meta);
   if (!isAnyDelivery && before.deliveries !== delivery) return undefined;
   // A suspension counts as a release, and a late ack would skip the remaining steps of the job.
-  const isDurable = state.attempts.find(topic, sequence)?.ownFlow !== undefined;
+  const isDurable = attempt?.ownFlow !== undefined;
   if (
     row?.waits ||
     (isDurable && topic.settlements.find({ sequence, delivery }) === SettledAs.release)

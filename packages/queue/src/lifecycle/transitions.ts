@@ -2,7 +2,7 @@ import { pieceOf } from '../bytes/byte-writer.ts';
 import { DELAY_MS_MAX } from '../limits.ts';
 import { type IncomingMessage, plainMessage } from '../message/incoming-message.ts';
 import { type JobFields, needsJobRules, typedCostOf } from '../message/job-fields.ts';
-import type { Lifetime, MessageMeta } from '../message/message.ts';
+import { type Lifetime, type MessageMeta, reservedIdOf } from '../message/message.ts';
 import type { NewRun } from '../message/new-run.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import { type DeliveryHistory, NEVER_DELIVERED } from '../message/delivery-history.ts';
@@ -29,10 +29,11 @@ export function addMessage(
   given: IncomingMessage,
   { waits = false, lifetime = lifetimeOf(state, topic, given) }: AddOptions = {},
 ): void {
-  const { dedupStrict, dedupMs, delayMs } = topic.settings;
+  const { dedupStrict, dedupMs } = topic.settings;
+  const reservedId = reservedIdOf(given);
   // A message that stores its dedup ID keeps the ID reserved.
   const message =
-    dedupStrict && given.dedupId !== undefined ? { ...given, dedupId: undefined } : given;
+    dedupStrict && reservedId !== undefined ? { ...given, dedupId: undefined } : given;
   const { body, key, priority, dedupId } = message;
   const { expiresAt } = lifetime;
   topic.lastSequence += 1;
@@ -45,23 +46,26 @@ export function addMessage(
   const typedCost = typedCostOf(message.job);
   state.dirty.addAttributes(message.attributes.length + typedCost);
   hashEffect(state, Effect.added, topic, meta);
-  if (dedupId !== undefined) state.dedup.remember(topic.slot, meta, state.at + dedupMs);
-  else if (given.dedupId !== undefined)
-    state.dedup.rememberWithoutMessage(topic.slot, given.dedupId, sequence, state.at + dedupMs);
+  if (reservedId !== undefined && dedupStrict)
+    state.dedup.rememberWithoutMessage(topic.slot, reservedId, sequence, state.at + dedupMs);
+  else if (reservedId !== undefined) state.dedup.remember(topic.slot, meta, state.at + dedupMs);
   watchExpiry(state, topic, meta);
-  if (message.job !== undefined) addJobFields(state, topic, message.job);
-  const hasOwnTiming =
-    delayMs === undefined || (message.delayMs ?? message.deliverAt) !== undefined;
-  const timing = hasOwnTiming ? message : { delayMs };
+  if (message.job !== undefined) addJobFields(state, topic, message.job, dedupId);
+  const timing = timingOf(topic, message);
   const delay = waits ? waitOf(timing) : delayOf(state, timing);
   if (delay === undefined) topic.ready.append(meta, message.attributes.cost + typedCost);
   else delayMessage(state, topic, sequence, { ...delay, blocks: false, history: NEVER_DELIVERED });
 }
 
 /** Registers the job fields of a topic's newest message. */
-function addJobFields(state: QueueState, topic: Topic, job: JobFields): void {
+function addJobFields(
+  state: QueueState,
+  topic: Topic,
+  job: JobFields,
+  dedupId: string | undefined,
+): void {
   if (needsJobRules(job)) ensureJobCounters(topic);
-  state.jobIndex.link(topic, { sequence: topic.lastSequence, job }, 'live');
+  state.jobIndex.link(topic, { sequence: topic.lastSequence, dedupId, job }, 'live');
   if (job.links?.schedule !== undefined) noteScheduled(state, topic, job.links.schedule);
 }
 
@@ -75,6 +79,15 @@ interface DelayRequest {
   readonly delayMs?: number | undefined;
   readonly deliverAt?: number | undefined;
 }
+
+/** Returns the delay that a new message asks for, or else the default delay of the topic. */
+export const timingOf = (
+  { settings: { delayMs } }: Topic,
+  message: IncomingMessage,
+): DelayRequest =>
+  delayMs === undefined || (message.delayMs ?? message.deliverAt) !== undefined
+    ? message
+    : { delayMs };
 
 /**
  * Returns when a message with the given `delayMs` or `deliverAt` becomes ready, or `undefined` if the message is ready

@@ -9,6 +9,7 @@ import {
   flagged,
   listOf,
   maybe,
+  oneOf,
   optional,
   struct,
   textWithin,
@@ -61,6 +62,10 @@ export interface TypedAttribute {
 export interface NewJobFields extends RetryOverrides {
   /** 1 to `ATTRIBUTES_MAX` attributes of at most `TYPED_ATTRIBUTES_BYTES_MAX` in total. */
   readonly typedAttributes?: readonly TypedAttribute[];
+  /** Makes the job unique: its dedup ID is taken until the job has finished or started, regardless of `dedupMs`. */
+  readonly dedupUntil?: 'finished' | 'started';
+  /** Replaces the job that has the dedup ID. It needs `dedupUntil: 'started'`, and is never stored. */
+  readonly onDuplicate?: 'replace';
 }
 
 /** Describes a message that was moved to a dead-letter topic. Times are log times. */
@@ -160,7 +165,15 @@ const LINKS = flagged<JobLinks>({
   ownFlow: optional(8, u64From(1)),
 });
 
-const FIELDS = struct<JobFields>({
+type ExtraName = 'dedupUntil' | 'onDuplicate';
+
+/** The fields for which the first byte of flags has no room. */
+const EXTRA_FIELDS = struct<Pick<JobFields, ExtraName>>({
+  dedupUntil: optional(1, oneOf(['finished', 'started'])),
+  onDuplicate: optional(2, oneOf(['replace'])),
+});
+
+const FIELDS = struct<Omit<JobFields, ExtraName>>({
   maxFailures: optional(1, MAX_FAILURES),
   initialMs: optional(2, u64Within(0, DELAY_MS_MAX)),
   maxMs: optional(4, u64Within(0, DELAY_MS_MAX)),
@@ -197,6 +210,8 @@ const FIELD_FEATURES = Object.entries({
   typedAttributes: 'typedAttributes',
   origin: 'deadLetterTopics',
   links: 'jobIdentity',
+  dedupUntil: 'uniqueJobs',
+  onDuplicate: 'uniqueJobs',
 } satisfies Record<keyof JobFields, Feature>) as [keyof JobFields, Feature][];
 
 /** Returns the newest feature that these messages need. */
@@ -216,7 +231,7 @@ export function messagesFeature(messages: Messages): Feature {
 export const jobVersionOf = (messages: Messages): number => FEATURES[messagesFeature(messages)];
 
 export const hasJobFields = (job: JobFields | undefined): job is JobFields =>
-  job !== undefined && FIELDS.flagsOf(job) !== 0;
+  job !== undefined && (FIELDS.flagsOf(job) !== 0 || EXTRA_FIELDS.flagsOf(job) !== 0);
 
 /** Returns whether a message needs the job rules of its topic. Links do not, so a redrive keeps a plain topic fast. */
 export const needsJobRules = (job: JobFields | undefined): boolean =>
@@ -232,21 +247,41 @@ export const isParked = (topicNumber: number, job: JobFields | undefined): boole
   job?.origin !== undefined &&
   (job.origin.topicNumber !== topicNumber || job.origin.deliveries === 0);
 
-/** Encodes `| u8 flags | the fields that are set |`. */
+/** Returns the job fields of a new job that is made from a unique one, and does not have its dedup ID. */
+export function withoutUniqueness(job: JobFields | undefined): JobFields | undefined {
+  if (job?.dedupUntil === undefined) return job;
+  const { dedupUntil: _dedupUntil, ...others } = job;
+  return hasJobFields(others) ? others : undefined;
+}
+
+/** Encodes `| [u8 0 | u8 extra flags | the extra fields that are set] | u8 flags | the other fields that are set |`. */
 export function writeJobFields(to: ByteSink, job: JobFields): void {
+  const extraFlags = EXTRA_FIELDS.flagsOf(job);
+  if (extraFlags !== 0) EXTRA_FIELDS.write(to.u8(0).u8(extraFlags), job);
   FIELDS.write(to.u8(FIELDS.flagsOf(job)), job);
 }
 
 export function readJobFields(from: ByteReader): JobFields {
-  const flags = from.u8();
-  const job = FIELDS.read(from, flags);
+  const first = from.u8();
+  const extra = first === 0 ? readExtraFields(from) : undefined;
+  const flags = extra === undefined ? first : from.u8();
+  const job: JobFields = Object.assign(FIELDS.read(from, flags), extra);
   const { initialMs = 0, maxMs = Infinity } = job;
-  if (flags === 0 || FIELDS.flagsOf(job) !== flags || initialMs > maxMs) from.fail();
+  if (FIELDS.flagsOf(job) !== flags || initialMs > maxMs) from.fail();
   return job;
+}
+
+function readExtraFields(from: ByteReader): Pick<JobFields, ExtraName> {
+  const flags = from.u8();
+  const extra = EXTRA_FIELDS.read(from, flags);
+  if (flags === 0 || EXTRA_FIELDS.flagsOf(extra) !== flags) from.fail();
+  return extra;
 }
 
 /** The job fields in a command. Only the state machine may set a step, an origin or links. */
 export const NEW_JOB_FIELDS = where<JobFields>(
   { write: writeJobFields, read: readJobFields },
-  ({ step, origin, links }) => (step ?? origin ?? links) === undefined,
+  ({ step, origin, links, dedupUntil, onDuplicate }) =>
+    (step ?? origin ?? links) === undefined &&
+    (onDuplicate === undefined || dedupUntil === 'started'),
 );

@@ -115,8 +115,14 @@ export function readNewMessage(reader: ByteReader, forbidsDedupId: boolean): Inc
       (flags & CommandFlag.attributes) === 0
         ? EncodedAttributes.NONE
         : EncodedAttributes.read(reader, 4),
-    job: (flags & CommandFlag.job) === 0 ? undefined : NEW_JOB_FIELDS.read(reader),
+    job: (flags & CommandFlag.job) === 0 ? undefined : readNewJobFields(reader, flags),
   };
+}
+
+function readNewJobFields(reader: ByteReader, flags: number): JobFields {
+  const job = NEW_JOB_FIELDS.read(reader);
+  if (job.dedupUntil !== undefined && (flags & CommandFlag.dedupId) === 0) reader.fail();
+  return job;
 }
 
 function readBody(reader: ByteReader): BytePiece {

@@ -94,6 +94,13 @@ export function metaOf(message: Message): MessageMeta {
   return { sequence, key, priority, bytes: body.length, expiresAt, dedupId };
 }
 
+/** Returns the dedup ID that the dedup table holds for a message. The job index holds the ID of a unique job instead. */
+export const reservedIdOf = ({
+  dedupId,
+  job,
+}: Pick<MessageFields, 'dedupId' | 'job'>): string | undefined =>
+  job?.dedupUntil === undefined ? dedupId : undefined;
+
 export type MessageState = 'ready' | 'leased' | 'delayed' | 'dead' | 'waiting' | 'completed';
 
 /** Returns whether a state exists only with the `jobs` feature. */

@@ -31,12 +31,20 @@ const U64_BOOLEAN: Layout<boolean> = {
   read: (from) => from.u64Within(0, 1) === 1,
 };
 
-/** A list of pairs that extends to the end of the result and has no count prefix. */
+/** A list of `| u32 position | u32 1 if replaced | u64 sequence |` that extends to the end of the result. */
 const REPEATED: Layout<readonly Repeated[]> = {
-  write: (to, all) => all.forEach(({ position, sequence }) => to.u64(position).u64(sequence)),
+  write(to, all) {
+    for (const { position, sequence, replaced } of all)
+      to.u32(position)
+        .u32(replaced ? 1 : 0)
+        .u64(sequence);
+  },
   read(from) {
     const all: Repeated[] = [];
-    while (from.left > 0 && !from.failed) all.push({ position: from.u64(), sequence: from.u64() });
+    while (from.left > 0 && !from.failed) {
+      const [position, replaced, sequence] = [from.u32(), from.u32Within(0, 1), from.u64()];
+      all.push({ position, sequence, ...(replaced === 1 && { replaced: true }) });
+    }
     return all;
   },
 };

@@ -109,6 +109,8 @@ export interface Repeated {
   /** Zero-based position of the message in the command. */
   readonly position: number;
   readonly sequence: number;
+  /** Set if the message replaced the content of its original. */
+  readonly replaced?: true;
 }
 
 export interface Popped extends DoneInTopic<'popped'> {

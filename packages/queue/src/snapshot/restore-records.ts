@@ -2,7 +2,7 @@ import { type Feature, UNRECORDED_VERSION_MAX, has, newerFeature } from '@rrmq/c
 import { LEASE_MS_MAX, MESSAGES_PER_COMMAND_MAX, PRODUCERS_MAX } from '../limits.ts';
 import { incomingOf } from '../message/incoming-message.ts';
 import { messagesFeature, typedCostOf } from '../message/job-fields.ts';
-import type { Message, MessageMeta } from '../message/message.ts';
+import { type Message, type MessageMeta, reservedIdOf } from '../message/message.ts';
 import { TokenPart } from '../state/client-tokens.ts';
 import type { DedupRecord } from '../state/dedup/dedup.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
@@ -230,7 +230,7 @@ class RecordRestorer {
     );
     ensureBounded(...Object.values(given.jobs ?? {}).map(Number));
     ensureBounded(lastSequence, bytes, dead.bytes, settlements, ready.turns);
-    ensureBounded(...Object.values({ ...given.counters, ...ready.keys }));
+    ensureBounded(...Object.values({ ...given.counters, ...given.tallies, ...ready.keys }));
     // Reserve extra key numbers, because `KeyRestorer.block` may allocate a key number for each leased or delayed message.
     const keys = {
       ...ready.keys,
@@ -297,10 +297,10 @@ class RecordRestorer {
   }
 
   #countMessage(topic: TopicRecord, message: Message, phase: 'live' | 'dead'): void {
-    const { body, dedupId, job } = message;
+    const { body, job } = message;
     if (job !== undefined) this.#jobs.checker.takeMessage(topic, message, phase);
     this.#ledger.section.bytes += body.length;
-    if (dedupId !== undefined) this.#ledger.expect(1);
+    if (reservedIdOf(message) !== undefined) this.#ledger.expect(1);
   }
 
   #range({ topic, record }: RestoredTopic, priority: number, from: number, to: number): void {
@@ -409,6 +409,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'completed':
       return messagesFeature(value.map(({ message }) => message));
     case 'attempt':
+      if (value.revokedThrough !== undefined) return 'uniqueJobs';
       if (value.ownFlow !== undefined) return 'durableSteps';
       return value.firstDeliveredAt === undefined ? 'jobs' : 'firstDeliveryTimes';
     case 'key':

@@ -118,8 +118,9 @@ export class JobChecker {
   }
 
   /** Checks a live message or a dead letter. */
-  takeMessage(topic: TopicRecord, { job, sequence }: Message, phase: 'live' | 'dead'): void {
-    const rows = openIndexRows(topic.number, { job, sequence }, phase);
+  takeMessage(topic: TopicRecord, message: Message, phase: 'live' | 'dead'): void {
+    const { job, sequence } = message;
+    const rows = openIndexRows(topic.number, message, phase);
     const isCovered = rows.length === 0 || sequence <= (topic.index?.linkedThrough ?? 0);
     ensure(isCovered, `message ${sequence} is outside the job index of its topic`);
     this.#expectIndexRows(topic.slot, rows);

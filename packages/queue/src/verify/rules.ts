@@ -23,7 +23,7 @@ export function findTopicProblem(topic: TopicRecord): string | undefined {
   const { lastSequence, counters, ready, dead, leases, settings } = topic;
   const { published, deadLettered } = counters;
   const { keys, queues } = ready;
-  const known = liveCountOf(topic) + dead.count + removedCountOf(counters);
+  const known = liveCountOf(topic) + dead.count + removedCountOf(topic);
   if (published !== known || published > lastSequence)
     return 'has counters that do not account for every message';
   if (deadLettered < dead.count) return 'has more dead letters than it ever dead-lettered';

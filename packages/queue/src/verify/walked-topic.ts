@@ -1,4 +1,4 @@
-import type { Message } from '../message/message.ts';
+import { type Message, reservedIdOf } from '../message/message.ts';
 import { type DedupRecord, dedupKeyOf } from '../state/dedup/dedup.ts';
 import { BLOCK_SEQUENCES } from '../state/jobs/completed-index.ts';
 import type { CompletedMessage } from '../state/jobs/completed-page.ts';
@@ -157,7 +157,8 @@ export class WalkedTopic {
     this.#of('ready messages by key').addExpected(key);
   }
 
-  #countMessage(bytes: Counted, { sequence, body, dedupId }: Message): void {
+  #countMessage(bytes: Counted, message: Message): void {
+    const [{ sequence, body }, dedupId] = [message, reservedIdOf(message)];
     this.#count(bytes, body.length);
     if (dedupId !== undefined) this.#of('dedup IDs').addExpected(`${sequence} ${dedupId}`);
   }

@@ -279,6 +279,14 @@ export interface TopicStats {
     readonly overflow: number;
     readonly purged: number;
   };
+  /** Number of duplicates that were dropped. This and the following counters are absent while they are 0. */
+  readonly deduplicated?: number;
+  /** Number of duplicates that replaced the content of a job. */
+  readonly replaced?: number;
+  /** Number of dead letters that `deadRetention` removed. They are not included in `discarded`. */
+  readonly deadRemoved?: number;
+  /** Number of dead letters that were not copied, because the target of `copyDeadTo` did not exist. */
+  readonly deadCopiesLost?: number;
 }
 
 /** A topic's recent throughput and the age of its backlog. */

@@ -29,6 +29,8 @@ export interface Attempt {
   readonly firstDeliveredAt?: number;
   /** The flow with the job's durable steps. */
   readonly ownFlow?: number;
+  /** The deliveries up to this number preceded a request for another run, so they cannot be acked or extended late. */
+  readonly revokedThrough?: number;
 }
 
 /** JSON text of 1 to `bytesMax` bytes. The queue does not parse it. Decoding returns a view. */
@@ -41,7 +43,7 @@ export const RESULT = jsonWithin(RESULT_BYTES_MAX);
 export const PROGRESS = jsonWithin(PROGRESS_BYTES_MAX);
 const WORKER = textWithin(1, WORKER_BYTES_MAX);
 
-const FIELDS = struct<Omit<Attempt, 'firstDeliveredAt' | 'ownFlow'>>({
+const FIELDS = struct<Omit<Attempt, 'firstDeliveredAt' | 'ownFlow' | 'revokedThrough'>>({
   progress: maybe(PROGRESS),
   start: maybe(struct({ delivery: U32, at: U64 })),
   ack: maybe(struct<Ack>({ startedAt: U64, worker: maybe(WORKER), result: maybe(RESULT) })),
@@ -53,16 +55,21 @@ const OWN_FLOW: Layout<number> = {
   read: (from) => from.u64From(1) + from.oneOf([0]),
 };
 
-/** Encoded as `| FIELDS | [u64 first delivered at] | [u64 own flow | u8 0] |`. The length shows which fields are present. */
+/**
+ * Encoded as `| FIELDS | [u32 revoked through] | [u64 first delivered at] | [u64 own flow | u8 0] |`. The length shows
+ * which fields are present.
+ */
 export const ATTEMPT: Layout<Attempt> = {
   write(to, attempt) {
     FIELDS.write(to, attempt);
+    if (attempt.revokedThrough !== undefined) to.u32(attempt.revokedThrough);
     if (attempt.firstDeliveredAt !== undefined) to.u64(attempt.firstDeliveredAt);
     if (attempt.ownFlow !== undefined) OWN_FLOW.write(to, attempt.ownFlow);
   },
   read: (from) =>
     Object.assign(
       FIELDS.read(from),
+      from.left % 8 >= 4 && { revokedThrough: from.u32() },
       from.left > 0 && from.left !== OWN_FLOW_BYTES && { firstDeliveredAt: from.u64() },
       from.left > 0 && { ownFlow: OWN_FLOW.read(from) },
     ),

@@ -5,6 +5,9 @@
  *     entry | slot | hash of the term | POSITION_END - position | → an empty list
  *     list  | slot | 0                | POSITION_END - sequence | → the hashes of a live message or dead letter
  *
+ * A live unique job also has a *holder* entry. Its position is the job's original sequence, so that a redrive does not
+ * make the job newer, and its value lists the current sequence. The job's list ends with `0, hash, position` of that entry.
+ *
  * A list lets an ack delete the entries of a message without reading the message. Hashes can collide, so a reader must
  * check the message that an entry points to.
  */
@@ -23,11 +26,15 @@ import type { Message } from '../../message/message.ts';
 import { RunningHash } from '../../results/state-hash.ts';
 import { RowKind, endOf, lastU64Of, slotPrefix, u64Text } from '../../store/keys.ts';
 import type { Rows } from '../persistence/rows.ts';
+import type { JobsOwner } from './topic-jobs.ts';
 
 /** The terms that messages are found by. They are hashed into stored keys, so never change their format. */
 export const Term = {
   id: ({ topicNumber, sequence }: JobId): string => `i${topicNumber}-${sequence}`,
   dedupId: (topicNumber: number, dedupId: string): string => `d${topicNumber}-${dedupId}`,
+  /** Stands for `dedupId` while a unique job is live or dead, so that the job does not reserve its ID like a rerun. */
+  unique: (topicNumber: number, dedupId: string): string => `u${topicNumber}-${dedupId}`,
+  holder: (dedupId: string): string => `h${dedupId}`,
   /** An empty topic name stands for any topic. */
   flowDedupId: (topic: string, dedupId: string): string => `f${topic.length}-${topic}${dedupId}`,
   key: (key: string): string => `k${key}`,
@@ -81,25 +88,38 @@ export type IndexedFields = Pick<Message, 'sequence' | 'key' | 'dedupId' | 'job'
 /** Returns the ID and the dedup ID that a job was published with. */
 export const identityOf = (
   topicNumber: number,
-  { sequence, dedupId, job }: IndexedFields,
+  { sequence, dedupId, job }: OpenFields,
 ): JobIdentity => job?.links?.original ?? { topicNumber, sequence, dedupId };
 
 export const dedupTermsOf = ({ topicNumber, dedupId }: JobIdentity): string[] =>
   dedupId === undefined ? [] : [Term.dedupId(topicNumber, dedupId)];
 
+type OpenFields = Omit<IndexedFields, 'key'>;
+
 /** Returns the rows of a live message or a dead letter. */
 export function openIndexRows(
   topicNumber: number,
-  { sequence, job }: Pick<Message, 'sequence' | 'job'>,
+  message: OpenFields,
   phase: 'live' | 'dead',
 ): IndexRow[] {
+  const { sequence, job } = message;
   const { original, schedule } = job?.links ?? {};
-  const terms = original === undefined ? [] : [Term.id(original), ...dedupTermsOf(original)];
+  const identity = identityOf(topicNumber, message);
+  const uniqueId = job?.dedupUntil && identity.dedupId;
+  const terms = original === undefined ? [] : [Term.id(original)];
+  if (uniqueId !== undefined) terms.push(Term.unique(identity.topicNumber, uniqueId));
+  else if (original !== undefined) terms.push(...dedupTermsOf(original));
   if (schedule !== undefined && phase === 'live' && !isParked(topicNumber, job))
     terms.push(Term.schedule(schedule));
   if (terms.length === 0) return [];
   const entries = terms.map((term) => indexEntry(term, sequence));
-  return [...entries, { hash: 0, position: sequence, listed: entries.map(({ hash }) => hash) }];
+  const listed = entries.map(({ hash }) => hash);
+  if (uniqueId !== undefined && phase === 'live' && identity.topicNumber === topicNumber) {
+    const holder = indexEntry(Term.holder(uniqueId), identity.sequence);
+    entries.push({ ...holder, listed: [sequence] });
+    listed.push(0, holder.hash, holder.position);
+  }
+  return [...entries, { hash: 0, position: sequence, listed }];
 }
 
 /** Returns the rows of a completed message. */
@@ -130,6 +150,9 @@ const keyOf = (slot: number, hash: number, position: number): string =>
 /** Keeps a search for an unfinished job to a few milliseconds. Changing this number needs a new cluster version. */
 const SEEKS_MAX = 256;
 
+/** Bounds the search for a holder, which only hash collisions make long. Changing this number needs a new cluster version. */
+const HOLDERS_MAX = 16;
+
 /** The `jobIndex` rows of all slots. */
 export class JobIndex {
   readonly #rows: Rows;
@@ -150,11 +173,7 @@ export class JobIndex {
   }
 
   /** Indexes a live message or a dead letter. The caller must mark the topic as dirty. */
-  link(
-    topic: IndexOwner,
-    message: Pick<Message, 'sequence' | 'job'>,
-    phase: 'live' | 'dead',
-  ): void {
+  link(topic: IndexOwner, message: OpenFields, phase: 'live' | 'dead'): void {
     const rows = openIndexRows(topic.number, message, phase);
     if (rows.length === 0) return;
     const { index = NO_INDEX } = topic;
@@ -171,8 +190,25 @@ export class JobIndex {
   unlink(topic: IndexOwner, sequence: number): void {
     const list = this.#listOf(topic, sequence);
     if (list === undefined) return;
-    for (const hash of [0, ...fromBytes(LISTED_HASHES, list)])
+    const listed = fromBytes(LISTED_HASHES, list);
+    const end = listed.includes(0) ? listed.indexOf(0) : listed.length;
+    for (const hash of [0, ...listed.slice(0, end)])
       this.#rows.delete(keyOf(topic.slot, hash, sequence));
+    const [hash, position] = listed.slice(end + 1);
+    if (hash !== undefined && position !== undefined)
+      this.#rows.delete(keyOf(topic.slot, hash, position));
+  }
+
+  /** Yields the current sequences of the live unique jobs that may have a dedup ID, newest job first. */
+  *findHolders({ slot, index, jobs }: IndexOwner & JobsOwner, dedupId: string): Generator<number> {
+    if (jobs === undefined || (index?.linkedThrough ?? 0) === 0) return;
+    const prefix = prefixOf(slot, hashTerm(Term.holder(dedupId)));
+    for (let after = prefix, left = HOLDERS_MAX; left > 0; left -= 1) {
+      const row = this.#rows.next(after, endOf(prefix));
+      if (row === undefined) return;
+      after = row.key;
+      yield* fromBytes(LISTED_HASHES, row.value);
+    }
   }
 
   /** Yields the positions below `before` that may match a term, highest first. */

@@ -1,8 +1,8 @@
 // Finds a job by the ID or the dedup ID that it was published with, wherever it is now.
 import { has } from '@rrmq/contract/features';
 import { ByteReader } from '../../bytes/byte-reader.ts';
-import type { JobId } from '../../message/job-fields.ts';
-import { jobFieldsIn } from '../../message/message-encoding.ts';
+import type { JobFields, JobId, JobIdentity } from '../../message/job-fields.ts';
+import { headFieldsIn, jobFieldsIn } from '../../message/message-encoding.ts';
 import type { Removal } from '../../views/job-view.ts';
 import type {
   DeathReason,
@@ -17,6 +17,7 @@ import type { Topic } from '../topics/topic.ts';
 import { readCompleted } from './completed-page.ts';
 import type { Read } from './flows-view.ts';
 import { Term, dedupTermsOf, identityOf } from './job-index.ts';
+import type { MessageRun } from '../../store/message-run.ts';
 
 /** Maximum number of index entries that a lookup checks. Only a hash collision makes it check more than one. */
 const CANDIDATES_MAX = 16;
@@ -38,13 +39,19 @@ const locationsOf = (state: QueueState, home: Topic): Topic[] => [
   ...(home.index?.movedTo ?? []).flatMap((number) => topicByNumber(state, number) ?? []),
 ];
 
+const termsOf = (identity: JobIdentity): string[] => [
+  Term.id(identity),
+  ...dedupTermsOf(identity),
+  ...(identity.dedupId === undefined ? [] : [Term.unique(identity.topicNumber, identity.dedupId)]),
+];
+
 /** Returns the newest message in a topic whose original ID or dedup ID is `term`. */
 function findIndexed(state: QueueState, topic: Topic, term: string): PeekedMessage | undefined {
   let left = CANDIDATES_MAX;
   for (const sequence of topic.index === undefined ? [] : state.jobIndex.find(topic.slot, term)) {
     const peeked = peekMessage(topic, sequence, state);
     const identity = peeked && identityOf(topic.number, peeked.message);
-    if (identity && [Term.id(identity), ...dedupTermsOf(identity)].includes(term)) return peeked;
+    if (identity && termsOf(identity).includes(term)) return peeked;
     if ((left -= 1) === 0) break;
   }
   return undefined;
@@ -66,14 +73,66 @@ function findByDedupId(state: QueueState, name: string, dedupId: string): JobId 
   const { number: topicNumber } = home;
   const reserved =
     state.dedup.find(home.slot, dedupId, state.at) ?? findRerunWith(state, home, dedupId);
-  if (reserved !== undefined) return { topicNumber, sequence: reserved };
   const term = Term.dedupId(topicNumber, dedupId);
-  const stored = locationsOf(state, home).flatMap((topic) => findIndexed(state, topic, term) ?? []);
-  const recent = stored.length === 0 ? findRecent(state, term) : undefined;
-  const sequences = (recent ? [recent.peeked] : stored).map(
-    ({ message }) => identityOf(topicNumber, message).sequence,
+  const stored = locationsOf(state, home).flatMap((topic) =>
+    [term, Term.unique(topicNumber, dedupId)].flatMap(
+      (each) => findIndexed(state, topic, each) ?? [],
+    ),
   );
-  return sequences.length === 0 ? undefined : { topicNumber, sequence: Math.max(...sequences) };
+  const recent = findRecent(state, term)?.peeked;
+  // A reserved ID decides among plain jobs. A unique job can be newer, whether it is stored or was just removed.
+  const isUnique = ({ message }: PeekedMessage): boolean => message.job?.dedupUntil !== undefined;
+  if (recent && (stored.length === 0 || isUnique(recent))) stored.push(recent);
+  const sequences = stored
+    .filter((peeked) => reserved === undefined || isUnique(peeked))
+    .map(({ message }) => identityOf(topicNumber, message).sequence);
+  const sequence = Math.max(
+    reserved ?? 0,
+    findUnique(state, home, dedupId)?.original ?? 0,
+    ...sequences,
+  );
+  return sequence === 0 ? undefined : { topicNumber, sequence };
+}
+
+/** A live job that has a dedup ID. */
+export interface Holder {
+  /** The sequence that the job was published with. */
+  readonly original: number;
+  readonly run: MessageRun;
+  readonly job: JobFields | undefined;
+}
+
+/** Returns the newest live unique job with a dedup ID, other than the message with the sequence `ignored`. */
+export function findUnique(
+  state: QueueState,
+  topic: Topic,
+  dedupId: string,
+  ignored?: number,
+): Holder | undefined {
+  for (const sequence of state.jobIndex.findHolders(topic, dedupId)) {
+    if (sequence === ignored) continue;
+    const run = topic.live.get(sequence);
+    const fields = headFieldsIn(run.head(), sequence);
+    const identity = identityOf(topic.number, fields);
+    if (identity.dedupId === dedupId) return { original: identity.sequence, run, job: fields.job };
+  }
+  return undefined;
+}
+
+/** Returns the job that was published to a topic with the sequence `original`, if it is live in that topic. */
+export function findLiveJob(state: QueueState, topic: Topic, original: number): Holder | undefined {
+  const [rerun] = state.jobIndex.find(
+    topic.slot,
+    Term.id({ topicNumber: topic.number, sequence: original }),
+  );
+  const run =
+    topic.live.find(original) ?? (rerun === undefined ? undefined : topic.live.find(rerun));
+  if (run === undefined) return undefined;
+  const fields = headFieldsIn(run.head(), run.sequence);
+  const { topicNumber, sequence } = identityOf(topic.number, fields);
+  return topicNumber === topic.number && sequence === original
+    ? { original, run, job: fields.job }
+    : undefined;
 }
 
 /** Returns the original sequence of a job that was redriven or moved back into its topic, and so still reserves its dedup ID. */

@@ -68,6 +68,8 @@ export interface TopicFields {
   moves: readonly MoveTask[];
   /** Describes the topic's entries in the job index, or is `undefined` if the topic has never used the index. */
   index: TopicIndex | undefined;
+  /** The counters that most topics never need, or `undefined` while all of them are 0. */
+  tallies: Readonly<TopicTallies> | undefined;
 }
 
 /** The stored state of a topic, excluding its messages and rows. */
@@ -97,10 +99,32 @@ export interface TopicCounters {
   discardedPurged: number;
 }
 
+/** Further totals since the topic was created. See `TopicStats`. */
+export interface TopicTallies {
+  deduplicated: number;
+  replaced: number;
+  deadRemoved: number;
+  deadCopiesLost: number;
+}
+
+const NO_TALLIES: TopicTallies = {
+  deduplicated: 0,
+  replaced: 0,
+  deadRemoved: 0,
+  deadCopiesLost: 0,
+};
+
+/** Increases one of a topic's tallies. The caller must mark the topic as dirty. */
+export function addTally(topic: TopicFields, name: keyof TopicTallies, count = 1): void {
+  const { tallies = NO_TALLIES } = topic;
+  if (count > 0) topic.tallies = { ...tallies, [name]: tallies[name] + count };
+}
+
 /** Returns the number of messages that have left the topic for any reason. */
-export function removedCountOf(counters: Readonly<TopicCounters>): number {
+export function removedCountOf({ counters, tallies = NO_TALLIES }: TopicRecord): number {
   const { acked, redriven, discardedExpired, discardedOverflow, discardedPurged } = counters;
-  return acked + redriven + discardedExpired + discardedOverflow + discardedPurged;
+  const discarded = discardedExpired + discardedOverflow + discardedPurged;
+  return acked + redriven + discarded + tallies.deadRemoved;
 }
 
 /** The state of a running purge. Immutable. */
@@ -154,6 +178,7 @@ const ABSENT = {
   dedupAfter: 0,
   moves: [],
   index: undefined,
+  tallies: undefined,
 } as const;
 
 type OptionalFields = Pick<TopicRecord, keyof typeof ABSENT>;
@@ -290,6 +315,13 @@ const LIMITING = struct<Limiting>({
   review: maybe(struct<ReviewTask>({ afterSequence: U64, afterKey: TEXT, nextAt: U64 })),
 });
 
+const TALLIES = struct<TopicTallies>({
+  deduplicated: U64,
+  replaced: U64,
+  deadRemoved: U64,
+  deadCopiesLost: U64,
+});
+
 /** The optional parts of a topic record. Add a new part at the end, with the next bit. */
 const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] = [
   { bit: 0, feature: 'base', fields: { purge: PURGE_TASK } },
@@ -318,6 +350,7 @@ const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] =
     isPresent: ({ dedupAfter, moves }) => dedupAfter > 0 || moves.length > 0,
   },
   { bit: 8, feature: 'jobIndex', fields: { index: TOPIC_INDEX } },
+  { bit: 9, feature: 'uniqueJobs', fields: { tallies: TALLIES } },
 ];
 
 const OPTIONAL_PARTS = trailingParts<OptionalFields>(ABSENT, PARTS);

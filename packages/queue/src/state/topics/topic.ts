@@ -115,7 +115,7 @@ export const isPoppable = (topic: Topic, now: Moment): boolean =>
   !topic.paused.receiving && topic.ready.available(1) > 0 && deliverableIn(topic, now) > 0;
 
 export function statsOf(topic: Topic): TopicStats {
-  const { counters, ready, leases, delayed, dead, bytes, jobs } = topic;
+  const { counters, ready, leases, delayed, dead, bytes, jobs, tallies } = topic;
   const { published, acked, delivered, failed, deadLettered, redriven } = counters;
   return {
     ready: ready.count,
@@ -140,6 +140,7 @@ export function statsOf(topic: Topic): TopicStats {
       completed: jobs.completed,
       completedBytes: jobs.completedBytes,
     }),
+    ...(tallies && Object.fromEntries(Object.entries(tallies).filter(([, count]) => count > 0))),
   };
 }
 

@@ -1,0 +1,140 @@
+// Finds the duplicates among new messages. See `docs/reference/semantics.md` for the rules.
+import { has } from '@rrmq/contract/features';
+import type { IncomingMessage } from '../message/incoming-message.ts';
+import type { CapacityRefusal, Repeated } from '../results/result.ts';
+import { type Holder, findLiveJob, findRerunWith, findUnique } from '../state/jobs/job-lookup.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { addTally } from '../state/topics/topic-record.ts';
+import type { Topic } from '../state/topics/topic.ts';
+import { loadOf } from './capacity.ts';
+import {
+  absorbs,
+  mergeJobFields,
+  needsUnstarted,
+  replaceJob,
+  revokeDeliveries,
+} from './unique-jobs.ts';
+
+export interface Deduplicated {
+  /** The messages that are not duplicates. */
+  readonly added: readonly IncomingMessage[];
+  readonly repeated: readonly Repeated[];
+  /** The jobs that must run after this publish, by current sequence, each with the message that replaces it, if any. */
+  readonly requested: ReadonlyMap<number, IncomingMessage | undefined>;
+}
+
+export const NO_MESSAGES: Deduplicated = { added: [], repeated: [], requested: new Map() };
+
+/**
+ * Filters out duplicates, without changing the state. A message is a duplicate if its dedup ID is taken in the topic or
+ * is used by an earlier message in the command. `acked` is the sequence of a job that completes with this publish.
+ */
+export function deduplicate(
+  state: QueueState,
+  topic: Topic,
+  messages: readonly IncomingMessage[],
+  acked?: number,
+): Deduplicated {
+  if (messages.every(({ dedupId }) => dedupId === undefined))
+    return { ...NO_MESSAGES, added: messages };
+  const added: IncomingMessage[] = [];
+  const repeated: Repeated[] = [];
+  const requested = new Map<number, IncomingMessage | undefined>();
+  const earlier = new Map<string, number>();
+  for (const [position, message] of messages.entries()) {
+    const { dedupId, job } = message;
+    const replaces = job?.onDuplicate === 'replace';
+    // A replacement would not reach the copies of the job, so subscribers get a new job instead.
+    const isChecked = dedupId !== undefined && !(replaces && topic.subscribers.length > 0);
+    const index = isChecked ? earlier.get(dedupId) : undefined;
+    const found =
+      isChecked && index === undefined
+        ? findOriginal(state, topic, { dedupId, message, acked })
+        : undefined;
+    const sequence = index === undefined ? found?.original : topic.lastSequence + index + 1;
+    if (sequence === undefined) {
+      if (dedupId !== undefined) earlier.set(dedupId, added.length);
+      added.push(replaces ? { ...message, job: mergeJobFields(job, job) } : message);
+      continue;
+    }
+    repeated.push(replaces ? { position, sequence, replaced: true } : { position, sequence });
+    if (index !== undefined && replaces)
+      added[index] = { ...message, job: mergeJobFields(added[index]?.job, job) };
+    if (found?.run !== undefined && needsUnstarted(found, message))
+      requested.set(found.run.sequence, replaces ? message : requested.get(found.run.sequence));
+  }
+  return { added, repeated, requested };
+}
+
+interface Candidate {
+  readonly dedupId: string;
+  readonly message: IncomingMessage;
+  readonly acked: number | undefined;
+}
+
+/** Returns the job that a message is a duplicate of. A plain message can be a duplicate of a job that is gone. */
+function findOriginal(
+  state: QueueState,
+  topic: Topic,
+  { dedupId, message, acked }: Candidate,
+): Holder | { readonly original: number; readonly run?: undefined } | undefined {
+  const reserved = knownSequenceOf(state, topic, dedupId);
+  const unique = findUnique(state, topic, dedupId, acked);
+  const isUniqueNewer = unique !== undefined && unique.original > (reserved ?? 0);
+  if (message.job?.dedupUntil === undefined) {
+    if (isUniqueNewer && absorbs(state, topic, unique, message)) return unique;
+    return reserved === undefined ? undefined : { original: reserved };
+  }
+  const plain =
+    reserved === undefined || isUniqueNewer ? undefined : findLiveJob(state, topic, reserved);
+  const holder = plain === undefined || plain.run.sequence === acked ? unique : plain;
+  return holder !== undefined && absorbs(state, topic, holder, message) ? holder : undefined;
+}
+
+function knownSequenceOf(state: QueueState, topic: Topic, id: string): number | undefined {
+  const sequence = state.dedup.find(topic.slot, id, state.at);
+  if (sequence === undefined) return findRerunWith(state, topic, id);
+  if (sequence > topic.dedupAfter) return sequence;
+  // A message from before `dedupStrict` was set stores its ID, and reserves it until the purge reaches the message.
+  const message = topic.live.find(sequence)?.readHead() ?? topic.dead.find(sequence)?.message;
+  return message?.dedupId === undefined ? undefined : sequence;
+}
+
+/** Returns why a topic cannot accept the replacements of a publish. They never evict other messages. */
+export function checkReplacements(
+  topic: Topic,
+  { added, requested }: Deduplicated,
+): CapacityRefusal | undefined {
+  if (requested.size === 0) return undefined;
+  const { maxMessageBytes = Infinity, maxBytes = Infinity } = topic.settings.limits;
+  let growth = 0;
+  for (const [sequence, message] of requested) {
+    if (message === undefined) continue;
+    if (topic.paused.publishing) return 'paused';
+    if (message.body.length > maxMessageBytes) return 'message-too-large';
+    growth += message.body.length - topic.live.get(sequence).bodyBytes;
+  }
+  return growth > 0 && topic.bytes + growth + loadOf(added).bytes > maxBytes
+    ? 'topic-full'
+    : undefined;
+}
+
+/** Counts the duplicates of a publish that has succeeded, and updates their originals. */
+export function applyDuplicates(
+  state: QueueState,
+  topic: Topic,
+  { repeated, requested }: Deduplicated,
+): void {
+  if (repeated.length === 0 || !has(state, 'uniqueJobs')) return;
+  const replaced = repeated.filter((each) => each.replaced).length;
+  addTally(topic, 'replaced', replaced);
+  addTally(topic, 'deduplicated', repeated.length - replaced);
+  state.dirty.touched(topic);
+  for (const [sequence, message] of requested) {
+    // The new messages of the same publish may have evicted the job.
+    const meta = topic.live.find(sequence)?.readHead();
+    if (meta === undefined) continue;
+    revokeDeliveries(state, topic, meta);
+    if (message !== undefined) replaceJob(state, topic, meta, message);
+  }
+}

@@ -1,0 +1,107 @@
+// Decides whether a job holds its dedup ID against a new message, and applies what a duplicate does to that job.
+import { type IncomingMessage, decodedOf } from '../message/incoming-message.ts';
+import { type JobFields, hasJobFields, needsJobRules } from '../message/job-fields.ts';
+import { jobFieldsIn } from '../message/message-encoding.ts';
+import { type Message, type MessageMeta, metaOf } from '../message/message.ts';
+import type { DeliveryHistory } from '../message/delivery-history.ts';
+import type { Holder } from '../state/jobs/job-lookup.ts';
+import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
+import type { QueueState } from '../state/queue-state.ts';
+import { type Topic, stateOf } from '../state/topics/topic.ts';
+import { detach, reattach, rewriteMessage } from './edits.ts';
+import { saveFirstDelivery } from './extend-lease.ts';
+import { makeReadyAgain } from './retry.ts';
+import { delayOf, lifetimeOf, timingOf } from './transitions.ts';
+
+/** Returns whether a message is a duplicate only if the holder has not started. */
+export const needsUnstarted = (holder: Holder, message: IncomingMessage): boolean =>
+  holder.job?.dedupUntil === 'started' || message.job?.dedupUntil === 'started';
+
+/** Returns whether a live job does the work that a new message with its dedup ID asks for. */
+export function absorbs(
+  state: QueueState,
+  topic: Topic,
+  holder: Holder,
+  message: IncomingMessage,
+): boolean {
+  const meta = holder.run.readHead();
+  const isRunning = topic.leases.get(meta.sequence)?.prefetched === false;
+  if (!isRunning && (meta.expiresAt ?? Infinity) <= state.at) return false;
+  if (awaitsPurge(topic, holder)) return false;
+  if (!needsUnstarted(holder, message)) return true;
+  // Other jobs depend on the result of a step, so its content must stay.
+  if (isRunning || holder.job?.step !== undefined) return false;
+  const { failures } = historyOf(topic, meta);
+  return failures === 0 && state.attempts.find(topic, meta.sequence)?.ownFlow === undefined;
+}
+
+/** Returns whether a purge that is still running will discard a job. */
+function awaitsPurge(topic: Topic, { run: { sequence, publishedAt } }: Holder): boolean {
+  const { purge } = topic;
+  if (purge?.phase !== 'live' || sequence <= purge.after || sequence > purge.through) return false;
+  return (
+    publishedAt <= purge.publishedBy && ['all', stateOf(topic, sequence)].includes(purge.state)
+  );
+}
+
+const historyOf = ({ leases, delayed, ready }: Topic, meta: MessageMeta): DeliveryHistory =>
+  (leases.get(meta.sequence) ?? delayed.find(meta.sequence))?.history ?? ready.historyOf(meta);
+
+/**
+ * Ensures that only a future delivery can complete a job. A consumer may have started a prefetched job without telling
+ * the cluster, and that run would miss the latest request.
+ */
+export function revokeDeliveries(state: QueueState, topic: Topic, meta: MessageMeta): void {
+  const { sequence } = meta;
+  const { deliveries } = historyOf(topic, meta);
+  const lease = topic.leases.get(sequence);
+  if (lease !== undefined) {
+    saveFirstDelivery(state, topic, lease);
+    topic.leases.delete(lease);
+    makeReadyAgain(state, topic, lease);
+  }
+  if (deliveries > 0) state.attempts.update(topic, sequence, { revokedThrough: deliveries });
+}
+
+/** Gives a ready or delayed job the content and the options of a new message. */
+export function replaceJob(
+  state: QueueState,
+  topic: Topic,
+  meta: MessageMeta,
+  message: IncomingMessage,
+): void {
+  const { sequence, dedupId } = meta;
+  const before = topic.live.get(sequence);
+  const { contentType, body, key, priority, attributes } = decodedOf(message);
+  const job = mergeJobFields(jobFieldsIn(before.head()), message.job);
+  const { expiresAt } = lifetimeOf(state, topic, message);
+  const kept = { sequence, dedupId, publishedAt: before.publishedAt };
+  const after: Message = { ...kept, contentType, body, key, priority, attributes, job, expiresAt };
+  const { history, blocks } = detach(state, topic, meta);
+  if (blocks) topic.ready.unblock(meta);
+  if (needsJobRules(job)) ensureJobCounters(topic);
+  rewriteMessage(state, topic, meta.bytes, after);
+  const delay = delayOf(state, timingOf(topic, message));
+  reattach(state, topic, metaOf(after), { history, blocks: false, delay });
+}
+
+/** Returns the job fields after a replacement. The fields that identify the job stay, because the job index has them. */
+export function mergeJobFields(
+  before: JobFields | undefined,
+  given: JobFields | undefined,
+): JobFields | undefined {
+  const { dedupUntil, links, origin } = before ?? {};
+  const {
+    dedupUntil: _dedupUntil,
+    onDuplicate: _onDuplicate,
+    links: _links,
+    ...options
+  } = given ?? {};
+  const job = {
+    ...options,
+    ...(dedupUntil && { dedupUntil }),
+    ...(links && { links }),
+    ...(origin && { origin }),
+  };
+  return hasJobFields(job) ? job : undefined;
+}
