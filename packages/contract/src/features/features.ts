@@ -140,6 +140,8 @@ export const FEATURES = {
 
   /** A dedup ID can last until its job starts or finishes, a duplicate can replace a job, and duplicates are counted. */
   uniqueJobs: 15,
+  /** Expired leases can have their own limit, apart from failures. */
+  crashLimits: 15,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

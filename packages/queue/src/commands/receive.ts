@@ -187,9 +187,10 @@ class Deliveries {
   }
 
   #delivery(message: Message, { history, deadline: leaseExpiresAt, readySince }: Leased): Delivery {
-    const { deliveries, failures } = history;
+    const { deliveries, failures, crashes } = history;
     const token = this.#tokenOf(message.sequence, deliveries);
     const delivery = { message, token, deliveries, failures, leaseExpiresAt };
+    if (crashes !== undefined) Object.assign(delivery, { crashes });
     return readySince <= message.publishedAt
       ? delivery
       : Object.assign(delivery, { readyAt: readySince });

@@ -1,4 +1,4 @@
-import { has } from '@rrmq/contract/features';
+import { has, newerFeature } from '@rrmq/contract/features';
 import { BOOLEAN, U32, U64, listOf, oneOf, optional, struct, u32Within } from '../bytes/layout.ts';
 import { saveFirstDelivery } from '../lifecycle/extend-lease.ts';
 import { LEASE_TOKEN, heldLease, openToken } from '../lifecycle/held-lease.ts';
@@ -49,6 +49,8 @@ import {
   toDecodedUpdate,
 } from './step-update.ts';
 import { deduplicate } from '../lifecycle/duplicates.ts';
+import { messagesFeature } from '../message/job-fields.ts';
+import { hasFailed, withCrashes } from '../message/delivery-history.ts';
 
 /** Atomically records durable steps of a leased job, and can suspend the job. Repeating the command changes nothing. */
 export interface RecordSteps<Message = NewMessage> {
@@ -79,9 +81,12 @@ const DEFINITION = defineCommand<Decoded>({
   kind: 'record-steps',
   number: 41,
   feature: ({ steps, ordered, resetFailures, optional: skipped }) =>
-    (ordered ?? resetFailures ?? skipped) !== undefined || steps.some(hasDetails)
-      ? 'stepProtocol'
-      : 'durableSteps',
+    newerFeature(
+      (ordered ?? resetFailures ?? skipped) !== undefined || steps.some(hasDetails)
+        ? 'stepProtocol'
+        : 'durableSteps',
+      messagesFeature(steps.flatMap(({ child }) => child?.message ?? [])),
+    ),
   effect: 'grows',
   fields: {
     topic: TOPIC_NAME,
@@ -150,8 +155,10 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
     calls.flatMap(({ child }) => child?.topic ?? []),
   );
   const resetsFailures =
-    lease.history.failures > 0 && (command.resetFailures ?? planned.some(isProgress));
-  const held = resetsFailures ? { ...lease, history: { ...lease.history, failures: 0 } } : lease;
+    hasFailed(lease.history) && (command.resetFailures ?? planned.some(isProgress));
+  const held = resetsFailures
+    ? { ...lease, history: withCrashes({ ...lease.history, failures: 0 }, 0) }
+    : lease;
   if (resetsFailures) topic.leases.set(held);
   const owner = { topic, sequence, flow, attempt: held.history.failures + 1 };
   if (!command.ordered && (before?.phases?.kept ?? 0) > 0) releaseKeptSignals(state, flow);

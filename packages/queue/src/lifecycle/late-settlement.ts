@@ -8,6 +8,7 @@ import type { Topic } from '../state/topics/topic.ts';
 import { findLive } from './budget.ts';
 import { reviewEarly } from './key-review.ts';
 import { leaveDelay, unwatchExpiry } from './transitions.ts';
+import { withCrashes } from '../message/delivery-history.ts';
 
 export interface LateDelivery extends DeliveryId {
   /** Whether the command has `late`, so that an ack of any delivery counts as an ack of the last one. */
@@ -58,8 +59,9 @@ export function reviveLease(
   topic.ready.hold(meta);
   // One delivery must not fail twice.
   const failures = action === 'ack' ? before.failures : Math.min(before.failures, delivery - 1);
+  const crashesMax = action === 'ack' ? Infinity : delivery - 1 - failures;
   const times = { deadline: leaseTime(state), lengthMs: 0, gapMsBefore: state.gapMs };
-  const history = { ...before, failures };
+  const history = withCrashes({ ...before, failures }, Math.min(before.crashes ?? 0, crashesMax));
   const lease = { slot: topic.slot, sequence, meta, history, prefetched: false, ...times };
   topic.leases.set(lease);
   return lease;

@@ -2,12 +2,7 @@ import { has } from '@rrmq/contract/features';
 import { type Budget, MESSAGES_PER_COMMAND_MAX, hasBudget } from '../limits.ts';
 import type { LeasedDelivery } from '../views/queue-view.ts';
 import { hashLease } from '../results/state-hash.ts';
-import {
-  DELIVERED_ONCE,
-  type DeliveryHistory,
-  delivered,
-  failed,
-} from '../message/delivery-history.ts';
+import { DELIVERED_ONCE, type DeliveryHistory, delivered } from '../message/delivery-history.ts';
 import type { MessageMeta } from '../message/message.ts';
 import type { Grant, Lease, LeaseTerms } from '../state/leases/lease-run.ts';
 import { SETTLED, leaseEnd } from '../state/leases/leases.ts';
@@ -21,7 +16,7 @@ import { complete } from './completion.ts';
 import { deadLetter, expire, mayCopyMessage } from './dead-letter.ts';
 import { maybeExtendByGap, saveFirstDelivery } from './extend-lease.ts';
 import { reviewEarly, reviewKeys } from './key-review.ts';
-import { makeReadyAgain, retry } from './retry.ts';
+import { makeReadyAgain, retryCrashed } from './retry.ts';
 import { leaveState, unwatchExpiry } from './transitions.ts';
 import { noteChange } from './waiters.ts';
 
@@ -245,6 +240,5 @@ function endLease(state: QueueState, topic: Topic, lease: Lease): void {
   if (maybeExtendByGap(state, topic, lease)) return;
   topic.leases.delete(lease, true);
   if (lease.prefetched) return makeReadyAgain(state, topic, lease);
-  const history = failed(lease.history, { at: state.at, kind: 'lease-expired', reason: '' });
-  retry(state, topic, { ...lease, history }, 0);
+  retryCrashed(state, topic, lease);
 }

@@ -11,6 +11,7 @@ import { deadLetter, expire, mayCopyMessage } from './dead-letter.ts';
 import { reviewEarly } from './key-review.ts';
 import { delayMessage, watchExpiry } from './transitions.ts';
 import { noteChange } from './waiters.ts';
+import { failed, withCrashes, withEvent } from '../message/delivery-history.ts';
 
 /**
  * Handles a failed delivery whose lease has ended. Retries the message after `delayMs`, which defaults to the backoff, or
@@ -23,6 +24,20 @@ export function retry(state: QueueState, topic: Topic, lease: Lease, delayMs?: n
   if (history.failures >= (own?.maxFailures ?? topic.settings.maxFailures))
     return deadLetter(state, topic, lease, 'failures');
   requeue(state, topic, lease, delayMs ?? backoffMs(state, topic, lease, own));
+}
+
+/** Handles a delivery that had started when its lease expired. Without `maxCrashes`, that is an ordinary failure. */
+export function retryCrashed(state: QueueState, topic: Topic, lease: Lease): void {
+  const event = { at: state.at, kind: 'lease-expired', reason: '' } as const;
+  const own = topic.jobs && jobFieldsIn(readLive(state, topic, lease.sequence).head());
+  const maxCrashes = own?.maxCrashes ?? topic.settings.maxCrashes;
+  if (maxCrashes === undefined)
+    return retry(state, topic, { ...lease, history: failed(lease.history, event) }, 0);
+  const crashes = (lease.history.crashes ?? 0) + 1;
+  const crashed = { ...lease, history: withCrashes(withEvent(lease.history, event, 0), crashes) };
+  topic.counters.failed += 1;
+  if (crashes >= maxCrashes) return deadLetter(state, topic, crashed, 'failures');
+  makeReadyAgain(state, topic, crashed);
 }
 
 /** Makes a message available again `delayMs` after its lease has ended. */

@@ -3,7 +3,7 @@ import { type IncomingMessage, decodedOf } from '../message/incoming-message.ts'
 import { type JobFields, hasJobFields, needsJobRules } from '../message/job-fields.ts';
 import { jobFieldsIn } from '../message/message-encoding.ts';
 import { type Message, type MessageMeta, metaOf } from '../message/message.ts';
-import type { DeliveryHistory } from '../message/delivery-history.ts';
+import { type DeliveryHistory, hasFailed } from '../message/delivery-history.ts';
 import type { Holder } from '../state/jobs/job-lookup.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -31,8 +31,10 @@ export function absorbs(
   if (!needsUnstarted(holder, message)) return true;
   // Other jobs depend on the result of a step, so its content must stay.
   if (isRunning || holder.job?.step !== undefined) return false;
-  const { failures } = historyOf(topic, meta);
-  return failures === 0 && state.attempts.find(topic, meta.sequence)?.ownFlow === undefined;
+  return (
+    !hasFailed(historyOf(topic, meta)) &&
+    state.attempts.find(topic, meta.sequence)?.ownFlow === undefined
+  );
 }
 
 /** Returns whether a purge that is still running will discard a job. */

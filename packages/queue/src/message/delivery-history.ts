@@ -14,6 +14,8 @@ export interface FailureEvent {
 export interface DeliveryHistory {
   readonly deliveries: number;
   readonly failures: number;
+  /** Number of expired leases that `maxCrashes` has kept out of `failures`. It is absent while it is 0. */
+  readonly crashes?: number;
   /** The most recent failures, oldest first. At most `HISTORY_MAX` are kept. */
   readonly events: readonly FailureEvent[];
 }
@@ -28,11 +30,22 @@ export const DELIVERED_ONCE: DeliveryHistory = { ...NEVER_DELIVERED, deliveries:
 export const isDeliveredOnce = ({ deliveries, failures, events }: DeliveryHistory): boolean =>
   deliveries === 1 && failures === 0 && events.length === 0;
 
+/** Returns whether the history counts a failure or a crash. */
+export const hasFailed = ({ failures, crashes }: DeliveryHistory): boolean =>
+  failures > 0 || crashes !== undefined;
+
 /** Returns the history with one more delivery. */
 export function delivered(history: DeliveryHistory): DeliveryHistory {
   if (history === NEVER_DELIVERED) return DELIVERED_ONCE;
+  const { deliveries, failures, events, crashes } = history;
+  return withCrashes({ deliveries: deliveries + 1, failures, events }, crashes);
+}
+
+/** Returns the history with another crash count. */
+export function withCrashes(history: DeliveryHistory, crashes = 0): DeliveryHistory {
+  if (crashes === (history.crashes ?? 0)) return history;
   const { deliveries, failures, events } = history;
-  return { deliveries: deliveries + 1, failures, events };
+  return { deliveries, failures, events, ...(crashes > 0 && { crashes }) };
 }
 
 /** Returns the history with one more failure. */
@@ -46,7 +59,7 @@ export function withEvent(
   failures: number,
 ): DeliveryHistory {
   const events = [...history.events, event].slice(-HISTORY_MAX);
-  return { deliveries: history.deliveries, failures: history.failures + failures, events };
+  return { ...history, failures: history.failures + failures, events };
 }
 
 export const isLongReason = (reason: string): boolean =>
@@ -67,21 +80,30 @@ const EVENT_KINDS = ['nack', 'lease-expired', 'rejected'] as const satisfies Fai
 
 export const HISTORY: Layout<DeliveryHistory> = { write: writeHistory, read: readHistory };
 
-/** Encodes `| u32 deliveries | u32 failures | u8 count | count × (u64 at | u8 kind | field reason) |`. */
+/** Added to the stored number of events if a crash count follows. */
+const HAS_CRASHES = 128;
+
+/** Encodes `| u32 deliveries | u32 failures | u8 count | [u32 crashes] | count × (u64 at | u8 kind | field reason) |`. */
 export function writeHistory(writer: ByteSink, history: DeliveryHistory): void {
-  const { deliveries, failures, events } = history;
-  writer.u32(deliveries).u32(failures).u8(events.length);
+  const { deliveries, failures, events, crashes } = history;
+  writer.u32(deliveries).u32(failures);
+  if (crashes === undefined) writer.u8(events.length);
+  else writer.u8(events.length + HAS_CRASHES).u32(crashes);
   for (const { at, kind, reason } of events)
     writer.u64(at).u8(EVENT_KINDS.indexOf(kind)).field(reason);
 }
 
 /** Decodes a delivery history. Marks the reader as failed on malformed input. */
 export function readHistory(reader: ByteReader): DeliveryHistory {
-  const [deliveries, failures, count] = [reader.u32(), reader.u32(), reader.u8()];
+  const [deliveries, failures, stored] = [reader.u32(), reader.u32(), reader.u8()];
+  const count = stored % HAS_CRASHES;
+  const crashes = stored >= HAS_CRASHES ? reader.u32Within(1, deliveries) : 0;
   if (count > HISTORY_MAX) reader.fail();
   const events: FailureEvent[] = [];
   while (events.length < count && !reader.failed) {
     events.push({ at: reader.u64(), kind: reader.oneOf(EVENT_KINDS), reason: reader.text() });
   }
-  return count === 0 && deliveries === 0 ? NEVER_DELIVERED : { deliveries, failures, events };
+  return count === 0 && deliveries === 0
+    ? NEVER_DELIVERED
+    : withCrashes({ deliveries, failures, events }, crashes);
 }

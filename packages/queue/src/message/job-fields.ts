@@ -35,6 +35,8 @@ import {
 export interface RetryOverrides {
   /** From 1 to `FAILURES_MAX`, or `Infinity` to retry forever. */
   readonly maxFailures?: number;
+  /** From 1 to `FAILURES_MAX`. */
+  readonly maxCrashes?: number;
   /** Replaces `backoff.initialMs`. It must not exceed `maxMs` if both are set. */
   readonly initialMs?: number;
   /** Replaces `backoff.maxMs`. */
@@ -165,12 +167,13 @@ const LINKS = flagged<JobLinks>({
   ownFlow: optional(8, u64From(1)),
 });
 
-type ExtraName = 'dedupUntil' | 'onDuplicate';
+type ExtraName = 'dedupUntil' | 'onDuplicate' | 'maxCrashes';
 
 /** The fields for which the first byte of flags has no room. */
 const EXTRA_FIELDS = struct<Pick<JobFields, ExtraName>>({
   dedupUntil: optional(1, oneOf(['finished', 'started'])),
   onDuplicate: optional(2, oneOf(['replace'])),
+  maxCrashes: optional(4, u32Within(1, FAILURES_MAX)),
 });
 
 const FIELDS = struct<Omit<JobFields, ExtraName>>({
@@ -212,6 +215,7 @@ const FIELD_FEATURES = Object.entries({
   links: 'jobIdentity',
   dedupUntil: 'uniqueJobs',
   onDuplicate: 'uniqueJobs',
+  maxCrashes: 'crashLimits',
 } satisfies Record<keyof JobFields, Feature>) as [keyof JobFields, Feature][];
 
 /** Returns the newest feature that these messages need. */

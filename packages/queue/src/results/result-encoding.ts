@@ -125,19 +125,27 @@ export function decodeResult(bytes: Buffer): Success | undefined {
   return from.complete ? result : undefined;
 }
 
+/** Added to the stored failure count of a delivery if a crash count follows. */
+const HAS_CRASHES = 2 ** 31;
+
 function writeDelivery(to: ByteSink, delivery: Delivery): void {
   assert(delivery.token.length === TOKEN_BYTES, 'a lease token must be TOKEN_BYTES long');
   writeResultMessage(to, delivery.message);
-  to.bytes(delivery.token).u32(delivery.deliveries).u32(delivery.failures);
+  to.bytes(delivery.token).u32(delivery.deliveries);
+  if (delivery.crashes === undefined) to.u32(delivery.failures);
+  else to.u32(delivery.failures + HAS_CRASHES).u32(delivery.crashes);
   to.u64(delivery.leaseExpiresAt);
 }
 
 function readDelivery(reader: ByteReader): Delivery {
+  const [message, token] = [readResultMessage(reader), Buffer.from(reader.view(TOKEN_BYTES))];
+  const [deliveries, stored] = [reader.u32(), reader.u32()];
   return {
-    message: readResultMessage(reader),
-    token: Buffer.from(reader.view(TOKEN_BYTES)),
-    deliveries: reader.u32(),
-    failures: reader.u32(),
+    message,
+    token,
+    deliveries,
+    failures: stored % HAS_CRASHES,
+    ...(stored >= HAS_CRASHES && { crashes: reader.u32() }),
     leaseExpiresAt: reader.u64(),
   };
 }

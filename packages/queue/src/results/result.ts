@@ -204,6 +204,8 @@ export interface Delivery {
   readonly deliveries: number;
   /** Number of failed deliveries so far. */
   readonly failures: number;
+  /** Number of crashes that `maxCrashes` has counted so far. It is absent while it is 0. */
+  readonly crashes?: number;
   /** Log time at which the lease expires, in ms since the Unix epoch. */
   readonly leaseExpiresAt: number;
   /** Log time at which the message became ready, if later than its publish. This field is local. */

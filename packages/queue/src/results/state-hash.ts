@@ -260,6 +260,7 @@ export function hashLease(
   hash.add(sequence);
   hash.add(history.deliveries);
   hash.add(history.failures);
+  if (history.crashes !== undefined) hash.add(history.crashes);
   hash.add(deadline);
   hash.add(bytes);
 }

@@ -77,6 +77,8 @@ export interface TopicSettings {
   readonly delayMs?: number;
   /** 1 to `TAGS_MAX` tags of at most `TAGS_BYTES_MAX` in total, sorted by name in UTF-16 code unit order. */
   readonly tags?: readonly Tag[];
+  /** If set, expired leases are not failures, and this many of them dead-letter a message. From 1 to `FAILURES_MAX`. */
+  readonly maxCrashes?: number;
 }
 
 /** Bounds the completed messages that a topic keeps. `undefined` means unlimited, and at least one bound is set. */
@@ -189,6 +191,7 @@ const OPTIONAL_SETTINGS = {
   delayMs: { bit: 14, feature: 'defaultDelay', get: (s) => Boolean(s.delayMs) },
   tags: { bit: 15, feature: 'tags', get: (s) => Boolean(s.tags?.length) },
   removesAll: { bit: 16, feature: 'removeUncopied', get: (s) => s.onCopied === 'remove-all' },
+  maxCrashes: { bit: 17, feature: 'crashLimits', get: (s) => s.maxCrashes },
 } satisfies Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
   Record<string, OptionalSetting>;
 
@@ -246,7 +249,7 @@ export const SETTINGS: Layout<TopicSettings> = { write: writeSettings, read: rea
  *     | u8 overflow: 0 reject, 1 drop-oldest, 2 dead-letter |
  *     | [u64 ttl ms] | [u64 max messages] | [u64 max bytes] | [u64 max message bytes] |
  *     | [u32 concurrency] | [`RATE`] | [`KEY_SETTINGS`] | [`RETENTION`] | [`JITTER`] |
- *     | [`DEAD_LETTER_TARGET`] | [u64 delay ms] | [`TAGS`] |
+ *     | [`DEAD_LETTER_TARGET`] | [u64 delay ms] | [`TAGS`] | [u32 max crashes] |
  */
 function writeSettings(to: ByteSink, settings: TopicSettings): void {
   const { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits } = settings;
@@ -271,6 +274,7 @@ function writeSettings(to: ByteSink, settings: TopicSettings): void {
   if (deadLetterTo !== undefined) DEAD_LETTER_TARGET.write(to, deadLetterTo);
   if (delayMs) to.u64(delayMs);
   if (tags.length > 0) TAGS.write(to, tags);
+  if (settings.maxCrashes !== undefined) to.u32(settings.maxCrashes);
 }
 
 /** Decodes topic settings. Marks the reader as failed if a value is out of range. */
@@ -314,6 +318,7 @@ function readSettings(reader: ByteReader): TopicSettings {
     ...(isSet('delayMs') && { delayMs: reader.u64Within(1, DELAY_MS_MAX) }),
     ...(isSet('tags') && { tags: TAGS.read(reader) }),
     ...(isSet('removesAll') && { onCopied: 'remove-all' }),
+    ...(isSet('maxCrashes') && { maxCrashes: reader.u32Within(1, FAILURES_MAX) }),
   };
   if (flagsOf(settings) !== flags) reader.fail();
   return settings;

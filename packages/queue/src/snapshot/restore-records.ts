@@ -80,6 +80,7 @@ class RecordRestorer {
     this.#ledger.next(entry.key);
     const record = readRecord(entry);
     ensure(canDecode(this.#state, recordFeature(record)), 'a record is too new');
+    ensure(has(this.#state, 'crashLimits') || !hasCrashes(record), 'a record is too new');
     this.#take(record, entry);
     ensure(
       this.#restore.progress.pendingRecords >= 0,
@@ -434,4 +435,14 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     default:
       return 'base';
   }
+}
+
+/** Returns whether a record has a delivery history with a crash count. */
+function hasCrashes({ kind, value }: StoreRecord): boolean {
+  if (kind === 'returned') return value.crashes !== undefined;
+  if (kind === 'delayed' || kind === 'lease' || kind === 'dead')
+    return value.history.crashes !== undefined;
+  const entries =
+    kind === 'key' ? value.ends.entries : kind === 'keyed' || kind === 'completed' ? value : [];
+  return entries.some(({ history }) => history.crashes !== undefined);
 }

@@ -349,6 +349,8 @@ export interface PeekedMessage {
   readonly state: MessageState;
   readonly deliveries: number;
   readonly failures: number;
+  /** Number of crashes that `maxCrashes` has counted. It is absent while it is 0. */
+  readonly crashes?: number;
   /** The most recent failures, oldest first. At most `HISTORY_MAX` are kept. */
   readonly history: readonly FailureEvent[];
   /** For a leased or delayed message, when the lease or delay ends, in ms since the Unix epoch. */

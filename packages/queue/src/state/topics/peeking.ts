@@ -205,6 +205,7 @@ const peekDead = (letter: DeadLetter | undefined): PeekedMessage | undefined =>
   letter && { ...describe(letter.message, 'dead', letter.history), death: letter.death };
 
 function describe(message: Message, state: MessageState, history: DeliveryHistory, until?: number) {
-  const { deliveries, failures, events } = history;
-  return { message, state, deliveries, failures, history: events, until, death: undefined };
+  const { deliveries, failures, events, crashes } = history;
+  const counts = { deliveries, failures, ...(crashes !== undefined && { crashes }) };
+  return { message, state, ...counts, history: events, until, death: undefined };
 }
