@@ -142,6 +142,8 @@ export const FEATURES = {
   uniqueJobs: 15,
   /** Expired leases can have their own limit, apart from failures. */
   crashLimits: 15,
+  /** A topic can bound the number and the age of its dead letters. */
+  deadRetention: 15,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -16,6 +16,7 @@ import { defineCommand } from './definition.ts';
 import { moveRunner } from './moves.ts';
 import { purgeRunner } from './purge.ts';
 import { redriveRunner } from './redrive.ts';
+import { enforceDeadRetention } from '../lifecycle/dead-retention.ts';
 
 /**
  * Performs the work that is due at the current log time, such as expiring leases, and one step of each background task.
@@ -57,6 +58,7 @@ function advance(state: QueueState): QueueResult {
   forgetRequests(state, budget);
   runFlowTasks(state);
   enforceRetention(state);
+  enforceDeadRetention(state);
   for (const topic of inCreationOrder(state.busy)) {
     if (!hasBudget(budget)) break;
     for (const runner of taskRunners) {
@@ -73,6 +75,7 @@ export function nextDue(state: QueueState, onlyUrgent = false): number | undefin
   const leaseEndsAt = allLeases.first && allLeases.first.deadline + steppedMs;
   const times = [leaseEndsAt, firstDue(state)?.at, requests.nextDue];
   times.push(state.flows.firstTask?.at, state.retentionTimers.first?.at);
+  times.push(state.deadTimers.first?.at);
   // Token expiries and rate limit refills need no work, but they take effect only when a new entry advances log time.
   const expiry = tokens.nextExpiry(wallTime(state));
   times.push(expiry && expiry + aheadMs, state.refills.after(state.at));

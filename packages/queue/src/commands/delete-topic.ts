@@ -44,6 +44,7 @@ function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic)
   state.dirty.forget(topic);
   state.producers.forgetSlot(slot);
   state.retentionTimers.delete(slot);
+  state.deadTimers.delete(slot);
   abandonSlot(state, slot);
   const { flows, at } = state;
   if (topic.jobs?.hasSteps === true && flows.record.rows > 0)

@@ -16,6 +16,7 @@ import {
 import type { Topic } from '../state/topics/topic.ts';
 import { recordUse } from '../versions.ts';
 import { defineCommand, onTopic } from './definition.ts';
+import { applyDeadRetention } from '../lifecycle/dead-retention.ts';
 
 /** Replaces all settings of a topic. */
 export interface UpdateTopic {
@@ -67,6 +68,7 @@ export function applySettings(state: QueueState, topic: Topic, settings: TopicSe
   state.dirty.touched(topic);
   if (hasJobSettings(settings)) ensureJobCounters(topic);
   state.retentionTimers.update(topic);
+  applyDeadRetention(state, topic);
   // A late ack can briefly exceed the concurrency of a key.
   if (hasWorkflowSettings(settings) || settings.lateAcks) {
     recordUse(state, 'deliveryLimits');

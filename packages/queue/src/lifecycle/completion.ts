@@ -26,6 +26,7 @@ import { completeStep, stepOfLive } from './job-outcomes.ts';
 import { endRetention } from './step-changes.ts';
 import { removeMessage } from './transitions.ts';
 import { isWatched, keepCompleted, noteEnd } from './waiters.ts';
+import { trimDeadLetters } from './dead-retention.ts';
 
 /** What a consumer reports with an ack. */
 interface AckDetails {
@@ -111,6 +112,7 @@ export function afterSettling(state: QueueState, topic: Topic): void {
   if (topic.jobs === undefined) return;
   if (topic.jobs.hasSteps) runFlowTasks(state);
   trimCompleted(state, topic);
+  trimDeadLetters(state, topic);
 }
 
 /** Removes the completed messages that are due, from all topics. */

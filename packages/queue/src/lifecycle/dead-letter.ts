@@ -22,6 +22,7 @@ import { moveToDeadLetterTopic } from './moves.ts';
 import { addRerun, toPendingTiming } from './reruns.ts';
 import { delayOf, lifetimeOf, removeBodies, removeMessage } from './transitions.ts';
 import { keepDeadLetter } from './waiters.ts';
+import { isOrdered } from '../state/messages/dead-order.ts';
 
 /** A message that has been taken out of the ready, leased or delayed state, together with its delivery history. */
 type DetachedMessage = Pick<Lease, 'meta' | 'history'> & Pick<DeadLetter, 'timing'>;
@@ -111,6 +112,10 @@ export function addAsDeadLetter(
 
 function storeDeadLetter(state: QueueState, topic: Topic, letter: EncodedDeadLetter): void {
   topic.dead.add(letter);
+  if (isOrdered(topic.deadOrdering, letter.sequence)) {
+    topic.dead.order.add({ at: letter.death.at, sequence: letter.sequence });
+    state.deadTimers.update(topic);
+  }
   topic.counters.deadLettered += 1;
   hashEffect(state, Effect.deadLettered, topic, {
     sequence: letter.sequence,
@@ -127,19 +132,20 @@ export function expire(state: QueueState, topic: Topic, message: DetachedMessage
   return removeMessage(state, topic, message.meta, 'expired');
 }
 
-/** Permanently deletes a dead letter. */
+/** Permanently deletes a dead letter. Without `keepsOutcome`, only the requests that are already waiting learn how it died. */
 export function discardDeadLetter(
   state: QueueState,
   topic: Topic,
   meta: MessageMeta,
   why: Removal,
+  keepsOutcome = false,
 ): void {
   const letter = topic.jobs?.hasSteps === true ? topic.dead.find(meta.sequence) : undefined;
   const step = letter?.message.job?.step;
   if (step !== undefined) removeStep(state, step, why);
   const own = ownStepOf(state.attempts.find(topic, meta.sequence));
   if (own !== undefined) removeStep(state, own, why);
-  keepDeadLetter(state, topic, meta.sequence);
+  keepDeadLetter(state, topic, meta.sequence, keepsOutcome);
   removeDeadLetter(state, topic, meta);
 }
 
@@ -164,7 +170,13 @@ function removeDeadLetter(state: QueueState, topic: Topic, meta: MessageMeta): v
   state.attempts.take(topic, meta.sequence);
   state.dedup.messageRemoved(topic, meta, state.at);
   state.jobIndex.unlink(topic, meta.sequence);
+  const { sequence } = meta;
+  const death = isOrdered(topic.deadOrdering, sequence) ? dead.find(sequence)?.death : undefined;
   dead.remove(meta);
+  if (death !== undefined) {
+    dead.order.delete({ at: death.at, sequence });
+    state.deadTimers.update(topic);
+  }
   if (redrive === undefined) return;
   topic.redrive = {
     ...redrive,

@@ -52,9 +52,15 @@ export function noteEnd(
 }
 
 /** Keeps the outcome of a dead letter that is about to be discarded, if a request has yet to read it. */
-export function keepDeadLetter(state: QueueState, topic: Topic, sequence: number): void {
+export function keepDeadLetter(
+  state: QueueState,
+  topic: Topic,
+  sequence: number,
+  isWanted: boolean,
+): void {
   state.recentOutcomes.addEnding(topic.number, sequence, 'dead');
-  const letter = isWatched(state, topic, sequence) ? topic.dead.find(sequence) : undefined;
+  const letter =
+    isWanted || isWatched(state, topic, sequence) ? topic.dead.find(sequence) : undefined;
   if (letter === undefined) return;
   const { message, history, death } = letter;
   keep(state, topic, { sequence, history, head: encodeHead(message) }, death);

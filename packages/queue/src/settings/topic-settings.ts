@@ -5,11 +5,14 @@ import {
   BOOLEAN,
   type Layout,
   TEXT,
+  U64,
   U64_OR_NONE,
   listOf,
+  maybe,
   struct,
   textWithin,
   u32Within,
+  u64Within,
   where,
 } from '../bytes/layout.ts';
 import {
@@ -79,6 +82,8 @@ export interface TopicSettings {
   readonly tags?: readonly Tag[];
   /** If set, expired leases are not failures, and this many of them dead-letter a message. From 1 to `FAILURES_MAX`. */
   readonly maxCrashes?: number;
+  /** If set, the dead letters that died first are removed when they exceed a bound. */
+  readonly deadRetention?: DeadRetention;
 }
 
 /** Bounds the completed messages that a topic keeps. `undefined` means unlimited, and at least one bound is set. */
@@ -97,6 +102,22 @@ const RETENTION = where(
     completedMs === undefined
       ? (maxMessages ?? maxBytes) !== undefined
       : completedMs >= COMPLETED_MS_MIN && completedMs <= COMPLETED_MS_MAX,
+);
+
+/** Bounds the dead letters that a topic keeps. `undefined` means unlimited, and at least one bound is set. */
+interface DeadRetention {
+  /** With 0, dead letters are removed at once. */
+  readonly maxMessages?: number | undefined;
+  /** How long a dead letter is kept after its death, from `COMPLETED_MS_MIN` to `COMPLETED_MS_MAX`. */
+  readonly maxAgeMs?: number | undefined;
+}
+
+const DEAD_RETENTION = where(
+  struct<DeadRetention>({
+    maxMessages: maybe(U64),
+    maxAgeMs: maybe(u64Within(COMPLETED_MS_MIN, COMPLETED_MS_MAX)),
+  }),
+  ({ maxMessages, maxAgeMs }) => (maxMessages ?? maxAgeMs) !== undefined,
 );
 
 interface DeadLetterTarget {
@@ -192,6 +213,7 @@ const OPTIONAL_SETTINGS = {
   tags: { bit: 15, feature: 'tags', get: (s) => Boolean(s.tags?.length) },
   removesAll: { bit: 16, feature: 'removeUncopied', get: (s) => s.onCopied === 'remove-all' },
   maxCrashes: { bit: 17, feature: 'crashLimits', get: (s) => s.maxCrashes },
+  deadRetention: { bit: 18, feature: 'deadRetention', get: (s) => s.deadRetention },
 } satisfies Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
   Record<string, OptionalSetting>;
 
@@ -249,7 +271,7 @@ export const SETTINGS: Layout<TopicSettings> = { write: writeSettings, read: rea
  *     | u8 overflow: 0 reject, 1 drop-oldest, 2 dead-letter |
  *     | [u64 ttl ms] | [u64 max messages] | [u64 max bytes] | [u64 max message bytes] |
  *     | [u32 concurrency] | [`RATE`] | [`KEY_SETTINGS`] | [`RETENTION`] | [`JITTER`] |
- *     | [`DEAD_LETTER_TARGET`] | [u64 delay ms] | [`TAGS`] | [u32 max crashes] |
+ *     | [`DEAD_LETTER_TARGET`] | [u64 delay ms] | [`TAGS`] | [u32 max crashes] | [`DEAD_RETENTION`] |
  */
 function writeSettings(to: ByteSink, settings: TopicSettings): void {
   const { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits } = settings;
@@ -275,6 +297,7 @@ function writeSettings(to: ByteSink, settings: TopicSettings): void {
   if (delayMs) to.u64(delayMs);
   if (tags.length > 0) TAGS.write(to, tags);
   if (settings.maxCrashes !== undefined) to.u32(settings.maxCrashes);
+  if (settings.deadRetention !== undefined) DEAD_RETENTION.write(to, settings.deadRetention);
 }
 
 /** Decodes topic settings. Marks the reader as failed if a value is out of range. */
@@ -319,6 +342,7 @@ function readSettings(reader: ByteReader): TopicSettings {
     ...(isSet('tags') && { tags: TAGS.read(reader) }),
     ...(isSet('removesAll') && { onCopied: 'remove-all' }),
     ...(isSet('maxCrashes') && { maxCrashes: reader.u32Within(1, FAILURES_MAX) }),
+    ...(isSet('deadRetention') && { deadRetention: DEAD_RETENTION.read(reader) }),
   };
   if (flagsOf(settings) !== flags) reader.fail();
   return settings;

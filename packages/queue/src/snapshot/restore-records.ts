@@ -29,6 +29,7 @@ import { canDecode, recordUse } from '../versions.ts';
 import { JobRestorer } from './restore-jobs.ts';
 import { KeyRestorer } from './restore-keys.ts';
 import { Balance, COUNTER_MAX, RestoreLedger } from './restore-ledger.ts';
+import { isOrdered } from '../state/messages/dead-order.ts';
 
 /**
  * Adds backup records to the hidden topics of a restore. Returns false if a record violates a rule in `verify/rules.ts`
@@ -175,11 +176,14 @@ class RecordRestorer {
         return this.#keys.turn(topic, key, value);
       case 'dead':
         ensure(topic.live.find(key.sequence) === undefined, 'a message is both dead and live');
+        if (isOrdered(topic.deadOrdering, key.sequence))
+          topic.dead.order.add({ at: value.death.at, sequence: key.sequence });
         return this.#countMessage(restored.record, value.message, 'dead');
       case 'dedup':
         return this.#dedup(topic, key.name, value);
       case 'keyRate':
         return this.#keys.keyRate(topic, key.name, value);
+      case 'deadOrder': // The order is rebuilt from the dead letters.
       case 'settlements':
         return;
       case 'attempt':
@@ -417,6 +421,8 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       return value.batch ? 'batchRetries' : 'base';
     case 'jobIndex':
       return 'jobIndex';
+    case 'deadOrder':
+      return 'deadRetention';
     case 'flow':
       if (value.rerunFrom !== undefined) return 'stepReruns';
       if ((value.revisions ?? value.resumedDelivery) !== undefined) return 'stepProtocol';

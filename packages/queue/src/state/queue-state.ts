@@ -16,7 +16,7 @@ import { DueItems } from './timers.ts';
 import { Attempts } from './jobs/attempts.ts';
 import { CompletedMessages } from './jobs/completed-messages.ts';
 import { Flows } from './jobs/flows.ts';
-import { RetentionTimers } from './jobs/retention.ts';
+import { RetentionTimers, completedDueAt, deadDueAt } from './jobs/retention.ts';
 import { KeyCache } from './keys/key-table.ts';
 import { AllLeases } from './leases/leases.ts';
 import { StoredMessages, costOfMessages } from './messages/live-messages.ts';
@@ -110,6 +110,7 @@ export interface QueueState {
   /** The outcomes of the jobs and flows that were removed recently. They are not part of the replicated state. */
   recentOutcomes: RecentOutcomes;
   readonly retentionTimers: RetentionTimers;
+  readonly deadTimers: RetentionTimers;
   flows: Flows;
   /** Receives the outcomes of jobs. The watcher is not part of the replicated state. */
   outcomes: OutcomeWatcher | undefined;
@@ -135,6 +136,7 @@ export function registerTopic(state: QueueState, topic: Topic): void {
   numbers.add(topic);
   if (isBusy(state, topic)) busy.add(topic);
   state.retentionTimers.update(topic);
+  state.deadTimers.update(topic);
   for (const subscriber of topic.subscribers) sources.add(subscriber.topic, topic.name);
   noteRefill(state, topic);
 }
@@ -240,7 +242,8 @@ export function emptyState(
     completed: new CompletedMessages(rows),
     jobIndex: new JobIndex(rows),
     recentOutcomes: new RecentOutcomes(),
-    retentionTimers: new RetentionTimers(),
+    retentionTimers: new RetentionTimers(completedDueAt),
+    deadTimers: new RetentionTimers(deadDueAt),
     flows: new Flows(rows),
     outcomes: undefined,
     version: FEATURES.base,

@@ -33,6 +33,7 @@ export const RowKind = {
   flowStep: 30,
   flowTask: 31,
   jobIndex: 32,
+  deadOrder: 33,
 } as const;
 
 export type RowKind = (typeof RowKind)[keyof typeof RowKind];
@@ -84,6 +85,7 @@ const KEY_FIELDS: Readonly<Record<KindName, readonly Exclude<keyof ParsedKey, 'k
   flowStep: ['slot', 'number', 'sequence', 'part'], // the flow number, the step's position and a `StepPart`
   flowTask: ['slot', 'number', 'sequence'], // a log time and the task number
   jobIndex: ['slot', 'number', 'sequence'], // see `job-index.ts`
+  deadOrder: ['slot', 'number', 'sequence'], // `number` is the log time of the death
 };
 
 /** A decoded store key. Fields that the key's kind does not use are 0 or empty. */
@@ -151,7 +153,7 @@ export const RESTORE_KEY = Buffer.from([KeyKind.restore]);
 /** A key that sorts before all state keys. */
 export const FIRST_KEY = Buffer.from([0]);
 /** A key that sorts after all state keys. */
-export const END_KEY = Buffer.from([RowKind.jobIndex + 1]);
+export const END_KEY = Buffer.from([RowKind.deadOrder + 1]);
 
 /** Returns the key that consists of only a kind and a slot. It sorts before all other keys with that kind and slot. */
 export function slotKey(kind: number, slot: number): Buffer {
@@ -208,6 +210,7 @@ const ORDERED_KINDS: ReadonlySet<number> = new Set([
   RowKind.flowTask,
   RowKind.requestOrder,
   RowKind.jobIndex,
+  RowKind.deadOrder,
 ]);
 const IS_ORDERED = Array.from({ length: 256 }, (_, kind) => ORDERED_KINDS.has(kind));
 

@@ -17,6 +17,7 @@ import {
   findRecordProblem,
   findTopicProblem,
 } from './rules.ts';
+import { isOrdered } from '../state/messages/dead-order.ts';
 
 /** The kinds of data that are stored in two places and must match. These names appear in error messages. */
 type Relation =
@@ -27,6 +28,7 @@ type Relation =
   | 'turns of waiting keys'
   | 'blocked keys'
   | 'dedup IDs'
+  | 'sorted dead letters'
   | 'indexed completed messages';
 
 /** Running totals for the message rows of one key. */
@@ -87,7 +89,11 @@ export class WalkedTopic {
       case 'turn':
         return this.#takeTurns(key.priority, value);
       case 'dead':
+        if (isOrdered(this.record.deadOrdering, key.sequence))
+          this.#of('sorted dead letters').addExpected(`${value.death.at} ${key.sequence}`);
         return this.#countMessage('bytes of dead letters', value.message);
+      case 'deadOrder':
+        return this.#of('sorted dead letters').addFound(`${key.number} ${key.sequence}`);
       case 'dedup':
         return this.#takeDedup(key.name, value);
       case 'due':
@@ -232,12 +238,12 @@ export class WalkedTopic {
     const claimed = { number: key.first, priority: key.priority };
     const stored = lastOfHead && count > 0 ? this.#storedFrom(keyNumber, 0) : claimed;
     const first = headCount > 0 || count === 0 ? head : stored;
-    const isOrdered =
+    const isSorted =
       count === 0
         ? bytes === 0
         : (stored?.number ?? 0) > (lastOfHead?.number ?? 0) &&
           (tail === undefined || this.#storedFrom(keyNumber, tail.number) === undefined);
-    if (!isOrdered || first?.number !== key.first || first.priority !== key.priority)
+    if (!isSorted || first?.number !== key.first || first.priority !== key.priority)
       this.#problem ??= `has an inconsistent queue for the key "${name}"`;
     if (count === 0 || stored === undefined) return;
     const list = { keyNumber, count, bytes, first: stored.number, priority: stored.priority };

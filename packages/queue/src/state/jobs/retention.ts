@@ -1,6 +1,7 @@
 import { SortedList } from '../../collections/sorted-list.ts';
 import type { Retention } from '../../settings/topic-settings.ts';
-import type { JobsOwner, TopicJobs } from './topic-jobs.ts';
+import type { TopicJobs } from './topic-jobs.ts';
+import type { Topic } from '../topics/topic.ts';
 
 /** Returns from what time the oldest completed message must be removed, or `Infinity` if it may stay. */
 export function removalTimeOf(jobs: TopicJobs, retention: Retention | undefined): number {
@@ -19,24 +20,47 @@ interface Timer {
   readonly slot: number;
 }
 
-interface RetainingTopic extends JobsOwner {
-  readonly settings: { readonly retention?: Retention };
+const roundUp = (at: number): number => Math.ceil(at / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
+
+/** Returns when an `advance` command must next remove completed messages from a topic. */
+export function completedDueAt({ jobs, settings }: Topic): number {
+  if (jobs === undefined) return Infinity;
+  const exact = removalTimeOf(jobs, settings.retention);
+  return exact === jobs.oldestAt ? exact : roundUp(exact);
 }
 
-/** When each topic must next remove completed messages. The timers are derived from the topic records. */
+/** Returns from what time the oldest dead letter must be removed, or `Infinity` if it may stay. The order must be complete. */
+export function deadRemovalTimeOf({ dead, settings: { deadRetention } }: Topic): number {
+  if (deadRetention === undefined || dead.count === 0) return Infinity;
+  const { maxMessages = Infinity, maxAgeMs = Infinity } = deadRetention;
+  return (dead.order.first?.at ?? Infinity) + (dead.count > maxMessages ? 0 : maxAgeMs);
+}
+
+/** Returns when an `advance` command must next sort or remove dead letters of a topic. */
+export function deadDueAt(topic: Topic): number {
+  const { scan } = topic.deadOrdering ?? {};
+  if (scan !== undefined) return scan.startedAt;
+  const exact = deadRemovalTimeOf(topic);
+  return exact === Infinity || exact === topic.dead.order.first?.at ? exact : roundUp(exact);
+}
+
+/** When each topic must next remove one kind of retained messages. The timers are derived from the topics. */
 export class RetentionTimers {
   readonly #bySlot = new Map<number, Timer>();
   readonly #order = new SortedList<Timer>((a, b) => a.at - b.at || a.slot - b.slot);
+  readonly #dueAt: (topic: Topic) => number;
+
+  constructor(dueAt: (topic: Topic) => number) {
+    this.#dueAt = dueAt;
+  }
 
   get first(): Timer | undefined {
     return this.#order.first;
   }
 
-  /** Updates a topic's timer after its completed messages or its settings have changed. */
-  update({ slot, jobs, settings }: RetainingTopic): void {
-    if (jobs === undefined) return;
-    const exact = removalTimeOf(jobs, settings.retention);
-    const at = exact === jobs.oldestAt ? exact : Math.ceil(exact / EXPIRY_STEP_MS) * EXPIRY_STEP_MS;
+  /** Updates a topic's timer after its retained messages or its settings have changed. */
+  update(topic: Topic): void {
+    const [{ slot }, at] = [topic, this.#dueAt(topic)];
     if (at === (this.#bySlot.get(slot)?.at ?? Infinity)) return;
     this.delete(slot);
     if (at === Infinity) return;

@@ -8,6 +8,7 @@ import { RowKind, lastU64Of, slotPrefix, u64Text } from '../../store/keys.ts';
 import type { Row } from '../../store/store-map.ts';
 import { type DeliveryHistory, readHistory, writeHistory } from '../../message/delivery-history.ts';
 import { OrderedRows, type Rows } from '../persistence/rows.ts';
+import { DeadOrder } from './dead-order.ts';
 
 export interface DeadLetter {
   readonly message: Message;
@@ -41,6 +42,9 @@ const REASONS = ['failures', 'rejected', 'expired', 'overflow'] as const;
 /** A topic's dead-letter queue, ordered by sequence. Each row contains a full copy of the message, including its body. */
 export class DeadLetters {
   readonly #letters: OrderedRows;
+  readonly #rows: Rows;
+  readonly #slot: number;
+  #order: DeadOrder | undefined;
   #bytes: number;
   /**
    * A range of sequences, exclusive at both ends, that is known to contain no dead letters. Remembering this range
@@ -51,6 +55,13 @@ export class DeadLetters {
   constructor(rows: Rows, slot: number, { count, bytes }: DeadCounts) {
     this.#letters = new OrderedRows(rows, slotPrefix(RowKind.dead, slot), count);
     this.#bytes = bytes;
+    this.#rows = rows;
+    this.#slot = slot;
+  }
+
+  /** The order of deaths. It is kept only for the dead letters that the topic's `deadOrdering` covers. */
+  get order(): DeadOrder {
+    return (this.#order ??= new DeadOrder(this.#rows, this.#slot));
   }
 
   get count(): number {

@@ -61,6 +61,7 @@ const VALUES = {
   flowStep: row((reader, { part }) => readStepPart(reader, part)),
   flowTask: row((reader) => FLOW_TASK.read(reader)),
   jobIndex: row((reader) => LISTED_HASHES.read(reader)),
+  deadOrder: row(() => undefined),
 } satisfies Record<KindName, (entry: StoreEntry, key: ParsedKey) => unknown>;
 
 /** A decoded entry of a store, snapshot or backup. */

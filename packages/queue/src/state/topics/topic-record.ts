@@ -35,6 +35,7 @@ import {
   defaultTopicSettings,
   settingsFeature,
 } from '../../settings/topic-settings.ts';
+import { DEAD_ORDERING, type DeadOrdering } from '../messages/dead-order.ts';
 
 /** The fields that a topic and its record share. */
 export interface TopicFields {
@@ -70,6 +71,8 @@ export interface TopicFields {
   index: TopicIndex | undefined;
   /** The counters that most topics never need, or `undefined` while all of them are 0. */
   tallies: Readonly<TopicTallies> | undefined;
+  /** Describes the order of the dead letters, or is `undefined` if the topic has never had `deadRetention`. */
+  deadOrdering: DeadOrdering | undefined;
 }
 
 /** The stored state of a topic, excluding its messages and rows. */
@@ -179,6 +182,7 @@ const ABSENT = {
   moves: [],
   index: undefined,
   tallies: undefined,
+  deadOrdering: undefined,
 } as const;
 
 type OptionalFields = Pick<TopicRecord, keyof typeof ABSENT>;
@@ -351,6 +355,7 @@ const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] =
   },
   { bit: 8, feature: 'jobIndex', fields: { index: TOPIC_INDEX } },
   { bit: 9, feature: 'uniqueJobs', fields: { tallies: TALLIES } },
+  { bit: 10, feature: 'deadRetention', fields: { deadOrdering: DEAD_ORDERING } },
 ];
 
 const OPTIONAL_PARTS = trailingParts<OptionalFields>(ABSENT, PARTS);
