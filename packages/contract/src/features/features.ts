@@ -144,6 +144,8 @@ export const FEATURES = {
   crashLimits: 15,
   /** A topic can bound the number and the age of its dead letters. */
   deadRetention: 15,
+  /** A topic can put a copy of each dead letter into another topic. */
+  deadCopies: 15,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -12,6 +12,7 @@ import { PLAIN_DEFINITIONS } from './plain-commands.ts';
 import { RAISE_VERSION } from './raise-version.ts';
 import { RESTORE_BEGIN, RESTORE_CHUNK, RESTORE_END } from './restore.ts';
 import { RESUME_RESTORED } from './resume-restored.ts';
+import { addDeadCopies } from '../lifecycle/dead-copies.ts';
 
 const DEFINITIONS = [
   ...PLAIN_DEFINITIONS,
@@ -88,7 +89,9 @@ export function applyCommand(state: QueueState, bytes: Buffer): QueueResult {
   if (state.restore !== undefined && !definition.worksDuringRestore) return refused('restoring');
   state.command = bytes;
   try {
-    return COMMANDS.apply(state, command);
+    const result = COMMANDS.apply(state, command);
+    addDeadCopies(state);
+    return result;
   } catch (error) {
     if (!(error instanceof NotInLog)) throw error;
     throw new StoreCorrupt(

@@ -2,7 +2,7 @@
 import { has } from '@rrmq/contract/features';
 import { encode, viewOf } from '../bytes/byte-writer.ts';
 import { needsJobRules } from '../message/job-fields.ts';
-import { headFieldsIn, writeHead } from '../message/message-encoding.ts';
+import { headFieldsIn, readStored, writeHead } from '../message/message-encoding.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import { type Lifetime, type MessageMeta, metaOf } from '../message/message.ts';
 import type { Removal } from '../views/job-view.ts';
@@ -23,6 +23,8 @@ import { addRerun, toPendingTiming } from './reruns.ts';
 import { delayOf, lifetimeOf, removeBodies, removeMessage } from './transitions.ts';
 import { keepDeadLetter } from './waiters.ts';
 import { isOrdered } from '../state/messages/dead-order.ts';
+import { copyDeadJob } from './dead-copies.ts';
+import { ByteReader } from '../bytes/byte-reader.ts';
 
 /** A message that has been taken out of the ready, leased or delayed state, together with its delivery history. */
 type DetachedMessage = Pick<Lease, 'meta' | 'history'> & Pick<DeadLetter, 'timing'>;
@@ -41,7 +43,8 @@ export function deadLetter(
     topic.leases.set({ ...lease, deadline: SETTLED, lengthMs: 0, gapMsBefore });
     return;
   }
-  if (!moveToDeadLetterTopic(state, topic, lease)) addDeadLetter(state, topic, lease, reason);
+  if (!moveToDeadLetterTopic(state, topic, lease, reason))
+    addDeadLetter(state, topic, lease, reason);
   topic.ready.unblock(lease.meta);
 }
 
@@ -112,6 +115,10 @@ export function addAsDeadLetter(
 
 function storeDeadLetter(state: QueueState, topic: Topic, letter: EncodedDeadLetter): void {
   topic.dead.add(letter);
+  if (topic.settings.copyDeadTo !== undefined) {
+    const message = readStored(new ByteReader(letter.head), letter.sequence, letter.body);
+    copyDeadJob(state, topic, { message, history: letter.history, death: letter.death.reason });
+  }
   if (isOrdered(topic.deadOrdering, letter.sequence)) {
     topic.dead.order.add({ at: letter.death.at, sequence: letter.sequence });
     state.deadTimers.update(topic);

@@ -11,6 +11,8 @@ import { checkAdmission } from './capacity.ts';
 import { hasDeadChildren } from './job-outcomes.ts';
 import { addRerun } from './reruns.ts';
 import { removeMessage } from './transitions.ts';
+import { copyDeadJob } from './dead-copies.ts';
+import type { DeathReason } from '../views/queue-view.ts';
 
 interface Move {
   readonly meta: MessageMeta;
@@ -46,6 +48,7 @@ export function moveToDeadLetterTopic(
   state: QueueState,
   topic: Topic,
   { meta, history }: { readonly meta: MessageMeta; readonly history: DeliveryHistory },
+  death: DeathReason,
 ): boolean {
   const { deadLetterTo } = topic.settings;
   const target = deadLetterTo && state.topics.get(deadLetterTo.topic);
@@ -76,6 +79,7 @@ export function moveToDeadLetterTopic(
   const { ttlMs } = target.settings;
   const ageMs = deadLetterTo?.restartTtl === true ? 0 : Math.max(state.at - origin.publishedAt, 0);
   topic.counters.deadLettered += 1;
+  copyDeadJob(state, topic, { message, history, death });
   moveMessage(state, topic, target, {
     meta,
     message,

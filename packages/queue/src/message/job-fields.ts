@@ -96,6 +96,18 @@ export interface JobIdentity extends JobId {
   readonly dedupId: string | undefined;
 }
 
+/** Describes the dead job that a message is a copy of. The identity is the one that the job was published with. */
+export interface DeadCopy extends JobIdentity {
+  /** The topic in which the job died. */
+  readonly topic: string;
+  /** The log time at which the job entered that topic, and its number of deliveries there. */
+  readonly publishedAt: number;
+  readonly deliveries: number;
+  readonly death: 'failures' | 'rejected' | 'expired' | 'overflow';
+  /** The reason for the last failure. May be empty. */
+  readonly reason: string;
+}
+
 /** Connects a message to the job that it continues and to what caused it. */
 export interface JobLinks {
   /** Set once the job has been redriven or moved, which gives its message a new sequence. */
@@ -113,6 +125,7 @@ export interface JobFields extends NewJobFields {
   readonly step?: StepRef;
   readonly origin?: Origin;
   readonly links?: JobLinks;
+  readonly deadCopy?: DeadCopy;
 }
 
 const JITTER_STEPS = 1000;
@@ -167,13 +180,24 @@ const LINKS = flagged<JobLinks>({
   ownFlow: optional(8, u64From(1)),
 });
 
-type ExtraName = 'dedupUntil' | 'onDuplicate' | 'maxCrashes';
+const DEAD_COPY = struct<DeadCopy>({
+  ...JOB_ID,
+  dedupId: maybe(SHORT_NAME),
+  topic: textWithin(1),
+  publishedAt: U64,
+  deliveries: U64,
+  death: oneOf(['failures', 'rejected', 'expired', 'overflow']),
+  reason: textWithin(0, STACK_BYTES_MAX),
+});
+
+type ExtraName = 'dedupUntil' | 'onDuplicate' | 'maxCrashes' | 'deadCopy';
 
 /** The fields for which the first byte of flags has no room. */
 const EXTRA_FIELDS = struct<Pick<JobFields, ExtraName>>({
   dedupUntil: optional(1, oneOf(['finished', 'started'])),
   onDuplicate: optional(2, oneOf(['replace'])),
   maxCrashes: optional(4, u32Within(1, FAILURES_MAX)),
+  deadCopy: optional(8, DEAD_COPY),
 });
 
 const FIELDS = struct<Omit<JobFields, ExtraName>>({
@@ -216,6 +240,7 @@ const FIELD_FEATURES = Object.entries({
   dedupUntil: 'uniqueJobs',
   onDuplicate: 'uniqueJobs',
   maxCrashes: 'crashLimits',
+  deadCopy: 'deadCopies',
 } satisfies Record<keyof JobFields, Feature>) as [keyof JobFields, Feature][];
 
 /** Returns the newest feature that these messages need. */
@@ -282,10 +307,10 @@ function readExtraFields(from: ByteReader): Pick<JobFields, ExtraName> {
   return extra;
 }
 
-/** The job fields in a command. Only the state machine may set a step, an origin or links. */
+/** The job fields in a command. Only the state machine may set a step, an origin, links or `deadCopy`. */
 export const NEW_JOB_FIELDS = where<JobFields>(
   { write: writeJobFields, read: readJobFields },
-  ({ step, origin, links, dedupUntil, onDuplicate }) =>
-    (step ?? origin ?? links) === undefined &&
+  ({ step, origin, links, deadCopy, dedupUntil, onDuplicate }) =>
+    (step ?? origin ?? links ?? deadCopy) === undefined &&
     (onDuplicate === undefined || dedupUntil === 'started'),
 );

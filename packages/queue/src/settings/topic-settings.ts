@@ -84,6 +84,8 @@ export interface TopicSettings {
   readonly maxCrashes?: number;
   /** If set, the dead letters that died first are removed when they exceed a bound. */
   readonly deadRetention?: DeadRetention;
+  /** If set, each death also adds a copy of the message to another topic. */
+  readonly copyDeadTo?: { readonly topic: string };
 }
 
 /** Bounds the completed messages that a topic keeps. `undefined` means unlimited, and at least one bound is set. */
@@ -214,6 +216,7 @@ const OPTIONAL_SETTINGS = {
   removesAll: { bit: 16, feature: 'removeUncopied', get: (s) => s.onCopied === 'remove-all' },
   maxCrashes: { bit: 17, feature: 'crashLimits', get: (s) => s.maxCrashes },
   deadRetention: { bit: 18, feature: 'deadRetention', get: (s) => s.deadRetention },
+  copyDeadTo: { bit: 19, feature: 'deadCopies', get: (s) => s.copyDeadTo },
 } satisfies Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
   Record<string, OptionalSetting>;
 
@@ -272,6 +275,7 @@ export const SETTINGS: Layout<TopicSettings> = { write: writeSettings, read: rea
  *     | [u64 ttl ms] | [u64 max messages] | [u64 max bytes] | [u64 max message bytes] |
  *     | [u32 concurrency] | [`RATE`] | [`KEY_SETTINGS`] | [`RETENTION`] | [`JITTER`] |
  *     | [`DEAD_LETTER_TARGET`] | [u64 delay ms] | [`TAGS`] | [u32 max crashes] | [`DEAD_RETENTION`] |
+ *     | [field topic for copies of dead letters] |
  */
 function writeSettings(to: ByteSink, settings: TopicSettings): void {
   const { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits } = settings;
@@ -298,6 +302,7 @@ function writeSettings(to: ByteSink, settings: TopicSettings): void {
   if (tags.length > 0) TAGS.write(to, tags);
   if (settings.maxCrashes !== undefined) to.u32(settings.maxCrashes);
   if (settings.deadRetention !== undefined) DEAD_RETENTION.write(to, settings.deadRetention);
+  if (settings.copyDeadTo !== undefined) TOPIC_NAME.write(to, settings.copyDeadTo.topic);
 }
 
 /** Decodes topic settings. Marks the reader as failed if a value is out of range. */
@@ -343,6 +348,7 @@ function readSettings(reader: ByteReader): TopicSettings {
     ...(isSet('removesAll') && { onCopied: 'remove-all' }),
     ...(isSet('maxCrashes') && { maxCrashes: reader.u32Within(1, FAILURES_MAX) }),
     ...(isSet('deadRetention') && { deadRetention: DEAD_RETENTION.read(reader) }),
+    ...(isSet('copyDeadTo') && { copyDeadTo: { topic: TOPIC_NAME.read(reader) } }),
   };
   if (flagsOf(settings) !== flags) reader.fail();
   return settings;

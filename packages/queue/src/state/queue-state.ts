@@ -32,6 +32,7 @@ import { ChangedTopics } from './topics/changed-topics.ts';
 import { Sources } from '../settings/subscribers.ts';
 import type { TopicRecord } from './topics/topic-record.ts';
 import type { Topic } from './topics/topic.ts';
+import type { IncomingMessage } from '../message/incoming-message.ts';
 
 /**
  * The complete state of the state machine, determined by the log up to `index`. Data that is not in memory is in the
@@ -56,6 +57,8 @@ export interface QueueState {
   readonly recentHashes: RecentHashes;
   /** The budget of the entry that is currently being applied. */
   budget: Budget;
+  /** The copies of dead jobs that the current command has yet to add. The list is empty between entries. */
+  readonly deadCopies: { readonly target: Topic; readonly message: IncomingMessage }[];
   /** The limits for the budget of the next entry. */
   budgetLimits: BudgetLimits;
   /** Total time that the cluster has spent without a leader, in ms. */
@@ -211,6 +214,7 @@ export function emptyState(
     isAwaited: true,
     isResultRead: true,
     budget: newBudget(),
+    deadCopies: [],
     budgetLimits: INITIAL_BUDGET,
     hash: new RunningHash(),
     recentHashes: new RecentHashes(),
