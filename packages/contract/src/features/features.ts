@@ -146,6 +146,8 @@ export const FEATURES = {
   deadRetention: 15,
   /** A topic can put a copy of each dead letter into another topic. */
   deadCopies: 15,
+  /** A consumer can change the body and the priority of a message that it has leased. */
+  leasedChanges: 15,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -32,6 +32,7 @@ import { SKIP_IDS } from './skip-ids.ts';
 import { STORE_RESPONSE } from './store-response.ts';
 import { SUBSCRIBE, UNSUBSCRIBE } from './subscribe.ts';
 import { UPDATE_TOPIC } from './update-topic.ts';
+import { CHANGE_LEASED } from './change-leased.ts';
 
 /** The commands that can be used with an idempotency key. Add new topic commands here. */
 export const PLAIN_DEFINITIONS = [
@@ -48,6 +49,7 @@ export const PLAIN_DEFINITIONS = [
   PURGE,
   REMOVE,
   CHANGE_MESSAGE,
+  CHANGE_LEASED,
   REPLAY,
   PUBLISH_FLOW,
   CANCEL_FLOW,

@@ -70,7 +70,7 @@ export function reattach(
 }
 
 /** Hashes the new version of a message, because the result of a change does not describe that version. */
-function hashChange(state: QueueState, topic: Topic, sequence: number, until = 0): void {
+export function hashChange(state: QueueState, topic: Topic, sequence: number, until = 0): void {
   if (!has(state, 'hashedEffects')) return;
   const message = topic.live.get(sequence);
   hashEffect(state, Effect.changed, topic, message.readHead());
