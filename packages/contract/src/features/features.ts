@@ -148,6 +148,8 @@ export const FEATURES = {
   deadCopies: 15,
   /** A consumer can change the body and the priority of a message that it has leased. */
   leasedChanges: 15,
+  /** A message that sets only its first retry delay keeps doubling it, even above the cap of its topic. */
+  doublingBackoff: 15,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

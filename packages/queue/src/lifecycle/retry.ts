@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { TWO_32 } from '../bytes/byte-reader.ts';
 import type { RetryOverrides } from '../message/job-fields.ts';
 import { jobFieldsIn } from '../message/message-encoding.ts';
@@ -12,6 +13,7 @@ import { reviewEarly } from './key-review.ts';
 import { delayMessage, watchExpiry } from './transitions.ts';
 import { noteChange } from './waiters.ts';
 import { failed, withCrashes, withEvent } from '../message/delivery-history.ts';
+import { DELAY_MS_MAX } from '../limits.ts';
 
 /**
  * Handles a failed delivery whose lease has ended. Retries the message after `delayMs`, which defaults to the backoff, or
@@ -60,15 +62,16 @@ const DOUBLINGS_MAX = 64;
 
 /** Returns the exponential backoff delay after a message's latest failure. */
 function backoffMs(
-  { at }: QueueState,
+  { at, version }: QueueState,
   topic: Topic,
   { sequence, history }: Lease,
   own: RetryOverrides = {},
 ): number {
   const { backoff } = topic.settings;
   const { initialMs = backoff.initialMs, jitter = backoff.jitter ?? 0 } = own;
-  // The topic's cap must not shorten the first delay that a message asked for.
-  const { maxMs = Math.max(backoff.maxMs, initialMs) } = own;
+  // The topic's cap must not shorten the first delay that a message asked for, or keep that delay from doubling.
+  const liftsCap = has(version, 'doublingBackoff') && (own.initialMs ?? -1) >= backoff.maxMs;
+  const { maxMs = liftsCap ? DELAY_MS_MAX : Math.max(backoff.maxMs, initialMs) } = own;
   const delayMs = Math.min(initialMs * 2 ** Math.min(history.failures - 1, DOUBLINGS_MAX), maxMs);
   if (jitter === 0) return delayMs;
   return (
