@@ -150,6 +150,8 @@ export const FEATURES = {
   leasedChanges: 15,
   /** A message that sets only its first retry delay keeps doubling it, even above the cap of its topic. */
   doublingBackoff: 15,
+  /** Cron expressions can have six fields, of which the first is the second. */
+  cronSeconds: 15,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -45,10 +45,10 @@ function parse(text: string): Expression | string {
     return `is not a supported shortcut. Use five fields or one of ${[...NICKNAMES.keys()].join(', ')}`;
   }
   // Reject colons, because the cron library would parse such a string as a timestamp.
-  if (fields.length !== 5 || pattern.includes(':')) {
-    return 'must have five fields: minute, hour, day of month, month and day of week';
+  if ((fields.length !== 5 && fields.length !== 6) || pattern.includes(':')) {
+    return 'must have five fields: minute, hour, day of month, month and day of week. An optional sixth field at the start is the second';
   }
-  const [minute, hour, dayOfMonth, , dayOfWeek] = fields;
+  const [minute, hour, dayOfMonth, , dayOfWeek] = fields.slice(-5);
   try {
     // A date has to match only one of the day fields, unless either field is a wildcard.
     const domAndDow = isWildcard(dayOfMonth) || isWildcard(dayOfWeek);
