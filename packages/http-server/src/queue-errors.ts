@@ -48,6 +48,11 @@ const producerOf: Describe = ({ producer }) => quote(producer?.id ?? '');
 const messageOf: Describe = ({ id, topicNumber = 0, sequence = 0 }) =>
   quote(id ?? messageId(topicNumber, sequence));
 
+const isChange = ({ kind }: ErrorSubject): boolean =>
+  kind === 'change-message' || kind === 'change-leased';
+const lostWork: Describe = (s) =>
+  isChange(s) ? 'the job was not changed' : 'the steps were not recorded';
+
 const createIt = (topic = ''): string =>
   `${quote(topic)} does not exist. Create it with PUT ${topicPath(topic)}.`;
 
@@ -65,11 +70,11 @@ const details = {
   paused: (s) =>
     `${s.kind === 'receive' || s.kind === 'pop' ? 'Receiving from' : 'Publishing to'} topic ${topicOf(s)} is paused. Resume the topic with POST ${pathOf(s)}/resume.`,
   'topic-full': (s) =>
-    s.kind === 'change-message'
-      ? `The new body of message ${messageOf(s)} would put topic ${topicOf(s)} over limits.maxBytes. Send a smaller body, or raise the limit.`
+    isChange(s)
+      ? `The new body of ${s.kind === 'change-leased' ? 'the job' : `message ${messageOf(s)}`} would put topic ${topicOf(s)} over limits.maxBytes. Send a smaller body, or raise the limit.`
       : `Topic ${topicOf(s)} is full, so nothing was published. Retry after messages have been consumed, or raise the topic's limits.${s.kind === 'replay' ? '' : " Depending on the topic's overflow policy, some older messages may have been removed."}`,
   'message-too-large': (s) =>
-    `A message body is larger than limits.maxMessageBytes for topic ${topicOf(s)}, so nothing was ${s.kind === 'change-message' ? 'changed' : 'published'}. Send a smaller body, or raise the limit.`,
+    `A message body is larger than limits.maxMessageBytes for topic ${topicOf(s)}, so nothing was ${isChange(s) ? 'changed' : 'published'}. Send a smaller body, or raise the limit.`,
   'in-progress': (s) => {
     if (s.kind === 'purge')
       return `Topic ${topicOf(s)} is already being purged. Wait for the purge to finish.`;
@@ -112,9 +117,9 @@ const details = {
   'unknown-flow': ({ id = '' }) =>
     `Flow ${quote(id)} does not exist. Check the ID, which looks like "flow-12". A finished flow is deleted after its retentionMs.`,
   'lease-lost': (s) =>
-    `The token is not for a current lease in topic ${topicOf(s)}, so the steps were not recorded. Stop working on the job, because another worker may have it.`,
+    `The token is not for a current lease in topic ${topicOf(s)}, so ${lostWork(s)}. Stop working on the job, because another worker may have it.`,
   cancelled: (s) =>
-    `The job in topic ${topicOf(s)} was cancelled, so the steps were not recorded. Stop working on the job.`,
+    `The job in topic ${topicOf(s)} was cancelled, so ${lostWork(s)}. Stop working on the job.`,
   'step-conflict': ({ name = '' }) =>
     `Step ${quote(name)} is already recorded with another kind, or is a new call without a message. Give a changed step a new name.`,
   'unknown-step': ({ id, topic, to = topic, fromStep = '' }) =>

@@ -35,6 +35,7 @@ import { resumeRestored } from './backups/resume-restored.ts';
 import { scheduleCalls } from './schedules/schedules.ts';
 import { settleCalls } from './consuming/settle.ts';
 import { streamMessages } from './consuming/stream.ts';
+import { updateJob } from './consuming/update-job.ts';
 import { subscriptionCalls } from './topics/subscriptions.ts';
 import { tokenCalls } from './cluster/tokens.ts';
 import { topicCalls } from './topics/topics.ts';
@@ -56,6 +57,7 @@ export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
   receive: receiveMessages,
   streamMessages,
   ...settleCalls,
+  updateJob,
   peekMessages,
   getMessage,
   patchMessage,

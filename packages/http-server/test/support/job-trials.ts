@@ -68,6 +68,7 @@ async function withMostSteps(node: NodeUnderTest): Promise<string> {
 /** A successful sample request for each endpoint of jobs and flows. */
 export const jobSamples = {
   progress: { body: { tokens: [token], progress: 1 } },
+  updateJob: { body: { token, body: 'a longer body' }, lease: leaseJob },
   replayMessage: { params: { id: '1-1' }, body: {}, prepare: withCompleted },
   publishFlow: { body: flow },
   listFlows: { prepare: withFlow },
@@ -142,6 +143,11 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
       body: { action: 'redrive', state: 'dead', ...rerun },
       prepare: withDeadLetter,
     },
+  },
+  updateJob: {
+    ...refusals(),
+    'lease-lost': { prepare: (node) => new JobCalls(node).advance(30_000) },
+    cancelled: { prepare: (node) => new JobCalls(node).ok('DELETE', JOB) },
   },
   replayMessage: {
     ...refusals(),
