@@ -306,6 +306,20 @@ tests:
           - labels: '{alertname="RRMQDeadLetters",job="q",topic="t"}'
             value: 1
 
+  - name: the target of copyDeadTo is missing
+    interval: 1m
+    input_series:
+      - series: rrmq_raft_ready{job="q",instance="a"}
+        values: 1x30
+      - series: rrmq_topic_dead_copies_lost_total{job="q",instance="a",topic="t"}
+        values: 0x15 1x15
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - labels: '{alertname="RRMQDeadCopiesLost",job="q",topic="t"}'
+            value: 1
+
   - name: a schedule run is refused, and another is missed before the first scrape after an outage
     interval: 1m
     input_series:

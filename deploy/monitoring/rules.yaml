@@ -160,6 +160,13 @@ groups:
           summary: Messages of topic {{ $labels.topic }} were dead-lettered in the last 15 minutes.
           description: Read the failure reasons with `rrmq dead ls`, or in the `deadLetterTo` topic. Fix the cause, then redrive the messages.
 
+      - alert: RRMQDeadCopiesLost
+        expr: min by (job, topic) (delta(rrmq_topic_dead_copies_lost_total[15m]) and on (job, instance) rrmq_raft_ready == 1) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Dead letters of topic {{ $labels.topic }} were not copied, so their `onDead` hooks will not run.
+          description: Create the topic that the `copyDeadTo` setting names, or remove the setting.
+
       # Runs are missed after an outage, so a node may count them before its first scrape.
       - alert: RRMQScheduleRunsFailed
         expr: |

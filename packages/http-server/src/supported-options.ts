@@ -1,5 +1,5 @@
 // Options that a leader of an older release would ignore. Every node checks them before it forwards a request.
-import type { V1EndpointName } from '@rrmq/contract';
+import { type V1EndpointName, headers as headerNames } from '@rrmq/contract';
 import type { Feature } from '@rrmq/contract/features';
 import type { Call, Route } from './call.ts';
 import { checkFeature } from './cluster-version.ts';
@@ -17,7 +17,15 @@ const preconditions = needs(
 
 const cancelPreviews = needs('cancelPreviews', (call) => readParameter(call, 'dryRun') === 'true');
 
+const JOB_HEADERS = [headerNames.dedupUntil, headerNames.onDuplicate, headerNames.maxCrashes].map(
+  (name) => name.toLowerCase(),
+);
+
 export const supportChecks: Partial<Record<V1EndpointName, Route['checkSupport']>> = {
+  publishMessages: needs('uniqueJobs', ({ headers }) =>
+    JOB_HEADERS.some((name) => headers[name] !== undefined),
+  ),
+  updateJob: needs('leasedChanges', () => true),
   cancelMessage: cancelPreviews,
   cancelFlow: cancelPreviews,
   putSchedule: preconditions,

@@ -58,6 +58,8 @@ const changes = topicSettings.flatMap((setting) =>
 /** Returns the other settings without which a setting cannot be sent. */
 function prerequisites(path: string): Record<string, unknown> {
   if (path === 'deadLetterTo.restartTtl') return { 'deadLetterTo.topic': 'failed' };
+  if (path === 'deadRetention.maxAgeMs') return { 'deadRetention.maxMessages': 1 };
+  if (path === 'deadRetention.maxMessages') return { 'deadRetention.maxAgeMs': 1000 };
   if (path === 'retention.maxBytes') return { 'retention.maxMessages': 1 };
   return path.startsWith('retention.') ? { 'retention.maxBytes': 1 } : {};
 }

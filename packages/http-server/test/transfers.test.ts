@@ -67,6 +67,8 @@ describe('a token reads only what it may receive and writes only where it may pu
     ],
     [['PUT', ORDERS, { deadLetterTo }], CARRY],
     [['PATCH', ORDERS, { deadLetterTo }], CARRY],
+    [['PUT', ORDERS, { copyDeadTo: { topic: to } }], CARRY],
+    [['PATCH', ORDERS, { copyDeadTo: { topic: to } }], CARRY],
     [
       ['PUT', '/v1/topics/new', { deadLetterTo }],
       ['manage:new', 'receive:new', 'publish:mails'],
@@ -120,6 +122,17 @@ describe('a token reads only what it may receive and writes only where it may pu
   ])('%j needs exactly %j', async (request, needed) => {
     await using t = await start();
     await expectNeeds(t, needed, request);
+  });
+
+  it('lets a consumer change the priority of its job, but not the body', async () => {
+    await using t = await start();
+    const token = (await t.receive()).messages[0]?.token;
+    await expectNeeds(t, READ, ['POST', `${ORDERS}/update`, { token, priority: 1 }]);
+    await expectNeeds(
+      t,
+      [...READ, 'publish:orders'],
+      ['POST', `${ORDERS}/update`, { token, body: 1 }],
+    );
   });
 
   it('keeps messages that a manager rejects out of the dead-letter topic', async () => {

@@ -248,7 +248,7 @@ export const publishingEndpoints = {
     summary: 'Publishes one message or a batch of messages. A batch is published atomically.',
     notes: `Send a single message object, or \`{"messages":[…]}\` for a batch. Returns 201 if any message was added, or 200 if all of them were duplicates. To retry safely, use one of the following: a \`dedupId\` on each message, an \`Idempotency-Key\` header, or the \`Producer-*\` headers.
 
-**Unique jobs.** With \`dedupUntil\`, a \`dedupId\` is taken only while its newest job is unfinished (\`finished\`) or has not started (\`started\`). A prefetched job has not started. To debounce, combine \`"dedupUntil":"started"\`, \`"onDuplicate":"replace"\` and \`delayMs\`. The ID can be free again by the time you retry such a request, so send an \`Idempotency-Key\` too.
+**Unique jobs.** With \`dedupUntil\`, a \`dedupId\` is taken only while its newest job is unfinished (\`finished\`) or has not started (\`started\`). A prefetched job has not started. To debounce, combine \`"dedupUntil":"started"\`, \`"onDuplicate":"replace"\` and \`delayMs\`. The ID can be free again by the time you retry such a request, so send an \`Idempotency-Key\` too. A topic with subscribers rejects \`replace\`, because their copies cannot be replaced. In such a topic, a follow-up message of an ack is added as a new job instead.
 
 **Raw body.** A request body of any type other than JSON or NDJSON is published as one message.
 

@@ -22,10 +22,10 @@ export function fieldsText(fields: object): string {
 export const storedText = (name: 'result' | 'progress', json: Buffer | undefined): string =>
   json === undefined ? '' : `,"${name}":${json.toString()}`;
 
-/** Serializes the retry overrides, the typed attributes, the flow and the original IDs of a message. */
+/** Serializes the options, the typed attributes, the flow and the original IDs of a message. */
 export function jobText(job: JobFields): string {
   const { original, replayOf } = job.links ?? {};
-  const { step = replayOf } = job;
+  const { step = replayOf, dedupUntil } = job;
   const flow = step && {
     id: flowId(step.flow),
     step: step.name,
@@ -36,7 +36,7 @@ export function jobText(job: JobFields): string {
     dedupId: original.dedupId,
   };
   const typedAttributes = job.typedAttributes && typedAttributesBody(job.typedAttributes);
-  return fieldsText({ ...overridesBody(job), typedAttributes, flow, ...ids });
+  return fieldsText({ ...overridesBody(job), dedupUntil, typedAttributes, flow, ...ids });
 }
 
 /** Serializes a result, or its preview if it is longer than `previewBytes`. */

@@ -4,6 +4,7 @@ import {
   type Attributes,
   type Delivery,
   type DeliveryRun,
+  type JobFields,
   type Message,
   type Origin,
   type PeekedMessage,
@@ -35,6 +36,7 @@ type MessageFields = Omit<
   | 'state'
   | 'deliveries'
   | 'failures'
+  | 'crashes'
   | 'history'
   | 'firstDeliveredAt'
   | 'until'
@@ -90,10 +92,11 @@ export class JsonText {
   addDelivery(topicNumber: number, delivery: Delivery, hasSteps: boolean, expiredLeases = 0): this {
     const { message, token, deliveries, failures, leaseExpiresAt } = delivery;
     const expired = expiredLeases === 0 ? '' : `,"expiredLeases":${expiredLeases}`;
+    const crashes = delivery.crashes === undefined ? '' : `,"crashes":${delivery.crashes}`;
     const steps = hasSteps ? ',"hasSteps":true' : '';
     return this.#addContent(
       message,
-      `${messageText(topicNumber, message, this.#clocks)},"token":"${token.toString('base64url')}","attempt":${failures + 1},"deliveries":${deliveries},"failures":${failures}${expired}${steps},"leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#clocks)}"`,
+      `${messageText(topicNumber, message, this.#clocks)},"token":"${token.toString('base64url')}","attempt":${failures + 1},"deliveries":${deliveries},"failures":${failures}${crashes}${expired}${steps},"leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#clocks)}"`,
     );
   }
 
@@ -199,6 +202,7 @@ function peekedFields(
     state,
     deliveries,
     failures,
+    ...(peeked.crashes !== undefined && { crashes: peeked.crashes }),
     history: history.map(({ at, kind, reason }, index) => ({
       at: timeText(at, clocks),
       kind,
@@ -232,20 +236,26 @@ function messageText(topicNumber: number, message: WrittenMessage, clocks: Clock
   if (expiresAt !== undefined) text += `,"expiresAt":"${timeText(expiresAt, clocks)}"`;
   if (dedupId !== undefined) text += `,"dedupId":${quoted(dedupId)}`;
   if (job === undefined) return text;
-  if (job.origin !== undefined)
-    text += `,"origin":${JSON.stringify(originBody(job.origin, clocks))}`;
+  const origin = originBody(job, clocks);
+  if (origin !== undefined) text += `,"origin":${JSON.stringify(origin)}`;
   return text + jobText(job);
 }
 
-function originBody(origin: Origin, clocks: Clocks): PeekedBody['origin'] {
-  const { topic, topicNumber, sequence, publishedAt, deliveries, reason } = origin;
+/** Describes the last move of a message or, if it has not been moved, the dead letter that it is a copy of. */
+function originBody({ origin, deadCopy }: JobFields, clocks: Clocks): PeekedBody['origin'] {
+  const source = origin ?? deadCopy;
+  if (source === undefined) return undefined;
+  const { topic, topicNumber, sequence, publishedAt, deliveries, reason } = source;
+  const { death, dedupId } = deadCopy ?? {};
   return {
     topic,
     id: messageId(topicNumber, sequence),
     publishedAt: timeText(publishedAt, clocks),
     deliveries,
-    ...firstDelivery(origin, clocks),
+    ...(origin && firstDelivery(origin, clocks)),
     reason,
+    ...(origin === undefined &&
+      death && { copy: true, death, ...(dedupId !== undefined && { dedupId }) }),
   };
 }
 

@@ -70,6 +70,10 @@ const GROWING = [
   'expired',
   'overflow',
   'purged',
+  'deduplicated',
+  'replaced',
+  'deadRemoved',
+  'deadCopiesLost',
 ] as const;
 
 const TOTALS = ['ready', 'leased', 'delayed', 'dead', 'published', 'acked'] as const;
@@ -241,6 +245,10 @@ const countsOf = ({ discarded, ...counts }: TopicStats): Counts => ({
   waiting: 0,
   completed: 0,
   completedBytes: 0,
+  deduplicated: 0,
+  replaced: 0,
+  deadRemoved: 0,
+  deadCopiesLost: 0,
   ...counts,
   ...discarded,
 });
@@ -356,6 +364,26 @@ function counterMetrics(
       'rrmq_topic_discarded_total',
       'Messages discarded by expiry, overflow or purge, by cause.',
       by('cause', CAUSES),
+    ),
+    counter(
+      'rrmq_topic_deduplicated_total',
+      'Messages dropped because their dedup ID was taken.',
+      of('deduplicated'),
+    ),
+    counter(
+      'rrmq_topic_replaced_total',
+      'Messages that replaced the job with their dedup ID.',
+      of('replaced'),
+    ),
+    counter(
+      'rrmq_topic_dead_removed_total',
+      'Dead letters deleted by deadRetention.',
+      of('deadRemoved'),
+    ),
+    counter(
+      'rrmq_topic_dead_copies_lost_total',
+      'Dead letters that were not copied because the copyDeadTo topic was missing.',
+      of('deadCopiesLost'),
     ),
   ];
 }

@@ -229,8 +229,10 @@ function receivedReply(call: Call, request: Receive, received: Received): Reply 
   const maxFailures = isAhead ? settings?.maxFailures : undefined;
   const reserveMs = maxFailures === undefined ? 0 : prefetchReserveMs(queue.version);
   const limit = maxFailures === undefined ? '' : `"maxFailures":${maxFailuresBody(maxFailures)},`;
+  const maxCrashes = isAhead ? settings?.maxCrashes : undefined;
   const text = new JsonText(queue, { reserveMs, usesBytesCoding, prefersRaw });
   text.add(`{"settled":${settledText(tokens, settled, queue)},`);
+  if (maxCrashes !== undefined) text.add(`"maxCrashes":${maxCrashes},`);
   // A stored result knows whether the topic had retention at the time.
   const isStored = call.idempotencyKey !== undefined && has(queue, 'repeatedResponses');
   const retains = isStored ? received.retains === true : undefined;

@@ -8,7 +8,8 @@ import {
   type Subscription,
   attributeNamesIn,
 } from '@rrmq/queue';
-import { type ErrorReply, RETRY_SOON, type Reply, headOf } from '../../reply.ts';
+import { quote } from '../../error-text.ts';
+import { type ErrorReply, RETRY_SOON, type Reply, headOf, invalidBody } from '../../reply.ts';
 
 /** Returns the direct and indirect subscriptions to a topic, nearest first. */
 function subscriptionsTo(queue: QueueView, source: string): Subscription[] {
@@ -83,4 +84,17 @@ export function withBlocked(
   const body = JSON.stringify(problem);
   const retry = error.status === 429 ? RETRY_SOON : [];
   return { status: error.status, head: headOf(PROBLEM_MEDIA_TYPE, body, retry), body };
+}
+
+/** Returns an error if a message asks for a replacement, which could not reach the copies in the topic's subscribers. */
+export function checkReplacements(
+  queue: QueueView,
+  topic: string,
+  messages: readonly NewMessage[],
+): ErrorReply | undefined {
+  if (messages.every(({ job }) => job?.onDuplicate === undefined)) return undefined;
+  if ((queue.subscriptions(topic)?.subscribers.length ?? 0) === 0) return undefined;
+  return invalidBody(
+    `onDuplicate cannot be "replace", because topic ${quote(topic)} has subscribers, whose copies cannot be replaced. Publish to each subscriber directly, or omit onDuplicate.`,
+  );
 }

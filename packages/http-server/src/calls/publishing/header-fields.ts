@@ -4,12 +4,15 @@ import { ATTRIBUTES_BYTES_MAX, ATTRIBUTES_MAX, headers, newMessageSchema } from 
 import type { Attributes, NewMessage } from '@rrmq/queue';
 import type { Call } from '../../call.ts';
 import { quote } from '../../error-text.ts';
+import { readParameter } from '../../parameters.ts';
 import { ErrorReply, invalidParameter } from '../../reply.ts';
 import { filteredNames } from './fan-out.ts';
-import { isOrdered, overridesOf } from '../shared/retry-fields.ts';
+import { type ParsedMessage, groupJobOptions, isOrdered } from '../shared/retry-fields.ts';
 
-const numbers = ['priority', 'delayMs', 'ttlMs', 'maxFailures'] as const;
+const numbers = ['priority', 'delayMs', 'ttlMs', 'maxFailures', 'maxCrashes'] as const;
 const texts = ['key', 'dedupId'] as const;
+/** These options depend on others that the messages may set, so they cannot be validated as one message. */
+const uniqueOptions = ['dedupUntil', 'onDuplicate'] as const;
 const BACKOFF_HEADERS = new Map([
   ['initialMs', headers.backoffInitialMs],
   ['maxMs', headers.backoffMaxMs],
@@ -19,9 +22,10 @@ const NUMBER = /^-?\d{1,15}(?:\.\d+)?$/;
 const ATTRIBUTE_PREFIX = headers.attributePrefix.toLowerCase();
 
 const FIELD_HEADERS: ReadonlySet<string> = new Set(
-  [...[...numbers, ...texts].map((field) => headers[field]), ...BACKOFF_HEADERS.values()].map(
-    (name) => name.toLowerCase(),
-  ),
+  [
+    ...[...numbers, ...texts, ...uniqueOptions].map((field) => headers[field]),
+    ...BACKOFF_HEADERS.values(),
+  ].map((name) => name.toLowerCase()),
 );
 
 export type HeaderFields = Omit<NewMessage, 'body' | 'contentType' | 'deliverAt'>;
@@ -36,6 +40,14 @@ const TOO_MANY_ATTRIBUTES = invalidParameter(
 
 const BACKOFF_CONFLICT = invalidParameter(
   'Together with the RRMQ-Backoff-* headers, the backoff.initialMs of a message exceeds its backoff.maxMs. Set both fields on the message.',
+);
+
+const NO_DEDUP_ID = invalidParameter(
+  `The ${headers.dedupUntil} header applies to every message, and dedupUntil requires dedupId. Set a dedupId on each message.`,
+);
+
+const NOT_REPLACEABLE = invalidParameter(
+  `The ${headers.onDuplicate} header can only be "replace" if dedupUntil is "started". Set that option on each message, or with the ${headers.dedupUntil} header.`,
 );
 
 /** Returns the options that the headers set, or `undefined` if the request has no such headers. */
@@ -54,17 +66,23 @@ export function parseHeaderFields(
     return invalidParameter(`The ${name} header ${issue?.message ?? 'is invalid'}`);
   }
   const { attributes = {}, bodyBase64: _body, deliverAt: _time, ...rest } = parsed.data;
-  const { maxFailures, backoff, ...options } = rest;
+  const dedupUntil = readParameter(call, 'dedupUntil');
+  if (dedupUntil instanceof ErrorReply) return dedupUntil;
+  const onDuplicate = readParameter(call, 'onDuplicate');
+  if (onDuplicate instanceof ErrorReply) return onDuplicate;
   return {
-    ...options,
-    ...overridesOf(maxFailures, backoff),
+    ...groupJobOptions({
+      ...rest,
+      ...(dedupUntil && { dedupUntil }),
+      ...(onDuplicate && { onDuplicate }),
+    }),
     attributes: withFilterSpellings(call, topic, Object.entries(attributes)),
   };
 }
 
 /** Adds the options from the headers to a message. The message's own options take precedence. */
 export function withHeaderFields(
-  message: NewMessage,
+  message: ParsedMessage,
   given: HeaderFields,
 ): NewMessage | ErrorReply {
   const { attributes: own = [] } = message;
@@ -72,7 +90,11 @@ export function withHeaderFields(
   const attributes = [...own, ...added];
   if (!fitsAttributeLimits(attributes)) return TOO_MANY_ATTRIBUTES;
   const job = given.job && { ...given.job, ...message.job };
+  if (message.dropsDuplicate) delete job?.onDuplicate;
   if (!isOrdered(job)) return BACKOFF_CONFLICT;
+  if (job?.dedupUntil !== undefined && (message.dedupId ?? given.dedupId) === undefined)
+    return NO_DEDUP_ID;
+  if (job?.onDuplicate !== undefined && job.dedupUntil !== 'started') return NOT_REPLACEABLE;
   const { attributes: _, delayMs, ...options } = given;
   return {
     ...options,

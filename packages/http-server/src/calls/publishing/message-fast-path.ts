@@ -119,6 +119,10 @@ function copyField(draft: Draft, name: string, value: unknown): boolean {
         return false;
       draft.job = { ...draft.job, maxFailures: maxFailuresOf(value) };
       return true;
+    case 'maxCrashes':
+      if (!isWithin(value, 1, FAILURES_MAX)) return false;
+      draft.job = { ...draft.job, maxCrashes: value };
+      return true;
     case 'backoff':
       return copyBackoff(draft, value);
     default:

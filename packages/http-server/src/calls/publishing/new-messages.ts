@@ -26,7 +26,7 @@ import {
   withHeaderFields,
 } from './header-fields.ts';
 import { fastParseMessage, fastParseMessages } from './message-fast-path.ts';
-import { overridesOf } from '../shared/retry-fields.ts';
+import { groupJobOptions } from '../shared/retry-fields.ts';
 import { withTypedAttributes } from '../shared/typed-attributes.ts';
 
 /** Parses the body of a publish request, which is either JSON messages or the raw bytes of one message. */
@@ -97,17 +97,8 @@ export function newMessage(
   path: string,
   sent?: Buffer,
 ): NewMessage | ErrorReply {
-  const {
-    body,
-    bodyBase64,
-    contentType,
-    deliverAt,
-    attributes,
-    maxFailures,
-    backoff,
-    typedAttributes,
-    ...rest
-  } = message;
+  const { body, bodyBase64, contentType, deliverAt, attributes, typedAttributes, ...rest } =
+    message;
   const isSentAsJson = body instanceof JsonBytes;
   const type = contentType ?? (isSentAsJson ? JSON_TYPE : OCTETS_TYPE);
   const decoded = sent ?? Buffer.from(bodyBase64 ?? '', 'base64');
@@ -123,8 +114,7 @@ export function newMessage(
   }
   const pairs = Object.entries(attributes ?? {});
   const parsed = {
-    ...rest,
-    ...overridesOf(maxFailures, backoff),
+    ...groupJobOptions(rest),
     contentType: type,
     body: bytes,
     ...(deliverAt === undefined ? {} : { deliverAt: Math.max(0, Date.parse(deliverAt)) }),

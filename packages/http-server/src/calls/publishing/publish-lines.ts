@@ -35,6 +35,7 @@ import {
 } from '../../reply.ts';
 import { BODY_BUDGET_EXCEEDED } from '../../request-body.ts';
 import type { Input } from '../../v1-api.ts';
+import { checkReplacements } from './fan-out.ts';
 import {
   type HeaderFields,
   SHARED_DEDUP_ID,
@@ -204,10 +205,12 @@ class LineUpload {
     if (message instanceof ErrorReply) return message;
     const { node } = this.#call;
     // Batches are not sent through `propose`, which checks the version of other commands.
-    const outdated =
-      message.job === undefined ? undefined : checkFeature(node, messagesFeature([message]));
-    if (message.deliverAt === undefined) return outdated ?? message;
-    return outdated ?? checkDeliverAt(node, [message]) ?? message;
+    const refusal =
+      message.job &&
+      (checkFeature(node, messagesFeature([message])) ??
+        checkReplacements(node.queue, this.#input.topic, [message]));
+    if (message.deliverAt === undefined) return refusal ?? message;
+    return refusal ?? checkDeliverAt(node, [message]) ?? message;
   }
 
   /** Publishes a batch. Retries transient errors, including backpressure when the store cannot keep up. */
@@ -252,6 +255,8 @@ class LineUpload {
       throw new TypeError(`Unexpected result "${result.kind}" for a publish.`);
     this.#done.published += result.count;
     this.#done.duplicates += result.repeated.length;
+    const replaced = result.repeated.filter((each) => each.replaced).length;
+    if (replaced > 0) this.#done.replaced = (this.#done.replaced ?? 0) + replaced;
     return undefined;
   }
 

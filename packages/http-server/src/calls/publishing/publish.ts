@@ -7,11 +7,11 @@ import { MINIMAL_APPLIED, parseProducer, wantsMinimal } from '../../parameters.t
 import { commandError } from '../../queue-errors.ts';
 import { ErrorReply, type Reply, invalidParameter, jsonTextReply } from '../../reply.ts';
 import type { Handlers } from '../../v1-api.ts';
-import { withBlocked } from './fan-out.ts';
+import { checkReplacements, withBlocked } from './fan-out.ts';
 import { propose, withIdempotencyKey, withTopic } from '../shared/proposals.ts';
 import { checkDeliverAt, isList, parseMessages, withTraceContext } from './new-messages.ts';
 import { publishLines } from './publish-lines.ts';
-import { withFirstResponse } from '../shared/repeats.ts';
+import { findResult, withFirstResponse } from '../shared/repeats.ts';
 
 const DEDUP_CONFLICT = invalidParameter(
   'dedupId cannot be combined with Producer-* headers, which already deduplicate retries. Use one or the other.',
@@ -35,6 +35,8 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
   if (producer !== undefined && messages.some(({ dedupId }) => dedupId !== undefined))
     return DEDUP_CONFLICT;
   const { queue } = call.node;
+  const unreplaceable = checkReplacements(queue, topic, messages);
+  if (unreplaceable !== undefined && findResult(call) === undefined) return unreplaceable;
   const command = { kind: 'publish', topic, producer, messages } as const;
   const commit = (): undefined =>
     propose(call, withIdempotencyKey(call, command), (result, at) => {
@@ -84,6 +86,7 @@ interface Range {
   count: number;
   readonly publishedAt: number | undefined;
   readonly duplicate: boolean;
+  readonly replaced?: true;
 }
 
 /**
@@ -110,7 +113,7 @@ function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails
   if (!isRepeated && result.repeated.length === 0) {
     return [{ sequence: firstSequence, count, publishedAt: at, duplicate: false }];
   }
-  const repeated = new Map(result.repeated.map(({ position, sequence }) => [position, sequence]));
+  const repeated = new Map(result.repeated.map((each) => [each.position, each]));
   const isSameTopic = queue.topic(topic)?.number === result.topicNumber;
   const findOriginal = (sequence: number) =>
     isSameTopic ? queue.message(topic, sequence) : undefined;
@@ -118,7 +121,7 @@ function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails
   let next = firstSequence;
   for (let position = 0; position < count; position += 1) {
     const first = repeated.get(position);
-    const sequence = first ?? next;
+    const sequence = first?.sequence ?? next;
     if (first === undefined) next += 1;
     const duplicate = isRepeated || first !== undefined;
     const publishedAt = duplicate ? findOriginal(sequence)?.message.publishedAt : at;
@@ -127,11 +130,18 @@ function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails
       last !== undefined &&
       last.sequence + last.count === sequence &&
       last.publishedAt === publishedAt &&
-      last.duplicate === duplicate
+      last.duplicate === duplicate &&
+      last.replaced === first?.replaced
     ) {
       last.count += 1;
     } else {
-      ranges.push({ sequence, count: 1, publishedAt, duplicate });
+      ranges.push({
+        sequence,
+        count: 1,
+        publishedAt,
+        duplicate,
+        ...(first?.replaced && { replaced: true }),
+      });
     }
   }
   return ranges;
@@ -154,7 +164,7 @@ function messagesText(topicNumber: number, range: Range, clocks: Clocks): string
   return text;
 }
 
-function restText({ publishedAt, duplicate }: Range, clocks: Clocks): string {
+function restText({ publishedAt, duplicate, replaced }: Range, clocks: Clocks): string {
   const time = publishedAt === undefined ? '' : `,"publishedAt":"${timeText(publishedAt, clocks)}"`;
-  return `${time},"duplicate":${duplicate}}`;
+  return `${time},"duplicate":${duplicate}${replaced ? ',"replaced":true' : ''}}`;
 }

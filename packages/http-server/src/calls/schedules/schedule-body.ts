@@ -10,8 +10,10 @@ import {
   messageId,
   nextTime,
 } from '@rrmq/queue';
+import { checkFeature } from '../../cluster-version.ts';
 import { JSON_TYPE, OCTETS_TYPE } from '../../json/content.ts';
 import { type ErrorReply, invalidBody } from '../../reply.ts';
+import type { ServingNode } from '../../serving-node.ts';
 import { overridesBody } from '../shared/retry-fields.ts';
 import { typedAttributesBody } from '../shared/typed-attributes.ts';
 
@@ -115,16 +117,19 @@ const LATEST = Date.UTC(10_000, 0) - 1;
 export function timingOf(
   { cron, timeZone = 'UTC', everyMs, at }: PutScheduleBody,
   known: Schedule | undefined,
-  clusterVersion: number,
+  node: ServingNode,
 ): ScheduleTiming | ErrorReply {
   if (everyMs !== undefined) return { everyMs };
   if (cron === undefined) return { at: Math.min(Math.max(Date.parse(at ?? ''), 1), LATEST) };
   const currentTimeZone = known && 'cron' in known.timing ? known.timing.timeZone : undefined;
   const problem = findCronProblem(cron, timeZone, currentTimeZone);
   if (problem !== undefined) return invalidBody(problem);
-  // A leader that runs an older release would stop a schedule that uses `@midnight`.
+  // A leader that runs an older release would stop a schedule that uses seconds or `@midnight`.
+  const outdated =
+    cron.trim().split(/\s+/).length === 6 ? checkFeature(node, 'cronSeconds') : undefined;
+  if (outdated !== undefined) return outdated;
   return {
-    cron: cron === '@midnight' && !has(clusterVersion, 'midnightCron') ? '@daily' : cron,
+    cron: cron === '@midnight' && !has(node.queue, 'midnightCron') ? '@daily' : cron,
     timeZone,
   };
 }

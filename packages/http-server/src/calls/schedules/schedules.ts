@@ -169,7 +169,7 @@ function putSchedule(call: Call, input: Input<'putSchedule'>): MaybeReply {
   }
   const { topic, catchUp = true, overlap } = body;
   const put = (known?: Schedule): MaybeReply => {
-    const timing = timingOf(body, known, call.node.queue.version);
+    const timing = timingOf(body, known, call.node);
     if (timing instanceof ErrorReply) return timing;
     if (!call.node.queue.has(topic)) return unknownTopic(topic);
     const condition = conditionOf(call, name);

@@ -1,4 +1,4 @@
-// Converts retry settings between their JSON form and the form that the queue stores.
+// Converts the options of a job between their JSON form and the form that the queue stores.
 import type { NewMessageBody, PeekedBody } from '@rrmq/contract';
 import type { NewMessage, RetryOverrides } from '@rrmq/queue';
 
@@ -8,20 +8,34 @@ export const maxFailuresOf = (given: number | 'unlimited' | null): number =>
 export const maxFailuresBody = (maxFailures: number): number | null =>
   maxFailures === Infinity ? null : maxFailures;
 
-/** Returns the `job` field of a new message. Without an override it is omitted, so that older nodes can read the message. */
-export function overridesOf(
-  maxFailures: NewMessageBody['maxFailures'],
-  backoff: NewMessageBody['backoff'],
-): Pick<NewMessage, 'job'> {
-  if (maxFailures !== undefined)
-    return { job: { ...backoff, maxFailures: maxFailuresOf(maxFailures) } };
-  return backoff === undefined || Object.keys(backoff).length === 0 ? {} : { job: backoff };
+type JobOption = 'maxFailures' | 'maxCrashes' | 'backoff' | 'dedupUntil' | 'onDuplicate';
+
+/** A message that remembers an explicit `onDuplicate: "drop"`, which the queue does not need but which overrides a header. */
+export type ParsedMessage = NewMessage & { readonly dropsDuplicate?: true };
+
+/** Moves the options of a job into the `job` field. Without any, it is omitted, so that older nodes can read the message. */
+export function groupJobOptions<Fields extends Pick<NewMessageBody, JobOption>>(
+  fields: Fields,
+): Omit<Fields, JobOption> & Pick<ParsedMessage, 'job' | 'dropsDuplicate'> {
+  const { maxFailures, maxCrashes, backoff, dedupUntil, onDuplicate, ...rest } = fields;
+  const job = {
+    ...backoff,
+    ...(maxFailures !== undefined && { maxFailures: maxFailuresOf(maxFailures) }),
+    ...(maxCrashes !== undefined && { maxCrashes }),
+    ...(dedupUntil !== undefined && { dedupUntil }),
+    ...(onDuplicate === 'replace' && { onDuplicate }),
+  };
+  return {
+    ...rest,
+    ...(Object.keys(job).length > 0 && { job }),
+    ...(onDuplicate === 'drop' && { dropsDuplicate: true }),
+  };
 }
 
 export function overridesBody(
   job: RetryOverrides = {},
-): Pick<PeekedBody, 'maxFailures' | 'backoff'> {
-  const { maxFailures, initialMs, maxMs, jitter } = job;
+): Pick<PeekedBody, 'maxFailures' | 'maxCrashes' | 'backoff'> {
+  const { maxFailures, maxCrashes, initialMs, maxMs, jitter } = job;
   const backoff = {
     ...(initialMs !== undefined && { initialMs }),
     ...(maxMs !== undefined && { maxMs }),
@@ -29,6 +43,7 @@ export function overridesBody(
   };
   return {
     ...(maxFailures !== undefined && { maxFailures: maxFailuresBody(maxFailures) }),
+    ...(maxCrashes !== undefined && { maxCrashes }),
     ...((initialMs ?? maxMs ?? jitter) !== undefined && { backoff }),
   };
 }

@@ -112,6 +112,7 @@ export function statsBody(
   const { ready, leased, delayed, dead, bytes, deadBytes, discarded } = stats;
   const { published, acked, delivered, failed, deadLettered, redriven } = stats;
   const { waiting, completed = 0, completedBytes = 0 } = stats;
+  const { deduplicated, replaced, deadRemoved, deadCopiesLost } = stats;
   const { expired, overflow, purged } = discarded;
   return {
     ready,
@@ -128,6 +129,10 @@ export function statsBody(
     deadLettered,
     redriven,
     discarded: { expired, overflow, purged },
+    ...(deduplicated !== undefined && { deduplicated }),
+    ...(replaced !== undefined && { replaced }),
+    ...(deadRemoved !== undefined && { deadRemoved }),
+    ...(deadCopiesLost !== undefined && { deadCopiesLost }),
     oldestPublishedAt: oldest === undefined ? null : timeText(oldest, queue),
     rates: {
       published: rounded(rates.publishedPerSecond),
@@ -187,6 +192,7 @@ function settingsBody(settings: TopicSettings): TopicSettingsBody {
     limits: { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow },
     ...limitsBody(settings, (rate) => rate),
     ...(settings.retention && { retention: retentionBody(settings.retention) }),
+    ...(settings.deadRetention && { deadRetention: deadRetentionBody(settings.deadRetention) }),
     ...optionalSettings(settings),
     ...tagsBody(settings),
   };
@@ -194,11 +200,13 @@ function settingsBody(settings: TopicSettings): TopicSettingsBody {
 
 /** Returns the settings that are omitted while they are off. They have the same form in JSON and in the queue. */
 function optionalSettings(
-  given: Pick<PutTopicBody, 'deadLetterTo' | SwitchName | 'delayMs'>,
+  given: Pick<PutTopicBody, 'deadLetterTo' | 'copyDeadTo' | 'maxCrashes' | SwitchName | 'delayMs'>,
 ): Pick<TopicSettings, keyof typeof given> {
-  const { deadLetterTo: to, delayMs = 0 } = given;
+  const { deadLetterTo: to, copyDeadTo, maxCrashes, delayMs = 0 } = given;
   return {
     ...(to && { deadLetterTo: { topic: to.topic, restartTtl: to.restartTtl === true } }),
+    ...(copyDeadTo && { copyDeadTo }),
+    ...(typeof maxCrashes === 'number' && { maxCrashes }),
     ...Object.fromEntries(switchNames.filter((name) => given[name]).map((name) => [name, true])),
     ...(delayMs > 0 && { delayMs }),
   };
@@ -213,6 +221,18 @@ const parseRetention = (body: NonNullable<PutTopicBody['retention']>): Retention
   completedMs: body.completedMs ?? undefined,
   maxMessages: body.maxMessages ?? undefined,
   maxBytes: body.maxBytes ?? undefined,
+});
+
+type DeadRetention = NonNullable<TopicSettings['deadRetention']>;
+
+function deadRetentionBody(bounds: DeadRetention): NonNullable<TopicSettingsBody['deadRetention']> {
+  const { maxAgeMs = null, maxMessages = null } = bounds;
+  return { maxAgeMs, maxMessages };
+}
+
+const parseDeadRetention = (body: NonNullable<PutTopicBody['deadRetention']>): DeadRetention => ({
+  maxAgeMs: body.maxAgeMs ?? undefined,
+  maxMessages: body.maxMessages ?? undefined,
 });
 
 /** Returns whether a tag belongs to the SQS API. Such tags are invisible under `/v1`. */
@@ -277,6 +297,7 @@ export function settingsOf(
     },
     ...parseLimits(body),
     ...(body.retention && { retention: parseRetention(body.retention) }),
+    ...(body.deadRetention && { deadRetention: parseDeadRetention(body.deadRetention) }),
     ...optionalSettings(body),
     ...tags,
   };

@@ -112,7 +112,7 @@ const preview = (call: Call, topic: string, settings: TopicSettings): MaybeReply
   checkProposal(call, { kind: 'update-topic', topic, settings }) ??
   previewTopic(call, topic, settings);
 
-/** Returns the settings, or an error if they name a new dead-letter topic that the client cannot use. */
+/** Returns the settings, or an error if they name a new target for dead letters that the client cannot use. */
 function checked(
   call: Call,
   topic: string,
@@ -120,11 +120,15 @@ function checked(
 ): TopicSettings | ErrorReply {
   if (settings instanceof ErrorReply) return settings;
   const { queue } = call.node;
-  const to = settings.deadLetterTo?.topic;
-  if (to === undefined || to === queue.topic(topic)?.settings.deadLetterTo?.topic) return settings;
-  if (to === topic) return invalidBody('deadLetterTo.topic must not be the topic itself.');
-  const denied = checkTransfer(call.grant, { from: topic, to });
-  return denied ?? (queue.has(to) ? settings : queueError('unknown-target', { to }));
+  for (const name of ['deadLetterTo', 'copyDeadTo'] as const) {
+    const to = settings[name]?.topic;
+    if (to === undefined || to === queue.topic(topic)?.settings[name]?.topic) continue;
+    if (to === topic) return invalidBody(`${name}.topic must not be the topic itself.`);
+    const denied = checkTransfer(call.grant, { from: topic, to });
+    if (denied !== undefined) return denied;
+    if (!queue.has(to)) return queueError('unknown-target', { to });
+  }
+  return settings;
 }
 
 function deleteTopic(
