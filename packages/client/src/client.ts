@@ -28,9 +28,14 @@ import {
 import { performance } from './platform/timers.ts';
 import { Publishing } from './publishing/publishing.ts';
 import { SchedulesClient } from './admin/schedules.ts';
+import type { JobDefinitions } from './common/named-jobs.ts';
+import type { NamedTopic } from './named-topic.ts';
 import { BodySchema, isSchema } from './common/schema.ts';
 import { TokensClient } from './admin/tokens.ts';
 import {
+  type NamedTopicDefinition,
+  RESULT_SCHEMA,
+  SCHEMA,
   type TopicDefinition,
   type TopicTarget,
   definedSettings,
@@ -120,6 +125,8 @@ export class RrmqClient {
     this.backup = new BackupClient({ api, caller, leaders, transport: this.#transport });
   }
 
+  /** Returns a handle for a definition with `jobs`, which types and validates each job by its name. */
+  topic<Jobs extends JobDefinitions>(topic: NamedTopicDefinition<Jobs>): NamedTopic<Jobs>;
   /**
    * Returns a handle for publishing to and consuming from a topic. This makes no request and does not create the topic.
    * Handles are cheap and share the client's connections and batches.
@@ -130,17 +137,18 @@ export class RrmqClient {
    */
   topic<Body = unknown, Result = unknown, Input = Body>(
     topic: string | TopicDefinition<Body, Result, Input>,
-    options: TopicOptions<Body, Input> = {},
-  ): Topic<Body, Result, Input> {
+    options?: TopicOptions<Body, Input>,
+  ): Topic<Body, Result, Input>;
+  topic(topic: string | TopicDefinition, options: TopicOptions = {}): unknown {
     if (isSchema(options))
       throw invalidCall('invalid-parameter', 'Pass the schema as client.topic(name, { schema }).');
     checkOptions('topic()', options, OPTIONS.topic);
     const name = topicName(topic);
     const defined = isTopicObject(topic) ? topic : undefined;
-    const { schema = defined?.schema } = options;
-    return new Topic<Body, Result, Input>(name, this.#parts, {
-      schema: schema === undefined ? undefined : new BodySchema(name, schema),
-      result: defined?.result && new BodySchema(name, defined.result),
+    const { schema } = options;
+    return new Topic(name, this.#parts, {
+      schema: schema === undefined ? defined?.[SCHEMA] : new BodySchema(name, schema),
+      result: defined?.[RESULT_SCHEMA],
       settings: definedSettings(topic),
     });
   }

@@ -15,6 +15,7 @@ export { type Delivery } from './consuming/delivery.ts';
 export {
   type AckOptions,
   type Dependency,
+  type JobUpdate,
   type NackOptions,
   type ReleaseOptions,
 } from './handlers/job.ts';
@@ -56,10 +57,17 @@ export { type StoredMessage } from './messages/stored-message.ts';
 export { type MoveOptions, type Moves, type MoveTask } from './admin/moves.ts';
 export {
   defineTopic,
+  type DefineNamedTopicOptions,
   type DefineTopicOptions,
+  type NamedTopicDefinition,
   type TopicDefinition,
   type TopicTarget,
 } from './common/topic-definition.ts';
+export { defineJob, type JobDefinition, type JobDefinitions } from './common/named-jobs.ts';
+export { type NamedTopic } from './named-topic.ts';
+export { type DeadJob } from './consuming/dead-hook.ts';
+export { type Middleware } from './consuming/middleware.ts';
+export { type Handlers } from './consuming/named-handlers.ts';
 export { type FollowUp } from './publishing/follow-ups.ts';
 export {
   type Handler,

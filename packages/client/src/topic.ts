@@ -25,6 +25,8 @@ import {
 import type { Delivery } from './consuming/delivery.ts';
 import type { Handler, HandlerConsumer } from './consuming/handler-consumer.ts';
 import { type SettleRequest, settleTokens } from './consuming/manual-settling.ts';
+import { applyMiddleware } from './consuming/middleware.ts';
+import { type Handlers, areHandlers, dispatchByName } from './consuming/named-handlers.ts';
 import { noteWait } from './consuming/handler-context.ts';
 import { createReporter } from './consuming/error-reporting.ts';
 import { DeadLetters } from './admin/dead-letters.ts';
@@ -39,6 +41,7 @@ import {
   type Settlement,
   asReceived,
   contentOf,
+  jobNameOf,
   timeOf,
   withoutUndefined,
 } from './messages/message-codec.ts';
@@ -47,11 +50,11 @@ import { type StoredMessage, storedMessage } from './messages/stored-message.ts'
 import { Moves } from './admin/moves.ts';
 import { checkOptions } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';
-import type { CallOptions } from './common/options.ts';
+import { type CallOptions, roundDelay } from './common/options.ts';
 import type { PublishOptions } from './publishing/publishing.ts';
 import { TopicProducer } from './publishing/topic-producer.ts';
 import { validatingResults } from './consuming/result-validation.ts';
-import { type BodySchema, type StandardSchema, validBody } from './common/schema.ts';
+import { type Validator, type StandardSchema, validBody } from './common/schema.ts';
 import { DURABLE_STEPS, fetchSteps } from './steps/step-requests.ts';
 import type { JobStatus, JobStep } from './steps/step-types.ts';
 import {
@@ -79,8 +82,8 @@ export interface TopicParts extends Omit<ConsumerParts, 'topic'> {
 
 /** What a handle takes from its options and its definition. */
 interface TopicTraits<Body, Result> {
-  readonly schema: BodySchema<Body> | undefined;
-  readonly result: BodySchema<Result> | undefined;
+  readonly schema: Validator<Body> | undefined;
+  readonly result: Validator<Result> | undefined;
   readonly settings: DefinedSettings;
 }
 
@@ -102,7 +105,16 @@ export interface PeekOptions extends JobFilter, CallOptions {
 /** Changes to apply to a message. Omitted fields are unchanged. `delayMs` and `ttlMs` count from now. */
 export interface MessageChange<Body = unknown> extends Omit<
   MessageFields,
-  'key' | 'dedupId' | 'ttlMs' | 'maxFailures' | 'backoff' | 'typedAttributes'
+  | 'name'
+  | 'key'
+  | 'dedupId'
+  | 'dedupUntil'
+  | 'onDuplicate'
+  | 'ttlMs'
+  | 'maxFailures'
+  | 'maxCrashes'
+  | 'backoff'
+  | 'typedAttributes'
 > {
   readonly body?: Body | undefined;
   /** New time to live in milliseconds, or `null` to never expire. */
@@ -131,8 +143,8 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   /** The topic's move tasks. */
   readonly moves: Moves;
   readonly #parts: TopicParts;
-  readonly #schema: BodySchema<Body> | undefined;
-  readonly #resultSchema: BodySchema<Result> | undefined;
+  readonly #schema: Validator<Body> | undefined;
+  readonly #resultSchema: Validator<Result> | undefined;
   readonly #settings: DefinedSettings;
   readonly #results: JobResults<Result>;
   #producer: TopicProducer | undefined;
@@ -159,12 +171,12 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   }
 
   /** Used internally to validate the result of a child job. */
-  get [RESULT_SCHEMA](): BodySchema<unknown> | undefined {
+  get [RESULT_SCHEMA](): Validator<unknown> | undefined {
     return this.#resultSchema;
   }
 
   /** Used internally to validate follow-up messages and flow steps. */
-  get [SCHEMA](): BodySchema<unknown> | undefined {
+  get [SCHEMA](): Validator<unknown> | undefined {
     return this.#schema;
   }
 
@@ -211,7 +223,12 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
       const fields = { ...options };
       return (signal) => this.publish(sent, { ...fields, signal });
     };
-    return this.#results.publishAndWait(prepare, options);
+    const [schema, name] = [this.#resultSchema, jobNameOf(options)];
+    const result = await this.#results.publishAndWait(prepare, options);
+    // The wait does not know the job's name, so it cannot select a schema by name.
+    return schema?.needsName === true && result !== undefined
+      ? validBody(await schema.validate(result, 'result', name))
+      : result;
   }
 
   /**
@@ -292,7 +309,10 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
    */
   async receive(options: ReceiveOptions = {}): Promise<Delivery<Body, Result>[]> {
     checkOptions('receive()', options, OPTIONS.receive);
-    this.#receiver ??= new ManualReceiver({ ...this.#parts, topic: this.name }, this.#schema);
+    this.#receiver ??= new ManualReceiver(
+      { ...this.#parts, topic: this.name, schema: this.#schema },
+      this.#schema,
+    );
     return this.#receiver.receive(options);
   }
 
@@ -310,37 +330,36 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   /**
    * Starts a consumer that calls `handler` for each message. The message is acked when the handler resolves, and
    * retried later if it throws. If the topic has retention, the handler's return value is stored as the result.
+   *
+   * To run one handler per job name, pass an object of handlers. A job with any other name fails its attempt.
    */
-  consume(handler: Handler<Body, Result>, options?: HandleOptions<Body>): HandlerConsumer<Body>;
   consume(
-    first: Handler<Body> | ConsumeOptions<Body> = {},
-    second: HandleOptions<Body> = {},
+    handler: Handler<Body, Result> | Handlers<Body, Result>,
+    options?: HandleOptions<Body>,
+  ): HandlerConsumer<Body>;
+  consume(
+    first: Handler<Body> | Handlers<Body> | ConsumeOptions<Body> = {},
+    second?: HandleOptions<Body>,
   ): Consumer<Body> | HandlerConsumer<Body> {
     const { name: topic } = this;
-    const parts = { ...this.#parts, topic };
     const schema = this.#schema;
-    if (typeof first === 'function') {
-      checkOptions('consume()', second, OPTIONS.handle);
-      const checked =
-        this.#resultSchema === undefined
-          ? first
-          : validatingResults(
-              first,
-              this.#resultSchema,
-              createReporter(topic, second).handlerFailed,
-            );
-      const handler =
-        schema === undefined
-          ? checked
-          : validatingHandler(checked, schema, invalidMessageReporter(topic, second));
-      return startHandlerConsumer<Body>(
-        parts,
-        tracingHandler(handler, topic, parts.api.server),
-        second,
+    const parts = { ...this.#parts, topic, schema };
+    if (typeof first === 'function' || areHandlers(first, second)) {
+      const options = second === undefined ? {} : second;
+      checkOptions('consume()', options, OPTIONS.handle);
+      const validate = (handler: Handler<Body>): Handler<Body> =>
+        validating(topic, handler, { schema, result: this.#resultSchema }, options);
+      const inner =
+        typeof first === 'function' ? validate(first) : dispatchByName(topic, first, validate);
+      const handler = tracingHandler(
+        applyMiddleware(inner, options.middleware),
+        topic,
+        parts.api.server,
       );
+      return startHandlerConsumer<Body>(parts, handler, options);
     }
     checkOptions('consume() without a handler', first, OPTIONS.loop);
-    const report = invalidMessageReporter(topic, first);
+    const report = invalidMessageReporter<Body>(topic, first);
     return wrapLoops(startLoopConsumer<Body>(parts, first), {
       topic,
       server: parts.api.server,
@@ -404,16 +423,24 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     options: CallOptions = {},
   ): Promise<void> {
     checkOptions('change()', options, OPTIONS.change);
-    const { body, deliverAt, ...fields } = change;
+    const { body, deliverAt, delayMs, ...fields } = change;
     const content = body === undefined ? {} : contentOf(body, fields.contentType);
-    if (body !== undefined && this.#schema !== undefined)
-      validBody(await this.#schema.validate(asReceived(body, fields.contentType, 'body').received));
+    if (body !== undefined && this.#schema !== undefined) {
+      const { received } = asReceived(body, fields.contentType, 'body');
+      const isStored = this.#schema.needsName === true && fields.attributes === undefined;
+      const { attributes } = isStored ? await this.message(ref, options) : fields;
+      validBody(await this.#schema.validate(received, 'body', attributes?.['name']));
+    }
     const request = {
       name: 'patchMessage',
       params: this.#locate(ref),
       headers: once(),
       body: {
-        ...withoutUndefined({ ...fields, deliverAt: deliverAt && timeOf(deliverAt) }),
+        ...withoutUndefined({
+          ...fields,
+          delayMs: delayMs && roundDelay(delayMs),
+          deliverAt: deliverAt && timeOf(deliverAt),
+        }),
         ...content,
       },
     } as const;
@@ -479,4 +506,20 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
   #locate(ref: JobRef): { topic: string; id: string } {
     return { topic: this.name, id: encodeRef(ref) };
   }
+}
+
+/** Wraps a handler so that its bodies and results are validated. */
+function validating<Body>(
+  topic: string,
+  handler: Handler<Body>,
+  { schema, result }: Omit<TopicTraits<Body, unknown>, 'settings'>,
+  options: HandleOptions<Body>,
+): Handler<Body> {
+  const checked =
+    result === undefined
+      ? handler
+      : validatingResults(handler, result, createReporter(topic, options).handlerFailed);
+  return schema === undefined
+    ? checked
+    : validatingHandler(checked, schema, invalidMessageReporter(topic, options));
 }

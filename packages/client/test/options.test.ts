@@ -195,7 +195,10 @@ interface OptionTypes {
   dryRun: sdk.DryRunOptions;
   connect: sdk.ConnectOptions;
   topic: sdk.TopicOptions;
-  defineTopic: sdk.DefineTopicOptions;
+  defineTopic: sdk.DefineTopicOptions & sdk.DefineNamedTopicOptions<never>;
+  defineJob: sdk.JobDefinition;
+  child: Parameters<sdk.Delivery['call']>[3] & object;
+  updateJob: sdk.JobUpdate;
   ensureTopics: sdk.CallOptions;
   publish: sdk.PublishOptions;
   message: sdk.NewMessage;

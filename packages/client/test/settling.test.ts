@@ -47,13 +47,13 @@ it('An invalid settlement is rejected without affecting the others in its batch'
   const why: unknown = new Error('no stock');
   const results = await Promise.allSettled([
     done.ack(),
-    tooLong.nack({ delayMs: -5 }),
+    tooLong.nack({ delayMs: Number.NaN }),
     forever.extend(Number.NaN),
     failed.nack({ delayMs: 5, reason: why }),
   ]);
   expect(results).toMatchObject([
     { status: 'fulfilled' },
-    { reason: new RangeError('delayMs must be an integer from 0 to 31536000000, but it is -5.') },
+    { reason: new RangeError('delayMs must be an integer from 0 to 31536000000, but it is NaN.') },
     { reason: expect.any(RangeError) },
     { status: 'fulfilled' },
   ]);

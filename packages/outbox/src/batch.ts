@@ -217,16 +217,22 @@ export class Batch {
     const { client, whenUncertain, report } = this.#settings;
     this.#dedupMs ??= client.topics.get(this.#topic, CALL).then(({ settings }) => settings.dedupMs);
     const dedupMs = await this.#dedupMs;
-    if (Date.now() + CALL.timeoutMs < sentAtMs + dedupMs) return true;
-    if (await this.#isInTopic(row, sentAtMs)) return false;
-    const problem = `An earlier attempt may have published row ${row.id}, and the deduplication window of topic "${this.#topic}" has ended.`;
+    const { dedupUntil, onDuplicate } = parseMessage(row);
+    const hasWindow = dedupUntil === undefined;
+    if (hasWindow && Date.now() + CALL.timeoutMs < sentAtMs + dedupMs) return true;
+    // A job with the ID of a replacement may still have an earlier body.
+    if (onDuplicate !== 'replace' && (await this.#isInTopic(row, sentAtMs))) return false;
+    const cause = hasWindow
+      ? `the deduplication window of topic "${this.#topic}" has ended`
+      : 'its dedupUntil may have freed the ID since';
+    const problem = `An earlier attempt may have published row ${row.id}, and ${cause}.`;
     if (whenUncertain === 'hold')
       throw new Error(
         `${problem} Delete the row, or set its sent_at and retry_at to NULL to publish it.`,
       );
     report(
       new Error(
-        `${problem} The relay publishes it again, so the job may run twice. Increase the topic's dedupMs.`,
+        `${problem} The relay publishes it again, so the job may run twice.${hasWindow ? " Increase the topic's dedupMs." : ''}`,
       ),
     );
     return true;

@@ -33,8 +33,12 @@ export async function enqueue<Target extends TopicTarget>(
   body: InputOf<Target>,
   options: MessageFields = {},
 ): Promise<Enqueued> {
-  const { key, dedupId = GENERATED_ID_PREFIX + randomUUID() } = options;
-  const message = await serializeMessage(topic, body, { ...options, dedupId });
+  const { dedupId = GENERATED_ID_PREFIX + randomUUID(), dedupUntil, onDuplicate } = options;
+  // A unique job needs the application's own ID, so a missing one must fail the validation.
+  const isUnique = (dedupUntil ?? onDuplicate) !== undefined;
+  const message = await serializeMessage(topic, body, isUnique ? options : { ...options, dedupId });
+  // The relay keeps the order within a key, and the last replacement must win.
+  const { key = onDuplicate === 'replace' ? dedupId : undefined } = options;
   const name = typeof topic === 'string' ? topic : topic.name;
   await execute(transaction, INSERT, [name, key === undefined ? '' : JSON.stringify(key), message]);
   return { dedupId };

@@ -33,7 +33,10 @@ const FEATURE = ['flows', 'flows'] as const;
 const IDENTITY = ['flowIdentity', 'the name, key, attributes or dedupId of a flow'] as const;
 
 /** One message of a flow. */
-export interface FlowStep<Body = unknown> extends Omit<NewMessage<Body>, 'dedupId'> {
+export interface FlowStep<Body = unknown> extends Omit<
+  NewMessage<Body>,
+  'dedupId' | 'dedupUntil' | 'onDuplicate'
+> {
   /** Name of the step (1 to 128 bytes), unique within the flow. */
   readonly name: string;
   readonly topic: TopicTarget;
@@ -213,7 +216,8 @@ function encodeStep(tracer: MessageTracer, step: FlowStep, index: number): Addre
   checkOptions('A flow step', step, OPTIONS.step);
   const { name, after, runAnyway } = step;
   const path = `steps[${index}]`;
-  const message = encodeAddressed(tracer, step.topic, step, path);
+  // The name of a step is not the name of its job.
+  const message = encodeAddressed(tracer, step.topic, { ...step, name: undefined }, path);
   return {
     ...message,
     members: message.members + encodeJsonMembers(path, { name, after, runAnyway }),

@@ -13,13 +13,15 @@ import {
   asReceived,
   bodyOf,
   contentOf,
+  attributesOf,
+  jobNameOf,
   messageRequirement,
   timeOf,
   withoutUndefined,
 } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
-import type { CallOptions } from '../common/options.ts';
+import { type CallOptions, roundDelay } from '../common/options.ts';
 import type { InputOf } from '../publishing/addressed-message.ts';
 import { validBody } from '../common/schema.ts';
 import { SCHEMA, type TopicTarget, isTopicObject, topicName } from '../common/topic-definition.ts';
@@ -29,7 +31,7 @@ import { once, readPages } from './requests.ts';
 /** When a schedule runs. Set exactly one of `cron`, `everyMs` and `at`. */
 export type ScheduleTimes =
   | {
-      /** Cron expression with minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`. */
+      /** Cron expression with minute, hour, day of month, month and day of week, such as `30 2 * * MON-FRI`. With six fields, the first is the second. */
       readonly cron: string;
       /** IANA time zone, such as `Europe/Berlin`. Default: `UTC`. */
       readonly timeZone?: string | undefined;
@@ -43,7 +45,7 @@ export type ScheduleTimes =
 export type NewSchedule<Body = unknown, Target extends TopicTarget = string> = ScheduleTimes & {
   readonly topic: Target;
   /** The message to publish on each run. Its body can be at most 64 KiB. */
-  readonly message: Omit<NewMessage<Body>, 'deliverAt' | 'dedupId'>;
+  readonly message: Omit<NewMessage<Body>, 'deliverAt' | 'dedupId' | 'dedupUntil' | 'onDuplicate'>;
   /** Whether the schedule runs once after an outage to make up for any missed runs. Default: `true`. */
   readonly catchUp?: boolean | undefined;
   /** With `skip`, a run is skipped while the previous run's message is unfinished. Default: `allow`. */
@@ -81,8 +83,13 @@ export class SchedulesClient {
     options: PutScheduleOptions = {},
   ): Promise<ScheduleInfo> {
     checkOptions('schedules.put()', options, OPTIONS.putSchedule);
-    const { body: content, contentType, backoff, ...fields } = schedule.message;
-    const given = withoutUndefined({ ...fields, backoff: backoff && withoutUndefined(backoff) });
+    const { body: content, contentType, backoff, name: _, delayMs, ...fields } = schedule.message;
+    const given = withoutUndefined({
+      ...fields,
+      attributes: attributesOf(schedule.message),
+      delayMs: delayMs && roundDelay(delayMs),
+      backoff: backoff && withoutUndefined(backoff),
+    });
     const message = { ...given, ...contentOf(content, contentType) };
     const at = 'at' in schedule ? timeOf(schedule.at) : undefined;
     const body = {
@@ -92,7 +99,13 @@ export class SchedulesClient {
     };
     const schema = isTopicObject(schedule.topic) ? schedule.topic[SCHEMA] : undefined;
     if (schema !== undefined)
-      validBody(await schema.validate(asReceived(content, contentType, 'body').received));
+      validBody(
+        await schema.validate(
+          asReceived(content, contentType, 'body').received,
+          'body',
+          jobNameOf(given),
+        ),
+      );
     const request = {
       name: 'putSchedule',
       params: named(name),

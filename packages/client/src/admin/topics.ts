@@ -34,6 +34,7 @@ import type { CallOptions } from '../common/options.ts';
 import { performance } from '../platform/timers.ts';
 import {
   type DefinedSettings,
+  TARGET_SETTINGS,
   type TopicTarget,
   type WithTargets,
   definedSettings,
@@ -41,6 +42,8 @@ import {
   resolveTargets,
   topicName,
 } from '../common/topic-definition.ts';
+import { emitWarning } from '../platform/runtime.ts';
+import { listDifferences } from './settings-difference.ts';
 import { checkBody, once, readPages } from './requests.ts';
 
 /** A topic's settings, statistics and status. */
@@ -116,6 +119,8 @@ export interface TopicCreation extends TopicInfo {
 /** Manages topics and subscriptions. Available as `client.topics`. */
 export class TopicsClient {
   readonly #api: ApiCaller;
+  /** The topics for which `ensure` has reported a difference. */
+  readonly #warned = new Set<string>();
 
   constructor(api: ApiCaller) {
     this.#api = api;
@@ -154,7 +159,7 @@ export class TopicsClient {
 
   /**
    * Creates the topics that do not exist, with the settings of their definitions. Existing topics are never changed, so
-   * a restart keeps an operator's changes. Returns the topics in the given order. `timeoutMs` applies to each request.
+   * a restart keeps an operator's changes, but a difference causes a warning. Returns the topics in the given order. `timeoutMs` applies to each request.
    */
   async ensure(
     topics: TopicTarget | readonly TopicTarget[],
@@ -169,14 +174,18 @@ export class TopicsClient {
     const createIfMissing = async (topic: TopicTarget): Promise<TopicCreation> => {
       try {
         // Reading first lets a token without the `manage` scope check a topic that exists.
-        return { ...(await this.get(topic, call)), created: false };
+        const existing = await this.get(topic, call);
+        this.#warnOfDifferences(topic, existing);
+        return { ...existing, created: false };
       } catch (error) {
         if (!(error instanceof RrmqError) || error.code !== 'unknown-topic') throw error;
       }
       // A dead-letter topic must exist before the topic that refers to it.
-      const to = definedSettings(topic).deadLetterTo?.topic;
-      const target = isTopicObject(to) ? to : listed.find((each) => topicName(each) === to);
-      if (target !== undefined && !started.has(topicName(target))) await start(target);
+      for (const setting of TARGET_SETTINGS) {
+        const to = definedSettings(topic)[setting]?.topic;
+        const target = isTopicObject(to) ? to : listed.find((each) => topicName(each) === to);
+        if (target !== undefined && !started.has(topicName(target))) await start(target);
+      }
       return this.create(topic, {}, { ...call, ifNotExists: true });
     };
     const start = (topic: TopicTarget): Promise<TopicCreation> => {
@@ -187,6 +196,17 @@ export class TopicsClient {
     const results: TopicCreation[] = [];
     for (const topic of listed) results.push(await start(topic));
     return results;
+  }
+
+  #warnOfDifferences(topic: TopicTarget, { name, settings }: TopicInfo): void {
+    const differences = listDifferences(
+      resolveTargets<TopicSettings>(definedSettings(topic)),
+      settings,
+    );
+    if (differences.length === 0 || this.#warned.has(name)) return;
+    this.#warned.add(name);
+    const text = `Topic ${JSON.stringify(name)} differs from its definition: ${differences.join(', ')}. ensure() never changes an existing topic. Apply the definition with topics.update() or "rrmq apply".`;
+    emitWarning(text, 'RRMQ_SETTINGS_DIFFER');
   }
 
   /** Creates a topic or replaces all of its settings. Omitted settings are reset to their defaults. */

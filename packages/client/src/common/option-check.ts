@@ -25,9 +25,8 @@ export interface OptionRules {
 /** The options that must not be dropped. */
 const SIGNIFICANT: ReadonlySet<string> = new Set(
   `key priority delayMs deliverAt ttlMs dedupId attributes typedAttributes contentType leaseMs jobTimeoutMs ordered schema settings
-   dryRun ifMatch ifNoneMatch paused only to maxFailures backoff after runAnyway result publish freeDedupId idempotencyKey`.split(
-    /\s+/,
-  ),
+   dryRun ifMatch ifNoneMatch paused only to maxFailures backoff after runAnyway result publish freeDedupId idempotencyKey
+   dedupUntil onDuplicate maxCrashes`.split(/\s+/),
 );
 
 /** What other queues and common guesses call each option. Case, separators and time units do not matter. */
@@ -43,6 +42,7 @@ export const ALIASES: Readonly<Record<string, string>> = {
   attributes: 'attrs headers messageAttributes meta metadata properties',
   contentType: 'mimeType',
   maxFailures: 'attempts maxAttempts maxRetries retries retryLimit',
+  maxCrashes: 'maxStalledCount',
   backoff: 'retryBackoff',
   after: 'dependencies dependsOn deps needs',
   runAnyway: 'ignoreDependencyOnFailure',

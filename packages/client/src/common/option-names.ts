@@ -15,7 +15,7 @@ const NO_DRY_RUN: Unsupported = [
 ];
 
 const MESSAGE_NAMES = withAliases(
-  'key priority delayMs deliverAt ttlMs dedupId attributes typedAttributes maxFailures backoff',
+  'key priority delayMs deliverAt ttlMs dedupId attributes typedAttributes maxFailures backoff dedupUntil onDuplicate maxCrashes',
 );
 
 /** Job options of other queues that have no counterpart on a message. */
@@ -71,10 +71,18 @@ const STEP_MESSAGE = {
   typedAttributes: true,
   contentType: true,
   maxFailures: true,
+  maxCrashes: true,
   backoff: true,
 } as const;
 
-const MESSAGE = { ...STEP_MESSAGE, dedupId: true } as const;
+const CHILD_MESSAGE = { ...STEP_MESSAGE, name: true, dedupId: true } as const;
+
+const MESSAGE = { ...CHILD_MESSAGE, dedupUntil: true, onDuplicate: true } as const;
+
+const NOT_UNIQUE: Unsupported = [
+  'dedupUntil onDuplicate',
+  'A flow step or a child cannot be a unique job.',
+];
 
 const CONSUME = {
   prefetch: true,
@@ -154,20 +162,24 @@ export const OPTIONS = {
   },
   ensureTopics: { known: CALL, unsupported: [NO_DRY_RUN, DEFINED_SETTINGS] },
   defineTopic: {
-    known: { schema: true, result: true, settings: true },
+    known: { schema: true, result: true, jobs: true, settings: true },
     unsupported: [
       ['defaultJobOptions', 'Pass message options to each publish call.'],
       DEFINED_SETTINGS,
     ],
   },
+  defineJob: { known: { schema: true, result: true }, policy: 'strict' },
   publish: { known: { ...CALL, ...MESSAGE }, unsupported: JOB_OPTIONS },
   message: { known: { ...MESSAGE, body: true }, unsupported: JOB_OPTIONS },
   stage: { known: MESSAGE, unsupported: JOB_OPTIONS },
+  child: { known: CHILD_MESSAGE, unsupported: [...JOB_OPTIONS, NOT_UNIQUE] },
+  updateJob: { known: { body: true, contentType: true, priority: true }, policy: 'strict' },
   followUp: { known: { ...MESSAGE, body: true, topic: true }, unsupported: JOB_OPTIONS },
   step: {
     known: { ...STEP_MESSAGE, name: true, topic: true, body: true, after: true, runAnyway: true },
     unsupported: [
       ...JOB_OPTIONS,
+      NOT_UNIQUE,
       [withAliases('dedupId'), 'To deduplicate a flow, pass dedupId to flows.publish().'],
     ],
   },
@@ -213,6 +225,10 @@ export const OPTIONS = {
       stepPolicy: true,
       idleMs: true,
       drainMs: true,
+      id: true,
+      middleware: true,
+      onCompleted: true,
+      onDead: true,
     },
     unsupported: CONSUMER_OPTIONS,
   },

@@ -266,6 +266,10 @@ function invalid(text: string): RrmqError {
   return new RrmqError(text, { code: 'invalid-parameter', outcome: 'none', retryable: false });
 }
 
+/** Rounds a delay up, and treats a negative one as 0. Any other invalid value is left for validation to report. */
+export const roundDelay = (ms: number): number =>
+  Number.isFinite(ms) ? Math.max(Math.ceil(ms), 0) : ms;
+
 /**
  * Validates an integer option.
  * @throws {RangeError} if `value` is not an integer from `min` to `max`.

@@ -27,7 +27,22 @@ export type Validated<Body> =
 const ISSUES_MAX = 5;
 
 /** Validates the message bodies or the results of one topic. */
-export class BodySchema<Body> {
+export interface Validator<Body> {
+  /** Whether the schema depends on `jobName`. */
+  readonly needsName?: boolean;
+  /**
+   * Validates a body, which errors refer to as `label`. Returns a promise only if the schema is asynchronous. Throws or
+   * rejects if the schema itself does.
+   */
+  validate(
+    body: unknown,
+    label?: string,
+    jobName?: string,
+  ): Validated<Body> | Promise<Validated<Body>>;
+}
+
+/** A validator with one schema for all jobs. */
+export class BodySchema<Body> implements Validator<Body> {
   readonly #problem: string;
   readonly #schema: StandardSchema<unknown, Body>;
 
@@ -42,10 +57,6 @@ export class BodySchema<Body> {
     this.#schema = schema;
   }
 
-  /**
-   * Validates a body, which errors refer to as `name`. Returns a promise only if the validator is asynchronous. Throws
-   * or rejects if the validator itself does.
-   */
   validate(body: unknown, name = 'body'): Validated<Body> | Promise<Validated<Body>> {
     const result = this.#schema['~standard'].validate(body);
     // The validator's promise can come from another realm, so callers get a new one that works with `instanceof`.

@@ -1,9 +1,16 @@
 import type { PutTopicBody } from '@rrmq/contract';
 import { topicNameProblem } from './api-schemas.ts';
 import { invalidCall, invalidTopicName } from './error.ts';
+import { type JobDefinitions, type JobTypes, checkJobs, validateByName } from './named-jobs.ts';
 import { checkOptions } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
-import { BodySchema, type StandardSchema, checkSchema, isSchema } from './schema.ts';
+import {
+  BodySchema,
+  type Validator,
+  type StandardSchema,
+  checkSchema,
+  isSchema,
+} from './schema.ts';
 
 /** The key under which a handle or a definition offers its schema, also to other copies of the SDK. */
 export const SCHEMA = Symbol.for('rrmq.topic-schema');
@@ -16,23 +23,27 @@ export const RESULT_SCHEMA = Symbol.for('rrmq.topic-result-schema');
 
 interface TopicObject {
   readonly name: string;
-  readonly [SCHEMA]: BodySchema<unknown> | undefined;
-  readonly [RESULT_SCHEMA]?: BodySchema<unknown> | undefined;
+  readonly [SCHEMA]: Validator<unknown> | undefined;
+  readonly [RESULT_SCHEMA]?: Validator<unknown> | undefined;
   readonly [SETTINGS]?: DefinedSettings | undefined;
 }
 
 /** A topic name, a definition from `defineTopic`, or a handle from `client.topic`. */
 export type TopicTarget = string | TopicObject;
 
-/** Topic settings in which the dead-letter topic can also be a definition or a handle. */
+/** Topic settings in which a target topic can also be a definition or a handle. */
 export type WithTargets<Settings extends { readonly deadLetterTo?: unknown }> = Omit<
   Settings,
-  'deadLetterTo'
+  'deadLetterTo' | 'copyDeadTo'
 > & {
+  readonly copyDeadTo?: { readonly topic: TopicTarget } | null | undefined;
   readonly deadLetterTo?:
     | Settings['deadLetterTo']
     | { readonly topic: TopicTarget; readonly restartTtl?: boolean | undefined };
 };
+
+/** The settings that name another topic. */
+export const TARGET_SETTINGS = ['deadLetterTo', 'copyDeadTo'] as const;
 
 export type DefinedSettings = WithTargets<PutTopicBody>;
 
@@ -56,6 +67,30 @@ export interface TopicDefinition<
   readonly settings: DefinedSettings;
 }
 
+export interface DefineNamedTopicOptions<Jobs extends JobDefinitions> extends Pick<
+  DefineTopicOptions,
+  'settings'
+> {
+  /** The body and the result for each job name. Publishing any other name fails. */
+  readonly jobs: Jobs;
+}
+
+/** The definition of a topic whose jobs have names. */
+export interface NamedTopicDefinition<
+  Jobs extends JobDefinitions = JobDefinitions,
+> extends TopicDefinition<
+  JobTypes<Jobs[keyof Jobs]>['body'],
+  unknown,
+  JobTypes<Jobs[keyof Jobs]>['input']
+> {
+  readonly jobs: Jobs;
+}
+
+/** Describes a topic that has a body type and a result type for each job name. */
+export function defineTopic<Jobs extends JobDefinitions>(
+  name: string,
+  options: DefineNamedTopicOptions<Jobs>,
+): NamedTopicDefinition<Jobs>;
 /**
  * Describes a topic without a client, so that producers and workers can share one typed module. Pass the definition
  * wherever the SDK takes a topic name. Without validators, state the types as `defineTopic<Body, Result>(name)`.
@@ -63,14 +98,21 @@ export interface TopicDefinition<
  */
 export function defineTopic<Body = unknown, Result = unknown, Input = Body>(
   name: string,
-  options: DefineTopicOptions<Body, Result, Input> = {},
-): TopicDefinition<Body, Result, Input> {
+  options?: DefineTopicOptions<Body, Result, Input>,
+): TopicDefinition<Body, Result, Input>;
+export function defineTopic(
+  name: string,
+  options: DefineTopicOptions & { readonly jobs?: JobDefinitions } = {},
+): TopicDefinition {
   const problem = topicNameProblem(name);
   if (problem !== undefined) throw invalidTopicName(problem);
   if (isSchema(options))
     throw invalidCall('invalid-parameter', 'Pass the schema as defineTopic(name, { schema }).');
   checkOptions('defineTopic()', options, OPTIONS.defineTopic);
-  const { schema, result, settings = {} } = options;
+  const { schema, result, jobs, settings = {} } = options;
+  if (jobs !== undefined && (schema ?? result) !== undefined)
+    throw invalidCall('invalid-parameter', 'With jobs, set schema and result for each job name.');
+  if (jobs !== undefined) checkJobs(jobs);
   if (result !== undefined) checkSchema('result', result);
   const checked = schema === undefined ? undefined : new BodySchema(name, schema);
   return Object.freeze({
@@ -78,8 +120,11 @@ export function defineTopic<Body = unknown, Result = unknown, Input = Body>(
     schema,
     result,
     settings,
-    [SCHEMA]: checked,
-    [RESULT_SCHEMA]: result && new BodySchema(name, result),
+    ...(jobs && { jobs }),
+    [SCHEMA]: jobs ? validateByName(name, jobs, 'schema') : checked,
+    [RESULT_SCHEMA]: jobs
+      ? validateByName(name, jobs, 'result')
+      : result && new BodySchema(name, result),
     [SETTINGS]: settings,
   });
 }
@@ -102,13 +147,15 @@ export function definedSettings(
   return isTopicObject(target) ? { ...target[SETTINGS], ...overrides } : overrides;
 }
 
-/** Replaces a definition or a handle in `deadLetterTo` with its name. */
+/** Replaces a definition or a handle in `deadLetterTo` and `copyDeadTo` with its name. */
 export function resolveTargets<Settings extends { readonly deadLetterTo?: unknown }>(
   settings: WithTargets<Settings>,
 ): Settings {
-  const to = (settings as DefinedSettings | null)?.deadLetterTo;
-  const topic = to?.topic;
-  return (
-    isTopicObject(topic) ? { ...settings, deadLetterTo: { ...to, topic: topic.name } } : settings
-  ) as Settings;
+  let resolved = settings;
+  for (const setting of TARGET_SETTINGS) {
+    const to = (settings as DefinedSettings | null)?.[setting];
+    if (isTopicObject(to?.topic))
+      resolved = { ...resolved, [setting]: { ...to, topic: to.topic.name } };
+  }
+  return resolved as Settings;
 }

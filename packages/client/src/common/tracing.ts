@@ -109,6 +109,12 @@ export function describeServer([url]: readonly string[]): ServerAttributes {
   };
 }
 
+/** Adds the name of a job, if it has one, to the attributes of a span. */
+export const withJobName = (
+  attributes: ServerAttributes,
+  name: string | undefined,
+): ServerAttributes => (name === undefined ? attributes : { ...attributes, 'rrmq.job.name': name });
+
 /** One span of a messaging operation on a topic. */
 export class MessagingSpan {
   readonly #span: Span | undefined;
@@ -130,7 +136,10 @@ export class MessagingSpan {
   /** Starts the span for handling a message. The span continues the trace of the message's producer. */
   static process(topic: string, message: TracedMessage, server: ServerAttributes): MessagingSpan {
     const parent = creationContext(message);
-    const attributes = { ...server, 'messaging.message.id': message.id };
+    const attributes = {
+      ...withJobName(server, message.attributes['name']),
+      'messaging.message.id': message.id,
+    };
     const links = linksTo(parent, message);
     return new MessagingSpan('process', topic, { attributes, links }, parent);
   }

@@ -39,6 +39,8 @@ export interface ConsumerLeasesOptions extends JobParts {
   readonly thread: LeaseThread;
   /** Called when a settlement fails or a lease is lost. */
   readonly onError: (error: unknown, delivery: Delivery) => void;
+  /** Called when a job has run for most of `extendForMs`. */
+  readonly onNearLimit: (delivery: Delivery) => void;
   /** Called when a result or a progress value could not be stored. */
   readonly onLostValue: (error: unknown, delivery: Delivery) => void;
 }
@@ -50,9 +52,11 @@ export class ConsumerLeases implements DeliverySettler {
   readonly extender: LeaseExtender;
   readonly blockedAcks: BlockedAcks;
   createExecution: DeliverySettler['createExecution'];
+  onAcked: DeliverySettler['onAcked'];
   readonly #leaseTable: SharedLeaseTable;
   readonly #checker: LeaseChecker;
   #unwatch: (() => void) | undefined;
+  #watchedLeaseMs = 0;
   /** The topic's default lease duration, if the consumer knows it. */
   #topicLeaseMs: number | undefined;
   /** The latest call that threw because of an invalid argument. Its error may end a `for await` loop. */
@@ -64,17 +68,7 @@ export class ConsumerLeases implements DeliverySettler {
    * forever.
    */
   #retryUntilMs = Infinity;
-  readonly #retrying: SettleWaiter = {
-    settled: (settlement, item) => {
-      if (!settlement.ok) this.#report(lostError(settlement.code, item), item);
-    },
-    failed: (error, item) => {
-      const mayHelp = error instanceof RrmqError && error.retryable;
-      if (mayHelp && performance.now() < this.#retryUntilMs) {
-        this.settler.add(item, this.#retrying);
-      } else this.#report(error, item);
-    },
-  };
+  readonly #retrying = this.#createWaiter();
 
   readonly #heldListener: FailureListener = {
     errorOf: lostError,
@@ -88,9 +82,7 @@ export class ConsumerLeases implements DeliverySettler {
       ...hooks,
       holdAck: (ack, waiter, code) => this.blockedAcks.hold(ack, waiter, code),
     });
-    this.#leaseTable = new SharedLeaseTable(
-      Math.max(options.concurrency, LEASE_TABLE_SIZE_MIN) + BLOCKED_ACKS_MAX + IDLE_RUNS_MAX,
-    );
+    this.#leaseTable = new SharedLeaseTable(tableSizeFor(options.concurrency));
     this.blockedAcks = new BlockedAcks({
       settler: this.settler,
       leaseTable: this.#leaseTable,
@@ -100,6 +92,7 @@ export class ConsumerLeases implements DeliverySettler {
     });
     this.extender = new LeaseExtender({
       extendForMs: options.extendForMs,
+      onNearLimit: options.onNearLimit,
       leaseTable: this.#leaseTable,
       settler: this.settler,
       prefetchSettler: new Settler({ ...options, isPrefetch: true }),
@@ -143,10 +136,33 @@ export class ConsumerLeases implements DeliverySettler {
     this.extender.start(leaseMs);
   }
 
+  /** Makes room for the leases of more handlers. */
+  setConcurrency(concurrency: number): void {
+    this.#leaseTable.grow(tableSizeFor(concurrency));
+    if (this.isStarted) this.#watchInThread(this.#watchedLeaseMs);
+  }
+
+  /** Returns a waiter that retries transient errors, and reports the others. */
+  #createWaiter(onSuccess?: () => void): SettleWaiter {
+    const waiter: SettleWaiter = {
+      settled: (settlement, item) => {
+        if (settlement.ok) onSuccess?.();
+        else this.#report(lostError(settlement.code, item), item);
+      },
+      failed: (error, item) => {
+        const mayHelp = error instanceof RrmqError && error.retryable;
+        if (mayHelp && performance.now() < this.#retryUntilMs) this.settler.add(item, waiter);
+        else this.#report(error, item);
+      },
+    };
+    return waiter;
+  }
+
   #watchInThread(leaseMs: number): void {
     const { extendForMs, thread, topic } = this.#options;
     const path = pathOf('extend', topic);
     const unwatch = this.#unwatch;
+    this.#watchedLeaseMs = leaseMs;
     this.#unwatch = thread.watch({ ...this.#leaseTable.shared, path, leaseMs, extendForMs });
     unwatch?.();
   }
@@ -169,9 +185,9 @@ export class ConsumerLeases implements DeliverySettler {
    * Settles a delivery in the background, retrying transient errors. Does nothing and returns `false` if the delivery
    * is already settled or its lease is lost.
    */
-  conclude(item: SettleItem, delivery: Delivery): boolean {
+  conclude(item: SettleItem, delivery: Delivery, waiter = this.#retrying): boolean {
     const isHeld = this.extender.drop(delivery);
-    if (isHeld) this.settler.add(item, this.#retrying, Delivery.prepare(delivery, item));
+    if (isHeld) this.settler.add(item, waiter, Delivery.prepare(delivery, item));
     return isHeld;
   }
 
@@ -192,7 +208,9 @@ export class ConsumerLeases implements DeliverySettler {
         this.#options.onLostValue(error, delivery);
       }
     }
-    this.conclude(Delivery.ackOf(delivery, result), delivery);
+    const { onAcked } = this;
+    const waiter = onAcked && this.#createWaiter(() => onAcked(delivery, value));
+    this.conclude(Delivery.ackOf(delivery, result), delivery, waiter);
   }
 
   progressOf(delivery: Delivery): ProgressReporter {
@@ -277,6 +295,9 @@ export class ConsumerLeases implements DeliverySettler {
     this.#options.onError(error, Delivery.open(delivery));
   }
 }
+
+const tableSizeFor = (concurrency: number): number =>
+  Math.max(concurrency, LEASE_TABLE_SIZE_MIN) + BLOCKED_ACKS_MAX + IDLE_RUNS_MAX;
 
 const findDelivery = (item: SettleItem): Delivery | undefined =>
   (item.kind === 'ack' ? item.recall?.(item.item) : undefined) ?? item.delivery;

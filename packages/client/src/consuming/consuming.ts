@@ -1,10 +1,12 @@
 import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
-import type { RrmqError } from '../common/error.ts';
+import { type RrmqError, invalidCall } from '../common/error.ts';
 import { TIMER_MS_MAX, wholeNumber } from '../common/options.ts';
 import { Consumer, type MakePrefetcher } from './consumer.ts';
+import { DeadHook, type DeadJob } from './dead-hook.ts';
+import type { Middleware } from './middleware.ts';
 import type { Delivery } from './delivery.ts';
-import { type ErrorReporter, createReporter } from './error-reporting.ts';
-import { type Handler, HandlerConsumer } from './handler-consumer.ts';
+import { type ErrorReporter, createLimitWarning, createReporter } from './error-reporting.ts';
+import { CONCURRENCY_MAX, type Handler, HandlerConsumer } from './handler-consumer.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { parsePolicy } from '../steps/step-policy.ts';
 import type { StepPolicy } from '../steps/step-types.ts';
@@ -12,8 +14,8 @@ import { isEmbeddedQueue } from './embedded-link.ts';
 import type { LeaseThread } from './lease-thread.ts';
 import { Prefetcher } from './prefetcher.ts';
 
-/** Upper limit for `concurrency`. More handlers than this would only slow each other down. */
-const CONCURRENCY_MAX = 10_000;
+/** The key of the process's consumers by `id`. A hot reload creates a new copy of this module, but keeps the globals. */
+const CONSUMERS_BY_ID = Symbol.for('rrmq.consumers-by-id.v1');
 
 /** Default for `extendForMs`. A handler that takes longer than an hour has probably hung. */
 const EXTEND_FOR_MS = 3_600_000;
@@ -38,7 +40,7 @@ export interface ConsumeOptions<Body = unknown> {
   readonly leaseMs?: number | undefined;
   /**
    * How long to keep extending the lease of an unsettled message, in milliseconds. Default: 3,600,000 (one hour), or
-   * `jobTimeoutMs` if that is longer.
+   * `jobTimeoutMs` if that is longer. `Infinity` removes the limit.
    */
   readonly extendForMs?: number | undefined;
   /** Stops the consumer when aborted, like calling `stop()`. */
@@ -59,6 +61,17 @@ export interface ConsumeOptions<Body = unknown> {
 }
 
 export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
+  /** Gracefully stops the earlier consumer with this ID in the process, such as the one from before a hot reload. */
+  readonly id?: string | undefined;
+  /** Functions that run around each job. The first one is the outermost. */
+  readonly middleware?: readonly Middleware[] | undefined;
+  /** Called in this worker after the cluster has confirmed a job's ack. A crash can skip the call. Errors go to `onError`. */
+  readonly onCompleted?: ((job: Delivery<Body>, result: unknown) => unknown) | undefined;
+  /**
+   * Called at least once, in any worker, for each new dead letter. It is retried if it throws. Unless the topic has the
+   * setting `copyDeadTo`, the consumer creates the topic `<name>.dead` and sets it.
+   */
+  readonly onDead?: ((job: DeadJob) => unknown) | undefined;
   /** Maximum number of messages handled concurrently (1 to 10,000). Default: 1. */
   readonly concurrency?: number | undefined;
   /**
@@ -112,7 +125,10 @@ export function startHandlerConsumer<Body>(
   options: HandleOptions<Body>,
 ): HandlerConsumer<Body> {
   const { urls } = parts.thread;
-  const { jobTimeoutMs, stepPolicy, drainMs = DRAIN_MS } = options;
+  const { id, onCompleted, onDead, jobTimeoutMs, stepPolicy, drainMs = DRAIN_MS } = options;
+  for (const [name, hook] of Object.entries({ onCompleted, onDead }))
+    if (hook !== undefined && typeof hook !== 'function')
+      throw invalidCall('invalid-parameter', `${name} must be a function.`);
   const isEmbedded = isEmbeddedQueue(urls);
   const { idleMs = isEmbedded ? IDLE_MS.embedded : IDLE_MS.cluster } = options;
   const concurrency = wholeNumber('concurrency', options.concurrency ?? 1, CONCURRENCY_MAX);
@@ -124,6 +140,17 @@ export function startHandlerConsumer<Body>(
     concurrency,
     jobTimeoutMs,
     onError: reporter.handlerFailed,
+    // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
+    onCompleted: onCompleted as HandleOptions['onCompleted'],
+    createCompanion:
+      onDead &&
+      ((fail: (error: unknown) => void) =>
+        new DeadHook({
+          ...parts,
+          onDead,
+          fail,
+          consume: (topic, hook) => startCopyConsumer({ ...parts, topic }, hook, options),
+        })),
     urls,
     durable: {
       policy: stepPolicy === undefined ? undefined : parsePolicy('stepPolicy', stepPolicy),
@@ -132,12 +159,35 @@ export function startHandlerConsumer<Body>(
       returnsForRetries: !isEmbedded,
     },
   };
-  return startConsumer(
+  const consumer = startConsumer(
     parts,
     { ...options, concurrency, extendForMs },
     reporter,
     (makePrefetcher: MakePrefetcher<Body>) => new HandlerConsumer<Body>(makePrefetcher, handling),
   );
+  if (id !== undefined) replaceConsumer(id, consumer);
+  return consumer;
+}
+
+/** Starts the consumer for `onDead`, which shares the limits and the error callbacks of the main consumer. */
+function startCopyConsumer<Body>(
+  parts: ConsumerParts,
+  handler: Handler<Body>,
+  { concurrency, jobTimeoutMs, onError, onReceiveError }: HandleOptions<Body>,
+): HandlerConsumer<Body> {
+  return startHandlerConsumer(parts, handler, {
+    concurrency,
+    jobTimeoutMs,
+    onError,
+    onReceiveError,
+  });
+}
+
+function replaceConsumer(id: string, consumer: AsyncDisposable): void {
+  const globals = globalThis as { [CONSUMERS_BY_ID]?: Map<string, AsyncDisposable> };
+  const consumers = (globals[CONSUMERS_BY_ID] ??= new Map<string, AsyncDisposable>());
+  void consumers.get(id)?.[Symbol.asyncDispose]();
+  consumers.set(id, consumer);
 }
 
 /**
@@ -146,11 +196,14 @@ export function startHandlerConsumer<Body>(
  */
 function startConsumer<Body, Made extends AsyncDisposable & { stop(): Promise<void> }>(
   parts: ConsumerParts,
-  options: ConsumeOptions<Body> & { readonly concurrency: number },
+  options: ConsumeOptions<Body> & {
+    readonly concurrency: number;
+    readonly jobTimeoutMs?: number | undefined;
+  },
   reporter: ErrorReporter<Body>,
   make: (makePrefetcher: MakePrefetcher<Body>) => Made,
 ): Made {
-  const { topic, api, publishing, consumers, thread } = parts;
+  const { topic, api, publishing, schema, consumers, thread } = parts;
   const { prefetch, concurrency, leaseMs, extendForMs = EXTEND_FOR_MS, signal } = options;
   if (prefetch !== undefined) wholeNumber('prefetch', prefetch, MESSAGES_PER_CALL_MAX, 0);
   if (leaseMs !== undefined) wholeNumber('leaseMs', leaseMs, LEASE_MS_MAX, LEASE_MS_MIN);
@@ -158,11 +211,13 @@ function startConsumer<Body, Made extends AsyncDisposable & { stop(): Promise<vo
     topic,
     api,
     publishing,
+    schema,
     prefetch,
     concurrency,
     leaseMs,
     extendForMs,
     thread,
+    onNearLimit: createLimitWarning(topic, extendForMs, options.jobTimeoutMs),
     onReceiveError: reporter.receiveFailed,
     // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
     onError: (error: unknown, delivery: Delivery) =>

@@ -4,7 +4,7 @@ import { encodeResult } from '../messages/json-value.ts';
 import { type MessageFields, type ReceivedText, bodyOf } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
-import type { CallOptions } from '../common/options.ts';
+import { type CallOptions, roundDelay } from '../common/options.ts';
 import { copyBytes } from '../platform/bytes.ts';
 import { performance } from '../platform/timers.ts';
 import type { InputOf, TopicTarget } from '../publishing/addressed-message.ts';
@@ -26,8 +26,14 @@ import type {
   WaitForSignalOptions,
 } from '../steps/step-types.ts';
 import { describeFailure } from '../handlers/failure-text.ts';
-import type { AckOptions, DeliveryNackOptions, JobParts, ReleaseOptions } from '../handlers/job.ts';
-import { type Dependency, fetchDependencies, resultsOf } from '../handlers/job.ts';
+import type {
+  AckOptions,
+  DeliveryNackOptions,
+  JobParts,
+  JobUpdate,
+  ReleaseOptions,
+} from '../handlers/job.ts';
+import { type Dependency, fetchDependencies, resultsOf, updateJob } from '../handlers/job.ts';
 import { noteWait } from './handler-context.ts';
 import type { ProgressReporter } from './progress-reporter.ts';
 import { type LeaseOf, type SettlementOf, releaseOf } from '../handlers/settlements.ts';
@@ -42,12 +48,14 @@ export interface DeliverySettler {
   progressOf(delivery: Delivery): ProgressReporter;
   /** Set only for a consumer with a handler, because a loop cannot be suspended. */
   readonly createExecution?: ((delivery: Delivery) => Execution) | undefined;
+  /** Called when the cluster has confirmed an ack. */
+  readonly onAcked?: ((delivery: Delivery, result: unknown) => void) | undefined;
   /** Called before a method of the delivery throws because of an invalid argument. */
   onInvalidCall?(error: unknown, delivery: Delivery): void;
 }
 
 /** What the deliveries of one receive response share. */
-export interface Origin extends Pick<ReceivedText, 'maxFailures' | 'retains'> {
+export interface Origin extends Pick<ReceivedText, 'maxFailures' | 'maxCrashes' | 'retains'> {
   readonly settler: DeliverySettler;
 }
 
@@ -80,12 +88,15 @@ export class Delivery<Body = unknown, Result = unknown> {
   /** Time the message's TTL expires, as an RFC 3339 string. */
   readonly expiresAt: string | undefined;
   readonly dedupId: string | undefined;
+  readonly dedupUntil: ReceivedMessage['dedupUntil'];
   /** Attempt number, starting at 1. It is `failures` + 1, so prefetching and releasing do not increase it. */
   readonly attempt: number;
   /** Number of times the message has been leased, including this lease and leases that were only prefetched. */
   readonly deliveries: number;
   /** Number of earlier failed attempts. */
   readonly failures: number;
+  /** Number of earlier crashes that counted toward `maxCrashes` instead of `failures`. */
+  readonly crashes: number;
   /** Time the initial lease expires, as an RFC 3339 string. Extending the lease does not update this value. */
   readonly leaseExpiresAt: string;
   /** Lease token. Pass it to `Topic.settle` or the HTTP API to settle the delivery from another process. */
@@ -94,6 +105,8 @@ export class Delivery<Body = unknown, Result = unknown> {
   readonly flow: ReceivedMessage['flow'];
   /** The message's own `maxFailures`, if it overrides the topic's setting. `null` means unlimited. */
   readonly maxFailures: ReceivedMessage['maxFailures'];
+  /** The message's own `maxCrashes`, if it overrides the topic's setting. */
+  readonly maxCrashes: number | undefined;
   /** The fields of the topic's `backoff` that the message overrides, if any. */
   readonly backoff: ReceivedMessage['backoff'];
   #at: RunPosition | undefined;
@@ -132,7 +145,27 @@ export class Delivery<Body = unknown, Result = unknown> {
   /** Returns whether the job may be crashing its workers. One expiry is normal, but a last attempt cannot risk another. */
   static isSuspect(delivery: Delivery): boolean {
     const expired = delivery.#expiredLeases;
-    return expired > 1 || (expired === 1 && Delivery.isLastAttempt(delivery) === true);
+    return expired > 1 || (expired === 1 && Delivery.diesOfCrash(delivery));
+  }
+
+  /** Returns the `maxCrashes` that applies to the job, if any. */
+  static crashLimitOf(delivery: Delivery): number | undefined {
+    return delivery.maxCrashes ?? delivery.#origin.maxCrashes;
+  }
+
+  /** Returns whether one more crash makes the job a dead letter. */
+  static diesOfCrash(delivery: Delivery): boolean {
+    const limit = Delivery.crashLimitOf(delivery);
+    return limit === undefined
+      ? Delivery.isLastAttempt(delivery) === true
+      : delivery.crashes + 1 >= limit;
+  }
+
+  /** Returns a function that drops the follow-up messages which are staged after this call. */
+  static saveFollowUps(delivery: Delivery): () => void {
+    const staged = delivery.#staged;
+    const saved = staged && new FollowUps(delivery.#origin.settler.parts.publishing, staged);
+    return () => void (delivery.#staged = saved);
   }
 
   /** Works like `isLastAttempt`, but for the SDK's own use, so it promises the handler nothing. */
@@ -300,6 +333,9 @@ export class Delivery<Body = unknown, Result = unknown> {
     this.publishedAt = message.publishedAt;
     this.expiresAt = message.expiresAt;
     this.dedupId = message.dedupId;
+    this.dedupUntil = message.dedupUntil;
+    this.crashes = message.crashes ?? 0;
+    this.maxCrashes = message.maxCrashes;
     this.attempt = message.failures + 1;
     this.deliveries = message.deliveries;
     this.failures = message.failures;
@@ -330,6 +366,11 @@ export class Delivery<Body = unknown, Result = unknown> {
       this.#origin.settler.onInvalidCall?.(error, this);
       throw error;
     }
+  }
+
+  /** The job's name, which is its attribute `name`. */
+  get name(): string | undefined {
+    return this.attributes['name'];
   }
 
   /**
@@ -393,7 +434,7 @@ export class Delivery<Body = unknown, Result = unknown> {
     name: string,
     topic: Target,
     body: InputOf<Target>,
-    options: MessageFields = {},
+    options: Omit<MessageFields, 'dedupUntil' | 'onDuplicate'> = {},
   ): Promise<ResultOf<Target>> {
     // A job cannot be suspended inside a step function.
     if (this.#execution?.isInStepFunction === true) noteWait();
@@ -452,6 +493,18 @@ export class Delivery<Body = unknown, Result = unknown> {
   }
 
   /**
+   * Changes the stored body or priority for later attempts, and resolves when the change is on disk. This delivery keeps
+   * its `body`. Rejects with `lease-lost` or `cancelled` if the lease is gone.
+   */
+  async update(changes: JobUpdate): Promise<void> {
+    checkOptions('update()', changes, OPTIONS.updateJob);
+    await updateJob(this.#origin.settler.parts, this.name, changes, async () => {
+      await this.#execution?.reclaim();
+      return this.token;
+    });
+  }
+
+  /**
    * Stages a follow-up message, which is published atomically with the ack and dropped with any other outcome.
    * @throws {RrmqError} if the message is invalid or the delivery is already settled.
    */
@@ -492,7 +545,11 @@ export class Delivery<Body = unknown, Result = unknown> {
    */
   ack(options?: AckOptions<Result>): Promise<void> {
     const { settler } = this.#origin;
-    if (!options) return this.#settle(() => Delivery.ackOf(this));
+    if (!options)
+      return this.#noteAck(
+        this.#settle(() => Delivery.ackOf(this)),
+        undefined,
+      );
     const [kept, followUps] = this.#checked(() => {
       checkOptions('ack()', options, OPTIONS.ack);
       const { result, publish } = options;
@@ -501,7 +558,15 @@ export class Delivery<Body = unknown, Result = unknown> {
       const all = publish && new FollowUps(settler.parts.publishing, this.#staged).addAll(publish);
       return [this.keepsResult ? json : undefined, all] as const;
     });
-    return this.#settle(() => this.#checked(() => Delivery.ackOf(this, kept, followUps)));
+    const acked = this.#settle(() => this.#checked(() => Delivery.ackOf(this, kept, followUps)));
+    return this.#noteAck(acked, options.result);
+  }
+
+  #noteAck(acked: Promise<void>, result: unknown): Promise<void> {
+    const { onAcked } = this.#origin.settler;
+    // The settler reports a failed ack.
+    if (onAcked !== undefined) acked.then(() => onAcked(this, result)).catch(() => undefined);
+    return acked;
   }
 
   /**
@@ -513,7 +578,7 @@ export class Delivery<Body = unknown, Result = unknown> {
     this.#checked(() => checkOptions('nack()', options, OPTIONS.nack));
     const { delayMs, reason } = options;
     const item = {
-      ...(delayMs === undefined ? {} : { delayMs }),
+      ...(delayMs === undefined ? {} : { delayMs: roundDelay(delayMs) }),
       ...(reason === undefined ? {} : { reason: describeFailure(reason) }),
     };
     return this.#settle((token) => ({ kind: 'nack', item: { token, ...item } }));

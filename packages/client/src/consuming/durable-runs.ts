@@ -20,7 +20,7 @@ export interface JobControl {
 }
 
 interface ConsumerControl {
-  readonly prefetcher: Pick<Prefetcher<unknown>, 'leases' | 'isLimited'>;
+  readonly prefetcher: Pick<Prefetcher<unknown>, 'leases' | 'isLimited' | 'isPaused'>;
   readonly options: DurableOptions;
   isStopping(): boolean;
   hasFreeSlot(): boolean;
@@ -106,7 +106,11 @@ class RunHost implements ExecutionHost {
   }
 
   isStopping(): boolean {
-    return this.#runs.consumer.isStopping();
+    const { consumer } = this.#runs;
+    // A paused consumer finishes its running jobs, but does not take a suspended job back for a retry.
+    return (
+      consumer.isStopping() || (consumer.prefetcher.isPaused && this.#control.place() === 'away')
+    );
   }
 
   isLimited(): boolean {

@@ -2,16 +2,19 @@ import { RrmqError } from '../common/error.ts';
 import type { RawJson } from '../messages/json-value.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
-import { TIMER_MS_MAX } from '../common/options.ts';
+import { TIMER_MS_MAX, wholeNumber } from '../common/options.ts';
 import {
   type Timer,
+  clearInterval,
   clearTimeout,
   performance,
   setImmediate,
+  setInterval,
   setTimeout,
 } from '../platform/timers.ts';
 import type { DurableOptions, Ending } from '../steps/execution-host.ts';
 import type { Execution } from '../steps/execution.ts';
+import { CompletionHooks } from './completion-hooks.ts';
 import type { MakePrefetcher } from './consumer.ts';
 import { Delivery } from './delivery.ts';
 import { DurableRuns, type Place } from './durable-runs.ts';
@@ -42,6 +45,18 @@ export type Handler<Body, Result = unknown> = (
 
 type Returned<Result> = Result | RawJson | Reject | RetryLater | Snooze;
 
+/** Upper limit for `concurrency`. More handlers than this would only slow each other down. */
+export const CONCURRENCY_MAX = 10_000;
+
+/** Work that starts, pauses and stops with a consumer. */
+export interface Companion {
+  /** Must succeed before the consumer receives a message. */
+  prepare(): Promise<void>;
+  pause(): Promise<void>;
+  resume(): void;
+  stop(options?: StopOptions): Promise<void>;
+}
+
 interface HandlingOptions<Body> {
   handler(delivery: Delivery<Body>): unknown;
   /** Maximum number of concurrent handler calls. */
@@ -52,6 +67,9 @@ interface HandlingOptions<Body> {
   readonly urls: readonly string[];
   /** Called when the handler times out or throws anything other than `RetryLater`, `Reject` or `Snooze`. Never throws. */
   onError(error: unknown, delivery: Delivery<Body>): void;
+  readonly onCompleted: ((job: Delivery, result: unknown) => unknown) | undefined;
+  /** `fail` stops the consumer with a permanent error. */
+  readonly createCompanion: ((fail: (error: unknown) => void) => Companion) | undefined;
 }
 
 /** How long synchronous handlers may run back to back before the consumer yields to the event loop. */
@@ -99,6 +117,13 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   /** The deliveries whose start is being announced. */
   readonly #announcing = new Set<Delivery>();
   readonly #member: IsolationMember;
+  readonly #completions: CompletionHooks | undefined;
+  readonly #companion: Companion | undefined;
+  #concurrency: number;
+  /** Set while the consumer is paused. The timer keeps the process alive, as receive requests otherwise do. */
+  #pause:
+    | { readonly timer: Timer; readonly ended: Promise<void>; readonly end: () => void }
+    | undefined;
   /** Number of occupied concurrency slots. A message also occupies a slot while it waits for its turn or its announcement. */
   #running = 0;
   /** Number of durable jobs that hold a lease but no slot. */
@@ -115,22 +140,37 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   constructor(makePrefetcher: MakePrefetcher<Body>, options: HandlingOptions<Body>) {
     this.#options = options;
+    this.#concurrency = options.concurrency;
+    const companion = options.createCompanion?.((error) => {
+      this.#prefetcher.fail(error);
+      void this.stop();
+    });
+    this.#companion = companion;
     this.done = new Promise((resolve, reject) => {
       this.#finish = (error) => (error === undefined ? resolve() : reject(error));
     });
     this.#prefetcher = makePrefetcher({
       onChange: () => this.#work(),
-      freeSlots: () => options.concurrency - this.#running,
+      freeSlots: () => this.#concurrency - this.#running,
+      prepare: companion && (() => companion.prepare()),
     });
     this.#runs = new DurableRuns({
       prefetcher: this.#prefetcher,
       options: options.durable,
       isStopping: () => this.#stopped !== undefined,
-      hasFreeSlot: () => this.#running < options.concurrency,
+      hasFreeSlot: () => this.#running < this.#concurrency,
       // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
       onError: (error, delivery) => options.onError(error, delivery as Delivery<Body>),
     });
     this.#prefetcher.leases.createExecution = (delivery) => this.#createExecution(delivery);
+    const { onCompleted } = options;
+    if (onCompleted !== undefined) {
+      const completions = new CompletionHooks(onCompleted, (error, job) =>
+        options.onError(error, job as Delivery<Body>),
+      );
+      this.#completions = completions;
+      this.#prefetcher.leases.onAcked = (job, result) => void completions.run(job, result);
+    }
     this.#member = {
       topic: this.#prefetcher.leases.parts.topic,
       listJobs: () => [
@@ -138,7 +178,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
         ...Array.from(this.#announcing, (delivery) => ({ delivery })),
       ],
       isSettling: () => this.#prefetcher.isSettling,
-      isStopping: () => this.#stopped !== undefined,
+      isStopping: () => this.#stopped !== undefined || this.isPaused,
     };
     isolation.members.add(this.#member);
     const { jobTimeoutMs } = options;
@@ -148,6 +188,49 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
         prepareJump: (keepsLeases) => this.#prepareJump(jobTimeoutMs, keepsLeases),
       });
     }
+    this.#work();
+  }
+
+  /** Whether `pause` has been called since the last `resume`. */
+  get isPaused(): boolean {
+    return this.#pause !== undefined;
+  }
+
+  /**
+   * Stops starting jobs in this consumer, and releases its prefetched messages. Resolves when the running handlers have
+   * finished or the consumer is resumed. When called from a handler, it does not wait for any handler.
+   */
+  async pause(): Promise<void> {
+    if (this.#stopped !== undefined) return;
+    if (this.#pause === undefined) {
+      let end = (): void => undefined;
+      const ended = new Promise<void>((resolve) => (end = resolve));
+      this.#pause = { timer: setInterval(() => undefined, TIMER_MS_MAX), ended, end };
+    }
+    const { ended } = this.#pause;
+    const waits = [this.#prefetcher.pause(), this.#companion?.pause()];
+    if (this.#context.current === undefined) waits.push(this.#idle(false));
+    await Promise.race([ended, Promise.all(waits).then(() => this.#prefetcher.leases.settled())]);
+  }
+
+  /** Starts taking jobs again after `pause`. */
+  resume(): void {
+    clearInterval(this.#pause?.timer);
+    this.#pause?.end();
+    this.#pause = undefined;
+    this.#prefetcher.resume();
+    this.#companion?.resume();
+    this.#work();
+  }
+
+  /**
+   * Changes the maximum number of concurrent handler calls. Lowering it does not interrupt running handlers.
+   * @throws {RangeError} unless `concurrency` is an integer from 1 to 10,000.
+   */
+  setConcurrency(concurrency: number): void {
+    this.#concurrency = wholeNumber('concurrency', concurrency, CONCURRENCY_MAX);
+    if (this.#stopped !== undefined) return;
+    this.#prefetcher.setConcurrency(concurrency);
     this.#work();
   }
 
@@ -161,6 +244,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   stop(options: StopOptions = {}): Promise<void> {
     checkOptions('stop()', options, OPTIONS.stop);
     const { timeoutMs } = options;
+    const companion = this.#companion?.stop(options);
+    this.#completions?.excuseCaller();
     this.#stopped ??= this.#stop();
     const call = this.#context.current;
     if (timeoutMs !== undefined) {
@@ -168,7 +253,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       const timer = setTimeout(interrupt, Math.min(Math.max(timeoutMs, 0), TIMER_MS_MAX));
       void this.#stopped.then(() => clearTimeout(timer));
     }
-    return call === undefined ? this.#stopped : this.#stopFromHandler(call);
+    const stopped = call === undefined ? this.#stopped : this.#stopFromHandler(call);
+    return companion === undefined ? stopped : companion.then(() => stopped);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -181,10 +267,15 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     await this.#prefetcher.close();
     await this.#idle(false);
     await this.#prefetcher.end();
+    await this.#completions?.end();
+    clearInterval(this.#pause?.timer);
     isolation.members.delete(this.#member);
     this.#context.end();
     this.#leaveEmbeddedQueue?.();
-    this.#finish(this.#prefetcher.error);
+    const finish = (): void => this.#finish(this.#prefetcher.error);
+    // The companion's handler may be waiting for this method.
+    if (this.#companion === undefined) finish();
+    else void this.#companion.stop().then(finish);
   }
 
   async #stopFromHandler(call: HandlerCall): Promise<void> {
@@ -199,6 +290,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   /** Aborts the running handlers and releases their messages. A handler's `stop` spares the handlers that called `stop`. */
   #interrupt(isFromHandler: boolean): void {
     this.#prefetcher.abort();
+    this.#completions?.abandon();
     const text = 'The consumer stopped before the handler finished, so the message was released.';
     for (const job of this.#jobs.slice()) {
       if (isFromHandler && job.call?.isStopping === true) continue;
@@ -230,7 +322,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
   #work(): void {
     let untilMs = Infinity;
     this.#runs.assignSlots();
-    while (this.#running < this.#options.concurrency) {
+    while (this.#running < this.#concurrency) {
       const delivery = this.#prefetcher.take(untilMs);
       if (delivery === undefined) break;
       if (untilMs === Infinity) untilMs = this.#prefetcher.nowMs + TIME_SLICE_MS;
@@ -383,7 +475,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     const timed = this.#jobs.filter(({ place }) => place === 'slot');
     const hung = timed.filter(({ startedMs }) => nowMs - startedMs >= hangMs);
     const held = hung.filter(({ delivery }) => Delivery.leaseOf(delivery) !== undefined).length;
-    const stuck = hung.length === this.#options.concurrency ? buffered : 0;
+    const stuck = hung.length >= this.#concurrency ? buffered : 0;
     return {
       isSending: isSettling,
       timeoutInMs: Math.min(...timed.map(({ advancedMs }) => jobTimeoutMs - advancedMs)),

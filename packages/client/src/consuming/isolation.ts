@@ -64,9 +64,7 @@ class Isolation {
   }
 
   #isProtected(delivery: Delivery): boolean {
-    return (
-      this.#isExclusive || Delivery.isLastAttempt(delivery) === true || Delivery.isSuspect(delivery)
-    );
+    return this.#isExclusive || Delivery.diesOfCrash(delivery) || Delivery.isSuspect(delivery);
   }
 
   #review(startedMs: number): void {

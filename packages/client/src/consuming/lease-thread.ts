@@ -26,20 +26,35 @@ interface SharedLeaseMemory {
  * different.
  */
 export class SharedLeaseTable {
-  readonly shared: SharedLeaseMemory;
-  readonly #free: number[];
+  shared: SharedLeaseMemory = {
+    beats: new Int32Array(new SharedArrayBuffer(4)),
+    parts: new Int32Array(),
+    tokens: new Uint8Array(),
+  };
+  readonly #free: number[] = [];
   /** The token currently stored in each slot. */
-  readonly #written: (string | undefined)[];
+  readonly #written: (string | undefined)[] = [];
 
   /** Creates a table with `size` slots. Deliveries that do not fit are not tracked. */
   constructor(size: number) {
+    this.grow(size);
+  }
+
+  /** Enlarges the table to `size` slots. This replaces `shared`, so the thread must watch the table again. */
+  grow(size: number): void {
+    const { beats, parts, tokens } = this.shared;
+    if (size <= parts.length) return;
     this.shared = {
-      beats: new Int32Array(new SharedArrayBuffer(4)),
+      beats,
       parts: new Int32Array(new SharedArrayBuffer(4 * size)).fill(LeaseSlot.free),
       tokens: new Uint8Array(new SharedArrayBuffer(size * TOKEN_LENGTH)),
     };
-    this.#written = Array.from({ length: size });
-    this.#free = Array.from({ length: size }, (_, index) => size - 1 - index);
+    this.shared.parts.set(parts);
+    this.shared.tokens.set(tokens);
+    for (let index = size - 1; index >= parts.length; index--) {
+      this.#free.push(index);
+      this.#written.push(undefined);
+    }
   }
 
   beat(): void {

@@ -10,6 +10,8 @@ export class SharedLeaseTable {
     tokens: new Uint8Array(),
   };
 
+  grow(): void {}
+
   beat(): void {}
 
   /** Returns -1, which means that the delivery is not tracked. */

@@ -9,7 +9,7 @@ import { FETCH_AHEAD } from './settler.ts';
 import { decodeReceived } from '../messages/message-codec.ts';
 import type { CallOptions } from '../common/options.ts';
 import { performance } from '../platform/timers.ts';
-import type { BodySchema } from '../common/schema.ts';
+import type { Validator } from '../common/schema.ts';
 import { admit, invalidMessageReporter } from './topic-consumer.ts';
 import { MessagingSpan, isTracing } from '../common/tracing.ts';
 
@@ -29,12 +29,12 @@ export interface ReceiveOptions extends CallOptions {
 /** Implements `Topic.receive`, whose leases the application extends and settles itself. */
 export class ManualReceiver<Body> {
   readonly #parts: JobParts;
-  readonly #schema: BodySchema<Body> | undefined;
+  readonly #schema: Validator<Body> | undefined;
   readonly #settler: ManualSettler;
   /** Settles messages that were received with the `ahead` option. */
   readonly #prefetchSettler: ManualSettler;
 
-  constructor(parts: JobParts, schema: BodySchema<Body> | undefined) {
+  constructor(parts: JobParts, schema: Validator<Body> | undefined) {
     this.#parts = parts;
     this.#schema = schema;
     this.#settler = new ManualSettler(parts, false);
@@ -85,7 +85,7 @@ export class ManualReceiver<Body> {
       decode: (reply: ReplyBody) => decodeReceived(reply, 0),
     } as const;
     const isSoftDeadline = options.timeoutMs === undefined;
-    const { messages, maxFailures, retains } = await api.pending.run(
+    const { messages, maxFailures, maxCrashes, retains } = await api.pending.run(
       { signal, timeoutMs, isSoftDeadline },
       async (scope) => {
         for (;;) {
@@ -94,7 +94,12 @@ export class ManualReceiver<Body> {
         }
       },
     );
-    const origin = { settler: ahead ? this.#prefetchSettler : this.#settler, maxFailures, retains };
+    const origin = {
+      settler: ahead ? this.#prefetchSettler : this.#settler,
+      maxFailures,
+      maxCrashes,
+      retains,
+    };
     return messages.map((message) => Delivery.open(new Delivery<Body>(message, origin)));
   }
 }

@@ -38,6 +38,8 @@ export interface PrefetcherHooks {
   readonly onChange: () => void;
   /** Returns the number of messages that the consumer can start immediately. */
   readonly freeSlots: () => number;
+  /** Must succeed before the first message is received. It is retried after a transient error. */
+  readonly prepare?: (() => Promise<void>) | undefined;
 }
 
 export interface PrefetcherOptions extends PrefetcherHooks, ReceiverOptions, ConsumerLeasesOptions {
@@ -61,6 +63,9 @@ export class Prefetcher<Body> {
   /** Mirrors `#closing.signal.aborted`, which is slow to read. */
   #isClosing = false;
   #isStopped = false;
+  #isPaused = false;
+  /** Aborted to end the long polls, when the prefetcher pauses or closes. */
+  #polling = new AbortController();
   /** Aborted when no further message may start, even on a topic with limits. */
   readonly #aborting = new AbortController();
   /** The receive requests in flight, each with a promise for its completion. */
@@ -105,6 +110,10 @@ export class Prefetcher<Body> {
     return this.#isStopped;
   }
 
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
   /** Whether the topic has a rate or concurrency limit. */
   get isLimited(): boolean {
     return this.#isLimited;
@@ -128,7 +137,7 @@ export class Prefetcher<Body> {
    * should yield to the event loop. `onChange` is called when a message may be available.
    */
   take(untilMs = Infinity): Delivery<Body> | undefined {
-    if (this.#isStopped) return undefined;
+    if (this.#isStopped || this.#isPaused) return undefined;
     this.nowMs = performance.now();
     if (this.nowMs > untilMs || this.leases.isBacklogged) return undefined;
     const delivery = this.#buffer.take(this.nowMs);
@@ -142,9 +151,9 @@ export class Prefetcher<Body> {
   }
 
   /**
-   * Marks a delivery as started. Normally returns `undefined`, and the handler can run immediately. If the message is
-   * suspected of crashing consumers or has one attempt left, the method first notifies the cluster so that a crash
-   * counts as a failure. In that case, the method returns a promise that resolves to whether the handler may run.
+   * Marks a delivery as started. Normally returns `undefined`, and the handler can run immediately. If a crash must be
+   * counted, or if starting frees the job's `dedupId`, the method first notifies the cluster.
+   * In that case, the method returns a promise that resolves to whether the handler may run.
    */
   begin(delivery: Delivery): Promise<boolean> | undefined {
     const { deliveries, failures } = delivery;
@@ -152,9 +161,12 @@ export class Prefetcher<Body> {
     // Only nodes that support prefetching (`fetch=ahead`) report the topic's `maxFailures`.
     const supportsPrefetch = isLastAttempt !== undefined;
     const unexplained = deliveries - 1 - failures;
-    if (supportsPrefetch && (unexplained >= UNEXPLAINED_MAX || isLastAttempt)) {
+    const countsCrash =
+      unexplained >= UNEXPLAINED_MAX ||
+      isLastAttempt ||
+      Delivery.crashLimitOf(delivery) !== undefined;
+    if (supportsPrefetch && (countsCrash || delivery.dedupUntil === 'started'))
       return this.announce(delivery);
-    }
     this.leases.extender.begin(delivery);
     Delivery.start(delivery, this.nowMs);
     return undefined;
@@ -166,9 +178,10 @@ export class Prefetcher<Body> {
    */
   async close(): Promise<void> {
     this.#isClosing = true;
-    this.#isStopped ||= !this.#isLimited;
+    this.#isStopped ||= !this.#isLimited || this.#isPaused;
     this.#closing.abort();
-    this.#receiver.close();
+    this.#polling.abort();
+    this.#receiver.isClosed = true;
     // A handler may be awaiting a blocked ack, which would keep the consumer from stopping.
     this.leases.blockedAcks.close();
     await Promise.all(this.#receives.values());
@@ -179,6 +192,30 @@ export class Prefetcher<Body> {
     // Wake any caller that is waiting for a message.
     this.#options.onChange();
     this.#buffer.releaseLast(this.#buffer.size);
+  }
+
+  /** Stops receiving until `resume`, and releases the buffered messages. Resolves when the requests in flight have ended. */
+  async pause(): Promise<void> {
+    // A closing prefetcher still hands out the messages that have counted toward a limit.
+    if (this.#isClosing) return;
+    this.#isPaused = true;
+    this.#polling.abort();
+    this.#receiver.isClosed = true;
+    this.#buffer.releaseLast(this.#buffer.size);
+    await Promise.all(this.#receives.values());
+  }
+
+  resume(): void {
+    if (!this.#isPaused || this.#isClosing) return;
+    this.#isPaused = false;
+    this.#polling = new AbortController();
+    this.#receiver.isClosed = false;
+    this.#scheduleRefill();
+  }
+
+  setConcurrency(concurrency: number): void {
+    this.#window.setConcurrency(concurrency);
+    this.leases.setConcurrency(concurrency);
   }
 
   /** Prevents any further message from starting, even on a topic with limits. */
@@ -198,7 +235,8 @@ export class Prefetcher<Body> {
   async announce(delivery: Delivery): Promise<boolean> {
     if (!(await this.leases.extender.announce(delivery))) return false;
     Delivery.start(delivery, performance.now());
-    if (!this.#isStopped || (this.#isLimited && !this.#aborting.signal.aborted)) return true;
+    const isOpen = !this.#isStopped || (this.#isLimited && !this.#aborting.signal.aborted);
+    if (isOpen && !this.#isPaused) return true;
     this.leases.release(delivery);
     return false;
   }
@@ -229,7 +267,7 @@ export class Prefetcher<Body> {
 
   /** Sends receive requests while the buffer has space. Several run concurrently only if the topic has a backlog. */
   #refill(): void {
-    while (!this.#isClosing && this.#receives.size < this.#window.receives) {
+    while (!this.#isClosing && !this.#isPaused && this.#receives.size < this.#window.receives) {
       let reserved = this.#buffer.size;
       for (const { max } of this.#receives.keys()) reserved += max;
       const slots = Math.max(0, this.#options.freeSlots() - reserved);
@@ -241,7 +279,7 @@ export class Prefetcher<Body> {
       const isLongPoll = settlements === undefined && this.#wasEmpty;
       const poll = this.#isLimited
         ? { waitMs: LIMITED_WAIT_MS, signal: this.#aborting.signal }
-        : { waitMs: POLL_MS_MAX, signal: this.#closing.signal };
+        : { waitMs: POLL_MS_MAX, signal: this.#polling.signal };
       const receive = { max, slots, settlements, ...(isLongPoll ? poll : { waitMs: 0 }) };
       this.#receives.set(receive, this.#receive(receive));
     }
@@ -284,19 +322,24 @@ export class Prefetcher<Body> {
     this.#scheduleRefill();
   }
 
-  async #recover({ settlements }: Receive, error: unknown): Promise<void> {
+  async #recover({ settlements, signal }: Receive, error: unknown): Promise<void> {
     this.#window.failed();
+    // A pause has ended this long poll.
+    if (signal?.aborted === true && !this.#isClosing) return undefined;
     // One settlement may be the cause. If the receive request itself is invalid, the next one fails too.
     if (settlements !== undefined && isBodyRefusal(error))
       return this.leases.settler.resend(settlements);
     settlements?.fail(error);
-    if (!(error instanceof RrmqError) || !error.retryable) return this.#fail(error);
+    if (!(error instanceof RrmqError) || !error.retryable) return this.fail(error);
     return delay(FAILURE_PAUSE_MS, { signal: this.#closing.signal });
   }
 
   /** Determines the lease duration and starts extending leases. */
   async #start(): Promise<void> {
-    const { leaseMs } = this.#options;
+    const { leaseMs, prepare } = this.#options;
+    // Fetching the settings first reports an outage.
+    if (prepare !== undefined)
+      await this.#receiver.fetchSettings(this.#closing.signal).then(prepare);
     if (leaseMs !== undefined) return this.leases.start(leaseMs, undefined);
     const settings = await this.#receiver.fetchSettings(this.#closing.signal);
     // Newer nodes report the current value in every response, but older nodes do not.
@@ -328,6 +371,7 @@ export class Prefetcher<Body> {
     if (this.#isLeaseReported) this.leases.followTopic(received.leaseMs);
     else void this.#refreshSettings();
     this.#keep(received, leaseMs);
+    if (this.#isPaused) this.#buffer.releaseLast(this.#buffer.size);
     this.#wasEmpty = messages.length === 0;
     if (limited) return;
     const wasFull = messages.length === receive.max;
@@ -348,12 +392,13 @@ export class Prefetcher<Body> {
 
   /** Adds the received messages, which were leased for `leaseMs`, to the buffer. */
   #keep(received: Received, leaseMs = this.leases.extender.leaseMs): void {
-    const { messages, settled, reply, sentMs, respondedMs, maxFailures, retains } = received;
+    const { messages, settled, reply, sentMs, respondedMs, maxFailures, maxCrashes, retains } =
+      received;
     const [first] = messages;
     if (first === undefined) return;
     const { extender } = this.leases;
     this.#buffer.clockOffsetMs = Date.parse(first.leaseExpiresAt) - leaseMs - respondedMs;
-    const origin = { settler: this.leases, maxFailures, retains };
+    const origin = { settler: this.leases, maxFailures, maxCrashes, retains };
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall);
     // Avoid an intermediate array. An array that reached V8's old generation would delay garbage collection of the
@@ -366,10 +411,12 @@ export class Prefetcher<Body> {
     }
   }
 
-  #fail(error: unknown): void {
+  /** Stops the prefetcher because of a permanent error. */
+  fail(error: unknown): void {
     if (!this.#isClosing) this.error = error;
     this.#isClosing = true;
     this.#closing.abort();
+    this.#polling.abort();
     this.abort();
   }
 }

@@ -25,14 +25,18 @@ export interface ResponseSize {
  */
 export class ReceiveWindow {
   /** Number of concurrent requests that it takes to give every handler a message. */
-  readonly #receivesNeeded: number;
-  readonly #receivesMax: number;
-  #receives: number;
+  #receivesNeeded = 1;
+  #receivesMax = 1;
+  #receives = 1;
   #wasFull = false;
   /** Maximum number of messages per request. */
   batchMax = MESSAGES_PER_CALL_MAX;
 
   constructor(concurrency: number) {
+    this.setConcurrency(concurrency);
+  }
+
+  setConcurrency(concurrency: number): void {
     this.#receivesNeeded = Math.min(Math.ceil(concurrency / MESSAGES_PER_CALL_MAX), RECEIVES_MAX);
     this.#receivesMax = concurrency > 1 ? RECEIVES_MAX : 1;
     this.#receives = this.#receivesNeeded;

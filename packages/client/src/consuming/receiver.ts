@@ -45,7 +45,8 @@ export class Receiver {
   /** Time of the first failure since the last successful request. */
   #failingSinceMs: number | undefined;
   #isReported = false;
-  #isClosed = false;
+  /** While this is set, requests that carry no settlements are not retried. */
+  isClosed = false;
 
   constructor(options: ReceiverOptions) {
     this.#options = options;
@@ -85,16 +86,11 @@ export class Receiver {
       shouldRetry: (error: RrmqError): boolean => {
         this.#failingSinceMs ??= performance.now();
         if (performance.now() - this.#failingSinceMs >= OUTAGE_MS) this.#report(error);
-        return error.retryable && (!this.#isClosed || settlements !== undefined);
+        return error.retryable && (!this.isClosed || settlements !== undefined);
       },
     } as const;
     const limits = { timeoutMs: api.pending.timeoutMs + waitMs, signal, isSoftDeadline: true };
     return this.#watch(api.pending.runUncounted(limits, (scope) => api.send(request, scope)));
-  }
-
-  /** Stops retrying requests that carry no settlements. */
-  close(): void {
-    this.#isClosed = true;
   }
 
   async #watch<Value>(call: Promise<Value>): Promise<Value> {
@@ -111,7 +107,7 @@ export class Receiver {
 
   /** Reports an outage. A permanent error stops the consumer instead, and a paused topic is not an outage. */
   #report(error: RrmqError): void {
-    if (this.#isReported || this.#isClosed || !error.retryable || error.code === 'paused') return;
+    if (this.#isReported || this.isClosed || !error.retryable || error.code === 'paused') return;
     this.#isReported = true;
     this.#options.onReceiveError(error);
   }

@@ -2,12 +2,12 @@ import type { Delivery } from './delivery.ts';
 import { type Handler, Reject } from './handler-consumer.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';
 import { asReceived } from '../messages/message-codec.ts';
-import type { BodySchema } from '../common/schema.ts';
+import type { Validator } from '../common/schema.ts';
 
 /** Wraps a handler so that an invalid result makes a dead letter. A retry would only repeat the handler's side effects. */
 export function validatingResults<Body>(
   handler: Handler<Body>,
-  schema: BodySchema<unknown>,
+  schema: Validator<unknown>,
   report: (error: unknown, delivery: Delivery<Body>) => unknown,
 ): Handler<Body> {
   return async (delivery) => {
@@ -17,6 +17,7 @@ export function validatingResults<Body>(
     const validated = await schema.validate(
       asReceived(result, undefined, 'result').received,
       'result',
+      delivery.name,
     );
     if (validated.ok) return result;
     report(validated.error, delivery);

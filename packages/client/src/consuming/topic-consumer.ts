@@ -8,7 +8,7 @@ import { isSnooze } from '../handlers/handler-errors.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';
 import { reasonOf } from '../common/error.ts';
 import { emitWarning } from '../platform/runtime.ts';
-import type { BodySchema, Validated } from '../common/schema.ts';
+import type { Validator, Validated } from '../common/schema.ts';
 import { MessagingSpan, type ServerAttributes, isTracing } from '../common/tracing.ts';
 
 type Report<Body> = (error: unknown, delivery: Delivery<Body>) => unknown;
@@ -28,7 +28,7 @@ export function invalidMessageReporter<Body>(
 /** Wraps a handler so that it sees only valid messages. An invalid message becomes a dead letter. */
 export function validatingHandler<Body>(
   handler: Handler<Body>,
-  schema: BodySchema<Body>,
+  schema: Validator<Body>,
   report: Report<Body>,
 ): Handler<Body> {
   const handle = (validated: Validated<Body>, delivery: Delivery<Body>): unknown => {
@@ -37,7 +37,7 @@ export function validatingHandler<Body>(
     throw new Reject(validated.error.reason);
   };
   return (delivery) => {
-    const validated = schema.validate(delivery.body);
+    const validated = schema.validate(delivery.body, 'body', delivery.name);
     if (!(validated instanceof Promise)) return handle(validated, delivery);
     return validated.then((awaited) => {
       // The job may have timed out or lost its lease during the validation.
@@ -90,12 +90,12 @@ async function handleInSpan<Body>(
  */
 export async function admit<Body>(
   delivery: Delivery<Body>,
-  schema: BodySchema<Body>,
+  schema: Validator<Body>,
   report: Report<Body>,
 ): Promise<boolean> {
   let settled: Promise<void>;
   try {
-    const validated = await schema.validate(delivery.body);
+    const validated = await schema.validate(delivery.body, 'body', delivery.name);
     if (validated.ok) {
       Object.assign(delivery, { body: validated.body });
       return true;

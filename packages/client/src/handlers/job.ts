@@ -4,6 +4,14 @@ import type { ApiCaller } from '../transport/api-caller.ts';
 import type { CallOptions } from '../common/options.ts';
 import type { FollowUp } from '../publishing/follow-ups.ts';
 import type { Publishing } from '../publishing/publishing.ts';
+import {
+  type MessageFields,
+  asReceived,
+  contentOf,
+  withoutUndefined,
+} from '../messages/message-codec.ts';
+import { type Validator, validBody } from '../common/schema.ts';
+import { requestWith } from '../transport/feature-support.ts';
 import type { RawJson } from '../messages/json-value.ts';
 
 /** The client internals that a delivery needs for job features. */
@@ -11,6 +19,14 @@ export interface JobParts {
   readonly topic: string;
   readonly api: ApiCaller;
   readonly publishing: Publishing;
+  /** Validates the body in `job.update`. */
+  readonly schema?: Validator<unknown> | undefined;
+}
+
+/** Changes to a running job. Omitted fields are unchanged. */
+export interface JobUpdate extends Pick<MessageFields, 'priority' | 'contentType'> {
+  /** The body for later attempts, as you would publish it. */
+  readonly body?: unknown;
 }
 
 export interface AckOptions<Result = unknown> {
@@ -57,6 +73,21 @@ export async function fetchDependencies<Result>(
   }
   // The results are not checked against the `Result` type at runtime.
   return all as Dependency<Result>[];
+}
+
+/** Validates an update of the job with the name `name`, and sends it with the lease token that `getToken` resolves to. */
+export async function updateJob(
+  { topic, api, schema }: JobParts,
+  name: string | undefined,
+  { body, contentType, priority }: JobUpdate,
+  getToken: () => Promise<string>,
+): Promise<void> {
+  const content = body === undefined ? {} : contentOf(body, contentType);
+  if (body !== undefined && schema !== undefined)
+    validBody(await schema.validate(asReceived(body, contentType, 'body').received, 'body', name));
+  const fields = { token: await getToken(), ...content, ...withoutUndefined({ priority }) };
+  const request = { name: 'updateJob', params: { topic }, body: fields } as const;
+  await requestWith(api, ['leasedChanges', 'job.update()'], request, {});
 }
 
 /** Returns the results of the completed dependencies by name. */

@@ -1,4 +1,5 @@
 /** The settlements that a client can queue. `Owner` is always `Delivery`, whose file imports this one. */
+import { roundDelay } from '../common/options.ts';
 import type { RunPosition } from '../messages/detached-bodies.ts';
 import type { AckPayload } from '../publishing/follow-ups.ts';
 
@@ -63,7 +64,7 @@ export interface LeaseOf<Owner> {
 /** Returns the settlement that releases a delivery. Without a delay, it has the form that every release accepts. */
 export const releaseOf = (token: string, delayMs = 0): SettlementOf<never> => ({
   kind: 'release',
-  item: delayMs === 0 ? token : { token, delayMs },
+  item: roundDelay(delayMs) === 0 ? token : { token, delayMs: roundDelay(delayMs) },
 });
 
 /**

@@ -9,6 +9,7 @@ import {
   type SettledBody,
   tokenOfPart,
 } from '@rrmq/contract';
+import { roundDelay } from '../common/options.ts';
 import type { Requirement } from '../transport/feature-support.ts';
 import { type ReplyBody, parseJson } from '../transport/reply.ts';
 import {
@@ -37,6 +38,8 @@ import { encodeJson, isArrayBuffer, isPlain } from '../transport/body-json.ts';
 
 /** The optional properties of a message. */
 export interface MessageFields {
+  /** The job's name, which selects its handler. It is stored as the attribute `name`. */
+  readonly name?: string | undefined;
   /**
    * Ordering key (1 to 256 bytes). Messages with the same key are delivered one at a time, in order, unless the topic
    * raises `keys.concurrency`.
@@ -55,6 +58,13 @@ export interface MessageFields {
    * still in the topic, or within the topic's deduplication window (`dedupMs`).
    */
   readonly dedupId?: string | undefined;
+  /**
+   * Frees the `dedupId` when the job has `finished` (completed, failed for good or been removed) or has `started`, instead
+   * of after `dedupMs`.
+   */
+  readonly dedupUntil?: 'finished' | 'started' | undefined;
+  /** With `replace`, a duplicate replaces the job that has not started. Needs `dedupUntil: 'started'`. Default: `drop`. */
+  readonly onDuplicate?: 'drop' | 'replace' | undefined;
   /** String metadata for consumers and subscription filters (up to 64 entries and 16 KiB). */
   readonly attributes?: Readonly<Record<string, string>> | undefined;
   /** Metadata with a `type` and a `value` or `valueBase64`, which filters do not see (up to 64 entries and 1,088 KiB). */
@@ -63,6 +73,8 @@ export interface MessageFields {
   readonly contentType?: string | undefined;
   /** Number of failures after which the message becomes a dead letter. `null` and `Infinity` also mean unlimited. */
   readonly maxFailures?: number | 'unlimited' | null | undefined;
+  /** Number of worker crashes after which the message becomes a dead letter. Crashes then do not count as failures. */
+  readonly maxCrashes?: number | undefined;
   /** Overrides fields of the topic's `backoff` for this message. */
   readonly backoff?: Backoff | undefined;
 }
@@ -81,12 +93,22 @@ export interface Backoff {
 export function messageRequirement(
   fields: MessageFields | null | undefined,
 ): Requirement | undefined {
+  if ((fields?.dedupUntil ?? fields?.onDuplicate) !== undefined)
+    return ['uniqueJobs', 'the message options dedupUntil and onDuplicate'];
+  if (fields?.maxCrashes !== undefined) return ['crashLimits', 'the message option maxCrashes'];
   if (fields?.typedAttributes !== undefined) return ['typedAttributes', 'typed attributes'];
   const overridesRetries = fields?.maxFailures !== undefined || fields?.backoff !== undefined;
   return overridesRetries
     ? ['retryControl', 'the message options maxFailures and backoff']
     : undefined;
 }
+
+export const jobNameOf = ({ name, attributes }: MessageFields): string | undefined =>
+  name ?? attributes?.['name'];
+
+/** Returns the attributes, including the name. Invalid attributes, such as a `Map`, are left for validation to reject. */
+export const attributesOf = ({ name, attributes }: MessageFields): MessageFields['attributes'] =>
+  name === undefined || !isPlain(attributes ?? null) ? attributes : { ...attributes, name };
 
 /** A message for `publishMany`. */
 export interface NewMessage<Body = unknown> extends MessageFields {
@@ -105,6 +127,8 @@ export interface ReceivedText {
   readonly messages: readonly ReceivedMessage[];
   /** The topic's `maxFailures`. Only nodes that support prefetching (`fetch=ahead`) send this value. */
   readonly maxFailures: number | null | undefined;
+  /** The topic's `maxCrashes`, if it has one. */
+  readonly maxCrashes: number | undefined;
   /** The topic's `leaseMs`, which earlier releases do not send. */
   readonly leaseMs: number | undefined;
   /** Whether the topic has retention. */
@@ -193,15 +217,19 @@ function isBodyOnly(message: NewMessage): boolean {
 
 /** Encodes the defined fields, each with a leading comma. */
 function encodeFields(fields: MessageFields, contentType: string | undefined): string {
-  const { key, priority, delayMs, deliverAt, ttlMs, dedupId, attributes } = fields;
-  const { maxFailures, backoff, typedAttributes } = fields;
+  const { key, priority, delayMs, deliverAt, ttlMs, dedupId, dedupUntil, onDuplicate } = fields;
+  const { maxFailures, maxCrashes, backoff, typedAttributes } = fields;
+  const attributes = attributesOf(fields);
   let text = '';
   if (key !== undefined) text += `,"key":${encodeText(key)}`;
   if (priority !== undefined) text += `,"priority":${encodeNumber(priority)}`;
-  if (delayMs !== undefined) text += `,"delayMs":${encodeNumber(delayMs)}`;
+  if (delayMs !== undefined) text += `,"delayMs":${encodeNumber(roundDelay(delayMs))}`;
   if (deliverAt !== undefined) text += `,"deliverAt":${encodeText(deliverAt)}`;
   if (ttlMs !== undefined) text += `,"ttlMs":${encodeNumber(ttlMs)}`;
   if (dedupId !== undefined) text += `,"dedupId":${encodeText(dedupId)}`;
+  if (dedupUntil !== undefined) text += `,"dedupUntil":${encodeText(dedupUntil)}`;
+  if (onDuplicate !== undefined) text += `,"onDuplicate":${encodeText(onDuplicate)}`;
+  if (maxCrashes !== undefined) text += `,"maxCrashes":${encodeNumber(maxCrashes)}`;
   if (attributes !== undefined) text += `,"attributes":${encodeJson('attributes', attributes)}`;
   if (contentType !== undefined) text += `,"contentType":${encodeText(contentType)}`;
   // `encodeNumber` would turn `NaN` into `null`, which means unlimited here.
@@ -254,17 +282,17 @@ function receiptsOf(
   const receipts: PublishReceipt[] = [];
   for (const range of ranges) {
     if (!isReceipt(range) || !(receipts.length + range.count <= count)) return undefined;
-    const { id: firstId, publishedAt, duplicate } = range;
+    const { id: firstId, publishedAt, duplicate, replaced } = range;
     const topic = firstId.slice(0, firstId.lastIndexOf('-') + 1);
     const end = range.sequence + range.count;
     for (let { sequence } = range; sequence < end; sequence++) {
       const id = `${topic}${sequence}`;
       // Object spread would be several times slower here.
-      receipts.push(
+      const receipt =
         publishedAt === undefined
           ? { id, sequence, duplicate }
-          : { id, sequence, publishedAt, duplicate },
-      );
+          : { id, sequence, publishedAt, duplicate };
+      receipts.push(replaced === true ? { ...receipt, replaced } : receipt);
     }
   }
   return receipts.length === count ? receipts : undefined;
@@ -304,10 +332,18 @@ export function decodeReceived(response: ReplyBody, count: number): ReceivedText
     else if (isDelivery(each)) messages.push(each);
     else return undefined;
   }
-  const { maxFailures, leaseMs, limited } = reply;
+  const { maxFailures, maxCrashes, leaseMs, limited } = reply;
   const { bodies } = response;
   if (bodies !== undefined && !takeBodies(messages, bodies)) return undefined;
-  return { settled, messages, maxFailures, leaseMs, limited, retains: reply.retains === true };
+  return {
+    settled,
+    messages,
+    maxFailures,
+    maxCrashes,
+    leaseMs,
+    limited,
+    retains: reply.retains === true,
+  };
 }
 
 /** Expands settlement results to one per delivery, because the response merges consecutive identical results. */

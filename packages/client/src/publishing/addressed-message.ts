@@ -2,10 +2,15 @@
 import { messageProblem, topicNameProblem } from '../common/api-schemas.ts';
 import { RrmqError, invalidCall, invalidTopicName, reasonOf } from '../common/error.ts';
 import { encodeInline } from '../messages/detached-bodies.ts';
-import { type NewMessage, asReceived, encodeMessage } from '../messages/message-codec.ts';
-import { type BodySchema, validBody } from '../common/schema.ts';
+import {
+  type NewMessage,
+  asReceived,
+  encodeMessage,
+  jobNameOf,
+} from '../messages/message-codec.ts';
+import { type Validator, validBody } from '../common/schema.ts';
 import { SCHEMA, type TopicDefinition, type TopicTarget } from '../common/topic-definition.ts';
-import { MessagingSpan, isTracing } from '../common/tracing.ts';
+import { MessagingSpan, isTracing, withJobName } from '../common/tracing.ts';
 import type { Publishing } from './publishing.ts';
 
 export type { TopicTarget };
@@ -41,7 +46,9 @@ export function encodeAddressed(
   const topic = isHandle ? target.name : target;
   const nameProblem = topicNameProblem(topic);
   if (nameProblem !== undefined) throw invalidTopicName(nameProblem);
-  const span = isTracing() ? MessagingSpan.create(topic, tracer.api.server) : undefined;
+  const span = isTracing()
+    ? MessagingSpan.create(topic, withJobName(tracer.api.server, jobNameOf(message)))
+    : undefined;
   try {
     const fields = tracer.traced(message, span?.carrier());
     const json = encodeInline(encodeMessage(message.body, fields, `${name}.body`));
@@ -57,12 +64,16 @@ export function encodeAddressed(
 }
 
 function validate(
-  schema: BodySchema<unknown> | undefined,
-  { body, contentType }: NewMessage,
+  schema: Validator<unknown> | undefined,
+  message: NewMessage,
   name: string,
 ): Promise<unknown> | undefined {
   if (schema === undefined) return undefined;
-  const validated = schema.validate(asReceived(body, contentType, name).received, name);
+  const validated = schema.validate(
+    asReceived(message.body, message.contentType, name).received,
+    name,
+    jobNameOf(message),
+  );
   if (!(validated instanceof Promise)) return void validBody(validated);
   const validation = validated.then(validBody, (error: unknown) => {
     throw notValidated(name, error);

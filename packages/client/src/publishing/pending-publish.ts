@@ -16,7 +16,7 @@ export interface PendingPublish {
   readonly chars: number;
   /** Number of messages. */
   readonly count: number;
-  /** The keys of the messages that have one. */
+  /** The keys that order the messages. */
   readonly keys: readonly string[];
   readonly hasDedupId: boolean;
   /**

@@ -81,7 +81,7 @@ export class Publishing {
     return new Promise((resolve, reject) => {
       checkOptions('publish()', options, OPTIONS.publish);
       const { text, detached } = encodeMessage(body, this.traced(options, carrier));
-      const keys = options.key === undefined ? NO_KEYS : [options.key];
+      const keys = orderingKeysOf(options);
       const hasDedupId = options.dedupId !== undefined;
       const take: PendingPublish['resolve'] = (receipts, first) =>
         resolve(receiptAt(receipts, first));
@@ -178,6 +178,12 @@ export class Publishing {
   }
 }
 
+/** Returns the keys by which a message keeps its place in the call order. The last replacement of a job must win. */
+function orderingKeysOf({ key, dedupId, onDuplicate }: MessageFields): readonly string[] {
+  const keys = key === undefined ? NO_KEYS : [key];
+  return onDuplicate === 'replace' ? [...keys, `\0${dedupId}`] : keys;
+}
+
 export function withTraceContext<Fields extends MessageFields>(
   fields: Fields,
   carrier: Attributes,
@@ -245,7 +251,7 @@ function* bundlesOfAny(
     yield {
       ...joined(each),
       each: () => each,
-      keys: bundled.flatMap(({ key }) => key ?? []),
+      keys: bundled.flatMap(orderingKeysOf),
       hasDedupId: bundled.some(({ dedupId }) => dedupId !== undefined),
     };
     from = end;

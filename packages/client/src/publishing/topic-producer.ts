@@ -1,25 +1,27 @@
 import { type Requirement, explainOutdated } from '../transport/feature-support.ts';
 import { RrmqError } from '../common/error.ts';
 import {
+  type MessageFields,
   type NewMessage,
   type PublishReceipt,
   asReceived,
+  jobNameOf,
   messageRequirement,
 } from '../messages/message-codec.ts';
 import type { CallOptions } from '../common/options.ts';
-import { type BodySchema, validBody } from '../common/schema.ts';
-import { MessagingSpan, isTracing } from '../common/tracing.ts';
+import { type Validator, validBody } from '../common/schema.ts';
+import { MessagingSpan, isTracing, withJobName } from '../common/tracing.ts';
 import type { Publisher } from './publisher.ts';
 import type { PublishOptions, Publishing } from './publishing.ts';
 
 /** Publishes for one topic handle, adding validation and tracing if they are in use. */
 export class TopicProducer {
   readonly #topic: string;
-  readonly #schema: BodySchema<unknown> | undefined;
+  readonly #schema: Validator<unknown> | undefined;
   readonly #publishing: Publishing;
   readonly #publisher: Publisher;
 
-  constructor(topic: string, schema: BodySchema<unknown> | undefined, publishing: Publishing) {
+  constructor(topic: string, schema: Validator<unknown> | undefined, publishing: Publishing) {
     this.#topic = topic;
     this.#schema = schema;
     this.#publishing = publishing;
@@ -28,7 +30,10 @@ export class TopicProducer {
 
   publish(body: unknown, options: PublishOptions): Promise<PublishReceipt> {
     if (!isTracing()) return this.#publish(body, options, undefined);
-    const span = MessagingSpan.send(this.#topic, this.#publishing.api.server);
+    const span = MessagingSpan.send(
+      this.#topic,
+      withJobName(this.#publishing.api.server, jobNameOf(options)),
+    );
     return traced(span, this.#publish(body, options, span.carrier()), ({ id }) => id);
   }
 
@@ -74,21 +79,21 @@ export class TopicProducer {
   }
 
   async #validateAndPublish(
-    schema: BodySchema<unknown>,
+    schema: Validator<unknown>,
     body: unknown,
     options: PublishOptions,
     carrier: Carrier,
   ): Promise<PublishReceipt> {
     const copy = asReceived(body, options.contentType, 'body');
     const given = { ...options };
-    const validation = validateAll(schema, [copy], () => 'body');
+    const validation = validateAll(schema, [copy], [given], () => 'body');
     return this.#publishing.validations.after(this.#topic, validation, given, () =>
       this.#publishing.publish(this.#publisher, copy.sent, given, carrier),
     );
   }
 
   async #validateAndPublishMany(
-    schema: BodySchema<unknown>,
+    schema: Validator<unknown>,
     messages: readonly NewMessage[],
     options: CallOptions,
     carrier: Carrier,
@@ -98,7 +103,7 @@ export class TopicProducer {
       asReceived(each.body, each.contentType, nameOf(index)),
     );
     const given = messages.map((message, index) => ({ ...message, body: copies[index]?.sent }));
-    const validation = validateAll(schema, copies, nameOf);
+    const validation = validateAll(schema, copies, given, nameOf);
     return this.#publishing.validations.after(this.#topic, validation, options, () =>
       this.#publishing.publishMany(this.#publisher, given, options, carrier),
     );
@@ -110,13 +115,14 @@ type Carrier = Readonly<Record<string, string>> | undefined;
 
 /** Throws if a body is invalid. If the validator is asynchronous, returns a promise that rejects instead. */
 function validateAll(
-  schema: BodySchema<unknown>,
+  schema: Validator<unknown>,
   copies: readonly { readonly received: unknown }[],
+  messages: readonly MessageFields[],
   nameOf: (index: number) => string,
 ): Promise<unknown> | undefined {
   const pending: Promise<unknown>[] = [];
   for (const [index, { received }] of copies.entries()) {
-    const validated = schema.validate(received, nameOf(index));
+    const validated = schema.validate(received, nameOf(index), jobNameOf(messages[index] ?? {}));
     if (validated instanceof Promise) {
       const valid = validated.then(validBody);
       // A later body can fail synchronously, which leaves this promise without an observer.

@@ -6,7 +6,7 @@ import { type MessageFields, asReceived } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { encodeAddressed } from '../publishing/addressed-message.ts';
-import { BodySchema, type Validated } from '../common/schema.ts';
+import { BodySchema, type Validator, type Validated } from '../common/schema.ts';
 import {
   RESULT_SCHEMA,
   type TopicTarget,
@@ -60,7 +60,7 @@ export function callOperation(
   body: unknown,
   options: MessageFields,
 ): Operation {
-  checkOptions('call()', options, OPTIONS.stage);
+  checkOptions('call()', options, OPTIONS.child);
   // The message is encoded later, so it gets a copy that is safe from changes by the handler.
   const message = { ...options, body: asReceived(body, options.contentType, 'body').sent };
   return {
@@ -114,6 +114,6 @@ function parseDuration(what: string, ms: number): number {
 }
 
 const createValidator = (
-  schema: BodySchema<unknown> | undefined,
+  schema: Validator<unknown> | undefined,
   name: string,
 ): WaitOperation['validate'] => schema && (async (value) => schema.validate(value, name));

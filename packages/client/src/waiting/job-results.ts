@@ -8,7 +8,7 @@ import type { PublishReceipt } from '../messages/message-codec.ts';
 import { type StoredMessage, storedMessage } from '../messages/stored-message.ts';
 import type { CallOptions } from '../common/options.ts';
 import { performance } from '../platform/timers.ts';
-import { type BodySchema, validBody } from '../common/schema.ts';
+import { type Validator, validBody } from '../common/schema.ts';
 
 /** Thrown by `publishAndWait`, `waitFor` and `job.call` when the message has become a dead letter. */
 export class JobFailed extends Error {
@@ -64,11 +64,11 @@ export class JobResults<Result> {
   readonly #topic: string;
   readonly #api: ApiCaller;
   readonly #waits: Waits;
-  readonly #schema: BodySchema<Result> | undefined;
+  readonly #schema: Validator<Result> | undefined;
   /** The retention check in flight. Concurrent calls share it, which also keeps their publishes in call order. */
   #check: Promise<void> | undefined;
 
-  constructor(topic: string, api: ApiCaller, waits: Waits, schema: BodySchema<Result> | undefined) {
+  constructor(topic: string, api: ApiCaller, waits: Waits, schema: Validator<Result> | undefined) {
     this.#topic = topic;
     this.#api = api;
     this.#waits = waits;

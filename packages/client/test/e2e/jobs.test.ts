@@ -167,7 +167,7 @@ describe('an invalid argument', () => {
   it('leaves a manual delivery usable', async () => {
     const [topic, next] = [await topicWith({}, 1), await topicWith()];
     const delivery = await receiveOne(topic);
-    await expect(delivery.nack({ delayMs: -1 })).rejects.toThrow(RangeError);
+    await expect(delivery.nack({ delayMs: Number.NaN })).rejects.toThrow(RangeError);
     delivery.publish(next, 2);
     await delivery.ack();
     expect(await readyBodies(client, next.name)).toEqual([2]);

@@ -1,0 +1,48 @@
+import { invalidCall } from '../common/error.ts';
+import { describeUnknownName } from '../common/named-jobs.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import type { ConsumeOptions } from './consuming.ts';
+import type { Handler } from './handler-consumer.ts';
+
+/** One handler for each job name. */
+export type Handlers<Body = unknown, Result = unknown> = Readonly<
+  Record<string, Handler<Body, Result>>
+>;
+
+/** Tells handlers from the options of a `for await` loop. A job can have the name of an option only if `options` follows. */
+export function areHandlers<Body>(
+  first: Handlers<Body> | ConsumeOptions<Body>,
+  options: object | undefined,
+): first is Handlers<Body> {
+  const entries = Object.entries(first ?? {});
+  return (
+    (options !== undefined ||
+      entries.every(([name]) => !Object.hasOwn(OPTIONS.loop.known, name))) &&
+    entries.some(([, value]) => typeof value === 'function')
+  );
+}
+
+/**
+ * Returns a handler that calls the wrapped handler for the job's name. An unknown name is an ordinary failure, because a
+ * newer worker may know the name when the job is retried.
+ */
+export function dispatchByName<Body>(
+  topic: string,
+  handlers: Handlers<Body>,
+  wrap: (handler: Handler<Body>) => Handler<Body>,
+): Handler<Body> {
+  const entries = Object.entries(handlers);
+  if (entries.length === 0 || entries.some(([, handler]) => typeof handler !== 'function'))
+    throw invalidCall(
+      'invalid-parameter',
+      'consume() expects a function for each job name. Pass options as the second argument.',
+    );
+  const wrapped = new Map<string | undefined, Handler<Body>>(
+    entries.map(([name, handler]) => [name, wrap(handler.bind(handlers))]),
+  );
+  return (job) => {
+    const handler = wrapped.get(job.name);
+    if (handler !== undefined) return handler(job);
+    throw new Error(describeUnknownName(topic, job.name, Object.keys(handlers)));
+  };
+}

@@ -1,0 +1,48 @@
+import type { JobDefinitions, JobTypes } from './common/named-jobs.ts';
+import type { CallOptions } from './common/options.ts';
+import type { Consumer } from './consuming/consumer.ts';
+import type { ConsumeOptions, HandleOptions } from './consuming/consuming.ts';
+import type { Handler, HandlerConsumer } from './consuming/handler-consumer.ts';
+import type { NewMessage, PublishReceipt } from './messages/message-codec.ts';
+import type { PublishOptions } from './publishing/publishing.ts';
+import type { Topic } from './topic.ts';
+
+type NameOf<Jobs> = keyof Jobs & string;
+type AnyBody<Jobs> = JobTypes<Jobs[keyof Jobs]>['body'];
+
+type NamedMessage<Jobs> = {
+  [Name in NameOf<Jobs>]: NewMessage<JobTypes<Jobs[Name]>['input']> & { readonly name: Name };
+}[NameOf<Jobs>];
+
+/** The `Topic` of a definition with `jobs`, where the name of a job selects the types of its body and its result. */
+export interface NamedTopic<Jobs extends JobDefinitions> extends Omit<
+  Topic<AnyBody<Jobs>, unknown, JobTypes<Jobs[keyof Jobs]>['input']>,
+  'publish' | 'publishMany' | 'publishAndWait' | 'consume'
+> {
+  publish<Name extends NameOf<Jobs>>(
+    body: JobTypes<Jobs[Name]>['input'],
+    options: PublishOptions & { readonly name: Name },
+  ): Promise<PublishReceipt>;
+  publishMany(
+    messages: readonly NamedMessage<Jobs>[],
+    options?: CallOptions,
+  ): Promise<PublishReceipt[]>;
+  publishAndWait<Name extends NameOf<Jobs>>(
+    body: JobTypes<Jobs[Name]>['input'],
+    options: PublishOptions & { readonly name: Name },
+  ): Promise<JobTypes<Jobs[Name]>['result']>;
+  consume(
+    handlers: {
+      readonly [Name in keyof Jobs]: Handler<
+        JobTypes<Jobs[Name]>['body'],
+        JobTypes<Jobs[Name]>['result']
+      >;
+    },
+    options?: HandleOptions<AnyBody<Jobs>>,
+  ): HandlerConsumer<AnyBody<Jobs>>;
+  consume(
+    handler: Handler<AnyBody<Jobs>>,
+    options?: HandleOptions<AnyBody<Jobs>>,
+  ): HandlerConsumer<AnyBody<Jobs>>;
+  consume(options?: ConsumeOptions<AnyBody<Jobs>>): Consumer<AnyBody<Jobs>>;
+}

@@ -1,0 +1,245 @@
+import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import {
+  type DeadJob,
+  type Middleware,
+  Reject,
+  type RrmqClient,
+  type Topic,
+  type TopicSettings,
+  connect,
+  defineJob,
+  defineTopic,
+} from '@rrmq/client';
+import * as z from 'zod';
+import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { until } from '../support/fixture.ts';
+
+let queue: Awaited<ReturnType<typeof startEmbedded>>;
+let client: RrmqClient;
+let topicCount = 0;
+
+const RETAINED = { retention: { maxMessages: 100 }, maxFailures: 1 };
+const QUIET = { onError: () => undefined };
+
+beforeAll(async () => {
+  queue = await startEmbedded();
+  client = connect(queue.url);
+});
+afterAll(async () => {
+  await client.close();
+  await queue.close();
+});
+afterEach(() => void jest.restoreAllMocks());
+
+async function createTopic(settings: TopicSettings = RETAINED): Promise<Topic> {
+  return client.topic((await client.topics.create(`t${++topicCount}`, settings)).name);
+}
+
+function createGate(): { readonly opened: Promise<void>; readonly open: () => void } {
+  let open: (() => void) | undefined;
+  const opened = new Promise<void>((resolve) => (open = resolve));
+  return { opened, open: () => open?.() };
+}
+
+describe('named jobs', () => {
+  it('are typed, validated and dispatched by name', async () => {
+    const definition = defineTopic('named', {
+      jobs: {
+        year: { schema: z.object({ at: z.coerce.date() }), result: z.coerce.string() },
+        length: defineJob<string, number>(),
+      },
+      settings: RETAINED,
+    });
+    await client.topics.ensure(definition);
+    const topic = client.topic(definition);
+    await using _ = topic.consume({
+      year: ({ body }) => String(body.at.getUTCFullYear()),
+      length: ({ body }) => body.length,
+    });
+    const year: string = await topic.publishAndWait({ at: new Date(0) }, { name: 'year' });
+    const length: number = await topic.publishAndWait('tea', { name: 'length' });
+    expect([year, length]).toEqual(['1970', 3]);
+    await expect(topic.publish({ at: 'never' }, { name: 'year' })).rejects.toThrow('body.at');
+    await expect(topic.publish('a', { name: 'other' as 'length' })).rejects.toThrow('"year"');
+  });
+
+  it.each([undefined, 'constructor'])('are retried if the name is %s', async (name) => {
+    const topic = await createTopic({ backoff: { initialMs: 50_000 } });
+    const errors: unknown[] = [];
+    const consumer = topic.consume({ a: () => 1, b: () => 2 }, { onError: (e) => errors.push(e) });
+    const { id } = await topic.publish(1, { name });
+    await until(() => errors.length > 0);
+    await consumer.stop();
+    expect(String(errors[0])).toContain('are "a", "b"');
+    expect(await topic.message(id)).toMatchObject({ state: 'delayed', failures: 1 });
+  });
+});
+
+describe('middleware', () => {
+  it.each<[string, Middleware, unknown]>([
+    ['returns nothing', async (_, next) => void (await next()), 'ran'],
+    ['replaces the result', async (_, next) => `${String(await next())}!`, 'ran!'],
+    ['skips the handler with a value', () => null, null],
+    ['forgets next', () => undefined, expect.stringContaining('did not call next()')],
+    ['does not await next', (_, next) => void next(), expect.stringContaining('returned before')],
+    ['calls next twice', (_, next) => next().then(next), expect.stringContaining('twice')],
+  ])('decides the job if it %s', async (_title, middleware, expected) => {
+    const topic = await createTopic();
+    const handler = (): Promise<string> => new Promise((resolve) => setImmediate(resolve, 'ran'));
+    await using _ = topic.consume(handler, { ...QUIET, middleware: [middleware] });
+    expect(await topic.publishAndWait(1).catch(({ message }: Error) => message)).toEqual(expected);
+  });
+});
+
+describe('onCompleted', () => {
+  it('runs after each confirmed ack, and a stopping consumer waits for it', async () => {
+    const topic = await createTopic();
+    const [gate, seen] = [createGate(), [] as unknown[]];
+    let calls = 0;
+    const consumer = topic.consume(
+      (job) => (job.body === 'manual' ? job.ack({ result: 'own' }) : 'returned'),
+      {
+        async onCompleted(job, result) {
+          calls++;
+          await gate.opened;
+          seen.push([result, (await topic.message(job.id)).state]);
+        },
+      },
+    );
+    await topic.publishMany([{ body: 'manual' }, { body: 'plain' }]);
+    await until(() => calls === 2);
+    const stopped = consumer.stop();
+    gate.open();
+    await stopped;
+    expect(seen.toSorted((a, b) => String(a).localeCompare(String(b)))).toEqual([
+      ['own', 'completed'],
+      ['returned', 'completed'],
+    ]);
+  });
+
+  it('can wait for its own consumer to stop', async () => {
+    const topic = await createTopic();
+    await topic.publish(1);
+    const consumer = topic.consume(() => 1, { onCompleted: (): Promise<void> => consumer.stop() });
+    await expect(consumer.done).resolves.toBeUndefined();
+  });
+});
+
+describe('a running consumer', () => {
+  it('finishes its job when paused, returns the others, and resumes with more slots', async () => {
+    const topic = await createTopic();
+    const [first, rest] = [createGate(), createGate()];
+    let started = 0;
+    await topic.publishMany([1, 2, 3, 4].map((body) => ({ body })));
+    await using consumer = topic.consume(() => (++started === 1 ? first : rest).opened, {
+      prefetch: 10,
+    });
+    await until(() => started === 1);
+    const paused = consumer.pause();
+    first.open();
+    await paused;
+    expect([consumer.isPaused, started]).toEqual([true, 1]);
+    expect((await client.topics.get(topic)).stats).toMatchObject({ ready: 3, leased: 0, acked: 1 });
+    consumer.setConcurrency(100);
+    consumer.resume();
+    await until(() => started === 4);
+    rest.open();
+  });
+
+  it('survives a pause during a long poll, and a pause from its handler', async () => {
+    const topic = await createTopic();
+    const onRequest = jest.fn<(report: { readonly call: string }) => void>();
+    await using own = connect(queue.url, { onRequest });
+    const consumer = own.topic(topic.name).consume(async (): Promise<string> => {
+      await consumer.pause();
+      return 'paused';
+    });
+    await until(() => onRequest.mock.calls.some(([{ call }]) => call === 'receive'));
+    await client.topics.get(topic);
+    await consumer.pause();
+    consumer.resume();
+    expect(await topic.publishAndWait(1)).toBe('paused');
+  });
+
+  it('is stopped by a later consumer with its ID', async () => {
+    const topic = await createTopic();
+    await using other = connect(queue.url);
+    const old = other.topic(topic.name).consume(() => 'old', { id: 'reloaded' });
+    await using _ = topic.consume(() => 'new', { id: 'reloaded' });
+    await old.done;
+    expect(await topic.publishAndWait(1)).toBe('new');
+  });
+});
+
+describe('topics.ensure', () => {
+  it('warns once of each setting that differs from the definition', async () => {
+    const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const settings = {
+      maxFailures: 'unlimited',
+      delayMs: 0,
+      retention: null,
+      backoff: { initialMs: 5 },
+    } as const;
+    const { name } = await createTopic(settings);
+    await client.topics.ensure(defineTopic(name, { settings }));
+    const changed = { ...settings, dedupMs: 0, backoff: { initialMs: 6 } };
+    for (const _ of [1, 2]) await client.topics.ensure(defineTopic(name, { settings: changed }));
+    expect(warn.mock.calls.map(([text]) => text)).toEqual([
+      expect.stringContaining(
+        'backoff.initialMs is 5 instead of 6, dedupMs is 300000 instead of 0.',
+      ),
+    ]);
+  });
+});
+
+describe('in cluster version 15', () => {
+  it('the last of many concurrent replacements runs', async () => {
+    const topic = await createTopic();
+    const options = { dedupId: 'a', dedupUntil: 'started', onDuplicate: 'replace' } as const;
+    const first = await topic.publish(0, { ...options, delayMs: 60_000.5 });
+    const receipts = await Promise.all(
+      [1, 2, 3].map((body) => topic.publish(body, { ...options, delayMs: -1 })),
+    );
+    expect(receipts[2]).toMatchObject({ id: first.id, duplicate: true, replaced: true });
+    await using _ = topic.consume(async ({ body }) =>
+      body === 3 ? (await topic.publish(4, options)).duplicate : 'later',
+    );
+    // The start was announced, so a request during the run adds another job.
+    expect(await topic.waitFor(first.id)).toBe(false);
+  });
+
+  it('job.update changes the body for the next attempt only', async () => {
+    const { name } = await createTopic({ ...RETAINED, maxFailures: 2 });
+    const topic = client.topic(name, { schema: z.number() });
+    const seen: unknown[] = [];
+    await using _ = topic.consume(async (job) => {
+      if (job.attempt === 2) return [job.body, job.priority];
+      await job.update({ body: 'a' }).catch(({ code }: { code: string }) => seen.push(code));
+      await job.update({ body: 2, priority: 9 });
+      seen.push(job.body);
+      return job.nack({ delayMs: -0.5 });
+    });
+    expect([await topic.publishAndWait(1), seen]).toEqual([
+      [2, 9],
+      ['invalid-body', 1],
+    ]);
+  });
+
+  it('onDead gets a dead letter again if it throws, and can stop the consumer', async () => {
+    const topic = await createTopic();
+    const { id } = await topic.publish({ n: 1 }, { name: 'a', key: 'k', dedupId: 'd' });
+    const dead: DeadJob[] = [];
+    const consumer = topic.consume(() => new Reject('No such user.'), {
+      ...QUIET,
+      async onDead(job) {
+        if (dead.push(job) === 1) throw new Error('The database is down.');
+        await consumer.stop();
+      },
+    });
+    await consumer.done;
+    const expected = { id, name: 'a', body: { n: 1 }, key: 'k', dedupId: 'd', death: 'rejected' };
+    expect(dead).toMatchObject([expected, expected]);
+    expect(dead[0]?.reason).toContain('No such user.');
+    expect(await topic.message(id)).toMatchObject({ state: 'dead' });
+  });
+});
