@@ -13,7 +13,8 @@ export function checkCounters(queue: QueueView, listing: Listing, report: Report
     const live = inStates('ready', 'leased', 'delayed', 'waiting');
     const [dead, completed] = [inStates('dead'), inStates('completed')];
     const { expired, overflow, purged } = stats.discarded;
-    const removed = stats.acked + stats.redriven + expired + overflow + purged;
+    const removed =
+      stats.acked + stats.redriven + expired + overflow + purged + (stats.deadRemoved ?? 0);
     const expected = {
       ready: inStates('ready').length,
       leased: inStates('leased').length,

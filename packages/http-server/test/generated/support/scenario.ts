@@ -94,6 +94,7 @@ const WEIGHTS: Readonly<Record<string, readonly number[]>> = {
   recordStepBatch: [0, 20],
   getStepChanges: [0, 5],
   resumeJob: [0, 30],
+  updateJob: [0, 10, 20],
   sendSignal: [0, 10, 20],
   reject: [0, 10, 20],
   redrive: [10, 30],
@@ -235,13 +236,16 @@ function requestsOf(place: Place, values: Values, leasesMin: number): fc.Arbitra
       contentType: fc.constantFrom(...Array<string>(10).fill('application/json'), ...types),
       isForced: fc.nat(19).map((number) => number === 0),
       leasesMin: fc.constant(
-        ['receive', 'recordSteps', 'recordStepBatch', 'resumeJob'].includes(operationId)
+        ['receive', 'recordSteps', 'recordStepBatch', 'resumeJob', 'updateJob'].includes(
+          operationId,
+        )
           ? 0
           : leasesMin,
       ),
       overlapsNext: fc.nat(4).map((number) => number === 0),
     })
     .map(withProducerHeaders)
+    .map(withDedupHeaders)
     .map(withRawBody);
 }
 
@@ -258,6 +262,17 @@ function withProducerHeaders(step: RequestStep): RequestStep {
     'Producer-Sequence': isProducer ? new Placeholder('producer-sequence', 0) : undefined,
   };
   return { ...step, headers: { ...headers, ...producer } };
+}
+
+/** Adds the headers without which the server rejects the options of a unique job. */
+function withDedupHeaders(step: RequestStep): RequestStep {
+  const { 'RRMQ-Dedup-Until': until, 'RRMQ-On-Duplicate': action } = step.headers;
+  if ((until ?? action) === undefined) return step;
+  const needed = {
+    'RRMQ-Dedup-Id': 'a',
+    'RRMQ-Dedup-Until': action === 'replace' ? 'started' : until,
+  };
+  return { ...step, headers: { ...step.headers, ...needed } };
 }
 
 /** Sends a raw body if a header sets a message option, because the server rejects those headers otherwise. */

@@ -80,7 +80,7 @@ const ALTERNATIVES = [
 
 /** The fields that hold messages back, use up leases or narrow a request. They are set less often, so that other features get traffic. */
 const OBSTACLES =
-  /^(?:limits|rate|concurrency|keys|delayMs|deliverAt|ttlMs|backoff|dedupId|onCopied|waitMs|olderThanMs|ids|settle)$/;
+  /^(?:limits|rate|concurrency|keys|delayMs|deliverAt|ttlMs|backoff|deadRetention|onCopied|waitMs|olderThanMs|ids|settle)$/;
 const OBSTACLE_SHARES = [0, 0, 0, 0, 0, 2, 5, 9];
 const FIELD_SHARES = [0, 5, 7, 9, 9];
 
@@ -159,7 +159,7 @@ export class Values {
     const fields = Object.entries(properties).map(([name, schema]) => {
       if (name === 'name' && all.includes('runAnyway'))
         return [name, placeholders('new-step')] as const;
-      if (name === 'topic' && parent === 'deadLetterTo')
+      if (name === 'topic' && ['deadLetterTo', 'copyDeadTo'].includes(parent))
         return [name, placeholders('other-topic')] as const;
       const shares = OBSTACLES.test(name) ? OBSTACLE_SHARES : FIELD_SHARES;
       const isSet = required.includes(name) || group.includes(name);
@@ -221,8 +221,15 @@ function numbersOf(name: string, schema: JsonSchema): number[] {
   const isDuration = name.endsWith('Ms');
   const ordinary = isDuration ? [1000, 30_000] : name.endsWith('Bytes') ? [400, 100_000] : [2, 5];
   // The minimum is listed three times, because the lowest limits are the ones that a short scenario reaches.
-  const all = [minimum, minimum, minimum, maximum, ...(type === 'number' ? [0.5] : ordinary)];
-  return all.filter((value) => value >= minimum && value <= maximum);
+  const all = [
+    minimum,
+    minimum,
+    minimum,
+    maximum,
+    ...ordinary,
+    ...(type === 'number' ? [0.5, -1] : []),
+  ];
+  return all.filter((value) => value >= (schema.minimum ?? -1) && value <= maximum);
 }
 
 const mixed = (
