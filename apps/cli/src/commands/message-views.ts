@@ -21,6 +21,8 @@ import { stepFacts, timelineText } from './timeline.ts';
 export const timeOfState = (message: StoredMessage): string =>
   message.completedAt ?? message.death?.at ?? message.publishedAt;
 
+export const jobNameOf = ({ attributes }: StoredMessage): string | undefined => attributes['name'];
+
 export const lastReasonOf = ({ history, origin }: StoredMessage): string =>
   history.findLast((failure) => failure.reason !== '')?.reason ?? origin?.reason ?? '';
 
@@ -34,7 +36,18 @@ function describeLastFailure(message: StoredMessage): string {
 const spanOf = (start: string | undefined, end: string | undefined): string | undefined =>
   start === undefined || end === undefined ? undefined : formatSpan(start, end);
 
-function columnsOf(state: MessageState | 'all', hasOrigins: boolean): Column<StoredMessage>[] {
+function columnsOf(
+  state: MessageState | 'all',
+  rows: readonly StoredMessage[],
+): Column<StoredMessage>[] {
+  /** Returns a column, unless no row has a value for it. */
+  const optional = (
+    title: string,
+    getText: (row: StoredMessage) => string | undefined,
+  ): Column<StoredMessage>[] =>
+    rows.some((row) => getText(row) !== undefined)
+      ? [{ title, text: (row) => getText(row) ?? '-' }]
+      : [];
   const since = (title: string): Column<StoredMessage> => ({
     title,
     text: (row) => formatSince(timeOfState(row)),
@@ -58,12 +71,12 @@ function columnsOf(state: MessageState | 'all', hasOrigins: boolean): Column<Sto
     waiting: [age, { title: 'flow', text: ({ flow }) => flow?.id ?? '-' }],
   };
   return [
+    ...optional('topic', ({ topic }) => topic),
     { ...field('id'), keepIntact: true },
+    ...optional('name', jobNameOf),
     ...(byState[state] ?? [age]),
     { ...numeric('failures'), color: ({ failures }) => failures > 0 && 'yellow' },
-    ...(hasOrigins
-      ? [{ title: 'origin', text: ({ origin }: StoredMessage) => origin?.topic ?? '-' }]
-      : []),
+    ...optional('origin', ({ origin }) => origin?.topic),
     field('key'),
     { title: 'body', text: ({ body }) => cellOf(body) },
   ];
@@ -76,11 +89,7 @@ export function showMessageTable(
   state: MessageState | 'all',
 ): Promise<void> {
   const colors = colorsOf(io);
-  const hasOrigins = rows.some(({ origin }) => origin !== undefined);
-  const [heading = '', ...lines] = output.tableLines<StoredMessage>(rows, [
-    ...(rows.every(({ topic }) => topic === undefined) ? [] : [field('topic')]),
-    ...columnsOf(state, hasOrigins),
-  ]);
+  const [heading = '', ...lines] = output.tableLines(rows, columnsOf(state, rows));
   // Many messages often fail with the same stack trace, so print each multi-line reason only once.
   const firstIds = new Map<string, string>();
   const blocks = rows.flatMap((message, index) => {
@@ -149,6 +158,7 @@ export async function showMessage(session: Session, topic: string, id: string): 
 function factsOf(message: StoredMessage, output: Output): Facts {
   const { state, until, death, attributes } = message;
   return [
+    ['name', output.isTable ? jobNameOf(message) : undefined],
     ['state', until === undefined ? state : `${state} until ${until}`],
     ['original id', message.originalId],
     ['current topic', message.topic],
@@ -172,7 +182,9 @@ function factsOf(message: StoredMessage, output: Output): Facts {
     ['dedup id', message.dedupId],
     ['content type', message.contentType],
     ...retryFacts(message),
-    ...Object.entries(attributes).map(([name, value]) => [`attribute ${name}`, value] as const),
+    ...Object.entries(attributes)
+      .filter(([name]) => name !== 'name' || !output.isTable)
+      .map(([name, value]) => [`attribute ${name}`, value] as const),
     ...typedAttributeFacts(message),
   ];
 }

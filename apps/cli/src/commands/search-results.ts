@@ -7,7 +7,7 @@ import type { Session } from '../session.ts';
 import { type Column, field } from '../terminal/drawing.ts';
 import { colorsOf, onOneLine, pad, truncate } from '../terminal/text.ts';
 import { formatSince } from '../units.ts';
-import { lastReasonOf, timeOfState } from './message-views.ts';
+import { jobNameOf, lastReasonOf, timeOfState } from './message-views.ts';
 import { reasonLines, valueLines } from './row-details.ts';
 
 const summarizeFailure = (job: StoredMessage): string => lastReasonOf(job).split('\n')[0] ?? '';
@@ -45,6 +45,7 @@ function tableLines(io: Io, { job, flow }: SearchResult): string[] {
         flow.name,
       ]),
     ];
+  const name = jobNameOf(job);
   return [
     formatRow(io, [
       job.topic,
@@ -52,7 +53,7 @@ function tableLines(io: Io, { job, flow }: SearchResult): string[] {
       job.state,
       formatSince(timeOfState(job)),
       job.key ?? '-',
-      cellOf(job.body),
+      name === undefined ? cellOf(job.body) : `${name}: ${cellOf(job.body)}`,
     ]),
     ...(job.state === 'completed'
       ? valueLines(io, 'result', job.result)

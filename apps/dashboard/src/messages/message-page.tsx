@@ -180,6 +180,7 @@ function Progress({ state, progressText }: Message) {
 
 function Fields({ message, topic }: Loaded) {
   const { id, state, key, failures, flow, startedAt, publishedAt, attributes } = message;
+  const { name: jobName, ...otherAttributes } = attributes;
   const { maxFailures = topic.settings.maxFailures } = message;
   const holder = useHolders(topic, [message]).get(id);
   const worker = state === 'leased' ? holder : message.worker;
@@ -196,6 +197,7 @@ function Fields({ message, topic }: Loaded) {
     </a>
   );
   const fields = {
+    Name: jobName === undefined ? undefined : linkTo('attribute', `name=${jobName}`, jobName),
     State: <span class={`pill ${state}`}>{state}</span>,
     'Original ID': message.origin ? undefined : message.originalId,
     Flow: flow && (
@@ -218,7 +220,7 @@ function Fields({ message, topic }: Loaded) {
       <h2 id="fields">Details</h2>
       <dl class="pairs">
         <Pairs fields={fields} />
-        {Object.entries(attributes).map(([name, value]) => (
+        {Object.entries(otherAttributes).map(([name, value]) => (
           <>
             <dt>
               <code>{name}</code>

@@ -61,6 +61,11 @@ const COLUMNS = {
     isSelfEvident: true,
     cell: ({ state }) => <span class={`pill ${state}`}>{state}</span>,
   },
+  name: {
+    title: 'Name',
+    kind: 'clipped',
+    cell: ({ attributes: { name } }) => name && <bdi title={name}>{name}</bdi>,
+  },
   body: {
     title: 'Body',
     kind: 'text',
@@ -137,8 +142,9 @@ const BY_STATE: Readonly<Record<string, ColumnNames>> = {
   completed: ['body', 'result', 'duration', 'worker', 'completed'],
 };
 
+/** Returns the job's name and the listed columns, except those that are empty in every row. */
 const filledColumns = (names: ColumnNames, rows: readonly Row[]): Column[] =>
-  names
+  (['name', ...names] as const)
     .map((name): Column => COLUMNS[name])
     .filter(({ cell }) => rows.some((row) => cell(row) !== undefined));
 

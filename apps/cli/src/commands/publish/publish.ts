@@ -8,6 +8,7 @@ import { collectTexts } from '../../options.ts';
 import type { Session } from '../../session.ts';
 import { warn } from '../../terminal/text.ts';
 import { parseInteger } from '../../units.ts';
+import { parseText } from '../filters.ts';
 import { type WaitOptions, addWaitTimeout, waitForResult } from '../wait.ts';
 import { publishAll } from './batches.ts';
 import { type FieldOptions, STDIN_AND_FILE, addFieldOptions, fieldsOf } from './one-message.ts';
@@ -24,6 +25,7 @@ interface PublishOptions extends FieldOptions, WaitOptions {
   readonly jsonl?: true;
   readonly messages?: true;
   readonly skip: number;
+  readonly name?: string;
   readonly dedupId?: string;
 }
 
@@ -58,6 +60,11 @@ export function addPublishCommand(program: RrmqCommand): void {
     );
   addFieldOptions(publish)
     .option(
+      '--name <name>',
+      'Job name, which is stored as the attribute "name" (default: none)',
+      parseText,
+    )
+    .option(
       '--dedup-id <id>',
       "Deduplication ID; publishing with the same ID again within the topic's deduplication window has no effect (default: none)",
     )
@@ -68,11 +75,18 @@ export function addPublishCommand(program: RrmqCommand): void {
   addWaitTimeout(publish)
     .details(help)
     .run(async ({ io, connect }, topic: string, texts: string[], options: PublishOptions) => {
+      checkFields(options);
       const source = await sourceOf(io, texts, options);
       const messages = withOptions(source.messages, options);
       if (waits(options)) return publishAndWait(connect(EXACT_BODIES), topic, messages, options);
       return publishAll(connect(), topic, { ...source, messages }, options);
     });
+}
+
+/** @throws {Failure} if the options that set a message's fields conflict. */
+function checkFields({ name, attribute = {} }: PublishOptions): void {
+  if (name !== undefined && name !== (attribute['name'] ?? name))
+    throw usageFailure('--name and --attribute set different job names.', 'Remove one of the two.');
 }
 
 const waits = ({ wait, waitTimeout }: PublishOptions): boolean =>
@@ -187,7 +201,8 @@ async function* withOptions(messages: Source['messages'], options: PublishOption
   const fields = defined({ ...fieldsOf(options), dedupId: options.dedupId });
   // A message cannot have both a delay and a delivery time.
   const overrides = options.delay === undefined ? fields : { ...fields, deliverAt: undefined };
-  const { backoff } = fields;
+  const { backoff, attributes } = fields;
+  const { name } = options;
   let { skip } = options;
   for await (const message of messages) {
     if (skip > 0) skip -= 1;
@@ -196,6 +211,7 @@ async function* withOptions(messages: Source['messages'], options: PublishOption
         ...message,
         ...overrides,
         ...(backoff && { backoff: { ...message.backoff, ...backoff } }),
+        ...(name && { attributes: { ...(attributes ?? message.attributes), name } }),
       };
   }
 }

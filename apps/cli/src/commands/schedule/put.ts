@@ -61,10 +61,10 @@ export function addPut(schedule: RrmqCommand): void {
   addFieldOptions(addBodyOptions(command))
     .details(`
 Specify exactly one of --cron, --every and --at. A cron expression has five
-fields: minute, hour, day of month, month and day of week. You can also use
-@hourly, @daily, @weekly, @monthly or @yearly. The body is parsed as in
-\`rrmq publish\` and is limited to 64 KiB. Running the same command again changes
-nothing.
+fields: minute, hour, day of month, month and day of week. With six fields, the
+first is the second. You can also use @hourly, @daily, @weekly, @monthly or
+@yearly. The body is parsed as in \`rrmq publish\` and is limited to 64 KiB.
+Running the same command again changes nothing.
 
 Examples:
   $ rrmq schedule put nightly reports '{"report":"sales"}' \\
