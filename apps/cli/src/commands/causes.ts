@@ -3,7 +3,7 @@ import { type RrmqCommand, isEmpty } from '../command.ts';
 import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { colorsOf, onOneLine, warn } from '../terminal/text.ts';
-import { formatQuantity, formatSince } from '../units.ts';
+import { formatInteger, formatQuantity, formatSince } from '../units.ts';
 import {
   type FilterOptions,
   addAllTopics,
@@ -14,6 +14,10 @@ import {
 import { reasonLines } from './row-details.ts';
 
 type Cause = RootCauses['causes'][number];
+
+/** Lists the job names of a group with their counts, such as `welcome (12), reset (3)`. */
+export const formatNames = (names: Cause['names'] = []): string =>
+  names.map(({ name, count }) => `${name} (${formatInteger(count)})`).join(', ');
 
 /** Adds `rrmq dead causes`. */
 export function addCauses(dead: RrmqCommand): void {
@@ -28,6 +32,7 @@ redriven and completes.
 
 Examples:
   $ rrmq dead causes --since 2h
+  $ rrmq dead causes emails --attribute name=welcome
   $ rrmq dead redrive ocr --cause 'page * is unreadable'`)
     .runConnected(showCauses);
 }
@@ -68,9 +73,10 @@ async function showCauses(
     );
   }
   const [heading, ...rows] = output.tableLines(causes, columns);
-  const lines = causes.flatMap(({ reason, parked = [] }, index) => [
+  const lines = causes.flatMap(({ reason, names, parked = [] }, index) => [
     rows[index],
     ...reasonLines(reason, colorsOf(io)),
+    ...(names ? [onOneLine(`  names: ${formatNames(names)}`)] : []),
     ...parked.map((each) =>
       onOneLine(`  ${formatQuantity(each.count, 'job')} in dead-letter topic "${each.topic}"`),
     ),

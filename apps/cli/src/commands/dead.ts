@@ -1,9 +1,9 @@
 import type { RrmqCommand } from '../command.ts';
 import type { Session } from '../session.ts';
-import { field, numeric } from '../terminal/drawing.ts';
+import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { warn } from '../terminal/text.ts';
 import { formatQuantity, formatSince } from '../units.ts';
-import { addCauses } from './causes.ts';
+import { addCauses, formatNames } from './causes.ts';
 import { addAllTopics } from './filters.ts';
 import { showMessage } from './message-views.ts';
 import { type ListOptions, addListOptions, listMessages } from './peek.ts';
@@ -82,6 +82,11 @@ async function showReasons({ io, client, output, call }: Session, topic: string)
   const { reasons, complete } = await client.topic(topic).deadLetters.reasons(call);
   if (reasons.length === 0 && output.isInteractive)
     return output.note(`Topic "${topic}" has no dead letters.`);
+  const showsNames = output.isTable && reasons.some((row) => row.names !== undefined);
+  const names: Column<(typeof reasons)[number]> = {
+    title: 'names',
+    text: (row) => formatNames(row.names) || '-',
+  };
   await output.records(reasons, [
     numeric('count'),
     {
@@ -91,6 +96,7 @@ async function showReasons({ io, client, output, call }: Session, topic: string)
       align: 'right',
     },
     { ...field('exampleId', 'example'), keepIntact: true },
+    ...(showsNames ? [names] : []),
     field('reason'),
   ]);
   const counted = formatQuantity(

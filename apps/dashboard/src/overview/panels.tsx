@@ -84,14 +84,13 @@ function DeadItem({
   reason,
   count,
   blocked = 0,
+  names = [],
   parked = [],
   lastAt,
   isPartial,
 }: DeadGroup) {
-  const href =
-    reason === undefined
-      ? topicHref(topic, { state: 'dead' })
-      : searchHref({ topic, cause: reason, state: 'dead', only: 'jobs' });
+  const search = { topic, cause: reason, state: 'dead', only: 'jobs' };
+  const href = reason === undefined ? topicHref(topic, { state: 'dead' }) : searchHref(search);
   const missing = may('receive', topic) ? 'Reasons unavailable' : 'Reasons need the receive scope';
   return (
     <li>
@@ -110,6 +109,19 @@ function DeadItem({
           ))}
           {lastAt !== undefined && ` · latest ${formatAge(lastAt)} ago`}
         </p>
+        {names.length > 0 && (
+          <p class="muted">
+            {names.map((each, index) => (
+              <span key={each.name}>
+                {index > 0 && ', '}
+                <a href={searchHref({ ...search, attribute: `name=${each.name}` })}>
+                  <Name text={each.name} />
+                </a>{' '}
+                ({formatCount(each.count)})
+              </span>
+            ))}
+          </p>
+        )}
       </div>
       <span class="pill bad">
         {formatCount(count)}
