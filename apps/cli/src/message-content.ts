@@ -79,9 +79,9 @@ export function deliveryRecord(delivery: Delivery): MessageRecord<unknown> {
   const { publishedAt, expiresAt, dedupId, deliveries, failures } = delivery;
   const head = { id, sequence, body, contentType, key, priority, attributes };
   const job = { maxFailures: delivery.maxFailures, backoff: delivery.backoff, flow: delivery.flow };
-  const { typedAttributes, origin } = delivery;
+  const { typedAttributes, origin, dedupUntil } = delivery;
   const originalId = delivery.originalId === id ? undefined : delivery.originalId;
-  const tail = { ...job, typedAttributes, origin, originalId };
+  const tail = { ...job, typedAttributes, origin, originalId, dedupUntil };
   return recordOf({ ...head, publishedAt, expiresAt, dedupId, deliveries, failures, ...tail });
 }
 

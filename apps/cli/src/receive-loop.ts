@@ -122,7 +122,7 @@ export class LeaseExtender {
         () => this.#watch(delivery, sentMs),
         (error: unknown) => {
           // After any other error, the next extension may still succeed.
-          if (error instanceof RrmqError && LOST_CODES.has(error.code)) this.#lose(delivery);
+          if (isLeaseLoss(error)) this.#lose(delivery);
         },
       );
     }
@@ -145,6 +145,9 @@ export class LeaseExtender {
 }
 
 const LOST_CODES: ReadonlySet<string> = new Set(['cancelled', 'lease-lost', 'settled-otherwise']);
+
+export const isLeaseLoss = (error: unknown): boolean =>
+  error instanceof RrmqError && LOST_CODES.has(error.code);
 
 export const isCancel = (error: unknown): boolean =>
   error instanceof RrmqError && error.code === 'cancelled';

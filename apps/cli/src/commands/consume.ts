@@ -11,7 +11,7 @@ import {
   textOf,
 } from '../message-content.ts';
 import type { RecordList } from '../output.ts';
-import { LeaseExtender, receiveBatches } from '../receive-loop.ts';
+import { LeaseExtender, isLeaseLoss, receiveBatches } from '../receive-loop.ts';
 import type { Session } from '../session.ts';
 import { parseInteger } from '../units.ts';
 import { topicArgument } from '../hints.ts';
@@ -65,8 +65,7 @@ async function consume(session: Session, topic: string, options: ConsumeOptions)
     });
     for await (const batch of batches) {
       for (const delivery of batch) leases.hold(delivery);
-      await print(batch, leases, list, io.stop);
-      remaining -= batch.length;
+      remaining -= await print(batch, leases, list, io.stop);
       if (remaining === 0) break;
     }
   } finally {
@@ -75,30 +74,47 @@ async function consume(session: Session, topic: string, options: ConsumeOptions)
   }
 }
 
-/** Prints and acks each message. If printing fails or is interrupted, releases the remaining messages. */
+/** Tells the cluster that a prefetched job starts. Resolves to `false` if a duplicate has taken its lease back. */
+async function announceStart(delivery: Delivery): Promise<boolean> {
+  try {
+    await delivery.extend();
+    return true;
+  } catch (error) {
+    if (isLeaseLoss(error)) return false;
+    throw error;
+  }
+}
+
+/**
+ * Prints and acks each message, and resolves to their number. If printing fails or is interrupted, releases the
+ * remaining messages.
+ */
 async function print(
   batch: readonly Delivery[],
   leases: LeaseExtender,
   list: RecordList<MessageRecord<unknown>>,
   stop: AbortSignal,
-): Promise<void> {
+): Promise<number> {
   const settled: Promise<void>[] = [];
-  let printed = 0;
+  let handled = 0;
   try {
     for (const delivery of batch) {
       if (stop.aborted) break;
-      await list.add(deliveryRecord(delivery));
-      printed += 1;
-      settled.push(delivery.ack());
+      if (delivery.dedupUntil !== 'started' || (await announceStart(delivery))) {
+        await list.add(deliveryRecord(delivery));
+        settled.push(delivery.ack());
+      }
+      handled += 1;
       leases.remove(delivery);
     }
   } finally {
-    const unprintedMessages = batch.slice(printed);
+    const unprintedMessages = batch.slice(handled);
     for (const delivery of unprintedMessages) leases.remove(delivery);
     await Promise.allSettled(unprintedMessages.map((delivery) => delivery.release()));
     await Promise.allSettled(settled);
   }
   await Promise.all(settled);
+  return settled.length;
 }
 
 interface PopOptions {

@@ -180,6 +180,7 @@ function factsOf(message: StoredMessage, output: Output): Facts {
     ['key', message.key],
     ['priority', String(message.priority)],
     ['dedup id', message.dedupId],
+    ['dedup until', message.dedupUntil],
     ['content type', message.contentType],
     ...retryFacts(message),
     ...Object.entries(attributes)

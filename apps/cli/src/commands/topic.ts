@@ -163,6 +163,8 @@ function countFacts(info: TopicInfo, output: Output): Facts {
       `${stats.published} published, ${stats.acked} acked, ${stats.failed} failures`,
     ],
     ['discarded', discardCounts.join(', ')],
+    ['duplicates dropped', stats.deduplicated?.toString()],
+    ['jobs replaced', stats.replaced?.toString()],
     ['paused', `${pausedText(paused) ?? 'no'}${paused.byRestore ? ' (by a restore)' : ''}`],
     ['purge', purging],
     [

@@ -214,6 +214,7 @@ function Fields({ message, topic }: Loaded) {
     Priority: message.priority,
     Key: key === undefined ? undefined : linkTo('key', key, key),
     'Deduplication ID': message.dedupId,
+    'Unique until': message.dedupUntil,
   };
   return (
     <section class="card" aria-labelledby="fields">

@@ -1,11 +1,19 @@
 import { useState } from 'preact/hooks';
 import { call, idempotent, topicPath } from '../api.ts';
 import { NumberField, durationOf } from '../components/fields.tsx';
-import { Dialog, type DialogProps, Field, editedTextOf, numberOf } from '../components/forms.tsx';
+import {
+  Dialog,
+  type DialogProps,
+  Field,
+  editedTextOf,
+  numberOf,
+  textOf,
+} from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
 import { go, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import type { Message } from './content.ts';
+import { DedupFields, readDedupFields } from './dedup-fields.tsx';
 import {
   MessageFields,
   TimingFields,
@@ -47,13 +55,19 @@ export function PublishDialog({ topic, original, onClose }: Props) {
       delayMs: durationOf(form, 'delayMs'),
       ttlMs: durationOf(form, 'ttlMs'),
       ...overridesOf(form),
+      ...readDedupFields(form),
     });
     if (body !== sent.body) Object.assign(sent, { body, options: idempotent() });
     const { messages } = await call<'publishMessages'>(`${topicPath(topic)}/messages`, {
       ...sent.options,
       body,
     });
-    const result = `Published message ${messages[0]?.id}.`;
+    const [{ id, duplicate, replaced } = {}] = messages;
+    // The original may be the job that has the deduplication ID, so it must not be deleted.
+    if (replaced) return `Replaced message ${id}.`;
+    if (duplicate && textOf(form, 'dedupId') !== '')
+      return `Published nothing, because message ${id} has the same deduplication ID.`;
+    const result = `Published message ${id}.`;
     if (original === undefined || !form.has('replaces')) return result;
     const state = original.state === 'completed' ? 'completed' : 'all';
     const removal = { action: 'delete', state, ids: [original.id] };
@@ -79,6 +93,7 @@ export function PublishDialog({ topic, original, onClose }: Props) {
         <TimingFields delayMs={delayMs} ttlMs={ttlMs} />
       </div>
       <RetryFields original={original} />
+      <DedupFields />
       {original?.dedupId !== undefined && (
         <p class="muted">
           The deduplication ID is not copied, because the topic would discard the copy as a

@@ -90,7 +90,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
 
 function Stats(stats: TopicBody['stats']) {
   const { expired, overflow, purged } = stats.discarded;
-  const { waitingMessages = 0, completedBytes = 0 } = stats;
+  const { waitingMessages = 0, completedBytes = 0, deduplicated = 0, replaced = 0 } = stats;
   const figures = {
     Ready: formatCount(stats.ready),
     ...(stats.heldBack !== undefined && { 'Held back': formatCount(stats.heldBack) }),
@@ -104,6 +104,8 @@ function Stats(stats: TopicBody['stats']) {
     Acked: formatCount(stats.acked),
     Failures: formatCount(stats.failed),
     Discarded: formatCount(expired + overflow + purged),
+    ...(deduplicated > 0 && { 'Duplicates dropped': formatCount(deduplicated) }),
+    ...(replaced > 0 && { Replaced: formatCount(replaced) }),
   };
   return (
     <dl class="figures strip">

@@ -52,16 +52,23 @@ export async function publishAll(
   }
   const seconds = (performance.now() - startedMs) / 1000;
   const rate = seconds > 1 ? ` in ${seconds.toFixed(1)} s` : '';
-  const added = progress.count - (source.isImport === true ? tally.duplicates : 0);
-  const isOne = added === 1 && progress.count === 1;
-  const what = isOne ? `message ${tally.lastId}` : formatQuantity(added, 'message');
+  const only = progress.count === 1 ? tally.last : undefined;
+  if (only?.duplicate) return output.note(describeDuplicate(only, topic));
+  const added = progress.count - tally.duplicates;
+  const what = only ? `message ${only.id}` : formatQuantity(added, 'message');
   await output.note(`Published ${what} to "${topic}"${rate}.`);
 }
 
+const describeDuplicate = ({ id, replaced }: PublishReceipt, topic: string): string =>
+  replaced
+    ? `Replaced message ${id} in "${topic}".`
+    : `Published nothing, because message ${id} in "${topic}" has the same deduplication ID.`;
+
 interface Tally {
   readonly progress: Progress;
+  /** Number of messages that were dropped as duplicates. */
   duplicates: number;
-  lastId?: string | undefined;
+  last?: PublishReceipt | undefined;
   /** Where to print the receipts, if requested. */
   readonly ids: RecordList<PublishReceipt> | undefined;
 }
@@ -79,8 +86,8 @@ async function publishBatch(
   const { progress } = tally;
   try {
     const receipts = await session.client.topic(topic).publishMany(batch, session.gracefulCall);
-    tally.duplicates += receipts.filter(({ duplicate }) => duplicate).length;
-    tally.lastId = receipts.at(-1)?.id;
+    tally.duplicates += receipts.filter(({ duplicate, replaced }) => duplicate && !replaced).length;
+    tally.last = receipts.at(-1);
     progress.step(batch.length);
     if (tally.ids === undefined) return;
     progress.end();

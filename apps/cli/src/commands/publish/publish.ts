@@ -1,3 +1,4 @@
+import type { NewMessage } from '@rrmq/client';
 import { Option } from 'commander';
 import { type RrmqCommand, defined } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
@@ -16,7 +17,8 @@ import { type Format, type Source, fromArguments, fromFiles, fromInput } from '.
 
 const seeHelp = 'Run `rrmq publish --help` for usage.';
 
-interface PublishOptions extends FieldOptions, WaitOptions {
+interface PublishOptions
+  extends FieldOptions, WaitOptions, Pick<NewMessage, 'dedupUntil' | 'onDuplicate'> {
   readonly file?: readonly string[];
   readonly contentType?: string;
   readonly wait?: true;
@@ -68,6 +70,16 @@ export function addPublishCommand(program: RrmqCommand): void {
       '--dedup-id <id>',
       "Deduplication ID; publishing with the same ID again within the topic's deduplication window has no effect (default: none)",
     )
+    .choice(
+      '--dedup-until <event>',
+      'Keep the deduplication ID taken only until its job has finished or started (default: for the deduplication window)',
+      ['finished', 'started'],
+    )
+    .choice(
+      '--on-duplicate <action>',
+      'What to do if the deduplication ID is taken; "replace" changes the job that has the ID, and needs --dedup-until started (default: drop)',
+      ['drop', 'replace'],
+    )
     .addOption(
       new Option('--print-ids', 'Print the ID of each message').conflicts(['wait', 'waitTimeout']),
     )
@@ -84,9 +96,21 @@ export function addPublishCommand(program: RrmqCommand): void {
 }
 
 /** @throws {Failure} if the options that set a message's fields conflict. */
-function checkFields({ name, attribute = {} }: PublishOptions): void {
+function checkFields(options: PublishOptions): void {
+  const { name, attribute = {}, dedupId, dedupUntil, onDuplicate } = options;
   if (name !== undefined && name !== (attribute['name'] ?? name))
     throw usageFailure('--name and --attribute set different job names.', 'Remove one of the two.');
+  // Each imported message can have its own deduplication ID and rule.
+  if (options.messages) return;
+  if (dedupId === undefined && (dedupUntil ?? onDuplicate) !== undefined) {
+    const flag = dedupUntil === undefined ? '--on-duplicate' : '--dedup-until';
+    throw usageFailure(`${flag} needs a deduplication ID.`, 'Add --dedup-id ID.');
+  }
+  if (onDuplicate === 'replace' && dedupUntil !== 'started')
+    throw usageFailure(
+      '--on-duplicate replace can only change a job that has not started.',
+      'Pass --dedup-until started.',
+    );
 }
 
 const waits = ({ wait, waitTimeout }: PublishOptions): boolean =>
@@ -136,6 +160,8 @@ After Ctrl-C, the command waits briefly for the request in flight to finish.
 Examples:
   $ rrmq publish orders '{"id":1}' '{"id":2}'
   $ rrmq publish orders --key customer-7 --delay 5m -a source=shop '{"id":3}'
+  $ rrmq publish search --name reindex --dedup-id page-7 --delay 30s \\
+      --dedup-until started --on-duplicate replace '{"page":7}'    # debounce
   $ rrmq publish orders < order.json
   $ rrmq publish invoices '{"order":4711}' --max-failures 3 --wait
   $ rrmq publish orders --jsonl -f monday.jsonl -f tuesday.jsonl
@@ -198,11 +224,11 @@ function formatOf({ lines, jsonl, messages, contentType }: PublishOptions): Form
  * fields.
  */
 async function* withOptions(messages: Source['messages'], options: PublishOptions) {
-  const fields = defined({ ...fieldsOf(options), dedupId: options.dedupId });
+  const { name, dedupId, dedupUntil, onDuplicate } = options;
+  const fields = defined({ ...fieldsOf(options), dedupId, dedupUntil, onDuplicate });
   // A message cannot have both a delay and a delivery time.
   const overrides = options.delay === undefined ? fields : { ...fields, deliverAt: undefined };
   const { backoff, attributes } = fields;
-  const { name } = options;
   let { skip } = options;
   for await (const message of messages) {
     if (skip > 0) skip -= 1;

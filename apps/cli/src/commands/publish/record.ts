@@ -26,6 +26,8 @@ const COPIED = [
   'deliverAt',
   'ttlMs',
   'dedupId',
+  'dedupUntil',
+  'onDuplicate',
   'attributes',
   'typedAttributes',
   'maxFailures',
