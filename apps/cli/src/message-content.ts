@@ -81,7 +81,8 @@ export function deliveryRecord(delivery: Delivery): MessageRecord<unknown> {
   const job = { maxFailures: delivery.maxFailures, backoff: delivery.backoff, flow: delivery.flow };
   const { typedAttributes, origin, dedupUntil } = delivery;
   const originalId = delivery.originalId === id ? undefined : delivery.originalId;
-  const tail = { ...job, typedAttributes, origin, originalId, dedupUntil };
+  const crashFields = { maxCrashes: delivery.maxCrashes, crashes: delivery.crashes || undefined };
+  const tail = { ...job, typedAttributes, origin, originalId, dedupUntil, ...crashFields };
   return recordOf({ ...head, publishedAt, expiresAt, dedupId, deliveries, failures, ...tail });
 }
 

@@ -76,6 +76,7 @@ function columnsOf(
     ...optional('name', jobNameOf),
     ...(byState[state] ?? [age]),
     { ...numeric('failures'), color: ({ failures }) => failures > 0 && 'yellow' },
+    ...optional('crashes', ({ crashes }) => crashes?.toString()),
     ...optional('origin', ({ origin }) => origin?.topic),
     field('key'),
     { title: 'body', text: ({ body }) => cellOf(body) },
@@ -169,6 +170,7 @@ function factsOf(message: StoredMessage, output: Output): Facts {
     ['expires', message.expiresAt],
     ['deliveries', String(message.deliveries)],
     ['failures', String(message.failures)],
+    ['crashes', message.crashes?.toString()],
     [
       'died',
       death &&
@@ -226,10 +228,13 @@ function jobFacts(message: StoredMessage): Facts {
 }
 
 /** Returns display rows for the retry settings that a message overrides. */
-export function retryFacts(message: Pick<StoredMessage, 'maxFailures' | 'backoff'>): Facts {
+export function retryFacts(
+  message: Pick<StoredMessage, 'maxFailures' | 'maxCrashes' | 'backoff'>,
+): Facts {
   const { maxFailures, backoff: { initialMs, maxMs, jitter } = {} } = message;
   return [
     ['max failures', maxFailures === null ? 'unlimited' : maxFailures?.toString()],
+    ['max crashes', message.maxCrashes?.toString()],
     ['backoff', initialMs === undefined ? undefined : formatDuration(initialMs)],
     ['backoff max', maxMs === undefined ? undefined : formatDuration(maxMs)],
     ['jitter', jitter?.toString()],

@@ -17,8 +17,10 @@ const DEAD_LETTER_REASONS = {
 
 function deathText(
   reason: keyof typeof DEAD_LETTER_REASONS,
-  { maxFailures }: Loaded['message'],
+  { maxFailures, crashes, history }: Loaded['message'],
 ): string {
+  if (reason === 'failures' && crashes !== undefined && history.at(-1)?.kind === 'lease-expired')
+    return 'it reached the crash limit';
   const hasOwnLimit = reason === 'failures' && maxFailures !== undefined;
   return hasOwnLimit ? 'it reached its own failure limit' : DEAD_LETTER_REASONS[reason];
 }

@@ -33,8 +33,8 @@ function eventsOf({
 }
 
 export function History(message: Message) {
-  const { publishedAt, history, failures } = message;
-  const earlier = failures - history.filter(({ kind }) => kind !== 'rejected').length;
+  const { publishedAt, history, failures, crashes = 0 } = message;
+  const earlier = failures + crashes - history.filter(({ kind }) => kind !== 'rejected').length;
   const steps = eventsOf(message);
   const latest = steps.findLastIndex(({ reason }) => reason !== '');
   return (

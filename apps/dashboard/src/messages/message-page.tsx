@@ -182,6 +182,7 @@ function Fields({ message, topic }: Loaded) {
   const { id, state, key, failures, flow, startedAt, publishedAt, attributes } = message;
   const { name: jobName, ...otherAttributes } = attributes;
   const { maxFailures = topic.settings.maxFailures } = message;
+  const { maxCrashes = topic.settings.maxCrashes, crashes } = message;
   const holder = useHolders(topic, [message]).get(id);
   const worker = state === 'leased' ? holder : message.worker;
   const runMs = runMsOf(message);
@@ -210,6 +211,7 @@ function Fields({ message, topic }: Loaded) {
     'Run time': runMs === undefined ? undefined : formatDuration(runMs),
     Deliveries: message.deliveries,
     Failures: `${formatCount(failures)} ${maxFailures === null ? '(no limit)' : `of ${formatCount(maxFailures)}`}`,
+    Crashes: maxCrashes ? `${formatCount(crashes ?? 0)} of ${formatCount(maxCrashes)}` : crashes,
     'Retry overrides': describeOverrides(message),
     Priority: message.priority,
     Key: key === undefined ? undefined : linkTo('key', key, key),

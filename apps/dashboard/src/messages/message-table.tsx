@@ -104,6 +104,7 @@ const COLUMNS = {
   },
   attempt: { title: 'Attempt', kind: 'number', cell: ({ failures }) => failures + 1 },
   failures: { title: 'Failures', kind: 'number', cell: ({ failures }) => failures || undefined },
+  crashes: { title: 'Crashes', kind: 'number', cell: ({ crashes }) => crashes },
   lastFailure: { title: 'Last failure', kind: 'text', cell: lastFailureOf },
   reason: { title: 'Reason', kind: 'text', cell: deathReasonOf },
   duration: {
@@ -136,9 +137,9 @@ const ANY_STATE: ColumnNames = ['state', 'body', 'lastFailure', 'key', 'publishe
 const BY_STATE: Readonly<Record<string, ColumnNames>> = {
   ready: ['body', 'lastFailure', 'key', 'priority', 'published'],
   leased: ['body', 'progress', 'key', 'worker', 'attempt', 'lease'],
-  delayed: ['body', 'lastFailure', 'key', 'failures', 'due'],
+  delayed: ['body', 'lastFailure', 'key', 'failures', 'crashes', 'due'],
   waiting: ['body', 'blockers', 'step', 'published'],
-  dead: ['body', 'reason', 'key', 'failures', 'died'],
+  dead: ['body', 'reason', 'key', 'failures', 'crashes', 'died'],
   completed: ['body', 'result', 'duration', 'worker', 'completed'],
 };
 

@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import {
   DurationField,
   FailuresField,
+  NumberField,
   PercentField,
   checkBackoff,
   durationOf,
@@ -11,13 +12,14 @@ import {
   fractionOf,
   percentText,
 } from '../components/fields.tsx';
+import { numberOf } from '../components/forms.tsx';
 import { formatCount, formatExactDuration } from '../format.ts';
 
-type Overrides = Pick<PeekedBody, 'maxFailures' | 'backoff'>;
+type Overrides = Pick<PeekedBody, 'maxFailures' | 'maxCrashes' | 'backoff'>;
 
 export function RetryFields({ original = {} }: { original: Overrides | undefined }) {
-  const { maxFailures, backoff } = original;
-  const [isOpen, setOpen] = useState(maxFailures !== undefined || backoff !== undefined);
+  const { maxFailures, maxCrashes, backoff } = original;
+  const [isOpen, setOpen] = useState(describeOverrides(original) !== undefined);
   const placeholder = 'topic default';
   const duration = { placeholder, maxMs: DELAY_MS_MAX };
   return (
@@ -35,6 +37,13 @@ export function RetryFields({ original = {} }: { original: Overrides | undefined
           label="Max failures"
           placeholder={placeholder}
           value={maxFailures}
+        />
+        <NumberField
+          name="maxCrashes"
+          label="Max crashes"
+          min={1}
+          placeholder={placeholder}
+          value={maxCrashes}
         />
         <DurationField
           name="backoff.initialMs"
@@ -70,16 +79,22 @@ export function overridesOf(form: FormData): object {
   const hasBackoff = Object.values(backoff).some((value) => value !== undefined);
   return {
     maxFailures: failuresOf(form, 'maxFailures'),
+    maxCrashes: numberOf(form, 'maxCrashes'),
     backoff: hasBackoff ? backoff : undefined,
   };
 }
 
 /** Describes the overrides, such as `max failures 3, jitter 20%`. Returns `undefined` if there are none. */
-export function describeOverrides({ maxFailures, backoff = {} }: Overrides): string | undefined {
+export function describeOverrides({
+  maxFailures,
+  maxCrashes,
+  backoff = {},
+}: Overrides): string | undefined {
   const { initialMs, maxMs, jitter } = backoff;
   const parts = [
     maxFailures !== undefined &&
       `max failures ${maxFailures === null ? 'unlimited' : formatCount(maxFailures)}`,
+    maxCrashes !== undefined && `max crashes ${formatCount(maxCrashes)}`,
     initialMs !== undefined && `initial backoff ${formatExactDuration(initialMs)}`,
     maxMs !== undefined && `max backoff ${formatExactDuration(maxMs)}`,
     jitter !== undefined && `jitter ${percentText(jitter)}`,

@@ -5,13 +5,14 @@ import { topicHref } from '../route.ts';
 
 /** Lists the optional settings that are on, and the tags. */
 export function Features(settings: TopicSettingsBody) {
-  const { deadLetterTo, delayMs, tags = {} } = settings;
+  const { deadLetterTo, maxCrashes, delayMs, tags = {} } = settings;
   const features = Object.entries({
     [TOPIC_SETTINGS['deadLetterTo.topic'].label]: deadLetterTo && (
       <a href={topicHref(deadLetterTo.topic)}>
         <Name text={deadLetterTo.topic} />
       </a>
     ),
+    [TOPIC_SETTINGS.maxCrashes.label]: maxCrashes,
     [TOPIC_SETTINGS.delayMs.label]: delayMs && durationText(delayMs),
     ...Object.fromEntries(
       switchNames.map((name) => [TOPIC_SETTINGS[name].label, settings[name] && 'on']),

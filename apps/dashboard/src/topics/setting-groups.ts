@@ -21,8 +21,14 @@ export const SETTING_GROUPS: readonly SettingGroup[] = [
   {
     title: 'Retries',
     summary:
-      'The delay before a retry doubles after each failure. Jitter shortens each delay by a random share.',
-    settings: select('backoff.initialMs', 'backoff.maxMs', 'backoff.jitter', 'maxFailures'),
+      'The delay before a retry doubles after each failure. Jitter shortens each delay by a random share. With a crash limit, an expired lease does not count as a failure.',
+    settings: select(
+      'backoff.initialMs',
+      'backoff.maxMs',
+      'backoff.jitter',
+      'maxFailures',
+      'maxCrashes',
+    ),
   },
   {
     title: 'Dead letters',

@@ -51,7 +51,8 @@ function getFieldValue(settings: object, { path }: TopicSetting): Value {
 }
 
 /** Returns the placeholder of a field, which gives an example or the meaning of an empty field. */
-function describeEmpty({ kind, default: value }: TopicSetting): string {
+function describeEmpty({ path, kind, default: value }: TopicSetting): string {
+  if (path === 'maxCrashes') return 'count as failures';
   if (kind === 'tags') return '{"team":"shop"}';
   if (kind === 'topic' || value === 0) return 'none';
   return value === null ? 'no limit' : 'default';
@@ -62,6 +63,7 @@ function formatValue(value: Value, setting: TopicSetting): string {
   if (setting.kind === 'fraction') return percentText(Number(value ?? 0));
   if (setting.kind === 'switch') return value === 'on' ? 'on' : 'off';
   if (typeof value === 'string') return value;
+  if (setting.path === 'maxCrashes' && value === undefined) return describeEmpty(setting);
   if (setting.kind === 'tags' || (value === undefined && describeEmpty(setting) === 'none'))
     return 'none';
   if (typeof value !== 'number') return setting.kind === 'failures' ? 'unlimited' : 'no limit';

@@ -112,6 +112,7 @@ const FIELD_FEATURES: Readonly<Record<Kind, readonly FieldFeature[]>> = {
     ['overlap', 'scheduleOverlap'],
     ['message.maxFailures', 'retryControl'],
     ['message.backoff', 'retryControl'],
+    ['message.maxCrashes', 'crashLimits'],
   ],
 };
 

@@ -1,4 +1,5 @@
 import type { NewMessage } from '@rrmq/client';
+import { FAILURES_MAX } from '@rrmq/contract';
 import { InvalidArgumentError } from 'commander';
 import { type RrmqCommand, defined } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
@@ -26,6 +27,7 @@ export interface FieldOptions {
   readonly ttl?: number;
   readonly attribute?: Readonly<Record<string, string>>;
   readonly maxFailures?: number | 'unlimited';
+  readonly maxCrashes?: number;
   readonly backoff?: number;
   readonly backoffMax?: number;
   readonly jitter?: number;
@@ -70,6 +72,11 @@ export function addFieldOptions(command: RrmqCommand): RrmqCommand {
       parseMaxFailures,
     )
     .option(
+      '--max-crashes <n>',
+      `Number of expired leases before the message is dead-lettered; they then do not count as failures ${FROM_TOPIC}`,
+      parseInteger(1, FAILURES_MAX),
+    )
+    .option(
       '--backoff <duration>',
       `Delay before the first retry, e.g. 5s ${FROM_TOPIC}`,
       parseDelay,
@@ -88,14 +95,15 @@ export function addFieldOptions(command: RrmqCommand): RrmqCommand {
 
 /** Maps the command-line options to the SDK's field names. */
 export function fieldsOf(options: FieldOptions) {
-  const { key, priority, delay: delayMs, ttl: ttlMs, attribute: attributes, maxFailures } = options;
+  const { key, priority, delay: delayMs, ttl: ttlMs, attribute: attributes } = options;
+  const { maxFailures, maxCrashes } = options;
   const given = defined({
     initialMs: options.backoff,
     maxMs: options.backoffMax,
     jitter: options.jitter,
   });
   const backoff = Object.keys(given).length === 0 ? undefined : given;
-  return { key, priority, delayMs, ttlMs, attributes, maxFailures, backoff };
+  return { key, priority, delayMs, ttlMs, attributes, maxFailures, maxCrashes, backoff };
 }
 
 /** Parses one `name=value` option and merges it with the attributes collected so far. */

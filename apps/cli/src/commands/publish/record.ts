@@ -31,6 +31,7 @@ const COPIED = [
   'attributes',
   'typedAttributes',
   'maxFailures',
+  'maxCrashes',
   'backoff',
 ];
 

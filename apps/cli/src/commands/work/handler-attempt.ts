@@ -190,6 +190,7 @@ function environmentOf(topic: string, delivery: Delivery): Record<string, string
     RRMQ_ATTEMPT: String(delivery.attempt),
     RRMQ_DELIVERIES: String(delivery.deliveries),
     RRMQ_FAILURES: String(delivery.failures),
+    RRMQ_CRASHES: String(delivery.crashes),
     RRMQ_ATTRIBUTES: JSON.stringify(attributes),
     [LEASE_TOKEN_VARIABLE]: delivery.token,
     RRMQ_FLOW: delivery.flow?.id,

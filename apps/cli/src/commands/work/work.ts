@@ -50,8 +50,9 @@ export function addWorkCommand(program: RrmqCommand): void {
 const help = `
 The handler reads the message body from standard input. Metadata is passed in
 environment variables: RRMQ_ID, RRMQ_KEY, RRMQ_TOPIC, RRMQ_CONTENT_TYPE,
-RRMQ_PUBLISHED_AT, RRMQ_ATTEMPT (starting at 1), RRMQ_FAILURES, RRMQ_DELIVERIES,
-RRMQ_ATTRIBUTES (as JSON), and RRMQ_ATTRIBUTE_<NAME> for each attribute.
+RRMQ_PUBLISHED_AT, RRMQ_ATTEMPT (starting at 1), RRMQ_FAILURES, RRMQ_CRASHES,
+RRMQ_DELIVERIES, RRMQ_ATTRIBUTES (as JSON), and RRMQ_ATTRIBUTE_<NAME> for each
+attribute. The name of a job is in RRMQ_ATTRIBUTE_NAME.
 RRMQ_ORIGINAL_ID stays the same after a redrive, so use it for idempotency.
 The lease is extended automatically while the handler runs. The handler is
 stopped if the message is canceled or the lease is lost.
@@ -66,7 +67,9 @@ The handler's exit code determines what happens to the message:
   75     Failure. The message is retried after --retry-after.
   other  Failure. The message is retried after the topic's backoff.
 The end of standard error is recorded as the reason for a failure. A message
-that reaches the topic's --max-failures becomes a dead letter.
+that reaches the topic's --max-failures becomes a dead letter. A handler that is
+killed has also failed. Only an expired lease, as when this command is killed,
+counts toward --max-crashes.
 
 On Ctrl-C or SIGTERM, the command waits up to --grace for running handlers to
 finish. Any that are still running then receive SIGTERM, followed by SIGKILL
