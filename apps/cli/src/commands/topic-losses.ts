@@ -1,7 +1,7 @@
 // Finds the stored messages that a change of a topic's settings deletes. `rrmq topic set` and `rrmq apply` ask first.
 //
 // Other settings delete nothing that is already stored. A TTL and `onCopied` apply only to new messages, and a lower
-// `maxFailures` leads to dead letters, which have no limit.
+// `maxFailures` affects only later failures.
 import { RrmqError, type TopicInfo } from '@rrmq/client';
 import { countIn, formatMessages } from '../message-content.ts';
 import type { Session } from '../session.ts';
@@ -12,6 +12,7 @@ type Bound = number | null | undefined;
 /** The settings that can delete messages. An omitted setting has its default. */
 export interface DeletingSettings {
   readonly retention?: Bounds & { readonly completedMs?: Bound };
+  readonly deadRetention?: { readonly maxMessages?: Bound; readonly maxAgeMs?: Bound };
   readonly limits?: Bounds & { readonly overflow?: string };
   readonly onExpiry?: string;
 }
@@ -39,6 +40,8 @@ export async function findLosses(
   const losses = [
     ...historyLosses(topic, after),
     await ageLoss(session, topic, after),
+    deadCountLoss(topic, after),
+    await deadAgeLoss(session, topic, after),
     ...overflowLosses(topic, after),
     await expiryLoss(session, topic, after),
   ];
@@ -63,8 +66,27 @@ function historyLosses({ settings, stats }: TopicInfo, { retention }: DeletingSe
   return losses;
 }
 
-async function ageLoss(
+/** Counts the messages that reach an age within `SOON_MS`. Resolves to `undefined` if the node cannot count them all. */
+async function countAging(
   { client, call }: Session,
+  topic: string,
+  state: 'completed' | 'dead',
+  ageMs: number,
+): Promise<number | undefined> {
+  const olderThanMs = Math.max(ageMs - SOON_MS, 0);
+  try {
+    const options = { ...call, state, olderThanMs, dryRun: true };
+    const { purged, goesOn } = await client.topics.purge(topic, options);
+    return goesOn ? undefined : purged;
+  } catch (error) {
+    // A node cannot count while a purge is running.
+    if (error instanceof RrmqError && error.code === 'in-progress') return undefined;
+    throw error;
+  }
+}
+
+async function ageLoss(
+  session: Session,
   { name, settings, stats }: TopicInfo,
   after: DeletingSettings,
 ): Promise<string | undefined> {
@@ -72,18 +94,34 @@ async function ageLoss(
   const completed = countIn(stats, 'completed');
   if (completed === 0 || settings.retention === undefined) return undefined;
   if (!isLower(completedMs, settings.retention.completedMs)) return undefined;
-  const olderThanMs = Math.max(completedMs - SOON_MS, 0);
-  const { purged, goesOn } = await client.topics
-    .purge(name, { ...call, state: 'completed', olderThanMs, dryRun: true })
-    .catch((error: unknown) => {
-      // A node cannot count while a purge is running.
-      if (error instanceof RrmqError && error.code === 'in-progress')
-        return { purged: completed, goesOn: true };
-      throw error;
-    });
-  if (purged === 0) return undefined;
-  const lost = `${goesOn ? 'up to ' : ''}${formatMessages(purged, 'completed')}`;
+  const count = await countAging(session, name, 'completed', completedMs);
+  if (count === 0) return undefined;
+  const lost = `${count === undefined ? 'up to ' : ''}${formatMessages(count ?? completed, 'completed')}`;
   return `gets a retention of ${formatDuration(completedMs)}, which deletes ${lost} now or within an hour`;
+}
+
+function deadCountLoss(
+  { settings, stats }: TopicInfo,
+  after: DeletingSettings,
+): string | undefined {
+  const maxMessages = after.deadRetention?.maxMessages;
+  if (!isLower(maxMessages, settings.deadRetention?.maxMessages) || maxMessages >= stats.dead)
+    return undefined;
+  const lost = formatMessages(stats.dead - maxMessages, 'dead');
+  return `gets a limit of ${formatMessages(maxMessages, 'dead')}, which deletes ${lost}`;
+}
+
+async function deadAgeLoss(
+  session: Session,
+  { name, settings, stats }: TopicInfo,
+  after: DeletingSettings,
+): Promise<string | undefined> {
+  const maxAgeMs = after.deadRetention?.maxAgeMs;
+  if (stats.dead === 0 || !isLower(maxAgeMs, settings.deadRetention?.maxAgeMs)) return undefined;
+  // A purge counts the age from the publish instead of the death, so its count is an upper bound.
+  const count = (await countAging(session, name, 'dead', maxAgeMs)) ?? stats.dead;
+  if (count === 0) return undefined;
+  return `keeps dead letters for only ${formatDuration(maxAgeMs)}, which deletes up to ${formatMessages(count, 'dead')} now or within an hour`;
 }
 
 const liveCount = ({ stats }: TopicInfo): number =>

@@ -46,14 +46,18 @@ const COUNT_MAX = 1e15;
 const PARSERS: Partial<Record<SettingPath, Parser>> = {
   leaseMs: parseDuration,
   'limits.maxInFlight': parseInteger(1, COUNT_MAX),
-  'retention.completedMs': (text) => {
-    const [min, max] = TOPIC_SETTINGS['retention.completedMs'].bounds;
+  'retention.completedMs': parseRetention(TOPIC_SETTINGS['retention.completedMs'].bounds),
+  'deadRetention.maxAgeMs': parseRetention(TOPIC_SETTINGS['deadRetention.maxAgeMs'].bounds),
+};
+
+function parseRetention([min, max]: readonly [number, number]): Parser {
+  return (text) => {
     const ms = readDuration(text) ?? 0;
     if (ms >= min && ms <= max) return ms;
     const range = `from ${formatDuration(min)} to ${formatDuration(max)}`;
     throw new InvalidArgumentError(`It must be "none" or a duration ${range}, such as 7d.`);
-  },
-};
+  };
+}
 
 const isKeyword = (value: unknown): boolean => value === 'none' || value === 'default';
 
@@ -123,17 +127,22 @@ export function buildPatch(options: SettingOptions, before?: Settings): TopicPat
   });
   return defined({
     ...patch,
-    retention: patch.retention && buildRetentionPatch(patch.retention, before),
+    retention: patch.retention && buildRetentionPatch(patch.retention, before?.retention),
+    deadRetention:
+      patch.deadRetention && buildRetentionPatch(patch.deadRetention, before?.deadRetention),
     tags: buildTagsPatch(options),
     deadLetterTo: buildDeadLetterPatch(options, before),
   });
 }
 
 /** Returns the changed bounds, or turns retention off if they remove the last bound. */
-function buildRetentionPatch(bounds: object, before?: Settings): TopicPatch['retention'] {
-  const after = Object.values({ ...before?.retention, ...bounds });
+function buildRetentionPatch<Bounds extends object>(
+  bounds: Bounds,
+  before?: object,
+): Bounds | null | undefined {
+  const after = Object.values({ ...before, ...bounds });
   if (after.some((bound) => bound !== null)) return bounds;
-  return before?.retention === undefined ? undefined : null;
+  return before === undefined ? undefined : null;
 }
 
 function buildTagsPatch(options: SettingOptions): TopicPatch['tags'] {

@@ -165,6 +165,7 @@ function countFacts(info: TopicInfo, output: Output): Facts {
     ['discarded', discardCounts.join(', ')],
     ['duplicates dropped', stats.deduplicated?.toString()],
     ['jobs replaced', stats.replaced?.toString()],
+    ['dead letters removed', stats.deadRemoved?.toString()],
     ['paused', `${pausedText(paused) ?? 'no'}${paused.byRestore ? ' (by a restore)' : ''}`],
     ['purge', purging],
     [
@@ -190,6 +191,7 @@ Examples:
   $ rrmq topic create orders invoices --if-not-exists
   $ rrmq topic create jobs --lease 2m --max-failures 3 --max-messages 100000
   $ rrmq topic create invoices --retention 7d --max-failures unlimited
+  $ rrmq topic create exports --dead-retention 14d --max-crashes 2
   $ rrmq topic create payments --dead-letter-to failed --tag team=shop
   $ rrmq topic create ticks --ttl 1h --on-expiry discard --overflow drop-oldest
   $ rrmq topic create emails --concurrency 20 --rate 100/1m --key-rate 5/1m`)
@@ -248,7 +250,7 @@ function addSet(topic: RrmqCommand): void {
 Settings that you omit keep their current values. Pass "default" to reset a
 numeric setting to the default shown above, or "none" to remove a limit.
 The command asks for confirmation if the new settings delete stored messages,
-for example because retention is lowered or turned off.
+for example because retention is lowered or dead letters get a limit.
 
 Examples:
   $ rrmq topic set orders --lease 1m --max-failures 5

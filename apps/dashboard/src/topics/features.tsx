@@ -1,17 +1,25 @@
 import { TOPIC_SETTINGS, type TopicSettingsBody, durationText, switchNames } from '@rrmq/contract';
 import { Name } from '../components/name.tsx';
 import { Pairs } from '../components/pairs.tsx';
+import { formatCount } from '../format.ts';
 import { topicHref } from '../route.ts';
+
+const renderLink = ({ topic }: { topic: string }) => (
+  <a href={topicHref(topic)}>
+    <Name text={topic} />
+  </a>
+);
 
 /** Lists the optional settings that are on, and the tags. */
 export function Features(settings: TopicSettingsBody) {
-  const { deadLetterTo, maxCrashes, delayMs, tags = {} } = settings;
+  const { deadLetterTo, copyDeadTo, maxCrashes, delayMs, tags = {} } = settings;
+  const { maxAgeMs, maxMessages } = settings.deadRetention ?? {};
   const features = Object.entries({
-    [TOPIC_SETTINGS['deadLetterTo.topic'].label]: deadLetterTo && (
-      <a href={topicHref(deadLetterTo.topic)}>
-        <Name text={deadLetterTo.topic} />
-      </a>
-    ),
+    [TOPIC_SETTINGS['deadLetterTo.topic'].label]: deadLetterTo && renderLink(deadLetterTo),
+    [TOPIC_SETTINGS['copyDeadTo.topic'].label]: copyDeadTo && renderLink(copyDeadTo),
+    [TOPIC_SETTINGS['deadRetention.maxAgeMs'].label]: maxAgeMs ? durationText(maxAgeMs) : undefined,
+    [TOPIC_SETTINGS['deadRetention.maxMessages'].label]:
+      typeof maxMessages === 'number' ? formatCount(maxMessages) : undefined,
     [TOPIC_SETTINGS.maxCrashes.label]: maxCrashes,
     [TOPIC_SETTINGS.delayMs.label]: delayMs && durationText(delayMs),
     ...Object.fromEntries(

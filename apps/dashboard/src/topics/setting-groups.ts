@@ -32,8 +32,15 @@ export const SETTING_GROUPS: readonly SettingGroup[] = [
   },
   {
     title: 'Dead letters',
-    summary: 'Without a dead-letter topic, failed messages stay in this topic as dead letters.',
-    settings: select('deadLetterTo.topic', 'deadLetterTo.restartTtl'),
+    summary:
+      'Without a dead-letter topic, failed messages stay in this topic as dead letters. The oldest ones are deleted as soon as a limit is reached.',
+    settings: select(
+      'deadRetention.maxAgeMs',
+      'deadRetention.maxMessages',
+      'copyDeadTo.topic',
+      'deadLetterTo.topic',
+      'deadLetterTo.restartTtl',
+    ),
   },
   {
     title: 'Delivery',

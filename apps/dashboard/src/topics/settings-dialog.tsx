@@ -8,7 +8,7 @@ import {
 } from '@rrmq/contract';
 import { useState } from 'preact/hooks';
 import { call, hasCode, topicPath } from '../api.ts';
-import { formatCount, plural } from '../format.ts';
+import { formatCount } from '../format.ts';
 import {
   Choice,
   DurationField,
@@ -35,6 +35,7 @@ import {
 import { messageOf } from '../components/notices.tsx';
 import { LimitFields, readLimits } from './limit-fields.tsx';
 import { limitChanges } from './limits.tsx';
+import { listLosses } from './losses.ts';
 import { RETENTION, SETTING_GROUPS, type SettingGroup } from './setting-groups.ts';
 
 const SETTINGS = SETTING_GROUPS.flatMap(({ settings }) => settings);
@@ -71,6 +72,9 @@ function formatValue(value: Value, setting: TopicSetting): string {
   return setting.kind === 'size' ? sizeText(value) : formatCount(value);
 }
 
+const isBlank = (values: object): boolean =>
+  Object.values(values).every((value) => value === undefined);
+
 type Reader = (form: FormData, name: string) => unknown;
 
 const READERS: Partial<Record<TopicSetting['kind'], Reader>> = {
@@ -100,9 +104,11 @@ function readSettings(form: FormData, before: TopicSettingsBody): object {
       ]),
     );
   const retention = form.has('retains') ? valuesIn('retention.') : undefined;
-  if (retention && Object.values(retention).every((value) => value === undefined))
+  if (retention && isBlank(retention))
     throw new RangeError('Enter at least one retention limit, or turn retention off.');
   checkBackoff(form);
+  const deadRetention = valuesIn('deadRetention.');
+  const copyTopic = editedTextOf(form, 'copyDeadTo.topic', before.copyDeadTo?.topic);
   const topic = editedTextOf(form, 'deadLetterTo.topic', before.deadLetterTo?.topic);
   return {
     ...before,
@@ -110,6 +116,8 @@ function readSettings(form: FormData, before: TopicSettingsBody): object {
     backoff: { ...before.backoff, ...valuesIn('backoff.') },
     limits: { ...before.limits, ...valuesIn('limits.') },
     retention,
+    deadRetention: isBlank(deadRetention) ? undefined : deadRetention,
+    copyDeadTo: copyTopic === '' ? undefined : { topic: copyTopic },
     deadLetterTo: topic === '' ? undefined : { ...valuesIn('deadLetterTo.'), topic },
     ...readLimits(form, before),
   };
@@ -167,13 +175,13 @@ export function SettingsDialog(props: Props) {
     if (dryRun) setPreview(settings);
     return dryRun ? undefined : 'Settings saved.';
   };
-  const lostCount = preview && !preview.retention ? (props.topic.stats.completed ?? 0) : 0;
+  const losses = preview ? listLosses(props.topic, preview) : [];
   return (
     <Dialog
       title={`Settings for ${topic.name}`}
       action={preview ? 'Apply' : 'Preview'}
       isBlocked={changed?.length === 0}
-      isDangerous={lostCount > 0}
+      isDangerous={losses.length > 0}
       submit={submit}
       onClose={props.onClose}
     >
@@ -201,11 +209,11 @@ export function SettingsDialog(props: Props) {
             <bdi>{label}</bdi>: {before} → <b>{after}</b>
           </p>
         ))}
-        {lostCount > 0 && (
-          <p class="banner bad">
-            Turning retention off permanently deletes {plural(lostCount, 'completed message')}.
+        {losses.map((loss) => (
+          <p key={loss} class="banner bad">
+            {loss}
           </p>
-        )}
+        ))}
       </div>
     </Dialog>
   );

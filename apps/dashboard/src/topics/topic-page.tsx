@@ -90,7 +90,8 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
 
 function Stats(stats: TopicBody['stats']) {
   const { expired, overflow, purged } = stats.discarded;
-  const { waitingMessages = 0, completedBytes = 0, deduplicated = 0, replaced = 0 } = stats;
+  const { waitingMessages = 0, completedBytes = 0 } = stats;
+  const { deduplicated = 0, replaced = 0, deadRemoved = 0 } = stats;
   const figures = {
     Ready: formatCount(stats.ready),
     ...(stats.heldBack !== undefined && { 'Held back': formatCount(stats.heldBack) }),
@@ -106,6 +107,7 @@ function Stats(stats: TopicBody['stats']) {
     Discarded: formatCount(expired + overflow + purged),
     ...(deduplicated > 0 && { 'Duplicates dropped': formatCount(deduplicated) }),
     ...(replaced > 0 && { Replaced: formatCount(replaced) }),
+    ...(deadRemoved > 0 && { 'Dead letters removed': formatCount(deadRemoved) }),
   };
   return (
     <dl class="figures strip">
