@@ -110,6 +110,7 @@ const fieldsByFlag: Readonly<Record<string, string>> = {
   '--at': 'deliverAt',
   '--attribute': 'attributes',
   '--content-type': 'contentType',
+  '--copy-dead-to': 'copyDeadTo',
   '--cron': 'cron',
   '--dedup': 'dedupMs',
   '--dedup-id': 'dedupId',

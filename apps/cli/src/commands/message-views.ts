@@ -77,7 +77,10 @@ function columnsOf(
     ...(byState[state] ?? [age]),
     { ...numeric('failures'), color: ({ failures }) => failures > 0 && 'yellow' },
     ...optional('crashes', ({ crashes }) => crashes?.toString()),
-    ...optional('origin', ({ origin }) => origin?.topic),
+    ...optional(
+      'origin',
+      ({ origin }) => origin && `${origin.topic}${origin.copy ? ' (copy)' : ''}`,
+    ),
     field('key'),
     { title: 'body', text: ({ body }) => cellOf(body) },
   ];
@@ -196,6 +199,8 @@ function originFacts({ origin }: StoredMessage): Facts {
   if (origin === undefined) return [];
   return [
     ['origin', `${origin.topic} (message ${origin.id}, published ${origin.publishedAt})`],
+    ['copy of', origin.copy && `a dead letter (cause: ${origin.death})`],
+    ['origin dedup id', origin.dedupId],
     ['origin deliveries', String(origin.deliveries)],
     ['origin failure', origin.reason || undefined],
   ];

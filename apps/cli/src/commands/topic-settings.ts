@@ -34,6 +34,7 @@ type Parser = (text: string) => unknown;
 /** The options that depend on each other. All other options are read through the table. */
 export interface SettingOptions extends LimitOptions {
   readonly deadLetterTo?: string;
+  readonly copyDeadTo?: string;
   readonly restartTtl?: 'on' | 'off';
   readonly tag?: Readonly<Record<string, string>>;
   readonly removeTag?: readonly string[];
@@ -131,6 +132,7 @@ export function buildPatch(options: SettingOptions, before?: Settings): TopicPat
     deadRetention:
       patch.deadRetention && buildRetentionPatch(patch.deadRetention, before?.deadRetention),
     tags: buildTagsPatch(options),
+    copyDeadTo: isKeyword(options.copyDeadTo) ? null : patch.copyDeadTo,
     deadLetterTo: buildDeadLetterPatch(options, before),
   });
 }

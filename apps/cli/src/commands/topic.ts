@@ -1,8 +1,10 @@
-import type { PauseOptions, TopicInfo, TopicSummary } from '@rrmq/client';
+import { type PauseOptions, RrmqError, type TopicInfo, type TopicSummary } from '@rrmq/client';
 import { type RrmqCommand, isEmpty } from '../command.ts';
 import { usageFailure } from '../failure.ts';
+import { topicArgument } from '../hints.ts';
 import { type MessageState, countIn } from '../message-content.ts';
 import type { Facts, Output } from '../output.ts';
+import type { Session } from '../session.ts';
 import { type Column, field } from '../terminal/drawing.ts';
 import { warn } from '../terminal/text.ts';
 import { formatAge, formatBytes, formatCount } from '../units.ts';
@@ -124,7 +126,22 @@ Examples:
         ],
       );
       if (output.isTable) await output.text(diagnosisText(io, diagnosis));
+      await checkCopyTarget(session, info);
     });
+}
+
+/** Warns if the `copyDeadTo` topic has been deleted. A token that may not see that topic gets no warning. */
+async function checkCopyTarget({ io, client, call }: Session, info: TopicInfo): Promise<void> {
+  const target = info.settings.copyDeadTo?.topic;
+  if (target === undefined) return;
+  await client.topics.get(target, call).catch((error: unknown) => {
+    if (!(error instanceof RrmqError) || error.code !== 'unknown-topic') return;
+    const hint = `Create it with \`rrmq topic create ${topicArgument(target)}\`.`;
+    warn(
+      io,
+      `Dead letters are not being copied, because topic "${target}" does not exist. ${hint}`,
+    );
+  });
 }
 
 function countFacts(info: TopicInfo, output: Output): Facts {
@@ -166,6 +183,7 @@ function countFacts(info: TopicInfo, output: Output): Facts {
     ['duplicates dropped', stats.deduplicated?.toString()],
     ['jobs replaced', stats.replaced?.toString()],
     ['dead letters removed', stats.deadRemoved?.toString()],
+    ['dead letters not copied', stats.deadCopiesLost?.toString()],
     ['paused', `${pausedText(paused) ?? 'no'}${paused.byRestore ? ' (by a restore)' : ''}`],
     ['purge', purging],
     [

@@ -1,25 +1,41 @@
 import type { PeekedBody } from '@rrmq/contract';
 import { formatCount } from '../format.ts';
 import { Name } from '../components/name.tsx';
-import { topicHref } from '../route.ts';
+import { Pairs } from '../components/pairs.tsx';
+import { messageHref, topicHref } from '../route.ts';
 import { Moment } from './moment.tsx';
 import { Reason } from './reason.tsx';
 
-/** Shows where a message in a dead-letter topic came from, and why it failed there. */
+const DEATHS = {
+  failures: 'Out of attempts',
+  rejected: 'Rejected',
+  expired: 'Time to live expired',
+  overflow: 'The topic was full',
+};
+
+/** Shows where a moved dead letter or a copy of one came from, and why it failed there. */
 export function Origin({ origin }: Pick<PeekedBody, 'origin'>) {
   if (origin === undefined) return null;
   return (
     <section class="card" aria-labelledby="origin">
       <h2 id="origin">Origin</h2>
       <dl class="pairs">
-        <dt>Dead-lettered by</dt>
+        <dt>{origin.copy ? 'Copy of a dead letter in' : 'Dead-lettered by'}</dt>
         <dd>
           <a href={topicHref(origin.topic)}>
             <Name text={origin.topic} />
           </a>
         </dd>
         <dt>Original ID</dt>
-        <dd>{origin.id}</dd>
+        <dd>
+          {origin.copy ? <a href={messageHref(origin.topic, origin.id)}>{origin.id}</a> : origin.id}
+        </dd>
+        <Pairs
+          fields={{
+            'Original deduplication ID': origin.dedupId,
+            Cause: origin.death && DEATHS[origin.death],
+          }}
+        />
         <dt>First published</dt>
         <dd>
           <Moment at={origin.publishedAt} />

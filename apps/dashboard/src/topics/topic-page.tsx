@@ -22,13 +22,17 @@ import { warningsBeside } from './warnings.ts';
 
 async function fetchTopic(name: string, signal: AbortSignal) {
   const topic = await read<'getTopic'>(topicPath(name), { signal });
-  const [subscriptions, history, workers, diagnosis, move] = await Promise.all([
+  const copyTopic = topic.settings.copyDeadTo?.topic;
+  const [subscriptions, history, workers, diagnosis, move, copyTarget] = await Promise.all([
     fetchSubscriptions(topic, signal),
     topic.isStale ? undefined : attempt(fetchHistory(name, signal)),
     topic.isStale ? undefined : attempt(fetchWorkers(name, signal)),
     topic.isStale ? undefined : attempt(fetchDiagnosis(topicPath(name), signal)),
     // A move task is running, or worth reporting as failed, only while the topic has ready messages.
     topic.isStale || topic.stats.ready === 0 ? undefined : attempt(fetchLastMove(name, signal)),
+    copyTopic === undefined
+      ? undefined
+      : attempt(read<'getTopic'>(topicPath(copyTopic), { signal })),
   ]);
   return {
     ...topic,
@@ -37,6 +41,7 @@ async function fetchTopic(name: string, signal: AbortSignal) {
     workers: workers?.value,
     diagnosis: diagnosis?.value,
     move: move?.value,
+    missingCopyTopic: hasCode(copyTarget?.error, 'unknown-topic') ? copyTopic : undefined,
   };
 }
 
@@ -61,6 +66,13 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
               {text}
             </p>
           ))}
+          {topic.missingCopyTopic !== undefined && (
+            <p class="banner bad">
+              Dead letters are not being copied, because topic{' '}
+              <Name text={topic.missingCopyTopic} /> does not exist. Create that topic, or change
+              the settings.
+            </p>
+          )}
           <Ongoing {...topic} />
           {topic.move && <LastMove topic={topic.name} task={topic.move} />}
           <section class="card flush" aria-label="Statistics">
@@ -91,7 +103,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
 function Stats(stats: TopicBody['stats']) {
   const { expired, overflow, purged } = stats.discarded;
   const { waitingMessages = 0, completedBytes = 0 } = stats;
-  const { deduplicated = 0, replaced = 0, deadRemoved = 0 } = stats;
+  const { deduplicated = 0, replaced = 0, deadRemoved = 0, deadCopiesLost = 0 } = stats;
   const figures = {
     Ready: formatCount(stats.ready),
     ...(stats.heldBack !== undefined && { 'Held back': formatCount(stats.heldBack) }),
@@ -108,6 +120,7 @@ function Stats(stats: TopicBody['stats']) {
     ...(deduplicated > 0 && { 'Duplicates dropped': formatCount(deduplicated) }),
     ...(replaced > 0 && { Replaced: formatCount(replaced) }),
     ...(deadRemoved > 0 && { 'Dead letters removed': formatCount(deadRemoved) }),
+    ...(deadCopiesLost > 0 && { 'Dead letters not copied': formatCount(deadCopiesLost) }),
   };
   return (
     <dl class="figures strip">

@@ -69,27 +69,30 @@ export function ordered(changes: readonly Change[], current: Resources): Change[
   ];
 }
 
-/** Puts each new topic after its dead-letter topic. In a cycle, one topic gets its `deadLetterTo` in a second step. */
+/** Puts each new topic after the topics that get its dead letters. In a cycle, one topic gets those in a second step. */
 function topicCreations(creations: readonly Change[]): Change[] {
   const pending = new Map(creations.map((each) => [labelOf(each), each]));
-  const targetOf = (change: Change): Change | undefined => {
-    const [reference] = referencesOf({ ...change, fields: change.after ?? {} });
-    return reference && pending.get(topicLabel(reference[1]));
-  };
+  const listTargets = (change: Change): Change[] =>
+    referencesOf({ ...change, fields: change.after ?? {} }).flatMap(
+      ([, topic]) => pending.get(topicLabel(topic)) ?? [],
+    );
   const steps: Change[] = [];
   const secondSteps: Change[] = [];
+  const visited = new Set<Change>();
   for (const first of pending.values()) {
-    const chain = new Set<Change>();
-    let next: Change | undefined = first;
-    for (; next !== undefined && !chain.has(next); next = targetOf(next)) chain.add(next);
-    for (const each of [...chain].toReversed()) {
-      if (targetOf(each) === undefined) steps.push(each);
-      else {
-        const { deadLetterTo: _, ...fields } = each.after ?? {};
-        steps.push({ ...each, after: fields });
-        secondSteps.push({ ...each, before: { ...each, fields } });
+    const stack = [first];
+    for (let top = stack.pop(); top !== undefined; top = stack.pop()) {
+      visited.add(top);
+      const targets = listTargets(top);
+      const next = targets.find((each) => !visited.has(each));
+      if (next !== undefined) {
+        stack.push(top, next);
+        continue;
       }
-      pending.delete(labelOf(each));
+      const { deadLetterTo: _moved, copyDeadTo: _copied, ...fields } = top.after ?? {};
+      steps.push(targets.length === 0 ? top : { ...top, after: fields });
+      if (targets.length > 0) secondSteps.push({ ...top, before: { ...top, fields } });
+      pending.delete(labelOf(top));
     }
   }
   return [...steps, ...secondSteps];

@@ -62,7 +62,9 @@ export function referencesOf(resource: Resource): (readonly [path: string, topic
       ...(typeof deadLetterTo === 'string' ? [['deadLetterTo', deadLetterTo] as const] : []),
     ];
   }
-  const path = resource.kind === 'topic' ? 'deadLetterTo.topic' : 'topic';
-  const topic = fieldAt(resource.fields, path);
-  return typeof topic === 'string' ? [[path, topic]] : [];
+  const paths = resource.kind === 'topic' ? ['deadLetterTo.topic', 'copyDeadTo.topic'] : ['topic'];
+  return paths.flatMap((path) => {
+    const topic = fieldAt(resource.fields, path);
+    return typeof topic === 'string' ? [[path, topic] as const] : [];
+  });
 }
