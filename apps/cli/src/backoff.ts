@@ -1,5 +1,5 @@
 import type { Delivery } from '@rrmq/client';
-import type { TopicSettingsBody } from '@rrmq/contract';
+import { type TopicSettingsBody, inheritBackoffCap } from '@rrmq/contract';
 
 /** After this many doublings, any nonzero delay exceeds the longest backoff. */
 const DOUBLINGS_MAX = 64;
@@ -10,7 +10,9 @@ export function computeBackoffMs(
   { backoff: own = {}, failures }: Delivery,
 ): number {
   const { initialMs = backoff.initialMs, jitter = backoff.jitter ?? 0 } = own;
-  const { maxMs = Math.max(backoff.maxMs, initialMs) } = own;
+  const maxMs =
+    own.maxMs ??
+    (own.initialMs === undefined ? backoff.maxMs : inheritBackoffCap(initialMs, backoff.maxMs));
   const delayMs = Math.min(initialMs * 2 ** Math.min(failures, DOUBLINGS_MAX), maxMs);
   return delayMs - Math.round(delayMs * jitter * Math.random());
 }

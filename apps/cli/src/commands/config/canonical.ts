@@ -1,7 +1,14 @@
 // Converts settings from a file or a response to one form, in which they are compared, sent and exported.
 import { isUtf8 } from 'node:buffer';
 import type { NewSchedule } from '@rrmq/client';
-import { type RateBody, buildSettings, defaultBurst } from '@rrmq/contract';
+import {
+  type RateBody,
+  TOPIC_SETTINGS,
+  buildSettings,
+  defaultBurst,
+  fieldAt,
+  inheritBackoffCap,
+} from '@rrmq/contract';
 import type { JsonSchema } from '@rrmq/contract/openapi';
 import { propertyOf, resourceSchemas, variantOf } from './file-schema.ts';
 import { type Fields, type Kind, isFields } from './resources.ts';
@@ -46,7 +53,15 @@ function reduce(value: unknown, given: JsonSchema, defaults: unknown): unknown {
 const reduced = (kind: Kind, value: object): Fields =>
   reduce(value, resourceSchemas[kind], DEFAULTS[kind]) as Fields;
 
-export const topicFields = (settings: object): Fields => reduced('topic', settings);
+/** Converts a topic's settings. A long initial backoff lifts the default cap, so its cap is always spelled out. */
+export function topicFields(settings: object): Fields {
+  const fields = reduced('topic', settings);
+  const initialMs = fieldAt(settings, 'backoff.initialMs');
+  const usualCap = TOPIC_SETTINGS['backoff.maxMs'].default;
+  if (typeof initialMs !== 'number' || initialMs < usualCap) return fields;
+  const maxMs = fieldAt(settings, 'backoff.maxMs') ?? inheritBackoffCap(initialMs, usualCap);
+  return { ...fields, backoff: { initialMs, maxMs, ...(fields['backoff'] as Fields) } };
+}
 
 export function subscriptionFields(subscription: {
   readonly filter?: Readonly<Record<string, string | readonly string[]>>;
