@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Writable } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { RealNodes } from './support/real-nodes.ts';
 
@@ -184,4 +185,106 @@ it('accepts compound durations, weeks and rates per minute', async () => {
     rate: { limit: 100, periodMs: 60_000 },
     keys: { rate: { limit: 2, periodMs: 5_400_000 } },
   });
+});
+
+const run = (line: string) =>
+  real.run(line.split(' '), { ...onTerminal, size: { columns: 120, rows: 24 } });
+
+describe('job names', () => {
+  beforeAll(async () => {
+    await run('topic create named');
+    await run('publish named a b --name welcome -a from=shop');
+    await run('publish named c --name re\u001b[2Jset');
+    const jobs = await real.client.topic('named').receive({ max: 3 });
+    for (const job of jobs) await job.reject('bounced');
+  });
+
+  it.each([
+    ['dead ls named', /^id +name .*\n\S+ +welcome /],
+    ['search --all-topics welcome', / welcome: a\n/],
+    ['dead causes named', /names: welcome \(2\), re\S+set \(1\)/],
+    ['dead reasons named', / welcome \(2\), re\S+set \(1\) +bounced/],
+  ])('appear as text in %s', async (line, expected) => {
+    const { out } = await run(line);
+    expect(out).toMatch(expected);
+    expect(out).not.toContain('\u001b');
+  });
+
+  it('leave the plain output of root causes unchanged', async () => {
+    expect((await real.run(['dead', 'reasons', 'named'])).out).toMatch(/^3\t\S+\t\S+\tbounced\n$/);
+  });
+});
+
+describe('unique jobs', () => {
+  it('are dropped or replaced, counted, and exported with their rule', async () => {
+    await run('topic create unique unique-copy');
+    const publish = async (rest: string): Promise<string> =>
+      (await run(`publish unique --dedup-id x --dedup-until started ${rest}`)).out;
+    expect(await publish('a')).toContain('Published message');
+    expect(await publish('b')).toContain('Published nothing');
+    expect(await publish('c --on-duplicate replace --max-crashes 2')).toContain('Replaced message');
+    expect((await run('topic show unique')).out).toMatch(
+      /duplicates dropped +1\njobs replaced +1\n/,
+    );
+    const { out } = await real.run(['peek', 'unique', '--export', '-']);
+    await real.run(['publish', 'unique-copy', '--messages'], { stdin: [out] });
+    expect(await real.client.topic('unique-copy').receive()).toMatchObject([
+      { body: 'c', dedupUntil: 'started', maxCrashes: 2 },
+    ]);
+  });
+
+  it.each([
+    ['--dedup-until finished', 'Add --dedup-id'],
+    ['--dedup-id x --on-duplicate replace', 'Pass --dedup-until started'],
+    ['--name a -a name=b', 'different job names'],
+  ])('are not published with %s', async (flags, hint) => {
+    expect(await run(`publish t x ${flags}`)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining(hint),
+    });
+  });
+
+  it('are printed by consume with the body that replaced a prefetched one', async () => {
+    await run('topic create debounced');
+    const topic = real.client.topic('debounced');
+    const unique = { dedupId: 'x', dedupUntil: 'started', onDuplicate: 'replace' } as const;
+    await topic.publishMany([{ body: 'first' }, { body: 'old', ...unique }]);
+    let printed = '';
+    const stdout = new Writable({
+      write(chunk: Buffer, _encoding, done): void {
+        printed += chunk.toString();
+        if (printed === 'first\n') void topic.publish('new', unique).finally(done);
+        else done();
+      },
+    });
+    const ran = await real.run(['consume', 'debounced', '-n', '2'], { stdout });
+    expect({ ...ran, out: printed }).toEqual({ code: 0, out: 'first\nnew\n', err: '' });
+  });
+});
+
+it('shows the origin of a copied dead letter, removals and a missing target', async () => {
+  await run('topic create bills.dead');
+  await run('topic create bills --copy-dead-to bills.dead --dead-retention-messages 0');
+  const fail = async (): Promise<void> => {
+    await run('publish bills a --dedup-id bill-1 --dedup-until finished');
+    await (await real.client.topic('bills').receive())[0]?.reject('declined');
+  };
+  await fail();
+  const [copy] = await real.client.topic('bills.dead').receive();
+  expect((await run(`show bills.dead ${copy?.id}`)).out).toMatch(
+    /copy of +a dead letter \(cause: rejected\)\norigin dedup id +bill-1\n/,
+  );
+  const planned = await real.run(['apply', '-f', '-', '--dry-run'], {
+    stdin: ['{"topics":{"bills":{}}}'],
+  });
+  expect(planned.err).toContain('stops copying dead letters to "bills.dead"');
+  await run('topic delete bills.dead --yes');
+  await fail();
+  expect(await run('topic show bills')).toMatchObject({
+    out: expect.stringMatching(/dead letters removed +2\ndead letters not copied +1\n/),
+    err: expect.stringContaining('topic "bills.dead" does not exist'),
+  });
+  await run('topic set bills --copy-dead-to none --dead-retention-messages none');
+  const { settings } = await real.client.topics.get('bills');
+  expect([settings.copyDeadTo, settings.deadRetention]).toEqual([undefined, undefined]);
 });

@@ -79,7 +79,42 @@ const withOptions = {
   keepIfMissing: true,
 };
 
+/** A configuration with the settings of cluster version 15. Topic "a" needs two new topics, and one of them needs "a". */
+const withDeadLetterOptions = {
+  topics: {
+    a: {
+      deadLetterTo: { topic: 'b' },
+      deadRetention: { maxAgeMs: 60_000, maxMessages: 0 },
+      copyDeadTo: { topic: 'c' },
+      maxCrashes: 2,
+    },
+    b: {},
+    c: { copyDeadTo: { topic: 'a' } },
+  },
+  subscriptions: [],
+  schedules: { s: { topic: 'a', cron: '30 0 0 1 1 *', message: { body: 1, maxCrashes: 3 } } },
+};
+
 describe('export and apply', () => {
+  it('keep crash limits, dead-letter settings and a cron expression with seconds', async () => {
+    const { err } = await applyTo(version9, withDeadLetterOptions);
+    for (const path of ['deadRetention', 'copyDeadTo', ' maxCrashes', 'message.maxCrashes'])
+      expect(err).toContain(`${path} needs cluster version 15`);
+    expect(await apply(withDeadLetterOptions)).toMatchObject({ code: 0, err: '' });
+    expect(await exported()).toEqual(withDeadLetterOptions);
+    expect(await apply(withDeadLetterOptions)).toEqual(unchanged);
+  });
+
+  it('tell a constant backoff of one minute from one that keeps doubling', async () => {
+    const constant = { backoff: { initialMs: 60_000, maxMs: 60_000 } };
+    const file = { topics: { constant, doubling: { backoff: { initialMs: 60_000 } } } };
+    await apply(file);
+    expect(await exported()).toMatchObject({
+      topics: { constant, doubling: { backoff: { maxMs: 365 * 86_400_000 } } },
+    });
+    expect(await apply(file)).toEqual(unchanged);
+  });
+
   it('keep the options of a subscription', async () => {
     const file = { topics: { a: {}, b: {}, c: {} }, subscriptions: [withOptions], schedules: {} };
     expect((await applyTo(version9, file)).err).toContain('match needs cluster version 12');
@@ -118,12 +153,17 @@ describe('export and apply', () => {
   it('are tested with every setting of the HTTP API', () => {
     const missing = (schema: JsonSchema, all: readonly Fields[]): string[] =>
       pathsOf(schema).filter((path) => all.every((each) => fieldAt(each, path) === undefined));
+    const { topics, schedules } = withDeadLetterOptions;
     // `ordering` has no value other than its default.
-    expect(missing(resourceSchemas.topic, Object.values(sample.topics))).toEqual(['ordering']);
+    expect(missing(resourceSchemas.topic, [...Object.values(sample.topics), topics.a])).toEqual([
+      'ordering',
+    ]);
     expect(missing(resourceSchemas.subscription, [...sample.subscriptions, withOptions])).toEqual(
       [],
     );
-    expect(missing(resourceSchemas.schedule, Object.values(sample.schedules))).toEqual([]);
+    expect(
+      missing(resourceSchemas.schedule, [...Object.values(sample.schedules), schedules.s]),
+    ).toEqual([]);
   });
 
   it('use a format that the JSON Schema describes', () => {

@@ -220,7 +220,7 @@ describe('a webhook response', () => {
 
   it.each([
     [undefined, 120_000],
-    [{ initialMs: 900_000 }, 900_000],
+    [{ initialMs: 900_000 }, 1_800_000],
     [{ maxMs: 90_000 }, 90_000],
     [{ initialMs: 1 }, 50_000],
   ])(

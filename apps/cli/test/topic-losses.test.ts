@@ -125,6 +125,24 @@ describe.each(['topic set', 'apply'])('rrmq %s', (command) => {
     expect((await real.client.topics.get(name)).stats).toMatchObject({ completed: 5, ready: 5 });
   });
 
+  it.each([
+    ['--dead-retention-messages 2', { maxMessages: 2 }, 'deletes 3 dead letters'],
+    ['--dead-retention-messages 0', { maxMessages: 0 }, 'deletes 5 dead letters'],
+    ['--dead-retention 1m', { maxAgeMs: 60_000 }, 'up to 5 dead letters now or within an hour'],
+    ['--dead-retention-messages 5', { maxMessages: 5 }, undefined],
+    ['--dead-retention 7d', { maxAgeMs: 7 * DAY_MS }, undefined],
+  ])('asks before %s only if that deletes dead letters', async (flags, deadRetention, warning) => {
+    const name = await filled({});
+    const jobs = await real.client.topic(name).receive({ max: 5 });
+    await Promise.all(jobs.map((job) => job.reject('no')));
+    const row: Row = [flags, {}, { deadRetention }];
+    expect(await change(name, row)).toMatchObject(
+      warning ? { code: 2, err: expect.stringContaining(warning) } : { code: 0, err: '' },
+    );
+    expect(await change(name, row, '--yes')).toMatchObject({ code: 0 });
+    expect((await real.client.topics.get(name)).settings).toMatchObject({ deadRetention });
+  });
+
   it('asks before drop-oldest starts to enforce a limit that the topic already exceeds', async () => {
     const name = await filled({});
     await real.client.topics.update(name, { limits: { maxMessages: 2 } });

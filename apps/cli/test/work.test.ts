@@ -45,6 +45,35 @@ describe('rrmq work', () => {
     expect(await stats()).toMatchObject({ ready: 0, acked: 1 });
   });
 
+  it('runs a unique job once more, with the latest body, if it is requested during a run', async () => {
+    const unique = { dedupId: 'page', dedupUntil: 'started', onDuplicate: 'replace' } as const;
+    await topic.publish('first', { ...unique, name: 'reindex' });
+    const [stdout, gate] = [new Captured(), join(folder, topic.name)];
+    const script = 'echo "$RRMQ_ATTRIBUTE_NAME $(cat)"; until [ -e "$0" ]; do sleep 0.02; done';
+    const args = ['work', topic.name, '--until-empty', '--', 'sh', '-c', script, gate];
+    const ran = real.run(args, { ...inPipe, stdout });
+    await until('the first run', () => stdout.text || undefined);
+    for (const body of ['second', 'third']) await topic.publish(body, { ...unique, name: 'again' });
+    await writeFile(gate, '');
+    expect(await ran).toMatchObject({ code: 0, err: '' });
+    expect(stdout.text).toBe('reindex first\nagain third\n');
+    expect(await stats()).toMatchObject({ acked: 2, replaced: 1 });
+  });
+
+  it('runs a job with one attempt after a crash, and counts a killed handler as a failure', async () => {
+    const flags = ['--max-failures', '1', '--max-crashes', '2'];
+    const id = (await real.run(['publish', topic.name, 'a', '--print-ids', ...flags])).out.trim();
+    await topic.receive({ leaseMs: 100 });
+    const script = 'echo "$RRMQ_CRASHES $RRMQ_FAILURES"; kill -9 $$';
+    const ran = await real.run(
+      ['work', topic.name, '--until-empty', '--', 'sh', '-c', script],
+      inPipe,
+    );
+    expect(ran).toMatchObject({ code: 0, out: '1 0\n' });
+    const { out } = await real.run(['show', topic.name, id]);
+    expect(out).toMatch(/^state\tdead$.*^failures\t1\ncrashes\t1$.*^max crashes\t2$/ms);
+  });
+
   it('runs handlers concurrently with -c', async () => {
     await publish('a', 'b', 'c');
     // Each handler waits until three have started.

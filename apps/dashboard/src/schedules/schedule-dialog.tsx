@@ -157,7 +157,10 @@ function PlanFields({ topic, existing }: Start) {
       </div>
       {kind === 'cron' && (
         <div class="fields">
-          <Field label="Cron expression" hint="Second (optional), minute, hour, day of month, month, day of week">
+          <Field
+            label="Cron expression"
+            hint="Second (optional), minute, hour, day of month, month, day of week"
+          >
             <input
               name="cron"
               defaultValue={existing?.cron ?? ''}

@@ -96,6 +96,40 @@ withBrowser('Jobs and flows in a browser', () => {
     await expectOnlyText(tab);
   });
 
+  it('replaces a named job, shows the copy of its dead letter, and warns before a limit deletes it', async () => {
+    await v1(url, 'PUT', 'topics/pages.dead', {});
+    await v1(url, 'PUT', 'topics/pages', { copyDeadTo: { topic: 'pages.dead' } });
+    await post('topics/pages/messages', { body: 1, dedupId: 'page-7', dedupUntil: 'started' });
+    await using tab = await open('topics/pages');
+    await tab.press('Publish');
+    await tab.page.getByText('Deduplication', { exact: true }).click();
+    const attributes = JSON.stringify({ name: `reindex ${MARKUP}` });
+    await tab.enter({ Body: '2', Attributes: attributes, 'Deduplication ID': 'page-7' });
+    await tab.choose('Duplicates', 'Replace the job until it starts');
+    await tab.confirm('Publish');
+    await tab.sees('Replaced message');
+    await seesRow(tab, /reindex <img/);
+
+    await post('topics/pages/reject', { tokens: await lease('pages'), reason: 'no such page' });
+    await tab.follow('Overview');
+    await tab.follow(`reindex ${MARKUP}`);
+    await seesRow(tab, /reindex <img.*no such page/);
+    await tab.page.goto(`${url}/ui/#/topics/pages.dead`);
+    await tab.follow(/^\d+-1$/);
+    await tab.sees('Copy of a dead letter in');
+    await tab.follow(/^pages$/);
+    await tab.press('Settings');
+    await tab.enter({ 'Max dead letters': '0', 'Max crashes': '2' });
+    await tab.confirm('Preview');
+    await tab.sees('Max crashes: count as failures → 2');
+    await tab.sees('The new limit permanently deletes 1 dead letter.');
+    await tab.confirm('Apply');
+    await tab.sees('Dead letters removed');
+    await expectOnlyText(tab);
+    await v1(url, 'DELETE', 'topics/pages.dead');
+    await tab.sees('Dead letters are not being copied');
+  });
+
   it('turns on retention, follows a job to its result, and replays it', async () => {
     await v1(url, 'PUT', 'topics/reports', { limits: { maxBytes: 1_048_577 } });
     await using tab = await open('topics/reports?state=completed');

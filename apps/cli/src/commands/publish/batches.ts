@@ -53,7 +53,8 @@ export async function publishAll(
   const seconds = (performance.now() - startedMs) / 1000;
   const rate = seconds > 1 ? ` in ${seconds.toFixed(1)} s` : '';
   const only = progress.count === 1 ? tally.last : undefined;
-  if (only?.duplicate) return output.note(describeDuplicate(only, topic));
+  if (only && (only.replaced || tally.duplicates > 0))
+    return output.note(describeDuplicate(only, topic));
   const added = progress.count - tally.duplicates;
   const what = only ? `message ${only.id}` : formatQuantity(added, 'message');
   await output.note(`Published ${what} to "${topic}"${rate}.`);
@@ -86,7 +87,11 @@ async function publishBatch(
   const { progress } = tally;
   try {
     const receipts = await session.client.topic(topic).publishMany(batch, session.gracefulCall);
-    tally.duplicates += receipts.filter(({ duplicate, replaced }) => duplicate && !replaced).length;
+    // The receipt of a retried request is a duplicate too, even if its message has no deduplication ID.
+    tally.duplicates += receipts.filter(
+      ({ duplicate, replaced }, index) =>
+        duplicate && !replaced && batch[index]?.dedupId !== undefined,
+    ).length;
     tally.last = receipts.at(-1);
     progress.step(batch.length);
     if (tally.ids === undefined) return;
