@@ -3,6 +3,7 @@ import type { QueueResult } from '../results/result.ts';
 import { charge, expire, hasBudget, stepsLeft } from './budget.ts';
 import { isWaiting, stepOfPurge, stepOfRedrive } from './background-tasks.ts';
 import { enforceRetention, removalTime } from './completing.ts';
+import { deadRemovalTime, enforceDeadRetention } from './dead-letters.ts';
 import { runFlowTasks } from './flows.ts';
 import { reviewKey, stepOfReview } from './key-review.ts';
 import { type ModelMessage, isDead, leaseEnd } from './model-message.ts';
@@ -32,6 +33,7 @@ export function advance(state: ReferenceState): QueueResult {
   for (const list of [leases, dueItems, requests]) runDue(state, list);
   runFlowTasks(state);
   enforceRetention(state);
+  enforceDeadRetention(state);
   for (const topic of state.topics) {
     if (hasBudget(state)) stepOfEvictions(state, topic);
     if (hasBudget(state)) stepOfPurge(state, topic);
@@ -69,7 +71,9 @@ export function nextDue(state: ReferenceState): number | undefined {
     ...ongoing.flatMap((each) => each?.nextAt ?? []),
     ...state.evicting.values(),
     ...state.flowTasks.map(({ at }) => at),
-    ...state.topics.map((topic) => removalTime(topic)).filter((at) => at < Infinity),
+    ...state.topics
+      .flatMap((topic) => [removalTime(topic), deadRemovalTime(topic)])
+      .filter((at) => at < Infinity),
     ...expiries(state),
     ...refills(state),
   ];

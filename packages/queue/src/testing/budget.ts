@@ -2,6 +2,7 @@ import { has } from '@rrmq/contract/features';
 import { ATTRIBUTE_OVERHEAD_BYTES } from '../limits.ts';
 import type { Message, NewMessage } from '../message/message.ts';
 import type { DeathReason } from '../views/queue-view.ts';
+import { copyDead } from './dead-letters.ts';
 import { failStep, hasDeadChildren, ownStepOf, removeStep, stepOf } from './flow-steps.ts';
 import { type Delay, type ModelMessage, shortened } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
@@ -64,6 +65,7 @@ export function deadLetter(
   const reason = cause === 'dependency' ? 'rejected' : cause;
   charge(state, topic, held, historySizeOf(held));
   topic.counts.deadLettered += 1;
+  copyDead(state, topic, held, reason);
   topic.move(held, {
     state: 'dead',
     death: { at: state.at, reason },
@@ -93,6 +95,7 @@ const DISCARDS = {
   purged: ['purged', 'was purged'],
   evicted: ['overflow', 'was dropped because its topic was full'],
   expired: ['expired', 'expired'],
+  outlived: ['deadRemoved', 'was purged'],
 } as const;
 
 /** Removes a message that has not completed. */
@@ -103,7 +106,8 @@ export function discard(
   cause: keyof typeof DISCARDS,
 ): void {
   const [counter, verb] = DISCARDS[cause];
-  topic.counts[counter] += 1;
+  if (counter === 'deadRemoved') topic.count(counter);
+  else topic.counts[counter] += 1;
   if (topic.hasSteps) charge(state, topic, held);
   topic.remove(held);
   for (const step of [stepOf(state, held), ownStepOf(state, held)])

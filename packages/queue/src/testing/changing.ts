@@ -1,7 +1,10 @@
+import type { ChangeLeased } from '../commands/change-leased.ts';
 import type { ChangeMessage } from '../commands/change.ts';
 import { type QueueResult, refused } from '../results/result.ts';
+import { openToken } from './durable-steps.ts';
 import { statusOf } from './publishing.ts';
 import { bytesOf } from './model-message.ts';
+import { leaseOf } from './settling.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
@@ -20,10 +23,8 @@ export function changeMessage(
   if (priority !== undefined) message.priority = priority;
   if (attributes !== undefined) message.attributes = attributes;
   if (ttlMs !== undefined) message.expiresAt = ttlMs === 0 ? undefined : state.at + ttlMs;
-  const { maxMessageBytes = Infinity, maxBytes = Infinity } = topic.settings.limits;
-  const growth = message.body.length - before.body.length;
-  if (growth > 0 && message.body.length > maxMessageBytes) return refused('message-too-large');
-  if (growth > 0 && bytesOf(topic.live()) + growth > maxBytes) return refused('topic-full');
+  const refusal = checkGrowth(topic, before.body, message.body);
+  if (refusal !== undefined) return refusal;
 
   const blocks = status.state === 'delayed' && status.blocks;
   const isRetimed = command.delayMs !== undefined || command.deliverAt !== undefined;
@@ -37,4 +38,35 @@ export function changeMessage(
   if (next.state !== 'delayed') topic.move(held, next);
   else topic.move(held, { ...next, blocks, waits: next.byClock && next.until <= state.at });
   return { ok: true, kind: 'changed', created: false };
+}
+
+export function changeLeased(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  command: ChangeLeased,
+): QueueResult {
+  const { sequence = 0, delivery } = openToken(state, topic, command) ?? {};
+  const held = topic.find(sequence);
+  if (held === undefined || held.deliveries !== delivery || !leaseOf(state, held)) {
+    const how = topic.settlements.get(`${sequence}/${delivery}`);
+    return refused(how === 'cancelled' ? how : 'lease-lost');
+  }
+  const { content, priority = held.message.priority } = command;
+  const message = { ...held.message, ...content, priority };
+  const refusal = checkGrowth(topic, held.message.body, message.body);
+  if (refusal !== undefined) return refusal;
+  held.message = message;
+  return { ok: true, kind: 'changed', created: false };
+}
+
+function checkGrowth(
+  topic: ReferenceTopic,
+  before: Buffer,
+  after: Buffer,
+): QueueResult | undefined {
+  const { maxMessageBytes = Infinity, maxBytes = Infinity } = topic.settings.limits;
+  const growth = after.length - before.length;
+  if (growth <= 0) return undefined;
+  if (after.length > maxMessageBytes) return refused('message-too-large');
+  return bytesOf(topic.live()) + growth > maxBytes ? refused('topic-full') : undefined;
 }

@@ -30,7 +30,13 @@ export function complete(
     completeStep(state, own);
   }
   if (topic.settings.retention === undefined) return;
-  const { status: _, startedAt: _start, firstDeliveredAt: _first, ...kept } = held;
+  const {
+    status: _,
+    startedAt: _start,
+    firstDeliveredAt: _first,
+    revokedThrough: _revoked,
+    ...kept
+  } = held;
   if (own !== undefined)
     kept.message = {
       ...held.message,
@@ -123,7 +129,13 @@ export function replay(state: ReferenceState, topic: ReferenceTopic, command: Re
 }
 
 function replayedFields(state: ReferenceState, job: JobFields = {}): JobFields | undefined {
-  const { step, origin: _origin, links: { schedule, replayOf = step } = {}, ...own } = job;
+  const {
+    step,
+    origin: _origin,
+    dedupUntil: _rule,
+    links: { schedule, replayOf = step } = {},
+    ...own
+  } = job;
   const links = { ...(schedule !== undefined && { schedule }), ...(replayOf && { replayOf }) };
   if (has(state, 'jobIdentity') && Object.keys(links).length > 0) return { ...own, links };
   return Object.keys(own).length > 0 ? own : undefined;

@@ -22,13 +22,14 @@ import {
 import { runFlowTasks, wake } from './flows.ts';
 import { reviewInUse, stepOfReview } from './key-review.ts';
 import { type ModelMessage, leaseEnd, originalOf, shortened } from './model-message.ts';
-import { addNew, admitSteps, deduplicate, findDuplicate, scheduleIn } from './publishing.ts';
+import { addNew, admitSteps, scheduleIn } from './publishing.ts';
 import { grant } from './receiving.ts';
 import { inheritSchedule, noteReached } from './scheduled-jobs.ts';
 import { leaseOf, oneByOne, rememberSettlement, saveFirstDelivery } from './settling.ts';
 import type { DurableModelStep, ModelFlow, ReferenceState } from './state.ts';
 import { canRun, enterPhase, rejectPayload, reportChild, reportRun } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
+import { deduplicate, findHolder } from './unique-jobs.ts';
 
 interface Job {
   readonly topic: ReferenceTopic;
@@ -51,10 +52,10 @@ const findStep = (
     return [undefined, topic.name].includes(durable.recordedIn);
   });
 
-function openToken(
+export function openToken(
   state: ReferenceState,
   topic: ReferenceTopic,
-  { token, part }: RecordSteps | ResumeJob,
+  { token, part }: Pick<RecordSteps, 'token' | 'part'>,
 ): TokenParts | undefined {
   const [one] = oneByOne(state, {
     action: 'ack',
@@ -90,7 +91,8 @@ export function recordSteps(
   const flow = before.flow ?? createFlow(state, { topic, held });
   const job = { topic, held, flow };
   const isCurrent = command.lastOrder === undefined || command.lastOrder === flow.job?.lastOrder;
-  if (command.resetFailures ?? steps.some((each) => isProgress(job, each))) held.failures = 0;
+  if (command.resetFailures ?? steps.some((each) => isProgress(job, each)))
+    [held.failures, held.crashes] = [0, undefined];
   const sorted = inOrderOfArrival(job, updates);
   for (const { durable } of command.ordered ? [] : (flow.job?.calls ?? []))
     if (durable.phase === 'kept') [durable.phase, durable.optional] = ['completed', true];
@@ -277,7 +279,7 @@ function startStep(
   if (child === undefined || target === undefined) return step;
   step.topic = target;
   flow.topics.add(target.name);
-  const duplicate = duplicateOf ?? findDuplicate(state, target, child.message.dedupId);
+  const duplicate = duplicateOf ?? findHolder(state, target, child.message).sequence;
   if (duplicate === undefined) {
     const message = inheritSchedule(state, job.topic, job.held, child.message);
     const fields = {

@@ -11,6 +11,9 @@ export interface ModelMessage {
   status: MessageStatus;
   deliveries: number;
   failures: number;
+  crashes?: number | undefined;
+  /** The last delivery from before a duplicate that the job must run after. No late settlement applies to it. */
+  revokedThrough?: number;
   history: readonly FailureEvent[];
   progress?: Buffer;
   firstDeliveredAt?: number;

@@ -8,6 +8,7 @@ import type { MoveTask } from '../views/queue-view.ts';
 import { type CapacityRefusal, type QueueResult, refused } from '../results/result.ts';
 import { admissionOf, paceOf } from './background-tasks.ts';
 import { charge, hasBudget, mustStop, sizeOf } from './budget.ts';
+import { copyDead } from './dead-letters.ts';
 import { nextToDeliver } from './delivery-order.ts';
 import { hasDeadChildren } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
@@ -68,6 +69,7 @@ export function moveToDeadLetterTopic(
     reason: has(state, 'longOriginReasons') ? reason : shortened(reason),
   };
   from.counts.deadLettered += 1;
+  copyDead(state, from, held, held.history.at(-1)?.kind === 'rejected' ? 'rejected' : 'failures');
   move(state, held, { from, to, origin, ageMs: restartTtl ? 0 : state.at - origin.publishedAt });
   return true;
 }

@@ -18,7 +18,6 @@ import {
   type FollowUpRefusal,
   type QueueResult,
   type Refused,
-  type Repeated,
   refused,
 } from '../results/result.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
@@ -34,6 +33,12 @@ import { noteReached } from './scheduled-jobs.ts';
 import type { PublishResult, KnownProducer, ReferenceState } from './state.ts';
 import { type Arrival, arrivalsOf, exists, passes } from './subscriptions.ts';
 import type { ReferenceTopic } from './topic.ts';
+import {
+  type Deduplicated,
+  applyDuplicates,
+  checkReplacements,
+  deduplicate,
+} from './unique-jobs.ts';
 
 export function publish(
   state: ReferenceState,
@@ -47,10 +52,14 @@ export function publish(
     if (before !== undefined && before.count !== messages.length) return refused('step-reused');
     if (before) return { ...published, ...before, duplicate: true, repeated: [] };
   }
-  const { fresh, repeated } = deduplicate(state, topic, messages);
+  const found = deduplicate(state, topic, messages);
+  const { fresh, repeated } = found;
+  const code = checkReplacements(found);
+  if (code !== undefined) return refused(code);
   const result = { firstSequence: topic.lastSequence + 1, count: fresh.length };
   const refusal = addWithFanOut(state, topic, fresh);
   if (refusal !== undefined) return refusal;
+  applyDuplicates(state, found);
   if (producer !== undefined) rememberProducer(state, topic, { step: producer, result });
   return { ...published, ...result, duplicate: false, repeated };
 }
@@ -89,33 +98,7 @@ function rememberProducer(
   );
 }
 
-/**
- * Filters out duplicates. A message is a duplicate if its dedup ID is already known to the topic or is used by an
- * earlier message in the publish.
- */
-export function deduplicate(
-  state: ReferenceState,
-  topic: ReferenceTopic,
-  messages: readonly NewMessage[],
-): { fresh: NewMessage[]; repeated: Repeated[] } {
-  const fresh: NewMessage[] = [];
-  const repeated: Repeated[] = [];
-  for (const [position, message] of messages.entries()) {
-    const { dedupId } = message;
-    const earlier = fresh.findIndex((each) => dedupId !== undefined && each.dedupId === dedupId);
-    const known = findDuplicate(state, topic, dedupId);
-    if (earlier !== -1) {
-      repeated.push({ position, sequence: topic.lastSequence + 1 + earlier });
-    } else if (known !== undefined) {
-      repeated.push({ position, sequence: known });
-    } else {
-      fresh.push(message);
-    }
-  }
-  return { fresh, repeated };
-}
-
-/** Returns the original sequence of the job that reserves a dedup ID. */
+/** Returns the original sequence of the job that reserves a dedup ID without `dedupUntil`. */
 export function findDuplicate(
   { at, version }: ReferenceState,
   topic: ReferenceTopic,
@@ -130,6 +113,7 @@ export function findDuplicate(
   }
   const [newest] = [...topic.held, ...(has(version, 'reservedReruns') ? [] : topic.completed)]
     .filter(({ message }) => {
+      if (message.job?.dedupUntil !== undefined) return false;
       const original = originalOf(topic.number, message);
       return original.topicNumber === topic.number && original.dedupId === dedupId;
     })
@@ -157,13 +141,19 @@ function addWithFanOut(
 export function publishFollowUps(
   state: ReferenceState,
   followUps: readonly FollowUp[],
+  acked: ModelMessage,
 ): FollowUpRefusal | undefined {
+  const batches: Deduplicated[] = [];
   const fanOuts: FanOut[] = [];
   for (const name of new Set(followUps.map(({ topic }) => topic))) {
     const source = state.topics.find((topic) => topic.name === name);
     if (source === undefined) return 'unknown-target';
     const messages = followUps.filter(({ topic }) => topic === name).map((each) => each.message);
-    fanOuts.push(fanOutOf(state, source, deduplicate(state, source, messages).fresh));
+    const found = deduplicate(state, source, messages, acked);
+    const refusal = checkReplacements(found);
+    if (refusal !== undefined) return refusal;
+    batches.push(found);
+    fanOuts.push(fanOutOf(state, source, found.fresh));
   }
   const steps = fanOuts.reduce((sum, fanOut) => sum + fanOut.steps, 0);
   if (state.spent.followUpCopies + steps > COPIES_MAX) return 'too-many-copies';
@@ -177,6 +167,7 @@ export function publishFollowUps(
   if (code !== undefined) return code;
   state.spent.followUpCopies += steps;
   for (const copy of fanOuts.flatMap((fanOut) => addFanOut(state, fanOut))) divert(state, copy);
+  for (const found of batches) applyDuplicates(state, found);
   return undefined;
 }
 
@@ -261,7 +252,7 @@ function addFanOut(state: ReferenceState, { source, fresh, arrivals, shares }: F
     const { by, position } = arrival;
     const original = fresh[position];
     if (original === undefined) return [];
-    const { dedupId: _dedupId, ...copy } = original;
+    const { dedupId: _dedupId, ...copy } = without(original, 'dedupUntil', 'onDuplicate');
     const sequence = source.lastSequence + 1 + position;
     const job =
       by?.recordSource && withCopySource(copy.job, { ...published, source: by.source, sequence });
@@ -287,6 +278,11 @@ function addFanOut(state: ReferenceState, { source, fresh, arrivals, shares }: F
     copied: each.copied + (exists(state, each.topic) ? copiedBy(each) : 0),
   }));
   return diverted;
+}
+
+function without({ job = {}, ...message }: NewMessage, ...names: readonly string[]): NewMessage {
+  const kept = Object.entries(job).filter(([name]) => !names.includes(name));
+  return kept.length === 0 ? message : { ...message, job: Object.fromEntries(kept) };
 }
 
 function weightOf({ attributes = [], job }: NewMessage): number {
@@ -429,7 +425,8 @@ export function addNew(
 ): ModelMessage {
   const [{ at }, { dedupId }] = [state, message];
   const ttlMs = message.ttlMs ?? topic.settings.ttlMs;
-  const content = contentOf(message, { publishedAt: at, ttlMs });
+  const content = contentOf(without(message, 'onDuplicate'), { publishedAt: at, ttlMs });
+  if (message.job?.dedupUntil !== undefined) return topic.add(content, status);
   const held = topic.add(
     topic.settings.dedupStrict ? { ...content, dedupId: undefined } : content,
     status,
@@ -468,7 +465,7 @@ const delayedByClock = (until: number, now: { wallMs: number; at: number }): Mes
     : { state: 'ready' };
 
 /** Returns the message as a consumer will see it, except for its sequence. */
-function contentOf(
+export function contentOf(
   { delayMs: _delay, deliverAt: _time, ttlMs: _ttl, ...fields }: NewMessage,
   { publishedAt, ttlMs }: { publishedAt: number; ttlMs: number | undefined },
 ): Omit<Message, 'sequence'> {

@@ -7,6 +7,7 @@ import { type Delivery, type QueueResult, type Settled, refused } from '../resul
 import { endDueLeases } from './advance.ts';
 import { sizeOf } from './budget.ts';
 import { complete, trimCompleted } from './completing.ts';
+import { trimDead } from './dead-letters.ts';
 import { firstAlive } from './delivery-order.ts';
 import { runFlowTasks } from './flows.ts';
 import { stepOfReview } from './key-review.ts';
@@ -54,11 +55,11 @@ function lease(
   }
   if (leased.length > 0) stepOfReview(topic, at, leased.length);
   const signer = new TokenSigner(secret);
-  return leased.map(({ message, deliveries, failures, status }) => {
+  return leased.map(({ message, deliveries, failures, crashes, status }) => {
     const { sequence } = message;
     const token = signer.sign({ topicNumber: topic.number, sequence, delivery: deliveries });
     const leaseExpiresAt = status.state === 'leased' ? leaseEnd(status.lease, gaps) : 0;
-    return { message, token, deliveries, failures, leaseExpiresAt };
+    return { message, token, deliveries, failures, ...(crashes && { crashes }), leaseExpiresAt };
   });
 }
 
@@ -115,4 +116,5 @@ export function settleAll(
 function afterSettling(state: ReferenceState, topic: ReferenceTopic): void {
   if (topic.hasSteps) runFlowTasks(state);
   trimCompleted(state, topic);
+  trimDead(state, topic);
 }

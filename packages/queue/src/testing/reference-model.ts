@@ -30,7 +30,8 @@ import { advance, dueTimes, nextDue, wallMs } from './advance.ts';
 import { recordSteps, resumeJob, signal } from './durable-steps.ts';
 import { type StoredFlows, flowsViewOf } from './flows-view.ts';
 import { stepOfReview } from './key-review.ts';
-import { changeMessage } from './changing.ts';
+import { addDeadCopies, startSorting } from './dead-letters.ts';
+import { changeLeased, changeMessage } from './changing.ts';
 import { cancelRedrive, describeTasks, purge, redrive } from './background-tasks.ts';
 import { replay } from './completing.ts';
 import {
@@ -88,9 +89,15 @@ export class ReferenceModel {
   }
 
   run(command: Command, at: number): QueueResult {
-    const { version } = this.#state;
     this.#state.at = at;
     this.#state.spent = nothingSpent();
+    const result = this.#run(command);
+    addDeadCopies(this.#state);
+    return result;
+  }
+
+  #run(command: Command): QueueResult {
+    const { version } = this.#state;
     if (!canDecode(this.#state, commandFeature(command))) return refused('malformed-command');
     switch (command.kind) {
       case 'raise-version':
@@ -277,6 +284,8 @@ export class ReferenceModel {
         return signal(state, topic, command);
       case 'replay':
         return replay(state, topic, command);
+      case 'change-leased':
+        return changeLeased(state, topic, command);
       case 'change-message':
         return changeMessage(state, topic, command);
       default:
@@ -333,6 +342,7 @@ function update(
     topic.use(at, 0);
     topic.settings = settings;
     topic.usesJobs ||= hasJobSettings(settings);
+    startSorting(topic, at);
     topic.use(at, 0);
   }
   const [keys, keysBefore] = [

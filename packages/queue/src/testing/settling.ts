@@ -2,7 +2,7 @@ import { has } from '@rrmq/contract/features';
 import { bufferOf } from '../bytes/byte-writer.ts';
 import type { FollowUp, Settlement } from '../commands/settlement.ts';
 import { drawOf } from '../lifecycle/retry.ts';
-import { HISTORY_MAX, SETTLEMENTS_MAX } from '../limits.ts';
+import { DELAY_MS_MAX, HISTORY_MAX, SETTLEMENTS_MAX } from '../limits.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
 import { TOKEN_BYTES, TokenSigner, tokenWords } from '../message/lease-token.ts';
 import type { Settled } from '../results/result.ts';
@@ -64,7 +64,8 @@ function settleOne(state: ReferenceState, topic: ReferenceTopic, settlement: Req
   if (parts?.topicNumber !== topic.number) return { ok: false, code: 'invalid-token' };
   const { sequence, delivery } = parts;
   const held = topic.find(sequence);
-  if (held && mayBeLate(topic, held, settlement) && held.status.state !== 'leased')
+  const isRevoked = delivery <= (held?.revokedThrough ?? 0);
+  if (held && !isRevoked && mayBeLate(topic, held, settlement) && held.status.state !== 'leased')
     charge(state, topic, held);
   const isAnyDelivery = settlement.late && action === 'ack' && !('publish' in settlement);
   const isLatest = held !== undefined && (isAnyDelivery || held.deliveries === delivery);
@@ -76,6 +77,7 @@ function settleOne(state: ReferenceState, topic: ReferenceTopic, settlement: Req
   const lease =
     isLatest &&
     !isUnfinished &&
+    !isRevoked &&
     (leaseOf(state, held) ?? lateLease(state, { topic, held }, settlement));
   if (held && lease) return settleLeased(state, { topic, held, lease }, settlement);
 
@@ -121,6 +123,7 @@ function lateLease(
     reviewInUse(state, topic, key);
     if (topic.isBlocked(key)) return undefined;
     held.failures = Math.min(held.failures, held.deliveries - 1);
+    held.crashes = Math.min(held.crashes ?? 0, held.deliveries - 1 - held.failures) || undefined;
   }
   const lease = { endsAt: at, leaseMs: 0, gapsBefore, registeredAt: at, prefetched: false };
   if (key !== undefined) topic.serve(held);
@@ -142,7 +145,9 @@ function settleLeased(state: ReferenceState, target: Leased, settlement: Settlem
     message: inheritSchedule(state, topic, held, each.message),
   });
   const code =
-    'publish' in settlement ? publishFollowUps(state, settlement.publish.map(inherit)) : undefined;
+    'publish' in settlement
+      ? publishFollowUps(state, settlement.publish.map(inherit), held)
+      : undefined;
   if (code !== undefined) return { ok: false, code };
   if (settlement.action !== 'ack') saveFirstDelivery(state, target);
   rememberSettlement(topic, held, settlement.action);
@@ -254,11 +259,13 @@ function retryStatus(
 }
 
 /** Returns the delay after the failure that is being counted. */
-function backoffMs({ at }: ReferenceState, { topic, held }: HeldInTopic): number {
+function backoffMs({ at, version }: ReferenceState, { topic, held }: HeldInTopic): number {
   const { backoff } = topic.settings;
   const { job, sequence } = held.message;
   const { initialMs, jitter = 0 } = { ...backoff, ...job };
-  const maxMs = job?.maxMs ?? Math.max(backoff.maxMs, initialMs);
+  const wouldNotDouble = job?.initialMs !== undefined && backoff.maxMs <= initialMs;
+  const isUncapped = wouldNotDouble && has(version, 'doublingBackoff');
+  const maxMs = job?.maxMs ?? (isUncapped ? DELAY_MS_MAX : Math.max(backoff.maxMs, initialMs));
   const delayMs = initialMs === 0 ? 0 : Math.min(initialMs * 2 ** held.failures, maxMs);
   const draw = drawOf([topic.number, sequence, held.failures + 1, at]);
   return delayMs - Math.round(delayMs * jitter * draw);
@@ -282,10 +289,13 @@ function fail(
   const { topic, held } = target;
   if (topic.usesJobs) charge(state, topic, held);
   topic.counts.failed += 1;
-  held.failures += 1;
   note(held, event);
-  const maxFailures = held.message.job?.maxFailures ?? topic.settings.maxFailures;
-  if (held.failures >= maxFailures) deadLetterOrDefer(state, target);
+  const { maxFailures, maxCrashes } = { ...topic.settings, ...held.message.job };
+  const isCrash = event.kind === 'lease-expired' && maxCrashes !== undefined;
+  if (isCrash) held.crashes = (held.crashes ?? 0) + 1;
+  else held.failures += 1;
+  if (isCrash ? (held.crashes ?? 0) >= maxCrashes : held.failures >= maxFailures)
+    deadLetterOrDefer(state, target);
   else requeue(state, target, status);
 }
 

@@ -64,6 +64,8 @@ interface Spent {
   bytes: number;
   deadBytes: number;
   followUpCopies: number;
+  /** The copies of dead letters, which are added when the command ends. */
+  readonly deadCopies: { readonly to: ReferenceTopic; readonly message: NewMessage }[];
 }
 
 export const nothingSpent = (): Spent => ({
@@ -73,6 +75,7 @@ export const nothingSpent = (): Spent => ({
   bytes: 0,
   deadBytes: 0,
   followUpCopies: 0,
+  deadCopies: [],
 });
 
 export interface ModelFlow {

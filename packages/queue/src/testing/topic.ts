@@ -69,6 +69,9 @@ export interface Redriving {
   waitsFor: number | undefined;
 }
 
+/** The statistics that are absent while they are zero. */
+type RareCount = 'deduplicated' | 'replaced' | 'deadRemoved' | 'deadCopiesLost';
+
 interface Cluster {
   readonly version: number;
   readonly at: number;
@@ -118,6 +121,9 @@ export class ReferenceTopic {
     overflow: 0,
     purged: 0,
   };
+  readonly #rareCounts: Partial<Record<RareCount, number>> = {};
+  /** The progress of sorting the dead letters from before the topic's first `deadRetention`. */
+  sorting: { readonly since: number; sequence: number } | 'done' | undefined;
   /** The usage of the topic's rate limit. */
   used: Used | undefined;
   /** The rate limit usage of each key. */
@@ -141,6 +147,11 @@ export class ReferenceTopic {
     this.number = number;
     this.settings = settings;
     this.usesJobs = hasJobSettings(settings);
+    this.sorting = settings.deadRetention && 'done';
+  }
+
+  count(name: RareCount): void {
+    this.#rareCounts[name] = (this.#rareCounts[name] ?? 0) + 1;
   }
 
   add(content: Omit<Message, 'sequence'>, status: MessageStatus): ModelMessage {
@@ -351,6 +362,7 @@ export class ReferenceTopic {
       this.held.filter(({ status }) => status.state === state).length;
     return {
       ...counts,
+      ...this.#rareCounts,
       discarded: { expired, overflow, purged },
       ready: count('ready'),
       leased: count('leased'),
@@ -367,13 +379,15 @@ export class ReferenceTopic {
   }
 
   messages({ gaps, aheadMs }: Clocks): PeekedMessage[] {
-    return this.held.map(({ status, startedAt: _startedAt, ...held }) => ({
-      ...held,
-      state: status.state,
-      until: untilOf(status, gaps, aheadMs),
-      death: status.state === 'dead' ? status.death : undefined,
-      ...(status.state === 'waiting' && { waitingFor: status.awaited.size }),
-    }));
+    return this.held.map(
+      ({ status, startedAt: _startedAt, revokedThrough: _revoked, ...held }) => ({
+        ...held,
+        state: status.state,
+        until: untilOf(status, gaps, aheadMs),
+        death: status.state === 'dead' ? status.death : undefined,
+        ...(status.state === 'waiting' && { waitingFor: status.awaited.size }),
+      }),
+    );
   }
 
   /** Returns the completed messages, newest first. */
