@@ -17,6 +17,7 @@ import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { someRetriedHistories } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
+import { someUniqueSteps } from './support/some-unique-jobs.ts';
 import { RAISE, withSkippedIds, withSmallBudget, withUpgrade } from './support/some-upgrades.ts';
 import { someRecheckSteps, someWorkflowSteps } from './support/some-workflows.ts';
 import { StepFollower } from './support/step-follower.ts';
@@ -120,6 +121,13 @@ describe('the machine', () => {
       fc.oneof({ weight: 4, arbitrary: someDurableHistories }, someDurableSteps),
     ],
     ['any history with jobs that retry steps and are redriven from a step', someRetriedHistories],
+    [
+      'any history with unique jobs, crash limits and options for dead letters',
+      fc.oneof(
+        someUniqueSteps.map((steps) => [RAISE, ...steps]),
+        withSmallBudget(someUniqueSteps),
+      ),
+    ],
     [
       'any history with jobs, subscription options and late settlements',
       fc.oneof(

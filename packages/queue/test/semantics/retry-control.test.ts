@@ -28,12 +28,19 @@ describeRules('retry control', (start) => {
     [{ maxFailures: 9 }, [100, 200, 300]],
     [{ initialMs: 10 }, [10, 20, 40]],
     [{ maxMs: 150 }, [100, 150, 150]],
-    [{ initialMs: 1000 }, [1000, 1000, 1000]],
+    [{ initialMs: 1000 }, [1000, 2000, 4000]],
+    [{ initialMs: 300 }, [300, 600, 1200]],
     [{ initialMs: 1000, maxMs: 3000 }, [1000, 2000, 3000]],
   ])('retries a message with %j after %j ms', async (job, delays) => {
     const t = await start({ backoff: { initialMs: 100, maxMs: 300 } });
     t.publish({ text: 'a', job });
     expect(delays.map(() => fail(t))).toEqual(delays);
+  });
+
+  it('keeps a large initial delay constant below version 15', async () => {
+    const t = await start({ backoff: { initialMs: 100, maxMs: 300 } }, 14);
+    t.publish({ text: 'a', job: { initialMs: 1000 } });
+    expect([fail(t), fail(t)]).toEqual([1000, 1000]);
   });
 
   it("keeps a message's own maxFailures through a redrive", async () => {

@@ -10,6 +10,7 @@ import {
   TokenSigner,
 } from '@rrmq/queue';
 import type { ClockStep } from '@rrmq/raft';
+import type { ChangeLeased } from '../../src/commands/change-leased.ts';
 import type { RecordSteps } from '../../src/commands/record-steps.ts';
 import type { Redrive } from '../../src/commands/redrive.ts';
 import type { Remove } from '../../src/commands/remove.ts';
@@ -36,8 +37,9 @@ export type Act =
       readonly settle: readonly SettleStep[];
       readonly late?: true;
     }
-  /** Records steps or resumes a job with the token of a delivery, counting back from the topic's latest, which is 0. */
+  /** Records steps, or resumes or changes a job, with the token of a delivery, counting back from the topic's latest, which is 0. */
   | (Omit<RecordSteps, 'token'> & { readonly delivery: number })
+  | (Omit<ChangeLeased, 'token'> & { readonly delivery: number })
   | (Omit<ResumeJob, 'token'> & { readonly delivery: number })
   /** Sends a command to a message of a topic, counting back from the newest, which is 0. */
   | {
@@ -226,6 +228,7 @@ function commandOf(
       const settlements = act.settle.map((each) => settlementOf(each, act.topic, memory));
       return { ...act, settle: settlements };
     }
+    case 'change-leased':
     case 'record-steps':
     case 'resume-job': {
       const { delivery, ...command } = act;

@@ -22,6 +22,7 @@ import { someMovingSteps } from './some-moves.ts';
 import { someRetriedSteps } from './some-step-retries.ts';
 import { someSteps } from './some-steps.ts';
 import { someSubscriptionSteps } from './some-subscriptions.ts';
+import { someUniqueSteps } from './some-unique-jobs.ts';
 import { withSkippedIds, withSmallBudget } from './some-upgrades.ts';
 import { someRecheckSteps, someWorkflowSteps } from './some-workflows.ts';
 import { APPROVAL, ORDERED, call, durableOf, failed, signal, step } from './step-updates.ts';
@@ -343,6 +344,13 @@ export async function record(release: Release, version: number): Promise<Recordi
     version < FEATURES.stepProtocol
       ? []
       : [someRetriedSteps, someRetriedSteps, withSmallBudget(someRetriedSteps, version)];
+  const unique =
+    version < FEATURES.uniqueJobs
+      ? []
+      : [someUniqueSteps, withSmallBudget(someUniqueSteps, version)].map((arbitrary) => ({
+          arbitrary,
+          weight: 4,
+        }));
   const histories =
     version < current.VERSION_5
       ? someSteps
@@ -356,6 +364,7 @@ export async function record(release: Release, version: number): Promise<Recordi
           ...options,
           ...durable,
           ...retried,
+          ...unique,
           ...(version < FEATURES.skippedIds ? [] : [withSkippedIds(someDurableSteps)]),
         );
   const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });
