@@ -195,12 +195,22 @@ export const DURABLE_PATHS = [
   'step-forgotten',
 ] as const;
 
+/** The paths of the seeds with unique jobs. The last three count the entries after which the topic showed that outcome. */
+export const UNIQUE_PATHS = [
+  'unique-job-absorbed',
+  'unique-job-replaced',
+  'crash-survived',
+  'dead-letter-removed',
+  'dead-letter-copied',
+] as const;
+
 export type RarePath = (
   | typeof RARE_PATHS
   | typeof WORKFLOW_PATHS
   | typeof JOB_PATHS
   | typeof MOVE_PATHS
   | typeof DURABLE_PATHS
+  | typeof UNIQUE_PATHS
 )[number];
 
 /** The most recent sample of a node. */
@@ -216,7 +226,14 @@ export class Coverage {
   readonly #interrupted = new Set<NodeId>();
   #steps = 0;
 
-  constructor(hasWorkflows = false, hasJobs = false, hasMoves = false, hasDurableJobs = false) {
+  constructor(
+    hasWorkflows = false,
+    hasJobs = false,
+    hasMoves = false,
+    hasDurableJobs = false,
+    hasUniqueJobs = false,
+  ) {
+    if (hasUniqueJobs) for (const path of UNIQUE_PATHS) this.counts.set(path, 0);
     if (hasDurableJobs) for (const path of DURABLE_PATHS) this.counts.set(path, 0);
     if (hasMoves) for (const path of MOVE_PATHS) this.counts.set(path, 0);
     if (hasJobs) for (const path of JOB_PATHS) this.counts.set(path, 0);

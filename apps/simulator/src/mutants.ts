@@ -17,6 +17,7 @@ import { READ_MUTANTS } from './mutants/reads.ts';
 import { RECOVERY_MUTANTS } from './mutants/recoveries.ts';
 import { REPLICATION_MUTANTS } from './mutants/replication.ts';
 import { SNAPSHOT_MUTANTS } from './mutants/snapshots.ts';
+import { UNIQUE_MUTANTS } from './mutants/unique-jobs.ts';
 import { VERSION_MUTANTS } from './mutants/versions.ts';
 import { WORKFLOW_MUTANTS } from './mutants/workflows.ts';
 
@@ -41,5 +42,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...FLOW_MUTANTS,
   ...MOVE_MUTANTS,
   ...DURABLE_MUTANTS,
+  ...UNIQUE_MUTANTS,
   ...VERSION_MUTANTS,
 ];

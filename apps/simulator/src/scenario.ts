@@ -8,6 +8,7 @@ import { Client } from './clients/client.ts';
 import { startDurableAdmin } from './clients/durable-admin.ts';
 import { startDurableWorker } from './clients/durable-worker.ts';
 import { startMoveAdmin, startMoveWorker } from './clients/move-clients.ts';
+import { startUniqueProducer, startUniqueWorker } from './clients/unique-clients.ts';
 import {
   type Boot,
   type Cluster,
@@ -27,7 +28,7 @@ import { runFounding } from './founding/story.ts';
 import type { Calls } from './linearizability/lease-history.ts';
 import { CATCH_UP_MS, followOneLeader, converged, waitForLeader, waitFor } from './recovery.ts';
 import { InvariantViolated, type Report, SeedFailed } from './report.ts';
-import { hasDurableJobs, hasJobs, hasMoves, isWorkflowSeed } from './seeds.ts';
+import { hasDurableJobs, hasJobs, hasMoves, hasUniqueJobs, isWorkflowSeed } from './seeds.ts';
 import { type Log, describeEvent } from './timeline.ts';
 import { drainJobs, startJobClients } from './workloads/jobs.ts';
 import { Queueing } from './workloads/queueing.ts';
@@ -114,6 +115,7 @@ class Scenario {
       hasJobs(seed),
       hasMoves(seed),
       hasDurableJobs(seed),
+      hasUniqueJobs(seed),
     );
     this.#audit = new Audit(this.#fail, this.#coverage);
     this.#log = log;
@@ -148,6 +150,7 @@ class Scenario {
       if (hasJobs(this.#seed)) startJobClients(this.#world);
       if (hasMoves(this.#seed)) this.#startMoveClients();
       if (hasDurableJobs(this.#seed)) this.#startDurableClients();
+      if (hasUniqueJobs(this.#seed)) this.#startUniqueClients();
       await this.#injectFaults();
       await this.#recover();
       await this.#drain();
@@ -219,6 +222,11 @@ class Scenario {
     startDurableAdmin(this.#addClient('durable-admin'));
     for (const name of ['handler-1', 'handler-2', 'handler-3'])
       startDurableWorker(this.#addClient(name));
+  }
+
+  #startUniqueClients(): void {
+    for (const name of ['requester-1', 'requester-2']) startUniqueProducer(this.#addClient(name));
+    for (const name of ['syncer-1', 'syncer-2']) startUniqueWorker(this.#addClient(name));
   }
 
   get #callCount(): number {

@@ -16,6 +16,9 @@ export const hasMoves = (seed: number): boolean => isWorkflowSeed(seed) && seed 
 export const hasDurableJobs = (seed: number): boolean =>
   isWorkflowSeed(seed) && (seed % 32 === 21 || seed % 32 === 29);
 
+/** Whether a seed also runs the clients that use unique jobs, crash limits and the options for dead letters. */
+export const hasUniqueJobs = (seed: number): boolean => isWorkflowSeed(seed) && seed % 32 === 23;
+
 /** Whether the nodes of a seed keep compacting their stores. */
 export const hasCompactions = (seed: number): boolean => seed % 32 === 18 || seed % 32 === 19;
 

@@ -1,9 +1,15 @@
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { type SeedRequest, Worker } from '../src/campaign/worker.ts';
-import { DURABLE_PATHS, JOB_PATHS, MOVE_PATHS, WORKFLOW_PATHS } from '../src/coverage.ts';
+import {
+  DURABLE_PATHS,
+  JOB_PATHS,
+  MOVE_PATHS,
+  UNIQUE_PATHS,
+  WORKFLOW_PATHS,
+} from '../src/coverage.ts';
 import type { Report } from '../src/report.ts';
-import { hasDurableJobs, hasJobs, hasMoves, workflowSeed } from '../src/seeds.ts';
+import { hasDurableJobs, hasJobs, hasMoves, hasUniqueJobs, workflowSeed } from '../src/seeds.ts';
 import { readRegressions, replay } from '../src/shrink.ts';
 
 // Run all seeds in a single child process of the built simulator. Jest slows down every promise, and the first seeds in
@@ -125,6 +131,7 @@ describe('seeds with job clients', () => {
 describe.each([
   { name: 'move clients', paths: MOVE_PATHS, hasClients: hasMoves },
   { name: 'durable jobs', paths: DURABLE_PATHS, hasClients: hasDurableJobs },
+  { name: 'unique jobs', paths: UNIQUE_PATHS, hasClients: hasUniqueJobs },
 ])('seeds with $name', ({ paths, hasClients }) => {
   it('pass all checks and reach their code paths', async () => {
     const missing = new Set<string>(paths);

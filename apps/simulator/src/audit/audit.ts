@@ -14,6 +14,7 @@ import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
 import { isJobTopic } from '../clients/job-topics.ts';
 import { isDurableTopic } from '../durable-topics.ts';
 import { isMoveTopic } from '../move-topics.ts';
+import { isUniqueTopic } from '../unique-topics.ts';
 import type { Coverage } from '../coverage.ts';
 import { InvariantViolated } from '../report.ts';
 import { BudgetAudit } from './budget-audit.ts';
@@ -32,12 +33,13 @@ import {
 } from './rules.ts';
 import { ScheduleAudit } from './schedule-audit.ts';
 import { type Shared, TopicAudit } from './topic-audit.ts';
+import { auditUniqueJobs } from './unique-audit.ts';
 
 /** Number of log entries between consistency checks of the whole queue state. These checks are slow. */
 const INVARIANTS_EVERY = 50;
 
 const hasOwnAudit = (topic: string): boolean =>
-  isJobTopic(topic) || isMoveTopic(topic) || isDurableTopic(topic);
+  isJobTopic(topic) || isMoveTopic(topic) || isDurableTopic(topic) || isUniqueTopic(topic);
 
 type Entry = AppliedCommand<QueueResult>;
 
@@ -249,6 +251,7 @@ export class Audit {
     this.#jobs.applied(command, result, now);
     this.#moves.applied(command, result, now);
     this.#durableJobs.applied(command, result, now);
+    auditUniqueJobs(command, result, now, this.#coverage);
     if (
       ('name' in command && command.kind !== 'signal') ||
       'due' in command ||

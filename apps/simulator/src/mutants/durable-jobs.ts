@@ -39,7 +39,7 @@ const BUGS: readonly Mutant[] = [
     what: 'a redriven job no longer reserves its dedup ID',
     patches: [
       {
-        file: 'queue/src/commands/publish.ts',
+        file: 'queue/src/lifecycle/duplicates.ts',
         find: 'return findRerunWith(state, topic, id);',
         replace: 'return undefined;',
       },

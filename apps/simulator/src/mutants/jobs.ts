@@ -197,7 +197,7 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/replay.ts',
-        find: 'job: replayedFields(state, message.job),',
+        find: 'job: replayedFields(state, withoutUniqueness(message.job)),',
         replace: 'job: message.job,',
       },
     ],
@@ -213,8 +213,8 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: RETRY,
-        find: 'topic.counters.failed += 1;',
-        replace: 'topic.counters.failed += 1;\n  state.attempts.take(topic, sequence);',
+        find: 'if (history.failures >= (',
+        replace: 'state.attempts.take(topic, sequence);\n  if (history.failures >= (',
       },
     ],
   },
@@ -307,8 +307,9 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: FOLLOW_UPS,
-        find: 'if (refusal === undefined) this.#copies = copies;',
-        replace: 'if (refusal !== undefined) addAllWithCopies(state, allRoutes.slice(0, 1));',
+        find: 'if (refusal !== undefined) return refusal;\n    this.#copies = copies;',
+        replace:
+          'if (refusal !== undefined) {\n addAllWithCopies(state, allRoutes.slice(0, 1));\n return refusal;\n }',
       },
     ],
   },
@@ -318,8 +319,9 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: FOLLOW_UPS,
-        find: 'deduplicate(state, topic, messages)',
-        replace: '{ added: messages.map((each) => ({ ...each, dedupId: undefined })) }',
+        find: 'deduplicate(state, topic, messages,',
+        replace:
+          'deduplicate(state, topic, messages.map((each) => ({ ...each, dedupId: undefined })),',
       },
     ],
   },

@@ -132,8 +132,8 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/lifecycle/transitions.ts',
-        find: 'dedupStrict && given.dedupId !== undefined',
-        replace: 'false',
+        find: 'const { dedupStrict, dedupMs } = topic.settings;',
+        replace: 'const [dedupStrict, { dedupMs }] = [false, topic.settings];',
       },
     ],
   },
