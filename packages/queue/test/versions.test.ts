@@ -18,6 +18,7 @@ import {
   goldenVersion12Commands,
   goldenVersion13Commands,
   goldenVersion14Commands,
+  goldenVersion15Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -77,6 +78,7 @@ describe('the cluster version', () => {
     [12, goldenVersion12Commands],
     [13, goldenVersion13Commands],
     [14, goldenVersion14Commands],
+    [15, goldenVersion15Commands],
   ])('%i', (version, commands) => {
     it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
       expect(commandVersion(command)).toBe(version);

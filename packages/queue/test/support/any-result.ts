@@ -32,13 +32,17 @@ const message: fc.Arbitrary<Message> = fc.record({
   dedupId: maybe(text),
   job: fc.constantFrom(undefined, { jitter: 0.5, step: { flow: 1, position: 0, name: 'é' } }),
 });
-const delivery = fc.record({
-  message,
-  token: bytes({ minLength: TOKEN_BYTES, maxLength: TOKEN_BYTES }),
-  deliveries: count,
-  failures: count,
-  leaseExpiresAt: number,
-});
+const delivery = fc.record(
+  {
+    message,
+    token: bytes({ minLength: TOKEN_BYTES, maxLength: TOKEN_BYTES }),
+    deliveries: count,
+    failures: fc.nat(),
+    crashes: count,
+    leaseExpiresAt: number,
+  },
+  { requiredKeys: ['message', 'token', 'deliveries', 'failures', 'leaseExpiresAt'] },
+);
 const outcome: fc.Arbitrary<Settled> = fc.oneof(
   fc.record({ ok, already: fc.boolean() }),
   fc.record({ ok, already: fc.boolean(), leaseExpiresAt: number }),
@@ -55,7 +59,13 @@ const settled = fc.oneof(
   },
 );
 const deliveries = fc.array(delivery, { maxLength: 3 });
-const repeated = fc.array(fc.record({ position: number, sequence: number }), { maxLength: 3 });
+const repeated = fc.array(
+  fc.record(
+    { position: count, sequence: number, replaced: ok },
+    { requiredKeys: ['position', 'sequence'] },
+  ),
+  { maxLength: 3 },
+);
 
 /** Generates every result that can be stored under an idempotency key. */
 export const anyResult: fc.Arbitrary<Success> = fc.oneof(

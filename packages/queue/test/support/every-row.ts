@@ -135,7 +135,7 @@ export function addJobs(machine: QueueMachine): void {
   at({ kind: 'remove', topic: 'j', topicNumber: 5, sequences: [10], state: 'all' });
 }
 
-/** Adds a suspended job with a result, a child and a timer, and index rows for a completed job and a flow. */
+/** Adds a suspended job with a result, a child and a timer, index rows for a completed job and a flow, and unique jobs. */
 export function addDurableJob(machine: QueueMachine): void {
   const at = (command: Command) => run(machine, command, machine.time);
   const topic = 'd';
@@ -168,6 +168,33 @@ export function addDurableJob(machine: QueueMachine): void {
     identity: { key: 'k', dedupId: 'd' },
   });
   addRerunJob(machine);
+  addUniqueJobs(machine);
+}
+
+/** Adds a live and a dead unique job, in a topic that bounds its dead letters. */
+function addUniqueJobs(machine: QueueMachine): void {
+  const at = (command: Command) => run(machine, command, machine.time);
+  const topic = 'q';
+  at({ kind: 'raise-version', version: FEATURES.uniqueJobs });
+  at({
+    kind: 'create-topic',
+    topic,
+    settings: { ...smallSettings, deadRetention: { maxMessages: 5 } },
+  });
+  const job = { dedupUntil: 'finished' } as const;
+  at(
+    publishAll(
+      topic,
+      ['dead', 'live', 'live'].map((dedupId) => message(dedupId, { dedupId, job })),
+    ),
+  );
+  const received = at({ kind: 'receive', topic, max: 1, settle: [] });
+  assert('deliveries' in received && received.deliveries[0] !== undefined);
+  at({
+    kind: 'settle',
+    topic,
+    settle: [{ action: 'reject', token: received.deliveries[0].token }],
+  });
 }
 
 /** Adds a job with a backoff, a spare signal and a forgotten step, whose redrive has yet to forget another step. */

@@ -15,6 +15,7 @@ import {
   goldenVersion12Commands,
   goldenVersion13Commands,
   goldenVersion14Commands,
+  goldenVersion15Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -550,6 +551,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion12Commands,
   ...goldenVersion13Commands,
   ...goldenVersion14Commands,
+  ...goldenVersion15Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

@@ -400,3 +400,48 @@ export const goldenVersion14Commands: Row[] = [
     { kind: 'redrive', topic: 't', sequences: [2], fromStep: 'a' },
   ],
 ];
+
+const publishUnique = (what: string, hex: string, job: NewMessage['job']): Row => [
+  `publish with ${what}`,
+  `01 02 0000 01000000 74 01000000 a0000000 ${CONTENT} 01000000 64 ${hex}`,
+  {
+    kind: 'publish',
+    topic: 't',
+    producer: undefined,
+    messages: [{ ...message, dedupId: 'd', job }],
+  },
+];
+
+/** The commands and fields of cluster version 15. Add rows but never change one. */
+export const goldenVersion15Commands: Row[] = [
+  publishUnique('a unique job', '00 01 00 00', { dedupUntil: 'finished' }),
+  publishUnique('a replacement', '00 03 01 00 00', {
+    dedupUntil: 'started',
+    onDuplicate: 'replace',
+  }),
+  publishWith('a limit on crashes', '00 04 02000000 01 01000000', {
+    maxCrashes: 2,
+    maxFailures: 1,
+  }),
+  createWith('a limit on crashes', `00000200 30750000 0a000000 ${DEFAULTS} 02000000`, {
+    maxCrashes: 2,
+  }),
+  createWith('no dead letters', `00000400 30750000 0a000000 ${DEFAULTS} 01 0000000000000000 00`, {
+    deadRetention: { maxMessages: 0, maxAgeMs: undefined },
+  }),
+  createWith(
+    'an age limit for dead letters',
+    `00000400 30750000 0a000000 ${DEFAULTS} 00 01 e803000000000000`,
+    {
+      deadRetention: { maxMessages: undefined, maxAgeMs: 1000 },
+    },
+  ),
+  createWith('copies of dead letters', `00000800 30750000 0a000000 ${DEFAULTS} 01000000 75`, {
+    copyDeadTo: { topic: 'u' },
+  }),
+  [
+    'change-leased',
+    `01 2d 0700 ${LEASE_HEX} 02000000 ${CONTENT} 09000000`,
+    { kind: 'change-leased', ...LEASE, part: 2, content: message, priority: 9 },
+  ],
+];
