@@ -89,6 +89,17 @@ describe.each(INTERRUPTIONS)('after %s', (name, interrupt) => {
     expect(t.stats()).toMatchObject({ replaced: 2, acked: 4 });
   });
 
+  it('two keys keep their rate timers if a replacement has another key', async () => {
+    const rate = { limit: 1, periodMs: 1000, burst: 1 };
+    const world = await start({ keys: { concurrency: 1, rate, exceptions: [] } });
+    const { t } = world;
+    t.publish({ text: 'a', key: 'k', ...REPLACE });
+    t.receive(1, { prefetch: true });
+    t.publish({ text: 'b', key: 'l', ...REPLACE });
+    expect(t.receive()).toEqual(['b']);
+    await pause(world);
+  });
+
   it('existing dead letters are sorted, and removed in the order of their death', async () => {
     const world = await start();
     const { t } = world;

@@ -37,6 +37,10 @@ export function absorbs(
   );
 }
 
+/** Returns whether the timer of a key's rate limit is stored under a message's sequence. Two keys cannot share a sequence. */
+const namesRateTimer = ({ keyRates }: Topic, { key, sequence }: MessageMeta): boolean =>
+  key !== undefined && keyRates.find(key)?.sequence === sequence;
+
 /** Returns whether a purge that is still running will discard a job. */
 function awaitsPurge(topic: Topic, { run: { sequence, publishedAt } }: Holder): boolean {
   const { purge } = topic;
