@@ -126,7 +126,9 @@ export class RrmqClient {
   }
 
   /** Returns a handle for a definition with `jobs`, which types and validates each job by its name. */
-  topic<Jobs extends JobDefinitions>(topic: NamedTopicDefinition<Jobs>): NamedTopic<Jobs>;
+  topic<Jobs extends JobDefinitions>(
+    topic: Pick<NamedTopicDefinition<Jobs>, 'name' | 'jobs' | typeof SCHEMA>,
+  ): NamedTopic<Jobs>;
   /**
    * Returns a handle for publishing to and consuming from a topic. This makes no request and does not create the topic.
    * Handles are cheap and share the client's connections and batches.
@@ -139,7 +141,7 @@ export class RrmqClient {
     topic: string | TopicDefinition<Body, Result, Input>,
     options?: TopicOptions<Body, Input>,
   ): Topic<Body, Result, Input>;
-  topic(topic: string | TopicDefinition, options: TopicOptions = {}): unknown {
+  topic(topic: TopicTarget, options: TopicOptions = {}): unknown {
     if (isSchema(options))
       throw invalidCall('invalid-parameter', 'Pass the schema as client.topic(name, { schema }).');
     checkOptions('topic()', options, OPTIONS.topic);

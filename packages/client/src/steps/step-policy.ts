@@ -1,4 +1,4 @@
-import { DELAY_MS_MAX, FAILURES_MAX, inheritBackoffCap } from '@rrmq/contract';
+import { DELAY_MS_MAX, FAILURES_MAX } from '@rrmq/contract';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { TIMER_MS_MAX, wholeNumber } from '../common/options.ts';
@@ -49,7 +49,9 @@ export function parsePolicy(method: string, given: StepPolicy, base = DEFAULTS):
 
 /** Returns the delay before the next attempt, or `undefined` if the failure of attempt number `attempt` is final. */
 export function planRetry(policy: Policy, attempt: number, thrown: unknown): number | undefined {
-  const { maxFailures, initialMs, maxMs = inheritBackoffCap(initialMs, MAX_MS), jitter } = policy;
+  const { maxFailures, initialMs, jitter } = policy;
+  // A delay that starts at the default cap would never double. Importing `inheritBackoffCap` would enlarge the web build.
+  const { maxMs = initialMs < MAX_MS ? MAX_MS : DELAY_MS_MAX } = policy;
   if (attempt >= maxFailures || classNameOf(thrown) === 'Reject') return undefined;
   const delayMs = Math.min(initialMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX), maxMs);
   return retryDelayOf(thrown) ?? Math.round(delayMs * (1 - jitter * Math.random()));
