@@ -151,11 +151,11 @@ export function definedSettings(
 export function resolveTargets<Settings extends { readonly deadLetterTo?: unknown }>(
   settings: WithTargets<Settings>,
 ): Settings {
-  let resolved = settings;
-  for (const setting of TARGET_SETTINGS) {
+  const resolved = TARGET_SETTINGS.flatMap((setting) => {
     const to = (settings as DefinedSettings | null)?.[setting];
-    if (isTopicObject(to?.topic))
-      resolved = { ...resolved, [setting]: { ...to, topic: to.topic.name } };
-  }
-  return resolved as Settings;
+    return isTopicObject(to?.topic) ? [[setting, { ...to, topic: to.topic.name }] as const] : [];
+  });
+  return (
+    resolved.length === 0 ? settings : { ...settings, ...Object.fromEntries(resolved) }
+  ) as Settings;
 }

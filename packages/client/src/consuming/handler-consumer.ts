@@ -208,7 +208,8 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       this.#pause = { timer: setInterval(() => undefined, TIMER_MS_MAX), ended, end };
     }
     const { ended } = this.#pause;
-    const waits = [this.#prefetcher.pause(), this.#companion?.pause()];
+    const waits = [this.#prefetcher.pause()];
+    if (this.#companion !== undefined) waits.push(this.#companion.pause());
     if (this.#context.current === undefined) waits.push(this.#idle(false));
     await Promise.race([ended, Promise.all(waits).then(() => this.#prefetcher.leases.settled())]);
   }

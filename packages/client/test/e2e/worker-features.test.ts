@@ -77,12 +77,16 @@ describe('named jobs', () => {
 
 describe('middleware', () => {
   it.each<[string, Middleware, unknown]>([
-    ['returns nothing', async (_, next) => void (await next()), 'ran'],
+    ['returns nothing', (_, next) => next().then(() => undefined), 'ran'],
     ['replaces the result', async (_, next) => `${String(await next())}!`, 'ran!'],
     ['skips the handler with a value', () => null, null],
     ['forgets next', () => undefined, expect.stringContaining('did not call next()')],
     ['does not await next', (_, next) => void next(), expect.stringContaining('returned before')],
-    ['calls next twice', (_, next) => next().then(next), expect.stringContaining('twice')],
+    [
+      'calls next twice',
+      async (_, next) => [await next(), await next()],
+      expect.stringContaining('twice'),
+    ],
   ])('decides the job if it %s', async (_title, middleware, expected) => {
     const topic = await createTopic();
     const handler = (): Promise<string> => new Promise((resolve) => setImmediate(resolve, 'ran'));

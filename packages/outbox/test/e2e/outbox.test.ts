@@ -181,6 +181,15 @@ async function publishWithoutDeleting(): Promise<void> {
     });
   });
 
+  it('lets the last replacement of a unique job win, which needs its own ID', async () => {
+    const options = { dedupUntil: 'started', onDuplicate: 'replace', delayMs: -0.5 } as const;
+    await expect(enqueue(pool, topic, 0, options)).rejects.toThrow('dedupId');
+    for (const body of [1, 2, 3]) await enqueue(pool, topic, body, { ...options, dedupId: 'a' });
+    await using _ = await relay();
+    await untilLeft(0);
+    expect(await listBodies()).toEqual([3]);
+  });
+
   it('refuses an invalid job and leaves the transaction usable', async () => {
     const typed = defineTopic(topic, { schema: z.number() });
     await transact(async (tx) => {
