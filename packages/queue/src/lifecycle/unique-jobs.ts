@@ -31,6 +31,8 @@ export function absorbs(
   if (!needsUnstarted(holder, message)) return true;
   // Other jobs depend on the result of a step, so its content must stay.
   if (isRunning || holder.job?.step !== undefined) return false;
+  const changesKey = message.job?.onDuplicate === 'replace' && message.key !== meta.key;
+  if (changesKey && namesRateTimer(topic, meta)) return false;
   return (
     !hasFailed(historyOf(topic, meta)) &&
     state.attempts.find(topic, meta.sequence)?.ownFlow === undefined
