@@ -30,7 +30,7 @@ const settingsOf = (random: SimRandom): TopicSettings => ({
   dedupMs: 400,
   lateAcks: true,
   copyDeadTo: { topic: DEAD_SYNCS },
-  deadRetention: random.pick([{ maxMessages: 0 }, { maxMessages: 2 }, { maxAgeMs: 500 }]),
+  deadRetention: random.pick([{ maxMessages: 0 }, { maxMessages: 2 }, { maxAgeMs: 1000 }]),
   ...(random.chance(0.7) && { maxCrashes: 2 }),
 });
 

@@ -91,8 +91,10 @@ export function recordSteps(
   const flow = before.flow ?? createFlow(state, { topic, held });
   const job = { topic, held, flow };
   const isCurrent = command.lastOrder === undefined || command.lastOrder === flow.job?.lastOrder;
-  if (command.resetFailures ?? steps.some((each) => isProgress(job, each)))
-    [held.failures, held.crashes] = [0, undefined];
+  if (command.resetFailures ?? steps.some((each) => isProgress(job, each))) {
+    held.failures = 0;
+    delete held.crashes;
+  }
   const sorted = inOrderOfArrival(job, updates);
   for (const { durable } of command.ordered ? [] : (flow.job?.calls ?? []))
     if (durable.phase === 'kept') [durable.phase, durable.optional] = ['completed', true];

@@ -11,7 +11,7 @@ export interface ModelMessage {
   status: MessageStatus;
   deliveries: number;
   failures: number;
-  crashes?: number | undefined;
+  crashes?: number;
   /** The last delivery from before a duplicate that the job must run after. No late settlement applies to it. */
   revokedThrough?: number;
   history: readonly FailureEvent[];

@@ -123,7 +123,8 @@ function lateLease(
     reviewInUse(state, topic, key);
     if (topic.isBlocked(key)) return undefined;
     held.failures = Math.min(held.failures, held.deliveries - 1);
-    held.crashes = Math.min(held.crashes ?? 0, held.deliveries - 1 - held.failures) || undefined;
+    held.crashes = Math.min(held.crashes ?? 0, held.deliveries - 1 - held.failures);
+    if (held.crashes === 0) delete held.crashes;
   }
   const lease = { endsAt: at, leaseMs: 0, gapsBefore, registeredAt: at, prefetched: false };
   if (key !== undefined) topic.serve(held);

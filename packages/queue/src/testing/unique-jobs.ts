@@ -1,6 +1,7 @@
 // Decides which messages are duplicates, and what they do to the job that has their dedup ID.
 import { has } from '@rrmq/contract/features';
 import { bufferOf } from '../bytes/byte-writer.ts';
+import type { JobFields } from '../message/job-fields.ts';
 import type { NewMessage } from '../message/message.ts';
 import type { CapacityRefusal, Repeated } from '../results/result.ts';
 import { type ModelMessage, bytesOf, originalOf } from './model-message.ts';
@@ -113,10 +114,12 @@ function willBeRemoved(
   return sequence > purging.examined.live && sequence <= purging.through && purging.matches(held);
 }
 
-type Fields = Pick<NewMessage, 'job'>;
+interface Fields {
+  readonly job?: JobFields | undefined;
+}
 
 /** Returns the options of a replacement, together with the fields that identify the replaced job. */
-function replacedFields(old: Fields, { job }: Fields): NonNullable<NewMessage['job']> {
+function replacedFields(old: Fields, { job }: Fields): JobFields {
   const { dedupUntil: _rule, onDuplicate: _action, ...options } = job ?? {};
   const { dedupUntil, links, origin } = old.job ?? {};
   return {

@@ -114,7 +114,7 @@ const someActs: fc.Arbitrary<Act[]> = fc.oneof(
   { weight: 2, arbitrary: someRound('u') },
   { weight: 5, arbitrary: someMovingActs },
   { weight: 2, arbitrary: someDurableActs },
-  { weight: 2, arbitrary: fc.constant([ADVANCE]) },
+  { weight: 2, arbitrary: fc.tuple(fc.constant(ADVANCE)) },
   someTopic.map((topic) => [run({ kind: 'redrive', topic })]),
   fc.tuple(
     someRun(fc.record({ kind: is('update-topic'), topic: someTopic, settings: someSettings })),
