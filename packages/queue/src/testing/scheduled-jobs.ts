@@ -34,7 +34,8 @@ export function inheritSchedule(
   message: NewMessage,
 ): NewMessage {
   const schedule = scheduleOf(topic, cause);
-  if ((schedule ?? cause.message.job?.links?.original) !== undefined) charge(state, topic, cause);
+  const { links, dedupUntil } = cause.message.job ?? {};
+  if ((schedule ?? links?.original ?? dedupUntil) !== undefined) charge(state, topic, cause);
   return schedule === undefined
     ? message
     : { ...message, job: withLinks(message.job, { schedule }) };

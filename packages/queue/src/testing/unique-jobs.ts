@@ -89,10 +89,22 @@ export function findHolder(
   const absorbs =
     newest !== undefined &&
     !willBeRemoved(state, topic, newest.held) &&
+    !leavesRatedKey(topic, newest.held, message) &&
     !(endsAtStart(newest.held, message) && hasStarted(newest.held));
   if (absorbs) return { sequence: newest.sequence, holder: newest.held };
   return { sequence: isPlain ? reserved : undefined };
 }
+
+/** Returns whether a replacement would change the key of the job whose delivery the key's rate limit still tracks. */
+const leavesRatedKey = (
+  { keyUses }: ReferenceTopic,
+  { message: { key, sequence } }: ModelMessage,
+  by: NewMessage,
+): boolean =>
+  by.job?.onDuplicate === 'replace' &&
+  key !== undefined &&
+  key !== by.key &&
+  keyUses.get(key)?.sequence === sequence;
 
 const isRunning = ({ status }: ModelMessage): boolean =>
   status.state === 'leased' && !status.lease.prefetched;
