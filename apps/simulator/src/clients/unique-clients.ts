@@ -24,7 +24,7 @@ type Job = NonNullable<NewMessage['job']>;
 
 const settingsOf = (random: SimRandom): TopicSettings => ({
   ...defaultTopicSettings,
-  leaseMs: 300,
+  leaseMs: 1_000,
   maxFailures: random.pick([1, 3, 4]),
   backoff: { initialMs: 20, maxMs: 40 },
   dedupMs: 400,
@@ -41,8 +41,8 @@ export function startUniqueProducer(client: Client): void {
   const message = (): NewMessage => {
     written += 1;
     const job = random.pick<Job>([
-      { dedupUntil: 'finished' },
-      { dedupUntil: 'started' },
+      { dedupUntil: 'finished', initialMs: 50, maxFailures: 4 },
+      { dedupUntil: 'started', initialMs: 50, maxFailures: 4 },
       { dedupUntil: 'started', onDuplicate: 'replace' },
       { dedupUntil: 'started', onDuplicate: 'replace', maxCrashes: 1 },
       { initialMs: 50, maxFailures: 4 },
@@ -99,6 +99,7 @@ export function startUniqueWorker(client: Client): void {
       max: random.between(1, 2),
       settle: [],
       ...(random.chance(0.5) && { prefetch: true }),
+      ...(random.chance(0.3) && { leaseMs: 0 }),
       ...(!view.hasSecret && { secret: Buffer.alloc(SECRET_BYTES, client.name) }),
     };
   };
