@@ -74,6 +74,7 @@ describe('The OpenAPI document', () => {
       'Settlements.result',
       'StepChanges.data',
       'StepChanges.result',
+      'UpdateJobRequest.body',
     ]);
   });
 

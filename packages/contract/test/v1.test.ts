@@ -42,6 +42,7 @@ describe('the /v1 endpoint table', () => {
       'extend: POST /v1/topics/:topic/extend (receive, leader)',
       'checkLeases: POST /v1/topics/:topic/leases/check (receive, leader)',
       'progress: POST /v1/topics/:topic/progress (receive, leader)',
+      'updateJob: POST /v1/topics/:topic/update (receive, leader)',
       'replayMessage: POST /v1/topics/:topic/messages/:id/replay (manage, leader)',
       'peekMessages: GET /v1/topics/:topic/messages (receive, any-node)',
       'getMessage: GET /v1/topics/:topic/messages/:id (receive, any-node)',
