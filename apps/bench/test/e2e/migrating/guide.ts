@@ -1,0 +1,34 @@
+import { readFileSync } from 'node:fs';
+import { runInNewContext } from 'node:vm';
+
+const GUIDE = new URL('../../../../../docs/guides/migrating.md', import.meta.url);
+
+/** The part of the guide that covers one library. */
+export interface Section {
+  readonly rows: readonly { task: string; peer: string; rrmq: string }[];
+  /** The topic settings that imitate the library's defaults. */
+  readonly settings: object;
+  /** The consumer options that imitate the library's defaults. */
+  readonly options: object;
+}
+
+export function readSection(library: string): Section {
+  const sections = readFileSync(GUIDE, 'utf8').split(/^## /m);
+  const text = sections.find((each) => each.startsWith(`Migrating from ${library}\n`)) ?? '';
+  const rows = text
+    .split('\n')
+    .filter((line) => line.startsWith('|') && !/^\| *(?:Task +\||-)/.test(line))
+    .map((line) => {
+      const [, task = '', peer = '', rrmq = ''] = line.split('|').map((cell) => cell.trim());
+      return { task, peer, rrmq };
+    });
+  const constants = /^const DAY = .*?^const options = .*?;$/ms.exec(text)?.[0] ?? '';
+  const defaults = runInNewContext(`${constants} ({ settings, options })`) as Omit<Section, 'rows'>;
+  return { rows, ...defaults };
+}
+
+/** Lists the names in a cell's code, except for objects before a dot and short placeholders such as `ms`. */
+export function namesIn(cell: string): string[] {
+  const code = cell.match(/`.+?`/g)?.join(' ') ?? '';
+  return code.match(/\b[a-z]{4,}\b(?!\.)/gi) ?? [];
+}
