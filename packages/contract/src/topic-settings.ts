@@ -246,7 +246,7 @@ export const TOPIC_SETTINGS = {
     feature: 'deadRetention',
     label: 'Dead-letter retention',
     flag: '--dead-retention',
-    help: 'Delete dead letters this long after they failed, e.g. 14d (default: never)',
+    help: 'Delete dead letters this long after they failed, e.g. 14d (default: none)',
     description: 'How long a message is kept after it becomes a dead letter.',
   },
   'deadRetention.maxMessages': {
