@@ -85,6 +85,15 @@ export class Actor {
     return this.random.pick(TOPICS);
   }
 
+  /**
+   * Returns a topic to move jobs to. In a lossy era, the broadcast topic copies its dead letters, so it must get only
+   * jobs that are allowed to have copies.
+   */
+  target(except?: string): string {
+    const excluded = [except, this.era.isLossy && BROADCAST_TOPIC];
+    return this.oneOf(TOPICS.filter((each) => !excluded.includes(each))) ?? TOPICS[0];
+  }
+
   /** Returns a name that is unique in the run. */
   unique(prefix: string): string {
     return `${prefix}-${this.era.history.tick()}`;

@@ -24,6 +24,8 @@ export interface Request {
   readonly node?: number;
   /** Whether the request is safe to retry after an unknown outcome, even without an idempotency key. */
   readonly isRepeatable?: boolean;
+  /** Whether the state of the topic can make the request invalid. */
+  readonly mayBeInvalid?: true;
   /** How long a stream stays open. Defaults to `STREAM_MS`. */
   readonly streamMs?: number;
   /** Receives the data of each server-sent event, and returns whether the stream should stay open. */
@@ -157,7 +159,7 @@ export class Api {
     return attempt.status === 0 ? attempt : this.#check(name, request, attempt);
   }
 
-  #check(name: V1EndpointName, { headers = {} }: Request, attempt: Attempt): Attempt {
+  #check(name: V1EndpointName, { headers = {}, mayBeInvalid }: Request, attempt: Attempt): Attempt {
     const { status, body } = attempt;
     const violate = (check: string, detail = ''): void =>
       this.#history.violate(check, `${name} returned ${status} ${describe(body)} ${detail}`);
@@ -165,7 +167,7 @@ export class Api {
       const { code = 'malformed-error', outcome = 'unknown' } =
         problemSchema.safeParse(body).data ?? {};
       if (status === 500) violate('no response is a 500');
-      else if (status === 400) violate('valid requests are accepted');
+      else if (status === 400 && mayBeInvalid === undefined) violate('valid requests are accepted');
       else if (!problemCodesOf(name).some((each) => each === code))
         violate(`${name} returns only the errors of its contract`);
       return {

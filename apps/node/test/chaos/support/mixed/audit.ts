@@ -80,7 +80,8 @@ function checkCounters({ history }: Era, { topic: { name, stats }, messages }: T
     some.reduce((sum, each) => sum + (each.sizeBytes ?? 0), 0);
   const live = having('ready', 'leased', 'delayed', 'waiting');
   const { expired, overflow, purged } = stats.discarded;
-  const removed = stats.acked + stats.redriven + expired + overflow + purged;
+  const removed =
+    stats.acked + stats.redriven + expired + overflow + purged + (stats.deadRemoved ?? 0);
   const pairs = {
     ready: [stats.ready, having('ready').length],
     leased: [stats.leased, having('leased').length],

@@ -1,11 +1,11 @@
 import type { DeliveryBody, DeliveryRun, SettledBody } from '@rrmq/contract';
 import { type Action, type Actor, remember } from './actor.ts';
 import type { Outcome } from './api.ts';
-import { resultOf } from './bodies.ts';
+import { bodyOf, resultOf } from './bodies.ts';
 import { brief } from './history.ts';
 import { touchMessage } from './inspecting.ts';
 import type { Delivery } from './ledger.ts';
-import { type Job, idAfter, newJob, publish, someDedupId, someMessage } from './publishing.ts';
+import { type Job, idAfter, newJob, publish, someDedupOptions, someMessage } from './publishing.ts';
 
 /** In the order in which a settle request applies them. */
 const KINDS = ['progress', 'ack', 'nack', 'release', 'reject', 'extend'] as const;
@@ -30,7 +30,7 @@ function someAck(actor: Actor, delivery: Delivery, mayPublish: boolean): Settlem
   const planned = actor.times(0, mayPublish && actor.random.chance(0.3) ? 2 : 0, () => {
     const topic = actor.topic();
     const job = newJob(actor, topic);
-    return { job, message: { topic, ...someMessage(actor, job), ...someDedupId(actor) } };
+    return { job, message: { topic, ...someMessage(actor, job), ...someDedupOptions(actor) } };
   });
   const options = {
     ...actor.maybe(0.6, { result: resultOf(delivery.tag) }),
@@ -202,6 +202,7 @@ async function work(actor: Actor): Promise<void> {
   const chosen = deliveries.filter(() => random.chance(0.9));
   const step = chosen.find(({ flow }) => flow !== undefined);
   if (step !== undefined) await checkDependencies(actor, step);
+  for (const each of chosen) if (random.chance(0.1)) await update(actor, each);
   if (chosen.length <= 2) for (const each of chosen) await settleOne(actor, each);
   else
     await settle(
@@ -211,6 +212,15 @@ async function work(actor: Actor): Promise<void> {
     );
   const touched = actor.oneOf(chosen);
   if (touched !== undefined && random.chance(0.3)) await touchMessage(actor, touched);
+}
+
+async function update(actor: Actor, { topic, id, tag, token }: Delivery): Promise<void> {
+  const content = actor.maybe(0.7, { body: bodyOf(tag, actor.random.pick([30, 2_000])) });
+  const { body, sentAt } = await actor.call('updateJob', {
+    params: { topic },
+    body: { token, priority: actor.random.between(0, 8), ...content },
+  });
+  if (body !== undefined) actor.era.ledger.changed(id, sentAt);
 }
 
 /** Checks that a delivered step did not start early. The names of steps with `runAnyway` start with `anyway`. */

@@ -141,7 +141,7 @@ async function replay(actor: Actor): Promise<void> {
   const completed = (await list(actor, topic, 'completed')).slice(0, 3);
   const [first] = completed;
   if (first === undefined) return;
-  const to = actor.maybe(0.4, { to: actor.topic() });
+  const to = actor.maybe(0.4, { to: actor.target() });
   if (actor.random.chance(0.3)) {
     for (const { tag } of completed) ledger.allowCopies(tag);
     const body = {
@@ -161,7 +161,7 @@ async function redrive(actor: Actor): Promise<void> {
   const topic = actor.topic();
   const params = { topic };
   const ids = (await list(actor, topic, 'dead')).map(({ id }) => id);
-  const to = actor.maybe(0.3, { to: actor.topic() });
+  const to = actor.maybe(0.3, { to: actor.target() });
   if (ids.length === 0) return;
   if (actor.random.chance(0.2)) {
     await actor.call('changeMessages', {
@@ -186,7 +186,7 @@ async function move(actor: Actor): Promise<void> {
   const topic = actor.topic();
   const params = { topic };
   const rate = actor.maybe(0.6, { ratePerSecond: 1 });
-  const to = actor.topic();
+  const to = actor.target();
   const target = to === topic ? undefined : { to };
   // A task can be canceled only while it has messages left.
   const jobs = actor.times(3, 5, () => newJob(actor, topic));

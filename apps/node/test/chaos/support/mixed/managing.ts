@@ -25,7 +25,12 @@ export function someSettings(actor: Actor, topic: string): Record<string, unknow
     { maxBytes: 6_000_000 },
     { completedMs: 1_000 },
   ]);
-  const target = actor.oneOf(TOPICS.filter((each) => each !== topic));
+  const target = actor.target(topic);
+  const deadRetention = random.pick<object>([
+    { maxMessages: 0 },
+    { maxMessages: 5 },
+    { maxAgeMs: 1_000 },
+  ]);
   const dedup = actor.maybe(0.3, {
     dedupMs: random.pick([0, 1_000]),
     dedupStrict: random.chance(0.5),
@@ -40,12 +45,15 @@ export function someSettings(actor: Actor, topic: string): Record<string, unknow
     ...actor.maybe(0.4, { keys }),
     ...actor.maybe(0.3, { deadLetterTo: { topic: target, restartTtl: random.chance(0.5) } }),
     ...actor.maybe(0.3, { lateAcks: true }),
+    ...actor.maybe(0.3, { maxCrashes: random.between(1, 2) }),
     ...actor.maybe(0.2, { ttlMs: random.pick([1_500, 86_400_000]) }),
     ...dedup,
     ...actor.maybe(0.1, { delayMs: 100 }),
     ...actor.maybe(0.15, { concurrency: 5 }),
     ...actor.maybe(0.15, { rate }),
     ...actor.maybe(0.2, { tags: { team: random.pick(['shop', 'billing']) } }),
+    ...(isLossy && actor.maybe(0.3, { deadRetention })),
+    ...(isLossy && topic === BROADCAST_TOPIC && { copyDeadTo: { topic: actor.target() } }),
     ...(isLossy && actor.maybe(0.3, { onExpiry: 'discard' })),
     ...(isLossy && actor.maybe(0.3, { onCopied: random.pick(['remove', 'remove-all']) })),
   };
@@ -62,7 +70,15 @@ async function patchTopic(actor: Actor): Promise<void> {
   const changes = Object.entries(someSettings(actor, params.topic)).filter(() =>
     actor.random.chance(0.4),
   );
-  const reset = actor.random.pick(['retention', 'limits', 'deadLetterTo', 'rate', 'lateAcks']);
+  const reset = actor.random.pick([
+    'retention',
+    'limits',
+    'deadLetterTo',
+    'rate',
+    'lateAcks',
+    'maxCrashes',
+    'deadRetention',
+  ]);
   await actor.call('patchTopic', {
     params,
     headers: { ...actor.maybe(0.3, { 'if-match': `"${before.number}-${before.version}"` }) },

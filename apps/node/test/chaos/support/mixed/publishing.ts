@@ -28,16 +28,18 @@ export function someContent({ random }: Actor, { text }: Job): object {
 export function someOptions(actor: Actor, { tag }: Job): object {
   const { random } = actor;
   const fan = actor.maybe(0.2, { fan: random.pick(['red', 'blue']) });
+  const name = actor.maybe(0.2, { name: random.pick(['welcome', 'reset']) });
   if (fan !== undefined) actor.era.ledger.allowCopies(tag);
   return {
     ...actor.maybe(0.5, { key: random.pick(KEYS) }),
     ...actor.maybe(0.3, { priority: random.between(0, 8) }),
-    ...actor.maybe(0.15, { delayMs: random.pick([0, 1, 200, 1_000]) }),
+    ...actor.maybe(0.15, { delayMs: random.pick([-5, 0, 0.5, 200, 1_000]) }),
     ...actor.maybe(0.15, { ttlMs: random.pick([1, 300, 1_500, 86_400_000]) }),
     ...actor.maybe(0.35, { maxFailures: random.pick([1, 1, 2, 'unlimited']) }),
+    ...actor.maybe(0.15, { maxCrashes: random.between(1, 2) }),
     ...actor.maybe(0.1, { backoff: { initialMs: random.pick([0, 100]), maxMs: 500, jitter: 0.5 } }),
     ...actor.maybe(0.1, { typedAttributes: { count: { type: 'Number', value: '7' } } }),
-    ...(fan && { attributes: fan }),
+    ...((fan ?? name) && { attributes: { ...fan, ...name } }),
   };
 }
 
@@ -58,6 +60,12 @@ export const UNIQUE_DEDUP_PREFIX = 'only/ü';
 export const someDedupId = (actor: Actor): object | undefined =>
   actor.maybe(0.2, { dedupId: `dedup-${actor.random.between(1, 12)}` }) ??
   actor.maybe(0.3, { dedupId: actor.unique(UNIQUE_DEDUP_PREFIX) });
+
+export function someDedupOptions(actor: Actor): object | undefined {
+  const id = someDedupId(actor);
+  const dedupUntil = actor.random.pick(['finished', 'started']);
+  return id && { ...id, ...actor.maybe(0.5, { dedupUntil }) };
+}
 
 type Published =
   | V1ReplyOf<'publishMessages'>
@@ -108,7 +116,7 @@ async function publishOne(actor: Actor): Promise<unknown> {
   const topic = actor.topic();
   const job = newJob(actor, topic);
   return publish(actor, topic, [job], {
-    body: { ...someMessage(actor, job), ...someDedupId(actor) },
+    body: { ...someMessage(actor, job), ...someDedupOptions(actor) },
   });
 }
 
@@ -118,7 +126,7 @@ async function publishBatch(actor: Actor): Promise<unknown> {
   // The server has a separate path for messages without options.
   const isPlain = actor.random.chance(0.4);
   const messages = jobs.map((job) =>
-    isPlain ? { body: job.text } : { ...someMessage(actor, job), ...someDedupId(actor) },
+    isPlain ? { body: job.text } : { ...someMessage(actor, job), ...someDedupOptions(actor) },
   );
   const headers = { ...actor.maybe(0.4, { prefer: 'return=minimal' }) };
   return publish(actor, topic, jobs, { body: { messages }, headers });
@@ -187,6 +195,36 @@ async function publishAsProducer(actor: Actor): Promise<void> {
   }
 }
 
+/** Publishes several versions of a job. `maxCrashes` holds the version, because no other request changes it. */
+async function debounce(actor: Actor): Promise<void> {
+  const { ledger, history, messages } = actor.era;
+  const topic = actor.topic();
+  const job = newJob(actor, topic);
+  const { tag } = job;
+  // A version that arrives after the job has started becomes another job.
+  ledger.allowCopies(tag);
+  const unique = { dedupId: tag, dedupUntil: 'started', onDuplicate: 'replace' };
+  for (const maxCrashes of [1, 2, 3]) {
+    const { body } = await actor.call('publishMessages', {
+      params: { topic },
+      body: { ...someMessage(actor, job), ...unique, maxCrashes },
+      // A topic with subscribers refuses replacements.
+      mayBeInvalid: true,
+    });
+    const [receipt] = body?.messages ?? [];
+    if (receipt === undefined) return;
+    const { id, duplicate, replaced } = receipt;
+    ledger.published(tag, id);
+    remember(messages, { topic, id, tag });
+    const { body: stored } = await actor.call('getMessage', { params: { topic, id } });
+    if (
+      duplicate !== (replaced === true) ||
+      (stored?.id === id && stored.maxCrashes !== maxCrashes)
+    )
+      history.violate('the latest version of a job wins', brief({ receipt, stored }), [id, tag]);
+  }
+}
+
 /** Idempotency keys last five minutes, and a repetition can take three. */
 const REPEAT_WITHIN_MS = 60_000;
 
@@ -215,5 +253,6 @@ export const PUBLISHING: readonly Action[] = [
   { weight: 4, run: publishBytes },
   { weight: 4, run: publishLines },
   { weight: 3, run: publishAsProducer },
+  { weight: 4, run: debounce },
   { weight: 20, run: repeatRequest },
 ];
