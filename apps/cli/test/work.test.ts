@@ -63,7 +63,7 @@ describe('rrmq work', () => {
   it('runs a job with one attempt after a crash, and counts a killed handler as a failure', async () => {
     const flags = ['--max-failures', '1', '--max-crashes', '2'];
     const id = (await real.run(['publish', topic.name, 'a', '--print-ids', ...flags])).out.trim();
-    await topic.receive({ leaseMs: 100 });
+    await topic.receive({ leaseMs: 1000 });
     const script = 'echo "$RRMQ_CRASHES $RRMQ_FAILURES"; kill -9 $$';
     const ran = await real.run(
       ['work', topic.name, '--until-empty', '--', 'sh', '-c', script],

@@ -132,7 +132,7 @@ export function buildPatch(options: SettingOptions, before?: Settings): TopicPat
     deadRetention:
       patch.deadRetention && buildRetentionPatch(patch.deadRetention, before?.deadRetention),
     tags: buildTagsPatch(options),
-    copyDeadTo: isKeyword(options.copyDeadTo) ? null : patch.copyDeadTo,
+    copyDeadTo: buildCopyPatch(options),
     deadLetterTo: buildDeadLetterPatch(options, before),
   });
 }
@@ -156,6 +156,11 @@ function buildTagsPatch(options: SettingOptions): TopicPatch['tags'] {
   const removed = (options.removeTag ?? []).map((name) => [name, null] as const);
   const tags = { ...Object.fromEntries(removed), ...options.tag };
   return isEmpty(tags) ? undefined : tags;
+}
+
+function buildCopyPatch({ copyDeadTo: topic }: SettingOptions): TopicPatch['copyDeadTo'] {
+  if (topic === undefined) return undefined;
+  return topic === 'none' ? null : { topic };
 }
 
 function buildDeadLetterPatch(
