@@ -292,6 +292,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   },
   getResults: batchPolls,
   getStepChanges: batchPolls,
+  updateJob: whileRestoring,
   patchTopic: { 'member-outdated': { prepare: outdated, body: { concurrency: 2 } } },
   patchMessage: {
     'unknown-message': { params: { id: '1-99' } },
