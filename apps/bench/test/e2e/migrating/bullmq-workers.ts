@@ -193,7 +193,7 @@ export const WORKERS: Scenarios<BullSide> = {
       side.work({
         middleware: [
           ({ body }, next) => {
-            side.ran.push(`before ${body.label}`);
+            side.ran.push(`before ${(body as Data).label}`);
             return next();
           },
         ],
