@@ -139,20 +139,19 @@ export function expire(state: QueueState, topic: Topic, message: DetachedMessage
   return removeMessage(state, topic, message.meta, 'expired');
 }
 
-/** Permanently deletes a dead letter. Without `keepsOutcome`, only the requests that are already waiting learn how it died. */
+/** Permanently deletes a dead letter. */
 export function discardDeadLetter(
   state: QueueState,
   topic: Topic,
   meta: MessageMeta,
   why: Removal,
-  keepsOutcome = false,
 ): void {
   const letter = topic.jobs?.hasSteps === true ? topic.dead.find(meta.sequence) : undefined;
   const step = letter?.message.job?.step;
   if (step !== undefined) removeStep(state, step, why);
   const own = ownStepOf(state.attempts.find(topic, meta.sequence));
   if (own !== undefined) removeStep(state, own, why);
-  keepDeadLetter(state, topic, meta.sequence, keepsOutcome);
+  keepDeadLetter(state, topic, meta.sequence);
   removeDeadLetter(state, topic, meta);
 }
 

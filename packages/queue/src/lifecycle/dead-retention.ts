@@ -10,6 +10,7 @@ import { ensure } from '../store/store-map.ts';
 import { chargeMessage } from './budget.ts';
 import { discardDeadLetter } from './dead-letter.ts';
 import { OUTCOME_MS } from '../state/jobs/recent-outcomes.ts';
+import { keepDeath } from './waiters.ts';
 
 /** Follows a change of a topic's settings. A topic sorts its dead letters from the first time that it bounds them. */
 export function applyDeadRetention(state: QueueState, topic: Topic): void {
@@ -44,7 +45,8 @@ export function trimDeadLetters(state: QueueState, topic: Topic): void {
     hashEffect(state, Effect.discarded, topic, meta);
     state.dirty.touched(topic);
     // A request may start to wait for the job only after the job has died.
-    discardDeadLetter(state, topic, meta, 'purged', at - letter.death.at <= OUTCOME_MS);
+    if (at - letter.death.at <= OUTCOME_MS) keepDeath(state, topic, letter);
+    discardDeadLetter(state, topic, meta, 'purged');
   }
 }
 

@@ -12,6 +12,7 @@ import { OUTCOME_MS, type RemovedJob } from '../state/jobs/recent-outcomes.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { Removal } from '../views/job-view.ts';
+import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
 
 const NO_BODY = Buffer.alloc(0);
 
@@ -52,18 +53,16 @@ export function noteEnd(
 }
 
 /** Keeps the outcome of a dead letter that is about to be discarded, if a request has yet to read it. */
-export function keepDeadLetter(
-  state: QueueState,
-  topic: Topic,
-  sequence: number,
-  isWanted: boolean,
-): void {
+export function keepDeadLetter(state: QueueState, topic: Topic, sequence: number): void {
   state.recentOutcomes.addEnding(topic.number, sequence, 'dead');
-  const letter =
-    isWanted || isWatched(state, topic, sequence) ? topic.dead.find(sequence) : undefined;
-  if (letter === undefined) return;
+  const letter = isWatched(state, topic, sequence) ? topic.dead.find(sequence) : undefined;
+  if (letter !== undefined) keepDeath(state, topic, letter);
+}
+
+/** Keeps the outcome of a dead letter that is about to be removed. */
+export function keepDeath(state: QueueState, topic: Topic, letter: DeadLetter): void {
   const { message, history, death } = letter;
-  keep(state, topic, { sequence, history, head: encodeHead(message) }, death);
+  keep(state, topic, { sequence: message.sequence, history, head: encodeHead(message) }, death);
 }
 
 /** Keeps the outcome of a completed message that was removed from the history. */
