@@ -226,13 +226,13 @@ export class Coverage {
   readonly #interrupted = new Set<NodeId>();
   #steps = 0;
 
-  constructor(
+  constructor({
     hasWorkflows = false,
     hasJobs = false,
     hasMoves = false,
     hasDurableJobs = false,
     hasUniqueJobs = false,
-  ) {
+  } = {}) {
     if (hasUniqueJobs) for (const path of UNIQUE_PATHS) this.counts.set(path, 0);
     if (hasDurableJobs) for (const path of DURABLE_PATHS) this.counts.set(path, 0);
     if (hasMoves) for (const path of MOVE_PATHS) this.counts.set(path, 0);

@@ -110,13 +110,13 @@ class Scenario {
     const hasWorkflows = isWorkflowSeed(seed);
     this.#seed = seed;
     this.#length = hasWorkflows ? WORKFLOW_LENGTH : LENGTHS[length];
-    this.#coverage = new Coverage(
+    this.#coverage = new Coverage({
       hasWorkflows,
-      hasJobs(seed),
-      hasMoves(seed),
-      hasDurableJobs(seed),
-      hasUniqueJobs(seed),
-    );
+      hasJobs: hasJobs(seed),
+      hasMoves: hasMoves(seed),
+      hasDurableJobs: hasDurableJobs(seed),
+      hasUniqueJobs: hasUniqueJobs(seed),
+    });
     this.#audit = new Audit(this.#fail, this.#coverage);
     this.#log = log;
     this.#families = families.map(({ name }) => name);

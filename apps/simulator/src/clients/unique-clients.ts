@@ -107,7 +107,7 @@ export function startUniqueWorker(client: Client): void {
     if (!view.has(topic)) return done();
     const command = commandFor(view);
     return client.retry(command, (result) => {
-      requireResult(command.kind, result, ['lease-lost', 'invalid-token']);
+      requireResult(command.kind, result, ['lease-lost']);
       const received = 'deliveries' in result ? result.deliveries.map(({ token }) => token) : [];
       tokens = [...received, ...tokens].slice(0, TOKENS_KEPT);
       done();

@@ -10,7 +10,8 @@ import { type ModelMessage, isDead, leaseEnd } from './model-message.ts';
 import { runningMove, stepOfMove } from './moving.ts';
 import { stepOfEvictions } from './publishing.ts';
 import { freeAt } from './rate-limits.ts';
-import { expireLease, saveFirstDelivery, saveStart } from './settling.ts';
+import { saveFirstDelivery, saveStart } from './lease-starts.ts';
+import { expireLease } from './settling.ts';
 import type { Leftover, ReferenceState } from './state.ts';
 import type { Redriving, ReferenceTopic } from './topic.ts';
 

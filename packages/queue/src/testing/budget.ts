@@ -2,9 +2,8 @@ import { has } from '@rrmq/contract/features';
 import { ATTRIBUTE_OVERHEAD_BYTES } from '../limits.ts';
 import type { Message, NewMessage } from '../message/message.ts';
 import type { DeathReason } from '../views/queue-view.ts';
-import { copyDead } from './dead-letters.ts';
 import { failStep, hasDeadChildren, ownStepOf, removeStep, stepOf } from './flow-steps.ts';
-import { type Delay, type ModelMessage, shortened } from './model-message.ts';
+import { type Delay, type ModelMessage, originalOf, shortened } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
@@ -78,6 +77,46 @@ export function deadLetter(
   const text = shortened(given?.reason ?? '') || `The message became a dead letter (${reason}).`;
   if (step !== undefined) failStep(state, step, text, cause === 'dependency');
   if (own !== undefined) failStep(state, own, text, isHandled && hasDeadChildren(state, held));
+}
+
+/** Prepares the copy of a message that is dying. */
+export function copyDead(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  held: ModelMessage,
+  death: DeathReason,
+): void {
+  const { copyDeadTo } = topic.settings;
+  const { contentType, body, key, attributes, job, publishedAt } = held.message;
+  if (copyDeadTo === undefined || job?.deadCopy !== undefined) return;
+  const to = state.topics.find((each) => each.name === copyDeadTo.topic && each !== topic);
+  if (to === undefined) return topic.count('deadCopiesLost');
+  const reason = held.history.at(-1)?.reason ?? '';
+  const identity = originalOf(topic.number, held.message);
+  const deadCopy = {
+    topic: topic.name,
+    ...identity,
+    publishedAt,
+    deliveries: held.deliveries,
+    death,
+    reason,
+  };
+  const fields = {
+    deadCopy,
+    ...(job?.typedAttributes && { typedAttributes: job.typedAttributes }),
+  };
+  state.spent.chargedBytes += sizeOf(state, held) + Buffer.byteLength(reason);
+  state.spent.deadCopies.push({
+    to,
+    message: {
+      contentType,
+      body,
+      attributes,
+      job: fields,
+      delayMs: 0,
+      ...(key !== undefined && { key }),
+    },
+  });
 }
 
 /** Returns the delay that a message has yet to serve before its first delivery. */

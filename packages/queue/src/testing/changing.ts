@@ -2,7 +2,7 @@ import type { ChangeLeased } from '../commands/change-leased.ts';
 import type { ChangeMessage } from '../commands/change.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { openToken } from './durable-steps.ts';
-import { statusOf } from './publishing.ts';
+import { statusOf } from './new-messages.ts';
 import { bytesOf } from './model-message.ts';
 import { leaseOf } from './settling.ts';
 import type { ReferenceState } from './state.ts';

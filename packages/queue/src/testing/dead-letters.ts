@@ -1,50 +1,9 @@
 // Copies of dead letters, and the limits on the dead letters that a topic keeps.
-import type { DeathReason } from '../views/queue-view.ts';
-import { charge, discard, hasBudget, sizeOf } from './budget.ts';
-import { type ModelMessage, originalOf } from './model-message.ts';
+import { charge, discard, hasBudget } from './budget.ts';
+import type { ModelMessage } from './model-message.ts';
 import { addNew } from './publishing.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
-
-/** Prepares the copy of a message that is dying. */
-export function copyDead(
-  state: ReferenceState,
-  topic: ReferenceTopic,
-  held: ModelMessage,
-  death: DeathReason,
-): void {
-  const { copyDeadTo } = topic.settings;
-  const { contentType, body, key, attributes, job, publishedAt } = held.message;
-  if (copyDeadTo === undefined || job?.deadCopy !== undefined) return;
-  const to = state.topics.find((each) => each.name === copyDeadTo.topic && each !== topic);
-  if (to === undefined) return topic.count('deadCopiesLost');
-  const reason = held.history.at(-1)?.reason ?? '';
-  const identity = originalOf(topic.number, held.message);
-  const deadCopy = {
-    topic: topic.name,
-    ...identity,
-    publishedAt,
-    deliveries: held.deliveries,
-    death,
-    reason,
-  };
-  const fields = {
-    deadCopy,
-    ...(job?.typedAttributes && { typedAttributes: job.typedAttributes }),
-  };
-  state.spent.chargedBytes += sizeOf(state, held) + Buffer.byteLength(reason);
-  state.spent.deadCopies.push({
-    to,
-    message: {
-      contentType,
-      body,
-      attributes,
-      job: fields,
-      delayMs: 0,
-      ...(key !== undefined && { key }),
-    },
-  });
-}
 
 /** Adds the copies that the current command has prepared. */
 export function addDeadCopies(state: ReferenceState): void {

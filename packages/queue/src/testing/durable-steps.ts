@@ -25,7 +25,8 @@ import { type ModelMessage, leaseEnd, originalOf, shortened } from './model-mess
 import { addNew, admitSteps, scheduleIn } from './publishing.ts';
 import { grant } from './receiving.ts';
 import { inheritSchedule, noteReached } from './scheduled-jobs.ts';
-import { leaseOf, oneByOne, rememberSettlement, saveFirstDelivery } from './settling.ts';
+import { saveFirstDelivery } from './lease-starts.ts';
+import { leaseOf, oneByOne, rememberSettlement } from './settling.ts';
 import type { DurableModelStep, ModelFlow, ReferenceState } from './state.ts';
 import { canRun, enterPhase, rejectPayload, reportChild, reportRun } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';

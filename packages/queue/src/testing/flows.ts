@@ -25,7 +25,8 @@ import {
   stateOf,
   trackFailures,
 } from './flow-steps.ts';
-import { addNew, admitSteps, delayIn, statusOf } from './publishing.ts';
+import { delayIn, statusOf } from './new-messages.ts';
+import { addNew, admitSteps } from './publishing.ts';
 import { cancel } from './removing.ts';
 import { redriveStep } from './reruns.ts';
 import { note } from './settling.ts';

@@ -6,12 +6,11 @@ import {
   RESULTS_PER_PRODUCER_MAX,
   ATTRIBUTE_BYTES_PER_COPY,
   COPIES_MAX,
-  DELAY_MS_MAX,
   MESSAGES_PER_COMMAND_MAX,
 } from '../limits.ts';
 import { withCopySource } from '../message/copy-source.ts';
 import type { JobFields } from '../message/job-fields.ts';
-import { type Message, type NewMessage, PLAIN } from '../message/message.ts';
+import type { NewMessage } from '../message/message.ts';
 import type { Subscription } from '../views/queue-view.ts';
 import {
   type CapacityRefusal,
@@ -22,13 +21,8 @@ import {
 } from '../results/result.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
 import { charge, deadLetter, discard, hasBudget, mayCopyMessage, typedSizeOf } from './budget.ts';
-import {
-  type Delay,
-  type MessageStatus,
-  type ModelMessage,
-  bytesOf,
-  originalOf,
-} from './model-message.ts';
+import { type ModelMessage, bytesOf } from './model-message.ts';
+import { contentOf, delayIn, statusOf } from './new-messages.ts';
 import { noteReached } from './scheduled-jobs.ts';
 import type { PublishResult, KnownProducer, ReferenceState } from './state.ts';
 import { type Arrival, arrivalsOf, exists, passes } from './subscriptions.ts';
@@ -96,29 +90,6 @@ function rememberProducer(
   state.producers = [...others, { topicNumber: topic.number, ...step, results }].slice(
     -state.producersMax,
   );
-}
-
-/** Returns the original sequence of the job that reserves a dedup ID without `dedupUntil`. */
-export function findDuplicate(
-  { at, version }: ReferenceState,
-  topic: ReferenceTopic,
-  dedupId: string | undefined,
-): number | undefined {
-  if (dedupId === undefined) return undefined;
-  const known = topic.remembered.findLast(({ id }) => id === dedupId);
-  if (known && !known.isDropped) {
-    if (topic.find(known.sequence)?.message.dedupId !== undefined) return known.sequence;
-    if (at < known.until)
-      return known.sequence > topic.forgottenThrough ? known.sequence : undefined;
-  }
-  const [newest] = [...topic.held, ...(has(version, 'reservedReruns') ? [] : topic.completed)]
-    .filter(({ message }) => {
-      if (message.job?.dedupUntil !== undefined) return false;
-      const original = originalOf(topic.number, message);
-      return original.topicNumber === topic.number && original.dedupId === dedupId;
-    })
-    .toSorted((a, b) => b.message.sequence - a.message.sequence);
-  return newest && 'status' in newest ? newest.message.job?.links?.original?.sequence : undefined;
 }
 
 /**
@@ -436,41 +407,6 @@ export function addNew(
   for (const each of topic.remembered) if (each.id === dedupId) each.isDropped = true;
   topic.remembered.push({ id: dedupId, sequence, until: at + settings.dedupMs, isDue: true });
   return held;
-}
-
-/** Returns the delay of a new message, which defaults to the topic's. */
-export const delayIn = ({ settings: { delayMs } }: ReferenceTopic, message: Delay): Delay =>
-  delayMs !== undefined && (message.delayMs ?? message.deliverAt) === undefined
-    ? { delayMs }
-    : message;
-
-export function statusOf(
-  { at, aheadMs }: ReferenceState,
-  { delayMs, deliverAt }: Delay,
-): MessageStatus {
-  const wallMs = at - aheadMs;
-  return deliverAt === undefined || delayMs !== undefined
-    ? delayedUntil(at + Math.min(delayMs ?? 0, DELAY_MS_MAX), at)
-    : delayedByClock(Math.min(deliverAt, wallMs + DELAY_MS_MAX), { wallMs, at });
-}
-
-export const delayedUntil = (until: number, at: number, blocks = false): MessageStatus =>
-  until > at
-    ? { state: 'delayed', until, byClock: false, waits: false, blocks }
-    : { state: 'ready' };
-
-const delayedByClock = (until: number, now: { wallMs: number; at: number }): MessageStatus =>
-  until > now.wallMs
-    ? { state: 'delayed', until, byClock: true, waits: until <= now.at, blocks: false }
-    : { state: 'ready' };
-
-/** Returns the message as a consumer will see it, except for its sequence. */
-export function contentOf(
-  { delayMs: _delay, deliverAt: _time, ttlMs: _ttl, ...fields }: NewMessage,
-  { publishedAt, ttlMs }: { publishedAt: number; ttlMs: number | undefined },
-): Omit<Message, 'sequence'> {
-  const expiresAt = ttlMs === undefined ? undefined : publishedAt + ttlMs;
-  return { ...PLAIN, ...fields, body: bufferOf(fields.body), publishedAt, expiresAt };
 }
 
 /** Makes room for the messages of new steps, and returns the steps with their topics. */

@@ -13,7 +13,7 @@ import {
   suspensionOf,
 } from './flow-steps.ts';
 import { type MessageStatus, type ModelMessage, originalOf } from './model-message.ts';
-import { statusOf } from './publishing.ts';
+import { statusOf } from './new-messages.ts';
 import { noteReached } from './scheduled-jobs.ts';
 import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';

@@ -10,6 +10,13 @@ import { charge, deadLetter, expire, mayCopyMessage, mustStop } from './budget.t
 import { complete } from './completing.ts';
 import { reviewInUse } from './key-review.ts';
 import {
+  type HeldInTopic,
+  type Leased,
+  saveFirstDelivery,
+  saveStart,
+  startOf,
+} from './lease-starts.ts';
+import {
   type Ack,
   type Lease,
   type MessageStatus,
@@ -19,7 +26,8 @@ import {
   shortened,
 } from './model-message.ts';
 import { moveToDeadLetterTopic } from './moving.ts';
-import { delayedUntil, publishFollowUps } from './publishing.ts';
+import { delayedUntil } from './new-messages.ts';
+import { publishFollowUps } from './publishing.ts';
 import { limitsOf } from './rate-limits.ts';
 import { inheritSchedule } from './scheduled-jobs.ts';
 import type { ReferenceState } from './state.ts';
@@ -86,15 +94,6 @@ function settleOne(state: ReferenceState, topic: ReferenceTopic, settlement: Req
   return before === action ? { ok: true, already: true } : { ok: false, code: 'settled-otherwise' };
 }
 
-interface HeldInTopic {
-  readonly topic: ReferenceTopic;
-  readonly held: ModelMessage;
-}
-
-interface Leased extends HeldInTopic {
-  readonly lease: Lease;
-}
-
 /** Returns the lease of a message, unless the lease has ended. */
 export const leaseOf = (
   { at, gaps }: ReferenceState,
@@ -154,29 +153,6 @@ function settleLeased(state: ReferenceState, target: Leased, settlement: Settlem
   rememberSettlement(topic, held, settlement.action);
   end(state, target, settlement);
   return { ok: true, already: false };
-}
-
-/**
- * Returns when a delivery started. Unless the time was saved, it is the deadline of the lease minus the length by which
- * time without a leader can still extend the lease.
- */
-function startOf({ at }: ReferenceState, { held, lease }: Leased): number {
-  const { endsAt, leaseMs, registeredAt } = lease;
-  return held.startedAt ?? Math.min(registeredAt - (leaseMs - (registeredAt - endsAt)), at);
-}
-
-/** Saves the start of a delivery whose lease is being extended. A prefetched message starts with its extension. */
-export function saveStart(state: ReferenceState, target: Leased): void {
-  const { topic, held, lease } = target;
-  if (topic.settings.retention === undefined) return;
-  held.startedAt ??= lease.prefetched ? state.at : startOf(state, target);
-}
-
-/** Saves the start of a first delivery whose lease is being extended or ends without an ack. */
-export function saveFirstDelivery(state: ReferenceState, target: Leased): void {
-  const { topic, held } = target;
-  if (topic.usesJobs && held.deliveries === 1 && has(state, 'firstDeliveryTimes'))
-    held.firstDeliveredAt ??= startOf(state, target);
 }
 
 function extend(

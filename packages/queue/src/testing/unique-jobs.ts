@@ -5,8 +5,8 @@ import type { JobFields } from '../message/job-fields.ts';
 import type { NewMessage } from '../message/message.ts';
 import type { CapacityRefusal, Repeated } from '../results/result.ts';
 import { type ModelMessage, bytesOf, originalOf } from './model-message.ts';
-import { contentOf, delayIn, findDuplicate, statusOf } from './publishing.ts';
-import { expireLease, saveFirstDelivery } from './settling.ts';
+import { contentOf, delayIn, statusOf } from './new-messages.ts';
+import { saveFirstDelivery } from './lease-starts.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
@@ -60,6 +60,29 @@ export function deduplicate(
     });
   }
   return found;
+}
+
+/** Returns the original sequence of the job that reserves a dedup ID without `dedupUntil`. */
+function findDuplicate(
+  { at, version }: ReferenceState,
+  topic: ReferenceTopic,
+  dedupId: string | undefined,
+): number | undefined {
+  if (dedupId === undefined) return undefined;
+  const known = topic.remembered.findLast(({ id }) => id === dedupId);
+  if (known && !known.isDropped) {
+    if (topic.find(known.sequence)?.message.dedupId !== undefined) return known.sequence;
+    if (at < known.until)
+      return known.sequence > topic.forgottenThrough ? known.sequence : undefined;
+  }
+  const [newest] = [...topic.held, ...(has(version, 'reservedReruns') ? [] : topic.completed)]
+    .filter(({ message }) => {
+      if (message.job?.dedupUntil !== undefined) return false;
+      const original = originalOf(topic.number, message);
+      return original.topicNumber === topic.number && original.dedupId === dedupId;
+    })
+    .toSorted((a, b) => b.message.sequence - a.message.sequence);
+  return newest && 'status' in newest ? newest.message.job?.links?.original?.sequence : undefined;
 }
 
 const endsAtStart = (held: ModelMessage, message: NewMessage): boolean =>
@@ -169,9 +192,10 @@ export function applyDuplicates(state: ReferenceState, found: Deduplicated): voi
   for (const { replaced } of repeated) topic.count(replaced ? 'replaced' : 'deduplicated');
   for (const [held, { mustRunAgain, replacement }] of requests) {
     if (!mustRunAgain || !topic.live().includes(held)) continue;
-    if (held.status.state === 'leased')
+    if (held.status.state === 'leased') {
       saveFirstDelivery(state, { topic, held, lease: held.status.lease });
-    expireLease(state, { topic, held });
+      topic.move(held, { state: 'ready' });
+    }
     held.revokedThrough = held.deliveries;
     if (replacement !== undefined) replace(state, topic, held, replacement);
   }
