@@ -1,7 +1,8 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { connect, type Delivery, type HandlerConsumer, type RrmqClient } from '@rrmq/client';
+import { performance } from '../src/platform/timers.ts';
 import { until } from './support/fixture.ts';
 import { json, V1Node } from './support/v1-node.ts';
 
@@ -173,6 +174,8 @@ describe('messages prefetched behind a slow handler', () => {
 
 describe('messages that were handled', () => {
   it('are mostly freed before their acks complete', async () => {
+    // On a slow machine, the consumer would confirm the buffered leases, and those requests refer to the messages.
+    using _ = jest.spyOn(performance, 'now').mockReturnValue(performance.now());
     const given = Array.from({ length: 1000 }, (_, at) => ({ id: `1-${at}`, token: `${at}` }));
     let [isGiven, isAcked] = [false, false];
     let answer = (): void => undefined;
