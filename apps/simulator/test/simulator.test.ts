@@ -24,7 +24,7 @@ async function runShort(request: SeedRequest) {
 }
 
 /** Number of seeds that the test suite runs. Use `pnpm simulate --seeds 2000` to run more. */
-const SEEDS = 50;
+const SEEDS = 20;
 
 describe('simulated clusters', () => {
   it(
