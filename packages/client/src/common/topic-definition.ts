@@ -31,12 +31,17 @@ interface TopicObject {
 /** A topic name, a definition from `defineTopic`, or a handle from `client.topic`. */
 export type TopicTarget = string | TopicObject;
 
+interface Targets {
+  readonly deadLetterTo?: unknown;
+  readonly copyDeadTo?: unknown;
+}
+
 /** Topic settings in which a target topic can also be a definition or a handle. */
-export type WithTargets<Settings extends { readonly deadLetterTo?: unknown }> = Omit<
+export type WithTargets<Settings extends Targets> = Omit<
   Settings,
   'deadLetterTo' | 'copyDeadTo'
 > & {
-  readonly copyDeadTo?: { readonly topic: TopicTarget } | null | undefined;
+  readonly copyDeadTo?: Settings['copyDeadTo'] | { readonly topic: TopicTarget };
   readonly deadLetterTo?:
     | Settings['deadLetterTo']
     | { readonly topic: TopicTarget; readonly restartTtl?: boolean | undefined };
@@ -148,7 +153,7 @@ export function definedSettings(
 }
 
 /** Replaces a definition or a handle in `deadLetterTo` and `copyDeadTo` with its name. */
-export function resolveTargets<Settings extends { readonly deadLetterTo?: unknown }>(
+export function resolveTargets<Settings extends Targets>(
   settings: WithTargets<Settings>,
 ): Settings {
   const resolved = TARGET_SETTINGS.flatMap((setting) => {
