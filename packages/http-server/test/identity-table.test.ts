@@ -28,8 +28,11 @@ const COPY = 'topics/orders/messages/1-2';
 /** The topic `failed` is the target of every redrive and move. */
 const MOVED = 'topics/failed/messages/3-1';
 
+const UNIQUE = { dedupId: 'order-7', dedupUntil: 'finished' };
+const DEBOUNCED = { ...UNIQUE, dedupUntil: 'started', onDuplicate: 'replace' };
+
 const rejectAll = (t: JobCalls) =>
-  t.ok('POST', 'topics/orders/bulk', { action: 'reject', state: 'all' });
+  t.ok('POST', 'topics/orders/bulk', { action: 'reject', state: 'all', reason: 'card declined' });
 const timeIn = (t: JobCalls, ms: number): string => new Date(t.node.group.nowMs + ms).toISOString();
 
 /** Each operation acts on the job `1-1`, which is not leased. */
@@ -46,11 +49,32 @@ const OPERATIONS: Readonly<Record<string, (t: JobCalls) => Promise<unknown>>> = 
     await t.ok('PATCH', 'topics/orders', { deadLetterTo: { topic: 'failed', restartTtl: true } });
     await t.fail();
   },
+  async 'Copy of a dead letter'(t) {
+    await t.ok('PATCH', 'topics/orders', { copyDeadTo: { topic: 'failed' } });
+    await rejectAll(t);
+  },
   'Move task': (t) => t.ok('POST', 'topics/orders/moves', { to: 'failed' }),
   Change: (t) => t.ok('PATCH', JOB, { body: 'changed', priority: 7 }),
+  async 'Update under a lease'(t) {
+    const token = await t.lease();
+    await t.ok('POST', 'topics/orders/update', { token, body: 'changed', priority: 7 });
+    await t.settle('release', token);
+  },
+  Replacement: (t) => t.publish({ ...DEBOUNCED, body: 'latest' }),
+  async 'Crash below `maxCrashes`'(t) {
+    await t.ok('PATCH', 'topics/orders', { maxFailures: 1, maxCrashes: 2 });
+    await t.lease();
+    await t.advance(HOUR_MS);
+  },
   Cancel: (t) => t.ok('DELETE', JOB),
   Purge: (t) => t.ok('POST', 'topics/orders/purge', {}),
   Expiry: (t) => t.advance(TTL_MS),
+  async 'Removal by `deadRetention`'(t) {
+    await t.ok('PATCH', 'topics/orders', { deadRetention: { maxMessages: 0 } });
+    await rejectAll(t);
+    // One entry removes the dead letter, and the next one cleans up after it.
+    await t.advance(0);
+  },
   'Topic deletion': (t) => t.ok('DELETE', 'topics/orders'),
   async Restore(t) {
     const { group, port } = t.node;
@@ -118,7 +142,17 @@ const ID_CHECKS: Readonly<Record<string, Check>> = {
     const { state, originalId } = await t.get(COPY);
     expect([state, originalId]).toEqual(['ready', undefined]);
   },
+  async 'Stays with the dead letter'(t, operate) {
+    await operate();
+    expect(await t.get(JOB)).toMatchObject({ id: '1-1', state: 'dead' });
+    const { origin, originalId } = await t.get(MOVED);
+    expect([origin, originalId]).toMatchObject([{ id: '1-1', copy: true }, undefined]);
+  },
   Unchanged: keepsId,
+  async 'Has the new content'(t, operate) {
+    await operate();
+    expect(await t.get(JOB)).toMatchObject({ id: '1-1', body: 'latest' });
+  },
   async 'Stops working'(t, operate) {
     await operate();
     await t.ok('PUT', 'topics/orders', {});
@@ -178,6 +212,23 @@ const TIMING_CHECKS: Readonly<Record<string, Check>> = {
     await t.ok('PATCH', JOB, { delayMs: 5000 });
     expect(await t.get(JOB)).toMatchObject({ ...times, until: timeIn(t, 5000) });
   },
+  async "The copy is ready at once, without the job's TTL"(t, operate) {
+    await t.ok('PATCH', 'topics/failed', { ttlMs: null });
+    await operate();
+    const { state, expiresAt } = await t.get(MOVED);
+    expect([state, expiresAt]).toEqual(['ready', undefined]);
+  },
+  async 'Keeps its TTL'(t, operate) {
+    const expiresAt = timeIn(t, TTL_MS);
+    await t.advance(HOUR_MS);
+    await operate();
+    expect(await t.get(JOB)).toMatchObject({ state: 'ready', expiresAt });
+  },
+  async 'Takes the new delay and TTL'(t, operate) {
+    await t.advance(1000);
+    await operate();
+    expect(await t.get(JOB)).toMatchObject({ state: 'ready', expiresAt: timeIn(t, TTL_MS) });
+  },
   'The job never runs': neverRuns,
   'The job does not run': neverRuns,
   async 'Keeps its times'(t, operate) {
@@ -234,6 +285,12 @@ const FLOW_CHECKS: Readonly<Record<string, Check>> = {
     expect(await t.get(FLOW)).toMatchObject({ steps: [{}, { id: '1-1', state: 'dead' }, {}] });
     expect(await t.receive('failed')).toBeUndefined();
   },
+  async 'A step is never replaced'(t, operate) {
+    await operate();
+    expect(await t.get(JOB)).toMatchObject({ body: 'order', flow: { step: 'job' } });
+    const messages = [{ name: 'job', topic: 'orders', body: 1, dedupUntil: 'started' }];
+    expect(await t.send('POST', 'flows', { messages })).toMatchObject({ code: 'invalid-body' });
+  },
   'Ends as `cancelled`': flowEnds('cancelled'),
   'Ends as `failed`': flowEnds('failed'),
 };
@@ -263,6 +320,17 @@ const RESULT_CHECKS: Readonly<Record<string, Check>> = {
     });
     expect(await t.get(`${COPY}/steps`)).toMatchObject({ steps: [] });
     expect(await t.get(`${JOB}/steps`)).toEqual(steps);
+  },
+  async 'Kept, and the copy has none'(t, operate, operation) {
+    await keepsSteps(t, operate, operation);
+    expect(await t.get(`${MOVED}/steps`)).toMatchObject({ steps: [] });
+  },
+  async 'A job with steps is not replaced'(t, operate, operation) {
+    await keepsSteps(t, operate, operation);
+    expect([await t.get(JOB), await t.get(COPY)]).toMatchObject([
+      { body: 'order' },
+      { body: 'latest' },
+    ]);
   },
   async 'Deleted, and children are cancelled'(t, operate) {
     await t.publish();
@@ -308,7 +376,9 @@ const WAITER_CHECKS: Readonly<Record<string, Check>> = {
   // The SDKs raise `JobFailed` for a dead job.
   'Get `JobFailed` with the reason': waitersGet({
     'Move to a dead-letter topic': { state: 'dead', history: [{ reason: 'card declined' }] },
+    'Copy of a dead letter': { state: 'dead', history: [{ reason: 'card declined' }] },
     Expiry: { state: 'dead', death: { reason: 'expired' } },
+    'Removal by `deadRetention`': { state: 'dead', history: [{ reason: 'card declined' }] },
   }),
   async 'Keep waiting'(t, operate) {
     const { outcome } = await t.wait(JOB);
@@ -321,6 +391,23 @@ const WAITER_CHECKS: Readonly<Record<string, Check>> = {
     Purge: removedAs('was purged'),
   }),
   'Get `unknown-topic`': waitersGet({ 'Topic deletion': { code: 'unknown-topic' } }),
+};
+
+const dedupIdIs =
+  (state: 'free' | 'taken'): Check =>
+  async (t, operate) => {
+    await operate();
+    await t.ok('PUT', 'topics/orders', {});
+    expect(await t.publish(UNIQUE)).toMatchObject({ messages: [{ duplicate: state === 'taken' }] });
+  };
+
+const DEDUP_CHECKS: Readonly<Record<string, Check>> = {
+  Free: dedupIdIs('free'),
+  Taken: dedupIdIs('taken'),
+  async 'Taken again in the original topic'(t, operate, operation) {
+    await dedupIdIs('free')(t, operate, operation);
+    await dedupIdIs('taken')(t, () => rejectAll(t).then(() => t.redrive()), operation);
+  },
 };
 
 interface Column {
@@ -341,6 +428,7 @@ const COLUMNS: Readonly<Record<string, Column>> = {
   },
   'Results and recorded steps': { checks: RESULT_CHECKS },
   Waiters: { checks: WAITER_CHECKS, before: (t) => t.publish() },
+  'Dedup ID until `finished`': { checks: DEDUP_CHECKS, before: (t) => t.publish(UNIQUE) },
 };
 
 describe('the table of operations on a job', () => {
@@ -361,6 +449,7 @@ describe('the table of operations on a job', () => {
         throw new Error('Add a check for this cell.');
       await using t = await JobCalls.start({ ttlMs: TTL_MS });
       await t.ok('PATCH', 'topics/failed', { ttlMs: TARGET_TTL_MS });
+      if (operation === 'Replacement') t.options = { ...UNIQUE, dedupUntil: 'started' };
       await before?.(t);
       await check(t, () => operate(t), operation);
       await after?.(t);

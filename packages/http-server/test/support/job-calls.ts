@@ -20,6 +20,8 @@ export const SLEEP = { name: 'pause', kind: 'sleep', sleepMs: 5000 };
 /** Works with jobs in the topics `orders`, `mails` and `failed`, which have the numbers 1 to 3. Paths are below `/v1/`. */
 export class JobCalls implements AsyncDisposable {
   node: NodeUnderTest;
+  /** The options of every job that `publish` sends. */
+  options: object = {};
 
   constructor(node: NodeUnderTest) {
     this.node = node;
@@ -79,7 +81,7 @@ export class JobCalls implements AsyncDisposable {
   }
 
   publish(fields: object = {}): Promise<Json> {
-    return this.ok('POST', 'topics/orders/messages', { body: 'order', ...fields });
+    return this.ok('POST', 'topics/orders/messages', { body: 'order', ...this.options, ...fields });
   }
 
   async receive(topic = 'orders', head?: object): Promise<DeliveryBody | undefined> {
