@@ -10,7 +10,7 @@ const UNIT = [
 const SLOW = [
   'apps/node/test/{chaos,e2e}/*',
   'packages/*/test/e2e/*',
-  'apps/bench/test/programs',
+  'apps/bench/test/{programs,e2e/*}',
   'apps/cli/test/{cascades,config,control-characters,incidents,many-subscribers,reference,steps,topic-losses,work}',
   'apps/simulator/test/{campaign,mutants,simulator}',
   'packages/http-server/test/{fuzz,generated-cascades,reason-grouping,slow-clients,v1-backup,v1-errors,wait-costs}',
