@@ -1,27 +1,51 @@
-import { Inject, SetMetadata } from '@nestjs/common';
-import type { HandleOptions, Handler, Topic, TopicDefinition } from '@rrmq/client';
+import { Inject } from '@nestjs/common';
+import type {
+  HandleOptions,
+  Handler,
+  JobDefinition,
+  NamedTopic,
+  NamedTopicDefinition,
+  Topic,
+  TopicDefinition,
+} from '@rrmq/client';
 
 /** The injection token of the `RrmqClient`. */
 export const RRMQ_CLIENT = 'rrmq:client';
 
-export const PROCESSOR = 'rrmq:processor';
+const ROLES = 'rrmq:roles';
 
 export type TopicReference = string | TopicDefinition;
 
-export interface ProcessorMetadata {
+export interface ProcessorOptions extends HandleOptions {
+  /** Handles only the jobs with this name. The named processors of a topic share one consumer and its options. */
+  readonly name?: string | undefined;
+}
+
+/** What one decorator says about a method. */
+export interface Role {
+  readonly decorator: 'Processor' | 'OnCompleted' | 'OnDead';
   readonly topic: TopicReference;
-  readonly options: HandleOptions;
+  readonly options: ProcessorOptions;
 }
 
 /** The type of the handle that `@InjectTopic` injects for a definition. */
 export type TopicOf<Definition> =
-  Definition extends TopicDefinition<infer Body, infer Result, infer Input>
-    ? Topic<Body, Result, Input>
-    : never;
+  Definition extends NamedTopicDefinition<infer Jobs>
+    ? NamedTopic<Jobs>
+    : Definition extends TopicDefinition<infer Body, infer Result, infer Input>
+      ? Topic<Body, Result, Input>
+      : never;
 
-/** The type of the job that a handler receives for a definition. */
-export type JobOf<Definition> =
-  Definition extends TopicDefinition<infer Body, infer Result, unknown>
+type JobsOf<Definition> = Definition extends { readonly jobs: infer Jobs } ? Jobs : unknown;
+
+/** The type of the job that a handler receives for a definition, or for one name in a definition with `jobs`. */
+export type JobOf<Definition, Name extends keyof JobsOf<Definition> = never> = [Name] extends [
+  never,
+]
+  ? Definition extends TopicDefinition<infer Body, infer Result, unknown>
+    ? Parameters<Handler<Body, Result>>[0]
+    : never
+  : JobsOf<Definition>[Name] extends JobDefinition<infer Body, infer Result, unknown>
     ? Parameters<Handler<Body, Result>>[0]
     : never;
 
@@ -43,17 +67,46 @@ export const InjectTopic = (topic: TopicReference): PropertyDecorator & Paramete
 /** Injects the `RrmqClient`. */
 export const InjectClient = (): PropertyDecorator & ParameterDecorator => Inject(RRMQ_CLIENT);
 
-/** Every class that uses `@Processor`, whether or not an application provides it. */
-export const processorClasses = new Set<{ readonly name: string; readonly prototype: object }>();
+/** Every class that has a processor or a hook, whether or not an application provides it, with one of its decorators. */
+export const decoratedClasses = new Map<
+  { readonly name: string; readonly prototype: object },
+  Role['decorator']
+>();
 
-/** Makes a method handle a topic's jobs. On a class, it selects the `process` method. The options are those of `consume`. */
-export function Processor(
-  topic: TopicReference,
-  options: HandleOptions = {},
-): ClassDecorator & MethodDecorator {
-  const decorate = SetMetadata<string, ProcessorMetadata>(PROCESSOR, { topic, options });
-  return (target: object, key?: string | symbol, descriptor?: PropertyDescriptor): void => {
-    processorClasses.add(typeof target === 'function' ? target : target.constructor);
-    Reflect.apply(decorate, undefined, [target, key, descriptor]);
+/** Returns the roles of a method, or those that a class gives its `process` method. */
+export const readRoles = (target: unknown): readonly Role[] =>
+  typeof target === 'function'
+    ? ((Reflect.getMetadata(ROLES, target) as Role[] | undefined) ?? [])
+    : [];
+
+function addRole(role: Role): ClassDecorator & MethodDecorator {
+  return (target: object, _key?: string | symbol, descriptor?: PropertyDescriptor): void => {
+    decoratedClasses.set(
+      typeof target === 'function' ? target : target.constructor,
+      role.decorator,
+    );
+    const owner = (descriptor?.value as object | undefined) ?? target;
+    // Decorators on one method add up, but those on a subclass replace the inherited ones.
+    const others = (Reflect.getOwnMetadata(ROLES, owner) as Role[] | undefined) ?? [];
+    Reflect.defineMetadata(ROLES, [role, ...others], owner);
   };
 }
+
+/**
+ * Makes a method handle a topic's jobs. On a class, it selects the `process` method. The options are `name` and those of
+ * `consume`.
+ */
+export function Processor(
+  topic: TopicReference,
+  options: ProcessorOptions = {},
+): ClassDecorator & MethodDecorator {
+  return addRole({ decorator: 'Processor', topic, options });
+}
+
+/** Calls a method with the job and its result after the cluster has confirmed an ack by this application's processor. */
+export const OnCompleted = (topic: TopicReference): MethodDecorator =>
+  addRole({ decorator: 'OnCompleted', topic, options: {} });
+
+/** Calls a method with a `DeadJob` at least once for each new dead letter of a topic. It is retried if it throws. */
+export const OnDead = (topic: TopicReference): MethodDecorator =>
+  addRole({ decorator: 'OnDead', topic, options: {} });

@@ -1,11 +1,15 @@
 // Supported API.
 
+export { type ConsumerControl, RrmqConsumers } from './consumers.ts';
 export {
   getTopicToken,
   InjectClient,
   InjectTopic,
   type JobOf,
+  OnCompleted,
+  OnDead,
   Processor,
+  type ProcessorOptions,
   RRMQ_CLIENT,
   type TopicOf,
 } from './decorators.ts';

@@ -1,9 +1,11 @@
-import { Logger } from '@nestjs/common';
 import type { DiscoveryService } from '@nestjs/core';
-import { type HandlerConsumer, type RrmqClient, connect } from '@rrmq/client';
+import { type Middleware, type RrmqClient, connect } from '@rrmq/client';
+import { Subject } from 'rxjs';
+import { type ConsumerPlan, checkHooks, checkMiddleware, planConsumers } from './consumer-plans.ts';
+import { ConsumerGroup } from './consumers.ts';
 import { type TopicReference, getTopicName } from './decorators.ts';
 import type { RrmqOptions } from './options.ts';
-import { type FoundProcessor, findProcessors } from './processors.ts';
+import { findMethods } from './processors.ts';
 
 /** Leaves time to release jobs within the default grace period of Kubernetes, which is 30 seconds. */
 const SHUTDOWN_TIMEOUT_MS = 25_000;
@@ -14,8 +16,12 @@ export class RrmqLifecycle {
   readonly #options: Pick<RrmqOptions, 'ensureTopics' | 'consume' | 'relay' | 'shutdownTimeoutMs'>;
   readonly #discovery: DiscoveryService;
   readonly #topics = new Map<string, TopicReference>();
-  readonly #consumers: HandlerConsumer[] = [];
-  #processors: readonly FoundProcessor[] = [];
+  readonly #middleware: readonly Middleware[];
+  /** The consumers by topic name. */
+  readonly #groups = new Map<string, ConsumerGroup>();
+  /** Fails when the consumers have stopped, which ends the Observables of unfinished hooks. */
+  readonly #shutdown = new Subject<never>();
+  #plans: readonly ConsumerPlan[] = [];
   #relay: Promise<{ stop(): Promise<void> }> | undefined;
   // A hybrid application can run its hooks twice, and `close()` can overtake a slow startup.
   #phase: 'created' | 'prepared' | 'running' | 'stopped' = 'created';
@@ -26,12 +32,15 @@ export class RrmqLifecycle {
       ensureTopics,
       consume,
       relay,
+      middleware = [],
       shutdownTimeoutMs = SHUTDOWN_TIMEOUT_MS,
       ...connection
     } = options;
     if (!Number.isInteger(shutdownTimeoutMs) || shutdownTimeoutMs < 0)
       throw new RangeError('shutdownTimeoutMs must be a whole number of milliseconds.');
+    checkMiddleware('RrmqModule', middleware);
     this.#options = { ensureTopics, consume, relay, shutdownTimeoutMs };
+    this.#middleware = middleware;
     this.#discovery = discovery;
     this.client = connect(urls, connection);
   }
@@ -45,8 +54,11 @@ export class RrmqLifecycle {
   async prepare(): Promise<void> {
     if (this.#phase !== 'created') return;
     this.#phase = 'prepared';
-    this.#processors = findProcessors(this.#discovery);
-    for (const { topic } of this.#processors) this.#addTopic(topic);
+    const methods = findMethods(this.#discovery);
+    for (const { topic } of methods) this.#addTopic(topic);
+    if (this.#options.consume !== false) checkHooks(methods);
+    this.#plans = planConsumers(methods, this.#topics, this.#middleware, this.#shutdown);
+    for (const { topic } of this.#plans) this.#groups.set(getTopicName(topic), new ConsumerGroup());
     await this.#ensure([...this.#topics.values()]);
   }
 
@@ -59,27 +71,26 @@ export class RrmqLifecycle {
     if (this.#phase !== 'prepared') return;
     this.#phase = 'running';
     if (this.#options.consume === false) return;
-    for (const { name, topic, handler, options } of this.#processors) {
-      const logger = new Logger(name);
-      const defined = typeof topic === 'string' ? this.#topics.get(topic) : undefined;
-      const consumer = this.client.topic(defined ?? topic).consume(handler, {
-        onError: (error, { id }) =>
-          logger.error(
-            `Job ${id}: ${String(error)}`,
-            error instanceof Error ? error.stack : undefined,
-          ),
-        onReceiveError: ({ message }) => logger.warn(message),
-        ...options,
-      });
-      this.#consumers.push(consumer);
-    }
+    for (const { topic, handler, options } of this.#plans)
+      this.findConsumers(topic).add(this.client.topic(topic).consume(handler, options));
+  }
+
+  findConsumers(topic: TopicReference): ConsumerGroup {
+    const name = getTopicName(topic);
+    const group = this.#groups.get(name);
+    if (group !== undefined) return group;
+    throw new Error(
+      this.#phase === 'created'
+        ? 'The processors are not known yet. Call RrmqConsumers.get() in onModuleInit or later.'
+        : `Topic ${JSON.stringify(name)} has no consumer, because no provider of this application has a @Processor() for it.`,
+    );
   }
 
   async stop(): Promise<void> {
     this.#phase = 'stopped';
     const timeoutMs = this.#options.shutdownTimeoutMs;
-    // A consumer that has failed must not prevent the rest of the application's shutdown.
-    await Promise.allSettled(this.#consumers.map((consumer) => consumer.stop({ timeoutMs })));
+    await Promise.all([...this.#groups.values()].map((group) => group.stop({ timeoutMs })));
+    this.#shutdown.error(new Error('The application shut down before the hook finished.'));
     // The startup has already reported a relay that could not start.
     const relay = await Promise.resolve(this.#relay).catch(() => undefined);
     await relay?.stop();

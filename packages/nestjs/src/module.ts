@@ -1,5 +1,6 @@
 import { type DynamicModule, Module, type Type } from '@nestjs/common';
 import { DiscoveryModule, DiscoveryService, ModulesContainer } from '@nestjs/core';
+import { RrmqConsumers } from './consumers.ts';
 import { RRMQ_CLIENT, type TopicReference, getTopicToken } from './decorators.ts';
 import { RrmqLifecycle } from './lifecycle.ts';
 import {
@@ -90,7 +91,13 @@ function createRoot({ imports = [], providers = [] }: DynamicModule): DynamicMod
         inject: [RrmqLifecycle],
         useFactory: ({ client }: RrmqLifecycle) => client,
       },
+      {
+        provide: RrmqConsumers,
+        inject: [RrmqLifecycle],
+        useFactory: (lifecycle: RrmqLifecycle) =>
+          new RrmqConsumers((topic) => lifecycle.findConsumers(topic)),
+      },
     ],
-    exports: [RrmqLifecycle, RRMQ_CLIENT],
+    exports: [RrmqLifecycle, RRMQ_CLIENT, RrmqConsumers],
   };
 }

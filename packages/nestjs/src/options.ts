@@ -1,5 +1,5 @@
 import { type ConfigurableModuleAsyncOptions, ConfigurableModuleBuilder } from '@nestjs/common';
-import type { ConnectOptions, RrmqClient } from '@rrmq/client';
+import type { ConnectOptions, Middleware, RrmqClient } from '@rrmq/client';
 
 /** The injection token of the module's options. Tests override it to connect to an embedded queue. */
 export const RRMQ_OPTIONS = 'rrmq:options';
@@ -11,6 +11,8 @@ export interface RrmqOptions extends ConnectOptions {
   readonly ensureTopics?: boolean | undefined;
   /** Whether to run the processors. Turn this off in a process that only publishes. Default: `true`. */
   readonly consume?: boolean | undefined;
+  /** Functions that run around the jobs of every processor, outside the processor's own middleware. */
+  readonly middleware?: readonly Middleware[] | undefined;
   /** How long a shutdown waits for running handlers before it releases their jobs, in milliseconds. Default: 25,000. */
   readonly shutdownTimeoutMs?: number | undefined;
   /** Starts an outbox relay once the topics exist. The module stops the relay at shutdown. */

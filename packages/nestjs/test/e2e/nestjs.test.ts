@@ -13,18 +13,28 @@ import {
 } from '@nestjs/common';
 import { ContextIdFactory, LazyModuleLoader, ModuleRef, REQUEST } from '@nestjs/core';
 import { Test } from '@nestjs/testing';
-import { type Delivery, type RrmqClient, defineTopic } from '@rrmq/client';
+import {
+  type DeadJob,
+  type Delivery,
+  type Middleware,
+  type RrmqClient,
+  defineJob,
+  defineTopic,
+} from '@rrmq/client';
 import {
   InjectClient,
   InjectTopic,
   type JobOf,
+  OnCompleted,
+  OnDead,
   Processor,
   RRMQ_CLIENT,
+  RrmqConsumers,
   RrmqModule,
   type RrmqOptions,
   type TopicOf,
 } from '@rrmq/nestjs';
-import { EMPTY, NEVER, finalize, from, of, throwError } from 'rxjs';
+import { EMPTY, NEVER, defer, finalize, from, of, throwError } from 'rxjs';
 import { z } from 'zod';
 import { readyBodies, startConnected } from '../../../../apps/node/test/support/embedded.ts';
 import { until } from '../../../../apps/node/test/support/until.ts';
@@ -237,13 +247,21 @@ describe('the NestJS module', () => {
     await app.close();
   });
 
-  it("keeps an operator's settings, and consumes nothing with consume: false", async () => {
+  it("keeps an operator's settings with a warning, and consumes nothing with consume: false", async () => {
     await client.topics.create('tuned', { maxFailures: 9 });
     @Processor(defineTopic('tuned', { settings: { maxFailures: 2 } }))
     class Worker {
       process(): void {}
     }
-    const app = await start([Worker], { consume: false });
+    using warn = jest.spyOn(process, 'emitWarning').mockReturnValue();
+    const app = await start([Worker], { consume: false }, [RrmqModule.registerTopics('tuned')]);
+    expect(warn.mock.calls).toEqual([
+      [
+        expect.stringContaining('maxFailures is 9 instead of 2'),
+        expect.objectContaining({ code: 'RRMQ_SETTINGS_DIFFER' }),
+      ],
+    ]);
+    app.get(RrmqConsumers).get('tuned').resume();
     await app.get<RrmqClient>(RRMQ_CLIENT).topic('tuned').publish(1);
     await embedded.queue.advance(1000);
     await app.close();
@@ -361,5 +379,258 @@ describe('the NestJS module', () => {
     @Processor('empty')
     class Empty {}
     await expect(start([Empty])).rejects.toThrow('Empty has @Processor() but no process() method.');
+  });
+});
+
+/** Returns a provider whose methods `m0`, `m1` and so on have the given decorators. */
+function decorateMethods(...decorators: MethodDecorator[]): Provider {
+  @Injectable()
+  class Worker {}
+  for (const [at, decorate] of decorators.entries()) {
+    const descriptor = { value: () => undefined };
+    Object.defineProperty(Worker.prototype, `m${at}`, descriptor);
+    decorate(Worker.prototype, `m${at}`, descriptor);
+  }
+  return Worker;
+}
+
+describe('named processors', () => {
+  it('are typed and validated by name, and run inside their own middleware', async () => {
+    const named = defineTopic('named', {
+      jobs: {
+        measure: { schema: z.string().trim(), result: z.number() },
+        double: defineJob<number, number>(),
+        twice: defineJob<number, number>(),
+        unhandled: defineJob<number>(),
+      },
+      settings: { ...settings, maxFailures: 1 },
+    });
+    const events: string[] = [];
+    const trace =
+      (label: string): Middleware =>
+      (job, next) => {
+        events.push(`${label} ${job.name}`);
+        return next();
+      };
+    class Measurer {
+      @InjectTopic(named) readonly topic!: TopicOf<typeof named>;
+
+      @Processor('named', { name: 'measure', middleware: [trace('own')], concurrency: 2 })
+      measure(job: JobOf<typeof named, 'measure'>): number {
+        return job.body.length;
+      }
+    }
+    class Doubler {
+      @Processor(named, { name: 'double', concurrency: 2 })
+      @Processor(named, { name: 'twice' })
+      double(job: JobOf<typeof named, 'double'>): unknown {
+        return of(job.body * 2);
+      }
+    }
+    using error = jest.spyOn(Logger.prototype, 'error').mockReturnValue();
+    const app = await start([Measurer, Doubler], { middleware: [trace('root')] }, [
+      RrmqModule.registerTopics(named),
+    ]);
+    const { topic } = app.get(Measurer);
+    const length: number = await topic.publishAndWait(' abc ', { name: 'measure' });
+    expect(length).toBe(3);
+    expect(await topic.publishAndWait(2, { name: 'double' })).toBe(4);
+    expect(await topic.publishAndWait(3, { name: 'twice' })).toBe(6);
+    expect(events).toEqual(['root measure', 'own measure', 'root double', 'root twice']);
+    // @ts-expect-error The body of this name must be a string.
+    await expect(topic.publish(1, { name: 'measure' })).rejects.toMatchObject({
+      code: 'invalid-body',
+    });
+    await expect(topic.publishAndWait(1, { name: 'unhandled' })).rejects.toThrow(
+      'are "measure", "double", "twice".',
+    );
+    await app.close();
+    expect(error).toHaveBeenCalledTimes(1);
+  });
+
+  const defined = defineTopic('bad', { jobs: { a: defineJob() } });
+  it.each([
+    [
+      'Worker.m0 and Worker.m1 set different values for concurrency',
+      [
+        Processor('bad', { name: 'a', concurrency: 1 }),
+        Processor('bad', { name: 'b', concurrency: 2 }),
+      ],
+    ],
+    [
+      'Worker.m0 and Worker.m1 both process the name "a" of topic "bad"',
+      [Processor('bad', { name: 'a' }), Processor('bad', { name: 'a' })],
+    ],
+    [
+      'Worker.m1 processes one name of topic "bad", but Worker.m0 processes all',
+      [Processor('bad'), Processor('bad', { name: 'a' })],
+    ],
+    [
+      'Worker.m0 and Worker.m1 use different definitions of topic "bad"',
+      [Processor(defined, { name: 'a' }), Processor(defineTopic('bad'), { name: 'b' })],
+    ],
+    ['Worker.m0 processes the name "b", which the definition', [Processor(defined, { name: 'b' })]],
+    ['The name of Worker.m0 must be a string that is not empty', [Processor('bad', { name: '' })]],
+    [
+      'The middleware of Worker.m0 must be an array',
+      [Processor('bad', { middleware: [undefined as never] })],
+    ],
+    ['Worker.m0 has @OnDead() for topic "bad", but', [OnDead('bad'), Processor('other')]],
+  ])('fail the startup with the error: %s', async (text, decorators) => {
+    await expect(start([decorateMethods(...decorators)])).rejects.toThrow(text);
+  });
+});
+
+describe('hooks', () => {
+  it('run in the scope of their job, and a failed @OnDead is retried', async () => {
+    await client.topics.create('outcomes.dead', { backoff: { initialMs: 1 } });
+    const outcomes = defineTopic<string>('outcomes', { settings: { maxFailures: 1 } });
+    const completed: unknown[] = [];
+    const dead: DeadJob[] = [];
+    const others = new Set<string>();
+    @Processor(outcomes, { onError: () => undefined, onDead: () => others.add('option') })
+    class Worker {
+      @Inject(REQUEST) readonly job!: DeadJob;
+      hasProcessed = false;
+
+      process({ body }: JobOf<typeof outcomes>): string {
+        this.hasProcessed = true;
+        if (body === 'bad') throw new Error('refused');
+        return 'sent';
+      }
+
+      @OnCompleted(outcomes)
+      onCompleted(job: JobOf<typeof outcomes>, result: string): unknown {
+        return defer(() => of(completed.push([job.body, result, this.hasProcessed])));
+      }
+
+      @OnDead(outcomes)
+      onDead(): unknown {
+        return defer(() =>
+          dead.push(this.job) === 1 ? throwError(() => new Error('down')) : EMPTY,
+        );
+      }
+    }
+    class Audit {
+      @OnDead('outcomes')
+      record(): void {
+        others.add('method');
+      }
+    }
+    const app = await start([Worker, Audit]);
+    await client.topic(outcomes).publish('good');
+    const { id } = await client.topic(outcomes).publish('bad');
+    await until('the hook is retried', () => dead[1]);
+    await app.close();
+    expect(completed).toEqual([['good', 'sent', true]]);
+    const expected = { id, body: 'bad', reason: expect.stringContaining('refused') };
+    expect(dead).toMatchObject([expected, expected]);
+    expect(others).toEqual(new Set(['option', 'method']));
+  });
+
+  it('start after the startup hooks, and are unsubscribed before the shutdown hooks', async () => {
+    await client.topics.create('late.dead');
+    await client.topics.create('late', { copyDeadTo: { topic: 'late.dead' } });
+    const topic = client.topic('late');
+    await topic.publish('rejected');
+    for (const job of await topic.receive()) await job.reject('refused');
+    await topic.publish('completed');
+    const events: string[] = [];
+    @Processor('late')
+    class Worker {
+      process(): void {}
+
+      @OnCompleted('late')
+      @OnDead('late')
+      hang(): unknown {
+        events.push('hook');
+        return NEVER.pipe(finalize(() => events.push('unsubscribed')));
+      }
+
+      async onApplicationBootstrap(): Promise<void> {
+        await embedded.queue.advance(1000);
+        events.push('up');
+      }
+
+      onModuleDestroy(): void {
+        events.push('down');
+      }
+    }
+    using error = jest.spyOn(Logger.prototype, 'error').mockReturnValue();
+    const app = await start([Worker], { shutdownTimeoutMs: 0 });
+    await until('both hooks run', () => events[2]);
+    await app.close();
+    expect(events).toEqual(['up', 'hook', 'hook', 'unsubscribed', 'unsubscribed', 'down']);
+    expect(await readyBodies(client, 'late.dead')).toEqual(['rejected']);
+    expect(error).toHaveBeenCalledWith(expect.stringContaining('shut down'), expect.anything());
+  });
+
+  it('are unsubscribed when @OnDead exceeds the job timeout', async () => {
+    let isUnsubscribed: true | undefined;
+    @Processor('slow', { jobTimeoutMs: 50, onError: () => undefined })
+    class Worker {
+      process(job: Delivery): Promise<void> {
+        return job.reject('refused');
+      }
+
+      @OnDead('slow')
+      hang(): unknown {
+        return NEVER.pipe(finalize(() => (isUnsubscribed = true)));
+      }
+    }
+    const app = await start([Worker]);
+    await client.topic('slow').publish(1);
+    expect(await until('the hook is unsubscribed', () => isUnsubscribed)).toBe(true);
+    await app.close();
+  });
+});
+
+describe('RrmqConsumers', () => {
+  it('controls each consumer of a topic that has several unnamed processors', async () => {
+    const app = await start([decorateMethods(Processor('several'), Processor('several'))]);
+    await app.get(RrmqConsumers).get('several').pause();
+    await client.topic('several').publish(1);
+    await embedded.queue.advance(1000);
+    expect(await readyBodies(client, 'several')).toEqual([1]);
+    await app.close();
+  });
+
+  it('pauses and resizes the consumer that named processors share, also during the startup', async () => {
+    const finishers: (() => void)[] = [];
+    class Worker {
+      @Inject(RrmqConsumers) readonly consumers!: RrmqConsumers;
+
+      async onModuleInit(): Promise<void> {
+        this.consumers.get('controlled').setConcurrency(2);
+        await this.consumers.get('controlled').pause();
+        await client
+          .topic('controlled')
+          .publishMany(['a', 'b', 'a'].map((name, body) => ({ name, body })));
+      }
+
+      @Processor('controlled', { name: 'a', prefetch: 0 })
+      @Processor('controlled', { name: 'b' })
+      run(): Promise<void> {
+        return new Promise((resolve) => finishers.push(resolve));
+      }
+    }
+    const app = await start([Worker]);
+    const consumer = app.get(RrmqConsumers).get('controlled');
+    await embedded.queue.advance(1000);
+    expect({ isPaused: consumer.isPaused, finishers }).toEqual({ isPaused: true, finishers: [] });
+
+    consumer.resume();
+    await until('two jobs run', () => finishers[1]);
+    expect(await readyBodies(client, 'controlled')).toHaveLength(1);
+    consumer.setConcurrency(3);
+    await until('three jobs run', () => finishers[2]);
+    const paused = consumer.pause();
+    for (const finish of finishers) finish();
+    await paused;
+    expect((await client.topics.get('controlled')).stats.acked).toBe(3);
+
+    expect(() => consumer.setConcurrency(0)).toThrow(RangeError);
+    expect(() => app.get(RrmqConsumers).get('other')).toThrow('Topic "other" has no consumer');
+    await app.close();
   });
 });
