@@ -54,6 +54,16 @@ async def start_async(urls: str, topic: str) -> list[rrmq.AsyncWorker]:
     return [rrmq.connect_async(urls).topic(topic).start(handle_async, concurrency=2)]
 
 
+def start_with_hooks(urls: str, topic: str) -> rrmq.Worker:
+    def on_dead(dead: rrmq.DeadJob) -> None:
+        Path("dead").write_text(dead.reason)
+
+    def on_completed(job: rrmq.Job[str], result: object) -> None:
+        time.sleep(600)
+
+    return rrmq.connect(urls).topic(topic).start(handle, on_completed=on_completed, on_dead=on_dead)
+
+
 def start_missing(urls: str, topic: str) -> rrmq.Worker:
     return start(urls, "missing")
 

@@ -67,6 +67,18 @@ def does_not_count_waiting(command: Command) -> None:
     assert "hard timeout" not in command.finish(0)
 
 
+def covers_the_hooks(command: Command) -> None:
+    command.start("command_app:start_with_hooks", "--hard-timeout", "1")
+    id = command.begin_job("quick")
+    assert any(f"Job {id} in" in line for line in command.process.stderr or ())
+    assert command.wait_for(id, "completed")["deliveries"] == 1
+    command.begin_job("hang")
+    dead = command.folder / "dead"
+    assert "hard timeout of 1 s" in until(lambda: dead.read_text() if dead.exists() else None)
+    command.process.terminate()
+    command.finish(0)
+
+
 def replaces_processes(command: Command) -> None:
     command.cluster.api("PATCH", f"topics/{command.topic.name}", leaseMs=1000)
     command.start("command_app:start", "--max-jobs", "1")
@@ -105,6 +117,7 @@ def fails_to_start(command: Command, target: str, text: str) -> None:
 
 
 SCENARIOS: dict[str, Callable[[Command], None]] = {
+    "ends a hung on_completed, and calls on_dead after a kill": covers_the_hooks,
     "blames the handler that holds the GIL": partial(fails_only_the_culprit, function="start", body="spin"),
     "blames the handler that blocks the loop": partial(
         fails_only_the_culprit, function="start_async", body="spin"

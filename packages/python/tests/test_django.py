@@ -125,6 +125,30 @@ def test_connections_live_as_long_as_their_settings_say(postgres: Postgres, topi
     connections["pooled"].close()
 
 
+@pytest.mark.anyio
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_the_connections_of_hooks_are_closed(
+    postgres: Postgres, topic: rrmq.Topic, async_topic: rrmq.AsyncTopic, is_async: bool
+) -> None:
+    # The references keep the garbage collector from closing the connections.
+    opened: list[tuple[int, object]] = []
+
+    def hook(*_: object) -> None:
+        opened.append((query("default"), connections["default"].connection))
+
+    async def echo(job: rrmq.AsyncJob) -> object:
+        return job.body
+
+    if is_async:
+        async_topic.start({"a": echo}, on_completed=sync_to_async(hook), on_dead=sync_to_async(hook))
+    else:
+        topic.start({"a": lambda job: job.body}, on_completed=hook, on_dead=hook)
+    topic.publish_many([rrmq.Message(1, name="a"), rrmq.Message(2, name="unknown")])
+    await asyncio.to_thread(
+        until, lambda: len(opened) == 2 and not any(is_connected(postgres, pid) for pid, _ in opened)
+    )
+
+
 def test_each_job_starts_with_an_empty_query_log(topic: rrmq.Topic) -> None:
     topic.start(lambda job: query("persistent") and len(connections["persistent"].queries))
     assert [run(topic), run(topic)] == [1, 1]

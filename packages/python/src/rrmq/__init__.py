@@ -3,8 +3,9 @@
 from ._async import AsyncClient, AsyncTopic, connect_async
 from ._async_worker import AsyncJob, AsyncPolicySteps, AsyncWorker, run_async
 from ._consumer import WorkerOptions
+from ._dead_hook import DeadJob
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
-from ._messages import Message, MessageOptions, Receipt
+from ._messages import ChildOptions, Message, MessageOptions, Receipt
 from ._schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
 from ._steps.policy import StepPolicy
 from ._sync import Client, Topic, connect
@@ -20,8 +21,10 @@ __all__ = [
     "AsyncTopic",
     "AsyncTopics",
     "AsyncWorker",
+    "ChildOptions",
     "Client",
     "ClientOptions",
+    "DeadJob",
     "Job",
     "JobFailed",
     "KeyLimits",

@@ -1,7 +1,7 @@
 """Clients and topics of the asyncio API."""
 
 import os
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from weakref import WeakKeyDictionary
 
 from typing_extensions import Self, Unpack
@@ -16,6 +16,8 @@ from ._schedules import AsyncSchedules
 from ._shutdown import stop_all
 from ._topics import AsyncTopics
 from ._transport import ClientOptions, Transport
+
+Handler = Callable[[AsyncJob[Body]], Awaitable[Result | Exception]]
 
 
 class AsyncTopic(BaseTopic[Body, Result]):
@@ -54,7 +56,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
 
     def start(
         self,
-        handler: Callable[[AsyncJob[Body]], Awaitable[Result | Exception]],
+        handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
         **options: Unpack[WorkerOptions],
     ) -> AsyncWorker:
         """Starts a worker in the background, without handling process signals."""
@@ -64,7 +66,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
 
     async def consume(
         self,
-        handler: Callable[[AsyncJob[Body]], Awaitable[Result | Exception]],
+        handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
         **options: Unpack[WorkerOptions],
     ) -> None:
         """Runs a worker until SIGTERM or SIGINT, and then lets the running handlers finish."""

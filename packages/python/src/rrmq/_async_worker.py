@@ -2,18 +2,20 @@
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar, cast
 
 from typing_extensions import Self, Unpack
 
+from ._completions import HookTasks
 from ._consumer import Consumer, Middleware, WorkerOptions
+from ._dead_hook import DeadHook
 from ._delivery import Delivery, current_delivery
-from ._job import BaseJob, current_consumer, encode_children
+from ._job import UNCHANGED, BaseJob, current_consumer, encode_children
 from ._loop import await_on
-from ._messages import Body, Duration, Message, MessageOptions, Result
-from ._middleware import call_handler_async, check_middleware
+from ._messages import CHILD_FIELDS, Body, ChildOptions, Duration, Message, Result
+from ._middleware import Handler, call_handler_async, check_handler, check_middleware
 from ._process import require_real_threads
 from ._producer import BaseTopic, to_codec
 from ._schema import Schema
@@ -62,11 +64,16 @@ class AsyncJob(BaseJob[Body]):
         return AsyncPolicySteps(self._durable(), check_policy(policy))
 
     async def call(
-        self, name: str, topic: str | BaseTopic[T, Result], body: T, **options: Unpack[MessageOptions]
+        self,
+        name: str,
+        topic: str | BaseTopic[T, Result],
+        body: T | Message[T],
+        **options: Unpack[ChildOptions],
     ) -> Result:
         """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
         codec = to_codec(topic)
-        [value] = await self._durable().call(codec.name, {name: codec.address(codec.encode(body, options))})
+        message = codec.address(codec.encode(body, options, CHILD_FIELDS))
+        [value] = await self._durable().call(codec.name, {name: message})
         return cast(Result, codec.result.load(value))
 
     async def call_many(
@@ -74,7 +81,7 @@ class AsyncJob(BaseJob[Body]):
         name: str,
         topic: str | BaseTopic[T, Result],
         bodies: Iterable[T | Message[T]],
-        **options: Unpack[MessageOptions],
+        **options: Unpack[ChildOptions],
     ) -> list[Result]:
         """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
         codec = to_codec(topic)
@@ -94,6 +101,12 @@ class AsyncJob(BaseJob[Body]):
         """
         return await self._durable().wait_for_signal(name, timeout, Schema(schema))
 
+    async def update(
+        self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None
+    ) -> None:
+        """Changes the stored body or priority for later attempts. This attempt keeps its `body`."""
+        await await_on(self._update(self._encode_update(body, priority, content_type)))
+
     async def dependencies(self) -> dict[str, Any]:
         """Returns the results of the completed flow steps that this job depends on, by name."""
         return await await_on(self._fetch_dependencies())
@@ -107,13 +120,13 @@ class AsyncJob(BaseJob[Body]):
 
 async def handle(
     host: StepHost,
-    handler: Callable[[AsyncJob], object],
+    handler: Handler,
     delivery: Delivery,
     middleware: Sequence[Middleware],
     is_loop_ending: Callable[[], bool],
 ) -> None:
     """Runs one job in the calling task, and decides its outcome."""
-    current_consumer.set(host.consumer)
+    current_consumer.set(host.consumer.parent or host.consumer)
     current_delivery.set(delivery)
     host.note_delivery(delivery)
     if host.consumer.needs_announcement(delivery):
@@ -142,22 +155,59 @@ class AsyncWorker:
     """Calls a handler for each job, in a task of its own."""
 
     def __init__(
-        self, topic: BaseTopic, handler: Callable[[AsyncJob], object], options: WorkerOptions
+        self,
+        topic: BaseTopic,
+        handler: Handler,
+        options: WorkerOptions,
+        parent: Consumer | None = None,
+        owner: "AsyncWorker | None" = None,
     ) -> None:
-        if not callable(handler):
-            raise TypeError("The handler must be an async function.")
         require_real_threads()
-        self._handler = handler
+        self._handler = check_handler(handler, options, is_async=True)
         self._middleware = check_middleware(options.get("middleware"), is_async=True)
-        self._loop = asyncio.get_running_loop()
+        # A companion is created on the background loop, and runs on the loop of its owner.
+        self._owner: AsyncWorker = owner or self
+        self._loop: asyncio.AbstractEventLoop = owner._loop if owner else asyncio.get_running_loop()
         self._tasks: dict[asyncio.Task[None], Delivery] = {}
-        self._context = copy_context()
+        self._context: Context = owner._context if owner else copy_context()
         settings, dispatch = parse_settings(options), partial(self._schedule, self._dispatch)
-        self._consumer = Consumer(topic._transport, topic._codec, options, WAITING_DEFAULT, dispatch)
+        on_completed, on_dead = options.get("on_completed"), options.get("on_dead")
+        self._consumer = Consumer(
+            topic._transport,
+            topic._codec,
+            options,
+            WAITING_DEFAULT,
+            dispatch,
+            start_hook=HookTasks(on_completed, self._schedule).start if on_completed else None,
+            run_companions=DeadHook(topic.name, on_dead, self._start_companion).run if on_dead else None,
+            parent=parent,
+        )
         self._host = StepHost(self._consumer, settings)
-        # `asyncio.run` cancels this task when it ends, so the worker cannot outlive its loop.
-        self._lifetime = self._loop.create_task(await_on(wait_for_any([self._consumer])))
-        self._lifetime.add_done_callback(lambda _: self._consumer.stop())
+        if owner is None:
+            # `asyncio.run` cancels this task when it ends, so the worker cannot outlive its loop.
+            self._lifetime = self._loop.create_task(await_on(wait_for_any([self._consumer])))
+            self._lifetime.add_done_callback(lambda _: self._consumer.stop())
+
+    @property
+    def is_paused(self) -> bool:
+        return self._consumer.is_paused
+
+    async def pause(self) -> None:
+        """Stops starting jobs in this worker, releases its prefetched jobs, and waits for running handlers.
+
+        In one of this worker's handlers or hooks, the call returns at once.
+        """
+        self._consumer.set_paused(True)
+        if current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
+            await await_on(self._consumer.wait_until_paused())
+
+    def resume(self) -> None:
+        """Starts taking jobs again after `pause`."""
+        self._consumer.set_paused(False)
+
+    def set_concurrency(self, concurrency: int) -> None:
+        """Changes the number of handlers that run at once. Lowering it interrupts no handler."""
+        self._consumer.set_concurrency(concurrency)
 
     async def wait(self) -> None:
         """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
@@ -167,7 +217,7 @@ class AsyncWorker:
     async def stop(self, timeout: Duration | None = None) -> None:
         """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
 
-        In one of this worker's handlers, the call returns at once.
+        In one of this worker's handlers or hooks, the call returns at once.
         """
         self._consumer.stop(timeout)
         if current_consumer.get() is not self._consumer:
@@ -179,6 +229,11 @@ class AsyncWorker:
     async def __aexit__(self, *_: object) -> None:
         await self.stop()
 
+    def _start_companion(
+        self, topic: BaseTopic, handler: Handler, options: WorkerOptions, parent: Consumer
+    ) -> Consumer:
+        return AsyncWorker(topic, handler, options, parent, self)._consumer
+
     def _schedule(self, callback: Callable[[], object]) -> None:
         try:
             self._loop.call_soon_threadsafe(callback, context=self._context)
@@ -187,7 +242,7 @@ class AsyncWorker:
 
     def _dispatch(self) -> None:
         while delivery := self._consumer.take(block=False):
-            work = handle(self._host, self._handler, delivery, self._middleware, self._lifetime.done)
+            work = handle(self._host, self._handler, delivery, self._middleware, self._owner._lifetime.done)
             task = self._loop.create_task(work)
             self._tasks[task] = delivery
             delivery.on_interrupt = partial(self._schedule, task.cancel)

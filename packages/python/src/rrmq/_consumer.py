@@ -5,7 +5,7 @@ import math
 import os
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from time import monotonic
 from typing import Any, TypedDict
 
@@ -42,6 +42,9 @@ LEASE_TRUSTED = 0.75
 UNWIND_SECONDS = 1.0
 # Each timed-out handler that never returns keeps a thread and its connections, so their number is limited.
 HUNG_MAX = 64
+# The worker stops receiving while this many calls of `on_completed` wait for their turn.
+COMPLETIONS_MAX = 1000
+PAUSE_REVIEW_SECONDS = 0.01
 
 # Takes the job and `call_next`. Their types depend on the kind of worker.
 Middleware = Callable[[Any, Callable[[], Any]], Any]
@@ -57,6 +60,8 @@ class WorkerOptions(TypedDict, total=False):
     drain: Duration | None
     max_waiting: int
     middleware: Sequence[Middleware] | None
+    on_completed: Callable[[Any, Any], object] | None
+    on_dead: Callable[[Any], object] | None
 
 
 def _to_limit(duration: Duration | None) -> float:
@@ -95,9 +100,19 @@ class Consumer:
         options: WorkerOptions,
         waiting_default: int,
         on_available: Callable[[], object],
+        *,
+        start_hook: Callable[[Any, object], None] | None = None,
+        run_companions: Callable[["Consumer"], Coroutine[Any, Any, None]] | None = None,
+        parent: "Consumer | None" = None,
     ) -> None:
-        """`on_available` is called when jobs have arrived, or when a waiting handler has left its slot."""
+        """`on_available` is called when jobs have arrived, or when a slot has become available.
+
+        `start_hook` starts a call of `on_completed`, which must end with `end_hook`. With `run_companions`,
+        no job is received until that coroutine has called `set_companions`. A companion has a `parent`.
+        """
         check_options(options, WorkerOptions.__annotations__)
+        self.options = options
+        self.parent = parent
         self.concurrency = _check_count("concurrency", options.get("concurrency", 1))
         self.waiting_max = _check_count("max_waiting", options.get("max_waiting", waiting_default))
         self.lease = _to_limit(options.get("lease"))
@@ -111,6 +126,13 @@ class Consumer:
         self.transport = transport
         self.codec = codec
         self.is_stopping = False
+        self.is_paused: bool = parent is not None and parent.is_paused
+        self._is_receiving = False
+        self._run_companions = run_companions
+        self._companions: tuple[Consumer, ...] = ()
+        self.start_hook = start_hook
+        self.running_hooks = 0
+        self._completions: deque[tuple[Any, object]] = deque()
         self._stop_by = math.inf
         self._on_available = on_available
         self._pid = os.getpid()
@@ -136,7 +158,7 @@ class Consumer:
         self._is_wake_pending = False
         self._changed = asyncio.Event()
         self._extending_ahead = asyncio.Lock()
-        self._settler = Settler(transport, codec.name, self._forget)
+        self._settler = Settler(transport, codec.name, self._forget, self._note_acked)
         self.observer.note_worker(self)
         self.done = submit(self._run())
 
@@ -159,6 +181,37 @@ class Consumer:
         self._stop_by = min(self._stop_by, monotonic() + limit)
         self.is_stopping = True
         self._wake()
+        for companion in self._companions:
+            companion.stop(None if limit == math.inf else limit)
+
+    def set_paused(self, is_paused: bool) -> None:
+        self.is_paused = is_paused
+        self._loop.call_soon_threadsafe(self._apply_controls)
+
+    def set_concurrency(self, concurrency: int) -> None:
+        self.concurrency = _check_count("concurrency", concurrency)
+        self._loop.call_soon_threadsafe(self._apply_controls)
+
+    def set_companions(self, companions: Iterable["Consumer"]) -> None:
+        """Sets the consumers that pause and stop with this one."""
+        self._companions = tuple(companions)
+        if self.is_stopping:
+            self.stop()
+        self._apply_controls()
+
+    async def wait_until_paused(self) -> None:
+        """Returns when the running jobs have ended and their outcomes are sent, or when the pause ends."""
+        while self.is_paused and not self.done.done() and self._has_work():
+            await asyncio.sleep(PAUSE_REVIEW_SECONDS)
+        # This bounds the wait when the cluster is unreachable.
+        deadline = monotonic() + self.transport.timeout
+        while self.is_paused and not self.done.done() and self._settler.is_busy and monotonic() < deadline:
+            await asyncio.sleep(PAUSE_REVIEW_SECONDS)
+        for companion in self._companions:
+            await companion.wait_until_paused()
+
+    def end_hook(self) -> None:
+        self._loop.call_soon_threadsafe(self._end_hook)
 
     def take(self, *, block: bool) -> Delivery | None:
         """Occupies a slot with the next job. The caller must pass the job to `free` afterward."""
@@ -262,9 +315,11 @@ class Consumer:
                     self._progress.add(delivery)
 
     def needs_announcement(self, delivery: Delivery) -> bool:
-        """Returns whether a crash must count as a failure, or the lease may have expired in the buffer."""
+        """Returns whether a crash must be counted, or the lease may have ended in the buffer."""
         return (
             delivery.awaits_turn
+            or delivery.is_revocable
+            or delivery.max_crashes is not None
             or delivery.is_last_attempt
             or delivery.fields.get("deliveries", 1) - delivery.attempt >= UNEXPLAINED_MAX
             or delivery.started_at - delivery.confirmed_at > self.lease / 2
@@ -280,6 +335,18 @@ class Consumer:
                     return
         if not await self._extend([delivery], self.transport.timeout):
             delivery.interrupt()
+        delivery.is_announced = True
+
+    async def update(self, delivery: Delivery, fields: bytes) -> None:
+        """Changes the stored message of a leased job."""
+        body = with_field(fields, b"token", encode(delivery.token))
+        try:
+            await self.transport.request(topic_path(self.codec.name, "update"), body)
+        except RrmqError as error:
+            if error.code != "unknown-path":
+                raise
+            text = "job.update() needs a newer release of the server. Upgrade all nodes first."
+            raise RrmqError(text, "member-outdated") from None
 
     async def send_progress(self, delivery: Delivery) -> None:
         """Stores the latest progress now, because a suspension is about to end the lease."""
@@ -292,7 +359,41 @@ class Consumer:
 
     def _count_free(self) -> int:
         """Returns how many new jobs may start."""
-        return 0 if len(self._waiting) >= self.waiting_max else self.concurrency - len(self._running)
+        if self.is_paused or len(self._waiting) >= self.waiting_max:
+            return 0
+        return max(self.concurrency - len(self._running), 0)
+
+    def _apply_controls(self) -> None:
+        if self.done.done():
+            return
+        for companion in self._companions:
+            companion.is_paused = self.is_paused
+            companion._apply_controls()
+        with self._lock:
+            self._grant_slots()
+            self._available.notify(len(self._buffer))
+        self._sweep()
+        self._start_hooks()
+        self._on_available()
+
+    def _has_work(self) -> bool:
+        with self._lock:
+            is_working = bool(self._running) or not all(each.is_decided for each in self._held)
+            return is_working or self._is_receiving or bool(self._buffer)
+
+    def _note_acked(self, job: object, result: object) -> None:
+        self._completions.append((job, result))
+        self._start_hooks()
+
+    def _start_hooks(self) -> None:
+        while self.start_hook and self._completions and self.running_hooks < self.concurrency:
+            self.running_hooks += 1
+            self.start_hook(*self._completions.popleft())
+
+    def _end_hook(self) -> None:
+        self.running_hooks -= 1
+        self._start_hooks()
+        self._changed.set()
 
     def _leave_slot(self, delivery: Delivery) -> None:
         self._returning.pop(delivery, None)
@@ -358,6 +459,7 @@ class Consumer:
                 self._extend_all(),
                 self._check_all(),
                 self._tick(),
+                *([self._run_companions(self)] if self._run_companions else ()),
             )
         ]
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -372,6 +474,10 @@ class Consumer:
         grace = min(self.transport.timeout, max(self._stop_by - monotonic(), 2 * SILENCE_SECONDS))
         await asyncio.wait([settling], timeout=grace)
         self._isolation.members.remove(self)
+        await self._wait_until(lambda: not self.running_hooks or monotonic() >= self._stop_by)
+        self._completions.clear()
+        while running := [each.done for each in self._companions if not each.done.done()]:
+            await asyncio.gather(*map(asyncio.wrap_future, running), return_exceptions=True)
         if self._held:
             log.warning("%d unsettled jobs in %r will run again.", len(self._held), self.codec.name)
         for task in (settling, *timers):
@@ -382,6 +488,9 @@ class Consumer:
                 raise error
 
     def _count_wanted(self) -> int:
+        is_unprepared = self._run_companions is not None and not self._companions
+        if self.is_paused or is_unprepared or len(self._completions) >= COMPLETIONS_MAX:
+            return 0
         with self._lock:
             useful = int(self.concurrency * PREFETCH_SECONDS / max(self._mean_seconds, 1e-6))
             # A prefetched message would count toward the topic's limits.
@@ -397,6 +506,7 @@ class Consumer:
             await self._wait_until(lambda: self.is_stopping or self._count_wanted() > 0)
             if self.is_stopping:
                 return
+            self._is_receiving = True
             try:
                 await self._receive()
                 is_reported = False
@@ -407,6 +517,8 @@ class Consumer:
                     log.warning("Cannot receive from %r, and will keep trying: %s", self.codec.name, error)
                     is_reported = True
                 await asyncio.sleep(POLL_SECONDS / 2)
+            finally:
+                self._is_receiving = False
 
     async def _receive(self) -> None:
         path = topic_path(self.codec.name)
@@ -491,7 +603,7 @@ class Consumer:
                 self._flush_progress(delivery)
             idle = 0 if self.is_stopping else self._count_free()
             is_stale = self._buffer and now - self._buffer[0].confirmed_at > BUFFERED_SECONDS_MAX
-            while len(self._buffer) > idle and (is_stale or self.is_stopping):
+            while len(self._buffer) > idle and (is_stale or self.is_stopping or self.is_paused):
                 self.decide(Settlement(self._buffer.pop(), "release"))
                 self._samples = 0
             if self.is_stopping:
@@ -574,7 +686,7 @@ class Consumer:
             if result["ok"]:
                 each.confirmed_at = sent_at
             elif not each.is_decided:
-                if result["code"] == "lease-lost":
+                if result["code"] == "lease-lost" and not each.is_revocable:
                     log.warning("Job %s in %r lost its lease and may run again.", each.id, self.codec.name)
                 self.abandon(each)
         return True

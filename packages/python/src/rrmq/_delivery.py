@@ -28,7 +28,9 @@ class Delivery:
     keeps_result: bool
     max_failures: int | None
     confirmed_at: float
+    max_crashes: int | None = None
     started_at: float = 0
+    is_announced: bool = False
     # Whether the lease must be extended ahead of its schedule.
     is_extension_due: bool = False
     # Whether the job has a slot but waits for its turn, and the topics whose jobs its handler has waited for.
@@ -68,11 +70,23 @@ class Delivery:
         return self.max_failures is not None and self.current_attempt >= self.max_failures
 
     @property
+    def dies_of_crash(self) -> bool:
+        """Whether one more crash makes the job a dead letter."""
+        if self.max_crashes is None:
+            return self.is_last_attempt
+        return int(self.fields.get("crashes", 0)) + 1 >= self.max_crashes
+
+    @property
+    def is_revocable(self) -> bool:
+        """Whether the cluster takes the lease back when a duplicate arrives."""
+        return self.fields.get("dedupUntil") == "started" and not self.is_announced
+
+    @property
     def is_suspect(self) -> bool:
         """Whether the job may be crashing its workers. A last attempt cannot risk a second expiry."""
         expired: int = self.fields.get("expiredLeases", 0)
         is_listed = bool(suspect_ids) and self.id in suspect_ids
-        return is_listed or expired > 1 or (expired == 1 and self.is_last_attempt)
+        return is_listed or expired > 1 or (expired == 1 and self.dies_of_crash)
 
     def decode(self) -> object:
         if isinstance(self.content, bytes) and self.fields.get("contentType", JSON_TYPE) == JSON_TYPE:
@@ -114,7 +128,8 @@ def parse_received(response: httpx.Response) -> tuple[list[Delivery], Json]:
     now = monotonic()
     for fields in reply["messages"]:
         keeps_result = "retains" in reply or "flow" in fields or "originalId" in fields
-        shared = (keeps_result, fields.get("maxFailures", reply.get("maxFailures")), now)
+        max_crashes = fields.get("maxCrashes", reply.get("maxCrashes"))
+        shared = (keeps_result, fields.get("maxFailures", reply.get("maxFailures")), now, max_crashes)
         sizes = fields.pop("bodyBytes", None)
         if isinstance(sizes, list) or "bodies" in fields:
             bodies = fields.pop("bodies") if sizes is None else map(data.read, sizes)

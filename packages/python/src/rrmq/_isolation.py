@@ -20,6 +20,7 @@ REVIEW_SECONDS = 0.01
 class Member(Protocol):
     codec: TopicCodec
     is_stopping: bool
+    is_paused: bool
 
     def list_started(self) -> list[Delivery]: ...
 
@@ -47,7 +48,7 @@ class Isolation:
         return self._is_protected(delivery) if self._is_active else delivery.is_suspect
 
     async def wait_for_turn(self, member: Member, delivery: Delivery) -> None:
-        """Returns when the job may start, or after interrupting it because its worker is stopping."""
+        """Returns when the job may start, or after interrupting it because its worker stops or pauses."""
         turn = _Turn(member, delivery, asyncio.Event())
         self._waiting.append(turn)
         if not self._is_active:
@@ -56,7 +57,7 @@ class Isolation:
         await turn.ended.wait()
 
     def _is_protected(self, delivery: Delivery) -> bool:
-        return self._is_exclusive or delivery.is_last_attempt or delivery.is_suspect
+        return self._is_exclusive or delivery.dies_of_crash or delivery.is_suspect
 
     def _review(self, started_at: float) -> None:
         now = monotonic()
@@ -74,7 +75,8 @@ class Isolation:
             is_blocked = (is_suspect_ahead and not is_suspect and not is_awaited) or any(
                 not (each.awaited and is_awaited) for each in (running if is_suspect else suspects)
             )
-            if turn.member.is_stopping or delivery.is_decided or delivery.is_interrupted:
+            is_closed = turn.member.is_stopping or turn.member.is_paused
+            if is_closed or delivery.is_decided or delivery.is_interrupted:
                 delivery.interrupt()
             elif is_blocked and self._is_protected(delivery) and now - delivery.started_at < WAIT_SECONDS_MAX:
                 is_suspect_ahead |= is_suspect

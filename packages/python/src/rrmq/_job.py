@@ -4,6 +4,7 @@ import os
 from collections.abc import Iterable, Mapping
 from contextvars import ContextVar
 from datetime import datetime
+from functools import partial
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
@@ -15,9 +16,11 @@ from ._errors import Reject, RetryLater, Snooze
 from ._failures import describe, flatten
 from ._json import require_parsed
 from ._messages import (
+    CHILD_FIELDS,
     PROGRESS_BYTES_MAX,
     RESULT_BYTES_MAX,
     Body,
+    ChildOptions,
     MessageOptions,
     TopicCodec,
     encode,
@@ -34,6 +37,9 @@ from ._transport import topic_path
 
 T = TypeVar("T")
 
+# The default body of `job.update`, because `None` is a valid body.
+UNCHANGED: Any = object()
+
 # The consumer whose handler is running.
 current_consumer: ContextVar[Consumer | None] = ContextVar("current_consumer", default=None)
 if hasattr(os, "register_at_fork"):
@@ -41,10 +47,11 @@ if hasattr(os, "register_at_fork"):
 
 
 def encode_children(
-    name: str, codec: TopicCodec, bodies: Iterable[object], options: MessageOptions
+    name: str, codec: TopicCodec, bodies: Iterable[object], options: ChildOptions
 ) -> dict[str, bytes]:
     """Returns the messages of a `call_many` by the names of their steps."""
-    return {f"{name}:{at}": codec.address(each) for at, each in enumerate(codec.encode_many(bodies, options))}
+    messages = codec.encode_many(bodies, options, CHILD_FIELDS)
+    return {f"{name}:{at}": codec.address(each) for at, each in enumerate(messages)}
 
 
 class BaseJob(Generic[Body]):
@@ -82,6 +89,16 @@ class BaseJob(Generic[Body]):
     @property
     def topic(self) -> str:
         return self._consumer.codec.name
+
+    @property
+    def name(self) -> str | None:
+        """The job's attribute `name`."""
+        return self.attributes.get("name")
+
+    @property
+    def crashes(self) -> int:
+        """The number of earlier crashes that counted toward `max_crashes` instead of `max_failures`."""
+        return int(self._delivery.fields.get("crashes", 0))
 
     @property
     def attempt(self) -> int:
@@ -157,6 +174,17 @@ class BaseJob(Generic[Body]):
         codec = to_codec(topic)
         self._follow_ups.append((codec.name, codec.address(codec.encode(body, options))))
 
+    def _encode_update(self, body: object, priority: int | None, content_type: str | None) -> bytes:
+        if body is not UNCHANGED:
+            return self._consumer.codec.encode(body, {"priority": priority, "content_type": content_type})
+        if priority is None or content_type is not None:
+            raise TypeError("job.update() needs a body or a priority, and content_type needs a body.")
+        return encode({"priority": priority})
+
+    async def _update(self, fields: bytes) -> None:
+        request = partial(self._consumer.update, self._delivery, fields)
+        await (self._caller._run.use_lease(request) if self._caller else request())
+
     def _create_caller(self) -> Caller:
         raise NotImplementedError
 
@@ -191,7 +219,10 @@ class BaseJob(Generic[Body]):
     def _settle(self, value: object, error: BaseException | None) -> None:
         # An interrupted handler may have returned without doing its work.
         if not self._delivery.is_interrupted:
-            self._consumer.decide(self._complete(value) if error is None else self._fail(error))
+            settlement = self._complete(value) if error is None else self._fail(error)
+            if settlement.kind == "ack" and self._consumer.options.get("on_completed"):
+                settlement.completion = (self, value)
+            self._consumer.decide(settlement)
 
     def _settle_error(self, error: BaseException) -> None:
         self._settle(None, error)

@@ -36,20 +36,29 @@ class RepeatableOptions(TypedDict, total=False):
     attributes: Mapping[str, str] | None
     content_type: str | None
     max_failures: int | Literal["unlimited"] | None
+    max_crashes: int | None
     backoff_initial: Duration | None
     backoff_max: Duration | None
     backoff_jitter: float | None
 
 
-class MessageOptions(RepeatableOptions, total=False):
-    """Options of a message. `None` selects the default."""
+class ChildOptions(RepeatableOptions, total=False):
+    """Options of a child job. To name the job, pass `Message(body, name=...)` as its body."""
 
     deliver_at: datetime | None
     dedup_id: str | None
 
 
+class MessageOptions(ChildOptions, total=False):
+    """Options of a message. `None` selects the default."""
+
+    name: str | None
+    dedup_until: Literal["finished", "started"] | None
+    on_duplicate: Literal["drop", "replace"] | None
+
+
 class Message(Generic[Body]):
-    """A body with its own options, for `publish_many` and `call_many`."""
+    """A body with its own options, for `publish_many`, child jobs and schedules."""
 
     def __init__(self, body: Body, **options: Unpack[MessageOptions]) -> None:
         self.body = body
@@ -62,6 +71,8 @@ class Receipt:
 
     id: str
     duplicate: bool
+    replaced: bool = False
+    """Whether the message has replaced a job that had not started. `duplicate` is then true as well."""
 
 
 def to_ms(duration: Duration, years_max: int = 1) -> int:
@@ -71,6 +82,11 @@ def to_ms(duration: Duration, years_max: int = 1) -> int:
         limit = "one year" if years_max == 1 else f"{years_max} years"
         raise ValueError(f"A duration must be in seconds and at most {limit}, but it is {duration!r}.")
     return math.ceil(max(seconds, 0) * 1000)
+
+
+def inherit_backoff_cap(initial_ms: int, inherited_ms: int) -> int:
+    """Returns the cap of a backoff that sets only its first delay. A cap that prevents doubling is lifted."""
+    return DURATION_SECONDS_MAX * 1000 if initial_ms >= inherited_ms else inherited_ms
 
 
 def check_options(options: Iterable[str], known: Mapping[str, object]) -> None:
@@ -143,7 +159,8 @@ def to_request(options: Mapping[str, object], fields: Fields) -> Json:
     return request
 
 
-_FIELDS: Fields = {
+CHILD_FIELDS: Fields = {
+    "name": ("name", None),
     "key": ("key", None),
     "priority": ("priority", None),
     "delay": ("delayMs", to_ms),
@@ -153,10 +170,12 @@ _FIELDS: Fields = {
     "attributes": ("attributes", dict),
     "content_type": ("contentType", None),
     "max_failures": ("maxFailures", None),
+    "max_crashes": ("maxCrashes", None),
     "backoff_initial": ("backoff.initialMs", to_ms),
     "backoff_max": ("backoff.maxMs", to_ms),
     "backoff_jitter": ("backoff.jitter", None),
 }
+_FIELDS: Fields = {**CHILD_FIELDS, "dedup_until": ("dedupUntil", None), "on_duplicate": ("onDuplicate", None)}
 
 
 class TopicCodec:
@@ -169,10 +188,12 @@ class TopicCodec:
         self.body = Schema(schema)
         self.result = Schema(result)
 
-    def encode(self, body: object, options: Mapping[str, object]) -> bytes:
+    def encode(self, body: object, options: Mapping[str, object], known: Fields = _FIELDS) -> bytes:
         if isinstance(body, Message):
             body, options = body.body, {**options, **body.options}
-        fields = to_request(options, _FIELDS)
+        fields = to_request(options, known)
+        if "name" in fields:
+            fields["attributes"] = {**fields.get("attributes", {}), "name": fields.pop("name")}
         body = self.body.dump(body)
         message: Json = {"body": body}
         if isinstance(body, bytes | bytearray | memoryview):
@@ -181,12 +202,14 @@ class TopicCodec:
         check_keys(body)
         return encoded
 
-    def encode_many(self, bodies: Iterable[object], options: Mapping[str, object]) -> list[bytes]:
+    def encode_many(
+        self, bodies: Iterable[object], options: Mapping[str, object], known: Fields = _FIELDS
+    ) -> list[bytes]:
         if isinstance(bodies, str | bytes | Mapping):
             raise TypeError(f"Expected a list of bodies, but got one {type(bodies).__name__}.")
         if options.get("dedup_id") is not None:
             raise TypeError("Messages cannot share a dedup_id. Use rrmq.Message(body, dedup_id=...).")
-        return [self.encode(body, options) for body in bodies]
+        return [self.encode(body, options, known) for body in bodies]
 
     def address(self, message: bytes) -> bytes:
         """Adds the topic's name to a follow-up message or a child job."""

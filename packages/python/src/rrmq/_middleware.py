@@ -1,11 +1,12 @@
 """Calls a handler inside its middleware, and keeps a mistake in a middleware from acking the job."""
 
 import inspect
-from collections.abc import Callable, Coroutine, Iterator, Sequence
+import json
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from ._consumer import Middleware
+from ._consumer import Middleware, WorkerOptions
 from ._job import BaseJob
 from ._process import ending_forks
 from ._returned import require_finished, resolve
@@ -13,6 +14,50 @@ from ._returned import require_finished, resolve
 # A framework integration adds its middleware here, and each new worker puts it outside of its own.
 HOST_MIDDLEWARE: list[Middleware] = []
 ASYNC_HOST_MIDDLEWARE: list[Middleware] = []
+
+# One function for all jobs, or one for each job name.
+Handler = Callable[[Any], object] | Mapping[str, Callable[[Any], object]]
+
+
+def _check_function(subject: str, function: object, *, is_async: bool) -> None:
+    if is_async and not callable(function):
+        raise TypeError(f"{subject} must be an async function.")
+    if not is_async and (not callable(function) or inspect.iscoroutinefunction(function)):
+        raise TypeError(f"{subject} must be a regular function. For asyncio, use rrmq.connect_async().")
+
+
+def check_handler(handler: Handler, options: WorkerOptions, *, is_async: bool) -> Handler:
+    """Checks the handler and the hooks, and returns a handler that later changes do not affect."""
+    for hook in ("on_completed", "on_dead"):
+        if options.get(hook) is not None:
+            _check_function(hook, options.get(hook), is_async=is_async)
+    if callable(handler) or not isinstance(handler, Mapping):
+        _check_function("The handler", handler, is_async=is_async)
+        return handler
+    if not handler or not all(isinstance(name, str) for name in handler):
+        raise TypeError("A mapping of handlers needs at least one job name, and each name must be a string.")
+    for name, function in handler.items():
+        _check_function(f"The handler for {name!r}", function, is_async=is_async)
+    return dict(handler)
+
+
+def _select(handler: Handler, job: BaseJob[Any]) -> Callable[[Any], object]:
+    """Returns the function for a job, after checking its name and then its body."""
+    if not callable(handler):
+        if job.name is None or job.name not in handler:
+            # This is an ordinary failure, because a newer worker may know the name and the body's schema.
+            problem = "no name" if job.name is None else f"the unknown name {_quote(job.name)}"
+            names = ", ".join(map(_quote, handler))
+            raise LookupError(f'The job has {problem}. The known names for topic "{job.topic}" are {names}.')
+        handler = handler[job.name]
+    # The hook `on_dead` also gets invalid bodies.
+    if job._consumer.parent is None:
+        job._load_body()
+    return handler
+
+
+def _quote(name: str) -> str:
+    return json.dumps(name, ensure_ascii=False)
 
 
 def _name(item: object) -> str:
@@ -75,14 +120,12 @@ class _Next:
         return _unwrap(self.outcome if value is None else require_finished(value, self.name))
 
 
-def call_handler(
-    middleware: Sequence[Middleware], handler: Callable[[Any], object], job: BaseJob[Any]
-) -> object:
+def call_handler(middleware: Sequence[Middleware], handler: Handler, job: BaseJob[Any]) -> object:
     """Returns the job's result, or raises the exception that decides the job."""
     if not middleware:
-        job._load_body()
+        function = _select(handler, job)
         with ending_forks():
-            return _unwrap(require_finished(handler(job)))
+            return _unwrap(require_finished(function(job)))
     rest = _Next(middleware[0], job)
 
     def call_next() -> object:
@@ -94,14 +137,12 @@ def call_handler(
     return rest.conclude(middleware[0](job, call_next))
 
 
-async def call_handler_async(
-    middleware: Sequence[Middleware], handler: Callable[[Any], object], job: BaseJob[Any]
-) -> object:
+async def call_handler_async(middleware: Sequence[Middleware], handler: Handler, job: BaseJob[Any]) -> object:
     """Works like `call_handler`, for an asyncio worker."""
     if not middleware:
-        job._load_body()
+        function = _select(handler, job)
         with ending_forks():
-            return _unwrap(await resolve(handler(job)))
+            return _unwrap(await resolve(function(job)))
     rest, has_returned = _Next(middleware[0], job), False
 
     async def run_rest() -> object:

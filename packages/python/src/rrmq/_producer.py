@@ -69,7 +69,8 @@ class BaseTopic(Generic[Body, Result]):
                     continue
                 error.published = receipts
                 raise
-            receipts += (Receipt(each["id"], each["duplicate"]) for each in response.json()["messages"])
+            for each in response.json()["messages"]:
+                receipts.append(Receipt(each["id"], each["duplicate"], each.get("replaced", False)))
         return receipts
 
     async def _publish_and_wait(self, message: bytes, timeout: Duration | None) -> object:

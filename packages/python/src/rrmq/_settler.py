@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from time import monotonic
-from typing import Literal, get_args
+from typing import Any, Literal, get_args
 
 from ._delivery import Delivery
 from ._errors import RrmqError
@@ -33,6 +33,8 @@ class Settlement:
     item: bytes = b""
     targets: tuple[str, ...] = ()
     pause: float = 0
+    # The job and its result, for the hook `on_completed`.
+    completion: tuple[Any, object] | None = None
 
 
 def make_settlement(delivery: Delivery, kind: Kind, **fields: object) -> Settlement:
@@ -62,12 +64,20 @@ def _encode_list(settlements: list[Settlement]) -> bytes:
 class Settler:
     """Sends one request at a time, so batches grow with the load. Any thread may append to `unsent`."""
 
-    def __init__(self, transport: Transport, topic: str, on_settled: Callable[[Delivery], None]) -> None:
+    def __init__(
+        self,
+        transport: Transport,
+        topic: str,
+        on_settled: Callable[[Delivery], None],
+        on_acked: Callable[[Any, object], None],
+    ) -> None:
         self.unsent: deque[Settlement] = deque()
         self.wake = asyncio.Event()
         self._transport = transport
         self._topic = topic
         self._on_settled = on_settled
+        self._on_acked = on_acked
+        self._is_sending = False
         # The time of each blocked ack's next attempt, or `None` while an attempt is under way.
         self._blocked: dict[Settlement, float | None] = {}
         self._is_closing = False
@@ -75,6 +85,10 @@ class Settler:
     @property
     def is_full(self) -> bool:
         return len(self.unsent) >= UNSENT_MAX or len(self._blocked) >= BLOCKED_MAX
+
+    @property
+    def is_busy(self) -> bool:
+        return self._is_sending or bool(self.unsent)
 
     def close(self) -> None:
         """Makes `run` return after it has tried each settlement one last time."""
@@ -89,7 +103,9 @@ class Settler:
                     self.unsent.append(each)
                     self._blocked[each] = None
             if self.unsent:
+                self._is_sending = True
                 await self._send(self._take_batch())
+                self._is_sending = False
             elif self._is_closing:
                 return
             else:
@@ -134,6 +150,8 @@ class Settler:
         ordered = (each for group in groups.values() for each in group)
         for each, result in zip(ordered, expand_results(response.json()), strict=True):
             if result["ok"]:
+                if each.completion:
+                    self._on_acked(*each.completion)
                 self._forget(each)
             else:
                 self._handle_refusal(each, result["code"], result["code"])
@@ -153,7 +171,8 @@ class Settler:
         if settlement.targets:
             reason = f"The follow-ups to {sorted(set(settlement.targets))} were not published: {detail}"
         is_blocked = code in BLOCKED_CODES or code == "disk-full"
-        if not (is_blocked and settlement.pause) and code != "cancelled" and not delivery.is_interrupted:
+        is_expected = code == "cancelled" or (code in LOST_CODES and delivery.is_revocable)
+        if not (is_blocked and settlement.pause) and not is_expected and not delivery.is_interrupted:
             log.warning("Job %s in %r: %s", delivery.id, self._topic, reason)
         self._blocked.pop(settlement, None)
         if code in LOST_CODES or settlement.kind != "ack":

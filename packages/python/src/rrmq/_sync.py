@@ -1,7 +1,7 @@
 """Clients and topics of the synchronous API."""
 
 import os
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from weakref import WeakKeyDictionary
 
 from typing_extensions import Self, Unpack
@@ -17,6 +17,8 @@ from ._shutdown import stop_all
 from ._sync_worker import Job, Worker, run
 from ._topics import Topics
 from ._transport import ClientOptions, Transport
+
+Handler = Callable[[Job[Body]], Result | Exception]
 
 
 class Topic(BaseTopic[Body, Result]):
@@ -57,7 +59,9 @@ class Topic(BaseTopic[Body, Result]):
         return run_blocking(self._signal(id, encode_signal(name, payload)))
 
     def start(
-        self, handler: Callable[[Job[Body]], Result | Exception], **options: Unpack[WorkerOptions]
+        self,
+        handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
+        **options: Unpack[WorkerOptions],
     ) -> Worker:
         """Starts a worker in the background, without handling process signals."""
         worker = Worker(self, handler, options)
@@ -65,7 +69,9 @@ class Topic(BaseTopic[Body, Result]):
         return worker
 
     def consume(
-        self, handler: Callable[[Job[Body]], Result | Exception], **options: Unpack[WorkerOptions]
+        self,
+        handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
+        **options: Unpack[WorkerOptions],
     ) -> None:
         """Runs a worker until SIGTERM or SIGINT, and then lets the running handlers finish."""
         run(self.start(handler, **options))

@@ -1,6 +1,5 @@
 """Jobs and workers of the synchronous API, whose handlers run in threads."""
 
-import inspect
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextvars import Context
@@ -9,12 +8,14 @@ from typing import Any, ParamSpec, TypeVar, cast
 
 from typing_extensions import Self, Unpack
 
+from ._completions import HookThreads
 from ._consumer import Consumer, Middleware, WorkerOptions
+from ._dead_hook import DeadHook
 from ._delivery import Delivery, current_delivery
-from ._job import BaseJob, current_consumer, encode_children
+from ._job import UNCHANGED, BaseJob, current_consumer, encode_children
 from ._loop import block_on
-from ._messages import Body, Duration, Message, MessageOptions, Result
-from ._middleware import call_handler, check_middleware
+from ._messages import CHILD_FIELDS, Body, ChildOptions, Duration, Message, Result
+from ._middleware import Handler, call_handler, check_handler, check_middleware
 from ._process import require_real_threads
 from ._producer import BaseTopic, to_codec
 from ._schema import Schema
@@ -59,11 +60,16 @@ class Job(BaseJob[Body]):
         return PolicySteps(self._durable(), check_policy(policy))
 
     def call(
-        self, name: str, topic: str | BaseTopic[T, Result], body: T, **options: Unpack[MessageOptions]
+        self,
+        name: str,
+        topic: str | BaseTopic[T, Result],
+        body: T | Message[T],
+        **options: Unpack[ChildOptions],
     ) -> Result:
         """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently."""
         codec = to_codec(topic)
-        [value] = self._durable().call(codec.name, {name: codec.address(codec.encode(body, options))})
+        message = codec.address(codec.encode(body, options, CHILD_FIELDS))
+        [value] = self._durable().call(codec.name, {name: message})
         return cast(Result, codec.result.load(value))
 
     def call_many(
@@ -71,7 +77,7 @@ class Job(BaseJob[Body]):
         name: str,
         topic: str | BaseTopic[T, Result],
         bodies: Iterable[T | Message[T]],
-        **options: Unpack[MessageOptions],
+        **options: Unpack[ChildOptions],
     ) -> list[Result]:
         """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on."""
         codec = to_codec(topic)
@@ -89,6 +95,12 @@ class Job(BaseJob[Body]):
         """
         return self._durable().wait_for_signal(name, timeout, Schema(schema))
 
+    def update(
+        self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None
+    ) -> None:
+        """Changes the stored body or priority for later attempts. This attempt keeps its `body`."""
+        block_on(self._update(self._encode_update(body, priority, content_type)))
+
     def dependencies(self) -> dict[str, Any]:
         """Returns the results of the completed flow steps that this job depends on, by name."""
         return block_on(self._fetch_dependencies())
@@ -100,11 +112,9 @@ class Job(BaseJob[Body]):
         return cast(ThreadCaller, self._open())
 
 
-def handle(
-    host: StepHost, handler: Callable[[Job], object], delivery: Delivery, middleware: Sequence[Middleware]
-) -> None:
+def handle(host: StepHost, handler: Handler, delivery: Delivery, middleware: Sequence[Middleware]) -> None:
     """Runs one job in the calling thread, and decides its outcome."""
-    current_consumer.set(host.consumer)
+    current_consumer.set(host.consumer.parent or host.consumer)
     current_delivery.set(delivery)
     host.note_delivery(delivery)
     if host.consumer.needs_announcement(delivery):
@@ -126,21 +136,50 @@ def handle(
 class Worker:
     """Calls a handler for each job, in one thread per concurrency slot and one per waiting handler."""
 
-    def __init__(self, topic: BaseTopic, handler: Callable[[Job], object], options: WorkerOptions) -> None:
-        if not callable(handler) or inspect.iscoroutinefunction(handler):
-            raise TypeError("The handler must be a regular function. For asyncio, use rrmq.connect_async().")
+    def __init__(
+        self, topic: BaseTopic, handler: Handler, options: WorkerOptions, parent: Consumer | None = None
+    ) -> None:
         require_real_threads()
-        self._handler = handler
+        self._handler = check_handler(handler, options, is_async=False)
         self._middleware = check_middleware(options.get("middleware"), is_async=False)
         self._threads = 0
         self._lock = threading.Lock()
         settings = parse_settings(options)
+        on_completed, on_dead = options.get("on_completed"), options.get("on_dead")
         with self._lock:
             self._consumer = Consumer(
-                topic._transport, topic._codec, options, WAITING_DEFAULT, self._add_threads
+                topic._transport,
+                topic._codec,
+                options,
+                WAITING_DEFAULT,
+                self._add_threads,
+                start_hook=HookThreads(on_completed).start if on_completed else None,
+                run_companions=DeadHook(topic.name, on_dead, _start_companion).run if on_dead else None,
+                parent=parent,
             )
             self._host = StepHost(self._consumer, settings)
         self._add_threads()
+
+    @property
+    def is_paused(self) -> bool:
+        return self._consumer.is_paused
+
+    def pause(self) -> None:
+        """Stops starting jobs in this worker, releases its prefetched jobs, and waits for running handlers.
+
+        In one of this worker's handlers or hooks, the call returns at once.
+        """
+        self._consumer.set_paused(True)
+        if current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
+            block_on(self._consumer.wait_until_paused())
+
+    def resume(self) -> None:
+        """Starts taking jobs again after `pause`."""
+        self._consumer.set_paused(False)
+
+    def set_concurrency(self, concurrency: int) -> None:
+        """Changes the number of handlers that run at once. Lowering it interrupts no handler."""
+        self._consumer.set_concurrency(concurrency)
 
     def wait(self) -> None:
         """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
@@ -150,7 +189,7 @@ class Worker:
     def stop(self, timeout: Duration | None = None) -> None:
         """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
 
-        In one of this worker's handlers, the call returns at once.
+        In one of this worker's handlers or hooks, the call returns at once.
         """
         self._consumer.stop(timeout)
         if current_consumer.get() is not self._consumer:
@@ -185,6 +224,12 @@ class Worker:
                 if self._count_missing_threads() < -self._consumer.concurrency:
                     self._threads -= 1
                     return
+
+
+def _start_companion(
+    topic: BaseTopic, handler: Handler, options: WorkerOptions, parent: Consumer
+) -> Consumer:
+    return Worker(topic, handler, options, parent)._consumer
 
 
 def run(*workers: Worker) -> None:

@@ -1,6 +1,7 @@
 """Creates the topics that an application needs."""
 
-from collections.abc import Mapping
+import json
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal, TypedDict, overload
@@ -12,6 +13,7 @@ from ._loop import await_on
 from ._messages import Duration, Fields, Json, encode, to_ms, to_request
 from ._network import run_blocking
 from ._producer import TopicRef, to_codec
+from ._settler import log
 from ._transport import Transport, topic_path
 
 RETENTION_YEARS_MAX = 10
@@ -38,11 +40,15 @@ class TopicSettings(TypedDict, total=False):
 
     lease: Duration | None
     max_failures: int | Literal["unlimited"] | None
+    max_crashes: int | None
     backoff_initial: Duration | None
     backoff_max: Duration | None
     backoff_jitter: float | None
     dead_letter_to: TopicRef | None
     dead_letter_restart_ttl: bool | None
+    dead_retention: Duration | None
+    dead_retention_max_messages: int | None
+    copy_dead_to: TopicRef | None
     late_acks: bool | None
     delay: Duration | None
     retention: Duration | None
@@ -94,11 +100,15 @@ _KEY_FIELDS: Fields = {"concurrency": ("concurrency", _to_limit), "rate": ("rate
 _FIELDS: Fields = {
     "lease": ("leaseMs", to_ms),
     "max_failures": ("maxFailures", None),
+    "max_crashes": ("maxCrashes", None),
     "backoff_initial": ("backoff.initialMs", to_ms),
     "backoff_max": ("backoff.maxMs", to_ms),
     "backoff_jitter": ("backoff.jitter", None),
     "dead_letter_to": ("deadLetterTo.topic", lambda topic: to_codec(topic).name),
     "dead_letter_restart_ttl": ("deadLetterTo.restartTtl", None),
+    "dead_retention": ("deadRetention.maxAgeMs", partial(to_ms, years_max=RETENTION_YEARS_MAX)),
+    "dead_retention_max_messages": ("deadRetention.maxMessages", None),
+    "copy_dead_to": ("copyDeadTo.topic", lambda topic: to_codec(topic).name),
     "late_acks": ("lateAcks", None),
     "delay": ("delayMs", to_ms),
     "retention": ("retention.completedMs", partial(to_ms, years_max=RETENTION_YEARS_MAX)),
@@ -126,7 +136,7 @@ _FIELDS: Fields = {
 }
 
 
-async def _create_if_missing(transport: Transport, name: str, settings: bytes) -> TopicInfo:
+async def create_if_missing(transport: Transport, name: str, settings: bytes) -> TopicInfo:
     path = topic_path(name)
     try:
         # Reading first lets a token without the `manage` scope check a topic that exists.
@@ -144,41 +154,72 @@ async def _create_if_missing(transport: Transport, name: str, settings: bytes) -
         return TopicInfo(name, error.outcome == "unknown", (await transport.get(path))["settings"])
 
 
-async def _ensure(
-    transport: Transport, topics: TopicRef | TopicList, settings: TopicSettings
-) -> TopicInfo | list[TopicInfo]:
-    body = encode(to_request(settings, _FIELDS))
-    if not isinstance(topics, list | tuple):
-        return await _create_if_missing(transport, to_codec(topics).name, body)
-    names = [to_codec(topic).name for topic in topics]
-    return [await _create_if_missing(transport, name, body) for name in names]
+def _is_off(value: object) -> bool:
+    """Returns whether a setting is off or unlimited. A response omits many such settings."""
+    return value is None or value is False or value == "unlimited"
 
 
-class Topics:
-    """Available as `client.topics`."""
+def _list_differences(defined: Json, actual: object, prefix: str = "") -> Iterator[str]:
+    """Describes each setting that `defined` states and `actual` does not have."""
+    for name, wanted in defined.items():
+        path, found = prefix + name, actual.get(name) if isinstance(actual, Mapping) else None
+        is_off = _is_off(found) and (
+            _is_off(wanted) or (wanted == 0 and path in ("delayMs", "backoff.jitter"))
+        )
+        if isinstance(wanted, dict):
+            yield from _list_differences(wanted, found, f"{path}.")
+        elif wanted != found and not is_off:
+            shown = "not set" if found is None else json.dumps(found)
+            yield f"{path} is {shown} instead of {json.dumps(wanted)}"
+
+
+class BaseTopics:
+    """The logic that `Topics` and `AsyncTopics` share."""
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
+        self._warned: set[str] = set()
+
+    async def _ensure(self, topics: TopicRef | TopicList, settings: TopicSettings) -> object:
+        body = encode(to_request(settings, _FIELDS))
+        if not isinstance(topics, list | tuple):
+            return await self._ensure_one(to_codec(topics).name, body)
+        names = [to_codec(topic).name for topic in topics]
+        return [await self._ensure_one(name, body) for name in names]
+
+    async def _ensure_one(self, name: str, settings: bytes) -> TopicInfo:
+        topic = await create_if_missing(self._transport, name, settings)
+        differences = ", ".join(_list_differences(json.loads(settings), topic.settings))
+        if differences and not topic.created and name not in self._warned:
+            self._warned.add(name)
+            log.warning(
+                "Topic %r differs from its definition: %s. ensure() never changes an existing topic. "
+                'Apply the definition with "rrmq topic update" or "rrmq apply".',
+                name,
+                differences,
+            )
+        return topic
+
+
+class Topics(BaseTopics):
+    """Available as `client.topics`."""
 
     @overload
     def ensure(self, topic: TopicRef, /, **settings: Unpack[TopicSettings]) -> TopicInfo: ...
     @overload
     def ensure(self, topics: TopicList, /, **settings: Unpack[TopicSettings]) -> list[TopicInfo]: ...
     def ensure(self, topics: TopicRef | TopicList, /, **settings: Unpack[TopicSettings]) -> object:
-        """Creates the topics that do not exist. It never changes one, so an operator's changes stay."""
-        return run_blocking(_ensure(self._transport, topics, settings))
+        """Creates the topics that do not exist. It never changes one, but logs a warning if one differs."""
+        return run_blocking(self._ensure(topics, settings))
 
 
-class AsyncTopics:
+class AsyncTopics(BaseTopics):
     """Available as `client.topics`."""
-
-    def __init__(self, transport: Transport) -> None:
-        self._transport = transport
 
     @overload
     async def ensure(self, topic: TopicRef, /, **settings: Unpack[TopicSettings]) -> TopicInfo: ...
     @overload
     async def ensure(self, topics: TopicList, /, **settings: Unpack[TopicSettings]) -> list[TopicInfo]: ...
     async def ensure(self, topics: TopicRef | TopicList, /, **settings: Unpack[TopicSettings]) -> object:
-        """Creates the topics that do not exist. It never changes one, so an operator's changes stay."""
-        return await await_on(_ensure(self._transport, topics, settings))
+        """Creates the topics that do not exist. It never changes one, but logs a warning if one differs."""
+        return await await_on(self._ensure(topics, settings))

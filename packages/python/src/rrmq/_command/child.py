@@ -63,7 +63,9 @@ class Child(Observer):
             consumer.stop()
 
     def note_worker(self, consumer: Consumer) -> None:
-        self._consumers.append(consumer)
+        # A companion stops with its parent, which also reports its errors.
+        if consumer.parent is None:
+            self._consumers.append(consumer)
         client = describe_client(consumer.transport) if self._settings.hard_timeout else None
         self._send("worker", id(consumer), consumer.codec.name, client)
         if self._is_stopping:

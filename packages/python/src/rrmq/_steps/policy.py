@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from .._errors import Reject, RetryLater
-from .._messages import Duration, to_ms
+from .._messages import Duration, inherit_backoff_cap, to_ms
 
 FAILURES_DEFAULT = 3
 BACKOFF_INITIAL_MS = 1000
@@ -24,7 +24,7 @@ class StepPolicy:
     backoff_initial: Duration | None = None
     """The delay after the first failure, which doubles with each failure. The default is 1 second."""
     backoff_max: Duration | None = None
-    """The longest delay. The default is 60 seconds."""
+    """The longest delay. The default is 60 seconds, or no limit if `backoff_initial` is 60 or more."""
     backoff_jitter: float | None = None
     """The fraction by which a delay may be shortened at random, from 0 to 1. The default is 0."""
     timeout: Duration | None = None
@@ -63,6 +63,7 @@ def plan_retry(policy: StepPolicy, failures: int, raised: Exception) -> int | No
     if isinstance(raised, RetryLater):
         return raised.delay_ms
     initial_ms = BACKOFF_INITIAL_MS if policy.backoff_initial is None else to_ms(policy.backoff_initial)
-    max_ms = max(BACKOFF_MAX_MS, initial_ms) if policy.backoff_max is None else to_ms(policy.backoff_max)
+    inherited_ms = inherit_backoff_cap(initial_ms, BACKOFF_MAX_MS)
+    max_ms = inherited_ms if policy.backoff_max is None else to_ms(policy.backoff_max)
     delay_ms = min(initial_ms << min(failures - 1, DOUBLINGS_MAX), max_ms)
     return round(delay_ms * (1 - (policy.backoff_jitter or 0) * random.random()))

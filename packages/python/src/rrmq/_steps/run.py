@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from enum import Enum, auto
 from functools import partial
 from time import monotonic
@@ -30,6 +30,7 @@ IDLE_SECONDS_MAX = 600.0
 OUTDATED_SECONDS = 5.0
 # A legacy cluster does not report that a job has moved on, so a suspended handler lives for a fixed time.
 LEGACY_SUSPENDED_SECONDS = 30.0
+RESUME_REVIEW_SECONDS = 0.01
 
 
 class RunState(Enum):
@@ -76,6 +77,8 @@ class Run:
         self._slot_deadline = math.inf
         self._is_evicted = False
         self._may_wake = False
+        # The number of the handler's own requests that need the lease.
+        self._lease_users = 0
         self._is_in_nested_wait = False
         self._held_progress = b""
         # The error that decides the job. The run's own reason for ending overrides the handler's outcome.
@@ -157,6 +160,18 @@ class Run:
             self._turns.schedule()
             await asyncio.shield(self._closed)
         return self._handler_error
+
+    async def use_lease(self, request: Callable[[], Awaitable[None]]) -> None:
+        """Takes a suspended job back, and keeps its lease until `request` has ended."""
+        self._lease_users += 1
+        self._turns.schedule()
+        try:
+            while self.state in (RunState.SUSPENDING, RunState.SUSPENDED, RunState.RESUMING):
+                await asyncio.sleep(RESUME_REVIEW_SECONDS)
+            await request()
+        finally:
+            self._lease_users -= 1
+            self._turns.schedule()
 
     def evict(self) -> None:
         """Makes room for other handlers by suspending and then unwinding this one."""
@@ -307,7 +322,7 @@ class Run:
             self.state, self._idle_since, self._slot_deadline = RunState.IDLE, monotonic(), math.inf
             self._consumer.yield_slot(self.delivery)
             self._host.note_idle(self)
-        if not self._turns.has_passed(self._idle_since + self._choose_idle_seconds()):
+        if self._lease_users or not self._turns.has_passed(self._idle_since + self._choose_idle_seconds()):
             return
         ledger = self._ledger
         ledger.record_skipped()
@@ -350,13 +365,16 @@ class Run:
         if await self._link.take_back():
             self.state, self._idle_seconds_min = RunState.IDLE, before
             self._consumer.hold_lease(self.delivery)
+            if self._consumer.is_paused and not self._closed:
+                # `pause` does not wait for a suspended job, so the job must not start a step here.
+                self._interrupt(Snooze(0))
         else:
             self.discard()
 
     def _stay_suspended(self) -> None:
         is_legacy = self._ledger.journal.is_legacy
         protected = min(max(self._handler.protected_seconds, self._idle_seconds_min), PROTECTED_SECONDS_MAX)
-        if self._closed or self._ledger.has(CallState.NEW):
+        if self._closed or self._lease_users or self._ledger.has(CallState.NEW):
             self.state = RunState.RESUMING
             self._host.note_idle(self)
             self._link.start(self._resume)

@@ -1,15 +1,17 @@
 """Runs a handler, with its steps, signals and children, without a server. Waits take no real time."""
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
 from typing_extensions import Unpack
 
+from .._middleware import Handler
+from .._returned import resolve
 from ._execution import Execution
 from ._outcome import Outcome, Published, Step
-from ._setup import Handler, RunOptions, Signal, create_cluster
+from ._setup import RunOptions, Signal, create_cluster
 
 __all__ = ["Outcome", "Published", "RunOptions", "Signal", "Step", "run_handler", "run_handler_async"]
 
@@ -29,6 +31,10 @@ def run_handler(handler: Handler, body: Any = None, **options: Unpack[RunOptions
                     loop.run_until_complete(execution.run_async())
                 else:
                     execution.run()
+            if execution.hook and job.topic.is_async:
+                loop.run_until_complete(_call_async(execution.hook))
+            elif execution.hook:
+                execution.hook()
     return cluster.describe()
 
 
@@ -42,7 +48,13 @@ async def run_handler_async(handler: Handler, body: Any = None, **options: Unpac
                 await execution.run_async()
             else:
                 execution.run()
+        if execution.hook:
+            await _call_async(execution.hook)
     return cluster.describe()
+
+
+async def _call_async(hook: Callable[[], object]) -> None:
+    await resolve(hook(), "The hook")
 
 
 def _check_no_running_loop() -> None:

@@ -12,9 +12,11 @@ from time import monotonic
 from typing import Any, Literal, cast
 
 from .._consumer import WorkerOptions
+from .._dead_hook import DeadJob
 from .._delivery import JSON_TYPE, Delivery
 from .._failures import describe
-from .._messages import _FIELDS, Json, MessageOptions, TopicCodec, to_ms
+from .._messages import _FIELDS, Json, MessageOptions, TopicCodec, inherit_backoff_cap, to_ms
+from .._middleware import Handler
 from .._settler import Settlement
 from ._clock import Clock
 from ._outcome import Outcome, Published, Step
@@ -32,7 +34,7 @@ REPEATS_MAX = 1000
 @dataclass(frozen=True)
 class Topic:
     codec: TopicCodec
-    handler: Callable[[Any], object]
+    handler: Handler
     is_async: bool
     options: WorkerOptions
 
@@ -124,6 +126,31 @@ class StoredJob:
         if self.on_end:
             self.on_end(self.id, self.ack.get("result"), self.reason)
 
+    def update(self, fields: Json) -> None:
+        replaced = () if fields.keys() == {"priority"} else ("body", "bodyBase64", "contentType")
+        self.message = {name: each for name, each in self.message.items() if name not in replaced} | fields
+
+    def find_hook(self, settlement: Settlement) -> Callable[[], object] | None:
+        """Returns the call of `on_completed` or `on_dead` that a settlement has caused, if any."""
+        on_completed, on_dead = self.topic.options.get("on_completed"), self.topic.options.get("on_dead")
+        if self.state == "completed" and on_completed and settlement.completion:
+            return partial(on_completed, *settlement.completion)
+        if self.state != "dead" or not on_dead:
+            return None
+        attributes = self.message.get("attributes", {})
+        job = DeadJob(
+            id=self.id,
+            topic=self.topic.codec.name,
+            name=attributes.get("name"),
+            body=_read_body(self.message),
+            key=self.message.get("key"),
+            attributes=attributes,
+            dedup_id=self.message.get("dedupId"),
+            death="rejected" if settlement.kind == "reject" else "failures",
+            reason=self.reason or "",
+        )
+        return partial(on_dead, job)
+
     def _wake(self) -> None:
         if self.state == "waiting":
             self.make_ready()
@@ -131,7 +158,7 @@ class StoredJob:
     def _measure_backoff_ms(self) -> int:
         backoff = self.message.get("backoff", {})
         initial_ms: int = backoff.get("initialMs", BACKOFF_INITIAL_MS)
-        max_ms: int = backoff.get("maxMs", max(BACKOFF_MAX_MS, initial_ms))
+        max_ms: int = backoff.get("maxMs", inherit_backoff_cap(initial_ms, BACKOFF_MAX_MS))
         return min(initial_ms << (self.failures - 1), max_ms)
 
 

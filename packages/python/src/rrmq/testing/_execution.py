@@ -68,6 +68,11 @@ class _Consumer(Consumer):
         if not delivery.is_decided:
             self._job.progress.append(json.loads(value))
 
+    async def update(self, delivery: Delivery, fields: bytes) -> None:
+        if delivery.is_decided:
+            raise RrmqError("The job's lease has ended.", "lease-lost")
+        self._job.update(json.loads(fields))
+
     async def _run(self) -> None:
         await self._wait_until(lambda: self.is_stopping)
 
@@ -157,6 +162,8 @@ class Execution:
         self._host.api, self._host.watcher = api, Watcher(api)
         self._is_suspended = False
         self._failure: BaseException | None = None
+        # The call of `on_completed` or `on_dead` that is due after the run.
+        self.hook: Callable[[], object] | None = None
 
     def __enter__(self) -> Self:
         return self
@@ -329,3 +336,4 @@ class Execution:
             job.make_ready()
         else:
             job.settle(settlement)
+            self.hook = job.find_hook(settlement)

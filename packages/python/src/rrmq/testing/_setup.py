@@ -3,14 +3,13 @@
 import inspect
 import json
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass
 from functools import partial
 from time import monotonic
 from typing import Any, cast
 
 from .._consumer import WorkerOptions
-from .._job import to_codec
 from .._messages import (
     RESULT_BYTES_MAX,
     Duration,
@@ -20,10 +19,9 @@ from .._messages import (
     encode,
     to_ms,
 )
-from .._producer import BaseTopic
+from .._middleware import Handler, check_handler
+from .._producer import BaseTopic, to_codec
 from ._cluster import Cluster, Topic
-
-Handler = Callable[[Any], object]
 
 
 @dataclass(frozen=True)
@@ -49,6 +47,8 @@ class RunOptions(WorkerOptions, MessageOptions, total=False):
 
 
 def _is_async(handler: Handler) -> bool:
+    if not callable(handler):
+        return any(map(_is_async, handler.values()))
     functions = (handler, inspect.unwrap(handler), type(handler).__call__)
     return any(inspect.iscoroutinefunction(each) for each in functions)
 
@@ -74,7 +74,7 @@ def _list_signals(given: Mapping[str, object] | Iterable[Signal]) -> list[Signal
 
 
 def create_cluster(handler: Handler, body: object, options: RunOptions) -> Cluster:
-    if not callable(handler):
+    if not all(map(callable, handler.values() if isinstance(handler, Mapping) else [handler])):
         raise TypeError(f"The handler must be a function, but it is {handler!r}.")
     if not inspect.isbuiltin(time.monotonic) and monotonic is time.monotonic:
         raise RuntimeError(
@@ -86,6 +86,7 @@ def create_cluster(handler: Handler, body: object, options: RunOptions) -> Clust
         if not isinstance(given := options.get(name, {}), Mapping):
             raise TypeError(f"{name} must be a dict, but it is {given!r}.")
     main = Topic(_create_codec(options), handler, _is_async(handler), _select(options, WorkerOptions))
+    check_handler(handler, main.options, is_async=main.is_async)
     cluster = Cluster(
         main,
         json.loads(main.codec.encode(body, _select(options, MessageOptions))),

@@ -1,0 +1,152 @@
+"""Implements `on_dead` with a second worker, which reads the copies that the setting `copyDeadTo` makes."""
+
+import asyncio
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from ._consumer import Consumer, WorkerOptions
+from ._delivery import Delivery
+from ._errors import Reject, RrmqError
+from ._job import BaseJob
+from ._json import Unparsed
+from ._messages import TopicCodec, encode
+from ._producer import BaseTopic
+from ._settler import log
+from ._topics import create_if_missing
+from ._transport import topic_path
+
+# The setting is checked this often, because `rrmq apply` removes it unless the file includes it.
+CHECK_SECONDS = 5.0
+RETRY_SECONDS = 0.5
+COPIES_VERSION = 15
+
+
+@dataclass(frozen=True)
+class DeadJob:
+    """A job that has become a dead letter."""
+
+    id: str
+    """The ID that `publish` returned."""
+    topic: str
+    name: str | None
+    body: Any
+    """The stored body. It is not validated, because an invalid body may be why the job failed."""
+    key: str | None
+    attributes: Mapping[str, str]
+    dedup_id: str | None
+    death: Literal["failures", "rejected", "expired", "overflow"]
+    """Why the job became a dead letter. "failures" includes crashes."""
+    reason: str
+    """The reason of the last failure, or an empty string."""
+
+
+def _read_body(delivery: Delivery) -> object:
+    """Returns the body, or its bytes if Python cannot parse it."""
+    try:
+        return delivery.decode()
+    except ValueError:
+        return delivery.content.data if isinstance(delivery.content, Unparsed) else delivery.content
+
+
+def _is_unknown_topic(error: BaseException | None) -> bool:
+    return isinstance(error, RrmqError) and error.code == "unknown-topic"
+
+
+StartWorker = Callable[[BaseTopic, Callable[[Any], object], WorkerOptions, Consumer], Consumer]
+
+
+class DeadHook:
+    def __init__(self, topic: str, hook: Callable[[DeadJob], object], start_worker: StartWorker) -> None:
+        self._topic = topic
+        self._hook = hook
+        self._start_worker = start_worker
+        # An earlier target keeps its consumer, because it may still hold copies.
+        self._consumers: dict[str, Consumer] = {}
+        self._is_check_due = asyncio.Event()
+
+    async def run(self, parent: Consumer) -> None:
+        """Keeps the copies coming and consumes them. Only a permanent error ends this coroutine."""
+        is_reported = False
+        while True:
+            try:
+                if not parent.is_stopping:
+                    await self._prepare(parent)
+                is_reported = False
+            except RrmqError as error:
+                if not error.retryable:
+                    raise
+                if not is_reported:
+                    log.warning("Cannot set up on_dead for %r, and will keep trying: %s", self._topic, error)
+                is_reported = True
+            delay = RETRY_SECONDS if is_reported else CHECK_SECONDS
+            timer = asyncio.get_running_loop().call_later(delay, self._is_check_due.set)
+            await self._is_check_due.wait()
+            self._is_check_due.clear()
+            timer.cancel()
+
+    async def _prepare(self, parent: Consumer) -> None:
+        self._remove_stopped()
+        transport, path = parent.transport, topic_path(self._topic)
+        setting = (await transport.get(path))["settings"].get("copyDeadTo")
+        target = setting["topic"] if setting else f"{self._topic}.dead"
+        if not setting:
+            cluster = await transport.get("/v1/cluster")
+            if cluster.get("clusterVersion", {}).get("current", 0) < COPIES_VERSION:
+                text = f"on_dead needs cluster version {COPIES_VERSION}. Upgrade all nodes first."
+                raise RrmqError(text, "member-outdated")
+        try:
+            if target not in self._consumers or not setting:
+                await create_if_missing(transport, target, encode({"maxFailures": "unlimited"}))
+            if not setting:
+                await transport.request(path, encode({"copyDeadTo": {"topic": target}}), method="PATCH")
+        except RrmqError as error:
+            raise self._explain(error, target) from None
+        if target not in self._consumers:
+            topic: BaseTopic = BaseTopic(transport, transport, TopicCodec(target))
+            options: WorkerOptions = {
+                "concurrency": parent.concurrency,
+                "lease": parent.options.get("lease"),
+                "job_timeout": parent.options.get("job_timeout"),
+            }
+            self._consumers[target] = self._start_worker(topic, self._handle, options, parent)
+            self._consumers[target].done.add_done_callback(lambda _: self._is_check_due.set())
+        parent.set_companions(self._consumers.values())
+
+    def _remove_stopped(self) -> None:
+        for target, consumer in list(self._consumers.items()):
+            if consumer.done.done():
+                del self._consumers[target]
+                # A deleted topic is created again.
+                if (error := consumer.done.exception()) and not _is_unknown_topic(error):
+                    raise self._explain(error, target) if isinstance(error, RrmqError) else error
+
+    def _explain(self, error: RrmqError, target: str) -> RrmqError:
+        text = (
+            f'{error} on_dead needs the topic "{target}", a token that may receive from it, '
+            f'and the setting copy_dead_to="{target}" on topic "{self._topic}".'
+        )
+        return error if error.retryable else RrmqError(text, error.code, outcome=error.outcome)
+
+    def _handle(self, copy: BaseJob[Any]) -> object:
+        origin = copy._delivery.fields.get("origin", {})
+        if "death" not in origin:
+            raise Reject("The message is not a copy of a dead letter.")
+        if origin["topic"] != self._topic:
+            # The retry may reach the worker that has the right hook.
+            raise LookupError(
+                f'The on_dead hook of topic "{self._topic}" received a dead letter of topic '
+                f'"{origin["topic"]}". Give each topic its own copy_dead_to.'
+            )
+        job = DeadJob(
+            id=origin["id"],
+            topic=self._topic,
+            name=copy.name,
+            body=_read_body(copy._delivery),
+            key=copy.key,
+            attributes=copy.attributes,
+            dedup_id=origin.get("dedupId"),
+            death=origin["death"],
+            reason=origin["reason"],
+        )
+        return self._hook(job)
