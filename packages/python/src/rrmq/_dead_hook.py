@@ -96,8 +96,8 @@ class DeadHook:
                 text = f"on_dead needs cluster version {COPIES_VERSION}. Upgrade all nodes first."
                 raise RrmqError(text, "member-outdated")
         try:
-            if target not in self._consumers or not setting:
-                await create_if_missing(transport, target, encode({"maxFailures": "unlimited"}))
+            # A paused consumer would not notice that its topic has been deleted.
+            await create_if_missing(transport, target, encode({"maxFailures": "unlimited"}))
             if not setting:
                 await transport.request(path, encode({"copyDeadTo": {"topic": target}}), method="PATCH")
         except RrmqError as error:
