@@ -90,16 +90,11 @@ export class DeadHook implements Companion {
     if (copyDeadTo === undefined) await requireFeature(api, ['deadCopies', 'onDead'], call);
     const target = copyDeadTo?.topic ?? `${topic}.dead`;
     try {
-      if (!this.#consumers.has(target)) {
-        await topics.get(target, call).catch((error: unknown) => {
-          if (!isUnknownTopic(error)) throw error;
-          return topics.create(
-            target,
-            { maxFailures: 'unlimited' },
-            { ...call, ifNotExists: true },
-          );
-        });
-      }
+      // A paused consumer does not notice that its topic has been deleted.
+      await topics.get(target, call).catch((error: unknown) => {
+        if (!isUnknownTopic(error)) throw error;
+        return topics.create(target, { maxFailures: 'unlimited' }, { ...call, ifNotExists: true });
+      });
       if (copyDeadTo === undefined)
         await topics.update(topic, { copyDeadTo: { topic: target } }, call);
     } catch (error) {

@@ -12,6 +12,7 @@ import {
 } from '@rrmq/client';
 import * as z from 'zod';
 import { startEmbedded } from '../../../../apps/node/test/support/embedded.ts';
+import { until as poll } from '../../../../apps/node/test/support/until.ts';
 import { until } from '../support/fixture.ts';
 
 let queue: Awaited<ReturnType<typeof startEmbedded>>;
@@ -245,5 +246,98 @@ describe('in cluster version 15', () => {
     expect(dead).toMatchObject([expected, expected]);
     expect(dead[0]?.reason).toContain('No such user.');
     expect(await topic.message(id)).toMatchObject({ state: 'dead' });
+  });
+});
+
+describe('onDead', () => {
+  const reject = (): Reject => new Reject('No such user.');
+
+  async function connectWith(...scopes: string[]): Promise<RrmqClient> {
+    const name = `worker-${topicCount}`;
+    return connect(queue.url, { token: (await client.tokens.create({ name, scopes })).token });
+  }
+
+  it.each([
+    ['may only receive from both topics, if the setting exists', true, ['receive']],
+    ['may create and fill the target', false, ['receive', 'manage', 'publish']],
+  ])('runs with a token that %s', async (_title, isConfigured, verbs) => {
+    const topic = await createTopic();
+    if (isConfigured) {
+      const { name } = await client.topics.create(`${topic.name}-copies`);
+      await client.topics.update(topic, { copyDeadTo: { topic: name } });
+    }
+    await using limited = await connectWith(...verbs.map((verb) => `${verb}:${topic.name}*`));
+    const { id } = await topic.publish(1);
+    const onDead = jest.fn<(job: DeadJob) => void>();
+    await using _ = limited.topic(topic.name).consume(reject, { onDead });
+    await until(() => onDead.mock.calls.length > 0);
+    expect(onDead.mock.calls).toMatchObject([[{ id }]]);
+  });
+
+  it.each([
+    ['create the target', false, ['receive:T*']],
+    ['set copyDeadTo', false, ['receive:T*', 'manage:T*']],
+    ['see the target', true, ['receive:T']],
+  ])(
+    'takes no job and says what to configure if the token may not %s',
+    async (_title, isConfigured, scopes) => {
+      const topic = await createTopic();
+      if (isConfigured) {
+        const { name } = await client.topics.create(`${topic.name}.dead`);
+        await client.topics.update(topic, { copyDeadTo: { topic: name } });
+      }
+      await using limited = await connectWith(
+        ...scopes.map((each) => each.replace('T', topic.name)),
+      );
+      const { id } = await topic.publish(1);
+      const { done } = limited.topic(topic.name).consume(reject, { onDead: () => undefined });
+      await expect(done).rejects.toMatchObject({
+        code: 'forbidden',
+        message: expect.stringContaining(`copyDeadTo: {"topic":"${topic.name}.dead"}`),
+      });
+      expect(await topic.message(id)).toMatchObject({ state: 'ready', deliveries: 0 });
+    },
+  );
+
+  it('stops its consumer if the token may see the target but not receive from it', async () => {
+    const { name } = await createTopic();
+    await using limited = await connectWith(
+      `receive:${name}`,
+      `manage:${name}*`,
+      `publish:${name}*`,
+    );
+    const { done } = limited.topic(name).consume(reject, { onDead: () => undefined });
+    await expect(done).rejects.toThrow('a token that may receive from it');
+  });
+
+  // The cases share the wait for the periodic check.
+  it('restores a removed setting and a deleted target, also while it is paused', async () => {
+    const play = async (isDeleted: boolean, isPaused: boolean): Promise<void> => {
+      const topic = await createTopic();
+      const target = `${topic.name}.dead`;
+      const dead: unknown[] = [];
+      await using consumer = topic.consume(reject, { onDead: ({ body }) => dead.push(body) });
+      await topic.publish('before');
+      await poll(
+        'the copy is acked',
+        async () =>
+          (dead.length > 0 && (await client.topics.get(target)).stats.acked === 1) || undefined,
+      );
+      if (isPaused) await consumer.pause();
+      await client.topics.put(topic.name, RETAINED);
+      if (isDeleted) await client.topics.delete(target);
+      await Promise.race([
+        consumer.done,
+        poll(
+          'the setting is back',
+          async () => (await client.topics.get(topic)).settings.copyDeadTo,
+        ),
+      ]);
+      consumer.resume();
+      await topic.publish('after');
+      await poll('the hook runs again', () => dead[1]);
+      expect(dead).toEqual(['before', 'after']);
+    };
+    await Promise.all([play(false, false), play(true, false), play(true, true)]);
   });
 });
