@@ -98,6 +98,16 @@ describe('with OpenTelemetry, the SDK', () => {
     expect(named('pipeline')?.attributes).toEqual({ result: 42 });
   });
 
+  it('puts the name of a job on its spans', () => {
+    const names = spans.map(({ name, attributes }) => [name, attributes['rrmq.job.name']]);
+    expect(Object.fromEntries(names.filter(([, name]) => name !== undefined))).toEqual({
+      'send first': 'double',
+      'process first': 'double',
+      'create second': 'store',
+      'process second': 'store',
+    });
+  });
+
   it('links a batch that is received to the batch that was sent', () => {
     const send = named('send mails');
     expect(send?.attributes['messaging.batch.message_count']).toBe(3);

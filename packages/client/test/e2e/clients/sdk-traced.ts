@@ -56,11 +56,11 @@ async function runPipeline(client: RrmqClient): Promise<void> {
   await client.topics.create('second');
   const first = client.topic<number, number>('first');
   first.consume((job) => {
-    job.publish('second', job.body);
+    job.publish('second', job.body, { name: 'store' });
     return job.body * 2;
   });
   await inSpan('pipeline', async () => {
-    const result = await first.publishAndWait(21);
+    const result = await first.publishAndWait(21, { name: 'double' });
     trace.getActiveSpan()?.setAttribute('result', result);
   });
   await new Promise((resolve) => client.topic('second').consume(resolve));
