@@ -92,6 +92,8 @@ class RunHost implements ExecutionHost {
   readonly journals: JournalCache;
   readonly hasSteps: boolean;
   readonly execution: Execution;
+  /** Whether the run took its suspended job back while the consumer was paused. */
+  #hasReturnedInPause = false;
 
   constructor(runs: DurableRuns, job: Delivery, control: JobControl) {
     this.#runs = runs;
@@ -107,10 +109,9 @@ class RunHost implements ExecutionHost {
 
   isStopping(): boolean {
     const { consumer } = this.#runs;
-    // A paused consumer finishes its running jobs, but does not take a suspended job back for a retry.
-    return (
-      consumer.isStopping() || (consumer.prefetcher.isPaused && this.#control.place() === 'away')
-    );
+    // A paused consumer finishes its running jobs, but starts no step of a job that was suspended.
+    const wasSuspended = this.#control.place() === 'away' || this.#hasReturnedInPause;
+    return consumer.isStopping() || (consumer.prefetcher.isPaused && wasSuspended);
   }
 
   isLimited(): boolean {
@@ -166,6 +167,7 @@ class RunHost implements ExecutionHost {
 
   async resume(request: Parameters<ExecutionHost['resume']>[0]): Promise<boolean> {
     const { extender } = this.#leases;
+    this.#hasReturnedInPause = this.#runs.consumer.prefetcher.isPaused;
     // A stopping consumer waits for the response.
     this.#control.moveTo('idle');
     const sentMs = performance.now();
