@@ -8,12 +8,10 @@ import json
 import sys
 import threading
 import time
-from collections.abc import Callable
 from typing import Any
 
-from rules_worker import AsyncScope, Json, ThreadScope, Worker, convert, report, to_worker_options
+from rules_worker import Application, Json, Worker, convert, report
 
-import rrmq
 from rrmq.testing import Outcome, Signal, Step, run_handler
 
 PATIENCE_SECONDS = 20
@@ -51,6 +49,10 @@ def describe(outcome: Outcome) -> Json:
     }
 
 
+def to_message_options(source: Json) -> Json:
+    return convert(source.get("message", {}), name="name", max_failures="maxFailures")
+
+
 def play(engine: str, scenario: Json) -> Json:
     is_threaded = engine == "threads"
     primitives = threading if is_threaded else asyncio
@@ -62,18 +64,11 @@ def play(engine: str, scenario: Json) -> Json:
         for name, topic in scenario["topics"].items()
     }
 
-    def create_handler(program: Any) -> Callable[[Any], Any]:
-        async def handle(job: rrmq.AsyncJob) -> Any:
-            return await AsyncScope(None, worker, job).run(job.body or program)
-
-        return (
-            (lambda job: ThreadScope(None, worker, job).run(job.body or program)) if is_threaded else handle
-        )
-
-    handlers = {name: create_handler(topic.get("handler", [])) for name, topic in scenario["topics"].items()}
+    application = Application(None, worker, is_threaded)
+    handlers = {name: application.create_handler(topic) for name, topic in scenario["topics"].items()}
 
     def run(topic: str, body: object, **options: Any) -> Outcome:
-        options |= retries[topic] | to_worker_options(scenario["topics"][topic].get("options", {}))
+        options = retries[topic] | application.create_options(scenario["topics"][topic]) | options
         others = {name: each for name, each in handlers.items() if name != topic}
         outcome = run_handler(handlers[topic], body, topic=topic, children=others, **options)
         for each in outcome.follow_ups:
@@ -85,10 +80,11 @@ def play(engine: str, scenario: Json) -> Json:
     signals = [
         Signal(each["name"], each["payload"], after=each["afterMs"] / 1000) for each in scenario["signals"]
     ]
-    statuses = {"job": describe(run("main", None, signals=signals, key=scenario.get("key")))}
+    first = run("main", None, signals=signals, key=scenario.get("key"), **to_message_options(scenario))
+    statuses = {"job": describe(first)}
     for each in scenario["actions"]:
         if "publish" in each:
-            statuses[each["publish"]] = describe(run("main", each.get("do")))
+            statuses[each["publish"]] = describe(run("main", each.get("do"), **to_message_options(each)))
     world.join()
     return statuses
 

@@ -16,7 +16,7 @@ from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Coroutine
 from concurrent import futures
 from dataclasses import dataclass, field, replace
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, cast
 
 import rrmq
 import rrmq._consumer
@@ -157,6 +157,8 @@ class Scope(Generic[JobType]):
     job: JobType
     branches: Json = field(default_factory=dict)
     caught: BaseException | None = None
+    call_next: Any = None
+    result: object = None
 
     def topic(self, op: Json) -> str:
         return self.worker.prefix + str(op.get("topic", "child"))
@@ -193,6 +195,12 @@ class Scope(Generic[JobType]):
                 return json.loads(json.dumps(value))
             case {"runs": name}:
                 return self.worker.effects.count(name)
+            case {"field": name}:
+                return getattr(self.job, name)
+            case {"reasonHas": text}:
+                return text in cast(rrmq.DeadJob, self.job).reason
+            case {"read": "result"}:
+                return self.result
             case {"read": "error"}:
                 return describe_error(self.caught)
             case {"read": "attempt"}:
@@ -271,6 +279,10 @@ class ThreadScope(Scope[rrmq.Job]):
             case {"untilAborted": _}:
                 while not self.job.cancelled:
                     time.sleep(0.02)
+            case {"update": changes}:
+                self.job.update(**changes)
+            case {"next": _}:
+                return self.call_next()
             case {"publishAndWait": program}:
                 return self.client.topic(self.topic(op)).publish_and_wait(program)
             case {"append": item, "to": program}:
@@ -336,6 +348,10 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
                 await asyncio.sleep(ms / 1000)
             case {"untilAborted": _}:
                 await asyncio.Event().wait()
+            case {"update": changes}:
+                await self.job.update(**changes)
+            case {"next": _}:
+                return await self.call_next()
             case {"publishAndWait": program}:
                 return await self.client.topic(self.topic(op)).publish_and_wait(program)
             case {"append": item, "to": program}:
@@ -357,18 +373,56 @@ def spawn(coroutine: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
     return task
 
 
+@dataclass
+class Application:
+    """Turns programs into the functions that an application passes to the SDK."""
+
+    client: Any
+    worker: Worker
+    is_threaded: bool
+
+    def create_function(self, choose: Callable[[Any], Any], *names: str) -> Callable[..., Any]:
+        """Returns a function that runs `choose(job)`. `names` are the fields for its other arguments."""
+
+        def call(job: Any, *args: Any) -> Any:
+            scope = ThreadScope if self.is_threaded else AsyncScope
+            return scope(self.client, self.worker, job, **dict(zip(names, args, strict=True))).run(
+                choose(job)
+            )
+
+        async def call_async(job: Any, *args: Any) -> Any:
+            return await call(job, *args)
+
+        return call if self.is_threaded else call_async
+
+    def create_handler(self, spec: Json) -> Any:
+        if "handlers" in spec:
+            return {name: self.create_handler({"handler": each}) for name, each in spec["handlers"].items()}
+        return self.create_function(lambda job: job.body or spec.get("handler", []))
+
+    def create_options(self, spec: Json) -> Json:
+        def create_hook(program: Any, *names: str) -> Callable[..., Any]:
+            return self.create_function(lambda _: program, *names)
+
+        options, hooks = to_worker_options(spec.get("options", {})), spec.get("hooks", {})
+        if "middleware" in hooks:
+            options["middleware"] = [create_hook(each, "call_next") for each in hooks["middleware"]]
+        if "onCompleted" in hooks:
+            options["on_completed"] = create_hook(hooks["onCompleted"], "result")
+        if "onDead" in hooks:
+            options["on_dead"] = create_hook(hooks["onDead"])
+        return options
+
+
 def start_worker(client: Any, number: int, setup: Json) -> Worker:
     is_threaded = isinstance(client, rrmq.Client)
     worker = Worker(number, setup, threading if is_threaded else asyncio)
-
-    def create_handler(handler: Any) -> Callable[[Any], Any]:
-        scope = ThreadScope if is_threaded else AsyncScope
-        return lambda job: scope(client, worker, job).run(job.body or handler)
-
+    application = Application(client, worker, is_threaded)
     for each in setup["consumers"]:
         topic = client.topic(worker.prefix + each["topic"])
-        handler = create_handler(each.get("handler", []))
-        worker.consumers.append(topic.start(handler, **to_worker_options(each["options"])))
+        worker.consumers.append(
+            topic.start(application.create_handler(each), **application.create_options(each))
+        )
     return worker
 
 
@@ -381,6 +435,13 @@ async def stop_consumer(consumer: rrmq.Worker | rrmq.AsyncWorker) -> None:
     except rrmq.RrmqError as error:
         if error.code != "unknown-topic":
             raise
+
+
+async def pause_consumer(consumer: rrmq.Worker | rrmq.AsyncWorker) -> None:
+    if isinstance(consumer, rrmq.AsyncWorker):
+        await consumer.pause()
+    else:
+        await asyncio.to_thread(consumer.pause)
 
 
 async def obey(client: Any, workers: dict[int, Worker], request: Json) -> None:
@@ -399,6 +460,19 @@ async def obey(client: Any, workers: dict[int, Worker], request: Json) -> None:
             await asyncio.sleep(0.2)
         case "finish-stop":
             await asyncio.gather(*map(stop_consumer, workers[number].consumers))
+        case "begin-pause":
+            for each in workers[number].consumers:
+                spawn(pause_consumer(each))
+                while not each.is_paused:
+                    await asyncio.sleep(0.005)
+        case "finish-pause":
+            await asyncio.gather(*map(pause_consumer, workers[number].consumers))
+        case "resume":
+            for each in workers[number].consumers:
+                each.resume()
+        case "resize":
+            for each in workers[number].consumers:
+                each.set_concurrency(request["concurrency"])
 
 
 async def serve(engine: str, url: str) -> None:

@@ -46,6 +46,18 @@ const RULES = {
   isolation: 'One bad job never fails another.',
   acks: 'A job is acked only if its work ran.',
   leases: "A worker follows the topic's lease, and aborts a handler whose job is gone.",
+  'job-names':
+    'A job runs the handler for its name, and an unknown name fails the attempt like any error.',
+  middleware: 'Middleware runs around each attempt, and its mistakes never ack a job.',
+  hooks:
+    '`onCompleted` follows a confirmed ack, and `onDead` runs at least once for each dead letter.',
+  'hook-errors':
+    'An error in `onCompleted` changes nothing, and an `onDead` that throws is retried.',
+  crashes: 'With `maxCrashes`, a crash does not count as a failure.',
+  unique: "A job with `dedupUntil: 'started'` runs after the latest request, with the latest body.",
+  updates: '`job.update` changes the job for later attempts only.',
+  control:
+    'A paused worker finishes its running jobs and starts no other, and its concurrency can change.',
 };
 
 const folder = fileURLToPath(new URL('handler-rules/', import.meta.url));
@@ -69,7 +81,19 @@ describe('the table of scenarios', () => {
   it("covers every rule in Python's test helper, except those about workers, limits and operators", () => {
     const played = scenarios.filter((each) => explainExclusion(each) === undefined);
     const covered = new Set(played.flatMap(({ rules }) => rules));
-    const missing = ['12', '14', '16', 'reruns', 'fan-out', 'isolation', 'leases'];
+    const missing = [
+      '12',
+      '14',
+      '16',
+      'reruns',
+      'fan-out',
+      'isolation',
+      'leases',
+      'hook-errors',
+      'crashes',
+      'unique',
+      'control',
+    ];
     expect(Object.keys(RULES).filter((rule) => !covered.has(rule))).toEqual(missing);
   });
 });

@@ -34,11 +34,16 @@ const EXCLUSIONS: Record<string, (scenario: Scenario) => boolean> = {
   'It has no worker process to kill, freeze or meter.': ({ process }) => process !== undefined,
   'It has no operator who redrives, cancels, pauses or changes anything.': (each) =>
     uses(each, 'redrive', 'cancel', 'cancelKey', 'purge', 'delete', 'pause', 'update'),
+  'It has no worker to pause or resize.': (each) => uses(each, 'pauseWorker', 'setConcurrency'),
+  "It passes a hook's error to the test.": ({ rules }) => rules.includes('hook-errors'),
+  'It has no other job that could be a duplicate.': ({ rules }) => rules.includes('unique'),
   'Its topics have no limits and no dead-letter topics, and it has no unconsumed ones.': (each) =>
     listSettings(each).some((name) => name !== 'maxFailures') ||
     Object.values(each.topics).some(({ consumed }) => consumed === false),
   'It runs one version of a handler.': (each) =>
-    listActions(each).some((action) => 'deploy' in action && 'handler' in action.deploy),
+    listActions(each).some(
+      (action) => 'deploy' in action && ('handler' in action.deploy || 'handlers' in action.deploy),
+    ),
   'It has no worker that could stop in the middle of a run.': ({ rules }) => rules.includes('16'),
   'It runs a job to its end, so it shows no earlier state.': (each) => !hasEnded(each.expect),
   'It runs one job at a time, so no other job competes for a slot or a key.': (each) =>
@@ -67,12 +72,12 @@ function scheduleSignals(scenario: Scenario): object[] {
 
 function describe(scenario: Scenario): object {
   const topics = Object.entries({ ...scenario.topics, main: scenario }).map(
-    ([name, { handler, options, settings }]) =>
-      [name, { handler, options, settings: { ...SETTINGS, ...settings } }] as const,
+    ([name, topic]) => [name, { ...topic, settings: { ...SETTINGS, ...topic.settings } }] as const,
   );
   return {
     topics: Object.fromEntries(topics),
     key: scenario.key,
+    message: scenario.message,
     signals: scheduleSignals(scenario),
     actions: listActions(scenario),
   };

@@ -69,6 +69,10 @@ type OrdinaryCode =
   /** Ends the worker's process, which the test restarts. */
   | { readonly crash: true }
   | { readonly progress: unknown }
+  /** Changes the stored job. */
+  | { readonly update: { readonly body?: Program; readonly priority?: number } }
+  /** In a middleware, runs the rest of the chain and returns its result. */
+  | { readonly next: true }
   /** Both publish a job that runs the program to the topic `child`. */
   | { readonly followUp: Program }
   | { readonly publishAndWait: Program };
@@ -77,8 +81,12 @@ type Value =
   | { readonly value: unknown }
   /** Returns how often an effect has run. */
   | { readonly runs: string }
-  /** `error` describes the caught error and its causes, as in `Outage:E_OUTER < Outage:E_INNER`. */
-  | { readonly read: 'attempt' | 'stepAttempt' | 'isLastAttempt' | 'error' }
+  /** `error` describes the caught error and its causes, as in `Outage:E_OUTER < Outage:E_INNER`. `result` is for `onCompleted`. */
+  | { readonly read: 'attempt' | 'stepAttempt' | 'isLastAttempt' | 'error' | 'result' }
+  /** A field of the job, or of the dead job in `onDead`. It must have the same name in all SDKs. */
+  | { readonly field: 'name' | 'body' | 'key' | 'priority' | 'crashes' | 'death' }
+  /** Returns whether the reason of the dead job in `onDead` contains this text. */
+  | { readonly reasonHas: string }
   /** Appends an item to the list that the program returns, in place. */
   | { readonly append: unknown; readonly to: Program }
   /** Returns a value that JSON cannot express, such as `a generator`. */

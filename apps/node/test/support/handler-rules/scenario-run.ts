@@ -22,6 +22,9 @@ let runs = 0;
 const mapKeys = (object: object, read: (key: string) => unknown): Record<string, unknown> =>
   Object.fromEntries(Object.keys(object).map((key) => [key, read(key)]));
 
+const countHoursUntil = (time = ''): number =>
+  Math.round((Date.parse(time) - Date.now()) / HOUR_MS);
+
 /** The parts of a job's status that `project` does not merely copy. */
 export interface Observed {
   readonly topic: string;
@@ -94,10 +97,13 @@ export class ScenarioRun {
   async play(): Promise<string> {
     const {
       handler,
+      handlers,
+      hooks,
       options,
       process,
       release,
       key,
+      message,
       before,
       world,
       expect: outcome,
@@ -106,8 +112,8 @@ export class ScenarioRun {
     let current: unknown = 'the setup';
     try {
       await this.#createTopics();
-      const start = { start: { handler, options, process, release } };
-      for (const action of [{ publish: 'job', key }, ...before, start, ...world]) {
+      const start = { start: { handler, handlers, hooks, options, process, release } };
+      for (const action of [{ publish: 'job', key, message }, ...before, start, ...world]) {
         current = action;
         await this.#perform(action);
       }
@@ -146,8 +152,11 @@ export class ScenarioRun {
     const workers = this.#workers;
     if ('publish' in action) {
       const topic = this.#topic(action.topic ?? 'main');
-      const { id } = await topic.publish(action.do ?? null, { key: action.key });
-      return this.#jobs.set(action.publish, { topic, id });
+      const options = { key: action.key, ...action.message };
+      const { id, duplicate, replaced } = await topic.publish(action.do ?? null, options);
+      this.#jobs.set(action.publish, { topic, id });
+      const response = replaced === true ? 'replaced' : 'duplicate';
+      return compare('response', duplicate ? response : undefined, action.response);
     }
     if ('signal' in action) {
       const { topic, id } = this.#job(action.job);
@@ -182,8 +191,12 @@ export class ScenarioRun {
     if ('close' in action) return workers.setGate(action.close, 'close');
     if ('start' in action) return workers.start(action.start);
     if ('deploy' in action)
-      return workers.stop('finish-stop').then(() => workers.start(action.deploy));
-    if ('stop' in action) return workers.stop(`${action.stop}-stop`);
+      return workers.perform({ kind: 'finish-stop' }).then(() => workers.start(action.deploy));
+    if ('stop' in action) return workers.perform({ kind: `${action.stop}-stop` });
+    if ('pauseWorker' in action) return workers.perform({ kind: `${action.pauseWorker}-pause` });
+    if ('resumeWorker' in action) return workers.perform({ kind: 'resume' });
+    if ('setConcurrency' in action)
+      return workers.perform({ kind: 'resize', concurrency: action.setConcurrency });
     if ('kill' in action) return workers.kill();
     if ('freeze' in action) return workers.freeze();
     if ('thaw' in action) return workers.thaw();
@@ -215,6 +228,7 @@ export class ScenarioRun {
       effectsOneOf,
       runs: counts,
       leaseHours,
+      backoffHours,
       receivedBytes,
       ...wanted
     } = expectation;
@@ -223,6 +237,10 @@ export class ScenarioRun {
     await this.#workers.performAll({ kind: command });
     compareEffects(this.#workers.effects, { effects, effectsOneOf, runs: counts });
     if (leaseHours !== undefined) compare('lease', await this.#readLeaseHours(job), leaseHours);
+    if (backoffHours !== undefined) {
+      const { steps } = await this.#waitFor({ job });
+      compare('backoff', countHoursUntil(steps.at(-1)?.until), backoffHours);
+    }
     const { bytes } = this.#workers.meter;
     if (receivedBytes !== undefined && (bytes < receivedBytes[0] || bytes > receivedBytes[1]))
       throw new Error(`The worker received ${bytes} bytes.`);
@@ -254,7 +272,7 @@ export class ScenarioRun {
 
   async #readLeaseHours(job?: string): Promise<number> {
     const { topic, id } = this.#job(job);
-    return Math.round((Date.parse((await topic.message(id)).until ?? '') - Date.now()) / HOUR_MS);
+    return countHoursUntil((await topic.message(id)).until);
   }
 
   #count(effect: string): number {

@@ -46,8 +46,9 @@ export class ScenarioWorkers implements Disposable {
     await (spec.process === undefined ? this.#add(target) : limitSpawning(() => this.#add(target)));
   }
 
-  async stop(kind: 'begin-stop' | 'finish-stop'): Promise<void> {
-    await this.#latest.process.perform(this.#latest.number, { kind });
+  /** Sends a command to the latest worker. */
+  async perform(command: Command): Promise<void> {
+    await this.#latest.process.perform(this.#latest.number, command);
   }
 
   async kill(): Promise<void> {
@@ -114,9 +115,11 @@ export class ScenarioWorkers implements Disposable {
       ([, { consumed }]) => consumed ?? true,
     );
     const consumers = [['main', this.#spec] as const, ...others].map(
-      ([topic, { handler, options }]) => ({
+      ([topic, { handler, handlers, hooks, options }]: readonly [string, WorkerSpec]) => ({
         topic,
         handler,
+        handlers,
+        hooks,
         options: { ...lease, ...options },
       }),
     );

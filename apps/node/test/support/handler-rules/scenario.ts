@@ -17,6 +17,8 @@ const settings = z.custom<TopicSettings>();
 const options = z
   .strictObject({
     concurrency: z.number(),
+    /** Python has no such option. It prefetches after it has seen a quick job. */
+    prefetch: z.number(),
     leaseMs: z.number(),
     jobTimeoutMs: z.number(),
     idleMs: z.number(),
@@ -25,10 +27,30 @@ const options = z
   })
   .partial();
 
+/** The code of a consumer besides its handler. */
+const hooks = z
+  .strictObject({ middleware: z.array(program), onCompleted: program, onDead: program })
+  .partial();
+
+/** The options of a published job. */
+const message = z
+  .strictObject({
+    name,
+    maxFailures: z.number(),
+    maxCrashes: z.number(),
+    dedupId: name,
+    dedupUntil: z.enum(['started', 'finished']),
+    onDuplicate: z.literal('replace'),
+  })
+  .partial();
+
 const worker = z
   .strictObject({
     /** The handler of the topic `main`. In every topic, a job that has a body runs that program instead. */
     handler: program,
+    /** Replaces `handler` with one handler for each job name. */
+    handlers: z.record(name, program),
+    hooks,
     options,
     /** Gives the worker its own process and short leases, so that it can be killed, frozen or metered. */
     process: z.enum(['own', 'metered']),
@@ -67,6 +89,8 @@ const expectation = status
     runs: z.record(name, z.number()),
     /** The remaining time of the job's lease, rounded. */
     leaseHours: z.number(),
+    /** The remaining backoff of the job's last step, rounded. */
+    backoffHours: z.number(),
     /** The number of bytes that a metered worker has received is in this range. */
     receivedBytes: z.tuple([z.number(), z.number()]),
   })
@@ -78,6 +102,8 @@ const action = z.union([
     do: program.optional(),
     topic: name.optional(),
     key: name.optional(),
+    message: message.optional(),
+    response: z.enum(['duplicate', 'replaced']).optional(),
   }),
   /** The payload defaults to the name. `response` is `duplicate` or an error code. */
   z.strictObject({
@@ -107,6 +133,10 @@ const action = z.union([
   z.strictObject({ deploy: worker }),
   /** `begin` starts a graceful stop, and `finish` also waits for its end. */
   z.strictObject({ stop: z.enum(['begin', 'finish']) }),
+  /** `begin` pauses the worker, and `finish` also waits for its running jobs. */
+  z.strictObject({ pauseWorker: z.enum(['begin', 'finish']) }),
+  z.strictObject({ resumeWorker: yes }),
+  z.strictObject({ setConcurrency: z.number() }),
   z.strictObject({ kill: yes }),
   /** Stops the process with SIGSTOP. `thaw` continues it. */
   z.strictObject({ freeze: yes }),
@@ -136,6 +166,7 @@ const scenario = worker.extend({
   except: z.partialRecord(z.enum(ENGINES), z.string()).default({}),
   settings: settings.optional(),
   key: name.optional(),
+  message: message.optional(),
   /** The topics besides `main`. Each worker consumes all of them. */
   topics: z
     .record(

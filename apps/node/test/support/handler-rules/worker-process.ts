@@ -6,17 +6,16 @@ import { createInterface } from 'node:readline';
 import { transformSync } from 'esbuild';
 import { THIS_RELEASE } from '../release.ts';
 import { until } from '../until.ts';
-import type { Program } from './program.ts';
 import type { Engine, WorkerSpec } from './scenario.ts';
+
+export interface ConsumerSetup extends Omit<WorkerSpec, 'process' | 'release'> {
+  readonly topic: string;
+}
 
 export interface WorkerSetup {
   /** The real name of a topic is this prefix followed by its name in the scenario. */
   readonly prefix: string;
-  readonly consumers: readonly {
-    readonly topic: string;
-    readonly handler?: Program | undefined;
-    readonly options: WorkerSpec['options'];
-  }[];
+  readonly consumers: readonly ConsumerSetup[];
   /** The effects of the scenario's earlier workers. */
   readonly effects: readonly unknown[];
   readonly openGates: readonly string[];
@@ -26,6 +25,8 @@ export interface WorkerSetup {
 export type Command =
   | { readonly kind: 'start'; readonly setup: WorkerSetup }
   | { readonly kind: 'open' | 'close'; readonly gate: string }
+  | { readonly kind: 'resize'; readonly concurrency: number }
+  | { readonly kind: 'begin-pause' | 'finish-pause' | 'resume' }
   | { readonly kind: 'begin-stop' | 'finish-stop' | 'sync' };
 
 export type Request = Command & { readonly id: number; readonly worker: number };

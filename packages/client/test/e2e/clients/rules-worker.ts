@@ -5,7 +5,9 @@ import { writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
+  type DeadJob,
   type Delivery,
+  type HandleOptions,
   type HandlerConsumer,
   Reject,
   RetryLater,
@@ -20,6 +22,7 @@ import type {
   Work,
 } from '../../../../../apps/node/test/support/handler-rules/program.ts';
 import type {
+  ConsumerSetup,
   Report,
   Request,
   WorkerSetup,
@@ -89,11 +92,11 @@ function describeError(error: unknown): string {
 /** The state that the jobs of one worker share, like the module-level variables of an application. */
 class Worker {
   readonly prefix: string;
+  readonly consumers: HandlerConsumer<Program | null>[];
   readonly #number: number;
   readonly #effects: unknown[];
   readonly #openGates: Set<string>;
   readonly #opened = new EventEmitter();
-  readonly #consumers: HandlerConsumer<Program | null>[];
   #permit: Promise<unknown> = Promise.resolve();
 
   constructor(number: number, { prefix, consumers, effects, openGates }: WorkerSetup) {
@@ -101,16 +104,8 @@ class Worker {
     this.#number = number;
     this.#effects = [...effects];
     this.#openGates = new Set(openGates);
-    this.#consumers = consumers.map(({ topic, handler = [], options }) =>
-      client
-        .topic<Program | null>(prefix + topic)
-        .consume((job) => run(job.body ?? handler, { worker: this, job, branches: new Map() }), {
-          ...options,
-          onError: () => undefined,
-          onReceiveError: () => undefined,
-        }),
-    );
-    for (const { done } of this.#consumers) done.catch(ignoreDeletedTopic);
+    this.consumers = consumers.map((each) => consume(this, each));
+    for (const { done } of this.consumers) done.catch(ignoreDeletedTopic);
   }
 
   note<Effect>(effect: Effect): Effect {
@@ -139,8 +134,31 @@ class Worker {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#consumers.map((each) => each.stop().catch(ignoreDeletedTopic)));
+    await Promise.all(this.consumers.map((each) => each.stop().catch(ignoreDeletedTopic)));
   }
+}
+
+function consume(worker: Worker, setup: ConsumerSetup): HandlerConsumer<Program | null> {
+  const { handler = [], handlers, hooks: { middleware, onCompleted, onDead } = {} } = setup;
+  const start = (program: Program, job: Scope['job'], extra?: Partial<Scope>): unknown =>
+    run(program, { worker, job, branches: new Map(), ...extra });
+  const toHandler = (program: Program) => (job: Delivery<Program | null>) =>
+    start(job.body ?? program, job);
+  // The SDK of the previous release refuses the options that it lacks.
+  const options: HandleOptions<Program | null> = {
+    ...setup.options,
+    ...(middleware && {
+      middleware: middleware.map((each) => (job, next) => start(each, job, { next })),
+    }),
+    ...(onCompleted && { onCompleted: (job, result) => start(onCompleted, job, { result }) }),
+    ...(onDead && { onDead: (dead) => start(onDead, dead) }),
+    onError: () => undefined,
+    onReceiveError: () => undefined,
+  };
+  const topic = client.topic<Program | null>(worker.prefix + setup.topic);
+  if (handlers === undefined) return topic.consume(toHandler(handler), options);
+  const named = Object.entries(handlers).map(([name, each]) => [name, toHandler(each)] as const);
+  return topic.consume(Object.fromEntries(named), options);
 }
 
 function ignoreDeletedTopic(error: unknown): void {
@@ -149,11 +167,18 @@ function ignoreDeletedTopic(error: unknown): void {
 
 interface Scope {
   readonly worker: Worker;
-  readonly job: Delivery;
+  readonly job: Delivery | DeadJob;
+  readonly next?: () => Promise<unknown>;
+  readonly result?: unknown;
   readonly branches: Map<string, Promise<unknown>>;
   readonly caught?: unknown;
   /** The argument of the enclosing step function, if its step has a policy. */
   readonly step?: { readonly signal: AbortSignal; readonly attempt: number } | undefined;
+}
+
+function getDelivery({ job }: Scope): Delivery {
+  if ('death' in job) throw new Reject('This instruction is not available in onDead.');
+  return job;
 }
 
 type Having<Key extends string> = Extract<Instruction, Record<Key, unknown>>;
@@ -167,10 +192,10 @@ function perform(name: string, { fails = 0, error, do: body }: Work, scope: Scop
 
 function call(
   { call: name, topic = 'child', key, count, ...rest }: Having<'call'>,
-  { job, worker }: Scope,
+  scope: Scope,
 ): unknown {
   const start = (step: string, body: Program) =>
-    job.call(step, worker.prefix + topic, body, { key });
+    getDelivery(scope).call(step, scope.worker.prefix + topic, body, { key });
   if (count === undefined) return start(name, { effect: name, ...rest });
   return Promise.all(
     Array.from({ length: count }, (_, value) =>
@@ -198,17 +223,20 @@ async function runSequence(programs: Program[], scope: Scope): Promise<unknown> 
 
 /** Returns a durable call's own promise, and a plain value where application code would not be `async`. */
 function run(op: Program, scope: Scope): unknown {
-  const { job, worker, branches } = scope;
+  const { worker, branches } = scope;
+  const job = (): Delivery => getDelivery(scope);
   const start = (program: Program) => new Promise((resolve) => resolve(run(program, scope)));
   if (Array.isArray(op)) return runSequence(op, scope);
   if ('step' in op) {
     const body = (step?: Scope['step']) => perform(op.step, op, { ...scope, step });
-    return op.policy === undefined ? job.step(op.step, body) : job.step(op.step, body, op.policy);
+    return op.policy === undefined
+      ? job().step(op.step, body)
+      : job().step(op.step, body, op.policy);
   }
   if ('call' in op) return call(op, scope);
-  if ('sleep' in op) return job.sleep(op.sleep, op.ms);
+  if ('sleep' in op) return job().sleep(op.sleep, op.ms);
   if ('signal' in op) {
-    const wait = job.waitForSignal(op.signal, {
+    const wait = job().waitForSignal(op.signal, {
       timeoutMs: op.timeoutMs,
       schema: op.schema && NUMBER,
     });
@@ -232,19 +260,24 @@ function run(op: Program, scope: Scope): unknown {
   if ('gate' in op) return worker.pass(op.gate);
   if ('delay' in op) return sleep(op.delay);
   if ('untilAborted' in op) {
-    const { signal } = scope.step ?? job;
+    const { signal } = scope.step ?? job();
     return signal.aborted || once(signal, 'abort');
   }
   if ('crash' in op) return process.exit(9);
-  if ('progress' in op) return job.progress(op.progress);
-  if ('followUp' in op) return job.publish(`${worker.prefix}child`, op.followUp);
+  if ('progress' in op) return job().progress(op.progress);
+  if ('update' in op) return job().update(op.update);
+  if ('next' in op) return scope.next?.();
+  if ('followUp' in op) return job().publish(`${worker.prefix}child`, op.followUp);
   if ('publishAndWait' in op)
     return client.topic(`${worker.prefix}child`).publishAndWait(op.publishAndWait);
   if ('value' in op) return structuredClone(op.value);
   if ('runs' in op) return worker.count(op.runs);
+  if ('field' in op) return Reflect.get(scope.job, op.field);
+  if ('reasonHas' in op) return 'death' in scope.job && scope.job.reason.includes(op.reasonHas);
   if ('read' in op) {
+    if (op.read === 'result') return scope.result;
     if (op.read === 'stepAttempt') return scope.step?.attempt;
-    return op.read === 'error' ? describeError(scope.caught) : job[op.read];
+    return op.read === 'error' ? describeError(scope.caught) : job()[op.read];
   }
   if ('append' in op)
     return start(op.to).then((list) => ((list as unknown[]).push(op.append), list));
@@ -262,6 +295,12 @@ async function obey(request: Request): Promise<void> {
   if ('gate' in request) worker?.setGate(request.gate, request.kind === 'open');
   if (request.kind === 'begin-stop') void worker?.stop();
   if (request.kind === 'finish-stop') await worker?.stop();
+  for (const consumer of worker?.consumers ?? []) {
+    if (request.kind === 'begin-pause') void consumer.pause();
+    if (request.kind === 'finish-pause') await consumer.pause();
+    if (request.kind === 'resume') consumer.resume();
+    if (request.kind === 'resize') consumer.setConcurrency(request.concurrency);
+  }
   report({ done: request.id });
 }
 
