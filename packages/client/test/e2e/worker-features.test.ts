@@ -183,7 +183,7 @@ describe('topics.ensure', () => {
       maxFailures: 'unlimited',
       delayMs: 0,
       retention: null,
-      backoff: { initialMs: 5 },
+      backoff: { initialMs: 5, jitter: 0 },
     } as const;
     const { name } = await createTopic(settings);
     await client.topics.ensure(defineTopic(name, { settings }));
