@@ -128,6 +128,8 @@ class Consumer:
         self.is_stopping = False
         self.is_paused: bool = parent is not None and parent.is_paused
         self._is_receiving = False
+        # The number of jobs whose suspension the cluster may still refuse.
+        self.suspending_count = 0
         self._run_companions = run_companions
         self._companions: tuple[Consumer, ...] = ()
         self.start_hook = start_hook
@@ -379,7 +381,7 @@ class Consumer:
     def _has_work(self) -> bool:
         with self._lock:
             is_working = bool(self._running) or not all(each.is_decided for each in self._held)
-            return is_working or self._is_receiving or bool(self._buffer)
+            return is_working or self._is_receiving or bool(self._buffer) or self.suspending_count > 0
 
     def _note_acked(self, job: object, result: object) -> None:
         self._completions.append((job, result))

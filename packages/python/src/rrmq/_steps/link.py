@@ -122,6 +122,7 @@ class Link:
     async def suspend(self) -> bool:
         """Returns whether the job is suspended. Otherwise, the run keeps its lease."""
         record = partial(self._api.record, self._ledger.journal, self._delivery, Batch([], []), suspend=True)
+        self._consumer.suspending_count += 1
         self._consumer.drop_lease(self._delivery)
         try:
             if await self._persist(record):
@@ -129,6 +130,8 @@ class Link:
         except Exception:
             self._consumer.hold_lease(self._delivery)
             raise
+        finally:
+            self._consumer.suspending_count -= 1
         self._consumer.hold_lease(self._delivery)
         return False
 
