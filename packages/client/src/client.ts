@@ -112,11 +112,12 @@ export class RrmqClient {
     const consumers = new Set<AsyncDisposable>();
     const discoverMembers = (): void => void this.#discoverMembers(leaders);
     const waits = new Waits(api, new EventStreams(api, caller, this.#transport));
-    this.#parts = { api, publishing, waits, consumers, thread, discoverMembers };
+    const topics = new TopicsClient(api);
+    this.#parts = { api, publishing, waits, consumers, thread, topics, discoverMembers };
     this.#leaveEmbeddedQueue = joinEmbeddedQueue(urls, {
       inspect: () => ({ isSending: api.isSending || !publishing.validations.isEmpty }),
     });
-    this.topics = new TopicsClient(api);
+    this.topics = topics;
     this.jobs = new JobsClient(api);
     this.flows = new FlowsClient(api, publishing, waits);
     this.schedules = new SchedulesClient(api);

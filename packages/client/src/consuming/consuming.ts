@@ -2,7 +2,7 @@ import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_CALL_MAX } from '@rrmq/contrac
 import { type RrmqError, invalidCall } from '../common/error.ts';
 import { TIMER_MS_MAX, wholeNumber } from '../common/options.ts';
 import { Consumer, type MakePrefetcher } from './consumer.ts';
-import { DeadHook, type DeadJob } from './dead-hook.ts';
+import { DeadHook, type DeadJob, type TopicSetup } from './dead-hook.ts';
 import type { Middleware } from './middleware.ts';
 import type { Delivery } from './delivery.ts';
 import { type ErrorReporter, createLimitWarning, createReporter } from './error-reporting.ts';
@@ -103,6 +103,7 @@ export interface ConsumerParts extends JobParts {
   /** The client's running consumers. */
   readonly consumers: Set<AsyncDisposable>;
   readonly thread: LeaseThread;
+  readonly topics: TopicSetup;
   /** Discovers the other cluster members, because a consumer may outlive the only node that the client knows. */
   readonly discoverMembers: () => void;
 }

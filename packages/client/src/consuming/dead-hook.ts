@@ -1,6 +1,7 @@
 /** Implements `onDead` with a second consumer, which reads the copies that the topic setting `copyDeadTo` makes. */
-import { TopicsClient } from '../admin/topics.ts';
+import type { PutTopicBody, TopicBody } from '@rrmq/contract';
 import { RrmqError, amended } from '../common/error.ts';
+import type { CallOptions } from '../common/options.ts';
 import { Reject } from '../handlers/handler-errors.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
@@ -28,7 +29,23 @@ export interface DeadJob {
   readonly reason: string;
 }
 
+/** The methods of `client.topics` that set up the copies. */
+export interface TopicSetup {
+  get(topic: string, options: CallOptions): Promise<Pick<TopicBody, 'settings'>>;
+  create(
+    topic: string,
+    settings: PutTopicBody,
+    options: CallOptions & { readonly ifNotExists: true },
+  ): Promise<unknown>;
+  update(
+    topic: string,
+    changes: { readonly copyDeadTo: { readonly topic: string } },
+    options: CallOptions,
+  ): Promise<unknown>;
+}
+
 interface DeadHookOptions extends Pick<JobParts, 'topic' | 'api'> {
+  readonly topics: TopicSetup;
   readonly onDead: (job: DeadJob) => unknown;
   readonly consume: (topic: string, handler: Handler<unknown>) => HandlerConsumer;
   /** Stops the main consumer with a permanent error. */
@@ -84,8 +101,8 @@ export class DeadHook implements Companion {
 
   /** Returns the topic that gets the copies, and creates it or sets `copyDeadTo` if necessary. */
   async #configure(): Promise<string> {
-    const { topic, api } = this.#options;
-    const [topics, call] = [new TopicsClient(api), { signal: this.#stopping.signal }];
+    const { topic, topics, api } = this.#options;
+    const call = { signal: this.#stopping.signal };
     const { copyDeadTo } = (await topics.get(topic, call)).settings;
     if (copyDeadTo === undefined) await requireFeature(api, ['deadCopies', 'onDead'], call);
     const target = copyDeadTo?.topic ?? `${topic}.dead`;
