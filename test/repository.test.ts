@@ -86,6 +86,7 @@ const clientLayers = [
   'consuming',
   'admin',
   'topic.ts',
+  'named-topic.ts',
   'client.ts',
   'index.ts',
 ];
@@ -184,12 +185,10 @@ describe('package layers', () => {
       const folder = file.split('/').slice(0, 2).join('/');
       return importsOf(file)
         .filter((specifier) => specifier.startsWith('.'))
-        .filter((specifier) => !posix.join(dirname(file), specifier).startsWith(`${folder}/`))
-        .filter(
-          (specifier) =>
-            !(file.includes('/test/e2e/') && /\/apps\/(?:node|bench)\//.test(specifier)),
-        )
-        .map((specifier) => `${file}: ${specifier}`);
+        .map((specifier) => posix.join(dirname(file), specifier))
+        .filter((path) => !path.startsWith(`${folder}/`))
+        .filter((path) => !(file.includes('/test/e2e/') && /^apps\/(?:node|bench)\//.test(path)))
+        .map((path) => `${file}: ${path}`);
     });
     expect(wrong).toEqual([]);
   });

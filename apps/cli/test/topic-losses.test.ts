@@ -136,9 +136,9 @@ describe.each(['topic set', 'apply'])('rrmq %s', (command) => {
     const jobs = await real.client.topic(name).receive({ max: 5 });
     await Promise.all(jobs.map((job) => job.reject('no')));
     const row: Row = [flags, {}, { deadRetention }];
-    expect(await change(name, row)).toMatchObject(
-      warning ? { code: 2, err: expect.stringContaining(warning) } : { code: 0, err: '' },
-    );
+    const { code, err } = await change(name, row);
+    expect([code, err === '']).toEqual(warning ? [2, false] : [0, true]);
+    expect(err).toContain(warning ?? '');
     expect(await change(name, row, '--yes')).toMatchObject({ code: 0 });
     expect((await real.client.topics.get(name)).settings).toMatchObject({ deadRetention });
   });

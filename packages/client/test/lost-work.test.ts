@@ -176,7 +176,7 @@ describe('messages that were handled', () => {
   it('are mostly freed before their acks complete', async () => {
     // On a slow machine, the consumer would confirm the buffered leases, and those requests refer to the messages.
     using _ = jest.spyOn(performance, 'now').mockReturnValue(performance.now());
-    const given = Array.from({ length: 1000 }, (_, at) => ({ id: `1-${at}`, token: `${at}` }));
+    const given = [...Array(1000).keys()].map((at) => ({ id: `1-${at}`, token: `${at}` }));
     let [isGiven, isAcked] = [false, false];
     let answer = (): void => undefined;
     const answering = new Promise<void>((resolve) => (answer = resolve));

@@ -97,7 +97,7 @@ export interface JobIdentity extends JobId {
 }
 
 /** Describes the dead job that a message is a copy of. The identity is the one that the job was published with. */
-export interface DeadCopy extends JobIdentity {
+interface DeadCopy extends JobIdentity {
   /** The topic in which the job died. */
   readonly topic: string;
   /** The log time at which the job entered that topic, and its number of deliveries there. */
