@@ -301,6 +301,7 @@ const KNOWN_FLAGS: Partial<Record<Command['kind'], number>> = {
   'restore-chunk': 1,
   'restore-end': 1,
   'change-message': 63,
+  'change-leased': 7,
   'create-token': 1,
   once: 3,
 };
