@@ -274,10 +274,11 @@ it('shows the origin of a copied dead letter, removals and a missing target', as
   expect((await run(`show bills.dead ${copy?.id}`)).out).toMatch(
     /copy of +a dead letter \(cause: rejected\)\norigin dedup id +bill-1\n/,
   );
-  const planned = await real.run(['apply', '-f', '-', '--dry-run'], {
-    stdin: ['{"topics":{"bills":{}}}'],
-  });
-  expect(planned.err).toContain('stops copying dead letters to "bills.dead"');
+  const stdin = ['topics: { bills: { deadRetention: { maxMessages: 0 }, maxCrashes: 2 } }\n...\n'];
+  const planned = await real.run(['apply', '-f', '-', '--dry-run', '--prune'], { stdin });
+  expect(planned.out).toContain('maxCrashes');
+  expect(planned.out).not.toMatch(/copyDeadTo|bills\.dead/);
+  expect(await real.run(['apply', '-f', '-'], { stdin })).toMatchObject({ code: 0 });
   await run('topic delete bills.dead --yes');
   await fail();
   expect(await run('topic show bills')).toMatchObject({

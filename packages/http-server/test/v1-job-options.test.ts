@@ -134,6 +134,14 @@ describe('the settings for failed jobs', () => {
     ).toEqual(plain);
   });
 
+  it('keep copyDeadTo through a replacement that omits it', async () => {
+    await using t = await JobCalls.start();
+    const put = async (body: unknown) => (await t.ok('PUT', ORDERS, body))['settings'];
+    await put(on);
+    expect(await put({})).toHaveProperty('copyDeadTo', on.copyDeadTo);
+    expect(await put({ copyDeadTo: null })).not.toHaveProperty('copyDeadTo');
+  });
+
   it.each([
     [{ maxCrashes: 0 }, 'maxCrashes must be an integer from 1 to 1000'],
     [{ deadRetention: {} }, 'must set maxAgeMs or maxMessages'],

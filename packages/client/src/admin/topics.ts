@@ -209,7 +209,7 @@ export class TopicsClient {
     emitWarning(text, 'RRMQ_SETTINGS_DIFFER');
   }
 
-  /** Creates a topic or replaces all of its settings. Omitted settings are reset to their defaults. */
+  /** Creates a topic or replaces all of its settings. Omitted settings, except `copyDeadTo`, are reset to their defaults. */
   async put(
     topic: TopicTarget,
     given: DefinedSettings = {},

@@ -9,7 +9,7 @@ import { requireFeature } from '../transport/feature-support.ts';
 import type { Delivery } from './delivery.ts';
 import type { Companion, Handler, HandlerConsumer, StopOptions } from './handler-consumer.ts';
 
-/** How often the setting is checked. `topics.put` and `rrmq apply` remove it unless their settings include it. */
+/** How often the setting is checked. An operator may remove it, or delete its target. */
 const CHECK_MS = 5000;
 
 /** A job that has become a dead letter. */

@@ -324,7 +324,7 @@ describe('onDead', () => {
           (dead.length > 0 && (await client.topics.get(target)).stats.acked === 1) || undefined,
       );
       if (isPaused) await consumer.pause();
-      await client.topics.put(topic.name, RETAINED);
+      await client.topics.update(topic, { copyDeadTo: null });
       if (isDeleted) await client.topics.delete(target);
       await Promise.race([
         consumer.done,

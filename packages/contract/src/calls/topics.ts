@@ -177,7 +177,7 @@ export const topicEndpoints = {
     title: 'Create or replace a topic',
     summary: 'Creates a topic, or replaces the settings of an existing topic.',
     notes:
-      'Omitted settings are reset to their defaults, but settings that only the SQS API has are kept. To change individual settings, use [Update a topic](#update-a-topic). Returns 201 if the topic was created, or 200 if it already existed.',
+      'Omitted settings are reset to their defaults, but `copyDeadTo` and the settings that only the SQS API has are kept. To change individual settings, use [Update a topic](#update-a-topic). Returns 201 if the topic was created, or 200 if it already existed.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'ifMatch', 'ifNoneMatch', 'timeoutMs'],

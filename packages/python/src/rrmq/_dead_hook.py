@@ -16,7 +16,7 @@ from ._settler import log
 from ._topics import create_if_missing
 from ._transport import topic_path
 
-# The setting is checked this often, because `rrmq apply` removes it unless the file includes it.
+# The setting is checked this often, because an operator may remove it or delete its target.
 CHECK_SECONDS = 5.0
 RETRY_SECONDS = 0.5
 COPIES_VERSION = 15

@@ -30,12 +30,7 @@ export async function applyConfig({ io, connect }: Context, options: ApplyOption
   const unchecked = differences(config.resources, current, prune);
   const changes = ordered(await checked(session, config, { current, version }, unchecked), current);
   const losses = (await mapConcurrently(changes, (each) => lossesOf(session, each))).flat();
-  for (const warning of [
-    ...changes.flatMap(warningsOf),
-    ...changes.flatMap(listCopyWarnings),
-    ...losses,
-  ])
-    warn(io, warning);
+  for (const warning of [...changes.flatMap(warningsOf), ...losses]) warn(io, warning);
   const count = formatQuantity(changes.length, 'change');
   if (changes.length === 0 && output.isInteractive)
     return output.note('The cluster already matches the configuration.');
@@ -84,15 +79,6 @@ function warningsOf(change: Change): string[] {
   const isOverdue =
     typeof at === 'string' && at !== before?.fields['at'] && Date.parse(at) < Date.now();
   return isOverdue ? [`${subject} is set to a time in the past, so it is due immediately.`] : [];
-}
-
-/** A worker with an `onDead` hook sets `copyDeadTo` by itself, so a file can easily lack that setting. */
-function listCopyWarnings(change: Change): string[] {
-  const target = change.before?.info?.settings.copyDeadTo?.topic;
-  if (target === undefined || change.after === undefined || change.after['copyDeadTo']) return [];
-  return [
-    `${capitalize(labelOf(change))} stops copying dead letters to "${target}". If a worker has an onDead hook, add copyDeadTo and that topic to the file.`,
-  ];
 }
 
 /**

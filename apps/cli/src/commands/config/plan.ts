@@ -33,13 +33,21 @@ export function actionOf({ before, after }: Change): Action {
 /** Lists the differences between a file and a cluster. The order of the file does not affect the result. */
 export function differences(wanted: Resources, current: Resources, prune: boolean): Change[] {
   const changes: Change[] = [];
+  const copyTargets = new Set<string>();
   for (const [label, { fields: after, ...identity }] of wanted) {
-    const before = current.get(label);
+    let before = current.get(label);
+    const target = before?.info?.settings.copyDeadTo?.topic;
+    // A worker with an `onDead` hook sets `copyDeadTo` by itself, so the cluster keeps a value that the file omits.
+    if (before !== undefined && target !== undefined && after['copyDeadTo'] === undefined) {
+      const { copyDeadTo: _kept, ...fields } = before.fields;
+      before = { ...before, fields };
+      copyTargets.add(topicLabel(target));
+    }
     if (!isSame(before?.fields, after)) changes.push({ ...identity, before, after });
   }
   for (const [label, before] of prune ? current : []) {
     // An export omits finished schedules, so their absence from a file means nothing.
-    if (wanted.has(label) || before.isFinished) continue;
+    if (wanted.has(label) || before.isFinished || copyTargets.has(label)) continue;
     changes.push({ ...before, before, after: undefined });
   }
   return changes.toSorted((a, b) => byCodeUnit(labelOf(a), labelOf(b)));
