@@ -52,7 +52,7 @@ describe('a value that the node rejects', () => {
 describe('an error and its hint', () => {
   it.each([
     [
-      'topic create x --backoff 5m',
+      'topic create x --backoff 5m --backoff-max 1m',
       '--backoff (5m) must not exceed --backoff-max (1m). [invalid-body]',
       'Lower --backoff, or raise --backoff-max.',
     ],
