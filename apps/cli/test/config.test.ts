@@ -307,7 +307,7 @@ describe('apply', () => {
   new:
     deadLetterTo: {topic: nowhere}
   slow:
-    backoff: {initialMs: 70000}
+    backoff: {initialMs: 70000, maxMs: 60000}
   self:
     deadLetterTo: {topic: self}
 subscriptions:
