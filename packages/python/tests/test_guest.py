@@ -216,7 +216,7 @@ def test_an_unparsable_signal_is_ignored(cluster: Cluster, topic: rrmq.Topic) ->
     id = topic.publish(1).id
     post(cluster, f"{topic.name}/messages/{id}/signals", '{"name":"go","payload":HUGE}')
     topic.start(lambda job: job.wait_for_signal("go"))
-    until(lambda: topic.signal(id, "go", "valid"))
+    topic.signal(id, "go", "valid")
     assert topic.wait_for(id, timeout=TIMEOUT) == "valid"
 
 
