@@ -22,7 +22,7 @@ export function readSection(library: string): Section {
       const [, task = '', peer = '', rrmq = ''] = line.split('|').map((cell) => cell.trim());
       return { task, peer, rrmq };
     });
-  const constants = /^const DAY = .*?^const options = .*?;$/ms.exec(text)?.[0] ?? '';
+  const constants = /^const .*?^const options = .*?;$/ms.exec(text)?.[0] ?? '';
   const defaults = runInNewContext(`${constants} ({ settings, options })`) as Omit<Section, 'rows'>;
   return { rows, ...defaults };
 }
