@@ -192,7 +192,7 @@ const DEAD_COPY = struct<DeadCopy>({
 
 type ExtraName = 'dedupUntil' | 'onDuplicate' | 'maxCrashes' | 'deadCopy';
 
-/** The fields for which the first byte of flags has no room. */
+/** The fields whose flags do not fit in the first byte. */
 const EXTRA_FIELDS = struct<Pick<JobFields, ExtraName>>({
   dedupUntil: optional(1, oneOf(['finished', 'started'])),
   onDuplicate: optional(2, oneOf(['replace'])),

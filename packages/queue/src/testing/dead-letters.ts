@@ -30,7 +30,7 @@ export function deadRemovalTime(topic: ReferenceTopic, stepMs = 1000): number {
   return topic.dead().length > maxMessages ? at : Math.ceil((at + maxAgeMs) / stepMs) * stepMs;
 }
 
-/** Sorts and then removes dead letters, until the rest are within the topic's retention or the budget is used up. */
+/** Sorts and then removes dead letters, until the topic is within its retention limits or the budget is used up. */
 export function trimDead(state: ReferenceState, topic: ReferenceTopic): void {
   while (deadRemovalTime(topic, 1) <= state.at && hasBudget(state)) {
     const sorting = typeof topic.sorting === 'object' ? topic.sorting : undefined;
