@@ -177,6 +177,21 @@ describe('the leader', () => {
     expect(await locator.locate()).toBe('http://c');
   });
 
+  it('is found later by a client without redirects whose search ended at a follower', async () => {
+    let leader: string | undefined;
+    const locator = new LeaderLocator(['http://a', 'http://b'], (url) =>
+      Promise.resolve({ role: url === leader ? 'Leader' : 'Follower', term: 1 }),
+    );
+    expect(await locator.locate()).toBe('http://a');
+    leader = 'http://b';
+    locator.confirm('http://a', false);
+    expect(locator.leader).toBe('http://a');
+    await until(() => {
+      locator.checkDetour();
+      return locator.leader === 'http://b';
+    });
+  });
+
   it('is found with one search shared by many calls', async () => {
     const { cluster } = fixture();
     cluster.topics.set('t', []);

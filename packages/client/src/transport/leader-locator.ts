@@ -150,8 +150,13 @@ export class LeaderLocator {
     }
   }
 
-  /** Records that the node at `url` has served a leader-only request. The node may have forwarded it, so a known leader stays. */
-  confirm(url: string): void {
+  /**
+   * Records that the node at `url` has served a leader-only request. The node may have forwarded it, so a known leader
+   * stays. A client that gets no redirects would never leave a follower, so it keeps looking for the leader.
+   */
+  confirm(url: string, getsRedirects: boolean): void {
+    if (this.#leader === undefined && !getsRedirects && this.known.length > 1)
+      this.#startDetour(url);
     this.#leader ??= url;
     this.#markResponsive(url);
   }

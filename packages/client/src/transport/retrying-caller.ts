@@ -213,7 +213,8 @@ export class RetryingCaller {
       return failed(error);
     }
     const tried = await operation.attempt(url);
-    if (tried.kind === 'success' && operation.needsLeader) this.#leaders.confirm(url);
+    if (tried.kind === 'success' && operation.needsLeader)
+      this.#leaders.confirm(url, this.#transport.getsRedirects);
     return tried;
   }
 

@@ -112,6 +112,8 @@ type TransportSettings = Pick<Settings, 'answerTimeoutMs' | 'token' | 'network' 
  * interface with `fetch`.
  */
 export class Transport {
+  /** Whether a follower can redirect this client instead of forwarding its requests. */
+  readonly getsRedirects: boolean = true;
   readonly #agents: Agents;
   readonly #got: Got;
   /** Request options for a connection that is used only once. */

@@ -35,6 +35,7 @@ type TransportSettings = Pick<Settings, 'answerTimeoutMs' | 'token' | 'logins'>;
 
 /** Sends individual HTTP requests with `fetch`, without retries. There is no `upload`, because only restores need it. */
 export class Transport {
+  readonly getsRedirects: boolean = false;
   readonly #settings: TransportSettings;
   readonly #requests = new Set<AbortController>();
   /** The current and peak number of concurrent requests by node URL. The peak estimates the number of connections. */
