@@ -19,7 +19,7 @@ import rrmq
 from rrmq._json import Unparsed, parse_response
 
 HEAD = """
-import asyncio, multiprocessing, os, signal, sys, time, rrmq
+import asyncio, multiprocessing, os, signal, sys, threading, time, rrmq
 from concurrent.futures import ProcessPoolExecutor
 rrmq._consumer.POLL_SECONDS = 0.05
 client = rrmq.connect(sys.argv[1])
@@ -59,6 +59,19 @@ async def handle(job):
 asyncio.run(async_topic.consume(handle))
 assert signal.getsignal(signal.SIGTERM) is print
 assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
+""",
+    "stops after a signal that reaches another thread": """
+async def ignore(job):
+    pass
+def signal_this_thread():
+    while signal.getsignal(signal.SIGTERM) not in rrmq._signals._active:
+        time.sleep(0.01)
+    # The main thread needs this time to finish the job and to fall asleep.
+    time.sleep(0.5)
+    signal.pthread_kill(threading.get_ident(), signal.SIGTERM)
+for consume in (lambda: topic.consume(print), lambda: asyncio.run(async_topic.consume(ignore))):
+    threading.Thread(target=signal_this_thread).start()
+    consume()
 """,
     "lets a handler fork": """
 def fork(action):

@@ -13,7 +13,7 @@ from ._consumer import Consumer, Middleware, WorkerOptions
 from ._dead_hook import DeadHook
 from ._delivery import Delivery, current_delivery
 from ._job import UNCHANGED, BaseJob, current_consumer, encode_children
-from ._loop import await_on
+from ._loop import await_awake, await_on
 from ._messages import CHILD_FIELDS, Body, ChildOptions, Duration, Message, Result
 from ._middleware import Handler, call_handler_async, check_handler, check_middleware
 from ._process import require_real_threads
@@ -258,8 +258,8 @@ async def run_async(*workers: AsyncWorker) -> None:
     consumers = [worker._consumer for worker in workers]
     with stop_on_signals(consumers):
         try:
-            await await_on(wait_for_any(consumers))
+            await await_awake(wait_for_any(consumers))
         finally:
-            await await_on(stop_all(consumers))
+            await await_awake(stop_all(consumers))
     for worker in workers:
         await worker.wait()

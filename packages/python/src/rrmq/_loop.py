@@ -6,9 +6,15 @@ import socket
 import threading
 from collections.abc import Coroutine
 from concurrent.futures import Future
+from concurrent.futures import TimeoutError as WaitTimeout
+from contextlib import suppress
 from typing import Any, TypeVar
 
 T = TypeVar("T")
+
+# Linux can deliver a signal to any thread, which does not wake the main thread. Only the main thread runs
+# Python's signal handlers, so a long wait wakes up this often.
+WAKE_SECONDS = 0.2
 
 # The key is the process ID, because a forked child does not inherit the thread.
 _loops: dict[int, asyncio.AbstractEventLoop] = {}
@@ -46,11 +52,19 @@ def submit(work: Coroutine[Any, Any, T]) -> Future[T]:
     return asyncio.run_coroutine_threadsafe(work, io_loop())
 
 
+def wait_for_result(future: Future[T]) -> T:
+    """Blocks until `future` ends, without delaying signal handlers."""
+    while not future.done():
+        with suppress(WaitTimeout):
+            future.exception(WAKE_SECONDS)
+    return future.result()
+
+
 def block_on(work: Coroutine[Any, Any, T]) -> T:
     """Runs `work` on the background loop and blocks until it ends. An interrupt cancels it."""
     future = submit(work)
     try:
-        return future.result()
+        return wait_for_result(future)
     finally:
         future.cancel()
 
@@ -58,3 +72,14 @@ def block_on(work: Coroutine[Any, Any, T]) -> T:
 async def await_on(work: Coroutine[Any, Any, T]) -> T:
     """Runs `work` on the background loop and awaits it from the caller's loop."""
     return await asyncio.wrap_future(submit(work))
+
+
+async def await_awake(work: Coroutine[Any, Any, T]) -> T:
+    """Works like `await_on`, and keeps an idle event loop from delaying signal handlers."""
+    future = asyncio.wrap_future(submit(work))
+    try:
+        while not future.done():
+            await asyncio.wait([future], timeout=WAKE_SECONDS)
+        return future.result()
+    finally:
+        future.cancel()

@@ -13,7 +13,7 @@ from ._consumer import Consumer, Middleware, WorkerOptions
 from ._dead_hook import DeadHook
 from ._delivery import Delivery, current_delivery
 from ._job import UNCHANGED, BaseJob, current_consumer, encode_children
-from ._loop import block_on
+from ._loop import block_on, wait_for_result
 from ._messages import CHILD_FIELDS, Body, ChildOptions, Duration, Message, Result
 from ._middleware import Handler, call_handler, check_handler, check_middleware
 from ._process import require_real_threads
@@ -184,7 +184,7 @@ class Worker:
     def wait(self) -> None:
         """Waits until the worker has stopped. Raises the permanent error that stopped it, if any."""
         if not self._consumer.is_inherited:
-            self._consumer.done.result()
+            wait_for_result(self._consumer.done)
 
     def stop(self, timeout: Duration | None = None) -> None:
         """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.

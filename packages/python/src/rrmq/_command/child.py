@@ -19,7 +19,7 @@ from .._async_worker import AsyncWorker
 from .._consumer import Consumer, Observer
 from .._delivery import Delivery, suspect_ids
 from .._errors import RrmqError
-from .._loop import await_on, block_on
+from .._loop import await_awake, block_on
 from .._process import exit_now
 from .._settler import log
 from .._shutdown import stop_all, wait_for_any
@@ -136,14 +136,14 @@ class Child(Observer):
             self._check(await started if inspect.isawaitable(started) else started)
         except (Exception, SystemExit):
             self._log_failed_setup()
-            await await_on(stop_all(self._consumers))
+            await await_awake(stop_all(self._consumers))
             return SETUP_FAILED
         enable_logging(self._settings.log_level)
         topics = (f"{each.codec.name!r} with concurrency {each.concurrency}" for each in self._consumers)
         log.info("Consuming %s.", ", ".join(topics))
         beating = asyncio.create_task(self._beat())
-        await await_on(wait_for_any(self._consumers))
-        await await_on(stop_all(self._consumers))
+        await await_awake(wait_for_any(self._consumers))
+        await await_awake(stop_all(self._consumers))
         beating.cancel()
         errors = [error for each in self._consumers if (error := each.done.exception())]
         code = WORKER_REFUSED if any(isinstance(each, RrmqError) for each in errors) else int(bool(errors))
