@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { MemberView } from '@rrmq/client';
+import { timeOutInBackoff } from '../../../packages/client/test/support/deadlines.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { ClosedPipe, type RunResult, rrmq, type RunOptions } from './support/shell.ts';
 
@@ -142,7 +143,7 @@ describe('rrmq cluster status', () => {
   it('exits with 4 when there is no leader or no node responds', async () => {
     node.role = 'Follower';
     node.view = {};
-    const ran = await onNode(['cluster', 'status', '--timeout', '500ms']);
+    const ran = await onNode(['cluster', 'status']);
     expect(ran).toMatchObject({
       code: 4,
       err: expect.stringContaining('the cluster has no leader'),
@@ -240,7 +241,8 @@ describe('cluster changes', () => {
 
   it('exit with 4 if there is no leader before the timeout', async () => {
     node.v1 = () => 'no-leader';
-    const ran = await onNode(['cluster', 'remove', '2', '--timeout', '200ms']);
+    using _ = timeOutInBackoff();
+    const ran = await onNode(['cluster', 'remove', '2']);
     expect(ran.code).toBe(4);
   });
 });

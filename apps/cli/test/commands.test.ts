@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { timeOutInBackoff } from '../../../packages/client/test/support/deadlines.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { ClosedPipe, type RunResult, rrmq, type RunOptions } from './support/shell.ts';
 
@@ -145,7 +146,8 @@ describe('rrmq status', () => {
 describe('an unreachable cluster', () => {
   it('causes exit code 4 and a hint', async () => {
     const around = { url: 'http://127.0.0.1:1' };
-    const ran = await rrmq(['topic', 'create', 'x', '--timeout', '200ms'], around);
+    using _ = timeOutInBackoff();
+    const ran = await rrmq(['topic', 'create', 'x'], around);
     expect(ran.code).toBe(4);
     expect(ran.err).toContain('[unreachable]\nnext: Start a local cluster with `rrmq dev`');
     expect(ran.err).toContain(

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { timeOutInBackoff } from '../../../packages/client/test/support/deadlines.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { rrmq } from './support/shell.ts';
 import { testCertificate, testKey } from './support/test-certificate.ts';
@@ -33,7 +34,7 @@ afterEach(async () => {
   await rm(folder, { recursive: true });
 });
 
-const commands = [[['status']], [['topic', 'ls', '--timeout', '200ms']]];
+const commands = [[['status']], [['topic', 'ls']]];
 
 describe('https', () => {
   it.each(commands)('%j advises --ca for a certificate that is not trusted', async (args) => {
@@ -52,6 +53,7 @@ describe('https', () => {
   });
 
   it.each(commands)('%j suggests https for a port that may use TLS', async (args) => {
+    using _ = timeOutInBackoff();
     const ran = await rrmq(args, { url: `http://${host}` });
     expect(ran).toMatchObject({ code: 4 });
     expect(ran.err).toContain(`http://${host} closed the connection without responding.`);

@@ -11,6 +11,7 @@ import {
   encodeBackupStart,
   encodeBackupTrailer,
 } from '@rrmq/contract';
+import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf, until } from './support/fixture.ts';
 import { testCertificate, testKey } from './support/test-certificate.ts';
 import { json, problem, type Script, V1Node, viewOf } from './support/v1-node.ts';
@@ -79,7 +80,8 @@ describe('saving a backup', () => {
     await using node = await V1Node.start((_, response) => problem(response, 'unauthorized'));
     await using client = connect(node.url, quick);
     expect(await errorOf(saved(client))).toMatchObject({ code: 'unauthorized', status: 401 });
-    await using lost = connect('http://127.0.0.1:1', { ...quick, timeoutMs: 100 });
+    using _deadline = timeOutInBackoff();
+    await using lost = connect('http://127.0.0.1:1', quick);
     expect(await errorOf(saved(lost))).toMatchObject({ code: 'unreachable', outcome: 'none' });
   });
 
@@ -93,7 +95,8 @@ describe('saving a backup', () => {
         if (call === 'GET /v1/cluster') json(response, 200, viewOf([node.url], 1, leader));
         else problem(response, 'backup-unavailable', 'the read was refused');
       });
-      await using client = connect(node.url, { ...quick, timeoutMs: 1_000 });
+      using _ = timeOutInBackoff();
+      await using client = connect(node.url, quick);
       const error = await errorOf(saved(client));
       expect(error).toMatchObject({ code, outcome: 'none', retryable: true, url: node.url });
       expect(error.message).toContain(text);

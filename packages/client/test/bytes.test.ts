@@ -193,7 +193,7 @@ describe('A batch whose bodies follow the JSON', () => {
     await using node = await V1Node.start((_, response) =>
       receivedBatch(response, [Buffer.from('1'), Buffer.from(text)]),
     );
-    await using client = connect(node.url, { timeoutMs: 500 });
+    await using client = connect(node.url);
     const error = await errorOf(client.topic('t').receive());
     expect(error).toMatchObject({ code: 'unexpected-reply' });
   });
@@ -210,7 +210,7 @@ describe('A receive', () => {
 
   it.each([[2], [4]])('fails when %i bytes follow the JSON instead of 3', async (size) => {
     await using node = await V1Node.start((_, response) => received(response, Buffer.alloc(size)));
-    await using client = connect(node.url, { timeoutMs: 500 });
+    await using client = connect(node.url);
     const error = await errorOf(client.topic('t').receive());
     expect(error).toMatchObject({ code: 'unexpected-reply' });
   });

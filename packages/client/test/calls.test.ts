@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect, RrmqError } from '@rrmq/client';
+import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf, useFixture } from './support/fixture.ts';
 import type { Fault } from './support/scripted-cluster.ts';
 
@@ -145,17 +146,19 @@ describe('a failed call', () => {
 
   it('reports the underlying error when it times out', async () => {
     fixture().cluster.leader = -1;
-    const client = fixture().connect({ retryDelayMs: 9000, retryDelayMsMax: 9000 });
-    const error = await errorOf(client.topic('t').publish('m', { timeoutMs: 1000 }));
+    using _ = timeOutInBackoff(1);
+    const client = fixture().connect({ retryDelayMs: 3_600_000, retryDelayMsMax: 3_600_000 });
+    const error = await errorOf(client.topic('t').publish('m', { timeoutMs: 60_000 }));
     expect(error).toMatchObject({ code: 'no-leader', outcome: 'none', retryable: true });
-    expect(error.message).toContain('Timed out after 1000 ms. Attempts made: 1.');
+    expect(error.message).toContain('Timed out after 60000 ms. Attempts made: 1.');
   });
 
   it('reports unreachable when no node is running', async () => {
     const { cluster } = fixture();
-    const client = fixture().connect({ retryDelayMs: 9000, retryDelayMsMax: 9000 });
+    using _ = timeOutInBackoff(1);
+    const client = fixture().connect({ retryDelayMs: 3_600_000, retryDelayMsMax: 3_600_000 });
     await Promise.all([cluster.kill(0), cluster.kill(1), cluster.kill(2)]);
-    const error = await errorOf(client.topic('t').publish('m', { timeoutMs: 1000 }));
+    const error = await errorOf(client.topic('t').publish('m', { timeoutMs: 60_000 }));
     expect(error).toMatchObject({ code: 'unreachable', outcome: 'none', retryable: true });
     expect(error.url).toBe(cluster.urls[0]);
     const text = `No node is reachable (3 tried). Cannot connect to ${cluster.urls[0]}: connect`;

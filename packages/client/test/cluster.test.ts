@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf } from './support/fixture.ts';
 import { testCertificate, testKey } from './support/test-certificate.ts';
 import { json, problem, redirect, V1Node, viewOf } from './support/v1-node.ts';
@@ -55,7 +56,7 @@ describe('the cluster status', () => {
 
   it('fails on an unrecognized response', async () => {
     await using node = await V1Node.start((_, response) => json(response, 200, { hello: 1 }));
-    await using client = connect(node.url, { ...quick, timeoutMs: 300 });
+    await using client = connect(node.url, quick);
     const error = await errorOf(client.cluster.status({ from: node.url }));
     expect(error).toMatchObject({ code: 'unexpected-reply' });
   });
@@ -96,7 +97,7 @@ describe('cluster changes', () => {
     const added = await client.cluster.addMember({ address, as: 'learner', replaces: 2 });
     expect(added).toEqual({ ...change, configuration, added: true });
     await client.cluster.removeMembers([2, 3]);
-    await client.cluster.promote([4], { timeoutMs: 1000 });
+    await client.cluster.promote([4], { timeoutMs: 20_000 });
     expect(await client.cluster.transferLeadership({ to: 2 })).toEqual({ leader: 2 });
     await client.cluster.transferLeadership();
     expect(node.seen.map(({ call, body }) => `${call} ${body}`.trim())).toEqual([
@@ -109,7 +110,7 @@ describe('cluster changes', () => {
     expect(node.seen.map(({ headers }) => headers.authorization)).toEqual(
       Array(5).fill('Bearer secret'),
     );
-    expect(node.seen[2]?.headers['rrmq-timeout-ms']).toBe('900');
+    expect(node.seen[2]?.headers['rrmq-timeout-ms']).toBe('18000');
   });
 
   it('report when the node was already a member', async () => {
@@ -263,7 +264,8 @@ describe('https', () => {
     const tls = { cert: testCertificate, key: testKey };
     await using node = await V1Node.start(undefined, tls);
     const url = node.url.replace('https:', 'http:');
-    await using client = connect(url, { ...quick, timeoutMs: 100 });
+    using _ = timeOutInBackoff();
+    await using client = connect(url, quick);
     const error = await errorOf(client.topics.get('t'));
     expect(error).toMatchObject({ code: 'unreachable', outcome: 'none', retryable: true, url });
     expect(error.message).toContain('If that port uses TLS, change the URL to https');

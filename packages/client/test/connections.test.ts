@@ -7,6 +7,7 @@ import { CallScope } from '../src/transport/call-scope.ts';
 import { SOCKETS_MAX } from '../src/transport/connection-pool.ts';
 import { type RawRequest, Transport } from '../src/transport/transport.ts';
 import { parseOptions } from '../src/common/options.ts';
+import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf, until } from './support/fixture.ts';
 import { testCertificate, testKey } from './support/test-certificate.ts';
 import { type Script, V1Node, json } from './support/v1-node.ts';
@@ -127,9 +128,10 @@ describe('a hot call', () => {
 
   it('reports a node that has stopped as unreachable', async () => {
     const node = await V1Node.start((_, response) => json(response, 200, PUBLISHED));
-    await using client = connect(node.url, { timeoutMs: 300 });
-    await client.topic('t').publish(1, { timeoutMs: 60_000 });
+    await using client = connect(node.url);
+    await client.topic('t').publish(1);
     await node[Symbol.asyncDispose]();
+    using _deadline = timeOutInBackoff();
     expect(await errorOf(client.topic('t').publish(2))).toMatchObject({ code: 'unreachable' });
   });
 });

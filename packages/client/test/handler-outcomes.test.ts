@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { connect, type Delivery, Reject, type RrmqError } from '@rrmq/client';
 import type { SettleBody } from '@rrmq/contract';
+import { timeOutInBackoff } from './support/deadlines.ts';
 import { until } from './support/fixture.ts';
 import { json, problem, V1Node } from './support/v1-node.ts';
 
@@ -85,12 +86,11 @@ describe('an error in a handler', () => {
 
 describe('a consumer that cannot reach the cluster', () => {
   it.each([undefined, 30_000])('reports a wrong URL once, with leaseMs %s', async (leaseMs) => {
-    const node = await V1Node.start();
-    const { url } = node;
-    await node[Symbol.asyncDispose]();
+    const url = 'http://127.0.0.1:1';
+    using _ = timeOutInBackoff();
     const warned = warnings();
     let retries = 0;
-    await using client = connect(url, { timeoutMs: 200, onRetry: () => retries++ });
+    await using client = connect(url, { onRetry: () => retries++ });
     const errors: RrmqError[] = [];
     client.topic('a').consume(() => undefined, { leaseMs });
     client
@@ -106,7 +106,8 @@ describe('a consumer that cannot reach the cluster', () => {
   it('aborts a handler whose lease runs out, and does not ack when that handler returns early', async () => {
     const { node, settled } = await nodeWithOne(false);
     await using only = node;
-    await using client = connect(only.url, { timeoutMs: 200 });
+    using _ = timeOutInBackoff();
+    await using client = connect(only.url);
     const errors: unknown[] = [];
     const handler = ({ signal }: Delivery): Promise<unknown> =>
       new Promise((resolve) => signal.addEventListener('abort', resolve));

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf, until, useFixture } from './support/fixture.ts';
 import type { Fault } from './support/scripted-cluster.ts';
 import { json, problem, V1Node } from './support/v1-node.ts';
@@ -70,14 +71,11 @@ describe('a publish', () => {
   it('has an unknown outcome when it times out after a lost attempt', async () => {
     fixture().cluster.topics.set('t', []);
     fixture().cluster.faults.push({ kind: 'reset', applied: true });
-    const client = fixture().connect({
-      timeoutMs: 1000,
-      retryDelayMs: 9000,
-      retryDelayMsMax: 9000,
-    });
+    using _ = timeOutInBackoff(1);
+    const client = fixture().connect({ timeoutMs: 60_000 });
     const error = await errorOf(client.topic('t').publish('a'));
     expect(error).toMatchObject({ code: 'connection-lost', outcome: 'unknown', retryable: true });
-    expect(error.message).toContain('Timed out after 1000 ms. Attempts made: 1.');
+    expect(error.message).toContain('Timed out after 60000 ms. Attempts made: 1.');
   });
 
   it('has an unknown outcome when it is rejected after a lost attempt', async () => {
@@ -209,14 +207,18 @@ describe('concurrent publishes', () => {
     await using node = await V1Node.start((_, response) => problem(response, 'topic-full'));
     const client = connect(node.url);
     const ended: string[] = [];
+    const controller = new AbortController();
+    const { signal } = controller;
     const publish = async (body: string, timeoutMs: number): Promise<unknown> => {
-      const error = await errorOf(client.topic('t').publish(body, { timeoutMs }));
+      const error = await errorOf(client.topic('t').publish(body, { timeoutMs, signal }));
       ended.push(body);
+      controller.abort();
       return error;
     };
-    const errors = await Promise.all([publish('patient', 2_000), publish('hasty', 300)]);
+    // The outcome is known only if the node refuses the shared request before the shorter timeout.
+    const errors = await Promise.all([publish('patient', 60_000), publish('hasty', 1800)]);
     expect(ended).toEqual(['hasty', 'patient']);
-    expect(errors[1]).toMatchObject({ outcome: 'none' });
+    expect(errors).toMatchObject([{ code: 'aborted' }, { outcome: 'none' }]);
     await client.close();
   });
 
