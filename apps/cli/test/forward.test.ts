@@ -241,8 +241,8 @@ describe('a webhook response', () => {
   );
 
   it('that never arrives is a failure', async () => {
-    await using receiver = await WebhookReceiver.start((response, _, number) =>
-      number === 1 ? response.destroy() : undefined,
+    await using receiver = await WebhookReceiver.start((response, { headers }) =>
+      headers['rrmq-attempt'] === '1' ? response.destroy() : undefined,
     );
     const { id } = await topic.publish(1);
     await forward(receiver.origin, ['--job-timeout', '500ms']);

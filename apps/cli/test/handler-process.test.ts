@@ -5,6 +5,7 @@ import {
   HandlerNotStarted,
   HandlerProcess,
 } from '../src/commands/work/handler-process.ts';
+import { until } from './support/real-nodes.ts';
 
 interface Written {
   stdout: string;
@@ -82,7 +83,8 @@ describe('a handler', () => {
     while (written.stdout === '') await new Promise((resolve) => setImmediate(resolve));
     handler.kill();
     expect(await handler.ended).toMatchObject({ code: null, signal: 'SIGKILL' });
-    expect(isAlive(written.stdout.trim())).toBe(false);
+    // A killed process is listed until it is next scheduled, which can be after its parent has exited.
+    await until('the end of the child', () => !isAlive(written.stdout.trim()) || undefined);
   });
 
   it('keeps only the last complete lines of a long standard error', async () => {

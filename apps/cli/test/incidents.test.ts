@@ -286,10 +286,11 @@ describe('retrying what failed', () => {
     const { death } = await mail.message(await fail(mail, 1, 'old'));
     const since = new Date(Date.parse(death?.at ?? '') + 1).toISOString();
     for (const topic of [mail, sms]) await fail(topic, 1000, 'outage');
-    const leader = (await real.client.status()).findIndex(
-      (node) => node.reachable && /leader/i.test(node.role),
-    );
-    expect(leader).not.toBe(-1);
+    const leader = await until('a leader', async () => {
+      const nodes = await real.client.status();
+      const index = nodes.findIndex((node) => node.reachable && /leader/i.test(node.role));
+      return index === -1 ? undefined : index;
+    });
     const running = run(`dead redrive --all-topics --since ${since} --rate 1000`, onTerminal);
     await until('a step', async () => (await stats(mail)).ready > 0 || undefined);
     await real.nodes.kill(leader);

@@ -195,7 +195,7 @@ describe('rrmq dead', () => {
       Array.from({ length: 30 }, (_, i) => i),
       '',
     );
-    const slow = real.run(['dead', 'redrive', topic.name, '--rate', '10'], onTerminal);
+    const slow = real.run(['dead', 'redrive', topic.name, '--rate', '1'], onTerminal);
     await until('the redrive', async () => (await real.client.topics.get(topic.name)).redrive);
     const cancel = await real.run(['dead', 'cancel', topic.name]);
     expect(cancel.code).toBe(0);

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,6 +34,11 @@ afterAll(async () => {
 const stats = async () => (await real.client.topics.get(topic.name)).stats;
 
 const publish = (...bodies: unknown[]) => topic.publishMany(bodies.map((body) => ({ body })));
+
+/** The file that a handler creates once it is running. The node reports a lease before the worker has the message. */
+const marker = (): string => join(folder, `begun-${topic.name}`);
+
+const begun = () => until('the handler', () => existsSync(marker()) || undefined);
 
 describe('rrmq work', () => {
   it('runs the handler for each message and acks on exit code 0', async () => {
@@ -136,7 +142,8 @@ describe('rrmq work', () => {
   });
 
   it('keeps the lease as long as the handler runs', async () => {
-    await real.client.topics.update(topic.name, { leaseMs: 1000 });
+    // The handler outlasts the first extension, and each extension has 1.5 seconds to succeed.
+    await real.client.topics.update(topic.name, { leaseMs: 2250 });
     await publish('x');
     const args = ['work', topic.name, '--until-empty', '--', 'sleep', '3'];
     expect(await real.run(args, inPipe)).toEqual({ code: 0, out: '', err: '' });
@@ -162,29 +169,22 @@ describe('rrmq work, when stopped,', () => {
     const signals = { stop: stop.signal, stopNow: stopNow.signal };
     return { stop, stopNow, stderr, ran: real.run(args, { ...inPipe, ...signals }) };
   };
-  const leased = () =>
-    until('a message at work', async () => ((await stats()).leased === 1 ? true : undefined));
 
   it('lets the handler finish and receives no more messages', async () => {
     await publish('a', 'b');
-    const [begun, go] = ['begun', 'go'].map((name) => join(folder, `${name}-${topic.name}`));
-    const { ran, stop } = begin(`touch ${begun}; until [ -e ${go} ]; do sleep 0.05; done; cat`);
-    await until('the handler', async () =>
-      readFile(begun ?? '').then(
-        () => true,
-        () => undefined,
-      ),
-    );
+    const go = join(folder, `go-${topic.name}`);
+    const { ran, stop } = begin(`touch ${marker()}; until [ -e ${go} ]; do sleep 0.05; done; cat`);
+    await begun();
     stop.abort();
-    await writeFile(go ?? '', '');
+    await writeFile(go, '');
     expect(await ran).toMatchObject({ code: 0, out: 'a\n' });
     expect(await stats()).toMatchObject({ ready: 1, acked: 1 });
   });
 
   it('terminates handlers after the grace period and releases their messages', async () => {
     await publish('a');
-    const { ran, stop } = begin('sleep 1000', '--grace', '1ms');
-    await leased();
+    const { ran, stop } = begin(`: > ${marker()}; sleep 1000`, '--grace', '1ms');
+    await begun();
     stop.abort();
     expect((await ran).code).toBe(0);
     expect(await stats()).toMatchObject({ ready: 1, failed: 0 });
@@ -281,18 +281,15 @@ describe('rrmq consume', () => {
 });
 
 describe('canceling a message', () => {
-  const leased = () => until('a lease', async () => (await stats()).leased === 1 || undefined);
-
   it('stops its handler with SIGTERM without counting a failure', async () => {
     await real.client.topics.update(topic.name, { leaseMs: 2000 });
     const { id } = await topic.publish('long');
-    const script =
-      'trap "echo stopped; exit 1" TERM; for i in $(seq 400); do sleep 0.05; done 2>/dev/null';
+    const script = `trap "echo stopped; exit 1" TERM; : > ${marker()}; for i in $(seq 400); do sleep 0.05; done 2>/dev/null`;
     const working = real.run(
       ['work', topic.name, '--until-empty', '--', 'sh', '-c', script],
       onTerminal,
     );
-    await leased();
+    await begun();
     expect(await real.run(['cancel', topic.name, id], onTerminal)).toMatchObject({
       code: 0,
       out: `Canceled 1 message in "${topic.name}".\n`,
@@ -307,12 +304,17 @@ describe('canceling a message', () => {
   it('aborts the signal of an SDK handler', async () => {
     const { id } = await topic.publish('long');
     const errors: unknown[] = [];
+    let isRunning = false;
     const consumer = topic.consume(
-      ({ signal }) =>
-        new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
-      { leaseMs: 2000, onError: (error) => errors.push(error) },
+      ({ signal }) => {
+        isRunning = true;
+        return new Promise((_, reject) =>
+          signal.addEventListener('abort', () => reject(signal.reason)),
+        );
+      },
+      { onError: (error) => errors.push(error) },
     );
-    await leased();
+    await until('the handler', () => isRunning || undefined);
     await topic.cancel(id);
     await until('an error', () => errors[0]);
     await consumer.stop();

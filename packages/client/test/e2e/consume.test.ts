@@ -169,7 +169,7 @@ describe('a handler', () => {
       seen.push(deliveries);
       await opened;
     };
-    await using consumer = topic.consume(handler, { leaseMs: 3000, concurrency: 2 });
+    await using consumer = topic.consume(handler, { leaseMs: 4000, concurrency: 2 });
     setTimeout(open, 8000);
     await opened;
     await consumer.stop();
@@ -348,7 +348,7 @@ describe('a topic with limits', () => {
 
 describe('a message that blocks or crashes its consumer', () => {
   it('stays leased while the handler blocks the event loop for longer than leaseMs', async () => {
-    const topic = await topicOf(['long'], { leaseMs: 2000 });
+    const topic = await topicOf(['long'], { leaseMs: 2500 });
     const told: unknown[] = [];
     let handled = 0;
     const compute = (): void => {
