@@ -1,12 +1,13 @@
 """Real nodes on loopback, and the administrative requests that the SDK does not have."""
 
 import json
+import random
 import socket
 import subprocess
 import time
 import uuid
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -26,12 +27,19 @@ def until(condition: Callable[[], T | None]) -> T:
     return value
 
 
+def find_free_ports(count: int) -> list[int]:
+    """Avoids the ephemeral ports, which the system can give to another socket while a node is starting."""
+    ports: set[int] = set()
+    while len(ports) < count:
+        port = random.randrange(10_081, 32_000)
+        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            ports.add(port)
+    return list(ports)
+
+
 class Cluster:
     def __init__(self, folder: Path, *flags: str) -> None:
-        with ExitStack() as stack:
-            ports = [
-                stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(6)
-            ]
+        ports = find_free_ports(6)
         addresses = [
             {"ip": "127.0.0.1", "port": ports[at], "internal_port": ports[at + 3]} for at in range(3)
         ]

@@ -8,7 +8,8 @@ import rrmq
 
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
+    # With the default timeout, a short stall causes an election, which can repeat a delivery or a request.
+    with Cluster(tmp_path_factory.mktemp("cluster"), "--election-timeout-ms", "2000") as cluster:
         until(cluster.find_leader)
         yield cluster
 
