@@ -1,8 +1,8 @@
 """The application that the tests of the worker command run. Each job notes its start in a file."""
 
 import asyncio
+import ctypes
 import os
-import re
 import time
 from importlib import import_module
 from pathlib import Path
@@ -24,14 +24,15 @@ def is_first_run(job: rrmq.Job | rrmq.AsyncJob) -> bool:
 def handle(job: rrmq.Job[str]) -> object:
     note(job)
     if job.body == "spin":
-        re.match(r"(a+)+$", "a" * 100 + "b")
+        # This call holds the GIL without taking the CPU from the other scenarios.
+        ctypes.PyDLL(None).sleep(600)
     elif job.body == "hang" or (job.body == "innocent" and is_first_run(job)):
         time.sleep(600)
     elif job.body == "crash" and is_first_run(job):
         os._exit(3)
     elif job.body == "wait":
-        job.sleep("outer", 1.2)
-        job.step("step", job.sleep, "inner", 1.2)
+        job.sleep("outer", 2.2)
+        job.step("step", job.sleep, "inner", 2.2)
     while job.body == "gated" and not Path("gate").exists():
         time.sleep(0.01)
     return os.getpid()

@@ -50,31 +50,31 @@ class Command:
 
 def fails_only_the_culprit(command: Command, function: str, body: str) -> None:
     # The limit is longer than the lease, which a frozen process cannot extend.
-    command.cluster.api("PATCH", f"topics/{command.topic.name}", leaseMs=2000)
-    command.start(f"command_app:{function}", "--hard-timeout", "2.5")
+    command.cluster.api("PATCH", f"topics/{command.topic.name}", leaseMs=3000)
+    command.start(f"command_app:{function}", "--hard-timeout", "3.5")
     # A frozen process keeps an older job from finishing, so that job reaches the limit first.
     ids = {each: command.begin_job(each) for each in sorted([body, "innocent"])}
-    assert "hard timeout of 2.5 s" in str(command.wait_for(ids[body], "dead")["history"])
+    assert "hard timeout of 3.5 s" in str(command.wait_for(ids[body], "dead")["history"])
     assert command.wait_for(ids["innocent"], "completed")["failures"] == 0
     command.process.terminate()
     assert f"Job {ids[body]} in" in command.finish(0)
 
 
 def does_not_count_waiting(command: Command) -> None:
-    command.start("command_app:start", "--hard-timeout", "1")
+    command.start("command_app:start", "--hard-timeout", "2")
     assert command.wait_for(command.begin_job("wait"), "completed")["failures"] == 0
     command.process.terminate()
     assert "hard timeout" not in command.finish(0)
 
 
 def covers_the_hooks(command: Command) -> None:
-    command.start("command_app:start_with_hooks", "--hard-timeout", "1")
+    command.start("command_app:start_with_hooks", "--hard-timeout", "2")
     id = command.begin_job("quick")
     assert any(f"Job {id} in" in line for line in command.process.stderr or ())
     assert command.wait_for(id, "completed")["deliveries"] == 1
     command.begin_job("hang")
     dead = command.folder / "dead"
-    assert "hard timeout of 1 s" in until(lambda: dead.read_text() if dead.exists() else None)
+    assert "hard timeout of 2 s" in until(lambda: dead.read_text() if dead.exists() else None)
     command.process.terminate()
     command.finish(0)
 
