@@ -126,12 +126,14 @@ async def test_a_retry_repeats_only_the_steps_that_failed_or_were_cancelled(
     if combinator == "task group" and sys.version_info < (3, 11):
         pytest.skip("Python 3.10 has no task groups.")
     calls: list[str] = []
-    has_started = asyncio.Event()
+    has_started, has_failed = asyncio.Event(), asyncio.Event()
 
     async def work() -> None:
         calls.append("work")
         has_started.set()
-        await asyncio.sleep(0.5)
+        # The function outlasts the first run of the handler, unless it is cancelled.
+        await has_failed.wait()
+        await asyncio.sleep(0.1)
 
     async def charge() -> None:
         await has_started.wait()
@@ -141,12 +143,15 @@ async def test_a_retry_repeats_only_the_steps_that_failed_or_were_cancelled(
 
     async def handle(job: rrmq.AsyncJob) -> None:
         steps = [job.step("work", work), job.step("charge", charge)]
-        if combinator == "gather":
-            await asyncio.gather(*steps)
-            return
-        async with vars(asyncio)["TaskGroup"]() as group:
-            for each in steps:
-                group.create_task(each)
+        try:
+            if combinator == "gather":
+                await asyncio.gather(*steps)
+                return
+            async with vars(asyncio)["TaskGroup"]() as group:
+                for each in steps:
+                    group.create_task(each)
+        finally:
+            has_failed.set()
 
     async_topic.start(handle)
     await async_topic.publish_and_wait(1, timeout=TIMEOUT)

@@ -47,7 +47,9 @@ class Host:
         self.processes: list[subprocess.Popen[bytes]] = []
         self._postgres = postgres
         self._socket = f"{postgres.folder}/{name}.sock"
-        self._http = httpx.Client(transport=httpx.HTTPTransport(uds=self._socket), timeout=TIMEOUT)
+        # A server could close an idle connection just as a request reuses it.
+        transport = httpx.HTTPTransport(uds=self._socket, limits=httpx.Limits(max_keepalive_connections=0))
+        self._http = httpx.Client(transport=transport, timeout=TIMEOUT)
         self._env = {
             **os.environ,
             "PYTHONPATH": str(ROOT / "packages/python/src"),
@@ -172,6 +174,9 @@ def test_the_hosts_lose_nothing(cluster: Cluster, client: rrmq.Client, tmp_path:
 
         with under_load(hosts):
             cluster.kill_leader()
+        # The short lease recovers the deliveries lost in the kill, but a slow job must not lose its lease.
+        for host in hosts:
+            cluster.api("PATCH", f"topics/{host.topic}", leaseMs=30_000)
         until(lambda: all(cluster.stats(host.topic)["leased"] == 0 for host in hosts))
 
         terminate_with_work_in_flight(hosts, postgres)

@@ -4,6 +4,7 @@ import subprocess
 import sys
 import threading
 from datetime import date
+from itertools import count
 from typing import Any
 
 import pydantic
@@ -53,8 +54,9 @@ def test_a_backlog_is_handled_once_with_mixed_outcomes(cluster: Cluster, client:
 
 def test_a_slow_job_returns_the_prefetched_jobs(cluster: Cluster, topic: rrmq.Topic) -> None:
     topic.publish_many(range(200))
-    finish = threading.Event()
-    topic.start(lambda job: job.body == 50 and finish.wait(TIMEOUT))
+    # The slow job is chosen by count, because a stall releases prefetched jobs and so changes their order.
+    finish, calls = threading.Event(), count()
+    topic.start(lambda job: next(calls) == 50 and finish.wait(TIMEOUT))
     until(lambda: {"acked": 50, "leased": 1}.items() <= cluster.stats(topic.name).items())
     finish.set()
     until(lambda: cluster.stats(topic.name)["acked"] == 200)
@@ -205,6 +207,9 @@ def test_the_end_of_the_event_loop_releases_the_running_job(cluster: Cluster, to
 WORKERS = {
     "threads": """
 def handle(job):
+    # The job can arrive before the main thread has installed its signal handler.
+    while signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
+        time.sleep(0.01)
     os.kill(os.getpid(), job.body)
     time.sleep(0.2)
     return "finished"
@@ -220,7 +225,7 @@ asyncio.run(rrmq.connect_async(sys.argv[1]).topic(sys.argv[2]).consume(handle))
 
 
 def run_worker(cluster: Cluster, topic: rrmq.Topic, kind: str, lease: int = 30) -> int:
-    script = "import asyncio, os, sys, time, rrmq" + WORKERS[kind]
+    script = "import asyncio, os, signal, sys, time, rrmq" + WORKERS[kind]
     command = [sys.executable, "-c", script, ",".join(cluster.urls), topic.name, str(lease)]
     return subprocess.run(command, cwd=ROOT / "packages/python/src", timeout=TIMEOUT).returncode
 
