@@ -102,9 +102,11 @@ describe('the open loop', () => {
   });
 
   it('counts requests that were never sent because no connection was free', async () => {
-    firstMs = performance.now() + 1000;
     const { port } = server.address() as AddressInfo;
-    const result = await loadByHttp({ ...load, port }, () => undefined);
+    // The stall must outlast the load, which starts only when the connections are open.
+    const result = await loadByHttp({ ...load, port }, () => {
+      firstMs = performance.now() + 1000;
+    });
     expect(Math.abs(result.unsent - 197.5)).toBe(0.5);
     expect(result.maxMs).toBeGreaterThan(900);
   });
