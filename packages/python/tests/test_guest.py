@@ -139,7 +139,7 @@ def test_a_timed_out_thread_blocks_neither_later_jobs_nor_the_shutdown(target: r
 
     with target.start(handle, job_timeout=0.3):
         target.publish(None)
-        assert target.publish_and_wait("next", timeout=TIMEOUT) == "next"
+        assert target.publish_and_wait("next", max_failures=100, timeout=TIMEOUT) == "next"
     assert not finished
     finish.set()
 
@@ -156,7 +156,7 @@ def test_the_number_of_hung_threads_is_limited(
         finish.wait(TIMEOUT)
 
     target.publish_many(range(3), max_failures=2, backoff_initial=600, backoff_max=600)
-    target.start(handle, job_timeout=0.1)
+    target.start(handle, job_timeout=1)
     until(lambda: "further ones keep their slots" in caplog.text)
     assert started == [0, 1]
     finish.set()

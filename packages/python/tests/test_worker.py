@@ -170,6 +170,20 @@ def test_a_job_timeout_fails_the_attempt(target: rrmq.Topic) -> None:
         target.publish_and_wait(1, timeout=TIMEOUT)
 
 
+def test_the_job_timeout_does_not_count_a_slow_announcement(
+    target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    extend = rrmq._consumer.Consumer._extend
+
+    async def extend_slowly(*args: Any, **kwargs: Any) -> bool:
+        await asyncio.sleep(2)
+        return await extend(*args, **kwargs)
+
+    monkeypatch.setattr("rrmq._consumer.Consumer._extend", extend_slowly)
+    target.start(lambda job: job.body, job_timeout=1.5)
+    assert target.publish_and_wait(1, timeout=TIMEOUT) == 1
+
+
 def test_a_stop_timeout_releases_the_running_jobs(cluster: Cluster, topic: rrmq.Topic) -> None:
     started = threading.Barrier(4, timeout=TIMEOUT)
     worker = topic.start(lambda job: (started.wait(), until(lambda: job.cancelled)), concurrency=3)

@@ -335,9 +335,11 @@ class Consumer:
             async with self._extending_ahead:
                 if delivery.is_interrupted:
                     return
+        delivery.is_announcing = True
         if not await self._extend([delivery], self.transport.timeout):
             delivery.interrupt()
-        delivery.is_announced = True
+        # A slow cluster must not use up the job timeout before the handler has started.
+        delivery.started_at, delivery.is_announcing, delivery.is_announced = monotonic(), False, True
 
     async def update(self, delivery: Delivery, fields: bytes) -> None:
         """Changes the stored message of a leased job."""
@@ -618,7 +620,8 @@ class Consumer:
                 delivery.interrupt()
             delivery.note_change()
         for delivery in running:
-            is_late = not delivery.awaits_turn and now - delivery.started_at > self._job_timeout
+            has_started = not (delivery.awaits_turn or delivery.is_announcing)
+            is_late = has_started and now - delivery.started_at > self._job_timeout
             if is_late and not delivery.is_decided:
                 reason = f"The handler did not finish within the job timeout of {self._job_timeout:g} s."
                 log.error("Job %s in %r failed: %s", delivery.id, self.codec.name, reason)

@@ -30,6 +30,7 @@ class Delivery:
     confirmed_at: float
     max_crashes: int | None = None
     started_at: float = 0
+    is_announcing: bool = False
     is_announced: bool = False
     # Whether the lease must be extended ahead of its schedule.
     is_extension_due: bool = False
