@@ -32,6 +32,8 @@ from ._activity import Activity, Tasks, Threads
 from ._cluster import REPEATS_MAX, Cluster, StoredJob
 
 REVIEW_SECONDS = 0.001
+# A longer gap between reviews means that the process was stalled, and its threads with it.
+GAP_SECONDS_MAX = 0.005
 # A wrong verdict fails the test, so a handler with several threads or tasks gets this long before it.
 VERDICT_SECONDS = 0.5
 # Each resume passes through all earlier steps, so a job with more waits than this continues in place.
@@ -235,7 +237,7 @@ class Execution:
     async def _supervise(self, handler: Threads | Tasks) -> None:
         cluster, steps = self._cluster, self._job.steps
         seen: object = None
-        since = 0.0
+        waited, gap, reviewed_at = 0.0, 0.0, monotonic()
         try:
             while not self._delivery.is_decided:
                 cluster.clock.fire_due()
@@ -244,10 +246,12 @@ class Execution:
                 activity = await handler.estimate() if self._is_blocked() else None
                 # Two reviews must agree, because the handler's latest calls may still be on their way.
                 if activity is None or (activity, steps.revision) != seen or not self._is_blocked():
-                    seen, since = (activity, steps.revision), monotonic()
-                elif monotonic() - since >= self._choose_patience(activity):
+                    seen, waited = (activity, steps.revision), 0.0
+                elif (waited := waited + gap) >= self._choose_patience(activity):
                     self._pass_time()
                 await sleep(REVIEW_SECONDS)
+                now = monotonic()
+                gap, reviewed_at = min(now - reviewed_at, GAP_SECONDS_MAX), now
         except Exception as error:
             self._failure = error
             self._interrupt()
