@@ -248,7 +248,8 @@ async function violationsOf(seed: number): Promise<readonly unknown[]> {
 
 beforeAll(async () => {
   cluster = await TestCluster.start(1);
-  client = connect(cluster.urls);
+  // A receive request that is abandoned on a busy machine would use up a quota without starting a job.
+  client = connect(cluster.urls, { answerTimeoutMs: 30_000 });
   // The trials mostly wait, so they all run at the same time.
   for (const seed of SEEDS) results.set(seed, violationsOf(seed));
 });
