@@ -104,7 +104,7 @@ describe('workflow seeds', () => {
       for (const path of missing) if ((seen[path] ?? 0) > 0) missing.delete(path);
     }
     expect([...missing]).toEqual([]);
-  }, 120_000);
+  });
 
   it('are deterministic', async () => {
     const hashOf = async () => (await runShort({ seed: workflowSeed(4) })).report.traceHash;
@@ -125,7 +125,7 @@ describe('seeds with job clients', () => {
       for (const path of missing) if ((seen[path] ?? 0) > 0) missing.delete(path);
     }
     expect([...missing]).toEqual([]);
-  }, 120_000);
+  });
 });
 
 describe.each([
@@ -142,7 +142,7 @@ describe.each([
       for (const path of missing) if ((seen[path] ?? 0) > 0) missing.delete(path);
     }
     expect([...missing]).toEqual([]);
-  }, 120_000);
+  });
 });
 
 /** A seed with several fault families. */
