@@ -83,6 +83,17 @@ def test_schemas_apply_to_the_body_the_result_and_the_children() -> None:
         run_handler(handle, {"cents": "many"}, schema=Order)
 
 
+def test_a_published_message_has_its_backoff_options() -> None:
+    options = rrmq.ChildOptions(priority=9, backoff_initial=2, backoff_max=30, backoff_jitter=0.5)
+
+    def handle(job: rrmq.Job) -> None:
+        job.call("price", "prices", 1, **options)
+        job.publish("emails", 2, **options)
+
+    outcome = run_handler(handle, children={"prices": None})
+    assert [dict(each.options) for each in (*outcome.children, *outcome.follow_ups)] == [dict(options)] * 2
+
+
 def test_a_failing_job_gets_the_attempts_and_backoffs_of_a_new_topic() -> None:
     outcome = run_handler(lambda job: job.step("charge", fail))
 

@@ -50,7 +50,7 @@ def _read_delay_ms(message: Json) -> int:
 
 
 def _to_published(message: Json) -> Published:
-    fields = {**message, **message.get("backoff", {})}
+    fields = {**message, **{f"backoff.{name}": each for name, each in message.get("backoff", {}).items()}}
     options = {
         name: fields[field] / 1000 if field.endswith("Ms") else fields[field]
         for name, (field, _) in _FIELDS.items()
