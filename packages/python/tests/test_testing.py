@@ -94,6 +94,18 @@ def test_a_published_message_has_its_backoff_options() -> None:
     assert [dict(each.options) for each in (*outcome.children, *outcome.follow_ups)] == [dict(options)] * 2
 
 
+def test_signals_results_and_dependencies_keep_their_secrets() -> None:
+    class Login(pydantic.BaseModel):
+        password: pydantic.SecretStr
+
+    def handle(job: rrmq.Job) -> object:
+        return [job.wait_for_signal("a"), job.call("a", "a", 1), job.dependencies()["a"]]
+
+    given = {"a": Login(password=pydantic.SecretStr("tea"))}
+    outcome = run_handler(handle, signals=given, children=given, dependencies=given)
+    assert outcome.result == [{"password": "tea"}] * 3
+
+
 def test_a_failing_job_gets_the_attempts_and_backoffs_of_a_new_topic() -> None:
     outcome = run_handler(lambda job: job.step("charge", fail))
 

@@ -16,7 +16,7 @@ from .._messages import (
     MessageOptions,
     TopicCodec,
     check_options,
-    encode,
+    encode_value,
     to_ms,
 )
 from .._middleware import Handler, check_handler
@@ -90,7 +90,7 @@ def create_cluster(handler: Handler, body: object, options: RunOptions) -> Clust
     cluster = Cluster(
         main,
         json.loads(main.codec.encode(body, _select(options, MessageOptions))),
-        json.loads(encode(dict(options.get("dependencies", {})))),
+        json.loads(encode_value(dict(options.get("dependencies", {})))),
         resumes=options.get("resume", False),
     )
     for topic, given in options.get("children", {}).items():
@@ -102,8 +102,9 @@ def create_cluster(handler: Handler, body: object, options: RunOptions) -> Clust
         elif isinstance(given, Exception):
             cluster.answers[codec.name] = given
         else:
-            cluster.answers[codec.name] = json.loads(encode(codec.result.dump(given), RESULT_BYTES_MAX))
+            result = encode_value(codec.result.dump(given), RESULT_BYTES_MAX)
+            cluster.answers[codec.name] = json.loads(result)
     for signal in _list_signals(options.get("signals", ())):
-        payload = json.loads(encode(signal.payload, RESULT_BYTES_MAX))
+        payload = json.loads(encode_value(signal.payload, RESULT_BYTES_MAX))
         cluster.clock.add(to_ms(signal.after), partial(cluster.root.steps.signal, signal.name, payload))
     return cluster
