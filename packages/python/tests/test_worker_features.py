@@ -9,6 +9,8 @@ import pytest
 from cluster import TIMEOUT, Cluster, until
 
 import rrmq
+from rrmq._consumer import Consumer
+from rrmq._loop import submit
 from rrmq.testing import run_handler
 
 
@@ -153,6 +155,35 @@ def test_on_dead_stops_its_worker_if_the_setup_fails(cluster: Cluster, client: r
     with pytest.raises(rrmq.RrmqError, match="on_dead needs the topic"):
         topic.start(print, on_dead=print).wait()
     assert cluster.message(topic.name, receipt.id)["deliveries"] == 0
+
+
+@pytest.mark.anyio
+async def test_on_dead_can_be_set_up_before_start_returns(
+    async_topic: rrmq.AsyncTopic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    is_set_up, set_companions = threading.Event(), Consumer.set_companions
+
+    def set_and_report(consumer: Consumer, companions: list[Consumer]) -> None:
+        try:
+            set_companions(consumer, companions)
+        finally:
+            is_set_up.set()
+
+    def submit_and_stall(work: Any) -> object:
+        future = submit(work)
+        if threading.current_thread().name != "rrmq-io":
+            assert is_set_up.wait(TIMEOUT)
+        return future
+
+    async def handle(job: rrmq.AsyncJob[int]) -> None:
+        await worker.stop()
+
+    monkeypatch.setattr(Consumer, "set_companions", set_and_report)
+    monkeypatch.setattr("rrmq._consumer.submit", submit_and_stall)
+    receipt = await async_topic.publish(1)
+    worker = async_topic.start(handle, on_dead=print)
+    await asyncio.wait_for(worker.wait(), TIMEOUT)
+    await async_topic.wait_for(receipt.id, timeout=TIMEOUT)
 
 
 def test_a_worker_pauses_resumes_and_changes_its_concurrency(cluster: Cluster, topic: rrmq.Topic) -> None:

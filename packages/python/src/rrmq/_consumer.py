@@ -161,8 +161,11 @@ class Consumer:
         self._changed = asyncio.Event()
         self._extending_ahead = asyncio.Lock()
         self._settler = Settler(transport, codec.name, self._forget, self._note_acked)
+        # The background loop reads this flag, because it can run before `done` is assigned.
+        self._has_stopped = False
         self.observer.note_worker(self)
         self.done = submit(self._run())
+        self.done.add_done_callback(self._note_stopped)
 
     @property
     def waiting_count(self) -> int:
@@ -203,11 +206,11 @@ class Consumer:
 
     async def wait_until_paused(self) -> None:
         """Returns when the running jobs have ended and their outcomes are sent, or when the pause ends."""
-        while self.is_paused and not self.done.done() and self._has_work():
+        while self.is_paused and not self._has_stopped and self._has_work():
             await asyncio.sleep(PAUSE_REVIEW_SECONDS)
         # This bounds the wait when the cluster is unreachable.
         deadline = monotonic() + self.transport.timeout
-        while self.is_paused and not self.done.done() and self._settler.is_busy and monotonic() < deadline:
+        while self.is_paused and not self._has_stopped and self._settler.is_busy and monotonic() < deadline:
             await asyncio.sleep(PAUSE_REVIEW_SECONDS)
         for companion in self._companions:
             await companion.wait_until_paused()
@@ -368,7 +371,7 @@ class Consumer:
         return max(self.concurrency - len(self._running), 0)
 
     def _apply_controls(self) -> None:
-        if self.done.done():
+        if self._has_stopped:
             return
         for companion in self._companions:
             companion.is_paused = self.is_paused
@@ -384,6 +387,9 @@ class Consumer:
         with self._lock:
             is_working = bool(self._running) or not all(each.is_decided for each in self._held)
             return is_working or self._is_receiving or bool(self._buffer) or self.suspending_count > 0
+
+    def _note_stopped(self, _: object) -> None:
+        self._has_stopped = True
 
     def _note_acked(self, job: object, result: object) -> None:
         self._completions.append((job, result))
