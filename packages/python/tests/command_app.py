@@ -30,6 +30,8 @@ def handle(job: rrmq.Job[str]) -> object:
         time.sleep(600)
     elif job.body == "crash" and is_first_run(job):
         os._exit(3)
+    elif job.body == "step":
+        return job.step("step", os.getpid)
     elif job.body == "wait":
         job.sleep("outer", 2.2)
         job.step("step", job.sleep, "inner", 2.2)

@@ -88,6 +88,14 @@ def replaces_processes(command: Command) -> None:
     assert "exited with code 3, and will be replaced in 0.5 s" in command.finish(0)
 
 
+def finishes_the_steps_of_its_last_job(command: Command) -> None:
+    command.start("command_app:start", "--max-jobs", "1")
+    pids = {command.topic.publish_and_wait(body, timeout=TIMEOUT) for body in ("step", "quick")}
+    assert len(pids) == 2
+    command.process.terminate()
+    command.finish(0)
+
+
 def stops_gracefully(command: Command, number: int, code: int) -> None:
     command.start("command_app:start", "--processes", "2")
     id = command.begin_job("gated")
@@ -125,6 +133,7 @@ SCENARIOS: dict[str, Callable[[Command], None]] = {
     "blames the handler that hangs": partial(fails_only_the_culprit, function="start", body="hang"),
     "does not count durable waits": does_not_count_waiting,
     "replaces crashed and used processes": replaces_processes,
+    "finishes the steps of its last job": finishes_the_steps_of_its_last_job,
     "finishes its jobs after SIGTERM": partial(stops_gracefully, number=signal.SIGTERM, code=0),
     "leaves no child after SIGKILL": partial(stops_gracefully, number=signal.SIGKILL, code=-signal.SIGKILL),
     "releases its jobs after a second signal": hurries_after_a_second_signal,

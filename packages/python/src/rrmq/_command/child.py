@@ -19,7 +19,7 @@ from .._async_worker import AsyncWorker
 from .._consumer import Consumer, Observer
 from .._delivery import Delivery, suspect_ids
 from .._errors import RrmqError
-from .._loop import await_awake, block_on
+from .._loop import await_awake, block_on, submit
 from .._process import exit_now
 from .._settler import log
 from .._shutdown import stop_all, wait_for_any
@@ -38,6 +38,8 @@ from .protocol import (
 
 # A frozen process that nothing has killed this long after the hard timeout ends itself.
 ORPHAN_SECONDS = 10
+# After `--max-jobs`, the running jobs may start further steps for this long.
+RETIRE_SECONDS = 10
 
 
 def _exit_later(code: int) -> None:
@@ -55,6 +57,7 @@ class Child(Observer):
         self._sending = threading.Lock()
         self._started_jobs = count(1)
         self._is_stopping = False
+        self._is_retiring = False
 
     def stop(self, timeout: float | None = None) -> None:
         """Ignores `timeout`, because one signal can reach this process both directly and from its parent."""
@@ -70,6 +73,8 @@ class Child(Observer):
         self._send("worker", id(consumer), consumer.codec.name, client)
         if self._is_stopping:
             consumer.stop()
+        elif self._is_retiring:
+            consumer.set_paused(True)
 
     def note_held(self, consumer: Consumer, deliveries: Iterable[Delivery]) -> None:
         if self._settings.hard_timeout and (tokens := [each.token for each in deliveries]):
@@ -84,7 +89,11 @@ class Child(Observer):
             self._send("start", id(delivery), id(consumer), delivery.id, delivery.token, consumer.lease)
         if is_new and next(self._started_jobs) == self._settings.max_jobs:
             log.info("The process has started %d jobs, and stops after them.", self._settings.max_jobs)
-            self.stop()
+            # A stopping worker starts no step, so this job would be released without any progress.
+            self._is_retiring = True
+            for each in self._consumers:
+                each.set_paused(True)
+            submit(self._stop_when_paused())
 
     def note_ended(self, delivery: Delivery) -> None:
         if self._settings.hard_timeout:
@@ -126,6 +135,11 @@ class Child(Observer):
             consumer.stop(timeout)
         if not self._consumers:
             _exit_later(0)
+
+    async def _stop_when_paused(self) -> None:
+        pauses = [asyncio.create_task(each.wait_until_paused()) for each in self._consumers]
+        await asyncio.wait(pauses, timeout=RETIRE_SECONDS)
+        self.stop()
 
     def _log_failed_setup(self) -> None:
         enable_logging(self._settings.log_level)
