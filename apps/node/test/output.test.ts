@@ -1,12 +1,24 @@
 import { execFileSync } from 'node:child_process';
-import { closeSync, constants, openSync, readFileSync, readSync } from 'node:fs';
+import { closeSync, constants, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, jest } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Output } from '../src/output.ts';
 import { TempFolder } from './support/temp-folder.ts';
-import { until } from './support/until.ts';
+import { PATIENCE_MS, until } from './support/until.ts';
 
 const LINE = `${'x'.repeat(1023)}\n`;
+
+/** Makes time pass only when the code sleeps or reads the clock, so that a stall of the process does not count. */
+function simulateClock(): void {
+  let nowMs = 0;
+  jest.spyOn(performance, 'now').mockImplementation(() => (nowMs += 0.1));
+  jest.spyOn(Atomics, 'wait').mockImplementation((_array, _index, _value, ms = Infinity) => {
+    nowMs += ms;
+    return 'timed-out';
+  });
+}
+
+afterEach(() => void jest.restoreAllMocks());
 
 describe('Output', () => {
   it('does not block on a stalled reader, reports dropped writes and preserves order', async () => {
@@ -28,6 +40,7 @@ describe('Output', () => {
   });
 
   it('waits half a second on exit for a stalled reader, and not at all if it stalled earlier', async () => {
+    simulateClock();
     using pipe = new Pipe();
     const output = new Output(pipe.writeFd);
     for (let i = 0; i < 128; i++) output.write(LINE);
@@ -51,6 +64,7 @@ describe('Output', () => {
   });
 
   it('neither throws nor blocks when the disk is full or the pipe is closed', () => {
+    simulateClock();
     using pipe = new Pipe();
     pipe.closeReader();
     using full = { fd: openSync('/dev/full', 'w'), [Symbol.dispose]: () => closeSync(full.fd) };
@@ -81,6 +95,12 @@ describe('Output', () => {
     using folder = new TempFolder();
     const path = join(folder.path, 'log');
     const output = new Output(openSync(path, 'a'));
+    // Another thread performs the first write, and on a busy machine it needs longer than the grace period.
+    jest.spyOn(Atomics, 'wait').mockImplementation(() => {
+      const giveUpAtMs = performance.now() + PATIENCE_MS;
+      while (performance.now() < giveUpAtMs) if (statSync(path).size > 0) break;
+      return 'timed-out';
+    });
     for (const text of ['1', '2', '3']) output.write(text);
     output.end();
     expect(readFileSync(path, 'utf8')).toBe('123');

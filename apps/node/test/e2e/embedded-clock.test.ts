@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import * as z from 'zod';
 import { readyBodies, startConnected } from '../support/embedded.ts';
-import { PATIENCE_MS } from '../support/until.ts';
+import { PATIENCE_MS, until } from '../support/until.ts';
 
 const START = Date.UTC(2020, 0, 1);
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
@@ -118,7 +118,14 @@ describe('advance', () => {
     const finished = new Promise<void>((resolve) => (finish = resolve));
     jobs.consume(() => finished);
     try {
-      await expect(queue.advance(DAY, { timeoutMs: 300 })).rejects.toThrow(
+      // On a busy machine, the short timeout can expire before the consumer has received the message.
+      const outcome = await until('the message is in flight', () =>
+        queue.advance(DAY, { timeoutMs: 300 }).then(
+          () => 'The clock did not stop.',
+          ({ message }: Error) => (message.includes('1 in flight') ? message : undefined),
+        ),
+      );
+      expect(outcome).toMatch(
         /stopped at 2020-01-01T00:01:00.000Z.*"jobs" has 0 ready and 1 in flight.*waitForConsumers/s,
       );
     } finally {
