@@ -69,8 +69,10 @@ describe('--replaces', () => {
 
     cluster.node(leader - 1).signal('SIGSTOP');
     await until('the member is silent', async () => {
-      const { members } = await client.cluster.status({ from: cluster.url(follower - 1) });
-      return members.some(({ id, live }) => id === leader && live === false) || undefined;
+      // This request has a single, short attempt, which a stall can make fail.
+      const from = cluster.url(follower - 1);
+      const view = await client.cluster.status({ from }).catch(() => undefined);
+      return view?.members.find(({ id, live }) => id === leader && live === false);
     });
     await node.join(cluster.url(follower - 1), ['--replaces', String(leader)]);
     await settledWith(

@@ -18,16 +18,20 @@ afterAll(() => cluster[Symbol.asyncDispose]());
 
 describe('pop', () => {
   it('never returns the same message to concurrent callers', async () => {
-    const url = cluster.url((await cluster.leader()).index);
     await fill('quiet');
     const taken: unknown[] = [];
     let unknown = 0;
     const popper = async (): Promise<void> => {
+      let leader = await cluster.leader();
       for (;;) {
-        const { status, body } = await pop(url, 'quiet');
+        const { status, body } = await pop(cluster.url(leader.index), 'quiet');
         if (status === 404) return;
         if (status === 200) taken.push(body['message']);
-        else unknown += 1;
+        else {
+          unknown += 1;
+          // A stall can cause an election, and a follower would refuse every further pop.
+          leader = await cluster.leader();
+        }
       }
     };
     await Promise.all(Array.from({ length: POPPERS }, popper));

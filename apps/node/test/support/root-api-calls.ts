@@ -1,3 +1,5 @@
+import { PATIENCE_MS } from './until.ts';
+
 /** A root API response. Status 0 means there was no response. */
 export interface Answer {
   readonly status: number;
@@ -6,14 +8,14 @@ export interface Answer {
   readonly error: string;
 }
 
-/** The timeout that existing root API clients use. */
-const ANSWER_MS_MAX = 1_000;
+/** Status requests are polled, and a paused node must not hold up the poll. Other requests must outlast a stall. */
+const STATUS_MS_MAX = 1_000;
 
 export async function call(
   url: string,
   method: 'GET' | 'PUT',
   body?: object,
-  timeoutMs = ANSWER_MS_MAX,
+  timeoutMs = PATIENCE_MS,
 ): Promise<Answer> {
   try {
     const response = await fetch(url, {
@@ -34,7 +36,8 @@ export async function call(
   }
 }
 
-export const getStatus = (url: string): Promise<Answer> => call(`${url}/status`, 'GET');
+export const getStatus = (url: string): Promise<Answer> =>
+  call(`${url}/status`, 'GET', undefined, STATUS_MS_MAX);
 
 export const createTopic = (url: string, topic: string): Promise<Answer> =>
   call(`${url}/topic`, 'PUT', { topic });
