@@ -85,7 +85,9 @@ export class Program {
 
   /** Waits for the first log line with this event. Rejects if the process exits first. */
   async logged(event: string): Promise<LogLine> {
-    return until(`"${event}" in the log of ${this.pid}: ${this.stderr}${this.stdout}`, () => {
+    const describe = (): string =>
+      `"${event}" in the log of ${this.pid}: ${this.stderr}${this.stdout}`;
+    return until(describe, () => {
       const line = this.log.find((each) => each.event === event);
       if (line === undefined && !this.isRunning) throw new Error(`ended: ${this.stderr}`);
       return line;

@@ -9,10 +9,10 @@ export const PATIENCE_MS = 60_000;
 
 /**
  * Polls `look` and resolves to its first result that is not `undefined`. Rejects after `withinMs` with an error that
- * includes `what`.
+ * includes `what`. A function can describe the state at the time of the failure.
  */
 export async function until<T>(
-  what: string,
+  what: string | (() => string),
   look: () => T | undefined | Promise<T | undefined>,
   withinMs = PATIENCE_MS,
 ): Promise<T> {
@@ -20,7 +20,8 @@ export async function until<T>(
   for (;;) {
     const found = await look();
     if (found !== undefined) return found;
-    if (performance.now() > giveUpAtMs) throw new Error(`not within ${withinMs} ms: ${what}`);
+    if (performance.now() > giveUpAtMs)
+      throw new Error(`not within ${withinMs} ms: ${typeof what === 'string' ? what : what()}`);
     await new Promise((resolve) => {
       setTimeout(resolve, LOOK_MS);
     });
