@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { HistoryBody } from '@rrmq/contract';
 import { type Example, examples, openApiDocument, placesOf } from '@rrmq/contract/openapi';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { v1 } from '../support/v1-calls.ts';
 
@@ -113,7 +113,7 @@ const isVolatile = (found: string, told: string): boolean =>
 
 describe('The examples of docs/reference/http-api.md', () => {
   it('return the documented responses when run in order', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const url = cluster.url(0);
     await until('the first node leads', async () => {
       const { index } = await cluster.leader();

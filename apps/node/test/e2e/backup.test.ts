@@ -4,14 +4,14 @@ import { type RrmqClient, connect } from '@rrmq/client';
 import { accountFor } from '../support/accounting.ts';
 import { Load } from '../support/load.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 
 const TOPICS = ['a', 'b', 'ü/.. c'];
 
 describe('a backup of a cluster', () => {
   it('taken under load contains every previously acked message, and restores into an empty cluster', async () => {
-    await using cluster = await TestCluster.start(3);
-    await using fresh = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
+    await using fresh = await TestCluster.start(3, STEADY_LEADER);
     await using load = await Load.start(cluster.urls, TOPICS);
     await load.ackedMore(40);
     expect(await load.client.pop('a')).toBe('a:0');
@@ -47,7 +47,7 @@ describe('a backup of a cluster', () => {
   });
 
   it('is rejected without data loss if it is corrupt or the target cluster has topics', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     await using load = await Load.start(cluster.urls, TOPICS);
     await load.ackedMore(40);
     const file = cluster.folder.file('backup');

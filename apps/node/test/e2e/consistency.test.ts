@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { v1 } from '../support/v1-calls.ts';
 
@@ -10,7 +10,7 @@ const readyOf = ({ body }: Awaited<ReturnType<typeof v1>>): unknown =>
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start(3);
+  cluster = await TestCluster.start(3, STEADY_LEADER);
 });
 
 afterAll(() => cluster[Symbol.asyncDispose]());

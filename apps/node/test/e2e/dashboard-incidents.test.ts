@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import type { Browser } from 'playwright-core';
 import { findBrowser, startBrowser } from '../support/browser.ts';
 import { DashboardTab } from '../support/dashboard-tab.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
@@ -76,7 +76,10 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
   }
 
   beforeAll(async () => {
-    [browser, cluster] = await Promise.all([startBrowser(executable ?? ''), TestCluster.start(3)]);
+    [browser, cluster] = await Promise.all([
+      startBrowser(executable ?? ''),
+      TestCluster.start(3, STEADY_LEADER),
+    ]);
     url = cluster.url((await cluster.leader()).index);
     for (const topic of ['documents', 'ocr', 'index', 'mails', 'orders']) await create(topic);
     for (let count = 0; count < JOBS; count += 1000) await fill('orders', 1000);

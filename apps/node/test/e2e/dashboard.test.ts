@@ -7,7 +7,7 @@ import { DashboardTab } from '../support/dashboard-tab.ts';
 import { Program } from '../support/program.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
@@ -41,7 +41,7 @@ withBrowser('The dashboard in a browser', () => {
     writeFileSync(keys.file('admin'), ADMIN, { mode: 0o600 });
     [browser, cluster] = await Promise.all([
       startBrowser(executable ?? ''),
-      TestCluster.start(3, ['--admin-token-file', keys.file('admin')]),
+      TestCluster.start(3, [...STEADY_LEADER, '--admin-token-file', keys.file('admin')]),
     ]);
     url = cluster.url(((await cluster.leader()).index + 1) % 3);
   });

@@ -7,7 +7,7 @@ import { JoinedNode } from '../support/joined-node.ts';
 import { Load } from '../support/load.ts';
 import { rrmq } from '../support/rrmq.ts';
 import { settledWith } from '../support/settled-cluster.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 
 describe('a follower whose state has diverged', () => {
   it('exits with an error while the others keep running, and can be replaced by an empty node', async () => {
@@ -37,7 +37,7 @@ describe('a follower whose state has diverged', () => {
 
 describe('a leader whose state has diverged', () => {
   it('exits, and exits again when restarted as a follower, without losing acked messages', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     await using load = await Load.start(cluster.urls, ['a', 'b']);
     await load.ackedMore(20);
     await Promise.all(cluster.indexes.map((index) => cluster.node(index).kill()));

@@ -7,7 +7,7 @@ import {
   v1Endpoints,
 } from '@rrmq/contract';
 import { rrmq } from '../support/rrmq.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 /** The fixture that each request runs against. */
@@ -124,7 +124,7 @@ const masked = (text: string): string =>
 
 describe('a follower', () => {
   it('returns the same response as the leader for every cluster-wide endpoint', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const { index } = await cluster.leader();
     const leader = cluster.url(index);
     const follower = cluster.url((index + 1) % cluster.size);

@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 
 const repository = fileURLToPath(new URL('../../../../', import.meta.url));
 
@@ -101,7 +101,7 @@ function install({ folder }: TestCluster): void {
 }
 
 async function runPage(page: string): Promise<string> {
-  await using cluster = await TestCluster.start(3);
+  await using cluster = await TestCluster.start(3, STEADY_LEADER);
   install(cluster);
   const leader = cluster.node((await cluster.leader()).index);
   const filledIn = page

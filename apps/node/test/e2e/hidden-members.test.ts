@@ -8,7 +8,7 @@ import { Program } from '../support/program.ts';
 import { rrmq } from '../support/rrmq.ts';
 import { getStatus } from '../support/root-api-calls.ts';
 import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { TestNames, canNameNodes } from '../support/test-names.ts';
 import { until } from '../support/until.ts';
 
@@ -27,7 +27,7 @@ const SILENT_IP = '127.0.0.2';
       for (const { ip } of addresses) inside.set(ip, '127.0.0.1');
       writeFileSync(folder.file('config.json'), JSON.stringify({ addresses }));
       const start = (index: number): Program =>
-        new Program(['config.json', `${index}`, '--log-format', 'json'], {
+        new Program(['config.json', `${index}`, '--log-format', 'json', ...STEADY_LEADER], {
           cwd: folder.path,
           env: { ...inside.env },
         });

@@ -8,7 +8,7 @@ import { describe, expect, it } from '@jest/globals';
 import { Webhook } from 'standardwebhooks';
 import { freePorts } from '../support/free-ports.ts';
 import { Program } from '../support/program.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 
 const examples = fileURLToPath(new URL('../../../../examples', import.meta.url));
@@ -45,7 +45,7 @@ async function startReceiver(port: number) {
 
 describe('the invoice API in examples', () => {
   it('reports progress, sums the results of 50 jobs and calls a webhook', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const [apiPort = 0, hookPort = 0] = await freePorts(2);
     using api = await startApi(cluster.urls, apiPort);
     using receiver = await startReceiver(hookPort);

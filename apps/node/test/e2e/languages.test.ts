@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 
 const IS_LONG = process.env['RRMQ_TEST_LONG'] === '1';
 
@@ -90,7 +90,7 @@ async function runSection(section: string, url: string): Promise<string> {
 describe('docs/guides/other-languages.md', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
-    cluster = await TestCluster.start(2);
+    cluster = await TestCluster.start(2, STEADY_LEADER);
   });
   afterAll(() => cluster[Symbol.asyncDispose]());
 

@@ -3,7 +3,7 @@ import { accountFor } from '../support/accounting.ts';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Load } from '../support/load.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 
 describe('leadership', () => {
@@ -27,13 +27,13 @@ describe('leadership', () => {
   });
 
   it('E17 transfers to the chosen voter under load, and explains why other targets are rejected', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     await using load = await Load.start(cluster.urls, ['a']);
     await load.ackedMore(20);
     const { index } = await cluster.leader();
     const target = ((index + 1) % 3) + 1;
-    const transfer = (id: number) =>
-      rrmq(cluster.urls, ['cluster', 'transfer', '--to', String(id), '--timeout', '5s']);
+    const transfer = (id: number, timeout = '30s') =>
+      rrmq(cluster.urls, ['cluster', 'transfer', '--to', String(id), '--timeout', timeout]);
     expect(await transfer(target)).toMatchObject({ code: 0, stdout: `${target}\n`, stderr: '' });
     expect((await cluster.leader()).index).toBe(target - 1);
 
@@ -53,7 +53,8 @@ describe('leadership', () => {
       return members.find(({ id }) => id === index + 1)?.live === false ? true : undefined;
     });
     const toDead = await until('a transfer to the dead node is answered', async () => {
-      const answer = await transfer(index + 1);
+      // The CLI retries this refusal until its timeout.
+      const answer = await transfer(index + 1, '3s');
       // On a busy machine, the leader may change during the request, which makes the outcome unknown.
       return answer.code === 5 ? undefined : answer;
     });

@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { Program } from '../support/program.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { type Delivered, lastIndex, receive, v1 } from '../support/v1-calls.ts';
 
@@ -58,7 +58,7 @@ describe('the ID and the lease token of a lost job', () => {
     ['the current version', []],
     ['a held version', ['--hold-version', '5']],
   ])('refer to no other job after force-new-cluster at %s', async (_, flags) => {
-    await using cluster = await TestCluster.start(3, flags);
+    await using cluster = await TestCluster.start(3, [...STEADY_LEADER, ...flags]);
     const { index: leader } = await cluster.leader();
     const [url, survivor] = [cluster.url(leader), (leader + 1) % 3];
     await useTopic(url);

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { JoinedNode } from '../support/joined-node.ts';
 import { Prometheus, hasPrometheus, monitoringFile } from '../support/prometheus.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
@@ -74,7 +74,7 @@ const scrape = async (): Promise<string> => (await fetch(`${cluster.url(0)}/metr
 
 (hasPrometheus() ? describe : describe.skip)('deploy/monitoring', () => {
   beforeAll(async () => {
-    cluster = await TestCluster.start(3);
+    cluster = await TestCluster.start(3, STEADY_LEADER);
     standby = new JoinedNode(cluster.folder, 'standby');
     await standby.join(cluster.url(0), ['--as', 'learner']);
     const peerPorts = cluster.indexes.map((i) => `http://127.0.0.1:${cluster.ports[2 * i + 1]}`);
@@ -84,9 +84,10 @@ const scrape = async (): Promise<string> => (await fetch(`${cluster.url(0)}/metr
   });
 
   afterAll(async () => {
-    await prometheus[Symbol.asyncDispose]();
+    // Prometheus is missing if the setup has failed, and the nodes must not outlive the test in that case.
     await standby[Symbol.asyncDispose]();
     await cluster[Symbol.asyncDispose]();
+    await prometheus[Symbol.asyncDispose]();
   });
 
   it('has unit tests that pass, and in which every alert fires', async () => {

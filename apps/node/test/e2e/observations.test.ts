@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { historySchema, workerListSchema } from '@rrmq/contract';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { receive, v1 } from '../support/v1-calls.ts';
 
 describe('After a leader change', () => {
   it('the history keeps its counts, and a worker reappears with its next request', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const { index } = await cluster.leader();
     const url = cluster.url((index + 1) % 3);
     await v1(url, 'PUT', 'topics/t', {});

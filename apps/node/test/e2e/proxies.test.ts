@@ -14,7 +14,7 @@ import { RunningProxy, installedProxies } from '../support/proxy.ts';
 import { RoundTripLoad } from '../support/round-trip-load.ts';
 import { rrmq } from '../support/rrmq.ts';
 import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 
 /** With realistic durations and sizes, the tests take four minutes. */
@@ -63,7 +63,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
 (names.length > 0 ? describe : describe.skip)('behind the proxies of deploy/proxies', () => {
   beforeAll(async () => {
     writeFileSync(folder.file('admin.token'), ADMIN_TOKEN);
-    cluster = await TestCluster.start(3, flags);
+    cluster = await TestCluster.start(3, [...STEADY_LEADER, ...flags]);
     direct = connect(cluster.urls, { timeoutMs: 30_000 });
     for (const name of names) proxies.push(await RunningProxy.start(name, cluster.urls));
   });

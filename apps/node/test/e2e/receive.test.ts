@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { lastIndex, receive, v1 } from '../support/v1-calls.ts';
 
@@ -8,7 +8,7 @@ let cluster: TestCluster;
 let topics = 0;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start(3);
+  cluster = await TestCluster.start(3, STEADY_LEADER);
 });
 
 afterAll(() => cluster[Symbol.asyncDispose]());

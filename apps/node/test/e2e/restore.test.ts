@@ -10,8 +10,8 @@ import { BACKUP_MEDIA_TYPE } from '@rrmq/contract';
 import { THIS_RELEASE } from '../support/release.ts';
 import { rrmq } from '../support/rrmq.ts';
 import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
+import { PATIENCE_MS, until } from '../support/until.ts';
 import { v1 } from '../support/v1-calls.ts';
 
 const CLI = join(THIS_RELEASE, 'apps/cli/bin/rrmq.js');
@@ -43,8 +43,9 @@ afterAll(() => folder[Symbol.dispose]());
 
 /** Returns the index of the last entry that a node has committed. */
 async function committedOn(url: string): Promise<number> {
-  await using client = connect(url);
-  return (await client.cluster.status({ from: url })).indexes.committed;
+  // The SDK would give one node only 1.5 seconds to report its status.
+  const { body } = await v1(url, 'GET', 'cluster');
+  return (body['indexes'] as { readonly committed: number }).committed;
 }
 
 /** Yields the backup, and calls `interrupt` once the leader has committed a chunk of the first half. */
@@ -75,17 +76,17 @@ const upload = (url: string, body: Buffer | AsyncIterable<Buffer>): Promise<Resp
   });
 
 async function transfer(cluster: TestCluster, index: number): Promise<void> {
-  await using client = connect(cluster.urls);
+  await using client = connect(cluster.urls, { timeoutMs: PATIENCE_MS });
   await client.cluster.transferLeadership({ to: (index % 3) + 1 });
 }
 
 describe('a restore', () => {
-  it.each<[string, (cluster: TestCluster, leader: number) => Promise<unknown>]>([
-    ['transfers leadership', (cluster, leader) => transfer(cluster, leader + 1)],
-    ['is killed', (cluster, leader) => cluster.node(leader).kill()],
-    ['hangs', (cluster, leader) => Promise.resolve(cluster.node(leader).signal('SIGSTOP'))],
-  ])('from a stream finishes although the leader %s', async (_, fault) => {
-    await using cluster = await TestCluster.start(3);
+  it.each<[string, readonly string[], (cluster: TestCluster, leader: number) => Promise<unknown>]>([
+    ['transfers leadership', STEADY_LEADER, (cluster, leader) => transfer(cluster, leader + 1)],
+    ['is killed', STEADY_LEADER, (cluster, leader) => cluster.node(leader).kill()],
+    ['hangs', [], (cluster, leader) => Promise.resolve(cluster.node(leader).signal('SIGSTOP'))],
+  ])('from a stream finishes although the leader %s', async (_, flags, fault) => {
+    await using cluster = await TestCluster.start(3, flags);
     const { index } = await cluster.leader();
     const retries: string[] = [];
     await using client = connect(cluster.url(index), { onRetry: ({ call }) => retries.push(call) });
@@ -97,7 +98,7 @@ describe('a restore', () => {
   });
 
   it('continues within one request if the leader is elected again', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const { index, term } = await cluster.leader();
     const url = cluster.url(index);
     // The first part ends before any large chunk, so no command is in flight while another node leads.
@@ -117,7 +118,7 @@ describe('a restore', () => {
   });
 
   it('skips the restored chunks when the request is repeated on the new leader', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const { index } = await cluster.leader();
     const source = interrupted(cluster.url(index), () => transfer(cluster, index + 1));
     const first = await upload(cluster.url(index), source);

@@ -4,14 +4,14 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { PATIENCE_MS } from '../support/until.ts';
 
 const shop = fileURLToPath(new URL('../../../../examples/shop.mjs', import.meta.url));
 
 describe('the shop in examples', () => {
   it('processes orders, emails, reminders and the report', async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const options = { env: { RRMQ_URL: cluster.urls.join(',') }, timeout: PATIENCE_MS };
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [shop], options);
     const lines = (start: string) => stdout.split('\n').filter((line) => line.startsWith(start));

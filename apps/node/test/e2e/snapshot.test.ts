@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { accountFor } from '../support/accounting.ts';
 import { Load } from '../support/load.ts';
 import { rrmq } from '../support/rrmq.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 
 /** Large messages fill log segments quickly, so that the first segment is soon deleted. */
@@ -10,7 +10,7 @@ const LARGE_BYTES = 2 ** 19;
 
 describe('a follower that has fallen behind the retained log', () => {
   it('S06 catches up from a snapshot while publishing continues, and ends up with the same messages', async () => {
-    await using cluster = await TestCluster.start(3, ['--keep-log-bytes', '0']);
+    await using cluster = await TestCluster.start(3, [...STEADY_LEADER, '--keep-log-bytes', '0']);
     const { index: leader } = await cluster.leader();
     const away = (leader + 1) % 3;
     await using load = await Load.start(cluster.urls, ['a', 'b']);

@@ -9,14 +9,14 @@ import {
   SendMessageCommand,
 } from '@aws-sdk/client-sqs';
 import { describe, expect, it } from '@jest/globals';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { repository } from '../support/user-project.ts';
 
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 
 async function startCluster(size: number, secret: string): Promise<TestCluster> {
   const flags = ['--cluster-secret-file', 'secret', '--admin-token-file', 'token'];
-  const cluster = await TestCluster.plan(size, flags);
+  const cluster = await TestCluster.plan(size, [...STEADY_LEADER, ...flags]);
   writeFileSync(cluster.folder.file('secret'), secret.repeat(32), { mode: 0o600 });
   writeFileSync(cluster.folder.file('token'), 't'.repeat(32), { mode: 0o600 });
   await cluster.startAll();

@@ -12,7 +12,7 @@ import {
   untilEmpty,
 } from '../support/sqs-clients.ts';
 import { TempFolder } from '../support/temp-folder.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 
 /** Debian's AWS CLI predates the JSON protocol. Another `aws` on PATH may not. */
 const AWS = '/usr/bin/aws';
@@ -28,7 +28,7 @@ let cluster: TestCluster;
 let url: string;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start(3);
+  cluster = await TestCluster.start(3, STEADY_LEADER);
   url = cluster.url(((await cluster.leader()).index + 1) % cluster.size);
 });
 

@@ -22,7 +22,7 @@ import {
   guideCode,
   untilEmpty,
 } from '../support/sqs-clients.ts';
-import { TestCluster } from '../support/test-cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 
 let cluster: TestCluster;
@@ -30,7 +30,7 @@ let url: string;
 let sqs: SQSClient;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start(3);
+  cluster = await TestCluster.start(3, STEADY_LEADER);
   url = cluster.url(((await cluster.leader()).index + 1) % cluster.size);
   sqs = connectSqs(url);
 });

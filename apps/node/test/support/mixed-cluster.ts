@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { ReleaseNode } from './release.ts';
 import { TempFolder } from './temp-folder.ts';
+import { STEADY_LEADER } from './test-cluster.ts';
 import { until } from './until.ts';
 
 export const IDS = [1, 2, 3];
@@ -78,7 +79,7 @@ export class MixedCluster {
   }
 
   #run(id: number, release: string, args: readonly string[]): ReleaseNode {
-    const node = new ReleaseNode(release, args, this.#folder.path);
+    const node = new ReleaseNode(release, [...args, ...STEADY_LEADER], this.#folder.path);
     this.#nodes.set(id, node);
     return node;
   }

@@ -5,6 +5,13 @@ import { getStatus } from './root-api-calls.ts';
 import { TempFolder } from './temp-folder.ts';
 import { PATIENCE_MS, until } from './until.ts';
 
+/**
+ * Flags for tests that assume that the leader does not change. With the default election timeout, a stall of 300 ms can
+ * cause an election or make a leadership transfer fail. The first election and the failover after a kill do not wait for
+ * this timeout, unless the kill closely follows a restart. The failover from a paused leader does wait for it.
+ */
+export const STEADY_LEADER: readonly string[] = ['--election-timeout-ms', '2000'];
+
 /** The status that one node reported. */
 export interface SeenStatus {
   readonly index: number;
