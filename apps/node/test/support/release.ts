@@ -13,7 +13,8 @@ export const hasCommit = (commit: string): boolean =>
 
 /** Builds a commit of this repository in an empty directory, as that commit's `npm start` would. */
 export async function buildRelease(commit: string, folder: string): Promise<void> {
-  const script = 'git -C "$1" archive "$2" | tar -x && npm run prestart';
+  // The build runs ten compilers at once, which would otherwise starve the nodes of other tests.
+  const script = 'git -C "$1" archive "$2" | tar -x && nice npm run prestart';
   // The variables that pnpm sets for scripts would point the nested pnpm at this workspace.
   const own = Object.entries(process.env).filter(
     ([name]) => !/^(?:npm_(?!config_reg)|pnpm_)/.test(name),
