@@ -37,6 +37,12 @@ export interface HttpLimits {
   readonly outcomeWaitsMax: number;
   /** Maximum number of messages and flows that those requests cover. */
   readonly waitTargetsMax: number;
+  /** A search or a step of a bulk operation returns partial results after this long. */
+  readonly scanMsMax: number;
+  /** A page of a search in all topics ends after this long if it has results. */
+  readonly searchResultsMsMax: number;
+  /** How long the count of a cascade waits for earlier cascades. */
+  readonly cascadeWaitMsMax: number;
   /** Grace period at shutdown, during which clients can send one more request on an open connection. */
   readonly farewellMs: number;
   /** Maximum total duration of a shutdown, including finishing requests in progress. */
@@ -85,6 +91,12 @@ export const defaultHttpLimits: HttpLimits = {
   outcomeWaitsMax: 5_000,
   /** Each one uses about 1 KB of the heap. */
   waitTargetsMax: 200_000,
+  /** Short enough for the client to show progress or cancel. */
+  scanMsMax: 500,
+  /** The client can show the first results while the search continues. */
+  searchResultsMsMax: 50,
+  /** The wait needs a limit, because a busy cluster may never be without a cascade. */
+  cascadeWaitMsMax: 500,
   /** This is long enough for an active client to send many requests. An idle client just sees its connections close. */
   farewellMs: 400,
   /** Longer than `commitTimeoutMs`, and well below the 5 s that supervisors allow after SIGTERM. */

@@ -216,7 +216,8 @@ it.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
   'previews and reports exactly what changes with seed %i',
   async (seed) => {
     const random = new SimRandom(seed);
-    await using t = await JobCalls.start();
+    // A step that stopped waiting for the cascade of the previous step would count its jobs again.
+    await using t = await JobCalls.start({}, { cascadeWaitMsMax: Infinity });
     await createFamilies(t, random);
     for (let left = OPERATIONS_PER_SEED; left > 0; left -= 1) {
       const before = await listJobs(t);

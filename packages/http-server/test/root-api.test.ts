@@ -157,7 +157,7 @@ describe('messages', () => {
   });
 
   it('are popped even after more expired messages than one pop can skip', async () => {
-    await using node = await startNode({ commitTimeoutMs: 20_000 });
+    await using node = await startNode();
     await node.call('PUT', '/topic', { topic: 't' });
     const message = { contentType: '', body: 'old', ttlMs: 1 };
     const messages = Array.from({ length: 1000 }, () => message);

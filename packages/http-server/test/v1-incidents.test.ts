@@ -99,6 +99,15 @@ describe('a search', () => {
     ]);
   });
 
+  it('and a bulk operation continue from their cursors when every page runs out of time', async () => {
+    await using t = await JobCalls.start({}, { scanMsMax: 0, searchResultsMsMax: 0 });
+    for (const topic of ['orders', 'orders', 'mails']) await addDead(t, topic);
+    expect(await t.get('search?state=dead')).toMatchObject({ nextCursor: expect.any(String) });
+    expect(await search(t, { state: 'dead', limit: '10' })).toEqual(['1-1', '1-2', '2-1']);
+    expect(await bulk(t, REDRIVE)).toMatchObject([{ changed: 1 }, { changed: 1 }, { changed: 1 }]);
+    expect(await search(t, { state: 'dead' })).toEqual([]);
+  });
+
   it('and lists of IDs follow a job through redrives', async () => {
     await using t = await JobCalls.start();
     await addDead(t, 'orders', 'timeout', { dedupId: 'order-7' });

@@ -27,6 +27,13 @@ export interface NodeUnderTest extends AsyncDisposable {
   connect(): Socket;
 }
 
+/** With the default limits, a stall of the machine would end a page early or make a root API request time out. */
+const PATIENT: Partial<HttpLimits> = {
+  scanMsMax: Infinity,
+  searchResultsMsMax: Infinity,
+  commitTimeoutMs: 20_000,
+};
+
 /** Strings and buffers are sent as they are, other bodies as JSON. */
 export async function startNode(
   limits: Partial<HttpLimits> = {},
@@ -37,7 +44,15 @@ export async function startNode(
   const log = pino({ level: 'silent' });
   const queue = group.machine;
   const node = { version: 'test', clusterId: 'c0ffee', clusterEpoch: 1 };
-  const server = createHttpServer({ group, admin: group, queue, node, limits, log, ...options });
+  const server = createHttpServer({
+    group,
+    admin: group,
+    queue,
+    node,
+    limits: { ...PATIENT, ...limits },
+    log,
+    ...options,
+  });
   const { port } = await server.external.listen(0, '127.0.0.1');
   let arrived = 0;
   const count = (event: unknown): void => {

@@ -11,8 +11,6 @@ import { CascadeWalk, type Change, type Effect, type Rerun } from './cascade-wal
 
 /** Bounds the delay of a request, and the memory that its count needs. */
 const COUNT_MS_MAX = 5000;
-/** How long a count waits for earlier cascades. A busy cluster may never be without one. */
-const SETTLE_MS_MAX = 500;
 
 /** Returns how long a count may take, so that the request keeps most of its timeout for the change itself. */
 export const allowedCountMs = (waitMs: number): number => Math.min(waitMs / 3, COUNT_MS_MAX);
@@ -40,7 +38,7 @@ export class CascadeTally {
 
 /** Calls `then` once earlier changes have reached their children and dependents, so that none is counted again. */
 export function afterCascades(call: Call, waitMs: number, then: () => MaybeReply): MaybeReply {
-  const { queue, group } = call.node;
+  const { queue, group, limits } = call.node;
   if (queue.relations.isSettled) return then();
   const stop = (): void => {
     endWatch();
@@ -53,7 +51,7 @@ export function afterCascades(call: Call, waitMs: number, then: () => MaybeReply
   const endWatch = group.watchProgress(() => {
     if (group.status().role !== 'leader' || queue.relations.isSettled) resume();
   });
-  const timer = setTimeout(resume, Math.min(waitMs / 10, SETTLE_MS_MAX));
+  const timer = setTimeout(resume, Math.min(waitMs / 10, limits.cascadeWaitMsMax));
   call.onDone(stop);
   return undefined;
 }

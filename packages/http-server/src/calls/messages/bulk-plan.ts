@@ -10,7 +10,7 @@ import { narrow } from './filters.ts';
 import { resolveIds, sortDistinct } from './id-lists.ts';
 import { parkedFilter } from './parked-jobs.ts';
 import { type Scan, stillExists } from './scanning.ts';
-import { SEARCH_MS_MAX, Selection } from './selection.ts';
+import { Selection } from './selection.ts';
 
 export interface BulkPlan extends Forecast {
   readonly topic: TopicView;
@@ -30,7 +30,7 @@ export function* planCommand(
   topic: TopicView,
   cursor: BulkCursor,
 ): Scan<BulkPlan> {
-  const { queue } = call.node;
+  const { queue, limits } = call.node;
   const { body, isDryRun } = request;
   const { scope, holder, selection } = yield* select(call, request, topic, cursor);
   const { messages } = selection;
@@ -44,7 +44,7 @@ export function* planCommand(
     admission,
   });
   // The last job of the page must have time left for its own cascade.
-  const endsMs = performance.now() + Math.min(request.countMs / 2, SEARCH_MS_MAX);
+  const endsMs = performance.now() + Math.min(request.countMs / 2, limits.scanMsMax);
   for (const peeked of messages) {
     yield* forecaster.add(peeked);
     yield;
@@ -117,7 +117,7 @@ function* select(
   let { filter } = scope;
   if (holder !== undefined) filter = parkedFilter(filter, (name) => name === topic.name);
   if (hasWoken) filter = narrow(filter, (peeked, number) => scope.hasState(peeked, number, state));
-  const selection = new Selection(queue, holder ?? topic, range, filter);
+  const selection = new Selection(call.node, holder ?? topic, range, filter);
   yield* selection.scan(() => performance.now() >= endsMs);
   return { scope, holder: holder ?? topic, selection };
 }

@@ -27,7 +27,6 @@ import { checkIds } from './id-lists.ts';
 import { commitReplay } from './replay.ts';
 import { checkRerun, checkRerunSupport } from './reruns.ts';
 import { type Scan, findTopic, scanAsLeader, stillExists, topicsFrom } from './scanning.ts';
-import { SEARCH_MS_MAX } from './selection.ts';
 
 /** A dry run ends its step after this many commands, which bounds its memory and its response. */
 const PLANS_MAX = 1000;
@@ -71,7 +70,7 @@ function startStep(
   // An older version cannot recognize a repeated step, because each attempt selects other messages.
   if (!has(call.node.queue, 'repeatedResponses')) call.idempotencyKey = undefined;
   function* run(): Scan<MaybeReply> {
-    const endsMs = performance.now() + SEARCH_MS_MAX;
+    const endsMs = performance.now() + call.node.limits.scanMsMax;
     const request = {
       body,
       isDryRun: query.dryRun === 'true',

@@ -80,7 +80,7 @@ async function* exportTopic({ node, response }: Call, input: ExportInput, topic:
   const range = { state: input.query.state ?? 'ready', through, limit: SCAN_BATCH.limit };
   const opening = input.topic === '' ? `{"topic":${JSON.stringify(topic.name)},` : '{';
   for (let after: number | undefined = 0; after !== undefined && !response.destroyed;) {
-    const page: Selection = new Selection(queue, topic, { ...range, after }, filter);
+    const page: Selection = new Selection(node, topic, { ...range, after }, filter);
     do {
       await setImmediate();
       if (!stillExists(queue, topic)) throw new Error('The topic was deleted during the export.');

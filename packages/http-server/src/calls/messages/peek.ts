@@ -25,7 +25,7 @@ export function peekMessages(call: Call, input: Input<'peekMessages'>): MaybeRep
     if (found === undefined) return unknownTopic(topic);
     const { number: topicNumber } = found;
     if (page?.topicNumber !== topicNumber) {
-      const selection = new Selection(queue, found, range, createFilter(query, queue));
+      const selection = new Selection(call.node, found, range, createFilter(query, queue));
       page = { topicNumber, selection };
     }
     if (!page.selection.step()) return undefined;

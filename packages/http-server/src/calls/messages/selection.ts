@@ -7,11 +7,9 @@ import {
   type TopicView,
   typedCostOf,
 } from '@rrmq/queue';
+import type { ServingNode } from '../../serving-node.ts';
 import { type Filter, passes } from './filters.ts';
 import { type Scan, stillExists } from './scanning.ts';
-
-/** A search returns partial results after this long, so that the client can show progress or cancel. */
-export const SEARCH_MS_MAX = 500;
 
 /** How much a scan reads without a pause. Each message that an index finds can cost the read of a whole page. */
 export const SCAN_BATCH = { limit: 200, bytesMax: 262_144 } as const;
@@ -60,14 +58,21 @@ export class Selection {
   readonly #topic: TopicView;
   readonly #range: SelectionRange;
   readonly #filter: Filter;
+  readonly #scanMsMax: number;
   #bytes = 0;
   #endsMs: number | undefined;
 
-  constructor(queue: QueueView, topic: TopicView, range: SelectionRange, filter: Filter) {
+  constructor(
+    { queue, limits }: ServingNode,
+    topic: TopicView,
+    range: SelectionRange,
+    filter: Filter,
+  ) {
     this.#queue = queue;
     this.#topic = topic;
     this.#range = range;
     this.#filter = filter;
+    this.#scanMsMax = limits.scanMsMax;
     this.next = range.after;
   }
 
@@ -79,7 +84,7 @@ export class Selection {
   /** Scans one batch and returns whether the page is complete. Throws `NotInLog` while a snapshot is replacing the state. */
   step(): boolean {
     const { state, limit, only, through = Infinity } = this.#range;
-    this.#endsMs ??= performance.now() + SEARCH_MS_MAX;
+    this.#endsMs ??= performance.now() + this.#scanMsMax;
     // Completed messages are listed by completion, so their sequences do not mark the end of the range.
     const end = state === 'completed' && only === undefined ? Infinity : through;
     const { budget = { bytesMax: RECEIVE_BYTES_MAX, sizeOf } } = this.#range;

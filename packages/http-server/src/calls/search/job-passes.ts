@@ -87,7 +87,7 @@ function* scanEach(
     const filter = filterFor(topic);
     if (filter !== undefined) {
       const range = { state, after: topic.number === from ? start : 0, limit: page.room };
-      const selection = new Selection(queue, topic, range, filter);
+      const selection = new Selection(page.call.node, topic, range, filter);
       yield* selection.scan(() => page.isOver(selection.messages.length));
       for (const peeked of selection.messages) {
         page.addJob({ topic: topic.name, topicNumber: topic.number, peeked });

@@ -7,10 +7,6 @@ import type { Input } from '../../v1-api.ts';
 import { summaryOf } from '../flows/flow-text.ts';
 import { type Filter, createFilter } from '../messages/filters.ts';
 import type { Scan } from '../messages/scanning.ts';
-import { SEARCH_MS_MAX } from '../messages/selection.ts';
-
-/** A page that has results ends after this long, so that the client can show them while the search continues. */
-const RESULTS_MS_MAX = 50;
 
 /** Where a pass continues: a topic or flow number, and a position within the topic. A pass starts at `[0, 0]`. */
 export type Position = readonly [number: number, after: number];
@@ -50,9 +46,10 @@ export class SearchPage {
 
   /** Returns whether the page must end. `pending` is the number of results that the caller is about to add. */
   isOver(pending = 0): boolean {
+    const { scanMsMax, searchResultsMsMax } = this.call.node.limits;
     const hasResults = pending + this.#length > 0;
     const isLate =
-      performance.now() - this.#startedMs >= (hasResults ? RESULTS_MS_MAX : SEARCH_MS_MAX);
+      performance.now() - this.#startedMs >= (hasResults ? searchResultsMsMax : scanMsMax);
     return isLate || this.room <= 0 || this.#length >= RECEIVE_BYTES_MAX;
   }
 
