@@ -218,9 +218,13 @@ describe('A large publish', () => {
     const bytes = Buffer.from(text);
     expect(bytes.length).toBeGreaterThan(LARGE_BYTES);
     let turns = 0;
-    const others = setInterval(() => (turns += 1));
+    const turn = (): void => {
+      turns += 1;
+      others = setImmediate(turn);
+    };
+    let others = setImmediate(turn);
     const ends = await findEnds(bytes);
-    clearInterval(others);
+    clearImmediate(others);
     expect(turns).toBeGreaterThan(1);
     if ('kind' in ends) throw new Error(ends.kind);
     expect(ends.size).toBeGreaterThan(0);

@@ -114,6 +114,8 @@ describe('/metrics', () => {
         node.group.run({ kind: 'create-topic', topic: `t${i}` }),
       ),
     );
+    // The history reads new topics a second after their creation, unless a request makes it read them now.
+    await node.call('GET', '/v1/history');
     const stats = jest.spyOn(node.group.machine, 'stats');
     await scrape(node);
     expect(stats.mock.calls.length).toBeGreaterThanOrEqual(1000);

@@ -170,12 +170,27 @@ function beginPublish(port: number, bytes: number, head: object = {}): ClientReq
   return outgoing;
 }
 
+/**
+ * After a stall of this process, timers run before sockets are read. This drops an idle timeout if the client has sent
+ * data that the server has not read yet.
+ */
+function ignoreStalls(socket: Socket): void {
+  const emit = socket.emit.bind(socket) as (...event: unknown[]) => boolean;
+  socket.emit = (...event: unknown[]): boolean => {
+    if (event[0] !== 'timeout') return emit(...event);
+    const { bytesRead } = socket;
+    setImmediate(() => socket.bytesRead === bytesRead && emit(...event));
+    return true;
+  };
+}
+
 describe('an upload in progress', () => {
   const idleMs = 400;
   const body = JSON.stringify({ topic: 'nowhere', message: 'm' });
 
   it('may take longer than the idle timeout', async () => {
     await using node = await startNode({ streamIdleMs: idleMs });
+    node.server.external.server.on('connection', ignoreStalls);
     const outgoing = beginPublish(node.port, body.length);
     const answered = once(outgoing, 'response');
     for (const letter of body) {

@@ -327,12 +327,18 @@ describe('POST /v1/backup', () => {
   });
 
   it.each(['breaks off', 'stands still'])('that %s midway leaves nothing', async (how) => {
-    await using node = await startNode({ streamIdleMs: 300 });
+    const streamIdleMs = 45_000;
+    await using node = await startNode({ streamIdleMs });
     const backup = await backupOf(node);
+    const connected = once(node.server.external.server, 'connection');
     const upload = uploadTo(node);
     upload.write(backup.subarray(0, -10));
+    const [socket] = (await connected) as [Socket];
     await until(() => kinds(node).length === 4);
+    // The idle timeout is shortened only now, so that it cannot end the upload earlier.
+    expect(socket.timeout).toBe(streamIdleMs);
     if (how === 'breaks off') upload.destroy();
+    else socket.setTimeout(1);
     await until(() => kinds(node).length === 5);
     expectAbandoned(node);
     expect(await restore(node, backup)).toMatchObject({ status: 200 });

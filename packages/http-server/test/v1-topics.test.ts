@@ -287,6 +287,8 @@ describe('GET /v1/topics', () => {
     const create = async (topic: string) => node.group.run({ kind: 'create-topic', topic });
     await Promise.all(Array.from({ length: 10_001 }, (_, i) => create(`t${i}`)));
     await create('mine');
+    // The history reads new topics a second after their creation, unless a request makes it read them now.
+    await node.call('GET', '/v1/history');
     const looks = jest.spyOn(node.group.machine, 'topic');
     const stats = jest.spyOn(node.group.machine, 'stats');
     const { text } = await node.call('GET', '/v1/topics?limit=3&cursor=9000');

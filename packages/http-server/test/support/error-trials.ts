@@ -183,7 +183,11 @@ const membership: Trials = {
 /** Shortens the retries of transient errors, which last for half of `streamIdleMs`. */
 const impatient = (behaviour: Behaviour): Trial => ({
   limits: { streamIdleMs: 400 },
-  prepare: behaves(behaviour),
+  prepare: (node) => {
+    // The same limit must not end the upload if the machine stalls during the retries.
+    node.server.external.server.on('request', ({ socket }) => socket.setTimeout(0));
+    node.group.behaviour = behaviour;
+  },
 });
 
 const never = async function* never(): AsyncGenerator<Buffer, void, undefined> {

@@ -18,7 +18,7 @@ const votersOf = ({ raft }: LocalNode): number[] =>
 /** Proposes items until the node has deleted the entries that any stopped node would need. */
 async function fillLog(node: LocalNode): Promise<void> {
   for (let count = 0; count < 60; count += 1) await node.raft.propose(`${count}`.padEnd(8_000));
-  expect(saw(node, 'compacted')).toBe(true);
+  await until('the log is compacted', () => saw(node, 'compacted'));
 }
 
 describe('a cluster started with startRaft', () => {
