@@ -8,7 +8,7 @@ import { type Answer, type NodeUnderTest, startNode } from './support/node-under
 
 /** Requests per operation. `pnpm fuzz:api` sends many more. */
 const runs = Number(process.env['RRMQ_FUZZ_RUNS'] ?? 40);
-const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? Date.now() % 2 ** 31);
+const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? 1);
 
 /** Responses to requests whose path matches another operation or none. */
 const elsewhere: readonly number[] = [404, 405];

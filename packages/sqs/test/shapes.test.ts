@@ -15,7 +15,7 @@ import {
 } from '../src/protocol/shapes.ts';
 import { elements } from './support/test-node.ts';
 
-const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? Date.now() % 2 ** 31);
+const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? 1);
 const numRuns = Number(process.env['RRMQ_FUZZ_RUNS'] ?? 1000);
 
 const typed = structure({ DataType: required(string), BinaryValue: blob });

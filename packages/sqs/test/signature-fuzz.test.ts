@@ -8,7 +8,7 @@ import { checkTime, claimedRegion, parseSignature } from '../src/auth/signature.
 import { AwsError } from '../src/errors.ts';
 import { type Signed, sign } from './support/signer.ts';
 
-const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? Date.now() % 2 ** 31);
+const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? 1);
 const numRuns = Number(process.env['RRMQ_FUZZ_RUNS'] ?? 1000);
 
 const CREDENTIALS = { accessKeyId: '3f9a1c0b77de', secretAccessKey: 'secret' };
