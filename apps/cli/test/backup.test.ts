@@ -10,7 +10,7 @@ import { describeError } from '../src/hints.ts';
 import { countingBytes } from '../src/terminal/progress.ts';
 import { noColors } from '../src/terminal/text.ts';
 import { formatBytes } from '../src/units.ts';
-import { timeOutInBackoff } from '../../../packages/client/test/support/deadlines.ts';
+import { runUntilRefused } from './support/refusals.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { ClosedPipe, type RunResult, type RunOptions, rrmq } from './support/shell.ts';
 
@@ -107,8 +107,8 @@ describe('rrmq backup save', () => {
   it('reports no-leader like other commands when there is no leader', async () => {
     node.role = 'Follower';
     node.v1 = () => 'backup-unavailable';
-    using _ = timeOutInBackoff();
-    const ran = await onNode(['backup', 'save', join(folder, 'a.backup')]);
+    const args = ['backup', 'save', join(folder, 'a.backup'), '--timeout', '200ms'];
+    const ran = await runUntilRefused(() => onNode(args));
     expect(ran).toMatchObject({ code: 4, out: '' });
     expect(ran.err).toContain('The node is not the leader and does not know of one.');
     expect(ran.err).toContain('[no-leader]\nnext: Try again shortly.');

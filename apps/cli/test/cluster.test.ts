@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { MemberView } from '@rrmq/client';
-import { timeOutInBackoff } from '../../../packages/client/test/support/deadlines.ts';
+import { runUntilRefused } from './support/refusals.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { ClosedPipe, type RunResult, rrmq, type RunOptions } from './support/shell.ts';
 
@@ -241,8 +241,9 @@ describe('cluster changes', () => {
 
   it('exit with 4 if there is no leader before the timeout', async () => {
     node.v1 = () => 'no-leader';
-    using _ = timeOutInBackoff();
-    const ran = await onNode(['cluster', 'remove', '2']);
+    const ran = await runUntilRefused(() =>
+      onNode(['cluster', 'remove', '2', '--timeout', '200ms']),
+    );
     expect(ran.code).toBe(4);
   });
 });

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { timeOutInBackoff } from '../../../packages/client/test/support/deadlines.ts';
+import { runUntilRefused } from './support/refusals.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { ClosedPipe, type RunResult, rrmq, type RunOptions } from './support/shell.ts';
 
@@ -146,8 +146,9 @@ describe('rrmq status', () => {
 describe('an unreachable cluster', () => {
   it('causes exit code 4 and a hint', async () => {
     const around = { url: 'http://127.0.0.1:1' };
-    using _ = timeOutInBackoff();
-    const ran = await rrmq(['topic', 'create', 'x'], around);
+    const ran = await runUntilRefused(() =>
+      rrmq(['topic', 'create', 'x', '--timeout', '200ms'], around),
+    );
     expect(ran.code).toBe(4);
     expect(ran.err).toContain('[unreachable]\nnext: Start a local cluster with `rrmq dev`');
     expect(ran.err).toContain(

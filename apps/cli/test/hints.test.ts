@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { timeOutInBackoff } from '../../../packages/client/test/support/deadlines.ts';
+import { runUntilRefused } from './support/refusals.ts';
 import { RealNodes } from './support/real-nodes.ts';
 
 let real: RealNodes;
@@ -19,7 +19,7 @@ afterAll(() => real[Symbol.asyncDispose]());
 
 /** Runs a command that must fail, and returns its error line and its hint. */
 async function fail(args: readonly string[]) {
-  const { code, err } = await real.run(args);
+  const { code, err } = await runUntilRefused(() => real.run(args));
   const [, error = '', hint = ''] = /^error: (.*)\nnext: (.*)\n$/.exec(err) ?? [];
   return { code, error, hint };
 }
@@ -68,16 +68,18 @@ describe('an error and its hint', () => {
     ['dead redrive orders --to typo', 'topic "typo" does not exist.', '`rrmq topic create typo`'],
     ['dead cancel orders', 'Topic "orders" has no redrive', '`rrmq topic show orders`'],
     ['peek orders --id 1-9', 'Message "1-9" is not in topic "orders".', '`rrmq peek orders`'],
-    ['publish paused x', 'topic "paused" is paused.', '`rrmq topic resume paused`'],
-    ['publish events x', 'subscriber "paused" is paused.', '`rrmq topic resume paused`'],
-    ['publish full x', 'Topic "full" is full', '`rrmq topic set full`'],
+    ['publish paused x --timeout 1s', 'topic "paused" is paused.', '`rrmq topic resume paused`'],
+    [
+      'publish events x --timeout 1s',
+      'subscriber "paused" is paused.',
+      '`rrmq topic resume paused`',
+    ],
+    ['publish full x --timeout 1s', 'Topic "full" is full', '`rrmq topic set full`'],
     ['publish small too-large', 'setting for topic "small"', 'set small --max-message-bytes'],
     ['token create app read:orders', 'scope', '`rrmq token create --help`'],
     ['token rm 0123456789ab', 'Token "0123456789ab" does not exist.', '`rrmq token ls`'],
     ['cluster remove 9', '9', '`rrmq cluster status`'],
   ])('fit the cause of `rrmq %s`', async (line, expectedError, expectedHint) => {
-    // The SDK retries a publish to a paused or full topic until its deadline.
-    using _ = timeOutInBackoff();
     const { error, hint } = await fail(line.split(' '));
     expect(error).toContain(expectedError);
     expect(hint).toContain(expectedHint);

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { timeOutInBackoff } from '../../../packages/client/test/support/deadlines.ts';
+import { runUntilRefused } from './support/refusals.ts';
 import { FakeNode } from './support/fake-node.ts';
 import { rrmq } from './support/shell.ts';
 import { testCertificate, testKey } from './support/test-certificate.ts';
@@ -53,8 +53,8 @@ describe('https', () => {
   });
 
   it.each(commands)('%j suggests https for a port that may use TLS', async (args) => {
-    using _ = timeOutInBackoff();
-    const ran = await rrmq(args, { url: `http://${host}` });
+    const brief = [...args, '--timeout', '200ms'];
+    const ran = await runUntilRefused(() => rrmq(brief, { url: `http://${host}` }));
     expect(ran).toMatchObject({ code: 4 });
     expect(ran.err).toContain(`http://${host} closed the connection without responding.`);
     expect(ran.err).toContain('\nnext: If the nodes use TLS, use https:// in --url or RRMQ_URL');
