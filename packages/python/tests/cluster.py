@@ -1,6 +1,7 @@
 """Real nodes on loopback, and the administrative requests that the SDK does not have."""
 
 import json
+import os
 import random
 import socket
 import subprocess
@@ -27,11 +28,16 @@ def until(condition: Callable[[], T | None]) -> T:
     return value
 
 
+# The range of this Jest worker, as in apps/node/test/support/free-ports.ts.
+PORT_MIN = 10_081 + 7000 * (int(os.environ.get("JEST_WORKER_ID", "0")) % 2)
+_unused_ports = random.sample(range(PORT_MIN, PORT_MIN + 6800), 6800)
+
+
 def find_free_ports(count: int) -> list[int]:
     """Avoids the ephemeral ports, which the system can give to another socket while a node is starting."""
     ports: set[int] = set()
     while len(ports) < count:
-        port = random.randrange(10_081, 32_000)
+        port = _unused_ports.pop()
         with suppress(OSError), socket.create_server(("127.0.0.1", port)):
             ports.add(port)
     return list(ports)

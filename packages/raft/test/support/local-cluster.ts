@@ -44,10 +44,11 @@ export async function until(what: string, isDone: () => boolean): Promise<void> 
   }
 }
 
-/** Finds a free port below the ephemeral range, where no outgoing connection can take it. */
+/** Finds a free port below the ephemeral range, where no outgoing connection can take it. Each Jest worker has its own range. */
 async function freePort(): Promise<number> {
+  const first = 10_081 + 7000 * (Number(process.env['JEST_WORKER_ID'] ?? 0) % 2);
   for (;;) {
-    const port = 10_081 + Math.floor(Math.random() * 11_000);
+    const port = first + Math.floor(Math.random() * 6800);
     const probe = createServer().listen(port, '127.0.0.1');
     if (!(await once(probe, 'listening').catch(() => false))) continue;
     await once(probe.close(), 'close');
