@@ -80,7 +80,7 @@ describe('saving a backup', () => {
     await using node = await V1Node.start((_, response) => problem(response, 'unauthorized'));
     await using client = connect(node.url, quick);
     expect(await errorOf(saved(client))).toMatchObject({ code: 'unauthorized', status: 401 });
-    using _deadline = timeOutInBackoff();
+    using _ = timeOutInBackoff();
     await using lost = connect('http://127.0.0.1:1', quick);
     expect(await errorOf(saved(lost))).toMatchObject({ code: 'unreachable', outcome: 'none' });
   });

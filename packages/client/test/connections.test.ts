@@ -131,7 +131,7 @@ describe('a hot call', () => {
     await using client = connect(node.url);
     await client.topic('t').publish(1);
     await node[Symbol.asyncDispose]();
-    using _deadline = timeOutInBackoff();
+    using _ = timeOutInBackoff();
     expect(await errorOf(client.topic('t').publish(2))).toMatchObject({ code: 'unreachable' });
   });
 });

@@ -178,7 +178,7 @@ describe('the leader', () => {
   });
 
   it('is found later by a client without redirects whose search ended at a follower', async () => {
-    let leader: string | undefined;
+    let leader = '';
     const locator = new LeaderLocator(['http://a', 'http://b'], (url) =>
       Promise.resolve({ role: url === leader ? 'Leader' : 'Follower', term: 1 }),
     );
