@@ -31,8 +31,14 @@ const IDLE_MS_MAX = 600_000;
  */
 const RETURN_MS_MAX = 60_000;
 
-/** How long before the end of a backoff a run takes its job back, so that no other worker receives the job. */
-const RETURN_LEAD_MS = 200;
+/**
+ * How long before the end of a backoff a run takes its job back, so that no other run receives the job. This is the
+ * longest stall that the run survives.
+ */
+const RETURN_LEAD_MS = 1000;
+
+/** The same time on a topic with delivery limits, where the early lease keeps other jobs waiting. */
+const LIMITED_RETURN_LEAD_MS = 200;
 
 /** How long a run waits for a slot before it leaves its job to other workers. */
 const SLOT_WAIT_MS = 5000;
@@ -210,6 +216,10 @@ export class Execution {
     return this.#journal === undefined ? this.#host.hasSteps : this.#calls.isReplaying;
   }
 
+  get #returnLeadMs(): number {
+    return this.#host.isLimited() ? LIMITED_RETURN_LEAD_MS : RETURN_LEAD_MS;
+  }
+
   #enter(state: RunState): void {
     [this.#state, this.#sinceMs] = [state, performance.now()];
     if (!this.isAway) for (const resolve of this.#reclaiming.splice(0)) resolve();
@@ -319,8 +329,8 @@ export class Execution {
     }
     if (!this.#hasLasted(Math.max(this.#idleMsFor(waiting), journal.idleMsMin))) return;
     const retryMs = this.#sinceMs === -Infinity ? Infinity : this.#findRetry(waiting);
-    if (retryMs - performance.now() <= RETURN_LEAD_MS)
-      return this.#wakeAt(retryMs + RETURN_LEAD_MS);
+    if (retryMs - performance.now() <= this.#returnLeadMs)
+      return this.#wakeAt(retryMs + this.#returnLeadMs);
     this.#returnMs = retryMs;
     // Only a child that finishes can wake a suspended job to publish the children that did not fit.
     for (const call of waiting) unsent.delete(childOf(call)?.topic ?? '');
@@ -336,7 +346,7 @@ export class Execution {
   #findRetry(waiting: readonly StepCall[]): number {
     const leftMs = waiting
       .map(({ retryMs }) => retryMs - performance.now())
-      .filter((ms) => ms > -RETURN_LEAD_MS && ms <= RETURN_MS_MAX);
+      .filter((ms) => ms > -this.#returnLeadMs && ms <= RETURN_MS_MAX);
     return this.#host.options.returnsForRetries
       ? performance.now() + Math.min(...leftMs)
       : Infinity;
@@ -348,7 +358,7 @@ export class Execution {
     clearTimeout(this.#timer);
     this.#timerMs = Infinity;
     if (this.#host.isStopping()) return false;
-    const dueMs = this.#returnMs - RETURN_LEAD_MS;
+    const dueMs = this.#returnMs - this.#returnLeadMs;
     if (performance.now() < dueMs) this.#wakeAt(dueMs);
     return performance.now() >= dueMs;
   }
