@@ -18,6 +18,7 @@ export const FAST_ROUTES: readonly V1EndpointName[] = [
   'streamMessages',
   'recordSteps',
   'recordStepBatch',
+  'appendOutput',
   'getStepChanges',
   'resumeJob',
   'getResults',

@@ -92,6 +92,15 @@ export {
   JOBS_PER_BATCH_MAX,
   PROGRESS_BYTES_MAX,
   RESULT_BYTES_MAX,
+  LARGE_RESULT_BYTES_MAX,
+  JOB_RESULTS_BYTES_MAX,
+  SIGNAL_QUEUES_MAX,
+  SIGNAL_QUEUE_NAME_BYTES_MAX,
+  OUTPUT_BYTES_MAX,
+  OUTPUT_EVENT_OVERHEAD_BYTES,
+  OUTPUT_VALUE_BYTES_MAX,
+  OUTPUT_JOBS_MAX,
+  OUTPUT_EVENTS_MAX,
   WORKER_BYTES_MAX,
 } from './limits.ts';
 export {
@@ -183,6 +192,11 @@ export type {
   /** @internal */ JobStatusBody,
   /** @internal */ WaitOutcomeBody,
 } from './calls/watching.ts';
+export type {
+  /** @internal */ OutputEventBody,
+  /** @internal */ SupersededBody,
+} from './calls/output.ts';
+export { /** @internal */ crc32 } from './crc32.ts';
 export { /** @internal */ DEDUP_PREFIX } from './headers.ts';
 export {
   /** @internal */ messagePageSchema,
@@ -428,7 +442,6 @@ export {
   /** @deprecated */ purgedSchema,
   /** @deprecated */ topicDeletedSchema,
 } from './calls/topics.ts';
-export { /** @deprecated */ crc32 } from './crc32.ts';
 export {
   /** @deprecated */ type FileText,
   /** @deprecated */ type TextProblem as NoText,

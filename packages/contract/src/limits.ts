@@ -168,8 +168,12 @@ export const EVERY_MS_MIN = 1000;
 /** Maximum length of a cron expression or time zone name in bytes. */
 export const CRON_LENGTH_MAX = 256;
 
-/** Maximum size of the JSON result in an ack. */
+/** Maximum size of the JSON payload of a signal. Without the feature `largeResults`, it also limits results. */
 export const RESULT_BYTES_MAX = 65_536;
+/** Maximum size of the JSON result of an ack or a durable step. */
+export const LARGE_RESULT_BYTES_MAX = 1_048_576;
+/** Maximum total size of the results above `RESULT_BYTES_MAX` that the steps and children of one job return. */
+export const JOB_RESULTS_BYTES_MAX = 67_108_864;
 /** Maximum size of the JSON progress of a message. */
 export const PROGRESS_BYTES_MAX = 4096;
 /** Maximum size of a worker's name in UTF-8. */
@@ -211,3 +215,19 @@ export const WAITS_PER_CALL_MAX = 1000;
 
 /** Maximum number of jobs in a request that records the steps or gets the results of several jobs. */
 export const JOBS_PER_BATCH_MAX = 100;
+
+/** Maximum number of names under which a job can queue signals. */
+export const SIGNAL_QUEUES_MAX = 32;
+/** Maximum length of the name of a signal queue. It leaves room for a number in the step name of each wait. */
+export const SIGNAL_QUEUE_NAME_BYTES_MAX = 120;
+
+/** Maximum size of the output of a job. */
+export const OUTPUT_BYTES_MAX = 8_388_608;
+/** The size that an event adds to the output of its job, besides its JSON and its step name. */
+export const OUTPUT_EVENT_OVERHEAD_BYTES = 32;
+/** Maximum size of the JSON of one emitted value. */
+export const OUTPUT_VALUE_BYTES_MAX = 1_048_576;
+/** Maximum number of jobs in one request that appends output. */
+export const OUTPUT_JOBS_MAX = 250;
+/** Maximum total number of events in one request that appends output. */
+export const OUTPUT_EVENTS_MAX = 1000;

@@ -67,6 +67,11 @@ const trueOrFalse = z.enum(['true', 'false'], 'must be true or false');
 
 const cursor = anyString.regex(/^\d{1,15}$/, 'must be the nextCursor of a previous page');
 
+const outputCursor = anyString.regex(
+  /^[\da-f]{8}(?:-\d{1,15}){3}$/,
+  'must be the cursor of an earlier event',
+);
+
 /** Describes a header that sets an option of the published messages. */
 const optionHeader = <Schema extends z.ZodType>(name: string, option: string, schema: Schema) =>
   ({
@@ -162,6 +167,32 @@ export const v1Parameters = {
     name: 'afterRevision',
     schema: wholeNumber(0),
     summary: 'Return only the steps that changed after this `revision`.',
+  },
+  maxResultBytes: {
+    in: 'query',
+    name: 'maxResultBytes',
+    schema: wholeNumber(0),
+    summary:
+      'Leave out the results that are larger than this. Their steps have `resultBytes` instead.',
+  },
+  afterCursor: {
+    in: 'query',
+    name: 'after',
+    schema: outputCursor,
+    summary: 'Send only the events after the one with this `cursor`.',
+  },
+  lastEventId: {
+    in: 'header',
+    name: 'Last-Event-ID',
+    schema: outputCursor,
+    summary: 'The cursor that an `EventSource` sends when it reconnects. It overrides `after`.',
+  },
+  follow: {
+    in: 'query',
+    name: 'follow',
+    schema: trueOrFalse,
+    summary:
+      'If `false`, the stream ends after the stored events, even if the job is unfinished. Default: `true`.',
   },
   waitMs: {
     in: 'query',

@@ -78,6 +78,10 @@ export const problemCodes = {
   /** The job has a step of another kind with the same name, or a new call has no message. */
   'step-conflict': none(409, false, 'Step contradicts the recorded steps'),
   'too-many-steps': none(409, false, 'Step limit reached'),
+  /** The large results of a job's steps and children would exceed their total limit. */
+  'results-too-large': none(409, false, 'Results of the job are too large'),
+  /** The cursor belongs to the output of another job, or was issued before a restore. */
+  'stale-cursor': none(409, false, 'Cursor does not belong to this output'),
   /** The job's wait for the signal has timed out, or the job has completed. */
   'signal-too-late': none(409, false, 'Job no longer accepts this signal'),
   /** A request that makes tokens mandatory must itself include a token. */

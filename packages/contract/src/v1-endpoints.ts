@@ -16,6 +16,7 @@ import { tokenEndpoints } from './calls/tokens.ts';
 import { topicEndpoints } from './calls/topics.ts';
 import { monitoringEndpoints } from './calls/monitoring.ts';
 import { observationEndpoints } from './calls/observations.ts';
+import { outputEndpoints } from './calls/output.ts';
 import { watchingEndpoints } from './calls/watching.ts';
 import type { V1Endpoint } from './endpoint.ts';
 import { anyBoolean, anyString, integer, object } from './fields.ts';
@@ -72,6 +73,7 @@ export const v1Endpoints = {
   ...flowEndpoints,
   ...stepEndpoints,
   ...watchingEndpoints,
+  ...outputEndpoints,
   ...subscriptionEndpoints,
   ...scheduleEndpoints,
   ...tokenEndpoints,

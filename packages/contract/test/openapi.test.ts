@@ -45,6 +45,7 @@ describe('The OpenAPI document', () => {
     );
     expect(open.toSorted()).toEqual([
       'AckRequest.result',
+      'AppendOutputRequest.value',
       'Delivery.body',
       'Flow.progress',
       'FlowStep.progress',

@@ -101,6 +101,13 @@ export const peekedSchema = object({
     anyString.exactOptional(),
     "ID of the flow that holds the job's durable steps, if it has any.",
   ],
+  output: [
+    object({
+      bytes: [integer, 'Size that counts toward the limit.'],
+      truncated: [z.literal(true).exactOptional(), 'Present if values were dropped.'],
+    }).exactOptional(),
+    'Present if the job has [output](#read-the-output-of-a-job).',
+  ],
   deliveries: [integer, 'Number of times the message has been delivered.'],
   failures: [integer, 'Number of failed attempts so far.'],
   crashes: crashesField,

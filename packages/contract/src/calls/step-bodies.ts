@@ -6,13 +6,15 @@ import {
   integer,
   object,
   oneOf,
+  shortText,
   strictObject,
   timeSchema,
   wholeNumber,
 } from '../fields.ts';
 import {
   DELAY_MS_MAX,
-  RESULT_BYTES_MAX,
+  LARGE_RESULT_BYTES_MAX,
+  SIGNAL_QUEUE_NAME_BYTES_MAX,
   STEP_ERROR_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
 } from '../limits.ts';
@@ -34,10 +36,10 @@ const phases = [
 ] as const;
 const durationMs = wholeNumber(0, DELAY_MS_MAX).exactOptional();
 const text = z.string('must be a string');
-const onlyTrue = z.literal(true, 'must be true').exactOptional();
+export const onlyTrue = z.literal(true, 'must be true').exactOptional();
 
 /** Counts that a step stores have 32 bits. */
-const COUNT_MAX = 0xffff_ffff;
+export const COUNT_MAX = 0xffff_ffff;
 
 const errorFields = {
   message: [text, 'Description of the error.'],
@@ -49,6 +51,8 @@ const errorFields = {
   ],
 } as const;
 
+export const queueName = shortText(SIGNAL_QUEUE_NAME_BYTES_MAX);
+
 const AFTER = 'The highest `order` that the handler had received when it first made this call.';
 const WITHIN = 'Name of the step whose function made this call.';
 
@@ -56,7 +60,7 @@ const WITHIN = 'Name of the step whose function made this call.';
 const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
   run: ['result', 'error', 'caught', 'runMs', 'started', 'attempt', 'retryInMs', 'exhausted'],
   call: ['message', 'error', 'caught'],
-  signal: ['timeoutMs', 'invalid'],
+  signal: ['timeoutMs', 'queue', 'invalid'],
   sleep: ['sleepMs'],
 };
 
@@ -83,7 +87,7 @@ export const stepUpdateSchema = strictObject({
   ],
   result: [
     z.unknown().exactOptional(),
-    `Result of a \`run\`, of at most ${RESULT_BYTES_MAX} bytes.`,
+    `Result of a \`run\`, of at most ${LARGE_RESULT_BYTES_MAX} bytes.`,
   ],
   error: [
     strictObject(errorFields).exactOptional(),
@@ -110,12 +114,16 @@ export const stepUpdateSchema = strictObject({
     'The child of a new `call`. A client token needs the `publish` scope on its topic.',
   ],
   timeoutMs: [durationMs, 'How long to wait for a `signal`. By default, there is no limit.'],
+  queue: [
+    queueName.exactOptional(),
+    'Makes a new `signal` step take the oldest unread signal that was appended under this name. A queue can have one unfinished wait at a time.',
+  ],
   invalid: [
     strictObject({
       order: [wholeNumber(1, COUNT_MAX), 'The `order` that the signal had with this payload.'],
       reason: [text, 'Why the payload is invalid.'],
     }).exactOptional(),
-    'Discards the payload of a `signal`, unless its `order` has changed. The next spare payload takes its place, or else the wait continues.',
+    'Discards the payload of a `signal`, unless its `order` has changed. The next spare payload or queued signal takes its place, or else the wait continues.',
   ],
   sleepMs: [delaySchema.exactOptional(), 'Duration of a `sleep`.'],
 }).superRefine(({ name: _name, kind, after: _after, within: _within, ...fields }, context) => {
@@ -162,6 +170,7 @@ export const jobStepSchema = object({
     timeSchema.exactOptional(),
     'Time a sleep or a backoff ends, or a wait for a signal times out.',
   ],
+  queue: [anyString.exactOptional(), 'Name of the queue from which a wait takes its signal.'],
   timedOut: [onlyTrue, 'Present if a wait completed without its signal.'],
   child: [
     object({ topic: anyString, id: anyString, state: stepState[0] }).exactOptional(),
@@ -187,6 +196,14 @@ export const jobStepSchema = object({
   result: [
     z.unknown().exactOptional(),
     'Result of the step, or payload of the signal. Only the list of steps and `changes` include it.',
+  ],
+  resultBytes: [
+    integer.exactOptional(),
+    'Size of a result that was left out because of `maxResultBytes`.',
+  ],
+  resultDropped: [
+    onlyTrue,
+    "Present if a child has completed, but its result did not fit into the job's total limit.",
   ],
 });
 export type JobStepBody = z.infer<typeof jobStepSchema>;

@@ -20,6 +20,7 @@ import {
   RECEIVE_WAIT_MS_MAX,
   RECORDED_STEPS_MAX,
   RESULT_BYTES_MAX,
+  SIGNAL_QUEUE_NAME_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
 } from '../limits.ts';
 import { problemSchema } from '../problems.ts';
@@ -30,6 +31,7 @@ import {
   REVISION,
   jobStepSchema,
   lastOrder,
+  queueName,
   stepChangesSchema,
   stepReferenceSchema,
   stepUpdateSchema,
@@ -163,6 +165,7 @@ export const stepEndpoints = {
       'cancelled',
       'step-conflict',
       'too-many-steps',
+      'results-too-large',
       'paused',
       'topic-full',
       'message-too-large',
@@ -341,6 +344,7 @@ export const stepEndpoints = {
     parameters: [
       'afterOrder',
       'afterRevision',
+      'maxResultBytes',
       'pageCursor',
       'consistency',
       'minIndex',
@@ -353,6 +357,10 @@ export const stepEndpoints = {
         lastOrder,
         revision: [integer.exactOptional(), `${REVISION} It is omitted below cluster version 14.`],
         history: [anyString.exactOptional(), HISTORY],
+        unreadSignals: [
+          z.array(object({ name: anyString, count: integer })).exactOptional(),
+          'The queues with appended signals that no wait has taken yet. Omitted if there are none.',
+        ],
         nextCursor,
       }),
     },
@@ -376,7 +384,7 @@ export const stepEndpoints = {
     title: 'Send a signal',
     summary: 'Sends a named signal to a job, which resumes if it is waiting.',
     notes:
-      'A signal that arrives before the job waits for it is kept, even by a dead letter. The first valid signal of a name wins, so you can safely repeat the request. Up to four later payloads are kept as spares, in case the worker finds the first one invalid. A client token needs the `publish` scope on the topic that holds the job now.',
+      'A signal that arrives before the job waits for it is kept, even by a dead letter. The first valid signal of a name wins, so you can safely repeat the request. Up to four later payloads are kept as spares, in case the worker finds the first one invalid. A client token needs the `publish` scope on the topic that holds the job now.\n\nWith `append`, every signal is queued, and each wait with that `queue` takes one. Send a `dedupId` or an `Idempotency-Key` to make such a request safe to repeat. Once a wait has timed out, the queue refuses signals until the job waits again.',
     access: 'publish',
     answeredBy: 'leader',
     parameters: ['idempotencyKey', 'timeoutMs'],
@@ -386,12 +394,28 @@ export const stepEndpoints = {
         z.unknown().exactOptional(),
         `JSON value of at most ${RESULT_BYTES_MAX} bytes. Default: \`null\`.`,
       ],
-    }),
+      append: [
+        flag,
+        `Whether to add the signal to the queue of its name, which can have at most ${SIGNAL_QUEUE_NAME_BYTES_MAX} bytes. Default: \`false\`.`,
+      ],
+      dedupId: [
+        shortText(KEY_BYTES_MAX).exactOptional(),
+        'Identifies an appended signal within its queue. A later signal with the same ID is a duplicate.',
+      ],
+    })
+      .refine(({ append, dedupId }) => append === true || dedupId === undefined, {
+        path: ['dedupId'],
+        error: 'requires append',
+      })
+      .refine(({ append, name }) => append !== true || queueName.safeParse(name).success, {
+        path: ['name'],
+        error: `must have at most ${SIGNAL_QUEUE_NAME_BYTES_MAX} bytes with append`,
+      }),
     replies: {
       200: object({
         duplicate: [
           anyBoolean,
-          'Whether the job already had this signal. The payload is then used only if the earlier ones are invalid.',
+          'Whether the job already had this signal. Without `append`, the payload is then used only if the earlier ones are invalid.',
         ],
       }),
     },
@@ -399,6 +423,7 @@ export const stepEndpoints = {
       'unknown-topic',
       'unknown-message',
       'signal-too-late',
+      'step-conflict',
       'too-many-steps',
       'member-outdated',
       'key-reused',

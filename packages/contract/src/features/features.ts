@@ -152,6 +152,15 @@ export const FEATURES = {
   doublingBackoff: 15,
   /** Cron expressions can have six fields, of which the first is the second. */
   cronSeconds: 15,
+
+  /** A job can append values to an output that readers can follow. */
+  jobOutput: 16,
+  /** A signal can be appended to a queue, from which each wait takes one. */
+  repeatedSignals: 16,
+  /** The result of a step or an ack can be as large as `LARGE_RESULT_BYTES_MAX`. */
+  largeResults: 16,
+  /** A topic can keep a key blocked while its durable job waits. */
+  heldKeys: 16,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
