@@ -14,6 +14,7 @@ import { ClusterClient } from './admin/cluster.ts';
 import { joinEmbeddedQueue } from './consuming/embedded-link.ts';
 import { LeaseThread } from './consuming/lease-thread.ts';
 import { RrmqError, invalidCall } from './common/error.ts';
+import { isSendingOutput } from './output/output-batcher.ts';
 import { FlowsClient } from './admin/flows.ts';
 import { JobsClient } from './admin/jobs.ts';
 import { checkOptions } from './common/option-check.ts';
@@ -115,7 +116,9 @@ export class RrmqClient {
     const topics = new TopicsClient(api);
     this.#parts = { api, publishing, waits, consumers, thread, topics, discoverMembers };
     this.#leaveEmbeddedQueue = joinEmbeddedQueue(urls, {
-      inspect: () => ({ isSending: api.isSending || !publishing.validations.isEmpty }),
+      inspect: () => ({
+        isSending: api.isSending || isSendingOutput(api) || !publishing.validations.isEmpty,
+      }),
     });
     this.topics = topics;
     this.jobs = new JobsClient(api);

@@ -50,6 +50,11 @@ export {
   type StepPolicy,
   type WaitForSignalOptions,
 } from './steps/step-types.ts';
+export {
+  type OutputEvent,
+  type OutputOptions,
+  type SupersededOutput,
+} from './output/output-reader.ts';
 export { JobFailed } from './waiting/job-results.ts';
 export { type ReceiveOptions } from './consuming/manual-receiver.ts';
 export { RawJson } from './messages/json-value.ts';
@@ -89,6 +94,8 @@ export {
   type MessageChange,
   type PeekOptions,
   type ReplayOptions,
+  type SignalOptions,
+  type StepsOptions,
   type Topic,
   type TopicOptions,
 } from './topic.ts';

@@ -47,6 +47,7 @@ import {
 } from './messages/message-codec.ts';
 import { encodePayload } from './messages/json-value.ts';
 import { type StoredMessage, storedMessage } from './messages/stored-message.ts';
+import { type OutputEvent, type OutputOptions, announceNotice } from './output/output-reader.ts';
 import { Moves } from './admin/moves.ts';
 import { checkOptions } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';
@@ -55,7 +56,7 @@ import type { PublishOptions } from './publishing/publishing.ts';
 import { TopicProducer } from './publishing/topic-producer.ts';
 import { validatingResults } from './consuming/result-validation.ts';
 import { type Validator, type StandardSchema, validBody } from './common/schema.ts';
-import { DURABLE_STEPS, fetchSteps } from './steps/step-requests.ts';
+import { DURABLE_STEPS, REPEATED_SIGNALS, fetchSteps } from './steps/step-requests.ts';
 import type { JobStatus, JobStep } from './steps/step-types.ts';
 import {
   admit,
@@ -124,6 +125,18 @@ export interface MessageChange<Body = unknown> extends Omit<
 export interface CancelOptions extends DryRunOptions {
   /** Lets the message's `dedupId` be published again immediately. Default: `false`. */
   readonly freeDedupId?: boolean | undefined;
+}
+
+export interface SignalOptions extends CallOptions {
+  /** Adds the signal to the queue that the job reads with `job.signals`. Default: `false`. */
+  readonly append?: boolean | undefined;
+  /** Makes a later signal with the same ID a duplicate, for as long as the job exists. Requires `append`. */
+  readonly dedupId?: string | undefined;
+}
+
+export interface StepsOptions extends CallOptions {
+  /** Omits results that are larger than this, in bytes. Their steps have `resultBytes` instead. Default: no limit. */
+  readonly maxResultBytes?: number | undefined;
 }
 
 export interface ReplayOptions extends CallOptions {
@@ -244,22 +257,31 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
 
   /**
    * Sends a signal to a job, which receives the payload from `waitForSignal`. The first signal of a name wins, and later
-   * ones are duplicates. Rejects with `signal-too-late` if the wait has timed out or the job has completed.
+   * ones are duplicates. With `append`, the job receives every signal in order from `job.signals` instead.
+   * Rejects with `signal-too-late` if the wait has timed out or the job has completed.
    */
   async signal(
     ref: JobRef,
     name: string,
     payload: unknown = null,
-    options: CallOptions = {},
+    options: SignalOptions = {},
   ): Promise<{ duplicate: boolean }> {
-    checkOptions('signal()', options, OPTIONS.write);
+    checkOptions('signal()', options, OPTIONS.signal);
+    // Earlier releases reject the field even if it is `false`.
+    const append = options.append === false ? undefined : options.append;
+    const fields = JSON.stringify({ name: name ?? null, append, dedupId: options.dedupId });
     const request = {
       name: 'sendSignal',
       params: this.#locate(ref),
       headers: once(),
-      text: `{"name":${JSON.stringify(name ?? null)},"payload":${encodePayload(payload)}}`,
+      text: `${fields.slice(0, -1)},"payload":${encodePayload(payload)}}`,
     } as const;
-    return requestWith(this.#parts.api, DURABLE_STEPS, request, options);
+    return requestWith(
+      this.#parts.api,
+      append ? REPEATED_SIGNALS : DURABLE_STEPS,
+      request,
+      options,
+    );
   }
 
   /**
@@ -290,13 +312,33 @@ export class Topic<Body = unknown, Result = unknown, Input = Body> {
     }
   }
 
+  /**
+   * Yields the values that a job passes to `job.emit`, in order, until the job is completed, dead or removed. The
+   * iteration continues after any outage. There is no time limit unless you set `timeoutMs`.
+   */
+  async *output<Value = unknown>(
+    ref: JobRef,
+    options: OutputOptions = {},
+  ): AsyncGenerator<OutputEvent<Value>, void, undefined> {
+    checkOptions('output()', options, OPTIONS.output);
+    if (options.follow !== false) noteWait(this.name);
+    const params = this.#locate(ref);
+    for await (const event of this.#parts.waits.output(params, options)) {
+      // The values are not checked against the `Value` type at runtime.
+      if (event.type === 'output') yield JSON.parse(event.data) as OutputEvent<Value>;
+      else await announceNotice(event, params, options);
+    }
+  }
+
   /** Returns the durable steps of a job with their results and errors, in the order in which they were recorded. */
-  async steps(ref: JobRef, options: CallOptions = {}): Promise<JobStep[]> {
-    checkOptions('steps()', options, OPTIONS.read);
+  async steps(ref: JobRef, options: StepsOptions = {}): Promise<JobStep[]> {
+    checkOptions('steps()', options, OPTIONS.steps);
+    const query = { maxResultBytes: options.maxResultBytes };
     const { api } = this.#parts;
     const params = this.#locate(ref);
     try {
-      return (await api.pending.run(options, (scope) => fetchSteps(api, params, scope))).steps;
+      return (await api.pending.run(options, (scope) => fetchSteps(api, params, scope, query)))
+        .steps;
     } catch (error) {
       throw await explainOutdated(api, DURABLE_STEPS, error, options);
     }

@@ -209,6 +209,9 @@ interface OptionTypes {
   stepPolicy: sdk.StepPolicy;
   stepBackoff: NonNullable<sdk.StepPolicy['backoff']>;
   waitForSignal: sdk.WaitForSignalOptions;
+  signal: sdk.SignalOptions;
+  steps: sdk.StepsOptions;
+  output: sdk.OutputOptions;
   listFlows: sdk.ListFlowsOptions;
   cancel: sdk.CancelOptions;
   replay: sdk.ReplayOptions;

@@ -113,6 +113,9 @@ export function invalidCall(code: RrmqErrorCode, reason: string): RrmqError {
   return new RrmqError(reason, { code, outcome: 'none', retryable: false });
 }
 
+export const hasCode = (error: unknown, code: RrmqErrorCode): boolean =>
+  error instanceof RrmqError && error.code === code;
+
 /** Returns whether a call failed with `code` after an earlier attempt that may have taken effect. */
 export function failedAfterRetry(error: unknown, code: RrmqErrorCode): boolean {
   return error instanceof RrmqError && error.code === code && error.outcome === 'unknown';

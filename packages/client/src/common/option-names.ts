@@ -199,6 +199,12 @@ export const OPTIONS = {
   stepPolicy: { known: { maxFailures: true, backoff: true, timeoutMs: true }, policy: 'strict' },
   stepBackoff: { known: { initialMs: true, maxMs: true, jitter: true }, policy: 'strict' },
   waitForSignal: { known: { timeoutMs: true, schema: true } },
+  signal: { known: { ...CALL, append: true, dedupId: true }, unsupported: [NO_DRY_RUN] },
+  steps: { known: { ...CALL, maxResultBytes: true } },
+  output: {
+    known: { ...CALL, after: true, follow: true, onSuperseded: true, onTruncated: true },
+    policy: 'strict',
+  },
   cancel: { known: { ...CALL, dryRun: true, freeDedupId: true }, policy: 'strict' },
   replay: { known: { ...CALL, to: true }, unsupported: [NO_DRY_RUN] },
   observe: { known: { ...CALL, topic: true } },

@@ -1,5 +1,5 @@
 import { pathOf } from '../transport/api-caller.ts';
-import { RrmqError, amended } from '../common/error.ts';
+import { RrmqError, amended, hasCode } from '../common/error.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import { performance } from '../platform/timers.ts';
 import { BLOCKED_ACKS_MAX, BlockedAcks } from './blocked-acks.ts';
@@ -41,7 +41,7 @@ export interface ConsumerLeasesOptions extends JobParts {
   readonly onError: (error: unknown, delivery: Delivery) => void;
   /** Called when a job has run for most of `extendForMs`. */
   readonly onNearLimit: (delivery: Delivery) => void;
-  /** Called when a result or a progress value could not be stored. */
+  /** Called when a result, a progress value or output could not be stored. */
   readonly onLostValue: (error: unknown, delivery: Delivery) => void;
 }
 
@@ -143,15 +143,19 @@ export class ConsumerLeases implements DeliverySettler {
   }
 
   /** Returns a waiter that retries transient errors, and reports the others. */
-  #createWaiter(onSuccess?: () => void): SettleWaiter {
+  #createWaiter(onAcked?: () => void): SettleWaiter {
+    const resend = (item: SettleItem): void =>
+      this.settler.add(item, waiter, item.delivery && Delivery.prepareAck(item.delivery, item));
     const waiter: SettleWaiter = {
       settled: (settlement, item) => {
-        if (settlement.ok) onSuccess?.();
-        else this.#report(lostError(settlement.code, item), item);
+        if (!settlement.ok) this.#report(lostError(settlement.code, item), item);
+        else if (item.kind === 'ack') onAcked?.();
       },
       failed: (error, item) => {
         const mayHelp = error instanceof RrmqError && error.retryable;
-        if (mayHelp && performance.now() < this.#retryUntilMs) this.settler.add(item, waiter);
+        if (mayHelp && performance.now() < this.#retryUntilMs) resend(item);
+        else if (item.delivery !== undefined && isResultRefusal(error, item))
+          resend(this.#dropResult(error, item.delivery));
         else this.#report(error, item);
       },
     };
@@ -196,32 +200,38 @@ export class ConsumerLeases implements DeliverySettler {
    * flow step is rejected instead, because its dependents would otherwise run with a missing result.
    */
   complete(delivery: Delivery, value: unknown): void {
-    let result: string | undefined;
-    if (value !== undefined && delivery.keepsResult && Delivery.leaseOf(delivery) !== undefined) {
-      try {
-        result = encodeResult(value);
-      } catch (error) {
-        if (delivery.flow !== undefined) {
-          const item = { token: delivery.token, reason: failureReason(error) };
-          this.conclude({ kind: 'reject', item, delivery }, delivery);
-        }
-        this.#options.onLostValue(error, delivery);
-      }
-    }
     const { onAcked } = this;
     const waiter = onAcked && this.#createWaiter(() => onAcked(delivery, value));
-    this.conclude(Delivery.ackOf(delivery, result), delivery, waiter);
+    const hasResult =
+      value !== undefined && delivery.keepsResult && Delivery.leaseOf(delivery) !== undefined;
+    let item: SettleItem;
+    try {
+      item = Delivery.ackOf(delivery, hasResult ? encodeResult(value) : undefined);
+    } catch (error) {
+      item = this.#dropResult(error, delivery);
+    }
+    this.conclude(item, delivery, waiter);
+  }
+
+  /** Reports a result that cannot be stored, and returns the settlement that replaces its ack. */
+  #dropResult(error: unknown, delivery: Delivery): SettleItem {
+    this.#options.onLostValue(error, delivery);
+    if (delivery.flow === undefined) return Delivery.ackOf(delivery);
+    const item = { token: delivery.token, reason: failureReason(error) };
+    return { kind: 'reject', item, delivery };
   }
 
   progressOf(delivery: Delivery): ProgressReporter {
-    const onError = (error: unknown): void => {
-      if (!(error instanceof RrmqError && isLeaseCode(error.code)))
-        this.#options.onLostValue(error, delivery);
-      // If the delivery is already settled, that settlement reports the lost lease.
-      else this.lose(lostError(error.code), delivery);
-    };
+    const onError = (error: unknown): void => this.onValueError(error, delivery);
     const send = (read: () => string): Promise<void> => this.settler.report(delivery.token, read);
     return new ProgressReporter({ pending: this.#options.api.pending, send, onError });
+  }
+
+  onValueError(error: unknown, delivery: Delivery): void {
+    if (!(error instanceof RrmqError && isLeaseCode(error.code)))
+      this.#options.onLostValue(error, delivery);
+    // If the delivery is already settled, that settlement reports the lost lease.
+    else this.lose(lostError(error.code), delivery);
   }
 
   /** Reports a lost lease, unless the delivery is already settled or the loss is known. */
@@ -301,6 +311,12 @@ const tableSizeFor = (concurrency: number): number =>
 
 const findDelivery = (item: SettleItem): Delivery | undefined =>
   (item.kind === 'ack' ? item.recall?.(item.item) : undefined) ?? item.delivery;
+
+/** Returns whether an older cluster or a proxy has refused an ack, probably because of its large result. */
+const isResultRefusal = (error: unknown, item: SettleItem): boolean =>
+  item.kind === 'ack' &&
+  item.payload?.hasLargeResult === true &&
+  (hasCode(error, 'member-outdated') || (error instanceof RrmqError && error.status === 413));
 
 /** Returns the settlement that ends a lease which a failed settlement has left in place, if there is such a lease. */
 function chooseFallback(error: unknown, failed: SettleItem): SettleItem | undefined {

@@ -5,6 +5,7 @@ import { type MessageFields, type ReceivedText, bodyOf } from '../messages/messa
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { type CallOptions, roundDelay } from '../common/options.ts';
+import { OutputWriter } from '../output/output-writer.ts';
 import { copyBytes } from '../platform/bytes.ts';
 import { performance } from '../platform/timers.ts';
 import type { InputOf, TopicTarget } from '../publishing/addressed-message.ts';
@@ -25,6 +26,7 @@ import type {
   StepPolicy,
   WaitForSignalOptions,
 } from '../steps/step-types.ts';
+import { LARGE_RESULTS, checkFeature } from '../transport/feature-support.ts';
 import { describeFailure } from '../handlers/failure-text.ts';
 import type {
   AckOptions,
@@ -46,12 +48,20 @@ export interface DeliverySettler {
   /** Resolves when the cluster has committed the settlement. */
   settle(item: SettleItem, delivery: Delivery): Promise<void>;
   progressOf(delivery: Delivery): ProgressReporter;
+  /** Reports progress or output that could not be stored. Never throws. */
+  onValueError(error: unknown, delivery: Delivery): void;
   /** Set only for a consumer with a handler, because a loop cannot be suspended. */
   readonly createExecution?: ((delivery: Delivery) => Execution) | undefined;
   /** Called when the cluster has confirmed an ack. */
   readonly onAcked?: ((delivery: Delivery, result: unknown) => void) | undefined;
   /** Called before a method of the delivery throws because of an invalid argument. */
   onInvalidCall?(error: unknown, delivery: Delivery): void;
+}
+
+/** Works like `Promise.all`, but rejects only after all promises have settled, so that a nack cannot overtake them. */
+async function waitForAll(promises: readonly (Promise<unknown> | undefined)[]): Promise<void> {
+  for (const each of await Promise.allSettled(promises.filter((promise) => promise !== undefined)))
+    if (each.status === 'rejected') throw each.reason;
 }
 
 /** What the deliveries of one receive response share. */
@@ -132,6 +142,7 @@ export class Delivery<Body = unknown, Result = unknown> {
   /** Time the handler started. Set only if the topic has retention. */
   #startedMs: number | undefined;
   #progress: ProgressReporter | undefined;
+  #output: OutputWriter | undefined;
   #staged: FollowUps | undefined;
   /** Created by the first durable call. */
   #execution: Execution | undefined;
@@ -140,6 +151,10 @@ export class Delivery<Body = unknown, Result = unknown> {
   /** Used internally by the consumer. */
   static executionOf(delivery: Delivery): Execution | undefined {
     return delivery.#execution;
+  }
+
+  static outputOf(delivery: Delivery): OutputWriter | undefined {
+    return delivery.#output;
   }
 
   /** Returns whether the job may be crashing its workers. One expiry is normal, but a last attempt cannot risk another. */
@@ -219,8 +234,12 @@ export class Delivery<Body = unknown, Result = unknown> {
     const startedMs = delivery.#startedMs;
     const runMs = startedMs === undefined ? undefined : Math.floor(performance.now() - startedMs);
     const payload = followUps === undefined ? resultPayload(result) : followUps.payload(result);
-    // If `signal` was accessed, keep the delivery so that the signal can still be aborted.
-    if (delivery.#lost !== undefined)
+    // If `signal` was accessed, keep the delivery so that the signal can still be aborted. `prepareAck` also needs it.
+    if (
+      delivery.#lost !== undefined ||
+      delivery.#output !== undefined ||
+      payload?.hasLargeResult === true
+    )
       return { kind: 'ack', item, at, runMs, payload, delivery, recall: undefined };
     const recall = delivery.#lease?.recall;
     const kept = recall === undefined ? delivery.#unopened() : undefined;
@@ -232,13 +251,28 @@ export class Delivery<Body = unknown, Result = unknown> {
     if (delivery.#origin.retains) delivery.#startedMs = nowMs;
   }
 
-  /** Notes that `item` is about to be sent. Returns a promise if it must wait for the last progress or a validator. */
+  /** Notes that `item` is about to be sent. Returns a promise if it must wait for output, progress or a validator. */
   static prepare(delivery: Delivery, item: SettleItem): Promise<unknown> | undefined {
     if (item.kind === 'extend') return undefined;
     delivery.#isSettled = true;
     const reported = delivery.#progress?.flush();
-    const validation = item.kind === 'ack' ? item.payload?.validation : undefined;
-    return validation === undefined ? reported : Promise.resolve(reported).then(() => validation);
+    // A failure is recorded even if its output cannot be stored.
+    const ready =
+      item.kind === 'ack'
+        ? Delivery.prepareAck(delivery, item)
+        : delivery.#output?.flush()?.catch(() => undefined);
+    return ready === undefined ? reported : waitForAll([reported, ready]);
+  }
+
+  /** Returns a promise if an ack has conditions that are not met yet. Call this again before each retry of the ack. */
+  static prepareAck(delivery: Delivery, item: SettleItem): Promise<unknown> | undefined {
+    if (item.kind !== 'ack') return undefined;
+    const { payload } = item;
+    const stored = delivery.#output?.flush();
+    if (stored === undefined && payload?.hasLargeResult !== true) return payload?.validation;
+    const { api } = delivery.#origin.settler.parts;
+    const supported = payload?.hasLargeResult ? checkFeature(api, LARGE_RESULTS) : undefined;
+    return waitForAll([stored, payload?.validation, supported]);
   }
 
   /** Undoes `prepare` after a settlement had no effect, so that the application can continue with the delivery. */
@@ -408,7 +442,7 @@ export class Delivery<Body = unknown, Result = unknown> {
   }
 
   /**
-   * Runs `work` and records its result, a JSON value of at most 64 KiB. When the job is retried or resumed, the call
+   * Runs `work` and records its result, a JSON value of at most 1 MiB. When the job is retried or resumed, the call
    * returns the recorded result without running `work`. The name must be unique within the job.
    */
   step<Value>(name: string, work: () => Value): Promise<Recorded<Awaited<Value>>>;
@@ -455,6 +489,17 @@ export class Delivery<Body = unknown, Result = unknown> {
     return this.#addStep(name, (parts) => signalOperation(parts, name, options));
   }
 
+  /**
+   * Iterates over the signals that `topic.signal` sends with this name and `append: true`, in order and each one once. The
+   * job is suspended while it waits. The loop ends when one wait has lasted `timeoutMs`.
+   */
+  signals<Payload = unknown>(
+    name: string,
+    options: WaitForSignalOptions<Payload> = {},
+  ): AsyncIterableIterator<Payload> {
+    return this.#checked(() => this.#requireExecution().signals.iterate(name, options));
+  }
+
   /** Suspends the job for `ms` milliseconds (at most one year), counted from the first time that it reaches this call. */
   sleep(name: string, ms: number): Promise<void> {
     return this.#addStep(name, () => sleepOperation(ms));
@@ -464,17 +509,42 @@ export class Delivery<Body = unknown, Result = unknown> {
     name: string,
     create: (parts: JobParts, execution: Execution) => Operation,
   ): Promise<Value> {
-    const { settler } = this.#origin;
     return this.#checked(() => {
-      this.#execution ??= settler.createExecution?.(this);
-      if (this.#execution === undefined)
-        throw invalidCall(
-          'invalid-parameter',
-          'Durable steps need a handler, because a loop cannot be suspended. Use topic.consume(handler).',
-        );
+      const execution = this.#requireExecution();
       // A recorded value is checked at runtime only if it has a schema.
-      return this.#execution.add(name, create(settler.parts, this.#execution)) as Promise<Value>;
+      return execution.add(name, create(this.#origin.settler.parts, execution)) as Promise<Value>;
     });
+  }
+
+  #requireExecution(): Execution {
+    this.#execution ??= this.#origin.settler.createExecution?.(this);
+    if (this.#execution !== undefined) return this.#execution;
+    throw invalidCall(
+      'invalid-parameter',
+      'Durable steps need a handler, because a loop cannot be suspended. Use topic.consume(handler).',
+    );
+  }
+
+  /**
+   * Appends a JSON value of at most 1 MiB to the job's output, which `topic.output` reads. The value is stored before the
+   * next step is recorded or the job is acked. `undefined` is ignored, and so is any value after the job is settled.
+   * @throws {RrmqError} `invalid-body` if the value is not JSON. Other errors go to the consumer's `onError`.
+   */
+  emit(value: unknown): void {
+    if (value === undefined || this.#isSettled) return;
+    const { settler } = this.#origin;
+    const isResumed = this.#hasSteps && settler.createExecution !== undefined;
+    const emitter =
+      this.#execution === undefined ? { isReplaying: isResumed } : this.#execution.emitter;
+    if (emitter === undefined) return;
+    const output = (this.#output ??= new OutputWriter({
+      parts: settler.parts,
+      job: this,
+      isResumed,
+      onError: (error) => settler.onValueError(error, this),
+    }));
+    if (this.#execution?.isAway === true) output.pause();
+    this.#checked(() => output.emit(value, emitter));
   }
 
   /**

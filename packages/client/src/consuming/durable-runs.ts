@@ -15,6 +15,7 @@ export type Place = 'slot' | 'idle' | 'away';
 /** The consumer's side of one job. */
 export interface JobControl {
   place(): Place;
+  isInHandler(): boolean;
   moveTo(place: Place): void;
   end(ending: Ending): void;
 }
@@ -105,6 +106,14 @@ class RunHost implements ExecutionHost {
     this.journals = runs.journals;
     this.hasSteps = Delivery.hasSteps(job);
     this.execution = new Execution(this);
+  }
+
+  get output(): ExecutionHost['output'] {
+    return Delivery.outputOf(this.job);
+  }
+
+  isInHandler(): boolean {
+    return this.#control.isInHandler();
   }
 
   isStopping(): boolean {

@@ -16,7 +16,7 @@ export interface ErrorReporter<Body> {
   readonly handlerFailed: OnError<Body>;
   /** Reports a failed settlement or a lost lease. */
   readonly settleFailed: OnError<Body>;
-  /** Reports a result or a progress value that could not be stored. */
+  /** Reports a result, a progress value or output that could not be stored. */
   readonly valueLost: OnError<Body>;
   readonly receiveFailed: (error: RrmqError) => void;
 }
@@ -71,9 +71,9 @@ export function createLimitWarning(
   };
 }
 
-/** Emits the warning for a result or a progress value that could not be stored. */
+/** Emits the warning for a result, a progress value or output that could not be stored. */
 export function warnOfLostValue(topic: string, error: unknown, { id }: Delivery): void {
-  const text = `The result or progress of message ${id} in topic ${JSON.stringify(topic)} was not stored. ${asSentence(reasonOf(error))}`;
+  const text = `The result, progress or output of message ${id} in topic ${JSON.stringify(topic)} was not stored. ${asSentence(reasonOf(error))}`;
   emitWarning(text, 'RRMQ_VALUE_NOT_STORED');
 }
 

@@ -375,7 +375,10 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
     try {
       const handled = this.#context.run(this.#options, delivery);
       // Avoid creating a promise for synchronous handlers, because that would double the cost per message.
-      const isPromise = isThenable(handled) || Delivery.executionOf(delivery) !== undefined;
+      const isPromise =
+        isThenable(handled) ||
+        Delivery.executionOf(delivery) !== undefined ||
+        Delivery.outputOf(delivery)?.isBacklogged === true;
       call = this.#context.returned(isPromise);
       if (isPromise)
         return this.#await(handled, {
@@ -424,6 +427,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
       (job ??= this.#jobs.findLast((each) => each.delivery === delivery));
     return this.#runs.createExecution(delivery, {
       place: () => find()?.place ?? 'slot',
+      isInHandler: () => this.#context.current === find()?.call,
       moveTo: (place) => this.#move(find(), place),
       end: (ending) => this.#endExecution(find(), ending),
     });
@@ -431,7 +435,7 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   #endExecution(job: Job<Body> | undefined, ending: Ending): void {
     if (job === undefined) return;
-    if (ending.kind === 'returned') this.#settle(job, ending.value);
+    if (ending.kind === 'returned') this.#settleAfterOutput(job, ending.value);
     else if (ending.kind === 'threw') this.#settle(job, undefined, ending);
     // A release has no effect if the lease is gone.
     else if (ending.kind === 'lost') this.#settle(job, undefined, { error: new Snooze(0) });
@@ -440,12 +444,22 @@ export class HandlerConsumer<Body = unknown> implements AsyncDisposable {
 
   #ended(job: Job<Body>, value: unknown, failure?: { readonly error: unknown }): void {
     const execution = Delivery.executionOf(job.delivery);
-    if (execution === undefined) this.#settle(job, value, failure);
+    if (execution === undefined) this.#settleAfterOutput(job, value, failure);
     else if (failure !== undefined) execution.end({ kind: 'threw', error: failure.error });
     else {
       const error = findReturnedError(value);
       execution.end(error === undefined ? { kind: 'returned', value } : { kind: 'threw', error });
     }
+  }
+
+  /** Keeps the job's lease and slot while a backlog of output is stored, so that handlers cannot outrun the cluster. */
+  #settleAfterOutput(job: Job<Body>, value: unknown, failure?: { readonly error: unknown }): void {
+    const output = Delivery.outputOf(job.delivery);
+    const stored = output?.isBacklogged === true ? output.flush() : undefined;
+    if (stored === undefined) return this.#settle(job, value, failure);
+    clearTimeout(job.timer);
+    // The settlement flushes again, and handles a failure.
+    return void stored.catch(() => undefined).then(() => this.#settle(job, value, failure));
   }
 
   #settle(job: Job<Body>, value: unknown, failure?: { readonly error: unknown }): void {

@@ -1,7 +1,7 @@
 /** Settles deliveries that no consumer manages, which come from `Topic.receive` or from another process. */
 import { deliveriesOf } from '@rrmq/contract';
-import { explainOutdated } from '../transport/feature-support.ts';
-import { RrmqError } from '../common/error.ts';
+import { LARGE_RESULTS, checkFeature, explainOutdated } from '../transport/feature-support.ts';
+import { RrmqError, hasCode } from '../common/error.ts';
 import { encodeProgress, encodeResult } from '../messages/json-value.ts';
 import type { Settlement } from '../messages/message-codec.ts';
 import type { CallOptions } from '../common/options.ts';
@@ -45,7 +45,9 @@ export class ManualSettler implements DeliverySettler {
   settle(item: SettleItem, delivery: Delivery): Promise<void> {
     const failed = (error: unknown): void => {
       const keepsLease =
-        error instanceof RangeError || (error instanceof RrmqError && isBlockedCode(error.code));
+        error instanceof RangeError ||
+        hasCode(error, 'member-outdated') ||
+        (error instanceof RrmqError && isBlockedCode(error.code));
       if (keepsLease && item.kind !== 'extend') Delivery.reopen(delivery);
     };
     return this.#settler.settle(item, Delivery.prepare(delivery, item), {
@@ -58,8 +60,12 @@ export class ManualSettler implements DeliverySettler {
     return new ProgressReporter({
       pending: this.parts.api.pending,
       send: (read) => this.#settler.report(delivery.token, read),
-      onError: (error) => warnOfLostValue(this.parts.topic, error, delivery),
+      onError: (error) => this.onValueError(error, delivery),
     });
+  }
+
+  onValueError(error: unknown, delivery: Delivery): void {
+    warnOfLostValue(this.parts.topic, error, delivery);
   }
 }
 
@@ -95,6 +101,8 @@ export async function settleTokens(
   try {
     return await api.pending.run(options, async (scope) => {
       await scope.race(Promise.all(payloads.flatMap((each) => each?.validation ?? [])));
+      if (payloads.some((each) => each?.hasLargeResult))
+        await scope.race(checkFeature(api, LARGE_RESULTS));
       return api.send(request, scope);
     });
   } catch (error) {

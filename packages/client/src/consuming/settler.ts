@@ -16,7 +16,7 @@ export const FETCH_AHEAD = { [headerNames.prefer]: 'fetch=ahead' };
 /** Maximum number of concurrent requests per lane, so that one can be sent while another is being committed. */
 const CALLS_MAX = 2;
 
-/** Number of queued batches with follow-up messages or progress at which a consumer stops starting handlers. */
+/** Number of queued batches with follow-up messages, large results or progress at which a consumer stops starting handlers. */
 const BACKLOG_BATCHES_MAX = 4;
 
 /** Permanent errors that do not depend on which of the risky settlements a request contains. */
@@ -76,7 +76,7 @@ export class Settler {
   readonly #hooks: SettlerHooks;
   readonly #plain: Lane = { waiting: [], calls: 0 };
   readonly #risky: Lane = { waiting: [], calls: 0 };
-  /** Number of settlements that wait for a progress report or a validator before they are queued. */
+  /** Number of settlements that wait for output, a progress report or a validator before they are queued. */
   #deferred = 0;
   #isScheduled = false;
   readonly #idle: (() => void)[] = [];

@@ -30,7 +30,7 @@ export interface JobUpdate extends Pick<MessageFields, 'priority' | 'contentType
 }
 
 export interface AckOptions<Result = unknown> {
-  /** A JSON value of at most 64 KiB. It is stored if the topic has retention or the message is a flow step. */
+  /** A JSON value of at most 1 MiB. It is stored if the topic has retention or the message is a flow step. */
   readonly result?: Result | RawJson | undefined;
   /** Messages to publish atomically with the ack, after those that `delivery.publish` has staged. */
   readonly publish?: readonly FollowUp[] | undefined;

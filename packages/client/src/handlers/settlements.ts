@@ -72,8 +72,10 @@ export const releaseOf = (token: string, delayMs = 0): SettlementOf<never> => ({
  * scope or an old cluster version. Returns `undefined` for any other settlement.
  */
 export function describeRiskyFeature(settlement: SettlementOf<unknown>): string | undefined {
-  if (settlement.kind === 'ack')
-    return (settlement.payload?.topics.length ?? 0) > 0 ? 'follow-up messages' : undefined;
+  if (settlement.kind === 'ack') {
+    if ((settlement.payload?.topics.length ?? 0) > 0) return 'follow-up messages';
+    return settlement.payload?.hasLargeResult === true ? 'a large result' : undefined;
+  }
   if (settlement.kind === 'progress') return 'progress';
   const isDelayed = settlement.kind === 'release' && typeof settlement.item !== 'string';
   return isDelayed ? 'a delayed release' : undefined;

@@ -1,4 +1,9 @@
-import { PROGRESS_BYTES_MAX, RESULT_BYTES_MAX } from '@rrmq/contract';
+import {
+  LARGE_RESULT_BYTES_MAX,
+  OUTPUT_VALUE_BYTES_MAX,
+  PROGRESS_BYTES_MAX,
+  RESULT_BYTES_MAX,
+} from '@rrmq/contract';
 import { parseJson } from '../transport/reply.ts';
 import { invalidCall } from '../common/error.ts';
 import { utf8Length } from '../platform/bytes.ts';
@@ -12,7 +17,7 @@ const DEPTH_MAX = 508;
 
 const RULES = { refusesBuffers: true };
 
-/** A result or progress value that is sent as the given JSON text, so that large integers keep their precision. */
+/** A result, progress or output value that is sent as the given JSON text, so that large integers keep their precision. */
 export class RawJson {
   readonly #text: string;
 
@@ -33,7 +38,14 @@ export class RawJson {
  * @throws {RrmqError} `invalid-body` if serializing would lose data or the value is nested too deeply, or `body-too-large`.
  */
 export const encodeResult = (result: unknown): string =>
-  encodeValue('result', result, RESULT_BYTES_MAX);
+  encodeValue('result', result, LARGE_RESULT_BYTES_MAX);
+
+/** Returns whether a serialized result needs the `largeResults` feature. */
+export const isLargeResult = (json: string): boolean => !fits(json, RESULT_BYTES_MAX);
+
+/** Serializes a value of a job's output, whose request has one more level of nesting. Throws like `encodeResult`. */
+export const encodeOutput = (value: unknown): string =>
+  encodeValue('output', value, OUTPUT_VALUE_BYTES_MAX, DEPTH_MAX - 1);
 
 /** Serializes the payload of a signal. Throws like `encodeResult`. */
 export const encodePayload = (payload: unknown): string =>
@@ -43,23 +55,26 @@ export const encodePayload = (payload: unknown): string =>
 export const encodeProgress = (progress: unknown): string =>
   encodeValue('progress', progress, PROGRESS_BYTES_MAX);
 
-function encodeValue(name: string, value: unknown, bytesMax: number): string {
+/** A UTF-16 code unit takes at most three bytes, so only long texts need to be measured. */
+const fits = (json: string, bytesMax: number): boolean =>
+  json.length * 3 <= bytesMax || utf8Length(json) <= bytesMax;
+
+function encodeValue(name: string, value: unknown, bytesMax: number, depthMax = DEPTH_MAX): string {
   const json =
     (value as Partial<RawJson> | null | undefined)?.[TEXT] ?? encodeJson(name, value, RULES);
-  if (isTooDeep(json)) {
-    const text = `The ${name} is nested more than ${DEPTH_MAX} levels deep. Flatten it, or send it as a string.`;
+  if (isTooDeep(json, depthMax)) {
+    const text = `The ${name} is nested more than ${depthMax} levels deep. Flatten it, or send it as a string.`;
     throw invalidCall('invalid-body', text);
   }
-  // A UTF-16 code unit takes at most three bytes, so only long texts need to be measured.
-  if (json.length * 3 <= bytesMax || utf8Length(json) <= bytesMax) return json;
+  if (fits(json, bytesMax)) return json;
   const text = `The ${name} is ${utf8Length(json)} bytes as JSON, but the limit is ${bytesMax}. Store the data elsewhere and use a reference.`;
   throw invalidCall('body-too-large', text);
 }
 
-function isTooDeep(json: string): boolean {
-  if (json.length <= 2 * DEPTH_MAX) return false;
+function isTooDeep(json: string, depthMax: number): boolean {
+  if (json.length <= 2 * depthMax) return false;
   let [depth, isInString] = [0, false];
-  for (let at = 0; at < json.length && depth <= DEPTH_MAX; at++) {
+  for (let at = 0; at < json.length && depth <= depthMax; at++) {
     const char = json[at];
     if (char === '\\') at++;
     else if (char === '"') isInString = !isInString;
@@ -67,5 +82,5 @@ function isTooDeep(json: string): boolean {
     else if (char === '[' || char === '{') depth++;
     else if (char === ']' || char === '}') depth--;
   }
-  return depth > DEPTH_MAX;
+  return depth > depthMax;
 }

@@ -1,5 +1,6 @@
 import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX, RESULT_BYTES_MAX } from '@rrmq/contract';
 import { RrmqError, invalidCall } from '../common/error.ts';
+import { isLargeResult } from '../messages/json-value.ts';
 import type { NewMessage } from '../messages/message-codec.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
@@ -12,8 +13,11 @@ import {
 } from './addressed-message.ts';
 import { type Publishing, isList } from './publishing.ts';
 
-/** Maximum size of the follow-up messages of one ack. The rest of the request holds the result and the token. */
-const BYTES_MAX = BODY_BYTES_MAX - RESULT_BYTES_MAX - 1024;
+/** Maximum size of the result and the follow-up messages of one ack. The rest of the request holds the token. */
+const PAYLOAD_BYTES_MAX = BODY_BYTES_MAX - 1024;
+
+/** Maximum size of the follow-up messages of one ack. It leaves room for any result that is not large. */
+const BYTES_MAX = PAYLOAD_BYTES_MAX - RESULT_BYTES_MAX;
 
 /** A message that is published atomically with an ack. */
 export interface FollowUp<Body = unknown> extends NewMessage<Body> {
@@ -26,6 +30,7 @@ export interface AckPayload {
   readonly members: string;
   /** Upper bound for the size of `members`. */
   readonly bytes: number;
+  readonly hasLargeResult: boolean;
   /** The topic of each follow-up message. */
   readonly topics: readonly string[];
   /** Set if a schema is asynchronous. The ack may be sent only after this promise resolves. */
@@ -38,7 +43,13 @@ const NO_TOPICS: readonly string[] = [];
 export function resultPayload(result: string | undefined): AckPayload | undefined {
   if (result === undefined) return undefined;
   const members = `,"result":${result}`;
-  return { members, bytes: utf8Length(members), topics: NO_TOPICS, validation: undefined };
+  return {
+    members,
+    bytes: utf8Length(members),
+    hasLargeResult: isLargeResult(result),
+    topics: NO_TOPICS,
+    validation: undefined,
+  };
 }
 
 /** The follow-up messages of one delivery, serialized as they are added. */
@@ -81,15 +92,25 @@ export class FollowUps {
     return this;
   }
 
-  /** Returns the payload of an ack with these messages and a serialized result. */
+  /**
+   * Returns the payload of an ack with these messages and a serialized result.
+   * @throws {RrmqError} `body-too-large` if a large result does not fit next to the messages.
+   */
   payload(result: string | undefined): AckPayload | undefined {
     const plain = resultPayload(result);
     if (this.#messages.length === 0) return plain;
+    const bytes = (plain?.bytes ?? 0) + this.#bytes;
+    const hasLargeResult = plain?.hasLargeResult === true;
+    if (hasLargeResult && bytes > PAYLOAD_BYTES_MAX) {
+      const text = `The result and the follow-up messages are ${bytes} bytes as JSON, but the limit for one ack is ${PAYLOAD_BYTES_MAX}. Store the data elsewhere and use references.`;
+      throw invalidCall('body-too-large', text);
+    }
     const list = this.#messages.map(({ members }) => `{${members}}`).join(',');
     const validations = this.#messages.flatMap(({ validation }) => validation ?? []);
     return {
       members: `${plain?.members ?? ''},"publish":[${list}]`,
-      bytes: (plain?.bytes ?? 0) + this.#bytes,
+      bytes,
+      hasLargeResult,
       topics: this.#messages.map(({ topic }) => topic),
       validation: validations.length === 0 ? undefined : this.#validated(validations),
     };

@@ -1,5 +1,6 @@
 import type { RrmqError } from '../common/error.ts';
 import type { JobParts } from '../handlers/job.ts';
+import type { OutputWriter } from '../output/output-writer.ts';
 import type { JournalCache } from './journal-cache.ts';
 import type { LeasedJob } from './step-journal.ts';
 import type { Policy } from './step-policy.ts';
@@ -34,6 +35,10 @@ export interface ExecutionHost {
   readonly job: LeasedJob & { readonly signal: AbortSignal };
   /** Whether the job had steps or signals when it was delivered. */
   readonly hasSteps: boolean;
+  /** Set once the job has emitted a value. */
+  readonly output: OutputWriter | undefined;
+  /** Returns whether the calling code has the async context of this job's handler. */
+  isInHandler(): boolean;
   isStopping(): boolean;
   /** Returns whether the topic has a limit that counts this job's lease. */
   isLimited(): boolean;

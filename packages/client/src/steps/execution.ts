@@ -2,6 +2,7 @@ import { JOB_STEPS_MAX } from '@rrmq/contract';
 import { RrmqError, invalidCall } from '../common/error.ts';
 import { Reject } from '../handlers/handler-errors.ts';
 import { isLeaseCode } from '../handlers/settle-errors.ts';
+import type { Emitter } from '../output/output-writer.ts';
 import {
   type Timer,
   clearTimeout,
@@ -12,6 +13,7 @@ import {
 import { explainOutdated } from '../transport/feature-support.ts';
 import type { DurableOptions, Ending, ExecutionHost, Interruption } from './execution-host.ts';
 import type { Operation } from './operations.ts';
+import { SignalQueues } from './signal-queues.ts';
 import { type StepCall, childOf, isNested, refuse } from './step-call.ts';
 import { type Release, StepCalls, type Survey } from './step-calls.ts';
 import { StepFailures } from './step-failures.ts';
@@ -86,6 +88,7 @@ export class Execution {
   readonly #failures: StepFailures;
   readonly #calls: StepCalls;
   #journal: StepJournal | undefined;
+  #signals: SignalQueues | undefined;
   #state: RunState = 'active';
   /** The time at which the current state began. In `idle`, a new call restarts it. */
   #sinceMs = 0;
@@ -112,7 +115,7 @@ export class Execution {
 
   constructor(host: ExecutionHost) {
     this.#host = host;
-    this.#recorder = new StepRecorder(host.job, () => !host.hasPromisedLastAttempt());
+    this.#recorder = new StepRecorder(host);
     this.#failures = new StepFailures(host.job, this.#recorder);
     this.#calls = new StepCalls({
       host,
@@ -137,6 +140,17 @@ export class Execution {
 
   get isInStepFunction(): boolean {
     return this.#calls.scope !== this.#calls.root;
+  }
+
+  get signals(): SignalQueues {
+    return (this.#signals ??= new SignalQueues(this, this.#host.parts));
+  }
+
+  /** The source of a value that the calling code emits, or `undefined` if that code belongs to an abandoned attempt. */
+  get emitter(): Emitter | undefined {
+    const { state, owner } = this.#calls.outputScope;
+    if (state !== 'live') return undefined;
+    return owner === undefined ? { isReplaying: this.#isReplaying } : { step: owner.name };
   }
 
   /** The job's current failure count. */
@@ -222,6 +236,8 @@ export class Execution {
 
   #enter(state: RunState): void {
     [this.#state, this.#sinceMs] = [state, performance.now()];
+    if (this.isAway) this.#host.output?.pause();
+    else if (state !== 'ended') this.#host.output?.resume();
     if (!this.isAway) for (const resolve of this.#reclaiming.splice(0)) resolve();
   }
 
@@ -530,7 +546,8 @@ export class Execution {
     if (error instanceof RrmqError && code === 'member-outdated')
       return this.#interrupt({ kind: 'outdated', error });
     // A retry would run into the same limit, and repeat the functions whose results did not fit.
-    const isFinal = error instanceof RrmqError && code === 'too-many-steps';
+    const isFinal =
+      error instanceof RrmqError && (code === 'too-many-steps' || code === 'results-too-large');
     return this.#interrupt({ kind: 'threw', error: isFinal ? new Reject(error.reason) : error });
   }
 

@@ -1,3 +1,4 @@
+import { JOB_RESULTS_BYTES_MAX } from '@rrmq/contract';
 import { FEATURES, has } from '@rrmq/contract/features';
 import { RrmqError } from '../common/error.ts';
 import type { JobParts } from '../handlers/job.ts';
@@ -9,6 +10,9 @@ import { DURABLE_STEPS } from './step-requests.ts';
 /** The total size of the journals that a consumer keeps. The oldest ones are dropped first. */
 const CHARS_MAX = 32_000_000;
 
+/** One journal above `CHARS_MAX` is kept in addition, up to this size. Its job would otherwise download it on each resume. */
+const OVERSIZED_CHARS_MAX = JOB_RESULTS_BYTES_MAX + CHARS_MAX;
+
 /** The assumed size of an empty journal. It limits the cache to 16,000 jobs. */
 const JOURNAL_CHARS = 2000;
 
@@ -17,6 +21,7 @@ export class JournalCache {
   readonly #parts: JobParts;
   readonly #entries = new Map<string, { readonly journal: StepJournal; readonly chars: number }>();
   #chars = 0;
+  #oversized: StepJournal | undefined;
   /** The cluster version that the latest job has seen. */
   version = 0;
 
@@ -29,10 +34,13 @@ export class JournalCache {
    * @throws {RrmqError} `member-outdated` if the cluster cannot record steps.
    */
   async open(job: LeasedJob, hasSteps: boolean): Promise<StepJournal> {
-    const version = await fetchVersion(this.#parts.api, 'stepProtocol').catch(assumeOldestVersion);
+    const version = await fetchVersion(this.#parts.api, 'repeatedSignals').catch(
+      assumeOldestVersion,
+    );
     this.version = version;
     if (!has(version, 'durableSteps')) throw describeOutdated(DURABLE_STEPS, version);
-    const kept = this.#entries.get(job.id)?.journal;
+    const kept =
+      this.#oversized?.id === job.id ? this.#oversized : this.#entries.get(job.id)?.journal;
     const Journal = has(version, 'stepProtocol') ? StepJournal : LegacyJournal;
     const journal = kept?.isLegacy === false ? kept : new Journal(this.#parts, job.id);
     journal.idleMsMin = kept?.idleMsMin ?? 0;
@@ -45,7 +53,10 @@ export class JournalCache {
   keep(journal: StepJournal): void {
     this.forget(journal.id);
     const chars = JOURNAL_CHARS + journal.measure();
-    if (chars > CHARS_MAX) return;
+    if (chars > CHARS_MAX) {
+      if (chars <= OVERSIZED_CHARS_MAX) this.#oversized = journal;
+      return;
+    }
     this.#entries.set(journal.id, { journal, chars });
     this.#chars += chars;
     for (const id of this.#entries.keys()) {
@@ -55,6 +66,7 @@ export class JournalCache {
   }
 
   forget(id: string): void {
+    if (this.#oversized?.id === id) this.#oversized = undefined;
     this.#chars -= this.#entries.get(id)?.chars ?? 0;
     this.#entries.delete(id);
   }

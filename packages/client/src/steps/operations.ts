@@ -1,4 +1,4 @@
-/** The four durable operations. Each one says what to record and how to read the recorded step. */
+/** The durable operations. Each one says what to record and how to read the recorded step. */
 import { DELAY_MS_MAX } from '@rrmq/contract';
 import type { JobParts } from '../handlers/job.ts';
 import { invalidCall } from '../common/error.ts';
@@ -30,6 +30,8 @@ export interface WaitOperation {
   /** Returns the JSON members of the update besides its name and kind, each with a leading comma. */
   encode(): string | Promise<string>;
   readonly child?: { readonly topic: string; readonly key: string | undefined };
+  /** The queue from which a signal step takes its signal. */
+  readonly queue?: string;
   /** Validates the result of the completed step. */
   readonly validate?: ((result: unknown) => Promise<Validated<unknown>>) | undefined;
   readonly toError?: (step: JobStep, error: StepError) => Error;
@@ -80,24 +82,37 @@ export function signalOperation(
   { topic }: JobParts,
   name: string,
   options: WaitForSignalOptions,
-): Operation {
+  method = 'waitForSignal',
+): WaitOperation {
   if (typeof options !== 'object')
-    throw invalidCall(
-      'invalid-parameter',
-      'Pass the timeout as waitForSignal(name, { timeoutMs }).',
-    );
-  checkOptions('waitForSignal()', options, OPTIONS.waitForSignal);
+    throw invalidCall('invalid-parameter', `Pass the timeout as ${method}(name, { timeoutMs }).`);
+  checkOptions(`${method}()`, options, OPTIONS.waitForSignal);
   if ('timeout' in options)
-    throw invalidCall(
-      'invalid-parameter',
-      'waitForSignal() has no option "timeout". Use "timeoutMs".',
-    );
+    throw invalidCall('invalid-parameter', `${method}() has no option "timeout". Use "timeoutMs".`);
   const { timeoutMs = Infinity, schema } = options;
   const members =
     timeoutMs === Infinity ? '' : `,"timeoutMs":${parseDuration('timeoutMs', timeoutMs)}`;
   const problem = `Signal ${JSON.stringify(name)} does not match its schema.`;
   const validate = createValidator(schema && new BodySchema(topic, schema, problem), 'payload');
   return { kind: 'signal', encode: () => members, validate };
+}
+
+/** Returns a wait of `job.signals`. Its value is an iterator result, so that no payload can look like a timeout. */
+export function queueOperation(
+  parts: JobParts,
+  queue: string,
+  options: WaitForSignalOptions,
+): Operation {
+  const wait = signalOperation(parts, queue, options, 'signals');
+  return {
+    kind: 'signal',
+    queue,
+    encode: async () => `,"queue":${JSON.stringify(queue)}${await wait.encode()}`,
+    async validate(body) {
+      const validated = (await wait.validate?.(body)) ?? { ok: true, body };
+      return validated.ok ? { ok: true, body: { done: false, value: validated.body } } : validated;
+    },
+  };
 }
 
 export function sleepOperation(ms: number): Operation {

@@ -50,12 +50,19 @@ export class StepAttempts {
     operation: RunOperation,
     step: RecordedStep | undefined,
   ): Promise<CallUpdate | Interruption> {
-    const { job, parts } = this.#host;
+    const { job, parts, journals, output } = this.#host;
     // A redrive gives the job a new ID, and the step all of its attempts again.
     const attempt = (step?.failedIn?.id === job.id ? (step.failures ?? 0) : 0) + 1;
     const scope = (call.inner = createScope(call));
     const store: FunctionContext = { runId: this.#runId, scope };
-    const about = { topic: parts.topic, job, name: call.name, attempt };
+    const about = {
+      topic: parts.topic,
+      job,
+      name: call.name,
+      attempt,
+      clusterVersion: journals.version,
+    };
+    output?.restart(call.name);
     const startedMs = performance.now();
     const outcome = (call.outcome = await context.run(store, runFunction, operation, about));
     store.scope = outcome.kind === 'succeeded' ? undefined : ABANDONED;

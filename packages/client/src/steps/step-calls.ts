@@ -1,4 +1,5 @@
 import { JOB_STEPS_MAX, STEP_NAME_BYTES_MAX } from '@rrmq/contract';
+import { has } from '@rrmq/contract/features';
 import { invalidCall } from '../common/error.ts';
 import { isShortText } from '../common/job-ref.ts';
 import { Reject } from '../handlers/handler-errors.ts';
@@ -21,7 +22,7 @@ import {
 import type { StepFailures } from './step-failures.ts';
 import { type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
 import type { StepRecorder } from './step-recorder.ts';
-import { STEP_POLICIES } from './step-requests.ts';
+import { REPEATED_SIGNALS, STEP_POLICIES } from './step-requests.ts';
 
 /** What the calls need from their run. */
 interface Run {
@@ -91,6 +92,19 @@ export class StepCalls {
   /** The scope of the calling code. */
   get scope(): Scope {
     return this.#attempts.scope ?? this.root;
+  }
+
+  /**
+   * The scope to which the output of the calling code belongs. A callback of a shared connection has no async context of
+   * this job, and neither has any code in the web build. Its output belongs to the running function, if there is only one.
+   */
+  get outputScope(): Scope {
+    const { scope } = this;
+    if (scope !== this.root || this.#run.host.isInHandler()) return scope;
+    const running = [...this.#open].filter(({ inner }) => inner?.state === 'live');
+    const enclosing = new Set(running.map((call) => call.scope.owner));
+    const [only, other] = running.filter((call) => !enclosing.has(call));
+    return (other === undefined ? only?.inner : undefined) ?? scope;
   }
 
   /** Whether the handler has yet to pass through steps that existed when the run began. */
@@ -227,6 +241,10 @@ export class StepCalls {
     const step = journal.steps.get(call.key);
     if (step === undefined) return;
     const { operation } = call;
+    if (step.resultDropped === true) {
+      const text = `The child of ${call.key} completed, but its result cannot be recorded. ${step.reason ?? ''}`;
+      return this.#stop(call, { kind: 'threw', error: new Reject(text) });
+    }
     if (step.state === 'failed') {
       this.#receive(call, step);
       return call.reject(this.#run.failures.receive(call, step));
@@ -314,11 +332,11 @@ export class StepCalls {
       const text = `The job recorded ${call.key} as a "${step.kind}" step, but the handler now uses it as a "${call.kind}" step. Give the new step another name.`;
       return { kind: 'threw', error: invalidCall('step-conflict', text) };
     }
+    const { version } = this.#run.host.journals;
+    if ('queue' in call.operation && !has(version, 'repeatedSignals'))
+      return { kind: 'outdated', error: describeOutdated(REPEATED_SIGNALS, version) };
     if (journal.isLegacy && hasPolicy(call) && step?.phase !== 'completed')
-      return {
-        kind: 'outdated',
-        error: describeOutdated(STEP_POLICIES, this.#run.host.journals.version),
-      };
+      return { kind: 'outdated', error: describeOutdated(STEP_POLICIES, version) };
     if (step !== undefined) return undefined;
     const isFull = (): boolean => journal.steps.size + this.#added.size >= JOB_STEPS_MAX;
     for (const key of isFull() ? this.#added : [])

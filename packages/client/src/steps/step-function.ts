@@ -1,11 +1,13 @@
 /** Runs one attempt of a step function, with its timeout and its span. */
+import { has } from '@rrmq/contract/features';
 import { reasonOf } from '../common/error.ts';
 import { MessagingSpan, isTracing } from '../common/tracing.ts';
 import { Reject, isSnooze } from '../handlers/handler-errors.ts';
 import { findReturnedError } from '../handlers/returned-values.ts';
-import { encodeResult } from '../messages/json-value.ts';
+import { encodeResult, isLargeResult } from '../messages/json-value.ts';
 import { allowManyListeners } from '../platform/runtime.ts';
 import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
+import { LARGE_RESULTS, describeOutdated } from '../transport/feature-support.ts';
 import type { RunOperation } from './operations.ts';
 import type { StepContext } from './step-types.ts';
 
@@ -21,6 +23,7 @@ interface Attempt {
   readonly job: { readonly id: string; readonly signal: AbortSignal };
   readonly name: string;
   readonly attempt: number;
+  readonly clusterVersion: number;
 }
 
 /** Never rejects. */
@@ -39,7 +42,7 @@ export async function runFunction(
     const value = await (span === undefined ? call() : span.run(call));
     const returned = findReturnedError(value, `Step "${name}"`);
     if (returned !== undefined) throw returned;
-    const outcome = encodeOutcome(name, value);
+    const outcome = encodeOutcome(attempt, value);
     if (outcome.kind === 'unrecordable') span?.fail(outcome.error);
     return outcome;
   } catch (thrown) {
@@ -52,9 +55,12 @@ export async function runFunction(
 }
 
 /** An invalid result rejects the job, because a retry would only repeat the function's side effects. */
-function encodeOutcome(name: string, value: unknown): FunctionOutcome {
+function encodeOutcome({ name, clusterVersion }: Attempt, value: unknown): FunctionOutcome {
   try {
-    return { kind: 'succeeded', json: value === undefined ? undefined : encodeResult(value) };
+    const json = value === undefined ? undefined : encodeResult(value);
+    if (json !== undefined && !has(clusterVersion, 'largeResults') && isLargeResult(json))
+      throw describeOutdated(LARGE_RESULTS, clusterVersion);
+    return { kind: 'succeeded', json };
   } catch (cause) {
     const text = `The function of step ${JSON.stringify(name)} succeeded, but the step cannot be recorded. ${reasonOf(cause)}`;
     return { kind: 'unrecordable', value, error: new Reject(text) };

@@ -2,7 +2,8 @@ import { RECORDED_STEPS_MAX } from '@rrmq/contract';
 import { RrmqError } from '../common/error.ts';
 import { isBlockedCode } from '../handlers/settle-errors.ts';
 import { performance } from '../platform/timers.ts';
-import type { LeasedJob, StepJournal, StepName, StepUpdate } from './step-journal.ts';
+import type { ExecutionHost } from './execution-host.ts';
+import type { StepJournal, StepName, StepUpdate } from './step-journal.ts';
 
 /** The size at which a request takes no further update. It keeps requests well below a node's limit. */
 const REQUEST_CHARS_MAX = 1_000_000;
@@ -28,18 +29,16 @@ interface Admission {
 
 /** Queues the updates of one run, and sends them in order. Children that do not fit into their topic wait aside. */
 export class StepRecorder {
-  readonly #job: LeasedJob;
-  readonly #mayResetFailures: () => boolean;
+  readonly #host: ExecutionHost;
   #updates: QueuedUpdate[] = [];
   readonly #optional: StepName[] = [];
   readonly #admissions = new Map<string, Admission>();
   /** The job's failure count. It is 0 as soon as a request that resets it is sent. */
   failures: number;
 
-  constructor(job: LeasedJob, mayResetFailures: () => boolean) {
-    this.#job = job;
-    this.#mayResetFailures = mayResetFailures;
-    this.failures = job.failures;
+  constructor(host: ExecutionHost) {
+    this.#host = host;
+    this.failures = host.job.failures;
   }
 
   /** Whether `flush` has anything to send now. */
@@ -90,15 +89,19 @@ export class StepRecorder {
     // A step must be recorded before it can be marked.
     const isLast = this.#updates.filter((each) => this.#isSendable(each)).length === updates.length;
     const optional = isLast ? this.#optional.slice(0, RECORDED_STEPS_MAX) : [];
+    // The updates are chosen first, because a function that finishes during this wait may have later output.
+    const stored = this.#host.output?.flush();
+    if (stored !== undefined) await stored;
     const { failures } = this;
     // An older cluster decides by itself, and counts cleanup as progress.
     const resetsFailures = journal.isLegacy
       ? updates.some(({ advance }) => advance !== undefined)
-      : this.#mayResetFailures() && updates.some(({ advance }) => advance === 'progress');
+      : !this.#host.hasPromisedLastAttempt() &&
+        updates.some(({ advance }) => advance === 'progress');
     if (resetsFailures) this.failures = 0;
     const children = updates.filter(({ childTopic }) => childTopic !== undefined);
     try {
-      const { token } = this.#job;
+      const { token } = this.#host.job;
       const isSuspended = await journal.record({
         token,
         updates,

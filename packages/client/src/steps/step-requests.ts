@@ -8,6 +8,7 @@ import { isBlockedCode } from '../handlers/settle-errors.ts';
 
 export const DURABLE_STEPS = ['durableSteps', 'durable steps'] as const;
 export const STEP_POLICIES = ['stepProtocol', 'steps with a retry policy'] as const;
+export const REPEATED_SIGNALS = ['repeatedSignals', 'repeated signals'] as const;
 
 type StepList = Omit<V1ReplyOf<'listSteps'>, 'nextCursor'>;
 
@@ -16,10 +17,12 @@ export async function fetchSteps(
   api: ApiCaller,
   params: Readonly<Record<'topic' | 'id', string>>,
   scope: CallScope,
-  since: Readonly<Partial<Record<'afterOrder' | 'afterRevision', number>>> = {},
+  query: Readonly<
+    Partial<Record<'afterOrder' | 'afterRevision' | 'maxResultBytes', number | undefined>>
+  > = {},
 ): Promise<StepList> {
   const fetchPage = async (cursor?: string): Promise<V1ReplyOf<'listSteps'>> =>
-    (await api.call({ name: 'listSteps', params, query: { ...since, cursor } }, scope)).body;
+    (await api.call({ name: 'listSteps', params, query: { ...query, cursor } }, scope)).body;
   // The steps of an earlier page can change while the later pages are read, so the first page has the counters.
   const list = await fetchPage();
   for (let page = list; page.nextCursor !== null;) {

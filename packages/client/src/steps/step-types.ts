@@ -34,7 +34,7 @@ export type ResultOf<Target> = Target extends { waitFor(id: string): Promise<inf
     : unknown;
 
 export interface WaitForSignalOptions<Payload = unknown> {
-  /** How long to wait, in milliseconds (at most one year). The wait then returns `undefined`. Default: no limit. */
+  /** How long to wait, in milliseconds (at most one year). A wait then returns `undefined`, and a loop ends. Default: no limit. */
   readonly timeoutMs?: number | undefined;
   /** A Standard Schema validator for the payload. An invalid signal is shown on the job, which keeps waiting. */
   readonly schema?: StandardSchema<unknown, Payload> | undefined;

@@ -438,7 +438,7 @@ export function fillPath(path: string, params: Readonly<Record<string, string>>)
   );
 }
 
-function queryOf(query: V1Request<V1EndpointName>['query'] = {}): string {
+export function queryOf(query: V1Request<V1EndpointName>['query'] = {}): string {
   const given = new URLSearchParams();
   for (const [name, value] of Object.entries(query)) {
     if (value !== undefined) given.set(name, String(value));

@@ -11,6 +11,7 @@ import type { ApiCaller, V1Request } from './api-caller.ts';
 export type Requirement = readonly [feature: Feature, usage: string];
 
 export const DEDUP_REFS: Requirement = ['jobIndex', 'finding a job or a flow by its dedupId'];
+export const LARGE_RESULTS: Requirement = ['largeResults', 'a result of more than 64 KiB'];
 
 /** How earlier releases reject an endpoint, a field or a value that they do not know. */
 const REJECTIONS: ReadonlySet<string> = new Set<RrmqErrorCode>([
@@ -66,6 +67,18 @@ export async function requireFeature(
   const [feature] = requirement;
   if (has(knownVersionOf(api), feature)) return;
   const version = await requestVersion(api, { signal, timeoutMs });
+  if (!has(version, feature)) throw describeOutdated(requirement, version);
+}
+
+/** Works like `requireFeature` for the jobs of a worker, which share a request. Passes if a proxy hides the version. */
+export async function checkFeature(api: ApiCaller, requirement: Requirement): Promise<void> {
+  const [feature] = requirement;
+  const version = await fetchVersion(api, feature).catch((error: unknown) => {
+    if (error instanceof RrmqError && !error.retryable) return FEATURES[feature];
+    // The next attempt must not get the same failure without a request.
+    versionRequests.delete(api);
+    throw error;
+  });
   if (!has(version, feature)) throw describeOutdated(requirement, version);
 }
 

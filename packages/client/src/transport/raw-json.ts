@@ -19,6 +19,7 @@ const BODY_PATHS: Partial<Record<RawRequest['name'], readonly Path[]>> = {
   getFlow: [['steps', '*', 'progress']],
   listSteps: [['steps', '*', 'result']],
   watchJob: [['result'], ['progress']],
+  readOutput: [['value']],
   watchFlow: [['steps', '*', 'progress']],
   waitForMany: [...VALUES.map((name) => ['job', name]), ['flow', 'steps', '*', 'progress']],
   getFlowStep: [['result'], ['progress']],

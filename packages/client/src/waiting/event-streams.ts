@@ -1,9 +1,9 @@
-import { createParser } from 'eventsource-parser';
+import { type EventSourceMessage, createParser } from 'eventsource-parser';
 import { RrmqError, asSentence, plainCause, reasonOf } from '../common/error.ts';
 import { quoteEventValues } from '../transport/raw-json.ts';
 import { clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import { untraced } from '../common/tracing.ts';
-import { type ApiCaller, type V1Request, fillPath } from '../transport/api-caller.ts';
+import { type ApiCaller, type V1Request, fillPath, queryOf } from '../transport/api-caller.ts';
 import { routes } from '../common/api-schemas.ts';
 import type { CallScope } from '../transport/call-scope.ts';
 import { type AttemptResult, failed, readText, unexpected, v1Failure } from '../transport/reply.ts';
@@ -21,9 +21,14 @@ const KEEP_ALIVE_MS = 2000;
 const OPEN_MS = 1500;
 const OPEN_MS_MAX = 6000;
 
-export type StreamName = 'watchJob' | 'watchFlow' | 'waitForMany';
+export type StreamName = 'watchJob' | 'watchFlow' | 'waitForMany' | 'readOutput';
+
+/** The events that carry data. Others are ignored, because a later release may add some. */
+const DATA_EVENTS = new Set(['change', 'outcome', 'job', 'output', 'superseded', 'truncated']);
 
 export interface StreamEvent {
+  readonly type: string;
+  readonly id: string | undefined;
   /** The event's JSON text. */
   readonly data: string;
   /** URL of the node that sent the event. */
@@ -70,8 +75,10 @@ export class EventStreams {
       signal.addEventListener('abort', stream.close);
       try {
         signal.throwIfAborted();
-        for await (const data of parseEvents(stream))
+        for await (const { event: type = '', id, data } of parseEvents(stream))
           yield {
+            type,
+            id,
             url: stream.url,
             data: this.#api.isRawJson ? quoteEventValues(name, data) : data,
           };
@@ -90,7 +97,7 @@ export class EventStreams {
 
   async #open(
     url: string,
-    { name, params = {}, text }: V1Request<StreamName>,
+    { name, params = {}, query, text }: V1Request<StreamName>,
     scope: CallScope,
     limit: { ms: number },
   ): Promise<AttemptResult<OpenStream>> {
@@ -98,7 +105,7 @@ export class EventStreams {
     const close = (): void => controller.abort();
     const request = {
       method: routes[name].method,
-      path: fillPath(routes[name].path, params),
+      path: fillPath(routes[name].path, params) + queryOf(query),
       headers: this.#caller.withEpoch({
         ...this.#api.credentialsFor(name),
         ...(text !== undefined && { 'content-type': 'application/json' }),
@@ -128,9 +135,9 @@ export class EventStreams {
   }
 }
 
-/** Yields the data of each event. Throws if the stream ends without a `done` event. */
-async function* parseEvents({ url, body, close }: OpenStream): AsyncGenerator<string> {
-  const events: { readonly event?: string | undefined; readonly data: string }[] = [];
+/** Yields the events that carry data. Throws if the stream ends without a `done` event. */
+async function* parseEvents({ url, body, close }: OpenStream): AsyncGenerator<EventSourceMessage> {
+  const events: EventSourceMessage[] = [];
   let keepAliveMs = KEEP_ALIVE_MS;
   const parser = createParser({
     onEvent: (event) => void events.push(event),
@@ -147,10 +154,11 @@ async function* parseEvents({ url, body, close }: OpenStream): AsyncGenerator<st
       // The time that the application spends on an event is not silence.
       clearTimeout(timer);
       parser.feed(decoder.decode(chunk, { stream: true }));
-      for (const { event, data } of events.splice(0)) {
+      for (const message of events.splice(0)) {
+        const { event = '', data } = message;
         if (event === 'done') return;
         if (event === 'end') throw toProblemError(JSON.parse(data) as { status: number }, url);
-        if (event === 'change' || event === 'outcome') yield data;
+        if (DATA_EVENTS.has(event)) yield message;
       }
       timer = setTimeout(closeSoon, MISSED_MAX * keepAliveMs);
     }

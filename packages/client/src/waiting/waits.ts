@@ -1,11 +1,18 @@
 import { RrmqError, amended, invalidCall } from '../common/error.ts';
 import { isDedupRef } from '../common/job-ref.ts';
 import { type CallOptions, TIMER_MS_MAX, parseTimeoutMs } from '../common/options.ts';
+import { JOB_OUTPUT } from '../output/output-batcher.ts';
+import { type OutputOptions, readAhead } from '../output/output-reader.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { CallScope } from '../transport/call-scope.ts';
-import { DEDUP_REFS, explainOutdated, outdatedError } from '../transport/feature-support.ts';
+import {
+  DEDUP_REFS,
+  type Requirement,
+  explainOutdated,
+  outdatedError,
+} from '../transport/feature-support.ts';
 import { type WaitTarget, type Outcome, pinId } from './wait-target.ts';
-import type { EventStreams } from './event-streams.ts';
+import type { EventStreams, StreamEvent } from './event-streams.ts';
 import { PollingFallback, WAITING } from './polling-fallback.ts';
 import { SharedWaits } from './shared-waits.ts';
 import { ShortPolls } from './short-polls.ts';
@@ -65,29 +72,49 @@ export class Waits {
   async *watch<Status extends { readonly id: string }>(
     name: 'watchJob' | 'watchFlow',
     params: WaitTarget,
-    { signal, timeoutMs }: CallOptions,
+    options: CallOptions,
   ): AsyncGenerator<Status, void, undefined> {
+    const events = this.#follow(['durableSteps', 'watching'], options, (signal) =>
+      this.#events.read(() => ({ name, params }), signal),
+    );
+    let last = '';
+    for await (const { data } of events) {
+      // A new connection starts with the current state.
+      if (data === last) continue;
+      last = data;
+      const status = JSON.parse(data) as Status;
+      pinId(params, status);
+      yield status;
+    }
+  }
+
+  /** Yields the values and notices of a job's output. */
+  output(params: WaitTarget, options: OutputOptions): AsyncIterable<StreamEvent> {
+    return this.#follow(JOB_OUTPUT, options, (signal) =>
+      readAhead(this.#events, params, options, signal),
+    );
+  }
+
+  /** Yields the events of `read` until the call times out, its signal is aborted or the client closes. */
+  async *#follow(
+    requirement: Requirement,
+    { signal, timeoutMs }: CallOptions,
+    read: (signal: AbortSignal) => AsyncIterable<StreamEvent>,
+  ): AsyncGenerator<StreamEvent, void, undefined> {
     // A watch is not a pending call, because a paused iterator must not keep the client from closing.
     const scope = new CallScope({ signal, timeoutMs: parseTimeoutMs(timeoutMs ?? TIMER_MS_MAX) });
     scope.onEnd(() => scope.dispose());
     this.#scopes.add(scope);
     if (this.#isClosed) scope.abort();
-    let last = '';
     try {
-      for await (const { data } of this.#events.read(() => ({ name, params }), scope.signal)) {
-        // A new connection starts with the current state.
-        if (data === last) continue;
-        last = data;
-        const status = JSON.parse(data) as Status;
-        pinId(params, status);
-        yield status;
-      }
+      yield* read(scope.signal);
     } catch (error) {
       if (scope.end !== undefined) throw this.#explainEnd(ended(), scope);
-      throw await explainOutdated(this.#api, ['durableSteps', 'watching'], error, { signal });
+      throw await explainOutdated(this.#api, requirement, error, { signal });
     } finally {
       this.#scopes.delete(scope);
-      scope.dispose();
+      // This also ends a download that is ahead of the loop.
+      scope.abort();
     }
   }
 

@@ -1,0 +1,76 @@
+import { SIGNAL_QUEUE_NAME_BYTES_MAX } from '@rrmq/contract';
+import { invalidCall } from '../common/error.ts';
+import { isShortText } from '../common/job-ref.ts';
+import type { JobParts } from '../handlers/job.ts';
+import { type Operation, queueOperation } from './operations.ts';
+import type { WaitForSignalOptions } from './step-types.ts';
+
+interface Run {
+  readonly isInStepFunction: boolean;
+  add(name: string, operation: Operation): Promise<unknown>;
+}
+
+const DONE = { done: true, value: undefined } as const;
+
+/** Implements `job.signals` for one run of a handler. The n-th wait on a queue is the signal step `name#n`. */
+export class SignalQueues {
+  readonly #run: Run;
+  readonly #parts: JobParts;
+  readonly #waitCounts = new Map<string, number>();
+  /** The queues with an open wait. */
+  readonly #awaited = new Set<string>();
+
+  constructor(run: Run, parts: JobParts) {
+    this.#run = run;
+    this.#parts = parts;
+  }
+
+  iterate<Payload>(
+    name: string,
+    options: WaitForSignalOptions<Payload>,
+  ): AsyncIterableIterator<Payload> {
+    if (!isShortText(name, SIGNAL_QUEUE_NAME_BYTES_MAX)) {
+      const text = `The first argument must be a signal name of 1 to ${SIGNAL_QUEUE_NAME_BYTES_MAX} bytes.`;
+      throw invalidCall('invalid-parameter', text);
+    }
+    this.#requireHandler();
+    const operation = queueOperation(this.#parts, name, options);
+    let hasTimedOut = false;
+    const iterator: AsyncIterableIterator<Payload> = {
+      [Symbol.asyncIterator]: () => iterator,
+      next: () => {
+        if (hasTimedOut) return Promise.resolve(DONE);
+        const next = this.#wait(name, operation).then((received) => {
+          hasTimedOut = received === undefined;
+          return (received ?? DONE) as IteratorResult<Payload>;
+        });
+        // A wait can fail before the handler awaits it, which must not end the process.
+        next.catch(() => undefined);
+        return next;
+      },
+    };
+    return iterator;
+  }
+
+  #wait(name: string, operation: Operation): Promise<unknown> {
+    this.#requireHandler();
+    if (this.#awaited.has(name)) {
+      const text = `The handler is already waiting for the next signal ${JSON.stringify(name)}. Read each name in one loop at a time, and reuse a pending next() that has lost a race.`;
+      throw invalidCall('step-conflict', text);
+    }
+    const count = (this.#waitCounts.get(name) ?? 0) + 1;
+    const received = this.#run.add(`${name}#${count}`, operation);
+    this.#waitCounts.set(name, count);
+    this.#awaited.add(name);
+    const close = (): void => void this.#awaited.delete(name);
+    received.then(close, close);
+    return received;
+  }
+
+  /** A resumed handler skips recorded step functions, so it could not count their waits. */
+  #requireHandler(): void {
+    if (!this.#run.isInStepFunction) return;
+    const text = 'job.signals() cannot be used in a step function. Move the loop out of the step.';
+    throw invalidCall('invalid-parameter', text);
+  }
+}
