@@ -56,6 +56,12 @@ const RULES = {
   crashes: 'With `maxCrashes`, a crash does not count as a failure.',
   unique: "A job with `dedupUntil: 'started'` runs after the latest request, with the latest body.",
   updates: '`job.update` changes the job for later attempts only.',
+  output:
+    'All that a recorded step or an acked job has emitted is stored once, and a retry supersedes partial output.',
+  queues: 'Appended signals are received once and in order, until a wait times out.',
+  'large-results': 'The result of a step, a child or a job can have 1 MiB.',
+  'held-keys':
+    'With `keys.holdWhileWaiting`, a waiting job blocks its key for all jobs but its own children.',
   control:
     'A paused worker finishes its running jobs and starts no other, and its concurrency can change.',
 };
@@ -92,6 +98,7 @@ describe('the table of scenarios', () => {
       'hook-errors',
       'crashes',
       'unique',
+      'held-keys',
       'control',
     ];
     expect(Object.keys(RULES).filter((rule) => !covered.has(rule))).toEqual(missing);

@@ -12,10 +12,13 @@ import type { Action, Engine, Expectation, Scenario } from './scenario.ts';
 const UNTIL_MS = 10_000;
 const STOP_MS = 1_000_000;
 
+/** The helper shows only the values that are not superseded. */
+type Outcome = Observed & { readonly output?: readonly unknown[] };
+
 type Report =
   | { readonly effect: unknown }
   | { readonly error: string }
-  | { readonly statuses: Record<string, Observed> };
+  | { readonly statuses: Record<string, Outcome> };
 
 const listActions = ({ before, world }: Scenario): Action[] => [...before, ...world];
 
@@ -52,7 +55,7 @@ const EXCLUSIONS: Record<string, (scenario: Scenario) => boolean> = {
     each.rules.includes('1') && 'child' in each.topics,
   'A test cannot read the state of a running job, or signal it, to time its ordinary work.': (
     each,
-  ) => uses(each, 'open') && uses(each, 'until', 'signal'),
+  ) => uses(each, 'open') && uses(each, 'until', 'untilOutput', 'signal'),
 };
 
 export const explainExclusion = (scenario: Scenario): string | undefined =>
@@ -62,11 +65,12 @@ export const explainExclusion = (scenario: Scenario): string | undefined =>
 function scheduleSignals(scenario: Scenario): object[] {
   let afterMs = 0;
   return listActions(scenario).flatMap((action) => {
-    if ('until' in action || 'untilEffect' in action) afterMs += UNTIL_MS;
+    if ('until' in action || 'untilEffect' in action || 'untilOutput' in action)
+      afterMs += UNTIL_MS;
     if ('deploy' in action || 'stop' in action) afterMs += STOP_MS;
     if (!('signal' in action)) return [];
-    const { signal, payload = signal } = action;
-    return [{ name: signal, payload, afterMs }];
+    const { signal, payload = signal, append, dedupId } = action;
+    return [{ name: signal, payload, append, dedupId, afterMs }];
   });
 }
 
@@ -84,7 +88,7 @@ function describe(scenario: Scenario): object {
 }
 
 /** Checks the final expectation, and those about the jobs that run after the scenario's own job. */
-function check(scenario: Scenario, effects: unknown[], statuses: Record<string, Observed>): void {
+function check(scenario: Scenario, effects: unknown[], statuses: Record<string, Outcome>): void {
   const others = scenario.world
     .flatMap((action): Expectation[] => {
       if ('expect' in action) return [action.expect];
@@ -92,7 +96,8 @@ function check(scenario: Scenario, effects: unknown[], statuses: Record<string, 
     })
     .filter(({ job }) => job !== undefined);
   for (const expectation of [...others, scenario.expect]) {
-    const { effects: all, effectsOneOf, runs, ...wanted } = expectation;
+    const { effects: all, effectsOneOf, runs, output, outputLog: _log, ...wanted } = expectation;
+    if (output !== undefined) compare('output', statuses[wanted.job ?? 'job']?.output, output);
     compareEffects(effects, { effects: all, effectsOneOf, runs });
     compare(
       'status',

@@ -42,7 +42,18 @@ type DurableCall =
     } & Work)
   | { readonly sleep: string; readonly ms: number }
   /** Returns the payload or `timeout`. With `schema`, only a number is valid. */
-  | { readonly signal: string; readonly timeoutMs?: number; readonly schema?: 'number' };
+  | { readonly signal: string; readonly timeoutMs?: number; readonly schema?: 'number' }
+  /**
+   * Loops over `job.signals`, runs `do` for each payload, and returns the list of payloads. It leaves the loop after `max`
+   * of them. In `do`, every `$` in a string is replaced by the payload, as in `{ "step": "answer-$" }`.
+   */
+  | {
+      readonly signals: string;
+      readonly timeoutMs?: number;
+      readonly schema?: 'number';
+      readonly max?: number;
+      readonly do?: Program;
+    };
 
 type ControlFlow =
   | { readonly all: Program[] }
@@ -69,6 +80,8 @@ type OrdinaryCode =
   /** Ends the worker's process, which the test restarts. */
   | { readonly crash: true }
   | { readonly progress: unknown }
+  /** Emits a string, or the value of a program. */
+  | { readonly emit: string | Program }
   /** Changes the stored job. */
   | { readonly update: { readonly body?: Program; readonly priority?: number } }
   /** In a middleware, runs the rest of the chain and returns its result. */
@@ -89,6 +102,9 @@ type Value =
   | { readonly reasonHas: string }
   /** Appends an item to the list that the program returns, in place. */
   | { readonly append: unknown; readonly to: Program }
+  /** Returns a string of this many `x`. */
+  | { readonly text: number }
+  | { readonly lengthOf: Program }
   /** Returns a value that JSON cannot express, such as `a generator`. */
   | { readonly make: string };
 

@@ -4,6 +4,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { type JobStatus, type RrmqClient, RrmqError, type Topic } from '@rrmq/client';
 import { PATIENCE_MS, until } from '../until.ts';
 import type { Host } from './host.ts';
+import {
+  type OutputEntry,
+  describeEntry,
+  listCurrent,
+  readOutput,
+  waitForValue,
+} from './output-log.ts';
 import { ScenarioWorkers } from './scenario-workers.ts';
 import type { Action, Expectation, Scenario, Status } from './scenario.ts';
 
@@ -69,6 +76,11 @@ export function compareEffects(seen: readonly unknown[], expectation: Expectatio
   if (effects !== undefined) compare('effects', seen, effects);
   if (effectsOneOf !== undefined) compare('effects', seen, ...effectsOneOf);
   if (counts !== undefined) compare('runs', mapKeys(counts, count), counts);
+}
+
+function compareOutput(entries: readonly OutputEntry[], { output, outputLog }: Expectation): void {
+  if (outputLog !== undefined) compare('output log', entries.map(describeEntry), outputLog);
+  if (output !== undefined) compare('output', listCurrent(entries), output);
 }
 
 /** Returns the outcome of a request, or the code of its error. */
@@ -160,9 +172,9 @@ export class ScenarioRun {
     }
     if ('signal' in action) {
       const { topic, id } = this.#job(action.job);
-      const { signal, payload = signal } = action;
+      const { signal, payload = signal, append, dedupId } = action;
       const sent = topic
-        .signal(id, signal, payload)
+        .signal(id, signal, payload, { append, dedupId })
         .then(({ duplicate }) => (duplicate ? 'duplicate' : undefined));
       return compare('response', await toResponse(sent), action.response);
     }
@@ -208,6 +220,7 @@ export class ScenarioRun {
         'the effect runs',
         () => this.#count(action.untilEffect) >= (action.runs ?? 1) || undefined,
       );
+    if ('untilOutput' in action) return waitForValue(this.#job(), action.untilOutput);
     if ('untilDead' in action) {
       const count = async () => (await topics.get(this.#topic(action.untilDead))).stats.dead;
       return until('the jobs are dead', async () => (await count()) === action.count || undefined);
@@ -230,12 +243,16 @@ export class ScenarioRun {
       leaseHours,
       backoffHours,
       receivedBytes,
+      output,
+      outputLog,
       ...wanted
     } = expectation;
     const { job, state } = wanted;
     if (state !== undefined) await this.#waitFor({ job, state });
     await this.#workers.performAll({ kind: command });
     compareEffects(this.#workers.effects, { effects, effectsOneOf, runs: counts });
+    if ((output ?? outputLog) !== undefined)
+      compareOutput(await readOutput(this.#job(job)), expectation);
     if (leaseHours !== undefined) compare('lease', await this.#readLeaseHours(job), leaseHours);
     if (backoffHours !== undefined) {
       const { steps } = await this.#waitFor({ job });

@@ -85,6 +85,10 @@ const expectation = status
     /** All effects so far, in order. */
     effects: z.array(z.unknown()),
     effectsOneOf: z.array(z.array(z.unknown())),
+    /** The job's values that are not superseded, in order. A notice of dropped values appears as `truncated`. */
+    output: z.array(z.unknown()),
+    /** All events, as in `answer#1 Hel`, `answer#1 superseded` and `truncated`. `#1` is the attempt, which follows the step, if any. */
+    outputLog: z.array(z.string()),
     /** How often some effects have run. */
     runs: z.record(name, z.number()),
     /** The remaining time of the job's lease, rounded. */
@@ -109,6 +113,8 @@ const action = z.union([
   z.strictObject({
     signal: name,
     payload: z.unknown().optional(),
+    append: yes.optional(),
+    dedupId: name.optional(),
     job: name.optional(),
     response: name.optional(),
   }),
@@ -146,6 +152,8 @@ const action = z.union([
 
   z.strictObject({ until: status }),
   z.strictObject({ untilEffect: name, runs: z.number().optional() }),
+  /** Waits until a reader of the first job gets this value. */
+  z.strictObject({ untilOutput: name }),
   /** Waits until a topic has this many dead letters. */
   z.strictObject({ untilDead: name, count: z.number() }),
   z.strictObject({ untilLeaseHours: z.number() }),

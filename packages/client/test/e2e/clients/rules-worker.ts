@@ -58,7 +58,6 @@ const VALUES: Record<string, () => unknown> = {
     return list;
   },
   '50 kB': () => randomBytes(37_500).toString('base64'),
-  '100 kB': () => 'x'.repeat(100_000),
 };
 
 const NUMBER: StandardSchema<unknown, number> = {
@@ -215,6 +214,17 @@ async function runTry(op: Having<'try'>, scope: Scope): Promise<unknown> {
   }
 }
 
+async function readSignals(op: Having<'signals'>, scope: Scope): Promise<unknown[]> {
+  const payloads: unknown[] = [];
+  const options = { timeoutMs: op.timeoutMs, schema: op.schema && NUMBER };
+  for await (const payload of getDelivery(scope).signals(op.signals, options)) {
+    const body = JSON.stringify(op.do ?? []).replaceAll('$', String(payload));
+    await run(JSON.parse(body) as Program, scope);
+    if (payloads.push(payload) === op.max) break;
+  }
+  return payloads;
+}
+
 async function runSequence(programs: Program[], scope: Scope): Promise<unknown> {
   let value: unknown;
   for (const each of programs) value = await run(each, scope);
@@ -242,6 +252,7 @@ function run(op: Program, scope: Scope): unknown {
     });
     return op.timeoutMs === undefined ? wait : wait.then((payload) => payload ?? 'timeout');
   }
+  if ('signals' in op) return readSignals(op, scope);
   if ('all' in op) return Promise.all(op.all.map((each) => run(each, scope)));
   if ('race' in op) return Promise.race(op.race.map((each) => run(each, scope)));
   if ('fork' in op) {
@@ -265,12 +276,18 @@ function run(op: Program, scope: Scope): unknown {
   }
   if ('crash' in op) return process.exit(9);
   if ('progress' in op) return job().progress(op.progress);
+  if ('emit' in op)
+    return typeof op.emit === 'string'
+      ? job().emit(op.emit)
+      : start(op.emit).then((value) => job().emit(value));
   if ('update' in op) return job().update(op.update);
   if ('next' in op) return scope.next?.();
   if ('followUp' in op) return job().publish(`${worker.prefix}child`, op.followUp);
   if ('publishAndWait' in op)
     return client.topic(`${worker.prefix}child`).publishAndWait(op.publishAndWait);
   if ('value' in op) return structuredClone(op.value);
+  if ('text' in op) return 'x'.repeat(op.text);
+  if ('lengthOf' in op) return start(op.lengthOf).then((text) => (text as string).length);
   if ('runs' in op) return worker.count(op.runs);
   if ('field' in op) return Reflect.get(scope.job, op.field);
   if ('reasonHas' in op) return 'death' in scope.job && scope.job.reason.includes(op.reasonHas);
