@@ -1,6 +1,7 @@
 import {
   CLIENT_TOKENS_MAX,
   COPIES_MAX,
+  JOB_RESULTS_BYTES_MAX,
   JOB_STEPS_MAX,
   type ProblemCode,
   SUBSCRIPTIONS_MAX,
@@ -126,6 +127,8 @@ const details = {
     `${id === undefined ? 'A selected job' : `Job ${quote(id)}`} has no step ${quote(fromStep)} in topic ${quote(to ?? '')}, so nothing was redriven. Check the name in the job's list of steps.`,
   'too-many-steps': (s) =>
     `A job in topic ${topicOf(s)} cannot have more than ${JOB_STEPS_MAX} steps and signals. Move part of the work into child jobs.`,
+  'results-too-large': (s) =>
+    `The step and child results of a job in topic ${topicOf(s)} cannot exceed ${JOB_RESULTS_BYTES_MAX} bytes in total, so nothing was recorded. Store large values elsewhere and return a reference.`,
   'signal-too-late': (s) =>
     `Job ${messageOf(s)} in topic ${topicOf(s)} no longer accepts the signal ${quote(s.name ?? '')}, because its wait has timed out or the job has completed.`,
   'unknown-schedule': ({ name = '' }) =>

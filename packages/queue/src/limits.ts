@@ -139,8 +139,17 @@ export const RUNS_KEPT_MAX = 10;
 /** The end of the year 9999, which is the latest time that RFC 3339 can represent. */
 export const TIME_MS_MAX = 253_402_300_799_999;
 
-/** Maximum size of a result. A result is copied into the history of its topic and into its flow. */
+/** Maximum size of a signal's payload. A result above this size is *large*, and needs `largeResults`. */
 export const RESULT_BYTES_MAX = 65_536;
+/** Maximum size of a result. A result is copied into the history of its topic and into its flow. */
+export const LARGE_RESULT_BYTES_MAX = 1_048_576;
+/** Maximum total size of the large results of a job's steps and children. A worker loads all of them to resume the job. */
+export const JOB_RESULTS_BYTES_MAX = 67_108_864;
+
+/** Returns the size of a large result, or 0 for any other result. */
+export const countLargeBytes = (result: { readonly length: number } | undefined): number =>
+  result !== undefined && result.length > RESULT_BYTES_MAX ? result.length : 0;
+
 /** Maximum size of a progress value, which is rewritten on every update. */
 export const PROGRESS_BYTES_MAX = 4096;
 /** Maximum length of a worker name, which every completed message stores. */

@@ -19,7 +19,7 @@ import {
   MESSAGES_PER_CALL_MAX,
   PROGRESS_BYTES_MAX,
   REASON_BYTES_MAX,
-  RESULT_BYTES_MAX,
+  LARGE_RESULT_BYTES_MAX,
 } from '../limits.ts';
 import { checkMessage, newMessageFields, targetTopicField, uniqueJobFields } from './publishing.ts';
 
@@ -54,7 +54,7 @@ export type FollowUpBody = z.infer<typeof followUpSchema>;
 const ackFields = {
   result: [
     z.unknown().exactOptional(),
-    `Result of at most ${RESULT_BYTES_MAX} bytes. It is stored if the topic has \`retention\` or the message is a flow step.`,
+    `Result of at most ${LARGE_RESULT_BYTES_MAX} bytes. It is stored if the topic has \`retention\` or the message is a flow step.`,
   ],
   publish: [
     listOf(followUpSchema).exactOptional(),

@@ -148,7 +148,10 @@ export const watchingEndpoints = {
           ),
           'The completed jobs.',
         ],
-        unfinished: [z.array(anyString), 'The IDs of the jobs that have not finished yet.'],
+        unfinished: [
+          z.array(anyString),
+          'The IDs of the jobs that have not finished yet. Once a response has 4 MiB of results above 64 KiB, it lists all remaining jobs here, so request them again.',
+        ],
       }),
     },
     errors: [

@@ -12,6 +12,7 @@ import {
 import { inheritSchedule } from '../lifecycle/scheduled-jobs.ts';
 import { claimSignal, dropSignal, releaseKeptSignals } from '../lifecycle/signals.ts';
 import { changeStep } from '../lifecycle/step-changes.ts';
+import { hasRoomForResults } from '../lifecycle/step-results.ts';
 import { type RunningJob, markFailure, mayRunAgain, recordRun } from '../lifecycle/step-runs.ts';
 import { startTimer } from '../lifecycle/step-timers.ts';
 import {
@@ -21,7 +22,7 @@ import {
   waitOf,
   watchExpiry,
 } from '../lifecycle/transitions.ts';
-import { JOB_STEPS_MAX, RECORDED_STEPS_MAX } from '../limits.ts';
+import { JOB_STEPS_MAX, RECORDED_STEPS_MAX, countLargeBytes } from '../limits.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import type { NewMessage } from '../message/message.ts';
 import { type QueueResult, type Refused, messageId, refused } from '../results/result.ts';
@@ -85,7 +86,10 @@ const DEFINITION = defineCommand<Decoded>({
       (ordered ?? resetFailures ?? skipped) !== undefined || steps.some(hasDetails)
         ? 'stepProtocol'
         : 'durableSteps',
-      messagesFeature(steps.flatMap(({ child }) => child?.message ?? [])),
+      newerFeature(
+        steps.some(({ result }) => countLargeBytes(result) > 0) ? 'largeResults' : 'base',
+        messagesFeature(steps.flatMap(({ child }) => child?.message ?? [])),
+      ),
     ),
   effect: 'grows',
   fields: {
@@ -145,7 +149,8 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   }
   const before = ownFlow === undefined ? undefined : state.flows.find(ownFlow);
   const calls = planned.filter(({ known, child }) => known === undefined && child !== undefined);
-  const refusal = checkPlan(planned, before) ?? admitChildren(state, calls);
+  const refusal =
+    checkPlan(planned, before) ?? checkResults(planned, before) ?? admitChildren(state, calls);
   if (refusal !== undefined) return refusal;
   const flow = ownFlow ?? createOwnFlow(state, topic, sequence);
   // Making room can evict an earlier child, so this is read afterward.
@@ -214,6 +219,14 @@ function checkPlan(planned: readonly Planned[], flow: FlowRow | undefined): Refu
   if (conflict !== undefined) return { ...refused('step-conflict'), step: conflict.name };
   const added = planned.filter(({ known }) => known === undefined).length;
   return countJobSteps(flow) + added > JOB_STEPS_MAX ? refused('too-many-steps') : undefined;
+}
+
+/** Checks only the results that the command would store, so that repeating the command succeeds. */
+function checkResults(planned: readonly Planned[], flow: FlowRow | undefined): Refused | undefined {
+  let bytes = 0;
+  for (const { known, result } of planned)
+    if (known === undefined || mayRunAgain(known.step)) bytes += countLargeBytes(result);
+  return hasRoomForResults(flow, bytes) ? undefined : refused('results-too-large');
 }
 
 function admitChildren(state: QueueState, calls: readonly Planned[]): Refused | undefined {

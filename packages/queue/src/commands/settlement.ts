@@ -2,13 +2,14 @@
 import { type Feature, has, newerFeature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft';
 import type { ByteReader } from '../bytes/byte-reader.ts';
-import { type ByteSink, type Bytes, LENGTH_BYTES } from '../bytes/byte-writer.ts';
+import { type ByteSink, type Bytes, LENGTH_BYTES, byteLength } from '../bytes/byte-writer.ts';
 import {
   DELAY_MS_MAX,
   LEASE_MS_MAX,
   LEASE_MS_MIN,
   MESSAGES_PER_COMMAND_MAX,
   REASON_BYTES_MAX,
+  RESULT_BYTES_MAX,
   STACK_BYTES_MAX,
   WORKER_BYTES_MAX,
 } from '../limits.ts';
@@ -18,7 +19,7 @@ import { messagesFeature } from '../message/job-fields.ts';
 import { TOKEN_BYTES, type TokenWords, readToken } from '../message/lease-token.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { NewMessage } from '../message/message.ts';
-import { PROGRESS, RESULT } from '../state/jobs/attempts.ts';
+import { PROGRESS, LARGE_RESULT } from '../state/jobs/attempts.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 
 /** An inclusive range of zero-based positions within a batch of deliveries. */
@@ -41,7 +42,7 @@ export type Settlement = SettledDeliveries & SettlementAction;
 type SettlementAction =
   | {
       readonly action: 'ack';
-      /** JSON text of 1 to `RESULT_BYTES_MAX` bytes. The token must cover one delivery. */
+      /** JSON text of 1 to `LARGE_RESULT_BYTES_MAX` bytes. The token must cover one delivery. */
       readonly result?: Bytes;
       /**
        * The messages to publish together with the ack. The token must cover one delivery. A command holds at most
@@ -122,7 +123,8 @@ export function settlementsFeature(
     const messages = settlements.flatMap(({ publish = [] }) =>
       publish.map(({ message }) => message),
     );
-    return newerFeature('jobs', messagesFeature(messages));
+    const isLarge = settlements.some(({ result = '' }) => byteLength(result) > RESULT_BYTES_MAX);
+    return newerFeature(isLarge ? 'largeResults' : 'jobs', messagesFeature(messages));
   }
   if (settlements.some(({ prefetch }) => prefetch === true)) return 'prefetchFlag';
   const isLong = settlements.some(({ reason }) => reason !== undefined && isLongReason(reason));
@@ -245,7 +247,7 @@ function readSettlement(reader: ByteReader): DecodedSettlement {
       (flags & SettleFlag.leaseMs) === 0 ? undefined : reader.u32Within(LEASE_MS_MIN, LEASE_MS_MAX),
     prefetch: (flags & SettleFlag.prefetch) === 0 ? undefined : true,
     part: (flags & SettleFlag.part) === 0 ? undefined : readPart(reader),
-    result: (flags & SettleFlag.result) === 0 ? undefined : RESULT.read(reader),
+    result: (flags & SettleFlag.result) === 0 ? undefined : LARGE_RESULT.read(reader),
     publish: (flags & SettleFlag.publish) === 0 ? undefined : readFollowUps(reader),
     worker: (flags & SettleFlag.run) === 0 ? undefined : readWorker(reader),
     runMs: (flags & SettleFlag.run) === 0 ? undefined : readRunMs(reader),

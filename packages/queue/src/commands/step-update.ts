@@ -21,7 +21,7 @@ import { STEP_NAME } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import { type NewMessage, PLAIN } from '../message/message.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
-import { RESULT } from '../state/jobs/attempts.ts';
+import { LARGE_RESULT } from '../state/jobs/attempts.ts';
 import { STEP_ERROR } from '../state/jobs/durable-rows.ts';
 import type { StepKind } from '../views/job-view.ts';
 import type { FollowUp } from './settlement.ts';
@@ -92,7 +92,7 @@ const DETAILS = flagged<UpdateDetails>({
 /** The details share one flag, because an update has only eight. */
 const FIELDS = flagged<Omit<DecodedUpdate, keyof UpdateDetails> & { details?: UpdateDetails }>({
   ...STEP_KEY,
-  result: optional(1, RESULT),
+  result: optional(1, LARGE_RESULT),
   failure: optional(2, struct({ error: STEP_ERROR, reason: REASON, isCaught: BOOLEAN })),
   durationMs: optional(4, DURATION_MS),
   child: optional(8, struct({ topic: TOPIC_NAME, message: MESSAGE })),

@@ -31,6 +31,8 @@ export function forgetStep(state: QueueState, id: StepId, step: StepRow): void {
     status: 'removed',
     hasFinished: true,
     hasResult: false,
+    largeResultBytes: undefined,
+    resultDropped: undefined,
     reason: undefined,
     timer: undefined,
     durable: { kind, startedAt, phase: 'forgotten', ...cleared },

@@ -1,5 +1,6 @@
 // Records how a message ended in its flow. Dependents are updated later, by
 // `flow-tasks.ts`, so that a cascade never recurses and always fits the budget of an entry.
+import { countLargeBytes } from '../limits.ts';
 import {
   type DeliveryHistory,
   NEVER_DELIVERED,
@@ -25,6 +26,7 @@ import type { Topic } from '../state/topics/topic.ts';
 import { readLive } from './budget.ts';
 import type { StepChange } from './durable-jobs.ts';
 import { changeStep } from './step-changes.ts';
+import { RESULT_DROPPED, hasRoomForResults, storeResult } from './step-results.ts';
 import { noteEnd } from './waiters.ts';
 
 /** These texts become part of stored reasons, so changing one needs a new cluster version. */
@@ -114,13 +116,11 @@ export function completeStep(
 ): void {
   const step = state.flows.step(id);
   if (step?.status !== 'live') return;
-  if (result !== undefined) state.flows.addResult(id, result);
-  finishStep(
-    state,
-    id,
-    { ...step, hasResult: result !== undefined },
-    { ...end, status: 'completed' },
-  );
+  const bytes = countLargeBytes(result);
+  if (bytes === 0 || hasRoomForResults(state.flows.find(id.flow), bytes))
+    return finishStep(state, id, step, { ...end, status: 'completed', result });
+  const dropped = { ...step, resultDropped: true } as const;
+  finishStep(state, id, dropped, { status: 'removed', reason: RESULT_DROPPED });
 }
 
 /** Makes a dead step live again. Its new message is the newest one in `topic`, and has the job fields `job`. */
@@ -156,12 +156,13 @@ interface StepEnd extends Pick<StepChange, 'isCancelled' | 'isRetained' | 'reser
   /** Defaults to the phase that follows from `status`. */
   readonly phase?: StepPhase;
   readonly reason?: string | undefined;
+  readonly result?: Buffer | undefined;
   /** For a failure, what happened to the message. */
   readonly verb?: string;
 }
 
 export function finishStep(state: QueueState, id: StepId, step: StepRow, end: StepEnd): void {
-  const { status, phase, reason, verb, ...details } = end;
+  const { status, phase, reason, result, verb, ...details } = end;
   const { name, topicNumber, sequence, hasFinished: isLate } = step;
   // A second failure changes nothing for the dependents, because they never wait again.
   if (step.dependents.length > 0 && (!isLate || status === 'completed')) {
@@ -171,6 +172,12 @@ export function finishStep(state: QueueState, id: StepId, step: StepRow, end: St
     state.flows.queue(state.at, { kind: 'notify', flow, position, failure, isLate, next: 0 });
   }
   if (step.timer !== undefined) state.flows.cancelTask(step.timer);
-  const after = { ...withStatus(step, status, phase), reason, hasFinished: true, timer: undefined };
+  const after = {
+    ...withStatus(step, status, phase),
+    ...(result && storeResult(state, id, result)),
+    reason,
+    hasFinished: true,
+    timer: undefined,
+  };
   changeStep(state, id, { before: step, after, ...details });
 }

@@ -13,6 +13,7 @@ import type { StepId } from '../state/jobs/flows.ts';
 import { revise } from '../state/jobs/step-revisions.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type StepChange, followDurableStep } from './durable-jobs.ts';
+import { withResultChange } from './step-results.ts';
 
 const isFailed = ({ status }: StepRow): boolean => status !== 'completed' && status !== 'live';
 
@@ -33,7 +34,7 @@ export function changeStep(state: QueueState, id: StepId, change: StepChange): S
   const followed = followDurableStep(
     state,
     id,
-    { ...flow, completed, failed, open, failures },
+    { ...withResultChange(flow, change.before, change.after), completed, failed, open, failures },
     change,
   );
   const { before, isFirstCall = change.reservedIn !== undefined } = change;

@@ -111,11 +111,8 @@ function recordOutcome(
   const live: StepRow = { ...step, status: 'live', timer: undefined, durable: reopened };
   if (step.timer !== undefined) flows.cancelTask(step.timer);
   if (reservedIn === undefined) changeStep(state, id, { before: step, after: live });
-  if (failure === undefined) {
-    if (result !== undefined) flows.addResult(id, result);
-    const hasResult = result !== undefined;
-    return finishStep(state, id, { ...live, hasResult }, { status: 'completed', reservedIn });
-  }
+  if (failure === undefined)
+    return finishStep(state, id, live, { status: 'completed', result, reservedIn });
   const { reason, isCaught } = failure;
   if (retry.inMs === undefined) {
     const uncaught = retry.exhausted ? 'exhausted' : 'failed';

@@ -322,6 +322,8 @@ export type QueueRefusal =
   | 'step-conflict'
   /** The job would have more than `JOB_STEPS_MAX` steps. */
   | 'too-many-steps'
+  /** The large results of the job would exceed `JOB_RESULTS_BYTES_MAX`. */
+  | 'results-too-large'
   /** A job has no step with the name that a redrive should start from. */
   | 'unknown-step'
   /** The wait for the signal has timed out, or the job has completed. */

@@ -138,6 +138,7 @@ const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
   'too-many-steps': 66,
   'signal-too-late': 67,
   'unknown-step': 69,
+  'results-too-large': 72,
 };
 
 const SettledCode = { done: 1, already: 2, extended: 6, alreadyExtended: 7 } as const;

@@ -424,12 +424,14 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'deadOrder':
       return 'deadRetention';
     case 'flow':
+      if (value.largeResultBytes !== undefined) return 'largeResults';
       if (value.rerunFrom !== undefined) return 'stepReruns';
       if ((value.revisions ?? value.resumedDelivery) !== undefined) return 'stepProtocol';
       if (value.job !== undefined || value.size > MESSAGES_PER_COMMAND_MAX) return 'durableSteps';
       if (value.dedupUntil !== undefined) return 'flowIdentity';
       return value.failures ? 'flowOutcomes' : 'base';
     case 'flowStep':
+      if ((value?.largeResultBytes ?? value?.resultDropped) !== undefined) return 'largeResults';
       if (value?.durable?.revision !== undefined) return 'stepProtocol';
       if ((value?.durable ?? value?.timer) !== undefined) return 'durableSteps';
       return value?.original ? 'jobIdentity' : 'base';

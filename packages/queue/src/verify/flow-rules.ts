@@ -31,12 +31,21 @@ export function checkSteps(number: number, flow: FlowRow, steps: readonly StepRo
     flow.size === steps.length &&
       (flow.dedupUntil !== undefined || flow.name === steps.at(-1)?.name) &&
       areDurableStepsValid(flow, steps) &&
+      areResultSizesValid(flow, steps) &&
       flow.completed === count('completed') &&
       flow.failed === count('dead', 'skipped', 'removed') &&
       flow.open === steps.filter(isOpenStep).length + Number(flow.job?.isRetained === true),
     `flow ${number} contradicts its steps`,
   );
   ensure(isGraphValid(steps), `flow ${number} has inconsistent dependencies`);
+}
+
+function areResultSizesValid(flow: FlowRow, steps: readonly StepRow[]): boolean {
+  const total = steps.reduce((sum, { largeResultBytes = 0 }) => sum + largeResultBytes, 0);
+  return (
+    (flow.largeResultBytes ?? 0) === (flow.job === undefined ? 0 : total) &&
+    steps.every(({ hasResult, largeResultBytes }) => hasResult || largeResultBytes === undefined)
+  );
 }
 
 const FAILED: readonly StepStatus[] = ['dead', 'skipped', 'removed'];

@@ -1,4 +1,5 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
+import { countLargeBytes } from '../limits.ts';
 import type { Message } from '../message/message.ts';
 import { RunningHash } from '../results/state-hash.ts';
 import { ATTEMPT, type Attempt } from '../state/jobs/attempts.ts';
@@ -211,6 +212,11 @@ export class JobChecker {
         ? id.position === 0 && flow !== undefined && partsOf(flow).includes(part)
         : payloadsOf(step).includes(part);
     ensure(isExpected, `flow ${id.flow} has an unexpected record`);
+    ensure(
+      part !== StepPart.result ||
+        countLargeBytes(flows.result(id)) === (step?.largeResultBytes ?? 0),
+      `a result of flow ${id.flow} has the wrong size`,
+    );
     if (flow !== undefined) this.#checkPart(id.flow, flow, part);
     this.#expect('records of flow steps', -1);
   }

@@ -164,6 +164,10 @@ export interface FlowStep {
   readonly runAnyway: boolean;
   /** Why the step is dead or removed. */
   readonly reason: string | undefined;
+  /** The size of the step's result, if it exceeds `RESULT_BYTES_MAX`. */
+  readonly largeResultBytes?: number | undefined;
+  /** Set if a child has completed with a result that exceeded its parent's `JOB_RESULTS_BYTES_MAX`. */
+  readonly resultDropped?: true | undefined;
   /** The progress of a live or dead step as JSON text. */
   readonly progress: Buffer | undefined;
 }

@@ -1,11 +1,13 @@
 // Converts the settlements in a request to those of a command.
 import {
+  LARGE_RESULT_BYTES_MAX,
   PROGRESS_BYTES_MAX,
   RESULT_BYTES_MAX,
   type SettleBody,
   TOKEN_LENGTH,
   partOfToken,
 } from '@rrmq/contract';
+import { has } from '@rrmq/contract/features';
 import { type FollowUp, type Settlement, leaseTerms, reasonBytesMax } from '@rrmq/queue';
 import { assert } from '@rrmq/raft';
 import { forbidden } from '../../access/guard.ts';
@@ -66,7 +68,7 @@ function parseAck(call: Call, item: AckItem, path: string): AckDraft | ErrorRepl
   const ack = ackOf(token);
   if (runMs !== undefined) ack.runMs = runMs;
   if (result !== undefined) {
-    const json = storedJson(result, `${path}result`, RESULT_BYTES_MAX);
+    const json = storedResult(call, result, path);
     if (json instanceof ErrorReply) return json;
     ack.result = json;
   }
@@ -80,6 +82,12 @@ function parseAck(call: Call, item: AckItem, path: string): AckDraft | ErrorRepl
     return { topic: publish[at]?.topic ?? '', message };
   });
   return ack;
+}
+
+/** Checks the result of an ack or a step against the limit of the cluster's version. */
+export function storedResult({ node }: Call, value: unknown, path: string): JsonBytes | ErrorReply {
+  const bytesMax = has(node.queue, 'largeResults') ? LARGE_RESULT_BYTES_MAX : RESULT_BYTES_MAX;
+  return storedJson(value, `${path}result`, bytesMax);
 }
 
 export function storedJson(

@@ -40,22 +40,22 @@ function listSteps(call: Call, { topic, query }: Input<'listSteps'>): Reply {
 function readPage(
   call: Call,
   flow: number,
-  { afterOrder = -1, afterRevision, pageCursor }: Input<'listSteps'>['query'],
+  { afterOrder = -1, afterRevision, maxResultBytes, pageCursor }: Input<'listSteps'>['query'],
 ): { readonly texts: readonly string[]; readonly next?: number } | ErrorReply {
   const { flows } = call.node.queue;
-  const encoder = new StepEncoder(call, flow);
+  const encoder = new StepEncoder(call, flow, maxResultBytes);
   const first = Number(pageCursor ?? 0);
   const texts: string[] = [];
   let bytes = 0;
   for (const position of flows.positions(flow, afterRevision)) {
-    if (bytes >= PAGE_BYTES) return { texts, next: position };
+    if (bytes + encoder.skippedBytes >= PAGE_BYTES) return { texts, next: position };
     const step = position < first ? undefined : flows.step(flow, position);
     if (step?.durable === undefined || step.durable.order <= afterOrder) continue;
     const text = encoder.encode(position, step);
     if (text === undefined) continue;
     if (text instanceof ErrorReply) return text;
     texts.push(text);
-    bytes += text.length;
+    bytes += Buffer.byteLength(text);
   }
   return { texts };
 }

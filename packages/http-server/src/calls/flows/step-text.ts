@@ -37,7 +37,7 @@ export function describeJobStep(
 ): JobStepBody | undefined {
   if (step?.durable === undefined) return undefined;
   const { queue } = call.node;
-  const { name, topic, reason, durable } = step;
+  const { name, topic, reason, resultDropped, durable } = step;
   const { kind, phase, order, after, within, optional, recordedIn } = durable;
   const { startedAt, finishedAt, until } = durable;
   if (kind === 'job') return undefined;
@@ -55,7 +55,10 @@ export function describeJobStep(
     ...(finishedAt !== undefined && { finishedAt: timeText(finishedAt, queue) }),
     ...(until !== undefined && { until: timeText(until, queue) }),
     ...(phase === 'timed-out' && { timedOut: true }),
-    ...(kind === 'call' && { child: { topic, id: idText(step), state: step.state } }),
+    ...(kind === 'call' && {
+      child: { topic, id: idText(step), state: resultDropped ? 'completed' : step.state },
+    }),
+    ...(resultDropped && { resultDropped }),
     ...(reason !== undefined && !isHidden(call, step, topics) && { reason }),
     ...(phase === 'caught' && { caught: true }),
     ...describeFailures(durable, queue),
@@ -83,11 +86,16 @@ function describeFailures(
 
 /** Serializes the steps of one job with their results and errors. Finish using it before another entry is applied. */
 export class StepEncoder {
+  /** Total size of the results that were read only to find their size. */
+  skippedBytes = 0;
   readonly #call: Call;
   readonly #flow: number;
   readonly #topics: readonly string[];
+  readonly #resultBytesMax: number;
 
-  constructor(call: Call, flow: number) {
+  /** A result above `resultBytesMax` is replaced by its size. */
+  constructor(call: Call, flow: number, resultBytesMax = Infinity) {
+    this.#resultBytesMax = resultBytesMax;
     this.#call = call;
     this.#flow = flow;
     this.#topics = call.node.queue.flows.topicsOf(flow);
@@ -103,12 +111,18 @@ export class StepEncoder {
     const body = describeJobStep(call, step, this.#topics);
     if (step === undefined || body === undefined) return undefined;
     const result =
-      withResult && body.state === 'completed'
-        ? call.node.queue.flows.result(this.#flow, position)
-        : undefined;
-    if (result !== undefined && isHidden(call, step, this.#topics))
+      withResult && body.state === 'completed' ? this.#encodeResult(position, step) : '';
+    if (result !== '' && isHidden(call, step, this.#topics))
       return forbidden('receive', step.topic);
     const error = step.durable?.error === undefined ? '' : `,"error":${step.durable.error}`;
-    return `${JSON.stringify(body).slice(0, -1)}${error}${storedText('result', result)}}`;
+    return `${JSON.stringify(body).slice(0, -1)}${error}${result}}`;
+  }
+
+  #encodeResult(position: number, { largeResultBytes = 0 }: FlowStep): string {
+    if (largeResultBytes > this.#resultBytesMax) return `,"resultBytes":${largeResultBytes}`;
+    const result = this.#call.node.queue.flows.result(this.#flow, position);
+    const bytes = result?.length ?? 0;
+    this.skippedBytes += bytes > this.#resultBytesMax ? bytes : 0;
+    return bytes > this.#resultBytesMax ? `,"resultBytes":${bytes}` : storedText('result', result);
   }
 }

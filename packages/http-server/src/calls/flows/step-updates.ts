@@ -1,17 +1,12 @@
 // Converts a request to record steps into a command.
-import {
-  RESULT_BYTES_MAX,
-  STEP_ERROR_BYTES_MAX,
-  type StepUpdateBody,
-  type V1BodyOf,
-} from '@rrmq/contract';
+import { STEP_ERROR_BYTES_MAX, type StepUpdateBody, type V1BodyOf } from '@rrmq/contract';
 import { type Command, type StepUpdate, bufferOf, commandFeature } from '@rrmq/queue';
 import { checkTransfer } from '../../access/transfers.ts';
 import type { Call } from '../../call.ts';
 import { checkFeature } from '../../cluster-version.ts';
 import { JsonBytes } from '../../json/parse-json.ts';
 import { ErrorReply, invalidBody } from '../../reply.ts';
-import { parseLeaseToken, storedJson, truncateReason } from '../consuming/settlements.ts';
+import { parseLeaseToken, storedResult, truncateReason } from '../consuming/settlements.ts';
 import { checkDeliverAt, newMessage } from '../publishing/new-messages.ts';
 
 /** The length of the reason that lists show for a failed step. The whole error is stored beside it. */
@@ -69,7 +64,7 @@ function parseUpdate(call: Call, given: StepUpdateBody, path: string): StepUpdat
     }),
   };
   if (result !== undefined) {
-    const json = storedJson(result, `${path}result`, RESULT_BYTES_MAX);
+    const json = storedResult(call, result, path);
     return json instanceof ErrorReply ? json : { result: bufferOf(json), ...step };
   }
   if (error !== undefined) {

@@ -1,3 +1,4 @@
+import { RESULT_BYTES_MAX } from '@rrmq/contract';
 import type { Call, MaybeReply } from '../../call.ts';
 import { storedText } from '../../json/job-text.ts';
 import type { WaitTarget } from '../../outcome-waits.ts';
@@ -5,6 +6,9 @@ import { ErrorReply } from '../../reply.ts';
 import type { Input } from '../../v1-api.ts';
 import { jobReader } from './job-readers.ts';
 import { type Reader, serveBatchPoll } from './long-polls.ts';
+
+/** After this many bytes of results above `RESULT_BYTES_MAX`, a response leaves the other jobs to the next request. */
+const LARGE_BYTES_MAX = 4_194_304;
 
 /** Returns the results of several jobs, as soon as one of the jobs has finished. */
 export const getResults = (call: Call, input: Input<'getResults'>): MaybeReply =>
@@ -16,13 +20,19 @@ function resultsReader(call: Call, topic: string, ids: readonly string[]): Reade
     const completed: string[] = [];
     const unfinished: string[] = [];
     const targets: WaitTarget[] = [];
+    let largeBytes = 0;
     for (const { id, read } of jobs) {
+      if (largeBytes >= LARGE_BYTES_MAX) {
+        unfinished.push(id);
+        continue;
+      }
       const reading = read();
       if (reading instanceof ErrorReply) {
         if (reading.code === 'unknown-topic' || reading.code === 'no-retention') return reading;
       } else if (reading.peeked.state === 'completed') {
-        const result = storedText('result', reading.peeked.completion?.result);
-        completed.push(`{"id":${JSON.stringify(id)}${result}}`);
+        const { result } = reading.peeked.completion ?? {};
+        if (result !== undefined && result.length > RESULT_BYTES_MAX) largeBytes += result.length;
+        completed.push(`{"id":${JSON.stringify(id)}${storedText('result', result)}}`);
       } else if (!reading.isFinished) {
         unfinished.push(id);
         targets.push(...reading.targets);

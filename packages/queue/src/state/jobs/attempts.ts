@@ -9,7 +9,12 @@ import {
   toBytes,
 } from '../../bytes/layout.ts';
 import type { Completion } from '../../views/job-view.ts';
-import { PROGRESS_BYTES_MAX, RESULT_BYTES_MAX, WORKER_BYTES_MAX } from '../../limits.ts';
+import {
+  LARGE_RESULT_BYTES_MAX,
+  PROGRESS_BYTES_MAX,
+  RESULT_BYTES_MAX,
+  WORKER_BYTES_MAX,
+} from '../../limits.ts';
 import { RowKind, slotPrefix, u64Text } from '../../store/keys.ts';
 import type { Rows } from '../persistence/rows.ts';
 import { type JobsOwner, ensureJobCounters } from './topic-jobs.ts';
@@ -40,6 +45,7 @@ const jsonWithin = (bytesMax: number): Layout<Buffer> => ({
 });
 
 export const RESULT = jsonWithin(RESULT_BYTES_MAX);
+export const LARGE_RESULT = jsonWithin(LARGE_RESULT_BYTES_MAX);
 export const PROGRESS = jsonWithin(PROGRESS_BYTES_MAX);
 const WORKER = textWithin(1, WORKER_BYTES_MAX);
 

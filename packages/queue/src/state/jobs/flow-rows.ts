@@ -26,7 +26,7 @@ import type { Flow, FlowIdentity, FlowState, FlowStep, StepPhase } from '../../v
 import { FLOW_RETENTION_MS_MAX, JOB_STEPS_MAX, RECENT_CHANGES_MAX } from '../../limits.ts';
 import { JOB_ID, SHORT_NAME, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
-import { RESULT } from './attempts.ts';
+import { LARGE_RESULT } from './attempts.ts';
 import { DURABLE_ROW, type DurableRow, SPARES } from './durable-rows.ts';
 
 /** The counters of all flows, which are part of the meta record. */
@@ -143,6 +143,8 @@ interface FlowParts {
   readonly resumedDelivery?: number | undefined;
   /** Set while a `forget` task has yet to visit some steps. */
   readonly rerunFrom?: RerunPoint | undefined;
+  /** Total size of the large results of a durable job's steps, if it has any. */
+  readonly largeResultBytes?: number | undefined;
 }
 
 export interface FlowRow extends FlowCounts, FlowParts {}
@@ -198,7 +200,7 @@ export function phaseOfStatus(status: StepStatus): StepPhase {
   return status === 'completed' ? status : 'failed';
 }
 
-interface StepParts extends Pick<FlowStep, 'original'> {
+interface StepParts extends Pick<FlowStep, 'original' | 'largeResultBytes' | 'resultDropped'> {
   readonly durable?: DurableRow;
   /** The task that ends a sleep, a backoff or a wait for a signal. An overdue step has none while it is held. */
   readonly timer?: TaskId | undefined;
@@ -289,6 +291,7 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   },
   { bit: 4, fields: { resumedDelivery: U32 } },
   { bit: 5, fields: { rerunFrom: struct<RerunPoint>({ revision: U64, position: STEP_POSITION }) } },
+  { bit: 6, fields: { largeResultBytes: u64From(1) } },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({
@@ -310,6 +313,8 @@ const STORED_STEP = extended<StepFields, StepParts>(STEP_FIELDS, [
   { bit: 0, fields: { original: struct(JOB_ID) } },
   { bit: 1, fields: { durable: DURABLE_ROW } },
   { bit: 2, fields: { timer: TASK_ID } },
+  { bit: 3, fields: { largeResultBytes: u64From(1) } },
+  { bit: 4, fields: { resultDropped: oneOf([true]) } },
 ]);
 
 export const STEP_ROW: Layout<StepRow> = {
@@ -355,7 +360,7 @@ export const StepPart = {
 } as const;
 const PART_LAYOUTS: readonly Layout<unknown>[] = [
   STEP_ROW,
-  RESULT,
+  LARGE_RESULT,
   FLOW_TOPICS,
   FLOW_IDENTITY,
   REST,

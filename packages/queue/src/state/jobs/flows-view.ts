@@ -75,6 +75,7 @@ function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
   const durable = row?.durable && describeDurable(row.durable);
   if (row === undefined || (row.durable !== undefined && durable === undefined)) return undefined;
   const { name, topic, topicNumber, sequence, after, runAnyway, reason, status, original } = row;
+  const { largeResultBytes, resultDropped } = row;
   const step = {
     name,
     topic,
@@ -85,6 +86,8 @@ function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
     reason,
     ...(original && { original }),
     ...(durable && { durable }),
+    ...(largeResultBytes !== undefined && { largeResultBytes }),
+    ...(resultDropped && { resultDropped }),
   };
   if (status === 'completed' || status === 'removed')
     return { state: status, progress: undefined, ...step };

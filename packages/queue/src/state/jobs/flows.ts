@@ -12,7 +12,7 @@ import {
   u8Text,
 } from '../../store/keys.ts';
 import { OrderedRows, type Rows } from '../persistence/rows.ts';
-import { RESULT } from './attempts.ts';
+import { LARGE_RESULT } from './attempts.ts';
 import { SPARES } from './durable-rows.ts';
 import {
   FLOW_IDENTITY,
@@ -276,11 +276,11 @@ export class Flows {
   }
 
   result(id: StepId): Buffer | undefined {
-    return this.#get(this.#stepKey(id, StepPart.result), RESULT);
+    return this.#get(this.#stepKey(id, StepPart.result), LARGE_RESULT);
   }
 
   addResult(id: StepId, result: Buffer): void {
-    this.#add(this.#stepKey(id, StepPart.result), toBytes(RESULT, result));
+    this.#add(this.#stepKey(id, StepPart.result), toBytes(LARGE_RESULT, result));
   }
 
   deleteResult(id: StepId): void {
