@@ -300,6 +300,16 @@ export const TOPIC_SETTINGS = {
     help: 'Maximum delivery rate per key, e.g. 5/min or 1/10s (default: no limit)',
     description: 'Delivery rate limit per key, or `null` for no limit.',
   },
+  'keys.holdWhileWaiting': {
+    kind: 'switch',
+    default: false,
+    feature: 'heldKeys',
+    label: 'Hold the key while a job waits',
+    flag: '--key-hold-while-waiting',
+    help: 'Keep a key blocked while its durable job waits for a signal, a sleep or a child',
+    description:
+      'Whether a durable job counts toward the concurrency of its key until it ends, even while it waits. Its own descendants with that key can still run.',
+  },
   'keys.exceptions': {
     kind: 'exceptions',
     default: {},

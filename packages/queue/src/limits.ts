@@ -90,6 +90,11 @@ export const REQUEST_MS = 300_000;
  */
 export const KEY_EXCEPTIONS_MAX = 1000;
 
+/** Maximum number of jobs that hold one key or descend from such a job. They share a row, and each change scans them. */
+export const HELD_JOBS_MAX = 1000;
+/** Maximum number of nested jobs that hold keys. A job's flow lists their keys, and is rewritten with every step. */
+export const KEY_CLAIMS_MAX = 8;
+
 /** Maximum deliveries per period. This limit and the next two keep token bucket values below 2^49, so they stay exact. */
 export const RATE_LIMIT_MAX = 1_000_000;
 /** Maximum period of a rate limit (31 days). */

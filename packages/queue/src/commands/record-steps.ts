@@ -1,6 +1,7 @@
 import { has, newerFeature } from '@rrmq/contract/features';
 import { BOOLEAN, U32, U64, listOf, oneOf, optional, struct, u32Within } from '../bytes/layout.ts';
 import { saveFirstDelivery } from '../lifecycle/extend-lease.ts';
+import { updateHold } from '../lifecycle/held-keys.ts';
 import { LEASE_TOKEN, heldLease, openToken } from '../lifecycle/held-lease.ts';
 import { finishStep } from '../lifecycle/job-outcomes.ts';
 import {
@@ -153,6 +154,7 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
     checkPlan(planned, before) ?? checkResults(planned, before) ?? admitChildren(state, calls);
   if (refusal !== undefined) return refusal;
   const flow = ownFlow ?? createOwnFlow(state, topic, sequence);
+  updateHold(state, topic, lease.meta, flow);
   // Making room can evict an earlier child, so this is read afterward.
   const lastOrder = command.suspend && state.flows.find(flow)?.job?.lastOrder;
   state.flows.addTopics(

@@ -17,6 +17,7 @@ import { SETTLED } from '../state/leases/leases.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import { charge, readLive, sizeOfHistory, sizeOfIncoming, sizeOfRun } from './budget.ts';
+import { leaveKey } from './held-keys.ts';
 import { hasDeadChildren, noteDeath, ownStepOf, removeStep } from './job-outcomes.ts';
 import { moveToDeadLetterTopic } from './moves.ts';
 import { addRerun, toPendingTiming } from './reruns.ts';
@@ -84,6 +85,7 @@ export function addDeadLetter(
     state.jobIndex.link(topic, headFieldsIn(message.head(), sequence), 'dead');
   }
   state.budget.deadBytes += sizeOfRun(state, message);
+  leaveKey(topic, meta);
   removeBodies(state, topic, sequence, [bytes]);
 }
 

@@ -1,4 +1,6 @@
 // Lets a consumer settle a delivery whose lease has ended, in topics with `lateAcks` and in commands with `late`.
+import type { MessageMeta } from '../message/message.ts';
+import { findHolding, findNext } from '../state/keys/key-holds.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
 import { SETTLED } from '../state/leases/leases.ts';
 import { type DeliveryId, SettledAs } from '../state/leases/settlements.ts';
@@ -46,8 +48,7 @@ export function reviveLease(
     (isDurable && topic.settlements.find({ sequence, delivery }) === SettledAs.release)
   )
     return undefined;
-  if (action === 'extend' && (row !== undefined || !mayLease(state, topic, meta.key)))
-    return undefined;
+  if (action === 'extend' && (row !== undefined || !mayLease(state, topic, meta))) return undefined;
   // A late ack can briefly exceed the concurrency of a key.
   if (acceptsLate) topic.limiting ??= { bucket: undefined, review: undefined };
   if (row !== undefined) {
@@ -67,8 +68,10 @@ export function reviveLease(
   return lease;
 }
 
-function mayLease(state: QueueState, topic: Topic, key: string | undefined): boolean {
+function mayLease(state: QueueState, topic: Topic, { key, sequence }: MessageMeta): boolean {
   if (leasableIn(topic, state) <= 0) return false;
   reviewEarly(state, topic, key);
-  return key === undefined || topic.ready.keys.find(key)?.blocked !== true;
+  const record = key === undefined ? undefined : topic.ready.keys.find(key);
+  if (record === undefined) return true;
+  return !record.blocked && (findHolding(record) === undefined || findNext(record) === sequence);
 }

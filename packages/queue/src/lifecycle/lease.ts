@@ -4,6 +4,7 @@ import type { LeasedDelivery } from '../views/queue-view.ts';
 import { hashLease } from '../results/state-hash.ts';
 import { DELIVERED_ONCE, type DeliveryHistory, delivered } from '../message/delivery-history.ts';
 import type { MessageMeta } from '../message/message.ts';
+import { findHolding, findNext } from '../state/keys/key-holds.ts';
 import type { Grant, Lease, LeaseTerms } from '../state/leases/lease-run.ts';
 import { SETTLED, leaseEnd } from '../state/leases/leases.ts';
 import { leasableIn, spendKeyRate, spendTopicRate } from '../state/limits/delivery-limits.ts';
@@ -86,7 +87,7 @@ export function leaseChosen(
   if (leasableIn(topic, state) <= 0) return false;
   reviewEarly(state, topic, key);
   const queue = key === undefined ? undefined : topic.ready.keys.find(key);
-  if (queue !== undefined && (queue.blocked || queue.first !== sequence)) return false;
+  if (queue !== undefined && (queue.blocked || findNext(queue) !== sequence)) return false;
   leaseOne(state, topic, grantOf(state, topic, terms), found);
   countDeliveries(state, topic, 1);
   return true;
@@ -128,7 +129,7 @@ function nextOfKey(
   { key, sequence }: MessageMeta,
   { retryInBatch }: LeaseTerms,
 ): ReadyMessage | undefined {
-  if (key === undefined) return undefined;
+  if (key === undefined || findHolding(topic.ready.keys.find(key))) return undefined;
   const found = topic.keyRates.find(key)?.waits === true ? undefined : topic.ready.nextOfKey(key);
   if (found === undefined || (found.meta.expiresAt ?? Infinity) <= state.at) return undefined;
   const { keys } = topic.ready;

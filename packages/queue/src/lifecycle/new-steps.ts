@@ -17,6 +17,7 @@ import type { StepAttempt } from '../views/job-view.ts';
 import { readLive } from './budget.ts';
 import { loadOf, refusalOf } from './capacity.ts';
 import { freeCapacity } from './eviction.ts';
+import { createClaims } from './held-keys.ts';
 import { finishStep } from './job-outcomes.ts';
 import { noteChange } from './waiters.ts';
 
@@ -145,6 +146,7 @@ export function createOwnFlow(state: QueueState, topic: Topic, sequence: number)
     failed: 0,
     retentionMs: 0,
     dedupUntil: 0,
+    claims: createClaims(state, topic, message),
     job: {
       state: 'running',
       lastOrder: 0,

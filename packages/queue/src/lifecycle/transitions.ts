@@ -13,6 +13,7 @@ import { type QueueState, wallTime } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { Removal } from '../views/job-view.ts';
 import { readLive } from './budget.ts';
+import { leaveKey, trackDescendant } from './held-keys.ts';
 import { noteRemoval } from './job-outcomes.ts';
 import { noteScheduled } from './scheduled-jobs.ts';
 import { noteChange } from './waiters.ts';
@@ -51,6 +52,7 @@ export function addMessage(
   else if (reservedId !== undefined) state.dedup.remember(topic.slot, meta, state.at + dedupMs);
   watchExpiry(state, topic, meta);
   if (message.job !== undefined) addJobFields(state, topic, message.job, dedupId);
+  if (message.job?.step !== undefined) trackDescendant(state, topic, meta, message.job.step.flow);
   const timing = timingOf(topic, message);
   const delay = waits ? waitOf(timing) : delayOf(state, timing);
   if (delay === undefined) topic.ready.append(meta, message.attributes.cost + typedCost);
@@ -236,6 +238,7 @@ export function removeMessage(
   why: Removal | 'acked' | 'moved',
 ): void {
   if (why !== 'acked' && why !== 'moved') noteRemoval(state, topic, meta.sequence, why);
+  leaveKey(topic, meta);
   state.jobIndex.unlink(topic, meta.sequence);
   state.dedup.messageRemoved(topic, meta, state.at);
   removeBodies(state, topic, meta.sequence, [meta.bytes]);

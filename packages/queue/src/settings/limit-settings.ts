@@ -60,6 +60,8 @@ export interface KeyException {
 export interface KeySettings extends KeyLimits {
   /** At most `KEY_EXCEPTIONS_MAX` overrides, sorted by key in UTF-16 code unit order. */
   readonly exceptions: readonly KeyException[];
+  /** If set, a durable job counts toward the concurrency of its key until the job ends. */
+  readonly holdWhileWaiting?: true;
 }
 
 export const defaultKeySettings: KeySettings = { concurrency: 1, rate: null, exceptions: [] };
@@ -81,7 +83,7 @@ const EXCEPTION = struct<KeyException>({
   rate: maybe(nullable(RATE)),
 });
 
-export const KEY_SETTINGS = struct<KeySettings>({
+export const KEY_SETTINGS = struct<Omit<KeySettings, 'holdWhileWaiting'>>({
   concurrency: CONCURRENCY,
   rate: nullable(RATE),
   exceptions: where(listOf(u32Within(0, KEY_EXCEPTIONS_MAX), EXCEPTION), (all) =>

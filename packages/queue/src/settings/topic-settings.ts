@@ -217,6 +217,7 @@ const OPTIONAL_SETTINGS = {
   maxCrashes: { bit: 17, feature: 'crashLimits', get: (s) => s.maxCrashes },
   deadRetention: { bit: 18, feature: 'deadRetention', get: (s) => s.deadRetention },
   copyDeadTo: { bit: 19, feature: 'deadCopies', get: (s) => s.copyDeadTo },
+  holdsKeys: { bit: 20, feature: 'heldKeys', get: (s) => s.keys?.holdWhileWaiting },
 } satisfies Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
   Record<string, OptionalSetting>;
 
@@ -336,7 +337,9 @@ function readSettings(reader: ByteReader): TopicSettings {
     limits,
     ...(isSet('concurrency') && { concurrency: reader.u32Within(1, IN_FLIGHT_MAX) }),
     ...(isSet('rate') && { rate: RATE.read(reader) }),
-    ...(isSet('keys') && { keys: KEY_SETTINGS.read(reader) }),
+    ...(isSet('keys') && {
+      keys: { ...KEY_SETTINGS.read(reader), ...(isSet('holdsKeys') && { holdWhileWaiting: true }) },
+    }),
     ...(isSet('onCopied') && { onCopied: 'remove' }),
     ...(isSet('retention') && { retention: RETENTION.read(reader) }),
     ...(isSet('jitter') && { backoff: { ...backoff, jitter: JITTER.read(reader) } }),

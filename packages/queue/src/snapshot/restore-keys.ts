@@ -1,4 +1,5 @@
 import type { MessageMeta } from '../message/message.ts';
+import { type TrackedJob, awaitsHold } from '../state/keys/key-holds.ts';
 import {
   type KeyRow,
   type KeyedEntry,
@@ -51,16 +52,20 @@ export class KeyRestorer {
     const isHolder = (sequence: number): boolean =>
       topic.live.find(sequence)?.readHead().key === name && stateOf(topic, sequence) !== 'ready';
     ensure(key.batch?.every(isHolder) !== false, 'a batch contains a message that is not a holder');
+    ensure(
+      key.holds?.jobs.every((job) => matchesMessage(topic, name, job)) !== false,
+      'a hold on a key contradicts its job',
+    );
     this.#ledger.section.count += key.count - 1;
     if (key.turn > 0) this.#ledger.addToBalance(slot, Balance.waitingKeys, 1);
     if (key.blocked) {
       this.#ledger.addToBalance(slot, Balance.blockedBytes, key.bytes);
       this.#ledger.section.bytes += key.count;
     }
-    // A blocked key with no blocking message must have hit its rate limit. Without a rate limit row, the key would
+    // A blocked key with no blocking message or hold must have hit its rate limit. Without a rate limit row, the key would
     // never unblock, so expect that row.
     if (key.holders > 0) this.#ledger.expect(-1);
-    else if (key.blocked) this.#ledger.expect(1);
+    else if (key.blocked && !awaitsHold(key)) this.#ledger.expect(1);
     const { keyNumber } = key.count === 0 ? (blocker ?? key) : key;
     ready.keys.restore(name, { ...key, keyNumber });
   }
@@ -68,7 +73,7 @@ export class KeyRestorer {
   keyRate({ slot, ready }: Topic, name: string, { waits, dueAt, sequence }: KeyRate): void {
     const key = ready.keys.find(name);
     ensure(!waits || key?.blocked !== false, 'a key has reached its rate limit but is not blocked');
-    if (waits && key?.holders === 0) this.#ledger.expect(-1);
+    if (waits && key?.holders === 0 && !awaitsHold(key)) this.#ledger.expect(-1);
     const item = { at: dueAt, slot, sequence, kind: DueKind.keyRate };
     ensure(!this.#due.has(item), 'two key rates refer to the same message');
     this.#due.add(item, name);
@@ -94,6 +99,19 @@ export class KeyRestorer {
     const key = ready.keys.find(onlyOf(page).key);
     ensure(key?.turn === number && key.priority === priority, 'a turn does not match its key');
   }
+}
+
+function matchesMessage(
+  topic: Topic,
+  key: string,
+  { sequence, isReady, isCounted }: TrackedJob,
+): boolean {
+  const state = stateOf(topic, sequence);
+  return (
+    topic.live.find(sequence)?.readHead().key === key &&
+    isReady === (state === 'ready') &&
+    isCounted === (state === 'leased' || topic.delayed.find(sequence)?.blocks === true)
+  );
 }
 
 /** Returns how many key numbers the backup itself uses, excluding those reserved by the restore. */

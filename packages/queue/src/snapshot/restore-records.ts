@@ -418,12 +418,14 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       if (value.ownFlow !== undefined) return 'durableSteps';
       return value.firstDeliveredAt === undefined ? 'jobs' : 'firstDeliveryTimes';
     case 'key':
+      if (value.holds !== undefined) return 'heldKeys';
       return value.batch ? 'batchRetries' : 'base';
     case 'jobIndex':
       return 'jobIndex';
     case 'deadOrder':
       return 'deadRetention';
     case 'flow':
+      if (value.claims !== undefined) return 'heldKeys';
       if (value.largeResultBytes !== undefined) return 'largeResults';
       if (value.rerunFrom !== undefined) return 'stepReruns';
       if ((value.revisions ?? value.resumedDelivery) !== undefined) return 'stepProtocol';

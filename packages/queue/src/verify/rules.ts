@@ -2,6 +2,7 @@ import { KEY_BYTES_MAX, PRIORITY_MAX } from '../limits.ts';
 import { needsJobRules } from '../message/job-fields.ts';
 import { type Message, isJobState } from '../message/message.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
+import { awaitsHold } from '../state/keys/key-holds.ts';
 import type { KeyRecord } from '../state/keys/key-rows.ts';
 import type { PriorityQueueRecord } from '../state/messages/priority-queue.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
@@ -189,11 +190,13 @@ export function areResultsValid(
 }
 
 /** Returns whether a key record is consistent with itself and with its topic. */
-function isKeyRecordValid(record: KeyRecord, { ready, limiting }: TopicRecord): boolean {
-  const { keyNumber, count, holders, batch, blocked, turn, first, priority } = record;
+function isKeyRecordValid(record: KeyRecord, { ready, limiting, jobs }: TopicRecord): boolean {
+  const { keyNumber, count, holders, batch, holds, blocked, turn, first, priority } = record;
   const { turns, keys } = ready;
   return (
-    (count > 0 || holders > 0) &&
+    (count > 0 || holders > 0 || holds !== undefined) &&
+    (holds === undefined || (limiting !== undefined && jobs !== undefined)) &&
+    (blocked || !awaitsHold(record)) &&
     (batch === undefined || (limiting !== undefined && batch.length === holders)) &&
     (limiting !== undefined || holders === Number(blocked)) &&
     turn > 0 === (count > 0 && !blocked) &&

@@ -3,10 +3,11 @@ import { type DedupRecord, dedupKeyOf } from '../state/dedup/dedup.ts';
 import { BLOCK_SEQUENCES } from '../state/jobs/completed-index.ts';
 import type { CompletedMessage } from '../state/jobs/completed-page.ts';
 import { DueKind, type DueRow } from '../state/timers.ts';
+import type { TrackedJob } from '../state/keys/key-holds.ts';
 import type { KeyRow, KeyedEntry, TurnEntry } from '../state/keys/key-rows.ts';
 import { type ContentRecord, readRecord } from '../state/persistence/records.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
-import { RowKind, endOf, slotPrefix, u64Text } from '../store/keys.ts';
+import { RowKind, endOf, messageKey, slotPrefix, u64Text } from '../store/keys.ts';
 import type { StoreReader } from '../store/store-map.ts';
 import { MatchedSet } from './matched-set.ts';
 import { MessageStates } from './message-states.ts';
@@ -218,12 +219,31 @@ export class WalkedTopic {
   #takeKey(name: string, record: KeyRow): void {
     const { count, bytes, holders, blocked, turn, priority } = record;
     this.#of('ready messages by key').addFound(name, count);
+    if (record.holds?.jobs.some((job) => !this.#matchesMessage(name, job)) === true)
+      this.#problem ??= `has a hold on the key "${name}" that contradicts its job`;
     if (count > 0) this.#takeEnds(name, record);
     if (turn > 0) this.#of('turns of waiting keys').addExpected(`${priority} ${turn} ${name}`);
     if (holders > 0) this.#of('blocked keys').addFound(name, holders);
     if (!blocked) return;
     this.#count('messages behind blocked keys', count);
     this.#count('bytes behind blocked keys', bytes);
+  }
+
+  #matchesMessage(name: string, { sequence, isReady, isCounted }: TrackedJob): boolean {
+    const { slot } = this.record;
+    const find = (key: Buffer) => {
+      const value = this.#reader.get(key);
+      return value && { key, value };
+    };
+    const findRow = (kind: RowKind) =>
+      find(Buffer.from(slotPrefix(kind, slot) + u64Text(sequence), 'latin1'));
+    const message = find(messageKey(slot, sequence));
+    if (message === undefined || readRecord(message, 'message').value.key !== name) return false;
+    const delayed = findRow(RowKind.delayed);
+    if (delayed !== undefined)
+      return !isReady && isCounted === readRecord(delayed, 'delayed').value.blocks;
+    // The lease of a message with a key always has its own row.
+    return isReady !== isCounted && isCounted === (findRow(RowKind.lease) !== undefined);
   }
 
   /** Checks the messages in a packed `key` row, and expects the key's other messages in `keyed` rows. */

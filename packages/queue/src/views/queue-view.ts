@@ -460,7 +460,7 @@ export interface BlockedKey {
   readonly limits: KeyLimits;
   /** Whether the topic has an exception for this key. */
   readonly hasException: boolean;
-  readonly by: 'rate' | 'concurrency' | 'retry';
+  readonly by: 'rate' | 'concurrency' | 'retry' | 'hold';
   /** The sequence of a message that occupies the key, if a bounded search finds one. */
   readonly holder: number | undefined;
 }

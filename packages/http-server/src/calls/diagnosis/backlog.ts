@@ -136,6 +136,16 @@ export function explainKey(
   const backlog = `${formatCount(ready, 'ready message')}${others}`;
   const forKey =
     isMainKey || hasException ? `--for-key ${mayRead ? shellWord(key, 'key') : '<key>'} ` : '';
+  if (by === 'hold') {
+    return {
+      cause: 'blocked-key',
+      summary: `${name} is reserved for an unfinished durable job, which holds back ${backlog}.`,
+      advice: 'Check what that job is waiting for, or cancel it.',
+      command: `rrmq show ${shellWord(subject.topic.name)} ${fields.messageId ?? '<id>'}`,
+      setting: 'keys.holdWhileWaiting',
+      ...fields,
+    };
+  }
   if (by === 'retry') {
     return {
       cause: 'blocked-key',

@@ -22,6 +22,7 @@ export function limitsBody<Shown>(settings: TopicSettings, showRate: (rate: Rate
       concurrency: keys.concurrency,
       rate: show(keys.rate),
       exceptions: Object.fromEntries(exceptions),
+      ...(keys.holdWhileWaiting && { holdWhileWaiting: true }),
     },
     onCopied: settings.onCopied ?? ('keep' as const),
   };
@@ -61,5 +62,6 @@ function parseKeyLimits(body: NonNullable<PutTopicBody['keys']>): KeySettings {
         rate: own.rate && parseRate(own.rate),
       }))
       .toSorted((a, b) => (a.key < b.key ? -1 : 1)),
+    ...(body.holdWhileWaiting === true && { holdWhileWaiting: true }),
   };
 }

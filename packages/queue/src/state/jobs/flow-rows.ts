@@ -23,7 +23,12 @@ import {
 } from '../../bytes/layout.ts';
 import { ATTRIBUTES } from '../../message/attributes.ts';
 import type { Flow, FlowIdentity, FlowState, FlowStep, StepPhase } from '../../views/job-view.ts';
-import { FLOW_RETENTION_MS_MAX, JOB_STEPS_MAX, RECENT_CHANGES_MAX } from '../../limits.ts';
+import {
+  FLOW_RETENTION_MS_MAX,
+  JOB_STEPS_MAX,
+  KEY_CLAIMS_MAX,
+  RECENT_CHANGES_MAX,
+} from '../../limits.ts';
 import { JOB_ID, SHORT_NAME, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
 import { LARGE_RESULT } from './attempts.ts';
@@ -131,6 +136,15 @@ export const pendingStepsOf = ({ size, completed, failed, phases }: FlowRow): nu
 export const countJobSteps = (flow: FlowRow | undefined): number =>
   flow === undefined ? 0 : flow.size - (flow.phases?.forgotten ?? 0) - 1;
 
+/** Allows the job that owns `flow` to hold a key. Its descendants inherit the claim, so that the key can recognize them. */
+export interface KeyClaim {
+  readonly flow: number;
+  readonly topicNumber: number;
+  readonly key: string;
+}
+
+const KEY_CLAIM = struct<KeyClaim>({ flow: u64From(1), topicNumber: u64From(1), key: SHORT_NAME });
+
 interface FlowParts {
   readonly job?: FlowJob;
   /** Set if the flow has a `StepPart.identity` row. Its dedup ID is reserved at least until this time. */
@@ -145,6 +159,8 @@ interface FlowParts {
   readonly rerunFrom?: RerunPoint | undefined;
   /** Total size of the large results of a durable job's steps, if it has any. */
   readonly largeResultBytes?: number | undefined;
+  /** The claims of a durable job's ancestors, outermost first, followed by its own claim if it has one. */
+  readonly claims?: readonly KeyClaim[] | undefined;
 }
 
 export interface FlowRow extends FlowCounts, FlowParts {}
@@ -292,6 +308,7 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   { bit: 4, fields: { resumedDelivery: U32 } },
   { bit: 5, fields: { rerunFrom: struct<RerunPoint>({ revision: U64, position: STEP_POSITION }) } },
   { bit: 6, fields: { largeResultBytes: u64From(1) } },
+  { bit: 7, fields: { claims: listOf(u32Within(1, KEY_CLAIMS_MAX), KEY_CLAIM) } },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({

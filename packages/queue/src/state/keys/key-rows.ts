@@ -17,9 +17,10 @@ import {
   writeHistory,
 } from '../../message/delivery-history.ts';
 import type { ListEnds, ListEntry, ListFormat } from '../persistence/paged-list.ts';
+import { KEY_HOLDS, type KeyHolds } from './key-holds.ts';
 
 /**
- * The state of a key that has ready messages or holders. A *holder* is a message that counts toward the key's
+ * The state of a key that has ready messages, holders or tracked jobs. A *holder* is a message that counts toward the key's
  * concurrency.
  */
 export interface KeyRecord {
@@ -36,7 +37,9 @@ export interface KeyRecord {
   holders: number;
   /** The sequences of the holders, while they include a batch that was received with `Receive.retryInBatch`. */
   batch: readonly number[] | undefined;
-  /** Whether the key has reached its concurrency limit or rate limit. */
+  /** The jobs that `keys.holdWhileWaiting` concerns, if there are any. */
+  holds: KeyHolds | undefined;
+  /** Whether the key has reached its concurrency limit or rate limit, or its holds admit none of its ready messages. */
   blocked: boolean;
   /** The key's position in the round-robin order of its priority, or 0 if the key has nothing to deliver or is blocked. */
   turn: number;
@@ -52,6 +55,7 @@ export const newKeyRecord = (keyNumber: number): KeyRecord => ({
   bytes: 0,
   holders: 0,
   batch: undefined,
+  holds: undefined,
   blocked: false,
   turn: 0,
   first: 0,
@@ -84,23 +88,28 @@ export interface KeyRow extends KeyRecord {
   readonly ends: ListEnds<KeyedEntry>;
 }
 
-const KeyFlag = { blocked: 1, batch: 2 } as const;
+const KeyFlag = { blocked: 1, batch: 2, holds: 4 } as const;
+const ALL_FLAGS = 7;
+const HOLDERS_BYTES = 4;
 const BATCH = listOf(U32, U64);
 
 /**
  * Encodes a `key` row. If `holders` is omitted, its value is 1 for a blocked key and 0 for any other key.
  *
  *     | u64 key number | u32 count | u64 bytes | u8 `KeyFlag` | u64 turn | u64 first | u8 priority | [batch]
- *     | [u32 holders] | [u8 head count | packed messages] |
+ *     | [holds] | [u32 holders] | [u8 head count | packed messages] |
  */
 export function encodeKeyRow(record: KeyRecord, ends?: ListEnds<KeyedEntry>): Buffer {
-  const { keyNumber, count, bytes, holders, batch, blocked, turn, first, priority } = record;
+  const { keyNumber, count, bytes, holders, batch, holds, blocked, turn, first, priority } = record;
   const isPacked = ends !== undefined && ends.entries.length > 0;
   return encode((to) => {
     to.u64(keyNumber).u32(count).u64(bytes);
-    to.u8((blocked ? KeyFlag.blocked : 0) | (batch ? KeyFlag.batch : 0));
+    to.u8(
+      (blocked ? KeyFlag.blocked : 0) | (batch ? KeyFlag.batch : 0) | (holds ? KeyFlag.holds : 0),
+    );
     to.u64(turn).u64(first).u8(priority);
     if (batch) BATCH.write(to, batch);
+    if (holds) KEY_HOLDS.write(to, holds);
     if (isPacked || holders !== Number(blocked)) to.u32(holders);
     if (isPacked) writeMessages(to.u8(ends.headCount), ends.entries);
   });
@@ -108,17 +117,21 @@ export function encodeKeyRow(record: KeyRecord, ends?: ListEnds<KeyedEntry>): Bu
 
 export function readKeyRow(reader: ByteReader): KeyRow {
   const [keyNumber, count, bytes] = [reader.u64(), reader.u32(), reader.u64()];
-  const flags = reader.u8();
-  const blocked = (flags & ~KeyFlag.batch) === KeyFlag.blocked;
+  const stored = reader.u8();
   const [turn, first, priority] = [reader.u64(), reader.u64(), reader.u8()];
-  const batch = (flags & ~KeyFlag.blocked) === KeyFlag.batch ? BATCH.read(reader) : undefined;
+  // Every release must reach the same verdict on a backup, and older releases read a byte with an unknown flag as 0.
+  const isKnown = stored < KeyFlag.holds || (stored <= ALL_FLAGS && reader.left > HOLDERS_BYTES);
+  const flags = isKnown ? stored : 0;
+  const blocked = (flags & KeyFlag.blocked) !== 0;
+  const batch = (flags & KeyFlag.batch) === 0 ? undefined : BATCH.read(reader);
+  const holds = (flags & KeyFlag.holds) === 0 ? undefined : KEY_HOLDS.read(reader);
   const holders = reader.left === 0 ? Number(blocked) : reader.u32();
   const isPacked = reader.left > 0;
   const headCount = isPacked ? reader.u8() : 0;
   const entries = isPacked ? readMessages(reader) : [];
   if (headCount > entries.length || entries.length > count) reader.fail();
   const ends = { entries, headCount };
-  return { keyNumber, count, bytes, holders, batch, blocked, turn, first, priority, ends };
+  return { keyNumber, count, bytes, holders, batch, holds, blocked, turn, first, priority, ends };
 }
 
 /** The first byte of a packed `keyed` or `turn` row. It is neither a priority nor valid in UTF-8. */

@@ -30,6 +30,8 @@ export interface KeyQueue extends KeyRecord {
 /** Estimated memory use of a cached key, excluding its name and messages, and of one cached message. */
 const KEY_BYTES = 480;
 const ENTRY_BYTES = 32;
+/** Estimated memory use of a `TrackedJob`. */
+const TRACKED_BYTES = 128;
 
 /** Returns the estimated cost of flushing a key. A key that was not cached adds to both the memory use and the journal. */
 const weightOf = ({ cachedBytes }: KeyQueue): number => (cachedBytes === 0 ? 4 : 1) * ROW_BYTES;
@@ -227,7 +229,8 @@ export class KeyTable implements Flushable {
     const { name, messages } = key;
     const ends = messages.ends();
     assert(ends.entries.every(KEYED_ROWS.canPack), 'a history must be in its own row');
-    const bytes = KEY_BYTES + 2 * name.length + ends.entries.length * ENTRY_BYTES;
+    const trackedBytes = (key.holds?.jobs.length ?? 0) * TRACKED_BYTES;
+    const bytes = KEY_BYTES + trackedBytes + 2 * name.length + ends.entries.length * ENTRY_BYTES;
     this.#cache.cachedBytes += bytes - key.cachedBytes;
     key.cachedBytes = bytes;
     key.rowKey ??= this.#rowKeyOf(name);
@@ -239,7 +242,7 @@ export class KeyTable implements Flushable {
     if (this.#changed[at] === key) return;
     if (this.#flushing[at] === key) this.#encoded[at] ??= this.#encode(key);
     key.position = this.#changed.push(key) - 1;
-    this.#cache.dirtyBytes += weightOf(key);
+    this.#cache.dirtyBytes += weightOf(key) + (key.holds?.jobs.length ?? 0) * TRACKED_BYTES;
     this.#touch();
   }
 
@@ -273,6 +276,7 @@ export class KeyTable implements Flushable {
       bytes,
       holders,
       batch,
+      holds: record.holds,
       blocked,
       turn,
       first,

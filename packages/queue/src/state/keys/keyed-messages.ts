@@ -1,7 +1,9 @@
+import { HELD_JOBS_MAX } from '../../limits.ts';
 import { type DeliveryHistory, NEVER_DELIVERED } from '../../message/delivery-history.ts';
 import type { MessageMeta } from '../../message/message.ts';
 import { ensure } from '../../store/store-map.ts';
 import { ROW_BYTES } from '../persistence/rows.ts';
+import { type TrackedJob, awaitsHold, findNext, findTracked } from './key-holds.ts';
 import { type KeyRecord, type KeyedEntry, newKeyRecord } from './key-rows.ts';
 import { type KeyCache, type KeyQueue, KeyTable } from './key-table.ts';
 
@@ -38,6 +40,16 @@ export interface KeysOrigin {
 const countBlockers = ({ holders, batch, count, first }: KeyRecord): number =>
   batch === undefined || count === 0 ? holders : batch.filter((each) => each <= first).length;
 
+function mark(
+  key: KeyRecord,
+  sequence: number,
+  flag: 'isReady' | 'isCounted',
+  value: boolean,
+): void {
+  const job = findTracked(key, sequence);
+  if (job !== undefined) job[flag] = value;
+}
+
 /**
  * A topic's ready messages that have keys. Each key has a queue of its messages. Keys are served round-robin, and each
  * priority has its own rotation, called a *ring*. A key joins the ring when the key is unblocked and has a ready
@@ -71,14 +83,18 @@ export class KeyedMessages {
     return this.#counts.waiting === 0 ? undefined : this.#table.ring(priority).first()?.number;
   }
 
-  /** Returns the key whose turn is next at this priority, and the key's first message. */
-  first(priority: number): { readonly key: string; readonly entry: KeyedEntry } {
+  /** Returns the key whose turn is next at this priority, the key's first message, and the sequence of its next one. */
+  first(priority: number): {
+    readonly key: string;
+    readonly entry: KeyedEntry;
+    readonly next: number;
+  } {
     const turn = this.#table.ring(priority).first();
     const key = turn && this.#existing(turn.key);
     const entry = key?.messages.first();
     ensure(key !== undefined && entry !== undefined, 'a key has a turn but no ready message');
     this.#countHistory(key, entry);
-    return { key: key.name, entry };
+    return { key: key.name, entry, next: findNext(key) };
   }
 
   /** Returns the first message of a key, which must be about to be served. */
@@ -106,7 +122,7 @@ export class KeyedMessages {
   /** Adds a newly published message. `cost` is the `attributeCostOf` its attributes. */
   append(name: string, meta: MessageMeta, cost: number): void {
     const { sequence: number, priority, bytes, expiresAt, dedupId } = meta;
-    const key = this.#table.edit(name) ?? this.#newKey(name);
+    const key = this.#open(name);
     const attributeCost = expiresAt === undefined ? cost : undefined;
     const hasDedupId = dedupId !== undefined;
     const message = {
@@ -123,7 +139,7 @@ export class KeyedMessages {
 
   /** Makes a leased or delayed message ready. */
   putBack(name: string, meta: MessageMeta, history: DeliveryHistory): void {
-    const key = this.#table.edit(name) ?? this.#newKey(name);
+    const key = this.#open(name);
     const { sequence: number, priority, bytes } = meta;
     const message = {
       number,
@@ -141,7 +157,7 @@ export class KeyedMessages {
   remove(name: string, message: MessageMeta): void {
     const key = this.#existing(name);
     this.#removeFrom(key, message);
-    if (key.batch) this.#updateBlocked(key);
+    if (key.batch ?? key.holds) this.#updateBlocked(key);
     this.#settle(key);
   }
 
@@ -154,6 +170,7 @@ export class KeyedMessages {
     this.#leaveRing(key);
     this.#removeFrom(key, message);
     if (blocks) key.holders += 1;
+    mark(key, message.sequence, 'isCounted', blocks);
     if (blocks && key.batch) key.batch = [...key.batch, message.sequence];
     this.#updateBlocked(key);
     this.#settle(key);
@@ -169,7 +186,55 @@ export class KeyedMessages {
     const key = this.#existing(name);
     ensure(key.holders > 0, 'a key that is unblocked has no holder');
     key.holders -= 1;
+    mark(key, sequence, 'isCounted', false);
     key.batch = key.holders === 0 ? undefined : key.batch?.filter((each) => each !== sequence);
+    this.#updateBlocked(key);
+    this.#settle(key);
+  }
+
+  /** Tracks the topic's newest message, before it gets its first state. Returns false if the key tracks too many. */
+  track(name: string, sequence: number, ancestors: readonly number[]): boolean {
+    const key = this.#table.edit(name) ?? this.#newKey(name);
+    const { jobs = [] } = key.holds ?? {};
+    if (jobs.length >= HELD_JOBS_MAX) return false;
+    const job = { sequence, ancestors, holdsAs: undefined, isReady: false, isCounted: false };
+    this.#setTracked(key, [...jobs, job]);
+    return true;
+  }
+
+  untrack(name: string, sequence: number): void {
+    if (findTracked(this.#table.find(name), sequence) === undefined) return;
+    const key = this.#existing(name);
+    this.#setTracked(key, key.holds?.jobs.filter((job) => job.sequence !== sequence) ?? []);
+    this.#leaveRing(key);
+    this.#updateBlocked(key);
+    this.#settle(key);
+  }
+
+  /** Lets a leased job hold its key, unless the key tracks too many other jobs. */
+  startHold(
+    name: string,
+    sequence: number,
+    { flow, places }: Record<'flow' | 'places', number>,
+  ): void {
+    const key = this.#existing(name);
+    const others = key.holds?.jobs.filter((job) => job.sequence !== sequence) ?? [];
+    if (others.length >= HELD_JOBS_MAX) return;
+    const { ancestors = [] } = findTracked(key, sequence) ?? {};
+    const job = { sequence, ancestors, holdsAs: flow, isReady: false, isCounted: true };
+    key.holds = { places, jobs: [...others, job].toSorted((a, b) => a.sequence - b.sequence) };
+    this.#updateBlocked(key);
+    this.#settle(key);
+  }
+
+  /** Ends the holds of the jobs that own these flows. */
+  endHolds(name: string, flows: readonly number[]): void {
+    const isEnded = ({ holdsAs }: TrackedJob) => holdsAs !== undefined && flows.includes(holdsAs);
+    if (this.#table.find(name)?.holds?.jobs.some(isEnded) !== true) return;
+    const key = this.#existing(name);
+    const kept = key.holds?.jobs.filter((job) => job.ancestors.length > 0 || !isEnded(job)) ?? [];
+    for (const job of kept.filter(isEnded)) job.holdsAs = undefined;
+    this.#setTracked(key, kept);
     this.#updateBlocked(key);
     this.#settle(key);
   }
@@ -177,7 +242,7 @@ export class KeyedMessages {
   /** Blocks or unblocks a key after its limits or its rate usage have changed. */
   review(name: string): void {
     const known = this.#table.find(name);
-    if (known === undefined || known.blocked === this.#blocks(name, countBlockers(known))) return;
+    if (known === undefined || known.blocked === this.#isBlocked(known)) return;
     const key = this.#existing(name);
     this.#updateBlocked(key);
     this.#settle(key);
@@ -196,13 +261,15 @@ export class KeyedMessages {
     if (key.count === 0 || message.number < key.first) this.#setFirst(key, message);
     else this.#countHistory(key, message);
     this.#count(key, 1, message.bytes);
-    if (key.batch) this.#updateBlocked(key);
+    mark(key, message.number, 'isReady', true);
+    if (key.batch ?? key.holds) this.#updateBlocked(key);
     this.#settle(key);
   }
 
   #removeFrom(key: KeyQueue, { sequence, bytes }: MessageMeta): void {
     key.messages.remove(sequence);
     this.#count(key, -1, -bytes);
+    mark(key, sequence, 'isReady', false);
     if (sequence !== key.first) return;
     const next = key.messages.first();
     if (next !== undefined) return this.#setFirst(key, next);
@@ -233,8 +300,16 @@ export class KeyedMessages {
     for (const { reason } of history.events) this.#cache.dirtyBytes += reason.length;
   }
 
+  #setTracked(key: KeyQueue, jobs: readonly TrackedJob[]): void {
+    key.holds = jobs.length === 0 ? undefined : { places: key.holds?.places ?? 1, jobs };
+  }
+
+  #isBlocked(key: KeyQueue): boolean {
+    return this.#blocks(key.name, countBlockers(key)) || awaitsHold(key);
+  }
+
   #updateBlocked(key: KeyQueue): void {
-    const blocked = this.#blocks(key.name, countBlockers(key));
+    const blocked = this.#isBlocked(key);
     if (blocked === key.blocked) return;
     if (blocked) this.#leaveRing(key);
     const sign = blocked ? 1 : -1;
@@ -251,7 +326,7 @@ export class KeyedMessages {
       this.#table.ring(key.priority).append({ number: key.turn, key: key.name });
       this.#counts.waiting += 1;
     }
-    if (count === 0 && holders === 0) this.#table.delete(key);
+    if (count === 0 && holders === 0 && key.holds === undefined) this.#table.delete(key);
   }
 
   #leaveRing(key: KeyQueue): void {
@@ -268,6 +343,16 @@ export class KeyedMessages {
     if (!key.blocked) return;
     this.#counts.blockedCount += messages;
     this.#counts.blockedBytes += bytes;
+  }
+
+  /** Returns a key that is about to get a ready message. */
+  #open(name: string): KeyQueue {
+    const key = this.#table.edit(name) ?? this.#newKey(name);
+    if (key.holds === undefined || key.count + key.holders > 0) return key;
+    // A restore cannot verify the number of a key that has only tracked jobs, so that number is never used for rows.
+    this.#table.delete(key);
+    this.#counts.keyNumbers += 1;
+    return this.#table.add(name, { ...key, keyNumber: this.#counts.keyNumbers });
   }
 
   #newKey(name: string): KeyQueue {

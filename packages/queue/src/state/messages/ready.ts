@@ -15,7 +15,7 @@ import {
   type PriorityQueueOrigin,
   type PriorityQueueRecord,
 } from './priority-queue.ts';
-import { type ReadyMessage, keyedMessageOf } from './ready-message.ts';
+import { ReadMessage, type ReadyMessage, keyedMessageOf } from './ready-message.ts';
 import { ReadyTimes, type ReturnTimes, type SearchedTopic } from './ready-times.ts';
 
 /** The part of a topic's ready state that is stored in the topic record. */
@@ -215,8 +215,10 @@ export class Ready {
     const keyTurn = this.keys.firstTurn(priority);
     if (hasKeyless && (keyTurn === undefined || queue.turn < keyTurn)) return queue.first();
     if (keyTurn === undefined) return undefined;
-    const { key, entry } = this.keys.first(priority);
-    return keyedMessageOf(this.#origin.live, key, entry);
+    const { key, entry, next } = this.keys.first(priority);
+    const { live } = this.#origin;
+    if (next === entry.number) return keyedMessageOf(live, key, entry);
+    return new ReadMessage(live.get(next), this.keys.historyOf(key, next));
   }
 
   /**
