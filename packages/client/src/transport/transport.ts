@@ -130,7 +130,8 @@ export class Transport {
     const { token, network } = settings;
     this.#settings = settings;
     const agents = (keepAlive: boolean): Agents => {
-      const options = { keepAlive, maxSockets: SOCKETS_MAX };
+      // Each event stream keeps its own connection, so a limit would stall the streams beyond it.
+      const options = { keepAlive, maxSockets: keepAlive ? SOCKETS_MAX : Infinity };
       return {
         http: new http.Agent(options),
         https: new https.Agent({ ...options, ...network.tls }),
