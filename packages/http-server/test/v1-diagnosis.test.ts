@@ -10,6 +10,7 @@ const lease = (t: JobCalls) => t.lease();
 const leaseTwo = async (t: JobCalls) => [await t.lease(), await t.lease()];
 const complete = (t: JobCalls) => t.complete(1);
 const nack = async (t: JobCalls) => t.settle('nack', await t.lease());
+const suspend = async (t: JobCalls) => t.record(await t.lease(), [SIGNAL], { suspend: true });
 const pause = (t: JobCalls) => t.ok('POST', 'topics/orders/pause', {});
 const idle = (t: JobCalls) => t.advance(0);
 
@@ -22,6 +23,13 @@ describe('a diagnosis', () => {
     ['rate-limit', { rate }, ['a', 'b'], complete, `${SET} --rate 2/1m`],
     ['concurrency-limit', { concurrency: 1 }, ['a', 'b'], lease, `${SET} --concurrency 2`],
     ['blocked-key', {}, ['a', 'a'], nack, 'rrmq change orders 1-1 --delay 0s'],
+    [
+      'blocked-key',
+      { keys: { holdWhileWaiting: true } },
+      ['a', 'a'],
+      suspend,
+      'rrmq show orders 1-1',
+    ],
     [
       'dominant-key',
       {},

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { PROGRESS_BYTES_MAX, RESULT_BYTES_MAX, receivedRunsSchema } from '@rrmq/contract';
+import { PROGRESS_BYTES_MAX, LARGE_RESULT_BYTES_MAX, receivedRunsSchema } from '@rrmq/contract';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';
 
 const RETAINS = { retention: { maxMessages: 100 } };
@@ -33,7 +33,7 @@ describe('an ack', () => {
     });
   });
 
-  it.each([null, false, 0, '', 'x'.repeat(RESULT_BYTES_MAX - 2)])(
+  it.each([null, false, 0, '', 'x'.repeat(LARGE_RESULT_BYTES_MAX - 2)])(
     'keeps the unusual result number %#',
     async (result) => {
       await using t = await TopicCalls.start(RETAINS);
@@ -165,12 +165,12 @@ describe('a settle request with bad job fields', () => {
   const [token, tokens, range] = [UNKNOWN, [UNKNOWN], `${UNKNOWN}.0-1`];
   const mail = { topic: 'orders', body: 1 };
   const many = Array.from({ length: 501 }, () => mail);
-  const result = 'x'.repeat(RESULT_BYTES_MAX - 1);
+  const result = 'x'.repeat(LARGE_RESULT_BYTES_MAX - 1);
   const progress = 'x'.repeat(PROGRESS_BYTES_MAX - 1);
 
   it.each([
-    ['result has 65537 bytes, but the limit is 65536', 'ack', { tokens, result }],
-    ['ack.1.result has 65537 bytes', 'settle', { ack: [token, { token, result }] }],
+    ['result has 1048577 bytes, but the limit is 1048576', 'ack', { tokens, result }],
+    ['ack.1.result has 1048577 bytes', 'settle', { ack: [token, { token, result }] }],
     [
       'settle.progress.0.progress has 4097',
       'receive',

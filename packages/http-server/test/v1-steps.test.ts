@@ -1,5 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { RESULT_BYTES_MAX, STEP_ERROR_BYTES_MAX } from '@rrmq/contract';
+import { LARGE_RESULT_BYTES_MAX, RESULT_BYTES_MAX, STEP_ERROR_BYTES_MAX } from '@rrmq/contract';
 import { EventClient } from './support/event-client.ts';
 import { CALL, JOB, JobCalls, RUN, SIGNAL, SLEEP } from './support/job-calls.ts';
 import { until } from './support/node-under-test.ts';
@@ -114,7 +114,7 @@ describe('recording steps', () => {
       RUN,
       { ...run, name: '' },
       { ...run, name: '\ud800' },
-      { ...run, result: 'x'.repeat(RESULT_BYTES_MAX) },
+      { ...run, result: 'x'.repeat(LARGE_RESULT_BYTES_MAX) },
       { ...run, error: { message: 'x'.repeat(STEP_ERROR_BYTES_MAX) } },
       { ...run, error: [{ message: 'no' }] },
       { ...run, error: { message: 'no' }, result: 1 },
@@ -319,7 +319,11 @@ describe('recording the steps of several jobs', () => {
 
   it.each([
     [CALL, 'forbidden', 'mails'],
-    [{ ...RUN, result: 'x'.repeat(RESULT_BYTES_MAX) }, 'invalid-body', 'jobs.1.steps.0.result'],
+    [
+      { ...RUN, result: 'x'.repeat(LARGE_RESULT_BYTES_MAX) },
+      'invalid-body',
+      'jobs.1.steps.0.result',
+    ],
   ])('records nothing if one item is not allowed (%#)', async (step, code, named) => {
     await using t = await JobCalls.start();
     const jobs = [

@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Command, MemoryStoreHost } from '@rrmq/queue';
+import { type Command, MemoryStoreHost, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { decodeChunk, encodeChunk } from '../src/store/snapshot-format.ts';
+import type { TrackedJob } from '../src/state/keys/key-holds.ts';
 import type { ReadyRecord } from '../src/state/messages/ready.ts';
 import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
@@ -18,6 +19,9 @@ import {
 } from './support/commands.ts';
 import { machineWithEveryRow, playOut } from './support/every-row.ts';
 import { START } from './support/histories.ts';
+import { openMachineTarget } from './support/machine-target.ts';
+import { Script } from './support/script.ts';
+import { APPROVAL, SUSPEND } from './support/step-updates.ts';
 import { logOf } from './support/test-log.ts';
 
 async function recordsOfEveryRow(): Promise<Fields[]> {
@@ -351,5 +355,33 @@ describe('a backup with corrupt contents but valid checksums', () => {
       { numRuns: 200 },
     );
     expect(Math.min(taken, rejected)).toBeGreaterThan(3);
+  });
+});
+
+describe('a backup with a held key', () => {
+  it.each<[string, Partial<TrackedJob>, boolean]>([
+    ['is restored if it is intact', {}, true],
+    ['is rejected if the job is missing', { sequence: 3 }, false],
+    ['is rejected if the waiting job is marked as ready', { isReady: true }, false],
+    ['is rejected if the waiting job is marked as leased', { isCounted: true }, false],
+    ['is rejected if the key is blocked without a hold', { holdsAs: undefined }, false],
+  ])('%s', async (_, change, isRestored) => {
+    const source = await openMachineTarget();
+    const t = new Script(source);
+    const raise = { kind: 'raise-version', version: VERSION_MAX } as const;
+    t.run(raise);
+    t.create('u');
+    t.create('t', { keys: { ...defaultKeySettings, holdWhileWaiting: true } });
+    t.publish({ text: 'job', key: 'k' }, { text: 'other', key: 'k' });
+    t.receive();
+    t.record('job', [APPROVAL], SUSPEND);
+    const edits = new BackupEdits((await chunksOf(source.machine)).flatMap(recordsOf));
+    edits.keyRecord('k', ({ holds }) => ({
+      holds: holds && { ...holds, jobs: holds.jobs.map((job) => ({ ...job, ...change })) },
+    }));
+    const target = await machineAfter([raise]);
+    expect(commandsOf(edits.records).every((command) => run(target, command, t.at).ok)).toBe(
+      isRestored,
+    );
   });
 });

@@ -8,6 +8,7 @@ import { CALL, JOB, JobCalls, RUN, SIGNAL } from './job-calls.ts';
 import type { NodeUnderTest } from './node-under-test.ts';
 import type { Trial } from './trial.ts';
 import { TopicCalls } from './v1-topic-calls.ts';
+import { LARGEST_RESULT, fillResults } from './step-calls.ts';
 
 /** A well-formed lease token that matches no delivery. */
 const token = `${'x'.repeat(37)}A`;
@@ -62,6 +63,12 @@ async function withMostSteps(node: NodeUnderTest): Promise<string> {
   const steps = Array.from({ length: JOB_STEPS_MAX }, (_, at) => ({ ...RUN, name: `step-${at}` }));
   while (steps.length > 0)
     await new JobCalls(node).record(lease, steps.splice(0, RECORDED_STEPS_MAX));
+  return lease;
+}
+
+async function withMostResults(node: NodeUnderTest): Promise<string> {
+  const lease = await leaseJob(node);
+  await fillResults(new JobCalls(node), lease);
   return lease;
 }
 
@@ -182,6 +189,10 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     cancelled: { prepare: (node) => new JobCalls(node).ok('DELETE', JOB) },
     'step-conflict': { body: { steps: [{ ...child, name: RUN.name }] } },
     'too-many-steps': { lease: withMostSteps },
+    'results-too-large': {
+      lease: withMostResults,
+      body: { steps: [{ ...RUN, result: LARGEST_RESULT }] },
+    },
   },
   listSteps: {
     ...unknownMessage,

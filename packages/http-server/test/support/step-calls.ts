@@ -1,5 +1,11 @@
 // Reads and writes the durable steps of the first job in `orders`, and checks each response against the contract.
-import { type JobStepBody, type V1ReplyOf, v1Endpoints } from '@rrmq/contract';
+import {
+  JOB_RESULTS_BYTES_MAX,
+  LARGE_RESULT_BYTES_MAX,
+  type JobStepBody,
+  type V1ReplyOf,
+  v1Endpoints,
+} from '@rrmq/contract';
 import { JOB, type JobCalls, type Json, SIGNAL } from './job-calls.ts';
 
 export const SUSPEND = { suspend: true };
@@ -34,3 +40,11 @@ export const getChanges = (t: JobCalls, body: object, head?: object): Promise<Js
 
 export const resume = (t: JobCalls, body: object, head?: object): Promise<Json> =>
   t.send('POST', 'topics/orders/steps/resume', body, head);
+
+export const LARGEST_RESULT = 'x'.repeat(LARGE_RESULT_BYTES_MAX - 2);
+
+/** Records results until a job has reached their total limit. */
+export async function fillResults(t: JobCalls, token: string): Promise<void> {
+  for (let at = 0; at < JOB_RESULTS_BYTES_MAX / LARGE_RESULT_BYTES_MAX; at += 1)
+    await t.record(token, [{ name: `large-${at}`, kind: 'run', result: LARGEST_RESULT }]);
+}

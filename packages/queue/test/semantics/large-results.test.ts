@@ -1,0 +1,64 @@
+import { expect, it } from '@jest/globals';
+import { FEATURES } from '@rrmq/contract/features';
+import {
+  JOB_RESULTS_BYTES_MAX,
+  LARGE_RESULT_BYTES_MAX,
+  RESULT_BYTES_MAX,
+} from '../../src/limits.ts';
+import { type Script, describeRules } from '../support/script.ts';
+import { SUSPEND, call, step, withLeasedJob } from '../support/step-updates.ts';
+
+const SMALL = '1'.repeat(RESULT_BYTES_MAX);
+const LARGE = `${SMALL}1`;
+const LARGEST = '1'.repeat(LARGE_RESULT_BYTES_MAX);
+
+function completeChild(t: Script, name: string, result: string): void {
+  t.record('job', [call(name)], SUSPEND);
+  t.receive(1, { topic: 'u' });
+  expect(t.settle({ action: 'ack', token: t.delivery(name).token, result }, 'u').ok).toBe(true);
+  expect(t.receive()).toEqual(['job']);
+}
+
+describeRules('large results', (start) => {
+  it.each([
+    [FEATURES.largeResults - 1, RESULT_BYTES_MAX],
+    [FEATURES.largeResults, LARGE_RESULT_BYTES_MAX],
+  ])('are limited at version %i to %i bytes', async (version, bytes) => {
+    const t = await withLeasedJob(start)({}, version);
+    const { token } = t.delivery('job');
+    const send = (result: string) => [
+      t.record('job', [step('a', result)]).ok,
+      t.run({ kind: 'settle', topic: 't', settle: [{ action: 'ack', token, result }] }).ok,
+    ];
+    expect(send('1'.repeat(bytes + 1))).toEqual([false, false]);
+    expect(send('1'.repeat(bytes))).toEqual([true, true]);
+  });
+
+  it('of steps and children share a total until a redrive forgets them', async () => {
+    const t = await withLeasedJob(start)();
+    const count = JOB_RESULTS_BYTES_MAX / LARGE_RESULT_BYTES_MAX;
+    for (let at = 1; at < count; at += 1) t.record('job', [step(`${at}`, LARGEST)]);
+    completeChild(t, 'fits', LARGEST);
+    expect(t.flows.result(1, count)?.length).toBe(LARGE_RESULT_BYTES_MAX);
+    expect(t.record('job', [call('never'), step('a', LARGE)])).toEqual({
+      ok: false,
+      code: 'results-too-large',
+    });
+    expect(t.states('u')).toEqual({});
+
+    completeChild(t, 'dropped', LARGE);
+    expect(t.flows.step(1, count + 1)).toMatchObject({
+      resultDropped: true,
+      durable: { phase: 'failed' },
+    });
+    expect(t.flows.result(1, count + 1)).toBeUndefined();
+    // Neither a repeated result nor a small one counts.
+    expect(t.record('job', [step('1', LARGEST), step('small', SMALL)]).ok).toBe(true);
+
+    t.reject('job');
+    t.run({ kind: 'redrive', topic: 't', sequences: [1], fromStep: 'fits' });
+    t.receive();
+    expect(t.record('job', [step('a', LARGEST)]).ok).toBe(true);
+    expect(t.record('job', [step('b', LARGE)]).ok).toBe(false);
+  });
+});
