@@ -76,6 +76,14 @@ export type {
   /** @internal */ Removal,
   /** @internal */ StepPhase,
 } from './views/job-view.ts';
+export type {
+  /** @internal */ OutputEvent,
+  /** @internal */ OutputPosition,
+} from './views/output-view.ts';
+export type {
+  /** @internal */ JobOutput,
+  /** @internal */ OutputItem,
+} from './commands/append-output.ts';
 export type { /** @internal */ RelatedStep } from './views/relations-view.ts';
 export type { /** @internal */ BlockedKey, /** @internal */ FoundJob } from './views/queue-view.ts';
 export {

@@ -186,6 +186,28 @@ export const ATTEMPT_REASON_BYTES_MAX = 256;
 /** Maximum number of later payloads that are kept for a signal, in case the first is invalid. They share one row. */
 export const SPARE_SIGNALS_MAX = 4;
 
+/** Maximum number of names under which a job can queue signals. The queues share one row. */
+export const SIGNAL_QUEUES_MAX = 32;
+
+/** Maximum size of the output of a job. One entry deletes all of its pages. */
+export const OUTPUT_BYTES_MAX = 8_388_608;
+/** The size that an event adds to the output of its job, besides its JSON and its step name. */
+export const OUTPUT_EVENT_OVERHEAD_BYTES = 32;
+export const OUTPUT_VALUE_BYTES_MAX = 1_048_576;
+/** Maximum numbers of jobs and items in one command that appends output. */
+export const OUTPUT_JOBS_MAX = 250;
+export const OUTPUT_EVENTS_MAX = 1000;
+/** A page of output is full at this size. Every append copies the last page. */
+export const OUTPUT_PAGE_BYTES = 2048;
+/** Deleting this much output costs one step of the budget. */
+export const OUTPUT_BYTES_PER_STEP = 8192;
+/** The steps of the budget that it costs to create the output of a job, or to find the section of a value. */
+export const OUTPUT_LOOKUP_COST = 3;
+/** Number of topics for which a job remembers the handler's section. A job rarely visits more than two. */
+export const OUTPUT_TOPICS_MAX = 8;
+/** How long output outlives its job, so that readers can reach its end, even after a failover. */
+export const OUTPUT_LINGER_MS = 60_000;
+
 /** The steps of the budget that forgetting one durable step costs. Discarding its child takes about 100 µs. */
 export const FORGOTTEN_STEP_COST = 5;
 

@@ -15,6 +15,7 @@ import {
 import { applyCommand } from './commands/command.ts';
 import { jobsViewOf } from './state/jobs/job-lookup.ts';
 import type { FlowsView, OutcomeWatcher } from './views/job-view.ts';
+import type { OutputsView } from './views/output-view.ts';
 import { PRODUCERS_MAX, newBudget } from './limits.ts';
 import { nextDue, taskRunners } from './commands/advance.ts';
 import { findRequest } from './commands/once.ts';
@@ -28,7 +29,7 @@ import type * as View from './views/queue-view.ts';
 import { createRelationsView } from './state/jobs/relations.ts';
 import type { RelationsView } from './views/relations-view.ts';
 import type { SchedulesView } from './views/schedule-view.ts';
-import { flowsViewOf } from './state/jobs/flows-view.ts';
+import { flowsViewOf, outputsViewOf } from './state/jobs/flows-view.ts';
 import { KEY_CACHE_BYTES } from './state/keys/key-table.ts';
 import { loadState } from './state/persistence/loading.ts';
 import { Sweeper } from './state/persistence/sweeper.ts';
@@ -210,6 +211,10 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
 
   get flows(): FlowsView {
     return flowsViewOf(this.#state(), (read) => this.#read(read));
+  }
+
+  get outputs(): OutputsView {
+    return outputsViewOf(this.#state(), (read) => this.#read(read));
   }
 
   get jobs(): View.JobsView {

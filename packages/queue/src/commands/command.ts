@@ -4,6 +4,7 @@ import { type QueueResult, refused } from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { StoreCorrupt, VersionUnsupported } from '../store/store-map.ts';
 import { canDecode, hasAllFeatures } from '../versions.ts';
+import { hasValues } from './append-output.ts';
 import { CREATE_TOKEN, DELETE_TOKEN, REQUIRE_TOKENS } from './client-tokens.ts';
 import { COMPARE_STATES } from './compare-states.ts';
 import { CommandTable } from './definition.ts';
@@ -57,6 +58,8 @@ export function commandEffect(command: Command): 'grows' | 'shrinks' {
   // Dead-lettering copies each message, so rejecting messages uses disk space instead of freeing it.
   if (plain.kind === 'remove' && plain.rejectedFor !== undefined) return 'grows';
   if ('settle' in plain && plain.settle.some((each) => 'publish' in each)) return 'grows';
+  // A worker must be able to report dropped output, because it acks only afterward.
+  if (plain.kind === 'append-output' && !hasValues(plain)) return 'shrinks';
   // A stored result can hold megabytes of messages. With its own size limit, that result replaces older ones.
   if (
     command.kind === 'once' &&

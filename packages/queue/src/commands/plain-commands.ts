@@ -1,4 +1,5 @@
 import { ADVANCE } from './advance.ts';
+import { APPEND_OUTPUT } from './append-output.ts';
 import { CANCEL_REDRIVE } from './cancel-redrive.ts';
 import { CHANGE_MESSAGE } from './change.ts';
 import { CREATE_TOPIC } from './create-topic.ts';
@@ -56,6 +57,7 @@ export const PLAIN_DEFINITIONS = [
   RECORD_STEPS,
   RESUME_JOB,
   SIGNAL,
+  APPEND_OUTPUT,
   START_MOVE,
   CANCEL_MOVE,
   SUBSCRIBE,

@@ -1,4 +1,4 @@
-import { has, newerFeature } from '@rrmq/contract/features';
+import { type Feature, has, newerFeature } from '@rrmq/contract/features';
 import { BOOLEAN, U32, U64, listOf, oneOf, optional, struct, u32Within } from '../bytes/layout.ts';
 import { saveFirstDelivery } from '../lifecycle/extend-lease.ts';
 import { updateHold } from '../lifecycle/held-keys.ts';
@@ -10,12 +10,13 @@ import {
   createOwnFlow,
   newDurableStep,
 } from '../lifecycle/new-steps.ts';
+import { confirmOutput } from '../lifecycle/output.ts';
 import { inheritSchedule } from '../lifecycle/scheduled-jobs.ts';
+import { type QueueWait, checkQueueWaits, startWait } from '../lifecycle/signal-queues.ts';
 import { claimSignal, dropSignal, releaseKeptSignals } from '../lifecycle/signals.ts';
 import { changeStep } from '../lifecycle/step-changes.ts';
 import { hasRoomForResults } from '../lifecycle/step-results.ts';
 import { type RunningJob, markFailure, mayRunAgain, recordRun } from '../lifecycle/step-runs.ts';
-import { startTimer } from '../lifecycle/step-timers.ts';
 import {
   addMessage,
   delayMessage,
@@ -82,15 +83,10 @@ const STEP_COUNT = u32Within(0, RECORDED_STEPS_MAX);
 const DEFINITION = defineCommand<Decoded>({
   kind: 'record-steps',
   number: 41,
-  feature: ({ steps, ordered, resetFailures, optional: skipped }) =>
+  feature: (command) =>
     newerFeature(
-      (ordered ?? resetFailures ?? skipped) !== undefined || steps.some(hasDetails)
-        ? 'stepProtocol'
-        : 'durableSteps',
-      newerFeature(
-        steps.some(({ result }) => countLargeBytes(result) > 0) ? 'largeResults' : 'base',
-        messagesFeature(steps.flatMap(({ child }) => child?.message ?? [])),
-      ),
+      stepsFeature(command),
+      messagesFeature(command.steps.flatMap(({ child }) => child?.message ?? [])),
     ),
   effect: 'grows',
   fields: {
@@ -113,6 +109,13 @@ export const RECORD_STEPS: CommandDefinition<RecordSteps, Decoded> = {
   ...DEFINITION,
   encode: (command) => DEFINITION.encode({ ...command, steps: command.steps.map(toDecodedUpdate) }),
 };
+
+function stepsFeature({ steps, ordered, resetFailures, optional: skipped }: Decoded): Feature {
+  if (steps.some(({ queue }) => queue !== undefined)) return 'repeatedSignals';
+  if (steps.some(({ result }) => countLargeBytes(result) > 0)) return 'largeResults';
+  const isDetailed = (ordered ?? resetFailures ?? skipped) !== undefined || steps.some(hasDetails);
+  return isDetailed ? 'stepProtocol' : 'durableSteps';
+}
 
 /** An update, and the step that it refers to if that step existed before the command. */
 interface Planned extends DecodedUpdate {
@@ -151,9 +154,13 @@ function recordSteps(state: QueueState, topic: Topic, command: Decoded): QueueRe
   const before = ownFlow === undefined ? undefined : state.flows.find(ownFlow);
   const calls = planned.filter(({ known, child }) => known === undefined && child !== undefined);
   const refusal =
-    checkPlan(planned, before) ?? checkResults(planned, before) ?? admitChildren(state, calls);
+    checkPlan(planned, before) ??
+    checkQueueWaits(state, ownFlow, planned.flatMap(toQueueWait)) ??
+    checkResults(planned, before) ??
+    admitChildren(state, calls);
   if (refusal !== undefined) return refusal;
   const flow = ownFlow ?? createOwnFlow(state, topic, sequence);
+  if (before?.hasOutput) confirmOutput(state, flow, topic, lease);
   updateHold(state, topic, lease.meta, flow);
   // Making room can evict an earlier child, so this is read afterward.
   const lastOrder = command.suspend && state.flows.find(flow)?.job?.lastOrder;
@@ -229,6 +236,15 @@ function checkResults(planned: readonly Planned[], flow: FlowRow | undefined): R
   for (const { known, result } of planned)
     if (known === undefined || mayRunAgain(known.step)) bytes += countLargeBytes(result);
   return hasRoomForResults(flow, bytes) ? undefined : refused('results-too-large');
+}
+
+function toQueueWait({ name, queue, known, invalid }: Planned): QueueWait[] {
+  if (known === undefined) return queue === undefined ? [] : [{ name, queue }];
+  const { id, step } = known;
+  const reopens = step.durable?.phase === 'completed' && step.durable.order === invalid?.order;
+  return reopens && step.queue !== undefined
+    ? [{ name, queue: step.queue, position: id.position }]
+    : [];
 }
 
 function admitChildren(state: QueueState, calls: readonly Planned[]): Refused | undefined {
@@ -331,7 +347,7 @@ function markOptional(state: QueueState, owner: Owner, key: StepKey): void {
 }
 
 function addStep(state: QueueState, owner: Owner, update: Planned): StepId {
-  const { name, kind, child } = update;
+  const { name, kind, child, queue } = update;
   const target = child && state.topics.get(child.topic);
   if (child !== undefined && target !== undefined)
     return addChild(state, owner, update, { target, ...child });
@@ -339,8 +355,12 @@ function addStep(state: QueueState, owner: Owner, update: Planned): StepId {
   const fields = { kind, startedAt: state.at, until, ...contextOf(state, owner, update) };
   const given = newDurableStep(name, owner.topic, owner.sequence, fields);
   if (kind !== 'run') {
-    const { id, step } = addDurableStep(state, owner.flow, given);
-    startTimer(state, id, step);
+    const { id, step } = addDurableStep(
+      state,
+      owner.flow,
+      queue === undefined ? given : { ...given, queue },
+    );
+    startWait(state, id, step);
     return id;
   }
   // A function is stored only once, together with its outcome or its start.

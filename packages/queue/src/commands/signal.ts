@@ -1,12 +1,14 @@
 import { has } from '@rrmq/contract/features';
+import { oneOf, optional } from '../bytes/layout.ts';
 import { findOpen } from '../lifecycle/cancellation.ts';
 import { finishFlowTasks, runFlowTasks } from '../lifecycle/flow-tasks.ts';
 import { completeStep, isForgetting } from '../lifecycle/job-outcomes.ts';
 import { addDurableStep, createOwnFlow, newDurableStep } from '../lifecycle/new-steps.ts';
+import { appendSignal, isReadAsQueue, isRepeated } from '../lifecycle/signal-queues.ts';
 import { addSpare } from '../lifecycle/signals.ts';
-import { isTimerHeld } from '../lifecycle/step-timers.ts';
+import { isOverdue } from '../lifecycle/step-timers.ts';
 import { JOB_STEPS_MAX } from '../limits.ts';
-import { JOB_ID, STEP_NAME } from '../message/job-fields.ts';
+import { JOB_ID, SHORT_NAME, STEP_NAME } from '../message/job-fields.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { RESULT } from '../state/jobs/attempts.ts';
@@ -25,22 +27,31 @@ export interface Signal {
   readonly name: string;
   /** JSON text of 1 to `RESULT_BYTES_MAX` bytes. */
   readonly payload: Buffer;
+  /** Adds the signal to the queue of its name. */
+  readonly append?: true;
+  /** Identifies an appended signal within its queue. */
+  readonly dedupId?: string;
 }
 
 export const SIGNAL = defineCommand<Signal>({
   kind: 'signal',
   number: 40,
-  feature: () => 'durableSteps',
+  feature: ({ append }) => (append ? 'repeatedSignals' : 'durableSteps'),
   effect: 'grows',
-  fields: { topic: TOPIC_NAME, ...JOB_ID, name: STEP_NAME, payload: RESULT },
+  fields: {
+    topic: TOPIC_NAME,
+    ...JOB_ID,
+    name: STEP_NAME,
+    payload: RESULT,
+    append: optional(1, oneOf([true])),
+    dedupId: optional(2, SHORT_NAME),
+  },
+  isValid: ({ append, dedupId }) => append === true || dedupId === undefined,
   apply: onTopic(signal),
 });
 
-function signal(
-  state: QueueState,
-  topic: Topic,
-  { topicNumber, sequence, name, payload }: Signal,
-): QueueResult {
+function signal(state: QueueState, topic: Topic, command: Signal): QueueResult {
+  const { topicNumber, sequence, name, payload } = command;
   if (topic.number !== topicNumber) return refused('unknown-message');
   // A step that is about to be forgotten must not swallow the signal.
   if (isForgetting(state, state.attempts.find(topic, sequence)) && !finishFlowTasks(state))
@@ -49,19 +60,29 @@ function signal(
   const { ownFlow } = completed?.message.job?.links ?? state.attempts.find(topic, sequence) ?? {};
   if ((completed ?? ownFlow ?? findOpen(state, topic, sequence)) === undefined)
     return refused('unknown-message');
+  if (command.append) {
+    if (isRepeated(state, ownFlow, command)) return { ok: true, kind: 'changed', created: false };
+    const hasEnded =
+      ownFlow === undefined
+        ? (completed ?? topic.dead.find(sequence)) !== undefined
+        : state.flows.find(ownFlow)?.job?.state !== 'running';
+    if (hasEnded) return refused('signal-too-late');
+    const result = appendSignal(state, ownFlow ?? createOwnFlow(state, topic, sequence), command);
+    if (result.ok) runFlowTasks(state);
+    return result;
+  }
   const known =
     ownFlow === undefined
       ? undefined
       : state.flows.findStep(ownFlow, { kind: 'signal', name, topic: undefined });
-  const step = known?.step;
   const hasProtocol = has(state, 'stepProtocol');
   if (known?.step.hasResult === true) {
     if (hasProtocol && completed === undefined) addSpare(state, known.id, known.step, payload);
     return { ok: true, kind: 'changed', created: false };
   }
-  const hasTimedOut =
-    step && (step.durable?.until ?? Infinity) <= state.at && !isTimerHeld(state, step);
-  if (completed !== undefined || hasTimedOut) return refused('signal-too-late');
+  if (completed !== undefined || (known && isOverdue(state, known.step)))
+    return refused('signal-too-late');
+  if (known === undefined && isReadAsQueue(state, ownFlow, name)) return refused('step-conflict');
   const flow = ownFlow ?? createOwnFlow(state, topic, sequence);
   if (known !== undefined) completeStep(state, known.id, payload);
   else if (countJobSteps(state.flows.find(flow)) >= JOB_STEPS_MAX) return refused('too-many-steps');

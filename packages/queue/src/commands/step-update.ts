@@ -43,6 +43,8 @@ interface UpdateDetails {
   readonly retry?: RetryDecision;
   /** Rejects the payload of a `signal`. It is ignored if the signal has another order by now. */
   readonly invalid?: InvalidSignal;
+  /** Makes a new `signal` wait for the next appended signal of this name. It needs `repeatedSignals`. */
+  readonly queue?: string;
 }
 
 export interface StepUpdate<Message = NewMessage> extends StepKey, UpdateDetails {
@@ -58,8 +60,15 @@ export interface StepUpdate<Message = NewMessage> extends StepKey, UpdateDetails
 
 export type DecodedUpdate = StepUpdate<IncomingMessage>;
 
-export const hasDetails = ({ after, within, started, retry, invalid }: UpdateDetails): boolean =>
-  (after ?? within ?? started ?? retry ?? invalid) !== undefined;
+export const hasDetails = ({
+  after,
+  within,
+  started,
+  retry,
+  invalid,
+  queue,
+}: UpdateDetails): boolean =>
+  (after ?? within ?? started ?? retry ?? invalid ?? queue) !== undefined;
 
 const MESSAGE: Layout<IncomingMessage> = {
   write: (to, message) => writeNewMessage(to, decodedOf(message)),
@@ -87,6 +96,7 @@ const DETAILS = flagged<UpdateDetails>({
     }),
   ),
   invalid: optional(16, struct<InvalidSignal>({ order: U64, reason: REASON })),
+  queue: optional(32, STEP_NAME),
 });
 
 /** The details share one flag, because an update has only eight. */
@@ -113,6 +123,7 @@ export const STEP_UPDATE = where<DecodedUpdate>(
 
 function isValidUpdate(update: DecodedUpdate): boolean {
   const { kind, result, failure, durationMs, child, started, retry, invalid } = update;
+  if (update.queue !== undefined && kind !== 'signal') return false;
   if (kind === 'run') return (child ?? invalid) === undefined && isValidRun(update);
   if ((result ?? started ?? retry) !== undefined) return false;
   if (child?.message.job?.dedupUntil !== undefined) return false;

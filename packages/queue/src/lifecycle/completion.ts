@@ -23,6 +23,7 @@ import { defersSettlement, mayCopyMessage } from './dead-letter.ts';
 import { startOf } from './extend-lease.ts';
 import { runFlowTasks } from './flow-tasks.ts';
 import { completeStep, stepOfLive } from './job-outcomes.ts';
+import { confirmOutput } from './output.ts';
 import { endRetention } from './step-changes.ts';
 import { removeMessage } from './transitions.ts';
 import { isWatched, keepCompleted, noteEnd } from './waiters.ts';
@@ -78,8 +79,10 @@ export function recordCompletion(
   const step = stepOfLive(state, topic, sequence);
   if (step !== undefined) completeStep(state, step, result);
   const isRetained = topic.settings.retention !== undefined;
-  if (ownFlow !== undefined)
+  if (ownFlow !== undefined) {
+    confirmOutput(state, ownFlow, topic, { sequence, history });
     completeStep(state, { flow: ownFlow, position: 0 }, undefined, { isRetained });
+  }
   if (!isRetained) return;
   const extraBytes = sizeOfHistory(history) + (result?.length ?? 0) + (progress?.length ?? 0);
   const message = readLive(state, topic, sequence, extraBytes);

@@ -105,7 +105,7 @@ function failWaiting(state: QueueState, topic: Topic, sequence: number, reason: 
 function deleteFlow(state: QueueState, task: FlowTask): FlowTask | undefined {
   const { flows, budget } = state;
   keepFlow(state, task.flow);
-  flows.delete(task.flow);
+  budget.left -= flows.delete(task.flow);
   for (let position = task.next; ; position += 1) {
     const id = { flow: task.flow, position };
     const step = flows.step(id);

@@ -5,6 +5,7 @@ import type { StepId } from '../state/jobs/flows.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import { cancelMessage } from './cancellation.ts';
 import { wasCancelled } from './job-outcomes.ts';
+import { forgetStepOutput } from './output.ts';
 import { changeStep } from './step-changes.ts';
 
 /** Queues the task that forgets the steps of a job from a point on. The caller must then redrive the job. */
@@ -25,6 +26,7 @@ export function forgetStep(state: QueueState, id: StepId, step: StepRow): void {
   if (step.timer !== undefined) flows.cancelTask(step.timer);
   flows.deletePayloads(id, step);
   flows.deleteName(id);
+  forgetStepOutput(state, id.flow, step);
   const cleared = { order: 0, finishedAt: undefined, until: undefined, error: undefined };
   const after: StepRow = {
     ...step,
@@ -35,6 +37,8 @@ export function forgetStep(state: QueueState, id: StepId, step: StepRow): void {
     resultDropped: undefined,
     reason: undefined,
     timer: undefined,
+    queue: undefined,
+    output: undefined,
     durable: { kind, startedAt, phase: 'forgotten', ...cleared },
   };
   changeStep(state, id, { before: step, after, wasCancelled: wasCancelled(step) });

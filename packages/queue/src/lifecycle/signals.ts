@@ -8,7 +8,7 @@ import type { QueueState } from '../state/queue-state.ts';
 import { completeStep } from './job-outcomes.ts';
 import { withAttempt } from './new-steps.ts';
 import { changeStep } from './step-changes.ts';
-import { startTimer } from './step-timers.ts';
+import { startWait } from './signal-queues.ts';
 
 /** Reports that the payload with which a signal got `order` has failed validation. */
 export interface InvalidSignal {
@@ -89,6 +89,6 @@ export function dropSignal(
   };
   const after: StepRow = { ...step, status: 'live', hasResult: false, durable };
   const pending = changeStep(state, id, { before: step, after });
-  if (spare === undefined) startTimer(state, id, pending);
+  if (spare === undefined) startWait(state, id, pending);
   else completeStep(state, id, spare);
 }

@@ -1,5 +1,6 @@
 // Records the outcomes of step functions, and how a handler has dealt with a failed function or child.
 import { has } from '@rrmq/contract/features';
+import type { JobId } from '../message/job-fields.ts';
 import type { DurableRow, StoredPhase } from '../state/jobs/durable-rows.ts';
 import { type FlowRow, type StepRow, phaseOfStatus } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
@@ -7,6 +8,7 @@ import type { QueueState } from '../state/queue-state.ts';
 import type { StepFailure } from '../views/job-view.ts';
 import { finishStep } from './job-outcomes.ts';
 import { withAttempt } from './new-steps.ts';
+import { endStepOutput } from './output.ts';
 import { changeStep } from './step-changes.ts';
 import { startTimer } from './step-timers.ts';
 
@@ -71,7 +73,8 @@ export function recordRun(
   if (mayUncatch || (isFinal && failure.isCaught)) markFailure(state, id, step, failure);
 }
 
-function countFailures({ topicNumber, sequence }: RunningJob, { failedIn }: DurableRow): number {
+/** Returns the number of times that a function has failed since its job was published, redriven or moved. */
+export function countFailures({ topicNumber, sequence }: JobId, { failedIn }: DurableRow): number {
   const isSameMessage = failedIn?.topicNumber === topicNumber && failedIn.sequence === sequence;
   return isSameMessage ? failedIn.failures : 0;
 }
@@ -108,7 +111,8 @@ function recordOutcome(
     };
   const unfinished = { phase: 'pending', order: 0, until: undefined } as const;
   const reopened = { ...durable, ...unfinished, ...history, startedAt, error: failure?.error };
-  const live: StepRow = { ...step, status: 'live', timer: undefined, durable: reopened };
+  const ended = endStepOutput(state, id.flow, step);
+  const live: StepRow = { ...ended, status: 'live', timer: undefined, durable: reopened };
   if (step.timer !== undefined) flows.cancelTask(step.timer);
   if (reservedIn === undefined) changeStep(state, id, { before: step, after: live });
   if (failure === undefined)

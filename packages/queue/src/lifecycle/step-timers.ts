@@ -12,6 +12,10 @@ export const isTimerHeld = (state: QueueState, { status, topicNumber }: StepRow)
   has(state, 'heldTimers') &&
   topicByNumber(state, topicNumber)?.paused.byRestore === true;
 
+/** Returns whether the deadline of a wait has passed, even if its timer has not run yet. */
+export const isOverdue = (state: QueueState, step: StepRow): boolean =>
+  (step.durable?.until ?? Infinity) <= state.at && !isTimerHeld(state, step);
+
 /** Queues the timer of a live step that has a deadline but no timer. */
 export function startTimer({ flows }: QueueState, id: StepId, step: StepRow): void {
   const until = step.durable?.until;

@@ -38,23 +38,24 @@ export function noteEnd(
   const end = typeof how === 'string' ? how : 'completed';
   const ack = typeof how === 'string' ? {} : how;
   state.outcomes?.message(topic.number, sequence);
-  if (end !== 'completed' || topic.settings.retention === undefined)
-    state.recentOutcomes.addEnding(topic.number, sequence, end);
+  if (end === 'completed' && topic.settings.retention !== undefined) return;
+  const ownFlow = state.attempts.find(topic, sequence)?.ownFlow;
+  state.recentOutcomes.addEnding(topic.number, sequence, end, ownFlow);
   // A job that was moved can be awaited through a topic with retention. A durable job is likely to be watched.
   const isWanted =
-    topic.settings.retention === undefined
-      ? ack.result !== undefined ||
-        isWatched(state, topic, sequence) ||
-        state.jobIndex.isLinked(topic, sequence) ||
-        state.attempts.find(topic, sequence)?.ownFlow !== undefined
-      : end !== 'completed';
+    topic.settings.retention !== undefined ||
+    ack.result !== undefined ||
+    isWatched(state, topic, sequence) ||
+    state.jobIndex.isLinked(topic, sequence) ||
+    ownFlow !== undefined;
   if (!isWanted) return;
   keep(state, topic, { sequence, history, head: topic.live.get(sequence).head(), ack }, end);
 }
 
 /** Keeps the outcome of a dead letter that is about to be discarded, if a request has yet to read it. */
 export function keepDeadLetter(state: QueueState, topic: Topic, sequence: number): void {
-  state.recentOutcomes.addEnding(topic.number, sequence, 'dead');
+  const ownFlow = state.attempts.find(topic, sequence)?.ownFlow;
+  state.recentOutcomes.addEnding(topic.number, sequence, 'dead', ownFlow);
   const letter = isWatched(state, topic, sequence) ? topic.dead.find(sequence) : undefined;
   if (letter !== undefined) keepDeath(state, topic, letter);
 }

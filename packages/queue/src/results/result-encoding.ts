@@ -9,13 +9,21 @@ import {
   U64,
   listOf,
   maybe,
+  oneOf,
   struct,
   u32Within,
 } from '../bytes/layout.ts';
 import { TOKEN_BYTES } from '../message/lease-token.ts';
 import { MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import { readResultMessage, writeResultMessage } from '../message/message-encoding.ts';
-import type { Delivery, QueueResult, Refused, Repeated, Settled } from './result.ts';
+import {
+  type Delivery,
+  OUTPUT_STATUSES,
+  type QueueResult,
+  type Refused,
+  type Repeated,
+  type Settled,
+} from './result.ts';
 
 export type Success = Exclude<QueueResult, Refused>;
 
@@ -86,6 +94,7 @@ const STORABLE_RESULTS = [
   storable('job-resumed', 18, {
     lease: maybe(struct({ token: COPIED_FIELD, deliveries: U32, leaseExpiresAt: U64 })),
   }),
+  storable('output-appended', 19, { statuses: listOf(COUNT, oneOf(OUTPUT_STATUSES)) }),
 ];
 
 function storable<Kind extends Success['kind']>(

@@ -16,6 +16,7 @@ export type QueueResult =
   | FlowCancelled
   | StepsRecorded
   | JobResumed
+  | OutputAppended
   | Popped
   | Received
   | SettlementsDone
@@ -97,6 +98,15 @@ interface StepsRecorded extends Done<'steps-recorded'> {
 interface JobResumed extends Done<'job-resumed'> {
   /** The new lease, or `undefined` if the job was not resumed. */
   readonly lease: Pick<Delivery, 'token' | 'deliveries' | 'leaseExpiresAt'> | undefined;
+}
+
+/** The index of each status is stored and hashed. */
+export const OUTPUT_STATUSES = ['stored', 'full', 'lease-lost', 'cancelled', 'offset-gap'] as const;
+export type OutputStatus = (typeof OUTPUT_STATUSES)[number];
+
+interface OutputAppended extends Done<'output-appended'> {
+  /** The status of each job that the entry has finished, in command order. */
+  readonly statuses: readonly OutputStatus[];
 }
 
 interface FlowCancelled extends Done<'flow-cancelled'> {

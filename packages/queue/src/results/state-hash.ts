@@ -2,14 +2,15 @@ import { has } from '@rrmq/contract/features';
 import { type ClockStep, assert } from '@rrmq/raft';
 import { TWO_32 } from '../bytes/byte-reader.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
-import type {
-  Popped,
-  Published,
-  QueueRefusal,
-  QueueResult,
-  Received,
-  SettleRefusal,
-  Settled,
+import {
+  OUTPUT_STATUSES,
+  type Popped,
+  type Published,
+  type QueueRefusal,
+  type QueueResult,
+  type Received,
+  type SettleRefusal,
+  type Settled,
 } from './result.ts';
 
 /** Odd multipliers from MurmurHash3 and xxHash, which spread small differences across all bits. */
@@ -94,6 +95,7 @@ const ResultCode = {
   flowRepeated: 61,
   stepsRecorded: 62,
   jobResumed: 68,
+  outputAppended: 80,
 } as const;
 
 const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
@@ -206,6 +208,12 @@ export function hashResult(hash: RunningHash, index: number, result: QueueResult
       ]);
     case 'job-resumed':
       return addAll(hash, [ResultCode.jobResumed, result.lease?.deliveries ?? 0]);
+    case 'output-appended':
+      hash.add(ResultCode.outputAppended);
+      return addAll(
+        hash,
+        result.statuses.map((status) => OUTPUT_STATUSES.indexOf(status)),
+      );
     case 'flow-cancelled':
       return addAll(hash, [ResultCode.flowCancelled, result.cancelled]);
     case 'popped':
@@ -279,6 +287,8 @@ export const Effect = {
   progressed: 9,
   stepChanged: 10,
   moved: 11,
+  outputChanged: 20,
+  signalAppended: 21,
 } as const;
 
 /** Hashes an effect on a message, with `hashedEffects`. */

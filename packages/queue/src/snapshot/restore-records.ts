@@ -427,6 +427,8 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'flow':
       if (value.claims !== undefined) return 'heldKeys';
       if (value.largeResultBytes !== undefined) return 'largeResults';
+      if (value.hasOutput) return 'jobOutput';
+      if (value.hasInbox) return 'repeatedSignals';
       if (value.rerunFrom !== undefined) return 'stepReruns';
       if ((value.revisions ?? value.resumedDelivery) !== undefined) return 'stepProtocol';
       if (value.job !== undefined || value.size > MESSAGES_PER_COMMAND_MAX) return 'durableSteps';
@@ -434,6 +436,8 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       return value.failures ? 'flowOutcomes' : 'base';
     case 'flowStep':
       if ((value?.largeResultBytes ?? value?.resultDropped) !== undefined) return 'largeResults';
+      if (value?.output !== undefined) return 'jobOutput';
+      if (value?.queue !== undefined) return 'repeatedSignals';
       if (value?.durable?.revision !== undefined) return 'stepProtocol';
       if ((value?.durable ?? value?.timer) !== undefined) return 'durableSteps';
       return value?.original ? 'jobIdentity' : 'base';

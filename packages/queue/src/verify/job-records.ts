@@ -76,10 +76,12 @@ export interface JobContext {
 }
 
 /** Returns the rows that describe a flow, besides its steps and results. */
-const partsOf = ({ dedupUntil, job }: FlowRow): number[] => [
+const partsOf = ({ dedupUntil, job, hasOutput, hasInbox }: FlowRow): number[] => [
   StepPart.topics,
   ...(dedupUntil === undefined ? [] : [StepPart.identity]),
   ...(job === undefined ? [] : [StepPart.names]),
+  ...(hasOutput ? [StepPart.output] : []),
+  ...(hasInbox ? [StepPart.inbox] : []),
 ];
 
 /** Returns the rows that belong to a step, besides the step itself. */
@@ -206,24 +208,39 @@ export class JobChecker {
   #takeStepPart(id: StepId, part: number): void {
     const { flows } = this.#context;
     const flow = flows.find(id.flow);
-    const step = part === StepPart.result || part === StepPart.spares ? flows.step(id) : undefined;
-    const isExpected =
-      step === undefined
-        ? id.position === 0 && flow !== undefined && partsOf(flow).includes(part)
-        : payloadsOf(step).includes(part);
-    ensure(isExpected, `flow ${id.flow} has an unexpected record`);
+    ensure(this.#isExpected(id, part, flow), `flow ${id.flow} has an unexpected record`);
     ensure(
       part !== StepPart.result ||
-        countLargeBytes(flows.result(id)) === (step?.largeResultBytes ?? 0),
+        countLargeBytes(flows.result(id)) === (flows.step(id)?.largeResultBytes ?? 0),
       `a result of flow ${id.flow} has the wrong size`,
     );
     if (flow !== undefined) this.#checkPart(id.flow, flow, part);
     this.#expect('records of flow steps', -1);
   }
 
+  #isExpected(id: StepId, part: number, flow: FlowRow | undefined): boolean {
+    const { flows } = this.#context;
+    const { position } = id;
+    if (part === StepPart.outputPage)
+      return position > 0 && position <= (flows.output(id.flow)?.pages ?? 0);
+    if (part === StepPart.unread)
+      return flows.inbox(id.flow)?.queues.some(({ unread }) => unread.includes(position)) === true;
+    const step = part === StepPart.result || part === StepPart.spares ? flows.step(id) : undefined;
+    return step === undefined
+      ? position === 0 && flow !== undefined && partsOf(flow).includes(part)
+      : payloadsOf(step).includes(part);
+  }
+
   #checkPart(number: number, flow: FlowRow, part: number): void {
     const { flows } = this.#context;
     if (part === StepPart.names) this.#checkName({ flow: number, position: 0 });
+    if (part === StepPart.output)
+      this.#expect('records of flow steps', flows.output(number)?.pages ?? 0);
+    const { queues = [], appended = 0 } = (part === StepPart.inbox && flows.inbox(number)) || {};
+    for (const { unread } of queues) {
+      ensure(Math.max(0, ...unread) <= appended, `flow ${number} has an invalid signal queue`);
+      this.#expect('records of flow steps', unread.length);
+    }
     const identity =
       part === StepPart.identity && flow.job === undefined
         ? flows.identityOf(number, flow)

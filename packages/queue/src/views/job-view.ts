@@ -50,6 +50,8 @@ export interface FlowsView {
   step(flow: number, position: number): FlowStep | undefined;
   /** Returns the result of a completed step as JSON text. */
   result(flow: number, position: number): Buffer | undefined;
+  /** Returns the signal queues of a job that are not empty. */
+  unreadSignals(flow: number): { readonly name: string; readonly count: number }[];
 }
 
 /** A flow is `running` until every step has finished. Redriving a step makes a `failed` flow run again. */
@@ -76,6 +78,8 @@ export interface Flow {
   readonly lastOrder?: number;
   /** The highest `DurableStep.revision` so far. It is omitted while it is 0. */
   readonly revision?: number;
+  /** Set if the flow holds the output of its job. */
+  readonly hasOutput?: true;
 }
 
 /** What a flow can be found by. The flow of a durable job has the values of the job's message. */
@@ -157,6 +161,8 @@ export interface FlowStep {
   /** The ID that the step was published with, if it has been redriven or moved since. */
   readonly original?: JobId;
   readonly durable?: DurableStep;
+  /** The queue from which a wait takes its signal. */
+  readonly queue?: string | undefined;
   /** A durable step without a message is `waiting`, `completed` or, if it failed, `removed`. It has the job's topic. */
   readonly state: MessageState | 'removed';
   /** The positions of the step's dependencies. */
@@ -183,6 +189,8 @@ export interface OutcomeWatcher {
   changed?(topicNumber: number, sequence: number): void;
   /** Returns whether a request watches a message or a flow. Without `sequence`, any message of the topic counts. */
   isWatched?(topicNumber: number, sequence?: number): boolean;
+  /** Called when the output in a flow may have grown. */
+  output?(flow: number): void;
   /** Called when a flow stops running. */
   flow(flow: number): void;
   /** Called when any message or flow may have changed, because a topic was deleted or a snapshot was installed. */

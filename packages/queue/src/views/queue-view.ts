@@ -1,5 +1,6 @@
 import type { JobId } from '../message/job-fields.ts';
 import type { Completion, FlowsView, OutcomeWatcher, Removal } from './job-view.ts';
+import type { OutputsView } from './output-view.ts';
 import type { FailureEvent } from '../message/delivery-history.ts';
 import type { Message, MessageState } from '../message/message.ts';
 import type { QueueResult } from '../results/result.ts';
@@ -26,6 +27,7 @@ export interface QueueView extends ClockOffsets {
   readonly schedules: SchedulesView;
   /** All flows. Read this property again after an entry is applied. */
   readonly flows: FlowsView;
+  readonly outputs: OutputsView;
   /** Finds jobs wherever they are now. Read this property again after an entry is applied. */
   readonly jobs: JobsView;
   /** Explains why messages do not run. Read this property again after an entry is applied. */
@@ -380,6 +382,8 @@ export interface JobsView {
   recent(id: JobId): FoundJob | undefined;
   /** Returns how a message ended that is no longer stored, if this node knows. This outlasts `recent`. */
   ending(id: JobId): Ending | undefined;
+  /** Returns the flow that such a message had, or 0 if it had none. Returns `undefined` if this node does not know. */
+  endedFlow(id: JobId): number | undefined;
   /** Returns the flow with the durable steps of a live message or a dead letter, without reading the message. */
   ownFlowOf(message: JobId): number | undefined;
   /** Returns the ID of the newest job that was published to a topic with a dedup ID. The job may be gone. */

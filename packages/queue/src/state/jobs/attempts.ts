@@ -39,7 +39,7 @@ export interface Attempt {
 }
 
 /** JSON text of 1 to `bytesMax` bytes. The queue does not parse it. Decoding returns a view. */
-const jsonWithin = (bytesMax: number): Layout<Buffer> => ({
+export const jsonWithin = (bytesMax: number): Layout<Buffer> => ({
   write: (to, value) => to.field(value),
   read: (from) => from.view(from.u32Within(1, bytesMax)),
 });

@@ -1,6 +1,7 @@
 // The stored form of the fields that only the steps of a durable job have.
 import {
   type Layout,
+  REST,
   U32,
   U64,
   U64_OR_NONE,
@@ -16,11 +17,13 @@ import {
 } from '../../bytes/layout.ts';
 import {
   ATTEMPT_REASON_BYTES_MAX,
+  JOB_STEPS_MAX,
+  SIGNAL_QUEUES_MAX,
   SPARE_SIGNALS_MAX,
   STEP_ATTEMPTS_MAX,
   STEP_ERROR_BYTES_MAX,
 } from '../../limits.ts';
-import { JOB_ID, STEP_NAME } from '../../message/job-fields.ts';
+import { JOB_ID, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
 import {
   type DurableStep,
@@ -45,6 +48,36 @@ export interface DurableRow extends Omit<DurableStep, 'phase'> {
 
 export const STEP_ERROR = textWithin(1, STEP_ERROR_BYTES_MAX);
 export const SPARES = listOf(u32Within(1, SPARE_SIGNALS_MAX), RESULT);
+
+export interface SignalQueue {
+  readonly name: string;
+  /** The position of the latest step that has waited on the queue, or 0. */
+  readonly wait: number;
+  /** The numbers of the signals that no wait has taken, oldest first. Each has a `StepPart.unread` row. */
+  readonly unread: readonly number[];
+}
+
+/** The signal queues of a job. */
+export interface Inbox {
+  /** Number of signals ever appended. */
+  readonly appended: number;
+  readonly queues: readonly SignalQueue[];
+  /** The digests of the latest `JOB_STEPS_MAX` dedup IDs. */
+  readonly dedupIds: Buffer;
+}
+
+export const INBOX: Layout<Inbox> = struct<Inbox>({
+  appended: U64,
+  queues: listOf(
+    u32Within(1, SIGNAL_QUEUES_MAX),
+    struct<SignalQueue>({
+      name: STEP_NAME,
+      wait: STEP_POSITION,
+      unread: listOf(u32Within(0, JOB_STEPS_MAX), u64From(1)),
+    }),
+  ),
+  dedupIds: REST,
+});
 
 type Basics = Pick<DurableRow, 'kind' | 'startedAt' | 'finishedAt' | 'order' | 'until' | 'error'>;
 

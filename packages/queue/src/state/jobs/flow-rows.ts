@@ -31,8 +31,9 @@ import {
 } from '../../limits.ts';
 import { JOB_ID, SHORT_NAME, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
-import { LARGE_RESULT } from './attempts.ts';
-import { DURABLE_ROW, type DurableRow, SPARES } from './durable-rows.ts';
+import { LARGE_RESULT, RESULT } from './attempts.ts';
+import { DURABLE_ROW, type DurableRow, INBOX, SPARES } from './durable-rows.ts';
+import { CHECKED_HEAD, CHECKED_PAGE, STEP_OUTPUT, type StepOutput } from './output-rows.ts';
 
 /** The counters of all flows, which are part of the meta record. */
 export interface FlowsRecord extends Record<FlowState, number> {
@@ -146,6 +147,10 @@ export interface KeyClaim {
 const KEY_CLAIM = struct<KeyClaim>({ flow: u64From(1), topicNumber: u64From(1), key: SHORT_NAME });
 
 interface FlowParts {
+  /** Set if the flow has a `StepPart.output` row. */
+  readonly hasOutput?: true;
+  /** Set if the flow has a `StepPart.inbox` row. */
+  readonly hasInbox?: true;
   readonly job?: FlowJob;
   /** Set if the flow has a `StepPart.identity` row. Its dedup ID is reserved at least until this time. */
   readonly dedupUntil?: number;
@@ -216,7 +221,11 @@ export function phaseOfStatus(status: StepStatus): StepPhase {
   return status === 'completed' ? status : 'failed';
 }
 
-interface StepParts extends Pick<FlowStep, 'original' | 'largeResultBytes' | 'resultDropped'> {
+interface StepParts extends Pick<
+  FlowStep,
+  'original' | 'queue' | 'largeResultBytes' | 'resultDropped'
+> {
+  readonly output?: StepOutput | undefined;
   readonly durable?: DurableRow;
   /** The task that ends a sleep, a backoff or a wait for a signal. An overdue step has none while it is held. */
   readonly timer?: TaskId | undefined;
@@ -309,6 +318,8 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   { bit: 5, fields: { rerunFrom: struct<RerunPoint>({ revision: U64, position: STEP_POSITION }) } },
   { bit: 6, fields: { largeResultBytes: u64From(1) } },
   { bit: 7, fields: { claims: listOf(u32Within(1, KEY_CLAIMS_MAX), KEY_CLAIM) } },
+  { bit: 8, fields: { hasOutput: oneOf([true]) } },
+  { bit: 9, fields: { hasInbox: oneOf([true]) } },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({
@@ -332,6 +343,8 @@ const STORED_STEP = extended<StepFields, StepParts>(STEP_FIELDS, [
   { bit: 2, fields: { timer: TASK_ID } },
   { bit: 3, fields: { largeResultBytes: u64From(1) } },
   { bit: 4, fields: { resultDropped: oneOf([true]) } },
+  { bit: 6, fields: { queue: STEP_NAME } },
+  { bit: 7, fields: { output: STEP_OUTPUT } },
 ]);
 
 export const STEP_ROW: Layout<StepRow> = {
@@ -366,7 +379,10 @@ export const FLOW_IDENTITY = flagged<FlowIdentity>({
   attributes: optional(8, ATTRIBUTES),
 });
 
-/** The last byte of the key of a `flowStep` row. The parts from `topics` to `names` describe the flow, and have the position 0. */
+/**
+ * The last byte of the key of a `flowStep` row. `step`, `result` and `spares` have the position of their step.
+ * `outputPage` and `unread` are numbered from 1. The other parts describe the flow, and have the position 0.
+ */
 export const StepPart = {
   step: 0,
   result: 1,
@@ -374,6 +390,10 @@ export const StepPart = {
   identity: 3,
   names: 4,
   spares: 5,
+  output: 6,
+  outputPage: 7,
+  inbox: 8,
+  unread: 9,
 } as const;
 const PART_LAYOUTS: readonly Layout<unknown>[] = [
   STEP_ROW,
@@ -382,6 +402,10 @@ const PART_LAYOUTS: readonly Layout<unknown>[] = [
   FLOW_IDENTITY,
   REST,
   SPARES,
+  CHECKED_HEAD,
+  CHECKED_PAGE,
+  INBOX,
+  RESULT,
 ];
 
 /** Decodes a `flowStep` row. Returns `undefined` for a valid row that does not hold a step. */

@@ -1,10 +1,13 @@
 import type { DurableStep, Flow, FlowSnapshot, FlowStep, FlowsView } from '../../views/job-view.ts';
+import { ensure } from '../../store/store-map.ts';
+import type { OutputPage, OutputPosition, OutputsView } from '../../views/output-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { stateOf } from '../topics/topic.ts';
 import type { DurableRow } from './durable-rows.ts';
 import { hasMessage } from './flow-rows.ts';
 import type { StepId } from './flows.ts';
 import { POSITION_END, Term } from './job-index.ts';
+import { readEvents } from './output-rows.ts';
 import { listForgotten } from './rerun-points.ts';
 import { findPositions } from './step-revisions.ts';
 
@@ -48,7 +51,32 @@ export function flowsViewOf(state: QueueState, read: Read): FlowsView {
     forgottenBy: (flow, topic, name) => read(() => listForgotten(flows, flow, topic, name)),
     step: (flow, position) => read(() => stepOf(state, { flow, position })),
     result: (flow, position) => read(() => flows.result({ flow, position })),
+    unreadSignals: (flow) =>
+      (read(() => flows.inbox(flow))?.queues ?? [])
+        .map(({ name, unread }) => ({ name, count: unread.length }))
+        .filter(({ count }) => count > 0),
   };
+}
+
+export const outputsViewOf = (state: QueueState, read: Read): OutputsView => ({
+  find: (flow) => read(() => state.flows.output(flow)),
+  read: (flow, from) => read(() => readOutput(state, flow, from)),
+});
+
+function readOutput(
+  { flows }: QueueState,
+  flow: number,
+  { page, index }: OutputPosition,
+): OutputPage | undefined {
+  const head = flows.output(flow);
+  if (head === undefined) return undefined;
+  // A reader can come from a node that is further ahead.
+  if (page > head.pages) return { events: [], isLast: true };
+  const isLast = page === head.pages;
+  const bytes = isLast ? head.tail : flows.outputPage(flow, page);
+  const events = bytes && readEvents(bytes, index);
+  ensure(events !== undefined, 'a page of output is missing or malformed');
+  return { events, isLast };
 }
 
 export function snapshotFlow(state: QueueState, flow: number): FlowSnapshot | undefined {
@@ -88,6 +116,7 @@ function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
     ...(durable && { durable }),
     ...(largeResultBytes !== undefined && { largeResultBytes }),
     ...(resultDropped && { resultDropped }),
+    ...(row.queue !== undefined && { queue: row.queue }),
   };
   if (status === 'completed' || status === 'removed')
     return { state: status, progress: undefined, ...step };

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { type Layout, fromBytes, toBytes } from '../../bytes/layout.ts';
+import { OUTPUT_BYTES_PER_STEP } from '../../limits.ts';
 import { ensure } from '../../store/store-map.ts';
 import type { Flow, FlowIdentity, StepKind } from '../../views/job-view.ts';
 import {
@@ -12,8 +13,8 @@ import {
   u8Text,
 } from '../../store/keys.ts';
 import { OrderedRows, type Rows } from '../persistence/rows.ts';
-import { LARGE_RESULT } from './attempts.ts';
-import { SPARES } from './durable-rows.ts';
+import { LARGE_RESULT, RESULT } from './attempts.ts';
+import { INBOX, type Inbox, SPARES } from './durable-rows.ts';
 import {
   FLOW_IDENTITY,
   FLOW_NUMBER_END,
@@ -33,6 +34,7 @@ import {
   flowStateOf,
 } from './flow-rows.ts';
 import { type IndexRow, JobIndex, Term, indexEntry } from './job-index.ts';
+import { OUTPUT_HEAD, type OutputHead } from './output-rows.ts';
 
 /** Identifies a step of a flow. */
 export interface StepId {
@@ -49,7 +51,7 @@ export interface QueuedTask {
 }
 
 /** A `StepPart.names` row holds a digest of this size for each step, so a name is found without reading every step. */
-const DIGEST_BYTES = 8;
+export const DIGEST_BYTES = 8;
 
 /** The digest of a forgotten step. */
 const NO_NAME = Buffer.alloc(DIGEST_BYTES);
@@ -75,7 +77,7 @@ function digestOf({ name, durable }: StepRow): Buffer {
   return phase === 'forgotten' ? NO_NAME : nameDigest({ kind, name, topic });
 }
 
-function findDigest(names: Buffer, digest: Buffer): number | undefined {
+export function findDigest(names: Buffer, digest: Buffer): number | undefined {
   let at = names.indexOf(digest);
   while (at > 0 && at % DIGEST_BYTES !== 0) at = names.indexOf(digest, at + 1);
   return at === -1 ? undefined : at / DIGEST_BYTES;
@@ -149,10 +151,10 @@ export class Flows {
     this.#rows.put(this.#flowKey(flow), toBytes(FLOW_ROW, after));
   }
 
-  /** Makes a flow invisible. The caller must then delete its steps. */
-  delete(flow: number): void {
+  /** Makes a flow invisible, and returns the cost in steps of the budget. The caller must then delete its steps. */
+  delete(flow: number): number {
     const row = this.find(flow);
-    if (row === undefined) return;
+    if (row === undefined) return 0;
     this.record[flowStateOf(row)] -= 1;
     this.#delete(this.#flowKey(flow));
     const [first, identity] = [{ flow, position: 0 }, this.identityOf(flow, row)];
@@ -161,6 +163,9 @@ export class Flows {
       this.#index.delete(this.record.slot, flowIndexRows(flow, identity, this.topicsOf(flow)));
     if (identity !== undefined) this.#delete(this.#stepKey(first, StepPart.identity));
     this.#delete(this.#stepKey(first, StepPart.topics));
+    return (
+      (row.hasOutput ? this.#deleteOutput(flow) : 0) + (row.hasInbox ? this.#deleteInbox(flow) : 0)
+    );
   }
 
   describe(number: number, row: FlowRow): Flow {
@@ -180,6 +185,7 @@ export class Flows {
       ...(identity && { identity }),
       ...(job && { lastOrder: job.lastOrder }),
       ...(revisions && { revision: revisions.last }),
+      ...(row.hasOutput && { hasOutput: true }),
     };
   }
 
@@ -298,6 +304,46 @@ export class Flows {
     if (spares.length > 0) this.#add(this.#stepKey(id, StepPart.spares), toBytes(SPARES, spares));
   }
 
+  output(flow: number): OutputHead | undefined {
+    return this.#get(this.#stepKey({ flow, position: 0 }, StepPart.output), OUTPUT_HEAD);
+  }
+
+  setOutput(flow: number, head: OutputHead, isNew = false): void {
+    this.#add(
+      this.#stepKey({ flow, position: 0 }, StepPart.output),
+      toBytes(OUTPUT_HEAD, head),
+      isNew,
+    );
+  }
+
+  outputPage(flow: number, page: number): Buffer | undefined {
+    return this.#rows.get(this.#stepKey({ flow, position: page + 1 }, StepPart.outputPage));
+  }
+
+  addOutputPage(flow: number, page: number, events: Buffer): void {
+    this.#add(this.#stepKey({ flow, position: page + 1 }, StepPart.outputPage), events);
+  }
+
+  inbox(flow: number): Inbox | undefined {
+    return this.#get(this.#stepKey({ flow, position: 0 }, StepPart.inbox), INBOX);
+  }
+
+  setInbox(flow: number, inbox: Inbox, isNew: boolean): void {
+    this.#add(this.#stepKey({ flow, position: 0 }, StepPart.inbox), toBytes(INBOX, inbox), isNew);
+  }
+
+  addUnread(flow: number, number: number, payload: Buffer): void {
+    this.#add(this.#stepKey({ flow, position: number }, StepPart.unread), toBytes(RESULT, payload));
+  }
+
+  /** Deletes and returns the payload of an unread signal. */
+  takeUnread(flow: number, number: number): Buffer | undefined {
+    const key = this.#stepKey({ flow, position: number }, StepPart.unread);
+    const payload = this.#get(key, RESULT);
+    this.#delete(key);
+    return payload;
+  }
+
   /** The task that is due first. Tasks with the same time run in the order in which they were queued. */
   get firstTask(): QueuedTask | undefined {
     const row = this.#tasks.first;
@@ -340,6 +386,22 @@ export class Flows {
     else this.#tasks.add(suffix, toBytes(FLOW_TASK, rest));
   }
 
+  #deleteOutput(flow: number): number {
+    const { pages = 0, bytes = 0 } = this.output(flow) ?? {};
+    for (let position = 1; position <= pages; position += 1)
+      this.#delete(this.#stepKey({ flow, position }, StepPart.outputPage));
+    this.#delete(this.#stepKey({ flow, position: 0 }, StepPart.output));
+    return Math.floor(bytes / OUTPUT_BYTES_PER_STEP);
+  }
+
+  #deleteInbox(flow: number): number {
+    const numbers = this.inbox(flow)?.queues.flatMap(({ unread }) => unread) ?? [];
+    for (const position of numbers)
+      this.#delete(this.#stepKey({ flow, position }, StepPart.unread));
+    this.#delete(this.#stepKey({ flow, position: 0 }, StepPart.inbox));
+    return numbers.length;
+  }
+
   #namesOf(flow: number): Buffer {
     return this.#rows.get(this.#stepKey({ flow, position: 0 }, StepPart.names)) ?? Buffer.alloc(0);
   }
@@ -355,9 +417,9 @@ export class Flows {
     return value && fromBytes(layout, value);
   }
 
-  #add(key: string, value: Buffer): void {
-    this.#rows.put(key, value, true);
-    this.record.rows += 1;
+  #add(key: string, value: Buffer, isNew = true): void {
+    this.#rows.put(key, value, isNew);
+    if (isNew) this.record.rows += 1;
   }
 
   #delete(key: string): void {

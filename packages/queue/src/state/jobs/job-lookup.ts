@@ -26,6 +26,7 @@ export const jobsViewOf = (state: QueueState, read: Read): JobsView => ({
   find: (id) => read(() => findJob(state, id)),
   recent: (id) => findRecent(state, Term.id(id)),
   ending: (id) => read(() => findEnding(state, id)),
+  endedFlow: (id) => state.recentOutcomes.endedFlow(id),
   ownFlowOf({ topicNumber, sequence }) {
     const topic = topicByNumber(state, topicNumber);
     return topic && read(() => state.attempts.find(topic, sequence)?.ownFlow);

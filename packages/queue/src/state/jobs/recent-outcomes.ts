@@ -10,7 +10,7 @@ export const OUTCOME_MS = 60_000;
 const GENERATION_BYTES = 16_777_216;
 /** The estimated memory of an outcome or a flow step, without its text. */
 const OVERHEAD_BYTES = 256;
-/** The endings take 24 bytes each, and a lookup scans them. */
+/** The endings take 32 bytes each, and a lookup scans them. */
 const ENDINGS_MAX = 100_000;
 
 /** A job that is no longer stored. */
@@ -41,21 +41,32 @@ export class RecentOutcomes {
   readonly #topicNumbers: number[] = [];
   readonly #sequences: number[] = [];
   readonly #endings: Ending[] = [];
+  readonly #ownFlows: number[] = [];
   #next = 0;
 
   /** Remembers only how a message ended, which is cheap enough for messages that no request may ever ask for. */
-  addEnding(topicNumber: number, sequence: number, ending: Ending): void {
+  addEnding(topicNumber: number, sequence: number, ending: Ending, ownFlow = 0): void {
     this.#topicNumbers[this.#next] = topicNumber;
     this.#sequences[this.#next] = sequence;
     this.#endings[this.#next] = ending;
+    this.#ownFlows[this.#next] = ownFlow;
     this.#next = (this.#next + 1) % ENDINGS_MAX;
   }
 
-  ending({ topicNumber, sequence }: JobId): Ending | undefined {
+  ending(id: JobId): Ending | undefined {
+    return this.#endings[this.#indexOf(id)];
+  }
+
+  /** See `JobsView.endedFlow`. */
+  endedFlow(id: JobId): number | undefined {
+    return this.#ownFlows[this.#indexOf(id)];
+  }
+
+  #indexOf({ topicNumber, sequence }: JobId): number {
     let at = this.#sequences.indexOf(sequence);
     while (at !== -1 && this.#topicNumbers[at] !== topicNumber)
       at = this.#sequences.indexOf(sequence, at + 1);
-    return this.#endings[at];
+    return at;
   }
 
   addJob(
