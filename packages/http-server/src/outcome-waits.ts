@@ -1,13 +1,21 @@
 import type { OutcomeWatcher, QueueView } from '@rrmq/queue';
 import type { HttpLimits } from './limits.ts';
 
-/** A message, or a flow. A flow has the topic number 0, which no topic has, and its number as the sequence. */
+/** A message, a flow or an output. The last two have topic numbers that no topic has, and the flow number as the sequence. */
 export interface WaitTarget {
   readonly topicNumber: number;
   readonly sequence: number;
 }
 
 export const flowTarget = (flow: number): WaitTarget => ({ topicNumber: 0, sequence: flow });
+
+const OUTPUTS = -1;
+
+/** An output is a target of its own, so that its values do not wake the watchers of its flow. */
+export const outputTarget = (flow: number): WaitTarget => ({
+  topicNumber: OUTPUTS,
+  sequence: flow,
+});
 
 /** One job or flow that a request is interested in. */
 export interface Wait {
@@ -47,6 +55,7 @@ export class OutcomeWaits {
         ? this.#targets.has(topicNumber)
         : this.#waitsOn(topicNumber, sequence) !== undefined,
     flow: (flow) => this.#watcher.message(0, flow),
+    output: (flow) => this.#watcher.message(OUTPUTS, flow),
     all: () => this.#all.forEach((_, wait) => this.schedule(wait)),
   };
 

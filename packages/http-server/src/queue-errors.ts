@@ -3,6 +3,7 @@ import {
   COPIES_MAX,
   JOB_RESULTS_BYTES_MAX,
   JOB_STEPS_MAX,
+  SIGNAL_QUEUES_MAX,
   type ProblemCode,
   SUBSCRIPTIONS_MAX,
 } from '@rrmq/contract';
@@ -122,15 +123,15 @@ const details = {
   cancelled: (s) =>
     `The job in topic ${topicOf(s)} was cancelled, so ${lostWork(s)}. Stop working on the job.`,
   'step-conflict': ({ name = '' }) =>
-    `Step ${quote(name)} is already recorded with another kind, or is a new call without a message. Give a changed step a new name.`,
+    `Step ${quote(name)} is already recorded with another kind, is a new call without a message, or overlaps with another wait on its signal queue. Give a changed step a new name.`,
   'unknown-step': ({ id, topic, to = topic, fromStep = '' }) =>
     `${id === undefined ? 'A selected job' : `Job ${quote(id)}`} has no step ${quote(fromStep)} in topic ${quote(to ?? '')}, so nothing was redriven. Check the name in the job's list of steps.`,
   'too-many-steps': (s) =>
-    `A job in topic ${topicOf(s)} cannot have more than ${JOB_STEPS_MAX} steps and signals. Move part of the work into child jobs.`,
+    `A job in topic ${topicOf(s)} cannot have more than ${JOB_STEPS_MAX} steps and signals, or more than ${SIGNAL_QUEUES_MAX} signal queues. Move part of the work into child jobs.`,
   'results-too-large': (s) =>
     `The step and child results of a job in topic ${topicOf(s)} cannot exceed ${JOB_RESULTS_BYTES_MAX} bytes in total, so nothing was recorded. Store large values elsewhere and return a reference.`,
   'signal-too-late': (s) =>
-    `Job ${messageOf(s)} in topic ${topicOf(s)} no longer accepts the signal ${quote(s.name ?? '')}, because its wait has timed out or the job has completed.`,
+    `Job ${messageOf(s)} in topic ${topicOf(s)} no longer accepts the signal ${quote(s.name ?? '')}, because its wait has timed out or the job has finished.`,
   'unknown-schedule': ({ name = '' }) =>
     `Schedule ${quote(name)} does not exist. List schedules with GET /v1/schedules.`,
   'too-many-schedules': ({ name = '' }) =>

@@ -40,5 +40,8 @@ export const supportChecks: Partial<Record<V1EndpointName, Route['checkSupport']
   resumeJob: needs('stepProtocol', () => true),
   listSteps: needs('stepProtocol', (call) => readParameter(call, 'afterRevision') !== undefined),
   sendSignal: needs('durableSteps', () => true),
+  appendOutput: needs('jobOutput', () => true),
+  readOutput: needs('jobOutput', () => true),
+  getOutputChecksums: needs('jobOutput', () => true),
   restoreBackup: needs('pausedRestores', (call) => readParameter(call, 'restorePaused') === 'true'),
 };

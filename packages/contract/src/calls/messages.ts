@@ -99,7 +99,7 @@ export const peekedSchema = object({
   ],
   ownFlow: [
     anyString.exactOptional(),
-    "ID of the flow that holds the job's durable steps, if it has any.",
+    "ID of the flow that holds the job's durable steps and output, if it has any.",
   ],
   output: [
     object({

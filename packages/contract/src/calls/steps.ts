@@ -384,7 +384,7 @@ export const stepEndpoints = {
     title: 'Send a signal',
     summary: 'Sends a named signal to a job, which resumes if it is waiting.',
     notes:
-      'A signal that arrives before the job waits for it is kept, even by a dead letter. The first valid signal of a name wins, so you can safely repeat the request. Up to four later payloads are kept as spares, in case the worker finds the first one invalid. A client token needs the `publish` scope on the topic that holds the job now.\n\nWith `append`, every signal is queued, and each wait with that `queue` takes one. Send a `dedupId` or an `Idempotency-Key` to make such a request safe to repeat. Once a wait has timed out, the queue refuses signals until the job waits again.',
+      'A signal that arrives before the job waits for it is kept, even by a dead letter. The first valid signal of a name wins, so you can safely repeat the request. Up to four later payloads are kept as spares, in case the worker finds the first one invalid. A client token needs the `publish` scope on the topic that holds the job now.\n\nWith `append`, every signal is queued, and each wait with that `queue` takes one. Send a `dedupId` or an `Idempotency-Key` to make such a request safe to repeat. Once a wait has timed out, the queue refuses signals until the job waits again. A job that has finished or failed for good refuses them too.',
     access: 'publish',
     answeredBy: 'leader',
     parameters: ['idempotencyKey', 'timeoutMs'],

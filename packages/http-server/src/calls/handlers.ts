@@ -39,6 +39,9 @@ import { updateJob } from './consuming/update-job.ts';
 import { subscriptionCalls } from './topics/subscriptions.ts';
 import { tokenCalls } from './cluster/tokens.ts';
 import { topicCalls } from './topics/topics.ts';
+import { appendOutput } from './output/append-output.ts';
+import { getOutputChecksums } from './output/checksums.ts';
+import { readOutput } from './output/read-output.ts';
 import { getResults } from './watching/results.ts';
 import { watchingCalls } from './watching/streams.ts';
 
@@ -75,6 +78,9 @@ export const v1Calls = ({ events, history, watch }: Watching): Handlers => ({
   resumeJob,
   getResults,
   ...watchingCalls,
+  appendOutput,
+  readOutput,
+  getOutputChecksums,
   ...subscriptionCalls,
   ...scheduleCalls,
   ...tokenCalls,

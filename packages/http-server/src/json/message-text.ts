@@ -43,6 +43,7 @@ type MessageFields = Omit<
   | 'death'
   | 'waitingFor'
   | 'ownFlow'
+  | 'output'
   | 'startedAt'
   | 'completedAt'
   | 'worker'
@@ -64,7 +65,7 @@ interface JsonTextOptions {
  * Builds a JSON response as bytes. JSON message bodies are embedded as stored, without being decoded.
  */
 export class JsonText {
-  readonly #clocks: Clocks;
+  readonly #queue: QueueView;
   readonly #json = new BodyWriter();
   readonly #reserveMs: number;
   readonly #usesBytesCoding: boolean;
@@ -74,9 +75,9 @@ export class JsonText {
   /** Text that is not in `#json` yet. Adjacent texts are encoded together, because each write has a fixed cost. */
   #text = '';
 
-  constructor(clocks: Clocks, options: JsonTextOptions = {}) {
+  constructor(queue: QueueView, options: JsonTextOptions = {}) {
     const { reserveMs = 0, usesBytesCoding = false, prefersRaw = false } = options;
-    this.#clocks = clocks;
+    this.#queue = queue;
     this.#reserveMs = reserveMs;
     this.#usesBytesCoding = usesBytesCoding;
     this.#trailingJsonBytesMin = prefersRaw ? RAW_BYTES_MIN : COPIED_BYTES_MIN;
@@ -96,7 +97,7 @@ export class JsonText {
     const steps = hasSteps ? ',"hasSteps":true' : '';
     return this.#addContent(
       message,
-      `${messageText(topicNumber, message, this.#clocks)},"token":"${token.toString('base64url')}","attempt":${failures + 1},"deliveries":${deliveries},"failures":${failures}${crashes}${expired}${steps},"leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#clocks)}"`,
+      `${messageText(topicNumber, message, this.#queue)},"token":"${token.toString('base64url')}","attempt":${failures + 1},"deliveries":${deliveries},"failures":${failures}${crashes}${expired}${steps},"leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#queue)}"`,
     );
   }
 
@@ -105,7 +106,7 @@ export class JsonText {
     const { sequence, contentType, priority, publishedAt, token, leaseExpiresAt, bodies } = run;
     const id = messageId(topicNumber, sequence);
     this.add(
-      `{"id":"${id}","sequence":${sequence},"priority":${priority},"publishedAt":"${timeText(publishedAt, this.#clocks)}","token":"${token.toString('base64url')}","leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#clocks)}"`,
+      `{"id":"${id}","sequence":${sequence},"priority":${priority},"publishedAt":"${timeText(publishedAt, this.#queue)}","token":"${token.toString('base64url')}","leaseExpiresAt":"${timeText(leaseExpiresAt - this.#reserveMs, this.#queue)}"`,
     );
     const sizes = bodies.map(({ start, end }) => end - start);
     const isJson = contentType === JSON_TYPE;
@@ -143,9 +144,9 @@ export class JsonText {
 
   #peekedText(topicNumber: number, peeked: PeekedMessage, previewBytes?: number): string {
     const { message, progress, completion } = peeked;
-    const rest = JSON.stringify(peekedFields(peeked, this.#clocks)).slice(1, -1);
+    const rest = JSON.stringify(peekedFields(peeked, this.#queue)).slice(1, -1);
     const stored = storedText('progress', progress) + resultText(completion?.result, previewBytes);
-    return `${messageText(topicNumber, message, this.#clocks)},${rest}${stored}`;
+    return `${messageText(topicNumber, message, this.#queue)},${rest}${stored}`;
   }
 
   /** Appends `fields`, followed by the message body. */
@@ -195,8 +196,9 @@ function previewOf(body: Buffer, bytesMax: number): Pick<PeekedBody, 'sizeBytes'
 
 function peekedFields(
   peeked: PeekedMessage,
-  clocks: Clocks,
+  queue: QueueView,
 ): Omit<PeekedBody, keyof MessageFields> {
+  const output = peeked.ownFlow === undefined ? undefined : queue.outputs.find(peeked.ownFlow);
   const { state, deliveries, failures, history, until, death, waitingFor, completion } = peeked;
   return {
     state,
@@ -204,18 +206,21 @@ function peekedFields(
     failures,
     ...(peeked.crashes !== undefined && { crashes: peeked.crashes }),
     history: history.map(({ at, kind, reason }, index) => ({
-      at: timeText(at, clocks),
+      at: timeText(at, queue),
       kind,
       reason: index === history.length - 1 ? (explainExpiries(peeked) ?? reason) : reason,
     })),
-    ...firstDelivery(peeked, clocks),
-    ...(until === undefined ? {} : { until: timeText(until, clocks) }),
-    ...(death === undefined ? {} : { death: { ...death, at: timeText(death.at, clocks) } }),
+    ...firstDelivery(peeked, queue),
+    ...(until === undefined ? {} : { until: timeText(until, queue) }),
+    ...(death === undefined ? {} : { death: { ...death, at: timeText(death.at, queue) } }),
     ...(waitingFor !== undefined && { waitingFor }),
     ...(peeked.ownFlow !== undefined && { ownFlow: flowId(peeked.ownFlow) }),
+    ...(output && {
+      output: { bytes: output.bytes, ...(output.isTruncated && { truncated: true }) },
+    }),
     ...(completion && {
-      startedAt: timeText(completion.startedAt, clocks),
-      completedAt: timeText(completion.at, clocks),
+      startedAt: timeText(completion.startedAt, queue),
+      completedAt: timeText(completion.at, queue),
       ...(completion.worker !== undefined && { worker: completion.worker }),
     }),
   };

@@ -35,12 +35,13 @@ export const settleShapes: Readonly<Record<string, Shape>> = {
   settle: shapeOf(SETTLE),
   recordSteps: STEPS,
   recordStepBatch: shapeOf({ jobs: STEPS }),
+  appendOutput: shapeOf({ jobs: shapeOf({ events: shapeOf({ value: 'kept' }) }) }),
   sendSignal: shapeOf({ payload: 'kept' }),
   receive: shapeOf({ settle: shapeOf(SETTLE) }),
 };
 
 /** Matches every request that has a kept value, even if its property name is written with escapes. */
-const MAY_KEEP = /result|progress|publish|payload|steps|\\u/;
+const MAY_KEEP = /result|progress|publish|payload|steps|events|\\u/;
 
 /** Parses a request that settles deliveries. Results, progress and message bodies become `JsonBytes`. */
 export function parseSettle(bytes: Buffer, shape: Shape, ends?: KnownEnds): ParsedJson {

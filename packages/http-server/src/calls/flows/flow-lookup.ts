@@ -138,3 +138,7 @@ export function flowReader(
     };
   };
 }
+
+/** Returns whether a flow exists only to store the output of its job. Lists and searches leave such flows out. */
+export const holdsOnlyOutput = ({ hasOutput, size }: Flow): boolean =>
+  hasOutput === true && size === 1;

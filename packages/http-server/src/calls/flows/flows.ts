@@ -14,7 +14,13 @@ import { findJob } from '../messages/job-lookup.ts';
 import { serveRead } from '../shared/reads.ts';
 import { confirm, propose } from '../shared/proposals.ts';
 import { serveLongPoll } from '../watching/long-polls.ts';
-import { deniedLocation, deniedOrigin, findFlow, flowReader } from './flow-lookup.ts';
+import {
+  deniedLocation,
+  deniedOrigin,
+  findFlow,
+  flowReader,
+  holdsOnlyOutput,
+} from './flow-lookup.ts';
 import { identityText, stepText, summaryOf } from './flow-text.ts';
 import { publishFlow } from './publish-flow.ts';
 
@@ -77,6 +83,7 @@ function listFlows(call: Call, { query }: Input<'listFlows'>): Reply {
       return jsonReply(200, { flows, nextCursor: String(last) });
     scanned += 1;
     last = flow.number;
+    if (holdsOnlyOutput(flow)) continue;
     if (states?.includes(flow.state) === false || deniedOrigin(call, 'receive', flow)) continue;
     if (!seesAll) checkedSteps += flow.size;
     if (!deniedLocation(call, 'receive', flow)) flows.push(summaryOf(call, flow));

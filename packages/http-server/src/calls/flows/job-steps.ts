@@ -2,6 +2,7 @@ import { RESULT_BYTES_MAX } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
 import { bufferOf } from '@rrmq/queue';
 import type { Call, MaybeReply } from '../../call.ts';
+import { quote } from '../../error-text.ts';
 import { queueError } from '../../queue-errors.ts';
 import { ErrorReply, type Reply, jsonReply, jsonTextReply } from '../../reply.ts';
 import type { Handlers, Input } from '../../v1-api.ts';
@@ -29,9 +30,11 @@ function listSteps(call: Call, { topic, query }: Input<'listSteps'>): Reply {
   const page = flow === undefined ? { texts: [] } : readPage(call, flow.number, query);
   if (page instanceof ErrorReply) return page;
   const { lastOrder = 0, revision = 0 } = flow ?? {};
+  const unreadSignals = flow === undefined ? [] : queue.flows.unreadSignals(flow.number);
   const rest = JSON.stringify({
     lastOrder,
     ...(has(queue, 'stepProtocol') && { revision, history: queue.history }),
+    ...(unreadSignals.length > 0 && { unreadSignals }),
     nextCursor: page.next?.toString() ?? null,
   });
   return jsonTextReply(200, `{"steps":[${page.texts.join(',')}],${rest.slice(1)}`);
@@ -62,7 +65,7 @@ function readPage(
 
 function sendSignal(
   call: Call,
-  { topic, body: { name, payload } }: Input<'sendSignal'>,
+  { topic, body: { name, payload, append, dedupId } }: Input<'sendSignal'>,
 ): MaybeReply {
   const json =
     payload === undefined ? Buffer.from('null') : storedJson(payload, 'payload', RESULT_BYTES_MAX);
@@ -74,10 +77,25 @@ function sendSignal(
   return changeJob(call, {
     topic,
     scope: 'publish',
-    commandFor: (location) => ({ kind: 'signal', ...location, name, payload: bufferOf(json) }),
-    replyTo: (result) =>
-      result.ok
-        ? jsonReply(200, { duplicate: result.kind === 'changed' && !result.created })
-        : queueError(result.code, { topic, id, name, idempotencyKey }),
+    commandFor: (location) => ({
+      kind: 'signal',
+      ...location,
+      name,
+      payload: bufferOf(json),
+      ...(append === true && { append }),
+      ...(dedupId !== undefined && { dedupId }),
+    }),
+    replyTo(result) {
+      if (result.ok)
+        return jsonReply(200, { duplicate: result.kind === 'changed' && !result.created });
+      if (result.code !== 'step-conflict')
+        return queueError(result.code, { topic, id, name, idempotencyKey });
+      return new ErrorReply(
+        result.code,
+        append === true
+          ? `Job ${quote(id)} reads only one signal named ${quote(name)}. Send the signal without "append".`
+          : `Job ${quote(id)} reads the signals named ${quote(name)} from a queue. Send the signal with "append": true.`,
+      );
+    },
   });
 }

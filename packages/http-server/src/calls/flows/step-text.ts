@@ -54,6 +54,7 @@ export function describeJobStep(
     startedAt: timeText(startedAt, queue),
     ...(finishedAt !== undefined && { finishedAt: timeText(finishedAt, queue) }),
     ...(until !== undefined && { until: timeText(until, queue) }),
+    ...(step.queue !== undefined && { queue: step.queue }),
     ...(phase === 'timed-out' && { timedOut: true }),
     ...(kind === 'call' && {
       child: { topic, id: idText(step), state: resultDropped ? 'completed' : step.state },

@@ -59,6 +59,7 @@ function parseUpdate(call: Call, given: StepUpdateBody, path: string): StepUpdat
     ...(after !== undefined && { after }),
     ...(within !== undefined && { within }),
     ...(started && { started }),
+    ...(given.queue !== undefined && { queue: given.queue }),
     ...(invalid && {
       invalid: { order: invalid.order, reason: truncateReason(invalid.reason, STEP_REASON_BYTES) },
     }),

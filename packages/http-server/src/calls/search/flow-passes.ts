@@ -1,7 +1,7 @@
 // The passes of a search that find flows, newest first.
 import type { Flow, FlowsView } from '@rrmq/queue';
 import { flowId, parseFlowId } from '../../json/job-text.ts';
-import { deniedLocation, deniedOrigin } from '../flows/flow-lookup.ts';
+import { deniedLocation, deniedOrigin, holdsOnlyOutput } from '../flows/flow-lookup.ts';
 import { containing, hasAttribute } from '../messages/filters.ts';
 import type { Pass, SearchPage } from './search-page.ts';
 
@@ -73,6 +73,7 @@ function isSelected(page: SearchPage, flow: Flow): boolean {
   const { call, query } = page;
   const { messageKey, attribute, ofTopic } = query;
   return (
+    !holdsOnlyOutput(flow) &&
     matchesState(page, flow) &&
     matchesText(page, flow) &&
     (messageKey === undefined || flow.identity?.key === messageKey) &&

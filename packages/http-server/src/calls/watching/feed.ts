@@ -25,7 +25,7 @@ const CUT_OFF = new ErrorReply(
   'This node has lost contact with the leader, so it cannot report changes. Send the request to another node.',
 );
 
-/** A job or a flow that a stream reports on. */
+/** A job, a flow or an output that a stream reports on. */
 export interface Source {
   /** Reads the current state, and sends an event if there is one. */
   report(): void;
@@ -97,10 +97,11 @@ export class Feed implements Wait {
     return fits;
   }
 
-  end(why?: ErrorReply): void {
+  /** Ends the stream with an error, or else with a `done` event that has `data`. */
+  end(why?: ErrorReply, data: object = {}): void {
     if (this.#isOver) return;
     this.#release();
-    if (why === undefined) this.#events.send('done', '{}');
+    if (why === undefined) this.#events.send('done', JSON.stringify(data));
     this.#events.end(why);
   }
 
