@@ -27,6 +27,7 @@ export function complete(
   const own = ownStepOf(state, held);
   if (own?.flow.job !== undefined) {
     own.flow.job.isRetained = topic.settings.retention !== undefined;
+    own.flow.output?.confirm({ topic, held });
     completeStep(state, own);
   }
   if (topic.settings.retention === undefined) return;

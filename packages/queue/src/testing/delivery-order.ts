@@ -27,9 +27,10 @@ export function firstAlive(
   return undefined;
 }
 
-/** Returns the first ready message of a key, unless it has expired or the key has reached its rate limit. */
+/** Returns the first ready message of a key, unless it has expired or the key is held or has reached its rate limit. */
 function firstOfKey({ at }: ReferenceState, topic: ReferenceTopic, { key, sequence }: Message) {
   if (key === undefined || topic.keyUses.get(key)?.waits === true) return undefined;
+  if (topic.heldKeys.isHeld(key)) return undefined;
   const held = topic.held.find((each) => each.message.key === key && each.status.state === 'ready');
   const overtaken = topic
     .holders(key)

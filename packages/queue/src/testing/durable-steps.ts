@@ -2,7 +2,6 @@
 import { has } from '@rrmq/contract/features';
 import type { RecordSteps } from '../commands/record-steps.ts';
 import type { ResumeJob } from '../commands/resume-job.ts';
-import type { Signal } from '../commands/signal.ts';
 import type { StepKey, StepUpdate } from '../commands/step-update.ts';
 import { JOB_STEPS_MAX, STEP_NAME_BYTES_MAX } from '../limits.ts';
 import { type TokenParts, TokenSigner, tokenWords } from '../message/lease-token.ts';
@@ -12,14 +11,15 @@ import { charge } from './budget.ts';
 import {
   NEW_STEP,
   countAwaited,
+  exceedsTotal,
   failStep,
   giveOutcome,
-  isHeld,
   ownStepOf,
   setStatus,
   suspensionOf,
 } from './flow-steps.ts';
-import { runFlowTasks, wake } from './flows.ts';
+import { wake } from './flows.ts';
+import { createClaims } from './held-keys.ts';
 import { reviewInUse, stepOfReview } from './key-review.ts';
 import { type ModelMessage, leaseEnd, originalOf, shortened } from './model-message.ts';
 import { addNew, admitSteps, scheduleIn } from './publishing.ts';
@@ -27,6 +27,7 @@ import { grant } from './receiving.ts';
 import { inheritSchedule, noteReached } from './scheduled-jobs.ts';
 import { saveFirstDelivery } from './lease-starts.ts';
 import { leaseOf, oneByOne, rememberSettlement } from './settling.ts';
+import { checkWaits, readQueue } from './signal-queues.ts';
 import type { DurableModelStep, ModelFlow, ReferenceState } from './state.ts';
 import { canRun, enterPhase, rejectPayload, reportChild, reportRun } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -43,7 +44,7 @@ interface Handler {
   readonly flow: ModelFlow | undefined;
 }
 
-const findStep = (
+export const findStep = (
   { topic, flow }: Handler,
   { kind, name }: StepKey,
 ): DurableModelStep | undefined =>
@@ -91,6 +92,8 @@ export function recordSteps(
   if (refusal !== undefined) return refusal;
   const flow = before.flow ?? createFlow(state, { topic, held });
   const job = { topic, held, flow };
+  flow.output?.confirm(job);
+  topic.heldKeys.update(held, flow);
   const isCurrent = command.lastOrder === undefined || command.lastOrder === flow.job?.lastOrder;
   if (command.resetFailures ?? steps.some((each) => isProgress(job, each))) {
     held.failures = 0;
@@ -192,7 +195,7 @@ function isDeliverable(state: ReferenceState, { topic, held }: Job): boolean {
     return false;
   if (['all', 'ready'].includes(topic.purging?.state ?? '')) return false;
   reviewInUse(state, topic, key);
-  return key === undefined || topic.unblocked().find(({ message }) => message.key === key) === held;
+  return key === undefined || topic.nextOfKey(key) === held;
 }
 
 type Update = StepUpdate & { readonly duplicateOf?: number | undefined };
@@ -234,6 +237,10 @@ function admit(
   const added = updates.filter((each) => !findStep(handler, each));
   if ((handler.flow?.job?.calls.length ?? 0) + added.length > JOB_STEPS_MAX)
     return refused('too-many-steps');
+  const refusal = checkWaits(handler.flow, updates);
+  if (refusal !== undefined) return refusal;
+  const stored = updates.filter((each) => isProgress(handler, each));
+  if (exceedsTotal(handler.flow, stored)) return refused('results-too-large');
   const children = admitSteps(
     state,
     added.flatMap(({ child, duplicateOf }) => (child && !duplicateOf ? child : [])),
@@ -241,7 +248,7 @@ function admit(
   return 'code' in children ? children : undefined;
 }
 
-function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: Update): void {
+export function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: Update): void {
   const { kind, failure, durationMs, after, within, started, invalid } = update;
   const known = findStep(job, update);
   if (known && started) return;
@@ -266,16 +273,18 @@ function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: Update):
     if (durable.recordedIn === undefined) durable.until ??= deadline;
     rejectPayload(state, step, invalid.reason);
   }
+  readQueue(state, step);
 }
 
-function startStep(
+export function startStep(
   state: ReferenceState,
   job: WithFlow<Job>,
-  { name, kind, durationMs, child, duplicateOf }: Update,
+  { name, kind, durationMs, child, duplicateOf, queue }: Update,
 ): DurableModelStep {
   const { flow } = job;
   const until = kind === 'run' || durationMs === undefined ? undefined : state.at + durationMs;
   const step = append(job, name, { kind, startedAt: state.at, until });
+  step.queue = queue;
   flow.job?.calls.push(step);
   if (until !== undefined) enterPhase(state, step, 'pending');
   const target = state.topics.find((topic) => topic.name === child?.topic);
@@ -319,7 +328,7 @@ function append(
   return step;
 }
 
-function createFlow(state: ReferenceState, { topic, held }: Job): ModelFlow {
+export function createFlow(state: ReferenceState, { topic, held }: Job): ModelFlow {
   const { key, attributes, publishedAt, job } = held.message;
   const { dedupId } = originalOf(topic.number, held.message);
   charge(state, topic, held);
@@ -337,8 +346,17 @@ function createFlow(state: ReferenceState, { topic, held }: Job): ModelFlow {
     },
     topics: new Set([topic.name]),
     steps: [],
-    job: { state: 'running', lastOrder: 0, isSuspended: false, isRetained: false, calls: [] },
+    job: {
+      state: 'running',
+      lastOrder: 0,
+      isSuspended: false,
+      isRetained: false,
+      calls: [],
+      queues: [],
+      signalIds: [],
+    },
   };
+  flow.claims = createClaims(state, { topic, held }, flow);
   state.flows.set(flow.number, flow);
   [held.ownFlow, topic.usesJobs, topic.hasSteps] = [flow.number, true, true];
   const own = append({ topic, held, flow }, '(job)', {
@@ -350,33 +368,4 @@ function createFlow(state: ReferenceState, { topic, held }: Job): ModelFlow {
   if (held.status.state === 'dead')
     failStep(state, own, `The message became a dead letter (${held.status.death.reason}).`);
   return flow;
-}
-
-export function signal(state: ReferenceState, topic: ReferenceTopic, command: Signal): QueueResult {
-  const { topicNumber, sequence, name, payload } = command;
-  const held = topic.find(sequence) ?? topic.findCompleted(sequence);
-  if (topic.number !== topicNumber || held === undefined) return refused('unknown-message');
-  const before = ownStepOf(state, held)?.flow;
-  const known = findStep({ topic, flow: before }, command);
-  const isOverdue = (known?.durable.until ?? Infinity) <= state.at;
-  if (known?.result !== undefined) {
-    const spares = known.spares ?? [];
-    const isNew = [known.result, ...spares].every((each) => !each.equals(payload));
-    if (isNew && !isOverdue && !('completion' in held) && has(state, 'stepProtocol'))
-      known.spares = spares.length < 4 ? [...spares, payload] : spares.with(3, payload);
-    return { ok: true, kind: 'changed', created: false };
-  }
-  if ('completion' in held || (known && isOverdue && !isHeld(state, known)))
-    return refused('signal-too-late');
-  const flow = before ?? createFlow(state, { topic, held });
-  if (!known && flow.job?.calls.length === JOB_STEPS_MAX) return refused('too-many-steps');
-  const step = known ?? startStep(state, { topic, held, flow }, { kind: 'signal', name });
-  step.result = payload;
-  enterPhase(state, step, known || !has(state, 'stepProtocol') ? 'completed' : 'kept');
-  // Earlier versions cannot tell an early signal from one that arrived just as its wait began.
-  const { until, startedAt } = step.durable;
-  if (!has(state, 'stepProtocol') && until === undefined && startedAt === state.at)
-    step.durable.optional = true;
-  runFlowTasks(state);
-  return { ok: true, kind: 'changed', created: true };
 }

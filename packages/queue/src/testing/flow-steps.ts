@@ -1,5 +1,6 @@
 // Records how the messages of flows end. The dependents learn of it later, through the tasks that `flows.ts` runs.
 import { has } from '@rrmq/contract/features';
+import { JOB_RESULTS_BYTES_MAX, RESULT_BYTES_MAX } from '../limits.ts';
 import { messageId } from '../results/result.ts';
 import type { FlowState, StepPhase } from '../views/job-view.ts';
 import type { Delay, MessageStatus, ModelMessage } from './model-message.ts';
@@ -67,7 +68,26 @@ export function stateOf(flow: ModelFlow): FlowState {
   return failures?.faults === 0 && failures.cancelled > 0 ? 'cancelled' : 'failed';
 }
 
+export const isLarge = (result: Buffer | undefined): result is Buffer =>
+  result !== undefined && result.length > RESULT_BYTES_MAX;
+
+/** Returns whether more results would take a job above its total. */
+export const exceedsTotal = (
+  flow: ModelFlow | undefined,
+  added: readonly Pick<ModelStep, 'result'>[],
+): boolean =>
+  [...(flow?.job?.calls ?? []), ...added].reduce(
+    (sum, { result }) => sum + (isLarge(result) ? result.length : 0),
+    0,
+  ) > JOB_RESULTS_BYTES_MAX;
+
 export function completeStep(state: ReferenceState, step: ModelStep, result?: Buffer): void {
+  if (exceedsTotal(step.flow, [{ result }])) {
+    step.resultDropped = true;
+    step.reason =
+      "The child completed, but its result was dropped because the job's results would exceed 64 MiB.";
+    return setStatus(state, step, 'removed');
+  }
   [step.result, step.reason] = [result, undefined];
   tellDependents(state, step, undefined);
   setStatus(state, step, 'completed');

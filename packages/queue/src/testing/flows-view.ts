@@ -1,5 +1,6 @@
 import type { DurableStep, Flow, FlowState, FlowStep, FlowsView } from '../views/job-view.ts';
-import { countSteps, hasMessage, isOpen, stateOf } from './flow-steps.ts';
+import type { OutputEvent, OutputSummary, OutputsView } from '../views/output-view.ts';
+import { countSteps, hasMessage, isLarge, isOpen, stateOf } from './flow-steps.ts';
 import { stepsFrom } from './reruns.ts';
 import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
 
@@ -8,8 +9,13 @@ export interface StoredFlows extends Omit<FlowsView, 'snapshot' | 'recent' | 'po
   positions(flow: number): number[];
 }
 
+export interface StoredOutputs extends Pick<OutputsView, 'read'> {
+  find(flow: number): Omit<OutputSummary, 'handlers'> | undefined;
+}
+
 type ListedFlow = Omit<Flow, 'revision'> & {
   readonly topics: readonly string[];
+  readonly unreadSignals: ReturnType<FlowsView['unreadSignals']>;
   readonly steps: readonly (Partial<Omit<FlowStep, 'durable'>> & {
     readonly position: number;
     readonly durable: Partial<DurableStep>;
@@ -22,12 +28,27 @@ export function listFlows(flows: StoredFlows): ListedFlow[] {
   return Array.from(flows.before(Infinity), ({ revision: _revision, ...flow }) => ({
     ...flow,
     topics: flows.topicsOf(flow.number),
+    unreadSignals: flows.unreadSignals(flow.number),
     steps: flows.positions(flow.number).map((position) => {
       const { durable, ...step } = flows.step(flow.number, position) ?? {};
       const { revision: _stepRevision, ...shared } = durable ?? {};
       return { ...step, position, durable: shared, result: flows.result(flow.number, position) };
     }),
   }));
+}
+
+/** Returns the whole output in a flow, regardless of its pages. */
+export function listOutput(
+  outputs: StoredOutputs,
+  flow: number,
+): Omit<OutputSummary, 'handlers'> & { readonly events: OutputEvent[] } {
+  const { bytes = 0, isTruncated = false } = outputs.find(flow) ?? {};
+  const events: OutputEvent[] = [];
+  for (let page = 0; ; page += 1) {
+    const found = outputs.read(flow, { page, index: 0 });
+    events.push(...(found?.events ?? []));
+    if (found?.isLast !== false) return { bytes, isTruncated, events };
+  }
 }
 
 function describeFlow(flow: ModelFlow): Flow {
@@ -46,6 +67,7 @@ function describeFlow(flow: ModelFlow): Flow {
     ...(cancelled > 0 && { cancelled }),
     ...(identity && { identity }),
     ...(job && { lastOrder: job.lastOrder }),
+    ...(flow.output && { hasOutput: true }),
   };
 }
 
@@ -68,6 +90,9 @@ function describeStep({ topics }: ReferenceState, step: ModelStep): FlowStep {
       original: { topicNumber: original.topicNumber, sequence: original.sequence },
     }),
     ...(durable && { durable: { ...durable } }),
+    ...(isLarge(step.result) && { largeResultBytes: step.result.length }),
+    ...(step.resultDropped && { resultDropped: true }),
+    ...(step.queue !== undefined && { queue: step.queue }),
   };
 }
 
@@ -103,5 +128,21 @@ export function flowsViewOf(state: ReferenceState): StoredFlows {
       return step && !step.isForgotten ? describeStep(state, step) : undefined;
     },
     result: (flow, position) => stepAt(flow, position)?.result,
+    unreadSignals: (flow) =>
+      (state.flows.get(flow)?.job?.queues ?? []).flatMap(({ name, unread }) =>
+        unread.length > 0 ? { name, count: unread.length } : [],
+      ),
   };
 }
+
+/** The model keeps the output of a job on a single page. */
+export const outputsViewOf = ({ flows }: ReferenceState): StoredOutputs => ({
+  find(flow) {
+    const { bytes = 0, events } = flows.get(flow)?.output ?? {};
+    return events && { bytes, isTruncated: events.some(({ kind }) => kind === 'truncated') };
+  },
+  read(flow, { index }) {
+    const { events } = flows.get(flow)?.output ?? {};
+    return events && { events: events.slice(index), isLast: true };
+  },
+});

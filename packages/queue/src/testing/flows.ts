@@ -2,7 +2,7 @@ import { has } from '@rrmq/contract/features';
 import type { CancelFlow, PublishFlow } from '../commands/flows.ts';
 import type { PlainCommand } from '../commands/plain-commands.ts';
 import type { Signal } from '../commands/signal.ts';
-import { FORGOTTEN_STEP_COST } from '../limits.ts';
+import { FORGOTTEN_STEP_COST, OUTPUT_BYTES_PER_STEP } from '../limits.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
 import {
@@ -30,6 +30,7 @@ import { addNew, admitSteps } from './publishing.ts';
 import { cancel } from './removing.ts';
 import { redriveStep } from './reruns.ts';
 import { note } from './settling.ts';
+import { countUnread } from './signal-queues.ts';
 import {
   type FlowTask,
   type ModelFlow,
@@ -121,7 +122,7 @@ export function runFlowTasks(state: ReferenceState): void {
     if (task === undefined || task.at > state.at) return;
     state.flowTasks = others;
     if (task.kind === 'notify') notify(state, task);
-    else if (task.kind === 'delete') state.flows.delete(task.flow.number);
+    else if (task.kind === 'delete') deleteFlow(state, task.flow);
     else if (task.kind === 'release') {
       releaseHeldSteps(state, task);
       continue;
@@ -129,6 +130,11 @@ export function runFlowTasks(state: ReferenceState): void {
     else if (!scan(state, task)) continue;
     state.spent.steps += 1;
   }
+}
+
+function deleteFlow({ flows, spent }: ReferenceState, flow: ModelFlow): void {
+  if (!flows.delete(flow.number)) return;
+  spent.steps += countUnread(flow) + Math.floor((flow.output?.bytes ?? 0) / OUTPUT_BYTES_PER_STEP);
 }
 
 /** Runs the due tasks before a command that selects messages by state, and returns whether the command may follow. */
@@ -253,6 +259,7 @@ function forget(state: ReferenceState, step: ModelStep): void {
   if (flow.failures && wasCancelled) flow.failures.cancelled -= 1;
   state.spent.steps += FORGOTTEN_STEP_COST - 1;
   cancelTask(state, 'timer', step);
+  flow.output?.supersede(step);
   [step.isForgotten, step.status, step.result] = [true, 'removed', undefined];
   if (hasChild) cancel(state, topic, held);
 }

@@ -2,7 +2,7 @@
 
 export { /** @internal */ INITIAL_BUDGET } from '../limits.ts';
 export { /** @internal */ commandOf } from './decoded-command.ts';
-export { /** @internal */ listFlows } from './flows-view.ts';
+export { /** @internal */ listFlows, /** @internal */ listOutput } from './flows-view.ts';
 export { /** @internal */ withoutLocalFields } from './local-fields.ts';
 export {
   /** @internal */ type PackedRows,

@@ -80,6 +80,8 @@ export const leaseEnd = (lease: Lease, gaps: number): number =>
 
 export const isDead = ({ status }: ModelMessage): boolean => status.state === 'dead';
 export const isLive = (held: ModelMessage): boolean => !isDead(held);
+export const blocksKey = ({ status }: ModelMessage): boolean =>
+  status.state === 'leased' || (status.state === 'delayed' && status.blocks);
 export const bytesOf = (held: readonly ModelMessage[]): number =>
   held.reduce((sum, { message }) => sum + message.body.length, 0);
 

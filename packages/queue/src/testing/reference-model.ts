@@ -27,8 +27,9 @@ import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts'
 import { SETTINGS, defaultTopicSettings, hasJobSettings } from '../settings/topic-settings.ts';
 import { canDecode } from '../versions.ts';
 import { advance, dueTimes, nextDue, wallMs } from './advance.ts';
-import { recordSteps, resumeJob, signal } from './durable-steps.ts';
-import { type StoredFlows, flowsViewOf } from './flows-view.ts';
+import { recordSteps, resumeJob } from './durable-steps.ts';
+import { appendOutput } from './emitting.ts';
+import { type StoredFlows, type StoredOutputs, flowsViewOf, outputsViewOf } from './flows-view.ts';
 import { stepOfReview } from './key-review.ts';
 import { addDeadCopies, startSorting } from './dead-letters.ts';
 import { changeLeased, changeMessage } from './changing.ts';
@@ -49,6 +50,7 @@ import { remove } from './removing.ts';
 import { once } from './requests.ts';
 import { restoreOwnBackup, resumeRestored, skipIds } from './restoring.ts';
 import { advanceSchedules, onSchedule, putSchedule, replanSchedules } from './schedules.ts';
+import { signal } from './signalling.ts';
 import { type ReferenceState, nothingSpent } from './state.ts';
 import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
 import { ReferenceTopic } from './topic.ts';
@@ -206,6 +208,10 @@ export class ReferenceModel {
     return flowsViewOf(this.#state);
   }
 
+  get outputs(): StoredOutputs {
+    return outputsViewOf(this.#state);
+  }
+
   /** Returns the completed messages of a topic, newest first. */
   completed(topic: string): PeekedMessage[] {
     return this.#find(topic)?.history() ?? [];
@@ -282,6 +288,8 @@ export class ReferenceModel {
         return resumeJob(state, topic, command);
       case 'signal':
         return signal(state, topic, command);
+      case 'append-output':
+        return appendOutput(state, topic, command);
       case 'replay':
         return replay(state, topic, command);
       case 'change-leased':

@@ -121,6 +121,7 @@ function lateLease(
     if (status.state !== 'ready' || topic.leasable(at) <= 0) return undefined;
     reviewInUse(state, topic, key);
     if (topic.isBlocked(key)) return undefined;
+    if (topic.heldKeys.isHeld(key) && topic.nextOfKey(key) !== held) return undefined;
     held.failures = Math.min(held.failures, held.deliveries - 1);
     held.crashes = Math.min(held.crashes ?? 0, held.deliveries - 1 - held.failures);
     if (held.crashes === 0) delete held.crashes;

@@ -7,6 +7,7 @@ import type { ClientToken, Subscription } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
 import type { Schedule } from '../views/schedule-view.ts';
 import type { ModelMessage } from './model-message.ts';
+import type { ModelOutput } from './output.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 /** The complete state of the reference model. */
@@ -82,7 +83,7 @@ export interface ModelFlow {
   readonly number: number;
   readonly createdAt: number;
   finishedAt?: number | undefined;
-  readonly retentionMs: number;
+  retentionMs: number;
   /** The topics that the flow was published to. */
   readonly topics: Set<string>;
   readonly steps: ModelStep[];
@@ -94,6 +95,23 @@ export interface ModelFlow {
   /** Whether a `runAnyway` step waits for indirect dependencies. */
   holdsSteps?: boolean;
   readonly job?: ModelJob;
+  output?: ModelOutput;
+  /** The claims of the job's ancestors, outermost first, and then its own. */
+  claims?: readonly Claim[] | undefined;
+}
+
+/** Allows the job that owns `flow` to hold a key. */
+export interface Claim {
+  readonly flow: ModelFlow;
+  readonly topic: ReferenceTopic;
+  readonly key: string | undefined;
+}
+
+export interface ModelQueue {
+  readonly name: string;
+  /** The payloads that no wait has taken, oldest first. */
+  readonly unread: Buffer[];
+  latestWait?: DurableModelStep;
 }
 
 /** The durable job that owns a flow. */
@@ -104,6 +122,9 @@ interface ModelJob {
   isRetained: boolean;
   /** The steps in the order in which they were first recorded. A claim counts as the first record of a signal. */
   calls: DurableModelStep[];
+  readonly queues: ModelQueue[];
+  /** The dedup IDs of the appended signals, oldest first. */
+  readonly signalIds: { readonly name: string; readonly dedupId: string }[];
   /** The steps that a redrive with `fromStep` has yet to forget. */
   forgetting?: ReadonlySet<ModelStep> | undefined;
   /** The message that a `resume-job` command has leased last, and the number of that delivery. */
@@ -127,6 +148,9 @@ export interface ModelStep {
   isSkipped: boolean;
   reason?: string | undefined;
   result?: Buffer | undefined;
+  resultDropped?: true;
+  /** The signal queue that the step waits on. */
+  queue?: string | undefined;
   original?: JobId | undefined;
   /** For a call that published nothing, the sequence of the message that has its dedup ID. */
   duplicateOf?: number;

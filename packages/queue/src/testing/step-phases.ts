@@ -100,6 +100,7 @@ export function reportRun(
       [durable.phase, durable.error] = [next, failure?.error];
     return;
   }
+  step.flow.output?.endRun(step);
   durable.startedAt = Math.max(state.at - durationMs, 0);
   durable.until = retry?.inMs === undefined ? undefined : state.at + retry.inMs;
   [step.result, step.reason, durable.error] = [result, failure?.reason, failure?.error];

@@ -5,6 +5,7 @@ import { IN_FLIGHT_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
 import type { MoveTask, PeekedMessage, TopicStats, TopicView } from '../views/queue-view.ts';
 import { type TopicSettings, hasJobSettings } from '../settings/topic-settings.ts';
+import { HeldKeys } from './held-keys.ts';
 import {
   type KeyUse,
   type Used,
@@ -18,12 +19,14 @@ import {
   type CompletedMessage,
   type ModelMessage,
   type MessageStatus,
+  blocksKey,
   bytesOf,
   completedBytesOf,
   isDead,
   isLive,
   leaseEnd,
 } from './model-message.ts';
+import type { ReferenceState } from './state.ts';
 
 /**
  * A dedup ID. The ID expires at `until`, or later if a message in the topic still shows that ID. If an ID has
@@ -72,10 +75,7 @@ export interface Redriving {
 /** The statistics that are absent while they are zero. */
 type RareCount = 'deduplicated' | 'replaced' | 'deadRemoved' | 'deadCopiesLost';
 
-interface Cluster {
-  readonly version: number;
-  readonly at: number;
-}
+type Cluster = Readonly<Pick<ReferenceState, 'version' | 'at' | 'flows'>>;
 
 /** The clock offsets from `ReferenceState`. */
 interface Clocks {
@@ -137,6 +137,7 @@ export class ReferenceTopic {
   readonly #blocked = new Set<string>();
   /** The keys whose holders include a batch that was received with `retryInBatch`. */
   readonly batchKeys = new Set<string | undefined>();
+  readonly heldKeys: HeldKeys = new HeldKeys(this);
   readonly #turns = new Map<string, number>();
   #turn = 0;
   readonly #cluster: Cluster;
@@ -161,8 +162,9 @@ export class ReferenceTopic {
     this.hasSteps ||= content.job?.step !== undefined;
     const message = { ...content, sequence: this.lastSequence };
     const held = { message, status, deliveries: 0, failures: 0, history: [] };
+    this.heldKeys.add(this.#cluster, held);
     this.held.push(held);
-    if (this.batchKeys.has(message.key)) this.updateBlocked(message.key);
+    if (this.#affectsNext(held)) this.updateBlocked(message.key);
     this.#giveTurns();
     return held;
   }
@@ -188,9 +190,10 @@ export class ReferenceTopic {
   }
 
   move(held: ModelMessage, status: MessageStatus): void {
-    const didBlock = blocksKey(held);
+    const [didBlock, didAffect] = [blocksKey(held), this.#affectsNext(held)];
     held.status = status;
-    if (didBlock !== blocksKey(held) || this.batchKeys.has(held.message.key))
+    if (isDead(held)) this.#untrack(held);
+    if (didBlock !== blocksKey(held) || didAffect || this.#affectsNext(held))
       this.updateBlocked(held.message.key);
     this.#giveTurns();
   }
@@ -205,9 +208,21 @@ export class ReferenceTopic {
     for (const each of this.remembered.filter(({ id }) => id === dedupId))
       if (each.sequence === sequence && each.until <= this.#cluster.at) each.isDropped = true;
     this.remembered = this.remembered.filter((each) => each.isDue || each.sequence !== sequence);
-    if (blocksKey(held) || this.batchKeys.has(held.message.key))
-      this.updateBlocked(held.message.key);
+    this.#untrack(held);
+    if (blocksKey(held) || this.#affectsNext(held)) this.updateBlocked(held.message.key);
     this.#giveTurns();
+  }
+
+  /** Returns whether a message can block or unblock its key without counting toward the key's concurrency. */
+  #affectsNext({ message: { key }, status }: ModelMessage): boolean {
+    if (this.batchKeys.has(key)) return true;
+    return status.state === 'ready' && this.heldKeys.tracked(key).length > 0;
+  }
+
+  #untrack(held: ModelMessage): void {
+    if (!this.heldKeys.remove(held)) return;
+    this.serve(held);
+    this.updateBlocked(held.message.key);
   }
 
   /**
@@ -223,7 +238,9 @@ export class ReferenceTopic {
     const before = next && this.batchKeys.has(key) ? next.message.sequence : Infinity;
     const holders = this.holders(key).filter((sequence) => sequence < before).length;
     const isAtConcurrency = holders >= (limitsOf(this.settings, key).concurrency ?? Infinity);
-    if (isAtConcurrency || this.keyUses.get(key)?.waits === true) this.#blocked.add(key);
+    const awaitsHold = next !== undefined && this.heldKeys.next(next) === undefined;
+    if (isAtConcurrency || awaitsHold || this.keyUses.get(key)?.waits === true)
+      this.#blocked.add(key);
     else this.#blocked.delete(key);
     this.#giveTurns();
   }
@@ -320,12 +337,21 @@ export class ReferenceTopic {
 
   /** Returns the next message to deliver. */
   first(): ModelMessage | undefined {
-    return this.#heads().toSorted((a, b) => b.message.priority - a.message.priority)[0];
+    return this.heldKeys.next(
+      this.#heads().toSorted((a, b) => b.message.priority - a.message.priority)[0],
+    );
+  }
+
+  /** Returns the message that a key delivers next, unless the key is blocked. */
+  nextOfKey(key: string | undefined): ModelMessage | undefined {
+    return this.heldKeys.next(this.unblocked().find(({ message }) => message.key === key));
   }
 
   /** Returns the next message that the overflow policy would drop. */
   firstOfLowestPriority(): ModelMessage | undefined {
-    return this.#heads().toSorted((a, b) => a.message.priority - b.message.priority)[0];
+    return this.heldKeys.next(
+      this.#heads().toSorted((a, b) => a.message.priority - b.message.priority)[0],
+    );
   }
 
   /** Returns all ready messages whose key is not blocked. */
@@ -396,9 +422,6 @@ export class ReferenceTopic {
     return this.completed.map((each) => ({ ...each, ...state })).toReversed();
   }
 }
-
-const blocksKey = ({ status }: ModelMessage): boolean =>
-  status.state === 'leased' || (status.state === 'delayed' && status.blocks);
 
 function untilOf(status: MessageStatus, gaps: number, aheadMs: number): number | undefined {
   if (status.state === 'leased') return leaseEnd(status.lease, gaps);

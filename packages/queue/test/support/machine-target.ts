@@ -146,6 +146,10 @@ export class MachineTarget implements Target {
     return this.machine.flows;
   }
 
+  get outputs(): QueueView['outputs'] {
+    return this.machine.outputs;
+  }
+
   completed(topic: string): PeekedMessage[] {
     return peekAll(this.machine, topic, 'completed').map((listed) => {
       const { cursor: _, ...peeked } = listed;

@@ -186,6 +186,10 @@ export class Script {
     return this.#target.flows;
   }
 
+  get outputs(): Target['outputs'] {
+    return this.#target.outputs;
+  }
+
   stats(topic = 't'): TopicStats {
     const stats = this.#target.stats(topic);
     assert(stats !== undefined);

@@ -11,7 +11,7 @@ import type {
   TopicView,
 } from '@rrmq/queue';
 import type { ClockStep } from '@rrmq/raft';
-import { ReferenceModel, listFlows } from '@rrmq/queue/testing';
+import { ReferenceModel, listFlows, listOutput } from '@rrmq/queue/testing';
 import { openMachineTarget } from './machine-target.ts';
 
 /** The system under test, which is either the model or the machine. */
@@ -39,6 +39,7 @@ export interface Target {
   /** Returns the completed messages of a topic, newest first and without their cursors. */
   completed(topic: string): PeekedMessage[];
   readonly flows: ReferenceModel['flows'];
+  readonly outputs: ReferenceModel['outputs'];
 }
 
 export interface TargetKind {
@@ -66,6 +67,9 @@ export const portraitOf = (target: Target) => ({
   access: { required: target.tokens.required, tokens: target.tokens.list() },
   schedules: target.schedules(),
   flows: flowsOf(target),
+  outputs: Array.from(target.flows.before(Infinity), ({ number }) =>
+    listOutput(target.outputs, number),
+  ),
   topics: target.topics().map((topic) => ({
     topic: target.topic(topic),
     oldestPublishedAt: target.oldestPublishedAt(topic),
