@@ -287,6 +287,9 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   resumeJob: whileRestoring,
   listSteps: reads,
   watchJob: reads,
+  appendOutput: whileRestoring,
+  readOutput: reads,
+  getOutputChecksums: reads,
   watchFlow: reads,
   waitForMany: reads,
   checkLeases: {

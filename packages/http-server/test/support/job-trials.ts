@@ -93,6 +93,9 @@ export const jobSamples = {
   watchFlow: { params, prepare: (node) => withFlow(node).then(() => completeAll(node)) },
   waitForMany: { body: { waits: [{ topic: 'orders', ...job }] }, prepare: withCompleted },
   getResults: { body: { ids: [job.id] }, prepare: withCompleted },
+  appendOutput: { body: { jobs: [{ token, offset: 0, events: [{ value: 1 }] }] } },
+  readOutput: { params: job, prepare: withCompleted },
+  getOutputChecksums: { params: job, prepare: withSteps },
 } satisfies Partial<Record<V1EndpointName, Trial>>;
 
 type Trials = Readonly<Partial<Record<ProblemCode, Trial>>>;
@@ -204,9 +207,15 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   sendSignal: {
     ...unknownMessage,
     'signal-too-late': { prepare: completeAll },
+    'step-conflict': {
+      body: { name: SIGNAL.name, append: true },
+      prepare: withSteps,
+    },
     'too-many-steps': { prepare: withMostSteps },
   },
   watchJob: unknownMessage,
+  readOutput: { ...unknownMessage, 'stale-cursor': { query: 'after=00000000-1-0-1' } },
+  getOutputChecksums: unknownMessage,
   watchFlow: unknownFlow,
   getResults: { 'no-retention': { prepare: patched({ retention: null }) } },
 };

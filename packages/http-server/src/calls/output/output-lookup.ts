@@ -134,9 +134,9 @@ function locateJob(
   const found = lookUpJob(queue, topic, reference, true);
   if (found === undefined) return locateEnded(call, topic, topicNumber, reference);
   const { peeked, removal } = found;
-  // Output is kept at least as long as the outcome of its job, so a job without a flow has emitted nothing.
   const located = locateFlow(call, topicNumber, peeked.ownFlow ?? 0);
   if (located !== undefined) return located;
+  if (queue.flows.recent(peeked.ownFlow ?? 0)?.flow.hasOutput) return outputGone(topic, reference);
   const hasLeft =
     found.topicNumber !== topicNumber && isParked(found.topicNumber, peeked.message.job);
   if (!hasLeft && !call.grant.may('receive', found.topic)) return forbidden('receive', found.topic);
