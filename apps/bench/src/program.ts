@@ -10,6 +10,7 @@ import { addFlags, type Flags, type OptionsOf } from './flags.ts';
 import { GROWTH_FLAGS, runGrowth } from './growth/growth.ts';
 import { IDLE_FLAGS, runIdle } from './idle.ts';
 import { LEADER_FLAGS, runLeader } from './leader/leader.ts';
+import { OUTPUT_FLAGS, runOutput } from './output/output.ts';
 import { PUT_FLAGS, runPut } from './put/put.ts';
 import { ENTRIES_FLAGS, runEntries } from './queue/entries.ts';
 import { QUEUE_FLAGS, runQueue } from './queue/queue.ts';
@@ -66,6 +67,12 @@ export function createProgram(): Command {
     'Measure how the cost of a durable job grows with its children and sleeps',
     SEQUENCES_FLAGS,
     runSequences,
+  );
+  add(
+    'output',
+    'Measure the delay of job output and the memory cost of stalled readers',
+    OUTPUT_FLAGS,
+    runOutput,
   );
   add(
     'growth',

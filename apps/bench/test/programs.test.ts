@@ -122,6 +122,16 @@ describe('the bench command', () => {
     expect(comparison?.['time ratio']).toBeGreaterThan(0);
   });
 
+  it('output accounts for every token and stalls readers', async () => {
+    const tokens = ['--jobs=3', '--seconds=0.2', '--warm-up-seconds=0.1', '--nodes=1'];
+    const stalls = ['--stalled=2', '--stall-seconds=0.1', '--output-mib=1'];
+    const { code, output } = await run(['output', ...tokens, ...stalls, `--directory=${data}`]);
+    expect(output).toMatch(/^jobs +tokens .*\n.*\n3 +30 +150 /m);
+    expect(output).toMatch(/^worker .*\nreaders .*\nleader /m);
+    expect(output).toMatch(/^stalled readers +accepted .*\n.*\n2 +2 /m);
+    expect(code).toBe(0);
+  });
+
   it('budget finds every hop of a call', async () => {
     const { code, output } = await run([
       'budget',

@@ -1,6 +1,7 @@
 import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { connect } from '@rrmq/client';
+import { readTokens, startTokenWorker } from '../output/token-streams.ts';
 import type { ProposalJob, RaftMember } from '../put/raft-node.ts';
 import { countSequenceBytes, startSequenceWorker } from '../sequences/sequence-worker.ts';
 import { startJobWorker } from '../torture/loads/job-worker.ts';
@@ -22,6 +23,8 @@ const JOBS = {
   startJobWorker,
   startSequenceWorker,
   countSequenceBytes,
+  startTokenWorker,
+  readTokens,
   openRaft: async (member: RaftMember) => (await raftNode()).openRaft(member),
   leadsRaft: async () => (await raftNode()).leadsRaft(),
   propose: async (job: ProposalJob, onStart: () => void) =>
