@@ -6,7 +6,7 @@ import * as z from 'zod';
 const DAY_MS = 86_400_000;
 const COOLING_OFF_MS = Number(process.env['COOLING_OFF_MS'] ?? 5000);
 
-// These limits keep a job below 2,000 steps, and the result of `split` below 64 KiB.
+// These limits keep a job below 2,000 steps, and the result of `split` small.
 const PAGES_MAX = 50;
 const CHARACTERS_MAX = 10_000;
 

@@ -1,43 +1,18 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import { type JobStatus, connect } from '@rrmq/client';
 import { findBrowser, startBrowser } from '../support/browser.ts';
+import { startExample } from '../support/example-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { hasPostgres, startPostgres } from '../support/postgres.ts';
 import { TestCluster } from '../support/test-cluster.ts';
 import { PATIENCE_MS, until } from '../support/until.ts';
 
-const examples = fileURLToPath(new URL('../../../../examples', import.meta.url));
 const TEXT = 'one\n\ntwo words\n\nthree more words\n';
 const SUMMARY = 'Pages: 3. Words: 6.';
 const STEPS = ['split', 'page-1', 'page-2', 'page-3', 'summarize', 'approved', 'cooling-off'];
 
-function start(command: string, args: readonly string[], env: NodeJS.ProcessEnv) {
-  const child = spawn(command, args, { cwd: examples, env: { PATH: process.env['PATH'], ...env } });
-  const closed = once(child, 'close');
-  let [stdout, stderr] = ['', ''];
-  child.stdout.on('data', (chunk) => (stdout += String(chunk)));
-  child.stderr.on('data', (chunk) => (stderr += String(chunk)));
-  return {
-    async prints(text: string, times = 1) {
-      await until(`${args.join(' ')} prints "${text}"`, () => {
-        if (child.exitCode !== null) throw new Error(`The example exited: ${stdout}${stderr}`);
-        return stdout.split(text).length > times || undefined;
-      });
-    },
-    async stop() {
-      child.kill('SIGTERM');
-      await closed;
-      return { exit: child.exitCode ?? child.signalCode, stderr };
-    },
-    [Symbol.dispose]: () => void child.kill('SIGKILL'),
-  };
-}
-
 const startServer = (file: string, port: number, env: NodeJS.ProcessEnv) =>
-  start(process.execPath, ['--import', 'tsx', file], {
+  startExample(process.execPath, ['--import', 'tsx', file], {
     ...env,
     PORT: String(port),
     COOLING_OFF_MS: '50',
@@ -114,7 +89,7 @@ if (!hasStack)
       DATABASE_URL: postgres.url,
       PYTHONPATH: '../packages/python/src',
     };
-    const startWorker = () => start('python3', ['documents-nestjs/page_worker.py'], env);
+    const startWorker = () => startExample('python3', ['documents-nestjs/page_worker.py'], env);
     const [oldPort = 0, newPort = 0] = await freePorts(2);
     const ids: string[] = [];
     const upload = async (port: number) => {
