@@ -20,6 +20,7 @@ const EXPECTED: Readonly<Record<string, readonly (string | RegExp)[]>> = {
   'docs/guides/jobs.md': ['Pages: 3', /order 4711.*"pages":3/s, 'Replayed as'],
   'docs/guides/flows.md': ['Shipping order 42', 'Total: 60', 'completed'],
   'docs/guides/durable-steps.md': ['Refund approved by accounting'],
+  'docs/guides/output-and-conversations.md': ['Hello, Ada!\nThe answer is 42.\n'],
   'docs/guides/migrating.md': ['Sending welcome to ada@example.com', 'report for May'],
   'docs/guides/retries-and-dead-letters.md': [
     'Charged order 2',

@@ -189,6 +189,31 @@ export const JOBS: Scenarios<BullSide> = {
       return [await wait('good'), await wait('bad').catch(reason)];
     },
   },
+  'Keep a job log': {
+    expected: ['Attempt 1', 'Attempt 2'],
+    async peer(side) {
+      const id = await side.add('bad', { attempts: 2 });
+      side.work({}, async (job) => {
+        const line = `Attempt ${job.attemptsMade + 1}`;
+        await job.log(line);
+        return side.run(job.data);
+      });
+      await side.finish();
+      return (await side.queue.getJobLogs(id)).logs;
+    },
+    async rrmq(side) {
+      const id = await side.add('bad', { maxFailures: 2 });
+      side.work({}, (job) => {
+        const line = `Attempt ${job.attempt}`;
+        job.emit(`${line}\n`);
+        return side.run(job.body);
+      });
+      await side.finish();
+      let log = '';
+      for await (const { value } of side.topic.output(id, { follow: false })) log += String(value);
+      return log.trimEnd().split('\n');
+    },
+  },
   'Report progress': {
     expected: { percent: 50 },
     async peer(side) {

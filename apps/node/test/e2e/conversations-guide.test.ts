@@ -1,0 +1,185 @@
+// Runs the recipes of the guide on output and conversations that guides.test.ts cannot run as plain programs.
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import * as http from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { runInNewContext } from 'node:vm';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { type PublishOptions, type RrmqClient, type Topic, connect } from '@rrmq/client';
+import { findBrowser, startBrowser } from '../support/browser.ts';
+import { STEADY_LEADER, TestCluster } from '../support/test-cluster.ts';
+import { PATIENCE_MS, until } from '../support/until.ts';
+
+const guide = readFileSync(
+  new URL('../../../../docs/guides/output-and-conversations.md', import.meta.url),
+  'utf8',
+);
+
+const LOOP_TIMEOUT_MS = 20;
+const SENDERS = 4;
+const MESSAGES = 12;
+
+let cluster: TestCluster;
+let client: RrmqClient;
+let site: Awaited<ReturnType<typeof serve>>;
+
+beforeAll(async () => {
+  const html = /^```html\n(.*?)^```$/ms.exec(guide)?.[1] ?? '';
+  site = await serve((_request, response) => {
+    response.setHeader('Content-Type', 'text/html');
+    response.end(html.replace('http://127.0.0.1:7001', cluster.url(0)));
+  });
+  cluster = await TestCluster.start(1, [...STEADY_LEADER, '--allow-origin', site.url]);
+  client = connect(cluster.urls, { timeoutMs: PATIENCE_MS });
+});
+
+afterAll(async () => {
+  site[Symbol.dispose]();
+  await client.close();
+  await cluster[Symbol.asyncDispose]();
+});
+
+async function serve(listener: http.RequestListener) {
+  const server = http.createServer(listener);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    [Symbol.dispose]: () => server.close().closeAllConnections(),
+  };
+}
+
+/** Calls the guide's `send` function, and returns the ID of the job that accepted the message. */
+function send(chats: object, text: string): Promise<string> {
+  const source = /^async function send\(.*?^\}$/ms.exec(guide)?.[0] ?? '';
+  return runInNewContext(`(${source})('chat', text)`, {
+    chats,
+    text,
+    setTimeout,
+  }) as Promise<string>;
+}
+
+/** Starts a worker, and returns the list to which it adds each answer. */
+function answerMessages(topic: Topic, idleMs = 1000): string[] {
+  const answers: string[] = [];
+  topic.consume(
+    async (job) => {
+      let turn = 0;
+      for await (const text of job.signals('message', { timeoutMs: LOOP_TIMEOUT_MS }))
+        await job.step(`answer-${turn++}`, () => answers.push(`${String(text)} in ${job.id}`));
+    },
+    { idleMs },
+  );
+  return answers;
+}
+
+const untilDrained = ({ name }: Topic) =>
+  until(`${name} has no unfinished or dead job`, async () => {
+    const { ready, leased, delayed, dead, waiting = 0 } = (await client.topics.get(name)).stats;
+    return ready + leased + delayed + dead + waiting === 0 || undefined;
+  });
+
+describe.each([
+  ['with', { retention: { completedMs: 3_600_000 } }],
+  ['without', {}],
+])('starting or joining a conversation %s retention', (prefix, settings) => {
+  async function createTopic(name: string): Promise<Topic> {
+    await client.topics.create(`${prefix}-${name}`, settings);
+    return client.topic(`${prefix}-${name}`);
+  }
+
+  it.each([0, 1000])(
+    'answers each message of concurrent senders once and in order (idleMs: %i)',
+    async (idleMs) => {
+      const topic = await createTopic(`senders-${idleMs}`);
+      const answers = answerMessages(topic, idleMs);
+      const sendAll = async (sender: number) => {
+        const accepted: string[] = [];
+        for (let index = 0; index < MESSAGES; index++) {
+          // Pauses around the loop's timeout make messages arrive while a job is ending.
+          await sleep((((7 * index + 3 * sender) % 11) * LOOP_TIMEOUT_MS) / 2);
+          const text = `${sender}:${index}`;
+          await send(topic, text).then(
+            (id) => accepted.push(`${text} in ${id}`),
+            // On a very slow machine, every attempt can be too late. Such a message must not be answered.
+            (error: { code: string }) =>
+              expect(error.code).toMatch(/signal-too-late|unknown-message/),
+          );
+        }
+        return accepted;
+      };
+      const accepted = await Promise.all(Array.from({ length: SENDERS }, (_, i) => sendAll(i)));
+      await untilDrained(topic);
+      expect(answers).not.toEqual([]);
+      expect(accepted.map((_, i) => answers.filter((text) => text.startsWith(`${i}:`)))).toEqual(
+        accepted,
+      );
+    },
+  );
+
+  it('starts a new job if the first one ends between the publish and the signal', async () => {
+    const topic = await createTopic('ended');
+    const ids: string[] = [];
+    const publish = async (body: unknown, options: PublishOptions) => {
+      const receipt = await topic.publish(body, options);
+      if (ids.push(receipt.id) === 1) {
+        await using worker = connect(cluster.urls);
+        answerMessages(worker.topic(topic.name));
+        await untilDrained(topic);
+      }
+      return receipt;
+    };
+    const id = await send({ publish, signal: topic.signal.bind(topic) }, 'hello');
+    const answers = answerMessages(topic);
+    await untilDrained(topic);
+    expect(id).not.toBe(ids[0]);
+    expect(answers).toEqual([`hello in ${id}`]);
+  });
+
+  it('answers once if the response to the signal is lost and the job ends before the retry', async () => {
+    const topic = await createTopic('lost');
+    let answers: string[] | undefined;
+    using proxy = await serve((request, response) => {
+      const { url = '', method, headers } = request;
+      // Hide the member list, so that the client cannot bypass the proxy.
+      if (url === '/v1/cluster') return void response.writeHead(404).end();
+      const forwarded = http.request(cluster.url(0) + url, { method, headers }, (reply) => {
+        if (answers === undefined && url.includes('/signals')) {
+          answers = answerMessages(topic);
+          reply.resume();
+          void untilDrained(topic).then(() => response.destroy());
+        } else reply.pipe(response.writeHead(reply.statusCode ?? 502, reply.headers));
+      });
+      request.pipe(forwarded.on('error', () => response.destroy()));
+    });
+    await using sender = connect(proxy.url, { timeoutMs: PATIENCE_MS });
+    const id = await send(sender.topic(topic.name), 'hello');
+    await untilDrained(topic);
+    expect(answers).toEqual([`hello in ${id}`]);
+  });
+});
+
+const browserPath = findBrowser();
+
+(browserPath === undefined ? describe.skip : describe)('the page that reads from a node', () => {
+  it('replaces the output of a failed attempt', async () => {
+    await client.topics.create('answers');
+    const topic = client.topic('answers');
+    const { id } = await topic.publish({});
+    await using browser = await startBrowser(browserPath ?? '');
+    const page = await browser.newPage();
+    page.setDefaultTimeout(PATIENCE_MS);
+    await page.goto(`${site.url}/?id=${id}`);
+    topic.consume(
+      async (job) => {
+        job.emit('The answer');
+        await page.getByText('The answer').first().waitFor();
+        if (job.attempt === 1) throw new Error('The model is overloaded');
+        job.emit(' is 42.');
+      },
+      { onError: () => undefined },
+    );
+    await page.getByText('is 42.').waitFor();
+    expect(await page.locator('#answer').textContent()).toBe('The answer is 42.');
+  });
+});
