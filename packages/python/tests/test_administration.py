@@ -47,6 +47,7 @@ def test_every_setting_reaches_the_topic(client: rrmq.Client, target: rrmq.Topic
         key_concurrency="unlimited",
         key_rate=rrmq.Rate(1),
         key_exceptions={"k": {"concurrency": 2, "rate": "unlimited"}},
+        key_hold_while_waiting=True,
         on_copied="remove",
         tags={"a": "b"},
     )
@@ -80,6 +81,7 @@ def test_every_setting_reaches_the_topic(client: rrmq.Client, target: rrmq.Topic
             "concurrency": None,
             "rate": {"limit": 1, "periodMs": 1000, "burst": 1},
             "exceptions": {"k": {"concurrency": 2, "rate": None}},
+            "holdWhileWaiting": True,
         },
         "onCopied": "remove",
         "tags": {"a": "b"},

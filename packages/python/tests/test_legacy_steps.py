@@ -76,3 +76,28 @@ def test_a_step_with_a_policy_waits_for_the_upgrade(
     assert cluster.wait_for_state(topic.name, topic.publish(1).id, "delayed")["failures"] == 0
     assert "needs cluster version 14" in caplog.text
     assert calls == []
+
+
+def test_a_signal_loop_waits_for_the_upgrade(
+    cluster: Cluster, topic: rrmq.Topic, caplog: pytest.LogCaptureFixture
+) -> None:
+    topic.start(lambda job: list(job.signals("message")))
+    assert cluster.wait_for_state(topic.name, topic.publish(1).id, "delayed")["failures"] == 0
+    assert "job.signals() needs cluster version 16" in caplog.text
+
+
+def test_output_is_dropped_with_one_warning(topic: rrmq.Topic, caplog: pytest.LogCaptureFixture) -> None:
+    topic.start(lambda job: [job.step(name, job.emit, name) for name in "ab"])
+    for _ in range(2):
+        assert topic.publish_and_wait(1, timeout=TIMEOUT) == [None, None]
+    assert caplog.text.count("job.emit() needs cluster version 16") == 1
+
+
+def test_a_large_result_fails_only_a_job_that_needs_it(topic: rrmq.Topic, target: rrmq.Topic) -> None:
+    large = "x" * 70_000
+    target.start(lambda job: large)
+    topic.start(lambda job: job.call("a", target, 1) if job.body else job.step("a", str, large))
+    assert target.publish_and_wait(1, timeout=TIMEOUT) is None
+    for has_child in (True, False):
+        with pytest.raises(rrmq.JobFailed, match="needs cluster version 16"):
+            topic.publish_and_wait(has_child, timeout=TIMEOUT)

@@ -75,7 +75,7 @@ def test_invalid_bodies_and_results_fail_only_their_own_job(client: rrmq.Client,
     assert typed.publish_and_wait(date(2020, 1, 1), timeout=TIMEOUT) == 2020
 
 
-@pytest.mark.parametrize("result", [object(), ["x" * 70_000]])
+@pytest.mark.parametrize("result", [object(), ["x" * 1_100_000]])
 def test_a_result_that_cannot_be_stored_fails_only_a_flow_step(
     cluster: Cluster, topic: rrmq.Topic, result: object
 ) -> None:

@@ -6,6 +6,7 @@ from ._consumer import WorkerOptions
 from ._dead_hook import DeadJob
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
 from ._messages import ChildOptions, Message, MessageOptions, Receipt
+from ._output.reader import OutputEvent, OutputOptions, Superseded, Truncated
 from ._schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
 from ._steps.policy import StepPolicy
 from ._sync import Client, Topic, connect
@@ -30,6 +31,8 @@ __all__ = [
     "KeyLimits",
     "Message",
     "MessageOptions",
+    "OutputEvent",
+    "OutputOptions",
     "PolicySteps",
     "Rate",
     "Receipt",
@@ -43,10 +46,12 @@ __all__ = [
     "Snooze",
     "StepFailed",
     "StepPolicy",
+    "Superseded",
     "Topic",
     "TopicInfo",
     "TopicSettings",
     "Topics",
+    "Truncated",
     "Worker",
     "WorkerOptions",
     "connect",

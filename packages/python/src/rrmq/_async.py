@@ -1,7 +1,7 @@
 """Clients and topics of the asyncio API."""
 
 import os
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping, Sequence
 from weakref import WeakKeyDictionary
 
 from typing_extensions import Self, Unpack
@@ -11,6 +11,7 @@ from ._consumer import WorkerOptions
 from ._job import current_consumer
 from ._loop import await_on
 from ._messages import Body, Duration, Message, MessageOptions, Receipt, Result, TopicCodec, encode_signal
+from ._output.reader import OutputEvent, OutputOptions, OutputReader
 from ._producer import BaseTopic
 from ._schedules import AsyncSchedules
 from ._shutdown import stop_all
@@ -50,9 +51,18 @@ class AsyncTopic(BaseTopic[Body, Result]):
         """Waits for a job's result. Raises `JobFailed` if the job becomes a dead letter."""
         return self._load_result(await await_on(self._wait_for(id, timeout)))
 
-    async def signal(self, id: str, name: str, payload: object = None) -> bool:
-        """Sends a signal to a job. Returns `False` if the job already had a signal of that name."""
-        return await await_on(self._signal(id, encode_signal(name, payload)))
+    async def signal(
+        self, id: str, name: str, payload: object = None, *, append: bool = False, dedup_id: str | None = None
+    ) -> bool:
+        """Sends a signal to a job. Returns `False` if the job already had a signal of that name.
+
+        With `append`, the signal is queued for `job.signals`, and only a repeated `dedup_id` is a duplicate.
+        """
+        return await await_on(self._signal(id, encode_signal(name, payload, append, dedup_id)))
+
+    def output(self, id: str, **options: Unpack[OutputOptions]) -> AsyncGenerator[OutputEvent, None]:
+        """Yields the values that a job emits, until the job has finished. It reconnects after a failover."""
+        return OutputReader(self._sender, self.name, id, options).read_async()
 
     def start(
         self,

@@ -1,7 +1,7 @@
 """Jobs and workers of the asyncio API, whose handlers run as tasks on the caller's event loop."""
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar, cast
@@ -23,6 +23,7 @@ from ._shutdown import stop_all, wait_for_any
 from ._signals import stop_on_signals
 from ._steps.host import StepHost, parse_settings
 from ._steps.policy import StepPolicy, check_policy
+from ._steps.signal_loops import AsyncSignalLoop
 from ._steps.tasks import TaskCaller
 
 P = ParamSpec("P")
@@ -100,6 +101,17 @@ class AsyncJob(BaseJob[Body]):
         Pydantic validates the payload against `schema`, if given. The wait ignores an invalid signal.
         """
         return await self._durable().wait_for_signal(name, timeout, Schema(schema))
+
+    def signals(
+        self, name: str, timeout: Duration | None = None, *, schema: object = None
+    ) -> AsyncIterator[Any]:
+        """Yields the payloads of the signals that are sent with `append=True`, in order.
+
+        The loop ends when no signal arrives within `timeout`. It skips signals that do not match `schema`.
+        """
+        caller = self._durable()
+        caller.check_queue(name, timeout)
+        return AsyncSignalLoop(partial(caller.take_signal, name, timeout, Schema(schema)))
 
     async def update(
         self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None

@@ -6,6 +6,7 @@ import os
 import threading
 from collections import deque
 from collections.abc import Callable, Coroutine, Iterable, Sequence
+from concurrent.futures import Future
 from time import monotonic
 from typing import Any, TypedDict
 
@@ -14,9 +15,11 @@ from ._errors import RrmqError
 from ._isolation import get_isolation
 from ._loop import io_loop, submit
 from ._messages import BATCH_MAX, Duration, TopicCodec, check_options, encode, to_ms, with_field
-from ._settler import Settlement, Settler, expand_results, log, make_settlement
+from ._output.writer import OutputWriter
+from ._settler import UNSENT_MAX, Settlement, Settler, expand_results, log, make_settlement
 from ._steps.policy import StepPolicy
 from ._transport import SILENCE_SECONDS, Transport, topic_path
+from ._version import LARGE_RESULTS_VERSION, ClusterVersion
 
 # A stopping worker lets its last poll finish, because an aborted poll could leave messages leased.
 POLL_SECONDS = 1.0
@@ -44,6 +47,8 @@ UNWIND_SECONDS = 1.0
 HUNG_MAX = 64
 # The worker stops receiving while this many calls of `on_completed` wait for their turn.
 COMPLETIONS_MAX = 1000
+# It also stops while this many large results are unsent, to bound their memory.
+LARGE_RESULTS_MAX = 32
 PAUSE_REVIEW_SECONDS = 0.01
 
 # Takes the job and `call_next`. Their types depend on the kind of worker.
@@ -161,6 +166,11 @@ class Consumer:
         self._changed = asyncio.Event()
         self._extending_ahead = asyncio.Lock()
         self._settler = Settler(transport, codec.name, self._forget, self._note_acked)
+        self.version = ClusterVersion(transport)
+        self.output = OutputWriter(transport, codec.name, lambda: self.is_stopping)
+        # The jobs whose settlements wait for their output or for the cluster version.
+        self._preparing: dict[Delivery, Future[None]] = {}
+        self._large_results: set[Delivery] = set()
         # The background loop reads this flag, because it can run before `done` is assigned.
         self._has_stopped = False
         self.observer.note_worker(self)
@@ -210,7 +220,7 @@ class Consumer:
             await asyncio.sleep(PAUSE_REVIEW_SECONDS)
         # This bounds the wait when the cluster is unreachable.
         deadline = monotonic() + self.transport.timeout
-        while self.is_paused and not self._has_stopped and self._settler.is_busy and monotonic() < deadline:
+        while self.is_paused and not self._has_stopped and self._is_settling() and monotonic() < deadline:
             await asyncio.sleep(PAUSE_REVIEW_SECONDS)
         for companion in self._companions:
             await companion.wait_until_paused()
@@ -299,10 +309,17 @@ class Consumer:
 
     def decide(self, settlement: Settlement) -> None:
         """Queues a job's outcome, unless the job already has one."""
+        delivery = settlement.delivery
         with self._lock:
-            if not settlement.delivery.is_decided:
-                settlement.delivery.is_decided = True
-                self._flush_progress(settlement.delivery)
+            if delivery.is_decided:
+                return
+            delivery.is_decided = True
+            self._flush_progress(delivery)
+            if settlement.downgrade:
+                self._large_results.add(delivery)
+            if delivery.has_emitted or settlement.downgrade:
+                self._preparing[delivery] = submit(self._prepare(settlement))
+            else:
                 self._settler.unsent.append(settlement)
 
     def abandon(self, delivery: Delivery) -> None:
@@ -363,6 +380,34 @@ class Consumer:
         await self.transport.request(
             topic_path(self.codec.name, "progress"), body, headers=self.transport.worker_header
         )
+
+    async def _prepare(self, settlement: Settlement) -> None:
+        """Queues a settlement once the job's output is stored, and its result is known to fit."""
+        delivery = settlement.delivery
+        try:
+            if output := delivery.output:
+                output.is_optional = settlement.kind in ("nack", "release")
+                output.hold()
+                await output.flush()
+            if settlement.downgrade and await self.version.fetch() < LARGE_RESULTS_VERSION:
+                settlement = settlement.downgrade()
+        except Exception as error:
+            if settlement.kind == "ack":
+                settlement = self._withhold_ack(delivery, error)
+        with self._lock:
+            self._settler.unsent.append(settlement)
+            del self._preparing[delivery]
+        self._notify()
+
+    def _withhold_ack(self, delivery: Delivery, error: Exception) -> Settlement:
+        if not (isinstance(error, RrmqError) and error.code == "cancelled"):
+            log.warning("Job %s in %r was not acked. %s", delivery.id, self.codec.name, error)
+        if isinstance(error, RrmqError) and error.retryable:
+            return Settlement(delivery, "release")
+        return make_settlement(delivery, "nack", reason=str(error))
+
+    def _is_settling(self) -> bool:
+        return self._settler.is_busy or bool(self._preparing)
 
     def _count_free(self) -> int:
         """Returns how many new jobs may start."""
@@ -439,6 +484,7 @@ class Consumer:
 
     def _forget(self, delivery: Delivery) -> None:
         with self._lock:
+            self._large_results.discard(delivery)
             self._held.discard(delivery)
         self.observer.note_dropped(delivery)
         self._changed.set()
@@ -479,10 +525,15 @@ class Consumer:
         self._sweep()
         unwound_by = min(self._stop_by, monotonic() + UNWIND_SECONDS)
         await self._wait_until(lambda: not (self._running or self._waiting) or monotonic() >= unwound_by)
-        self._settler.close()
         # This bounds the shutdown when the cluster is unreachable.
         grace = min(self.transport.timeout, max(self._stop_by - monotonic(), 2 * SILENCE_SECONDS))
-        await asyncio.wait([settling], timeout=grace)
+        flushed_by = monotonic() + grace
+        await self._wait_until(lambda: not self._preparing or monotonic() >= flushed_by)
+        self._settler.close()
+        await asyncio.wait([settling], timeout=max(flushed_by - monotonic(), TICK_SECONDS))
+        self.output.close()
+        for preparing in list(self._preparing.values()):
+            preparing.cancel()
         self._isolation.members.remove(self)
         await self._wait_until(lambda: not self.running_hooks or monotonic() >= self._stop_by)
         self._completions.clear()
@@ -500,6 +551,9 @@ class Consumer:
     def _count_wanted(self) -> int:
         is_unprepared = self._run_companions is not None and not self._companions
         if self.is_paused or is_unprepared or len(self._completions) >= COMPLETIONS_MAX:
+            return 0
+        has_backlog = len(self._preparing) >= UNSENT_MAX or len(self._large_results) >= LARGE_RESULTS_MAX
+        if has_backlog or self.output.is_full:
             return 0
         with self._lock:
             useful = int(self.concurrency * PREFETCH_SECONDS / max(self._mean_seconds, 1e-6))

@@ -6,11 +6,15 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from time import monotonic
+from typing import TYPE_CHECKING
 
 import httpx
 
 from ._json import parse_response, parse_value, require_parsed
 from ._messages import Json
+
+if TYPE_CHECKING:
+    from ._output.buffer import OutputBuffer
 
 BYTES_CODING = "rrmq-bytes"
 JSON_TYPE = "application/json"
@@ -38,6 +42,9 @@ class Delivery:
     awaits_turn: bool = False
     awaited: frozenset[str] = frozenset()
     progress: bytes = b""
+    # The handler sets the flag before the background loop has created the buffer.
+    has_emitted: bool = False
+    output: "OutputBuffer | None" = None
     # Once the outcome is decided, anything else that the handler does is ignored.
     is_decided: bool = False
     is_interrupted: bool = False

@@ -15,8 +15,10 @@ from ._delivery import JSON_TYPE, Delivery
 from ._errors import Reject, RetryLater, Snooze
 from ._failures import describe, flatten
 from ._json import require_parsed
+from ._loop import is_io_thread
 from ._messages import (
     CHILD_FIELDS,
+    LARGE_RESULT_BYTES_MAX,
     PROGRESS_BYTES_MAX,
     RESULT_BYTES_MAX,
     Body,
@@ -28,12 +30,14 @@ from ._messages import (
     to_array,
     with_field,
 )
+from ._output.buffer import VALUE_BYTES_MAX
 from ._producer import BaseTopic, to_codec
 from ._schema import ValueChanged
 from ._settler import Settlement, log, make_settlement
 from ._steps.caller import Caller
 from ._steps.host import StepHost
 from ._transport import topic_path
+from ._version import explain_large_result
 
 T = TypeVar("T")
 
@@ -63,6 +67,7 @@ class BaseJob(Generic[Body]):
         self._delivery = delivery
         self._follow_ups: list[tuple[str, bytes]] = []
         self._caller: Caller | None = None
+        self._has_dropped_output = False
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.id} in {self.topic!r}, attempt {self.attempt}>"
@@ -165,6 +170,27 @@ class BaseJob(Generic[Body]):
         else:
             self._consumer.report_progress(self._delivery, encoded)
 
+    def emit(self, value: object) -> None:
+        """Appends a value to the job's output in the background. Any thread may call it.
+
+        Raises `TypeError` or `ValueError` if the value is not JSON.
+        """
+        delivery = self._delivery
+        # A logging handler that emits would otherwise turn httpx's record of each request into another one.
+        if delivery.is_decided or delivery.is_interrupted or is_io_thread():
+            return
+        self._check_process()
+        encoded = encode(value)
+        delivery.has_emitted = True
+        if self._caller or "hasSteps" in delivery.fields:
+            self._open().emit(encoded)
+        else:
+            self._host.loop.call_soon_threadsafe(self._consumer.output.add, delivery, encoded)
+        if len(encoded) > VALUE_BYTES_MAX and not self._has_dropped_output:
+            self._has_dropped_output = True
+            text = "Job %s in %r emitted a value of %d bytes, which is dropped because the limit is %d."
+            log.warning(text, self.id, self.topic, len(encoded), VALUE_BYTES_MAX)
+
     def publish(self, topic: str | BaseTopic[T, Any], body: T, **options: Unpack[MessageOptions]) -> None:
         """Adds a follow-up message, which is published atomically with the job's ack."""
         if self._delivery.is_decided and not self.cancelled:
@@ -188,11 +214,14 @@ class BaseJob(Generic[Body]):
     def _create_caller(self) -> Caller:
         raise NotImplementedError
 
-    def _open(self) -> Caller:
+    def _check_process(self) -> None:
         if self._consumer.is_inherited:
             raise RuntimeError(
                 "A forked child cannot use its parent's job. Call it in the handler's process."
             )
+
+    def _open(self) -> Caller:
+        self._check_process()
         if self._caller is None:
             # Several threads of a handler can make their first durable call at once.
             with self._host.lock:
@@ -219,10 +248,7 @@ class BaseJob(Generic[Body]):
     def _settle(self, value: object, error: BaseException | None) -> None:
         # An interrupted handler may have returned without doing its work.
         if not self._delivery.is_interrupted:
-            settlement = self._complete(value) if error is None else self._fail(error)
-            if settlement.kind == "ack" and self._consumer.options.get("on_completed"):
-                settlement.completion = (self, value)
-            self._consumer.decide(settlement)
+            self._consumer.decide(self._complete(value) if error is None else self._fail(error))
 
     def _settle_error(self, error: BaseException) -> None:
         self._settle(None, error)
@@ -242,28 +268,43 @@ class BaseJob(Generic[Body]):
         return make_settlement(self._delivery, "nack", reason=describe(error))
 
     def _complete(self, value: object) -> Settlement:
-        delivery = self._delivery
-        keeps_result = delivery.keeps_result or self._caller is not None
+        keeps_result = self._delivery.keeps_result or self._caller is not None
         try:
             schema = self._consumer.codec.result
-            value = schema.dump(value) if keeps_result else schema.validate(value)
+            dumped = schema.dump(value) if keeps_result else schema.validate(value)
         except Exception as error:
             return self._reject_result(error)
-        if not keeps_result and not self._follow_ups:
-            return Settlement(delivery, "ack")
-        ack = make_settlement(delivery, "ack", runMs=int((monotonic() - delivery.started_at) * 1000))
-        if keeps_result and value is not None:
-            try:
-                ack.item = with_field(ack.item, b"result", encode_value(value, RESULT_BYTES_MAX))
-            except Exception as error:
-                # The work is done, so the job fails only if another job depends on the result.
-                if "flow" in delivery.fields or isinstance(error, ValueChanged):
-                    return self._reject_result(error)
-                log.warning("The result of job %s in %r was not stored: %s", self.id, self.topic, error)
+        if not keeps_result or dumped is None:
+            return self._create_ack(value, is_timed=keeps_result)
+        try:
+            result = encode_value(dumped, LARGE_RESULT_BYTES_MAX)
+        except Exception as error:
+            return self._drop_result(value, error)
+        ack = self._create_ack(value)
+        ack.item = with_field(ack.item, b"result", result)
+        if len(result) > RESULT_BYTES_MAX:
+            ack.downgrade = partial(self._drop_result, value, explain_large_result(result))
+        return ack
+
+    def _create_ack(self, value: object, *, is_timed: bool = True) -> Settlement:
+        delivery = self._delivery
+        if is_timed or self._follow_ups:
+            ack = make_settlement(delivery, "ack", runMs=int((monotonic() - delivery.started_at) * 1000))
+        else:
+            ack = Settlement(delivery, "ack")
         if self._follow_ups:
             ack.targets, messages = zip(*self._follow_ups, strict=True)
             ack.item = with_field(ack.item, b"publish", to_array(messages))
+        if self._consumer.options.get("on_completed"):
+            ack.completion = (self, value)
         return ack
+
+    def _drop_result(self, value: object, error: Exception) -> Settlement:
+        # The work is done, so the job fails only if another job depends on the result.
+        if "flow" in self._delivery.fields or isinstance(error, ValueChanged):
+            return self._reject_result(error)
+        log.warning("The result of job %s in %r was not stored: %s", self.id, self.topic, error)
+        return self._create_ack(value)
 
     def _reject_result(self, error: Exception) -> Settlement:
         log.error("Job %s in %r was rejected because its result is invalid: %s", self.id, self.topic, error)

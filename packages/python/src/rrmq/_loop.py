@@ -18,9 +18,14 @@ WAKE_SECONDS = 0.2
 
 # The key is the process ID, because a forked child does not inherit the thread.
 _loops: dict[int, asyncio.AbstractEventLoop] = {}
+_thread = threading.local()
 
 
 class _Loop(asyncio.SelectorEventLoop):
+    def run_forever(self) -> None:
+        _thread.is_io = True
+        super().run_forever()
+
     async def getaddrinfo(self, *args: Any, **kwargs: Any) -> Any:
         try:
             return await super().getaddrinfo(*args, **kwargs)
@@ -31,6 +36,10 @@ class _Loop(asyncio.SelectorEventLoop):
 
 def has_loop() -> bool:
     return os.getpid() in _loops
+
+
+def is_io_thread() -> bool:
+    return hasattr(_thread, "is_io")
 
 
 def io_loop() -> asyncio.AbstractEventLoop:

@@ -19,6 +19,8 @@ Json = dict[str, Any]
 
 # The limits of the HTTP API.
 BATCH_MAX = 1000
+LARGE_RESULT_BYTES_MAX = 1024 * 1024
+# This limit applies to signal payloads, and to results below cluster version 16.
 RESULT_BYTES_MAX = 65_536
 PROGRESS_BYTES_MAX = 4096
 DURATION_SECONDS_MAX = 31_536_000
@@ -111,8 +113,13 @@ def _check_size(data: bytes, bytes_max: int | None) -> bytes:
     return data
 
 
-def encode_signal(name: str, payload: object) -> bytes:
-    encoded = encode_value({"name": name, "payload": payload})
+def encode_signal(name: str, payload: object, append: bool, dedup_id: str | None) -> bytes:
+    fields: Json = {"name": name, "payload": payload, **({"append": True} if append else {})}
+    if dedup_id is not None:
+        if not append:
+            raise TypeError("A signal's dedup_id needs append=True. Other signals are deduplicated by name.")
+        fields["dedupId"] = dedup_id
+    encoded = encode_value(fields)
     check_keys(payload)
     return encoded
 

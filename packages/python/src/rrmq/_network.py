@@ -21,6 +21,8 @@ import httpx
 T = TypeVar("T")
 # Asks one node whether it is the leader, within a timeout.
 Probe = Callable[[float], Coroutine[Any, Any, bool]]
+# Takes the next bytes of an event stream, and returns whether the stream is finished.
+Feed = Callable[[bytes], bool]
 
 # These limits keep a large `gather`, or many greenlets, within the usual limit of open files.
 REQUESTS_MAX = 32
@@ -40,6 +42,10 @@ def _drain(items: deque[T]) -> Iterator[T]:
     with suppress(IndexError):
         while True:
             yield items.pop()
+
+
+def _is_event_stream(response: httpx.Response) -> bool:
+    return response.is_success and "text/event-stream" in response.headers.get("Content-Type", "")
 
 
 class Connector:
@@ -95,6 +101,18 @@ class LoopNetwork:
                 await http.aclose()
             else:
                 idle.append(http)
+
+    async def stream(self, url: str, feed: Feed, **parts: Any) -> httpx.Response | None:
+        """Reads an event stream on its own connection. Returns the response if it is not a stream."""
+        http = httpx.AsyncClient(verify=self._connector.get_ssl_context())
+        async with http, http.stream("GET", url, **parts) as response:
+            if not _is_event_stream(response):
+                await response.aread()
+                return response
+            async for chunk in response.aiter_bytes():
+                if feed(chunk):
+                    return None
+        raise httpx.ReadError("The response ended early")
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -183,6 +201,16 @@ class BlockingNetwork:
         if self._connector.is_closed:
             await self.discard_idle()
         return response
+
+    async def stream(self, url: str, feed: Feed, **parts: Any) -> httpx.Response | None:
+        """Reads an event stream on its own connection. Returns the response if it is not a stream."""
+        with httpx.stream("GET", url, verify=self._connector.get_ssl_context(), **parts) as response:
+            if not _is_event_stream(response):
+                response.read()
+                return response
+            if any(map(feed, response.iter_bytes())):
+                return None
+        raise httpx.ReadError("The response ended early")
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(self._clip(seconds))

@@ -35,6 +35,8 @@ class Settlement:
     pause: float = 0
     # The job and its result, for the hook `on_completed`.
     completion: tuple[Any, object] | None = None
+    # An ack with a large result has this function, which returns the settlement for an older cluster.
+    downgrade: Callable[[], "Settlement"] | None = None
 
 
 def make_settlement(delivery: Delivery, kind: Kind, **fields: object) -> Settlement:

@@ -1,7 +1,7 @@
 """Jobs and workers of the synchronous API, whose handlers run in threads."""
 
 import threading
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextvars import Context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar, cast
@@ -23,6 +23,7 @@ from ._shutdown import stop_all, wait_for_any
 from ._signals import stop_on_signals
 from ._steps.host import StepHost, parse_settings
 from ._steps.policy import StepPolicy, check_policy
+from ._steps.signal_loops import SignalLoop
 from ._steps.threaded import ThreadCaller
 
 P = ParamSpec("P")
@@ -94,6 +95,15 @@ class Job(BaseJob[Body]):
         Pydantic validates the payload against `schema`, if given. The wait ignores an invalid signal.
         """
         return self._durable().wait_for_signal(name, timeout, Schema(schema))
+
+    def signals(self, name: str, timeout: Duration | None = None, *, schema: object = None) -> Iterator[Any]:
+        """Yields the payloads of the signals that are sent with `append=True`, in order.
+
+        The loop ends when no signal arrives within `timeout`. It skips signals that do not match `schema`.
+        """
+        caller = self._durable()
+        caller.check_queue(name, timeout)
+        return SignalLoop(partial(caller.take_signal, name, timeout, Schema(schema)))
 
     def update(
         self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None

@@ -68,6 +68,7 @@ class TopicSettings(TypedDict, total=False):
     key_concurrency: int | Literal["unlimited"] | None
     key_rate: Rate | None
     key_exceptions: Mapping[str, KeyLimits] | None
+    key_hold_while_waiting: bool | None
     on_copied: Literal["keep", "remove", "remove-all"] | None
     tags: Mapping[str, str] | None
 
@@ -131,6 +132,7 @@ _FIELDS: Fields = {
         "keys.exceptions",
         lambda keys: {key: to_request(keys[key], _KEY_FIELDS) for key in keys},
     ),
+    "key_hold_while_waiting": ("keys.holdWhileWaiting", None),
     "on_copied": ("onCopied", None),
     "tags": ("tags", dict),
 }

@@ -19,7 +19,7 @@ import httpx
 from ._errors import RrmqError
 from ._json import parse_response
 from ._messages import Duration, Json, check_options, to_ms
-from ._network import BlockingNetwork, Connector, LoopNetwork, Network
+from ._network import BlockingNetwork, Connector, Feed, LoopNetwork, Network
 from ._nodes import Nodes
 
 T = TypeVar("T")
@@ -32,6 +32,8 @@ SILENCE_SECONDS = 3.0
 LARGE_BYTES_MIN = 64 * 1024
 # A dead connection looks like a long poll until the response is overdue, so polls are short.
 POLL_SECONDS = 1
+# An event stream is broken if it misses three keep-alives of a busy node.
+STREAM_SILENCE_SECONDS = 6.0
 # After a node has failed, the client searches for the leader at most this often.
 SEARCH_SECONDS = 1.0
 # Searches that block the caller take at most this share of the time.
@@ -56,10 +58,13 @@ def topic_path(*segments: str) -> str:
     return api_path("topics", *segments)
 
 
+def parse_problem(body: Json) -> RrmqError:
+    return RrmqError(body["detail"], body["code"], retryable=body["retryable"], outcome=body["outcome"])
+
+
 def _parse_error(response: httpx.Response) -> RrmqError:
     with suppress(ValueError, KeyError, TypeError):
-        body = response.json()
-        return RrmqError(body["detail"], body["code"], retryable=body["retryable"], outcome=body["outcome"])
+        return parse_problem(response.json())
     status = response.status_code
     is_uncertain = status >= 500 or status == 408
     return RrmqError(
@@ -186,6 +191,32 @@ class Transport:
             await self.network.sleep(pause * random.uniform(0.5, 1))
             pause = min(pause * 1.5, 0.5)
 
+    async def stream(self, path: str, feed: Feed) -> None:
+        """Reads an event stream from one node. After a retryable error, the next call uses another node."""
+
+        def feed_while_open(chunk: bytes) -> bool:
+            self._check_open()
+            return feed(chunk)
+
+        self._check_open()
+        nodes, index = self._nodes, self._nodes.current
+        url, headers = nodes.urls[index] + path, {**self._headers, **nodes.epoch_header}
+        timeout = httpx.Timeout(SILENCE_SECONDS, read=STREAM_SILENCE_SECONDS)
+        try:
+            if refusal := await self.network.stream(url, feed_while_open, headers=headers, timeout=timeout):
+                raise _parse_error(refusal)
+        except (httpx.RequestError, OSError) as cause:
+            nodes.skip(index)
+            raise RrmqError(f"The event stream failed: {cause!r}.", "unreachable", retryable=True) from cause
+        except RrmqError as error:
+            if error.retryable:
+                nodes.skip(index)
+            raise
+
+    def _check_open(self) -> None:
+        if self._connector.is_closed:
+            raise RrmqError("The client is closed. Create a new client.", "closed")
+
     async def _receive(
         self,
         method: str,
@@ -215,8 +246,7 @@ class Transport:
         silence: float,
         wait: float,
     ) -> httpx.Response:
-        if self._connector.is_closed:
-            raise RrmqError("The client is closed. Create a new client.", "closed")
+        self._check_open()
         nodes = self._nodes
         if nodes.failed and monotonic() >= nodes.search_at:
             await self._find_leader(min(silence, RESPONSE_SECONDS))

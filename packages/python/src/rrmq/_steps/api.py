@@ -1,30 +1,22 @@
 """The requests about steps, for every cluster version that has them."""
 
-import asyncio
 from contextlib import suppress
-from time import monotonic
 
 from .._delivery import Delivery
 from .._errors import RrmqError
 from .._json import parse_response
 from .._messages import Json, encode, to_array, to_ms, with_field
 from .._transport import SILENCE_SECONDS, Transport, topic_path
+from .._version import PROTOCOL_VERSION, STEPS_VERSION, ClusterVersion
 from .journal import Journal
 from .outbox import Batch
 
-STEPS_VERSION = 12
-PROTOCOL_VERSION = 14
-# The version can only rise, so it is fetched again only while it is too low, and at most this often.
-VERSION_SECONDS = 1.0
-
 
 class StepApi:
-    def __init__(self, transport: Transport, topic: str) -> None:
+    def __init__(self, transport: Transport, topic: str, version: ClusterVersion) -> None:
         self._transport = transport
         self._topic = topic
-        self._version = 0
-        self._version_expires_at = 0.0
-        self._fetching_version = asyncio.Lock()
+        self._version = version
 
     async def load(self, delivery: Delivery, cached: Journal | None) -> Journal:
         """Returns the job's steps, and fetches only those that `cached` lacks."""
@@ -105,15 +97,10 @@ class StepApi:
         return reply
 
     async def _fetch_version(self) -> int:
-        async with self._fetching_version:
-            if self._version < PROTOCOL_VERSION and monotonic() >= self._version_expires_at:
-                cluster = await self._transport.get("/v1/cluster")
-                self._version = max(self._version, cluster.get("clusterVersion", {}).get("current", 0))
-                self._version_expires_at = monotonic() + VERSION_SECONDS
-        if self._version < STEPS_VERSION:
+        if await self._version.fetch() < STEPS_VERSION:
             text = f"Durable steps need cluster version {STEPS_VERSION}. Upgrade all nodes first."
             raise RrmqError(text, "member-outdated")
-        return self._version
+        return self._version.known
 
     async def _list(self, journal: Journal, id: str, *, is_full: bool) -> bool:
         """Updates the journal. Returns `False` if it belongs to another history of the cluster."""

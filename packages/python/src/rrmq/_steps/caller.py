@@ -1,6 +1,7 @@
 """The handler's side of a run. It turns each durable call into messages for the background loop."""
 
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -9,22 +10,24 @@ from functools import partial
 from time import monotonic
 from typing import Any
 
-from .._delivery import Delivery, note_wait
+from .._delivery import Delivery, current_delivery, note_wait
 from .._errors import Reject, RetryLater, SignalTimeout, Snooze
 from .._failures import flatten, summarize
-from .._messages import RESULT_BYTES_MAX, Duration, encode_value, to_ms
+from .._messages import LARGE_RESULT_BYTES_MAX, RESULT_BYTES_MAX, Duration, encode_value, to_ms
 from .._process import ending_forks
 from .._schema import Schema
 from .._settler import log
 from .._step_errors import dump_error
+from .._version import LARGE_RESULTS_VERSION, explain_large_result
 from .calls import Call, Finished, Misuse, Outcome, Reply, Scope, Start
 from .host import StepHost
 from .journal import Kind
 from .policy import StepPolicy, merge_policies
 from .run import Run
 
-# The limit of the HTTP API.
+# The limits of the HTTP API.
 NAME_BYTES_MAX = 128
+QUEUE_NAME_BYTES_MAX = 120
 
 Inbox = Callable[[Reply], object]
 
@@ -51,6 +54,10 @@ class Attempt:
     def is_overdue(self) -> bool:
         return self.timeout is not None and monotonic() - self.started_at >= self.timeout
 
+    def list_outward(self) -> list["Attempt"]:
+        """Returns this attempt and those that enclose it."""
+        return [self, *(self.enclosing.list_outward() if self.enclosing else ())]
+
 
 _current_attempt: ContextVar[Attempt | None] = ContextVar("current_attempt", default=None)
 
@@ -68,6 +75,11 @@ class Caller:
         self.is_latest_final = False
         self._host = host
         self._latest: Finished | None = None
+        # The running attempts that may have passed work to a thread pool, in the order of their starts.
+        self._delegating: list[Attempt] = []
+        # The number of waits on each signal queue, and a marker of the code that is waiting now.
+        self._wait_counts: Counter[str] = Counter()
+        self._readers: dict[str, object] = {}
         self._run = Run(host, delivery, self)
         self._post(self._run.open)
 
@@ -90,6 +102,38 @@ class Caller:
 
     def report_progress(self, value: bytes) -> None:
         self._post(partial(self._run.report_progress, value, is_in_function=self.attempt is not None))
+
+    def emit(self, value: bytes) -> None:
+        attempt = self.attempt
+        if _current_attempt.get() is None and current_delivery.get() is not self._run.delivery:
+            attempt = self._find_delegating()
+        if attempt is None:
+            self._post(partial(self._run.emit, value, self._run.root))
+        elif not any(each.is_overdue for each in attempt.list_outward()):
+            self._post(partial(self._run.emit, value, attempt.scope))
+
+    def check_queue(self, name: str, timeout: Duration | None) -> None:
+        if self.attempt:
+            raise RuntimeError("Call job.signals() outside of job.step(), which a resumed job skips.")
+        if not isinstance(name, str) or not 0 < len(name.encode()) <= QUEUE_NAME_BYTES_MAX:
+            raise ValueError(
+                f"job.signals() needs a name of 1 to {QUEUE_NAME_BYTES_MAX} bytes, not {name!r}."
+            )
+        to_ms(timeout or 0)
+
+    def _find_delegating(self) -> Attempt | None:
+        """Returns the attempt of code without a context, which the threads of a pool do not inherit.
+
+        If several functions run in parallel, only an attempt that encloses all of them qualifies.
+        """
+        running, found = self._delegating.copy(), None
+        while len(inner := [each for each in running if each.enclosing is found]) == 1:
+            found = inner[0]
+        return found
+
+    def _may_delegate(self) -> bool:
+        """Returns whether a function that starts here is taken to own the threads that have no context."""
+        return True
 
     def _post(self, event: Callable[[], None]) -> None:
         self._host.loop.call_soon_threadsafe(event)
@@ -126,11 +170,34 @@ class Caller:
         return call
 
     @contextmanager
+    def _reading(self, queue: str) -> Iterator[None]:
+        self.check_queue(queue, None)
+        marker = object()
+        if self._readers.setdefault(queue, marker) is not marker:
+            raise RuntimeError(
+                f'The job already waits for the next "{queue}" signal. Use one loop at a time.'
+            )
+        try:
+            yield
+        finally:
+            del self._readers[queue]
+
+    def _open_wait(self, queue: str, timeout: Duration | None, inbox: Inbox) -> None:
+        """Starts the next wait on a signal queue. It is never withdrawn, because it consumes a signal."""
+        self._wait_counts[queue] += 1
+        call = self._create_signal(f"{queue}#{self._wait_counts[queue]}", timeout, inbox)
+        call.fields["queue"] = queue
+        self._add(call)
+
+    def _add(self, *calls: Call) -> None:
+        is_unwinding = isinstance(sys.exc_info()[1], self.unwinding)
+        self._post(partial(self._run.add, calls, self._latest, is_unwinding=is_unwinding))
+
+    @contextmanager
     def _calling(self, *calls: Call) -> Iterator[None]:
         """Makes calls, and withdraws those that are still open when the caller stops waiting."""
-        run, latest, started_at = self._run, self._latest, monotonic()
-        is_unwinding = isinstance(sys.exc_info()[1], self.unwinding)
-        self._post(partial(run.add, calls, latest, is_unwinding=is_unwinding))
+        run, started_at = self._run, monotonic()
+        self._add(*calls)
         try:
             yield
         except BaseException:
@@ -144,12 +211,16 @@ class Caller:
         timeout = to_ms(limit) / 1000 if limit else None
         attempt = Attempt(self, call, start.attempt, start.scope, monotonic(), timeout, self.attempt)
         marker = _current_attempt.set(attempt)
+        if may_delegate := self._may_delegate():
+            self._delegating.append(attempt)
         try:
             with ending_forks():
                 yield attempt
         except Exception as raised:
             attempt.value = raised
         finally:
+            if may_delegate:
+                self._delegating.remove(attempt)
             _current_attempt.reset(marker)
         self._post(self._conclude(attempt))
 
@@ -163,7 +234,7 @@ class Caller:
         if not isinstance(value, Exception):
             attempt.has_succeeded = True
             try:
-                return partial(run.finish, call, Outcome(run_ms, encode_value(value, RESULT_BYTES_MAX)))
+                return partial(run.finish, call, Outcome(run_ms, self._encode_result(value)))
             except Exception as cause:
                 # A retry would only repeat the function's side effects.
                 text = f'The result of step "{call.name}" cannot be recorded: {cause}'
@@ -174,6 +245,12 @@ class Caller:
             about = (call.name, run.delivery.id, self._host.consumer.codec.name, attempt.number)
             log.warning("Step %r of job %s in %r failed on attempt %d.", *about, exc_info=value)
         return partial(run.finish, call, Outcome(run_ms, raised=value, error=dump_error(value)))
+
+    def _encode_result(self, value: object) -> bytes:
+        result = encode_value(value, LARGE_RESULT_BYTES_MAX)
+        if len(result) > RESULT_BYTES_MAX and self._host.consumer.version.known < LARGE_RESULTS_VERSION:
+            raise explain_large_result(result)
+        return result
 
     def _receive(self, reply: Reply) -> Finished:
         """Notes that the handler has seen a result. Raises the error of a failed or refused call."""

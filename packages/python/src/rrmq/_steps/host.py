@@ -71,7 +71,7 @@ class StepHost:
         self.settings = settings
         self.loop = io_loop()
         self.lock = threading.Lock()
-        self.api = StepApi(consumer.transport, consumer.codec.name)
+        self.api = StepApi(consumer.transport, consumer.codec.name, consumer.version)
         self.watcher = Watcher(self.api)
         self._runs: dict[str, HostedRun] = {}
         # The runs without a slot, oldest first, and those of them that are suspended.
@@ -121,6 +121,9 @@ class StepHost:
 
     def remember(self, id: str, memory: Memory) -> None:
         known = self.recall(id)
+        if memory.size_bytes > CACHED_BYTES_MAX:
+            # This journal would push out all the others, and then itself.
+            memory = Memory(None, memory.idle)
         memory = self._memories[id] = Memory(memory.journal or known.journal, max(memory.idle, known.idle))
         self._cached_bytes += memory.size_bytes
         while len(self._memories) > CACHED_JOBS_MAX or self._cached_bytes > CACHED_BYTES_MAX:

@@ -68,6 +68,11 @@ class Step:
         return int(self.fields.get("failures", 0)) if is_current else 0
 
 
+def _encode_result(value: object) -> bytes:
+    # Escapes would triple the memory of text that is not ASCII.
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
+
+
 def _derive_phase(fields: Json) -> Phase:
     if fields["state"] == "failed":
         return "caught" if "caught" in fields else "failed"
@@ -114,7 +119,7 @@ class Journal:
             return
         if "result" in fields or result is None:
             value = fields.pop("result", None)
-            result = value.data if isinstance(value, Unparsed) else json.dumps(value).encode()
+            result = value.data if isinstance(value, Unparsed) else _encode_result(value)
         phase = _derive_phase(fields) if self.is_legacy else fields["phase"]
         step = Step(fields["name"], fields["kind"], phase, fields.get("order", 0), result, fields)
         known = self.steps.get(step.key)

@@ -6,6 +6,7 @@ from collections import Counter
 from .._delivery import Delivery
 from .._errors import Reject, RrmqError
 from .._messages import Json, encode, with_field
+from .._version import REPEATED_SIGNALS_VERSION, ClusterVersion
 from .calls import Call, CallState, Finished, Misuse, Outcome, Scope, Start, Unwind
 from .failures import Failures
 from .journal import Journal, Key, Step
@@ -20,7 +21,8 @@ JOB_STEPS_MAX = 2000
 class Ledger:
     """A method that raises an exception has found a problem that must end the run."""
 
-    def __init__(self, delivery: Delivery, topic: str) -> None:
+    def __init__(self, delivery: Delivery, topic: str, version: ClusterVersion) -> None:
+        self._version = version
         self._delivery = delivery
         self._by_key: dict[Key, Call] = {}
         self._by_state: dict[CallState, dict[Call, None]] = {
@@ -117,6 +119,10 @@ class Ledger:
     def take(self, turn: Turn[Call]) -> Finished | None:
         """Passes a result to the handler, or lets a function run again. A held turn stops waiting."""
         call, step, order = turn.call, turn.step, turn.call.scope.order
+        if step.fields.get("resultDropped"):
+            # The child has done its work, so the handler must not see a failure.
+            self.stop(call)
+            raise Reject(f'The result of step "{call.name}" cannot be recorded: {step.fields.get("reason")}')
         if order.holds(turn):
             order.skip_for(turn)
             if order.holds(turn) and not turn.is_rerun and not self.journal.is_legacy:
@@ -230,6 +236,9 @@ class Ledger:
             text = (
                 f'Step "{call.name}" has a policy, which needs cluster version 14. Upgrade all nodes first.'
             )
+            raise RrmqError(text, "member-outdated")
+        if "queue" in call.fields and self._version.known < REPEATED_SIGNALS_VERSION:
+            text = f"job.signals() needs cluster version {REPEATED_SIGNALS_VERSION}. Upgrade all nodes first."
             raise RrmqError(text, "member-outdated")
         if step is None:
             self._reserved.add(call.key)

@@ -122,18 +122,25 @@ class Link:
     async def suspend(self) -> bool:
         """Returns whether the job is suspended. Otherwise, the run keeps its lease."""
         record = partial(self._api.record, self._ledger.journal, self._delivery, Batch([], []), suspend=True)
+        output = self._consumer.output.open(self._delivery)
+        output.hold()
         self._consumer.suspending_count += 1
-        self._consumer.drop_lease(self._delivery)
         try:
+            await output.flush()
+            self._consumer.drop_lease(self._delivery)
             if await self._persist(record):
                 return True
         except Exception:
-            self._consumer.hold_lease(self._delivery)
+            self.keep_lease(has_new_token=False)
             raise
         finally:
             self._consumer.suspending_count -= 1
-        self._consumer.hold_lease(self._delivery)
+        self.keep_lease(has_new_token=False)
         return False
+
+    def keep_lease(self, *, has_new_token: bool) -> None:
+        self._consumer.hold_lease(self._delivery)
+        self._consumer.output.open(self._delivery).release(has_new_token=has_new_token)
 
     async def take_back(self) -> bool:
         """Returns whether a suspended job has a lease again. Otherwise, it gets a new delivery."""
@@ -178,6 +185,8 @@ class Link:
         # From now on, the handler must not be told that this is its last attempt.
         delivery.is_reset |= resets
         try:
+            if delivery.output:
+                await delivery.output.flush()
             await self._persist(partial(self._api.record, ledger.journal, delivery, batch, resets=resets))
         except Exception as error:
             delivery.is_reset = was_reset

@@ -104,7 +104,9 @@ class ReplayOrder(Generic[T]):
 
     def skip_for(self, turn: Turn[T]) -> None:
         """Gives up on the calls that were made no later than that of `turn`, because the code has changed."""
-        self.position = max(self.position, int(turn.step.after))
+        # A function that only its output has recorded has no position.
+        if turn.step.after < math.inf:
+            self.position = max(self.position, int(turn.step.after))
         self.skipped += self._list_due()
         self._expected = [step for step in self._expected if step.after > self.position]
         self._patience = max(self._patience / 2, PATIENCE_SECONDS_MIN)

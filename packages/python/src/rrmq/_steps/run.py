@@ -11,7 +11,7 @@ from typing import Protocol
 from .._delivery import Delivery
 from .._errors import Reject, RrmqError, Snooze
 from .._settler import LOST_CODES, log
-from .calls import Call, CallState, Finished, Outcome, Unwind
+from .calls import Call, CallState, Finished, Outcome, Scope, Unwind
 from .host import Memory, StepHost
 from .ledger import Ledger
 from .link import Link
@@ -65,7 +65,7 @@ class Run:
         self._host = host
         self._consumer = host.consumer
         self._handler = handler
-        self._ledger = Ledger(delivery, host.consumer.codec.name)
+        self._ledger = Ledger(delivery, host.consumer.codec.name, host.consumer.version)
         self.root = self._ledger.root
         self._turns = Turns(host.loop, self._turn)
         self._link = Link(host, delivery, self._ledger, self._turns, self._on_error)
@@ -149,6 +149,14 @@ class Run:
         self._held_progress = value if is_held else b""
         if not is_held:
             self._consumer.report_progress(self.delivery, value)
+
+    def emit(self, value: bytes, scope: Scope) -> None:
+        """Takes a value, unless it comes from an attempt that has ended."""
+        output = self._consumer.output.open(self.delivery)
+        if scope.owner is None:
+            output.add(value, is_replaying=self._is_replaying)
+        elif scope.is_in_function and self.state is not RunState.ENDED:
+            output.add(value, scope.owner.name)
 
     async def close(self, error: BaseException | None, *, is_unwinding: bool) -> BaseException | None:
         """Records what is left after the handler has ended, and returns the error that decides the job."""
@@ -304,6 +312,8 @@ class Run:
                 return
             if not self._consumer.is_leased(self.delivery):
                 return self._link.start(self._link.confirm_lease)
+            if self.delivery.output:
+                self.delivery.output.restart(call.name)
             ledger.start(call)
 
     def _is_working(self) -> bool:
@@ -364,7 +374,7 @@ class Run:
         before, self._idle_seconds_min = self._idle_seconds_min, self._measure_idle_need()
         if await self._link.take_back():
             self.state, self._idle_seconds_min = RunState.IDLE, before
-            self._consumer.hold_lease(self.delivery)
+            self._link.keep_lease(has_new_token=True)
             if self._consumer.is_paused and not self._closed:
                 # `pause` does not wait for a suspended job, so the job must not start a step here.
                 self._interrupt(Snooze(0))
@@ -462,7 +472,7 @@ class Run:
             return self.discard()
         if code == "member-outdated":
             error = Snooze(OUTDATED_SECONDS)
-        elif code == "too-many-steps":
+        elif code in ("too-many-steps", "results-too-large"):
             error = Reject(str(error))
         elif isinstance(error, RrmqError) and error.retryable:
             error = Snooze(0)

@@ -36,6 +36,8 @@ class TaskCaller(Caller):
         self._loop = loop
         # The tasks that are running a step function.
         self._working: list[asyncio.Task[Any]] = []
+        # The open wait on each signal queue. If its task is cancelled, the next reader takes it over.
+        self._open_waits: dict[str, asyncio.Queue[Reply]] = {}
         super().__init__(host, delivery, fail)
 
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
@@ -68,6 +70,18 @@ class TaskCaller(Caller):
             while not (payloads := self._receive_signal(await replies.get(), schema)):
                 pass
         return payloads[0]
+
+    async def take_signal(self, queue: str, timeout: Duration | None, schema: Schema) -> Any:
+        with self._reading(queue):
+            if queue not in self._open_waits:
+                self._open_waits[queue], inbox = self._create_inbox()
+                self._open_wait(queue, timeout, inbox)
+            while True:
+                reply = await self._open_waits[queue].get()
+                replies = self._open_waits.pop(queue)
+                if payloads := self._receive_signal(reply, schema):
+                    return payloads[0]
+                self._open_waits[queue] = replies
 
     async def close(self, error: BaseException | None) -> BaseException | None:
         """Ends the run, and returns the error that decides the job."""

@@ -28,8 +28,6 @@ class ThreadCaller(Caller):
         self, host: StepHost, delivery: Delivery, fail: Callable[[BaseException], None], thread: int
     ) -> None:
         self._thread = thread
-        # The number of step functions on the stack of the handler's own thread.
-        self._depth = 0
         super().__init__(host, delivery, fail)
 
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
@@ -42,17 +40,12 @@ class ThreadCaller(Caller):
     def step(self, name: str, policy: StepPolicy | None, function: Callable[[], object]) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
         call = self._create_step(name, policy, inbox.put)
-        is_own_thread = threading.get_ident() == self._thread
         # The threads of a pool do not inherit the context that identifies the enclosing step.
-        call.may_be_nested = self._depth > 0
+        call.may_be_nested = bool(self._delegating)
         with self._calling(call):
             while isinstance(reply := inbox.get(), Start):
                 with self._attempting(call, reply) as attempt:
-                    self._depth += is_own_thread
-                    try:
-                        attempt.value = require_finished(function(), f'Step "{name}"')
-                    finally:
-                        self._depth -= is_own_thread
+                    attempt.value = require_finished(function(), f'Step "{name}"')
             return self._receive(reply).step.read_result()
 
     def call(self, topic: str, messages: dict[str, bytes]) -> list[Any]:
@@ -74,6 +67,18 @@ class ThreadCaller(Caller):
                 pass
         return payloads[0]
 
+    def take_signal(self, queue: str, timeout: Duration | None, schema: Schema) -> Any:
+        inbox: SimpleQueue[Reply] = SimpleQueue()
+        with self._reading(queue):
+            self._open_wait(queue, timeout, inbox.put)
+            while not (payloads := self._receive_signal(inbox.get(), schema)):
+                pass
+        return payloads[0]
+
     def close(self, error: BaseException | None) -> BaseException | None:
         """Ends the run, and returns the error that decides the job."""
         return block_on(self._run.close(error, is_unwinding=isinstance(error, Suspended)))
+
+    def _may_delegate(self) -> bool:
+        # Beside a function in a pool, the other threads of that pool run the handler's own code.
+        return threading.get_ident() == self._thread

@@ -10,10 +10,19 @@ from typing_extensions import Unpack
 from .._middleware import Handler
 from .._returned import resolve
 from ._execution import Execution
-from ._outcome import Outcome, Published, Step
+from ._outcome import Emitted, Outcome, Published, Step
 from ._setup import RunOptions, Signal, create_cluster
 
-__all__ = ["Outcome", "Published", "RunOptions", "Signal", "Step", "run_handler", "run_handler_async"]
+__all__ = [
+    "Emitted",
+    "Outcome",
+    "Published",
+    "RunOptions",
+    "Signal",
+    "Step",
+    "run_handler",
+    "run_handler_async",
+]
 
 
 def run_handler(handler: Handler, body: Any = None, **options: Unpack[RunOptions]) -> Outcome:

@@ -20,6 +20,7 @@ from .._middleware import Handler
 from .._settler import Settlement
 from ._clock import Clock
 from ._outcome import Outcome, Published, Step
+from ._output import OutputStore
 from ._store import StepStore, format_now
 
 # The defaults of a topic and of a message.
@@ -68,6 +69,7 @@ class StoredJob:
         self.message = message
         self.state: Literal["delayed", "ready", "leased", "waiting", "completed", "dead"] = "delayed"
         self.steps = StepStore(cluster.clock, self._wake)
+        self.output = OutputStore()
         self.runs = self.failures = self.retries = self.suspensions = self.deviations = self.depth = 0
         # Whether the handler has been made to run again after it had returned.
         self.has_lost_ack = False
@@ -112,6 +114,7 @@ class StoredJob:
         item = json.loads(settlement.item or b"{}")
         self.failures += settlement.kind in ("nack", "reject")
         if settlement.kind == "ack":
+            self.output.note_run(self.runs)
             self.state, self.ack, self.error = "completed", item, None
         elif settlement.kind == "reject" or self.failures == self.max_failures:
             self.state, self.reason = "dead", item["reason"]
@@ -198,7 +201,10 @@ class Cluster:
         parent.children.append(message)
 
         def end(id: str, result: object, reason: str | None) -> None:
-            if reason is None:
+            if reason is None and not parent.steps.admit_results(result):
+                reason = "The child's result was dropped because the job's results would exceed 64 MiB."
+                parent.steps.finish(step, "failed", reason=reason, resultDropped=True)
+            elif reason is None:
                 parent.steps.finish(step, "completed", result=result)
             else:
                 step["errors"].append(reason)
@@ -229,6 +235,8 @@ class Cluster:
             steps={name: step for (is_signal, name), step in steps.items() if not is_signal},
             signals={name: step for (is_signal, name), step in steps.items() if is_signal},
             progress=job.progress,
+            emitted=job.output.describe(),
+            output_truncated=job.output.is_truncated,
             follow_ups=[_to_published(each) for each in job.ack.get("publish", ())],
             children=[_to_published(each) for each in job.children],
             _result=job.topic.codec.result.load(job.ack.get("result")) if is_completed else None,
@@ -241,6 +249,8 @@ class Cluster:
             for step in job.steps.list_in("pending"):
                 if step["kind"] == "signal":
                     fix = f'Pass signals={{"{step["name"]}": payload}}.'
+                    if "queue" in step:
+                        fix = f'Pass Signal("{step["queue"]}", payload, append=True), or set a timeout.'
                     if job is not self.root:
                         fix = "A child gets no signals, so pass its result in children."
                     elif step["errors"]:

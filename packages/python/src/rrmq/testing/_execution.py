@@ -19,6 +19,8 @@ from .._delivery import Delivery
 from .._errors import RrmqError
 from .._messages import DURATION_SECONDS_MAX, Json
 from .._middleware import check_middleware
+from .._output.buffer import OutputBuffer
+from .._output.writer import OutputWriter
 from .._settler import Settlement
 from .._steps.api import StepApi
 from .._steps.caller import Suspended
@@ -28,6 +30,7 @@ from .._steps.journal import Journal
 from .._steps.outbox import Batch
 from .._steps.run import Run, RunState
 from .._steps.watcher import Watcher
+from .._version import LATEST_VERSION
 from ._activity import Activity, Tasks, Threads
 from ._cluster import REPEATS_MAX, Cluster, StoredJob
 
@@ -42,6 +45,22 @@ SUSPENSIONS_MAX = 20
 DEVIATIONS_MAX = 2
 
 
+class _Writer(OutputWriter):
+    def __init__(self, job: StoredJob) -> None:
+        super().__init__(cast(Any, None), job.topic.codec.name, lambda: False)
+        self._job = job
+
+    async def _fetch_checksums(self, delivery: Delivery) -> list[int]:
+        return self._job.output.list_checksums()
+
+    async def _append(self, batch: list[OutputBuffer]) -> list[str]:
+        job, fits = self._job, True
+        for event in batch[0].sending:
+            step = job.steps.by_key.get((False, event.step or ""), {})
+            fits = job.output.append(event, job.runs, step.get("failures", 0) if event.step else job.failures)
+        return ["stored" if fits else "full"]
+
+
 class _Consumer(Consumer):
     """Holds one job whose lease never ends, and sends no request."""
 
@@ -52,6 +71,7 @@ class _Consumer(Consumer):
         super().__init__(cast(Any, api), job.topic.codec, job.topic.options, 2, lambda: None)
         # The only waiting handler must not be evicted, whatever `max_waiting` says.
         self.waiting_max = 2
+        self.output, self.version.known = _Writer(job), LATEST_VERSION
         delivery.started_at = monotonic()
         self._running.add(delivery)
 
@@ -105,13 +125,14 @@ class _Api(StepApi):
         suspend: bool = False,
     ) -> bool:
         job = self._job
+        updates = [json.loads(each.encoded) for each in batch.updates]
+        job.output.record(updates, job.runs)
         if suspend and journal.revision == job.steps.revision:
             # A child needs the job's key.
             job.state = "waiting"
             raise RrmqError("The job is suspended.", "lease-lost")
         if resets:
             job.failures = 0
-        updates = [json.loads(each.encoded) for each in batch.updates]
         job.steps.record(updates, {"id": job.id, "attempt": job.failures + 1})
         for update in updates:
             if "message" in update:
@@ -232,7 +253,15 @@ class Execution:
         finally:
             supervisor.cancel()
             # The test's thread takes over the cluster once the loop has passed the cancellation.
-            asyncio.run_coroutine_threadsafe(sleep(0), self._host.loop).result()
+            asyncio.run_coroutine_threadsafe(self._finish_output(), self._host.loop).result()
+
+    async def _finish_output(self) -> None:
+        await sleep(0)
+        if output := self._delivery.output:
+            output.hold()
+            await output.flush()
+        if self._is_suspended:
+            self._job.output.record([], self._job.runs)
 
     async def _supervise(self, handler: Threads | Tasks) -> None:
         cluster, steps = self._cluster, self._job.steps

@@ -27,6 +27,16 @@ class Published:
     options: MessageOptions = field(default_factory=MessageOptions)
 
 
+@dataclass(frozen=True)
+class Emitted:
+    """A value in the job's output. `value` is its JSON form."""
+
+    value: Any
+    step: str | None = None
+    attempt: int = 1
+    superseded: bool = False
+
+
 @dataclass(frozen=True, kw_only=True)
 class Outcome:
     state: Literal["completed", "dead"]
@@ -44,9 +54,17 @@ class Outcome:
     """The functions, children and sleeps by name, in the order in which they were recorded."""
     signals: dict[str, Step]
     progress: list[Any]
+    emitted: list[Emitted] = field(default_factory=list)
+    """All of the job's output, including that of failed attempts."""
+    output_truncated: bool = False
     follow_ups: list[Published]
     children: list[Published]
     _result: Any = field(repr=False)
+
+    @property
+    def output(self) -> list[Any]:
+        """The emitted values that no later attempt has superseded."""
+        return [each.value for each in self.emitted if not each.superseded]
 
     @property
     def result(self) -> Any:

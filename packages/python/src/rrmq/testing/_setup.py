@@ -11,11 +11,13 @@ from typing import Any, cast
 
 from .._consumer import WorkerOptions
 from .._messages import (
+    LARGE_RESULT_BYTES_MAX,
     RESULT_BYTES_MAX,
     Duration,
     MessageOptions,
     TopicCodec,
     check_options,
+    encode_signal,
     encode_value,
     to_ms,
 )
@@ -32,6 +34,8 @@ class Signal:
     payload: object = None
     _: KW_ONLY
     after: Duration = 0
+    append: bool = False
+    dedup_id: str | None = None
 
 
 class RunOptions(WorkerOptions, MessageOptions, total=False):
@@ -102,9 +106,13 @@ def create_cluster(handler: Handler, body: object, options: RunOptions) -> Clust
         elif isinstance(given, Exception):
             cluster.answers[codec.name] = given
         else:
-            result = encode_value(codec.result.dump(given), RESULT_BYTES_MAX)
+            result = encode_value(codec.result.dump(given), LARGE_RESULT_BYTES_MAX)
             cluster.answers[codec.name] = json.loads(result)
     for signal in _list_signals(options.get("signals", ())):
         payload = json.loads(encode_value(signal.payload, RESULT_BYTES_MAX))
-        cluster.clock.add(to_ms(signal.after), partial(cluster.root.steps.signal, signal.name, payload))
+        encode_signal(signal.name, None, signal.append, signal.dedup_id)  # This checks the options.
+        send = partial(cluster.root.steps.signal, signal.name, payload)
+        if signal.append:
+            send = partial(cluster.root.steps.append_signal, signal.name, payload, signal.dedup_id)
+        cluster.clock.add(to_ms(signal.after), send)
     return cluster

@@ -1,20 +1,33 @@
 """Stores the steps of one job, by the rules of `docs/reference/semantics.md#durable-steps`."""
 
+from collections import defaultdict, deque
 from collections.abc import Callable
 from copy import deepcopy
+from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from functools import partial
 
-from .._messages import Json
+from .._errors import RrmqError
+from .._messages import RESULT_BYTES_MAX, Json, encode
 from .._steps.journal import Key, Phase
 from ._clock import Clock
 
 # A cluster keeps this many further payloads of a signal, in case the first one is invalid.
 SPARE_SIGNALS_MAX = 4
+# The limit of the HTTP API.
+JOB_RESULTS_BYTES_MAX = 64 * 1024 * 1024
 
 
 def format_now() -> str:
     return datetime.now(timezone.utc).isoformat()
+
+
+@dataclass
+class _SignalQueue:
+    unread: deque[object] = field(default_factory=deque)
+    dedup_ids: set[str] = field(default_factory=set)
+    # The step of the latest wait.
+    wait: Json = field(default_factory=dict)
 
 
 class StepStore:
@@ -24,6 +37,8 @@ class StepStore:
         self.by_key: dict[Key, Json] = {}
         self.revision = 0
         self._last_order = 0
+        self._queues: dict[str, _SignalQueue] = defaultdict(_SignalQueue)
+        self._large_bytes = 0
         self._clock = clock
         self._on_outcome = on_outcome
 
@@ -36,10 +51,13 @@ class StepStore:
 
     def record(self, updates: list[Json], attempt: Json) -> None:
         """Applies the updates of one request. `attempt` has the job's ID and the number of its attempt."""
+        if not self.admit_results(*(each.get("result") for each in updates)):
+            text = f"The job's large results would exceed {JOB_RESULTS_BYTES_MAX} bytes in total."
+            raise RrmqError(text, "results-too-large")
         claimed: list[Json] = []
         for update in updates:
             step = self._open(update["name"], update["kind"])
-            for name in update.keys() & {"after", "within"}:
+            for name in update.keys() & {"after", "within", "queue"}:
                 step.setdefault(name, update[name])
             if "invalid" in update:
                 self._drop_signal(step, update["invalid"]["reason"])
@@ -49,6 +67,9 @@ class StepStore:
                 self._change(step, phase="running")
             elif step["kind"] == "run":
                 self._record_outcome(step, update, attempt)
+            elif "queue" in update:
+                self._queues[update["queue"]].wait = step
+                self._take_unread(update["queue"])
             elif step["phase"] == "kept":
                 claimed.append(step)
             if (delay_ms := update.get("sleepMs", update.get("timeoutMs"))) is not None:
@@ -68,10 +89,33 @@ class StepStore:
         elif "result" in step and payload not in (step["result"], *step.get("spares", ())):
             step["spares"] = [*step.get("spares", [])[: SPARE_SIGNALS_MAX - 1], payload]
 
+    def append_signal(self, name: str, payload: object, dedup_id: str | None) -> None:
+        """Queues a signal, unless it is a duplicate or the loop has timed out."""
+        queue = self._queues[name]
+        if dedup_id not in queue.dedup_ids and queue.wait.get("phase") != "timed-out":
+            if dedup_id is not None:
+                queue.dedup_ids.add(dedup_id)
+            queue.unread.append(payload)
+            self._take_unread(name)
+
+    def admit_results(self, *results: object) -> bool:
+        """Counts results toward the job's total, unless they would exceed it."""
+        total = self._large_bytes + sum(
+            size for each in results if (size := len(encode(each))) > RESULT_BYTES_MAX
+        )
+        if total <= JOB_RESULTS_BYTES_MAX:
+            self._large_bytes = total
+        return total <= JOB_RESULTS_BYTES_MAX
+
     def finish(self, step: Json, phase: Phase, **fields: object) -> None:
         self._last_order += 1
         self._change(step, phase=phase, order=self._last_order, finishedAt=format_now(), **fields)
         self._on_outcome()
+
+    def _take_unread(self, name: str) -> None:
+        queue = self._queues[name]
+        if queue.unread and queue.wait.get("phase") == "pending":
+            self.finish(queue.wait, "completed", result=queue.unread.popleft())
 
     def _open(self, name: str, kind: str) -> Json:
         key = (kind == "signal", name)
@@ -105,6 +149,8 @@ class StepStore:
         step["errors"].append(reason)
         del step["result"]
         self._change(step, phase="pending", order=0)
+        if "queue" in step:
+            self._take_unread(step["queue"])
         if step.get("spares"):
             self.finish(step, "completed", result=step["spares"].pop(0))
         elif "isOver" in step:

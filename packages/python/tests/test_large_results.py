@@ -1,0 +1,46 @@
+import asyncio
+from contextlib import suppress
+
+import pytest
+from cluster import TIMEOUT
+
+import rrmq
+from rrmq.testing import run_handler
+
+# With its quotes, this text has exactly 1 MiB.
+LARGEST = "ü" * (512 * 1024 - 1)
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("cached_bytes", [0, 2**26])
+async def test_results_that_exceed_one_request_survive_a_retry(
+    async_topic: rrmq.AsyncTopic, target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch, cached_bytes: int
+) -> None:
+    monkeypatch.setattr("rrmq._steps.host.CACHED_BYTES_MAX", cached_bytes)
+
+    async def handle(job: rrmq.AsyncJob) -> str:
+        results = await asyncio.gather(*(job.step(f"step-{at}", str, LARGEST) for at in range(9)))
+        results += await job.call_many("child", target, range(9))
+        if job.attempt == 1:
+            raise rrmq.RetryLater(0)
+        return "".join(set(results))
+
+    target.start(lambda job: LARGEST, concurrency=9)
+    async_topic.start(handle)
+    assert {await async_topic.publish_and_wait(1, timeout=TIMEOUT)} == {LARGEST}
+
+
+@pytest.mark.parametrize("has_children", [False, True])
+def test_a_handler_cannot_catch_an_exceeded_total(
+    monkeypatch: pytest.MonkeyPatch, has_children: bool
+) -> None:
+    monkeypatch.setattr("rrmq.testing._store.JOB_RESULTS_BYTES_MAX", 2**20)
+
+    def handle(job: rrmq.Job) -> None:
+        for name in "ab":
+            with suppress(Exception):
+                job.call(name, "child", 1) if has_children else job.step(name, str, LARGEST)
+
+    outcome = run_handler(handle, children={"child": LARGEST})
+    assert (outcome.state, outcome.failures) == ("dead", 1)
+    assert "results would exceed" in str(outcome.reason)
