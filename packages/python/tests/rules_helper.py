@@ -42,6 +42,7 @@ def describe(outcome: Outcome) -> Json:
         "failures": outcome.failures,
         "result": outcome.result if outcome.state == "completed" else None,
         "progress": outcome.progress[-1] if outcome.progress else None,
+        "output": outcome.output,
         "reason": outcome.reason,
         "steps": [
             {"name": name, "phase": each.phase, "attempts": each.errors} for name, each in steps.items()
@@ -78,7 +79,12 @@ def play(engine: str, scenario: Json) -> Json:
     world = threading.Thread(target=act, args=(worker, scenario["actions"], is_threaded), daemon=True)
     world.start()
     signals = [
-        Signal(each["name"], each["payload"], after=each["afterMs"] / 1000) for each in scenario["signals"]
+        Signal(
+            each["name"],
+            each["payload"],
+            **convert(each, after="afterMs", append="append", dedup_id="dedupId"),
+        )
+        for each in scenario["signals"]
     ]
     first = run("main", None, signals=signals, key=scenario.get("key"), **to_message_options(scenario))
     statuses = {"job": describe(first)}

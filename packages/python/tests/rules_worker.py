@@ -57,7 +57,6 @@ VALUES: dict[str, Callable[[], object]] = {
     "a value whose JSON is [1]": lambda: (1,),
     "a cycle": make_cycle,
     "50 kB": lambda: base64.b64encode(os.urandom(37_500)).decode(),
-    "100 kB": lambda: "x" * 100_000,
 }
 
 
@@ -113,6 +112,10 @@ def to_worker_options(options: Json) -> Json:
 
 def to_wait_options(op: Json) -> Json:
     return convert(op, timeout="timeoutMs") | ({"schema": int} if "schema" in op else {})
+
+
+def to_loop_body(op: Json, payload: object) -> Any:
+    return json.loads(json.dumps(op.get("do", [])).replace("$", str(payload)))
 
 
 def to_child(op: Json, index: int | None = None) -> Json:
@@ -193,6 +196,8 @@ class Scope(Generic[JobType]):
                 self.job.publish(self.topic(op), program)
             case {"value": value}:
                 return json.loads(json.dumps(value))
+            case {"text": length}:
+                return "x" * length
             case {"runs": name}:
                 return self.worker.effects.count(name)
             case {"field": name}:
@@ -241,6 +246,18 @@ class ThreadScope(Scope[rrmq.Job]):
                     return self.job.wait_for_signal(name, **to_wait_options(op))
                 except rrmq.SignalTimeout:
                     return "timeout"
+            case {"signals": name}:
+                payloads = []
+                for payload in self.job.signals(name, **to_wait_options(op)):
+                    self.run(to_loop_body(op, payload))
+                    payloads.append(payload)
+                    if len(payloads) == op.get("max"):
+                        break
+                return payloads
+            case {"emit": source}:
+                self.job.emit(source if isinstance(source, str) else self.run(source))
+            case {"lengthOf": program}:
+                return len(self.run(program))
             case {"all": programs}:
                 branches = self.start(*programs)
                 for each in futures.as_completed(branches):
@@ -312,6 +329,18 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
                     return await self.job.wait_for_signal(name, **to_wait_options(op))
                 except rrmq.SignalTimeout:
                     return "timeout"
+            case {"signals": name}:
+                payloads = []
+                async for payload in self.job.signals(name, **to_wait_options(op)):
+                    await self.run(to_loop_body(op, payload))
+                    payloads.append(payload)
+                    if len(payloads) == op.get("max"):
+                        break
+                return payloads
+            case {"emit": source}:
+                self.job.emit(source if isinstance(source, str) else await self.run(source))
+            case {"lengthOf": program}:
+                return len(await self.run(program))
             case {"all": programs}:
                 return await asyncio.gather(*map(self.run, programs))
             case {"race": programs}:

@@ -67,7 +67,7 @@ def test_values_are_encoded_at_once_and_secrets_stay_masked(play: Play) -> None:
         for value in (*plain, Login(), items):
             job.emit(value)
         items.append(2)
-        for invalid in (object(), b"", float("nan")):
+        for invalid in (object(), b"", float("nan"), json.loads("[" * 508 + "]" * 508)):
             with pytest.raises((TypeError, ValueError)):
                 job.emit(invalid)
 
@@ -188,7 +188,10 @@ def test_a_stopping_worker_sends_the_output_of_all_its_jobs(cluster: Cluster, to
         assert read(topic, each.id) == [Emitted(at) for at in range(1500)]
 
 
-def test_a_value_that_the_cluster_refuses_fails_only_its_job(topic: rrmq.Topic) -> None:
+def test_a_value_that_the_cluster_refuses_fails_only_its_job(
+    topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("rrmq._job.VALUE_DEPTH_MAX", 600)
     bad, good = topic.publish_many([600, 1])
     topic.start(lambda job: job.emit(json.loads("[" * job.body + "]" * job.body)), concurrency=2)
     assert read(topic, good.id) == [Emitted([])]

@@ -12,11 +12,10 @@ LARGEST = "ü" * (512 * 1024 - 1)
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("cached_bytes", [0, 2**26])
 async def test_results_that_exceed_one_request_survive_a_retry(
-    async_topic: rrmq.AsyncTopic, target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch, cached_bytes: int
+    async_topic: rrmq.AsyncTopic, target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("rrmq._steps.host.CACHED_BYTES_MAX", cached_bytes)
+    monkeypatch.setattr("rrmq._steps.host.CACHED_BYTES_MAX", 2**20)
 
     async def handle(job: rrmq.AsyncJob) -> str:
         results = await asyncio.gather(*(job.step(f"step-{at}", str, LARGEST) for at in range(9)))

@@ -14,7 +14,7 @@ from ._consumer import Consumer
 from ._delivery import JSON_TYPE, Delivery
 from ._errors import Reject, RetryLater, Snooze
 from ._failures import describe, flatten
-from ._json import require_parsed
+from ._json import check_depth, require_parsed
 from ._loop import is_io_thread
 from ._messages import (
     CHILD_FIELDS,
@@ -30,7 +30,7 @@ from ._messages import (
     to_array,
     with_field,
 )
-from ._output.buffer import VALUE_BYTES_MAX
+from ._output.buffer import VALUE_BYTES_MAX, VALUE_DEPTH_MAX
 from ._producer import BaseTopic, to_codec
 from ._schema import ValueChanged
 from ._settler import Settlement, log, make_settlement
@@ -181,6 +181,7 @@ class BaseJob(Generic[Body]):
             return
         self._check_process()
         encoded = encode(value)
+        check_depth(encoded, VALUE_DEPTH_MAX)
         delivery.has_emitted = True
         if self._caller or "hasSteps" in delivery.fields:
             self._open().emit(encoded)

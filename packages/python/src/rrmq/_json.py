@@ -5,6 +5,7 @@ import re
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import accumulate
 from typing import Any
 
 _TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"|[][{},:]')
@@ -28,6 +29,13 @@ def parse_value(data: bytes) -> Any:
 
 def require_parsed(value: Any) -> Any:
     return parse_value(value.data) if isinstance(value, Unparsed) else value
+
+
+def check_depth(data: bytes, depth_max: int) -> None:
+    if data.count(b"[") + data.count(b"{") > depth_max:
+        changes = ((each[0] in b"[{") - (each[0] in b"]}") for each in _TOKEN.finditer(data))
+        if max(accumulate(changes)) > depth_max:
+            raise ValueError(f"The value is nested more than {depth_max} levels deep. Flatten it.")
 
 
 def _find_user_values(data: bytes) -> Iterator[tuple[int, int]]:

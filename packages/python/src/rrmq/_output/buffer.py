@@ -15,6 +15,8 @@ from .._messages import encode, with_field
 OUTPUT_BYTES_MAX = 8 * 1024 * 1024
 VALUE_BYTES_MAX = 1024 * 1024
 EVENT_OVERHEAD_BYTES = 32
+# A node accepts 512 levels of nesting, and the request around a value takes five of them.
+VALUE_DEPTH_MAX = 507
 # This exceeds the job's limit, so that the cluster sees the limit being passed.
 UNSENT_BYTES_MAX = OUTPUT_BYTES_MAX + VALUE_BYTES_MAX
 

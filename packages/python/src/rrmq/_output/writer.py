@@ -7,7 +7,7 @@ from typing import Any
 
 from .._delivery import Delivery
 from .._errors import RrmqError
-from .._messages import BATCH_BYTES_MAX, encode, to_array, with_field
+from .._messages import encode, to_array, with_field
 from .._settler import log
 from .._transport import Transport, topic_path
 from .._version import OUTPUT_VERSION
@@ -16,6 +16,8 @@ from .buffer import OUTPUT_BYTES_MAX, OutputBuffer, ReplayFilter
 # The limits of the HTTP API.
 JOBS_MAX = 250
 EVENTS_MAX = 1000
+# A request ends with the event that passes this size. Many proxies accept only 1 MiB.
+REQUEST_BYTES = 256 * 1024
 # Each request is a log entry, so a steady stream of values pauses this long between requests.
 LINGER_SECONDS = 0.005
 RETRY_SECONDS = 0.1
@@ -73,7 +75,7 @@ class OutputWriter:
 
     def _take_batch(self) -> list[OutputBuffer]:
         batch: list[OutputBuffer] = []
-        count, size = EVENTS_MAX, BATCH_BYTES_MAX
+        count, size = EVENTS_MAX, REQUEST_BYTES
         while self._due and len(batch) < JOBS_MAX and count > 0 and size > 0:
             buffer = next(iter(self._due))
             del self._due[buffer]
