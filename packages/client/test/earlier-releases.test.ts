@@ -37,6 +37,12 @@ describe('on a cluster of an earlier release', () => {
     ['typed attributes', (client) => client.topic('t').publish(1, { typedAttributes: {} })],
     ['sameKey', (client) => client.topic('t').receive({ sameKey: true })],
     ['move tasks', (client) => client.topic('t').moves.list()],
+    ['job output', (client) => client.topic('t').output('1-1').next()],
+    ['repeated signals', (client) => client.topic('t').signal('1-1', 'm', 1, { append: true })],
+    [
+      'keys.holdWhileWaiting',
+      (client) => client.topics.put('t', { keys: { holdWhileWaiting: true } }),
+    ],
     ['workers', (client) => client.workers()],
   ])('the error for %s asks for an upgrade', async (feature, call) => {
     await using node = await startEarlierNode();

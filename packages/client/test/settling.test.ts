@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { connect, type Delivery, RetryLater } from '@rrmq/client';
-import type { SettleBody } from '@rrmq/contract';
+import type { ProblemCode, SettleBody } from '@rrmq/contract';
 import { until } from './support/fixture.ts';
 import { json, problem, V1Node } from './support/v1-node.ts';
 
@@ -22,6 +22,8 @@ async function nodeWith(count: number, refused = '') {
     const messages = Array.from({ length: max === undefined ? 0 : left }, (_, index) => ({
       ...alike,
       id: `1-${index}`,
+      // A redriven job keeps its result.
+      originalId: `0-${index}`,
       sequence: index,
       body: index,
       publishedAt: at,
@@ -98,4 +100,63 @@ it('The delay of RetryLater is clamped to the allowed range', async () => {
   await client.close();
   const nacked = settled.flatMap(({ nack = [] }) => nack.map(({ delayMs }) => delayMs));
   expect(nacked).toEqual([1, 0, 31_536_000_000, undefined]);
+});
+
+/** Runs two jobs that emit their bodies. `refuse` returns the error for a request with output, if any. */
+async function settleAfterOutput(
+  refuse: (body: string) => ProblemCode | undefined,
+  result?: string,
+) {
+  const { node, settled } = await nodeWith(2);
+  await using only = node;
+  const { script } = node;
+  const stored: string[] = [];
+  node.script = (seen, response) => {
+    if (!seen.call.endsWith('/output')) return script(seen, response);
+    const code = refuse(seen.body);
+    if (code !== undefined) return problem(response, code);
+    const { jobs } = JSON.parse(seen.body) as { jobs: { token: string }[] };
+    const acked = settled.flatMap(({ ack = [] }) => ack);
+    stored.push(...jobs.map(({ token }) => token).filter((token) => !acked.includes(token)));
+    return json(response, 200, { jobs: jobs.map(() => ({ status: 'stored' })) });
+  };
+  await using client = connect(only.url, { timeoutMs: 500 });
+  const errors: unknown[] = [];
+  client
+    .topic('t')
+    .consume((job) => (job.emit(job.body), result), {
+      concurrency: 2,
+      leaseMs: 600_000,
+      onError: (error) => errors.push(error),
+    });
+  const list = (kind: 'ack' | 'nack'): unknown[] => [
+    ...new Set(settled.flatMap((each): unknown[] => each[kind] ?? [])),
+  ];
+  await until(() => list('ack').length + list('nack').length >= 2);
+  return { stored: [...new Set(stored)], ack: list('ack'), nack: list('nack'), errors };
+}
+
+it('An ack waits for its output through an outage that outlasts the timeout', async () => {
+  let endsMs: number | undefined;
+  const { stored, errors } = await settleAfterOutput(() =>
+    performance.now() < (endsMs ??= performance.now() + 700) ? 'overloaded' : undefined,
+  );
+  expect([stored, errors]).toEqual([['token-0', 'token-1'], []]);
+});
+
+it('Refused output fails only its own job', async () => {
+  const outcome = await settleAfterOutput((body) =>
+    body.includes('token-0') ? 'body-too-large' : undefined,
+  );
+  expect(outcome).toMatchObject({
+    ack: ['token-1'],
+    nack: [{ token: 'token-0' }],
+    errors: [{ code: 'body-too-large' }],
+  });
+});
+
+it('An older cluster gets acks without their output and their large results', async () => {
+  const { ack, errors } = await settleAfterOutput(() => 'member-outdated', 'x'.repeat(70_000));
+  expect(ack).toEqual(['token-0', 'token-1']);
+  expect(errors.map((error) => String(error).includes('64 KiB'))).toEqual([false, true, true]);
 });

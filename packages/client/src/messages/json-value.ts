@@ -72,7 +72,7 @@ function encodeValue(name: string, value: unknown, bytesMax: number, depthMax = 
 }
 
 function isTooDeep(json: string, depthMax: number): boolean {
-  if (json.length <= 2 * depthMax) return false;
+  if (json.length <= 2 * depthMax || json.startsWith('"')) return false;
   let [depth, isInString] = [0, false];
   for (let at = 0; at < json.length && depth <= depthMax; at++) {
     const char = json[at];

@@ -268,7 +268,8 @@ export class OutputWriter implements OutputSource {
     if (!(error instanceof RrmqError && error.retryable)) {
       this.#state = { error };
       this.#rewrite(() => undefined);
-      this.#report(error);
+      // The caller of a flush reports the error itself.
+      if (this.#flushes.size === 0) this.#report(error);
     }
     while (this.#flushes.size > 0) this.#flushes.shift()?.reject(error);
     return undefined;

@@ -49,7 +49,8 @@ describe('a flow', () => {
     await using _ = topic.consume(
       async (job) => {
         if (job.body === 'fails') throw new Reject('no');
-        if (job.body !== 'report') return job.body === 'huge' ? 'x'.repeat(70_000) : job.flow?.step;
+        if (job.body !== 'report')
+          return job.body === 'huge' ? 'x'.repeat(1_100_000) : job.flow?.step;
         const states = (await job.dependencies()).map(({ state }) => state);
         return { states, results: await job.results() };
       },

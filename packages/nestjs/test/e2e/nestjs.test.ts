@@ -122,6 +122,27 @@ describe('the NestJS module', () => {
     await app.close();
   });
 
+  it('streams the output of a processor that reads repeated signals', async () => {
+    const chats = defineTopic('chats', { settings });
+    @Processor(chats)
+    class Worker {
+      async process(job: JobOf<typeof chats>): Promise<void> {
+        for await (const text of job.signals<string>('message')) {
+          if (text === 'bye') return;
+          await job.step(text, () => from(text).forEach((token) => job.emit(token)));
+        }
+      }
+    }
+    const app = await start([Worker]);
+    const topic = client.topic(chats);
+    const { id } = await topic.publish(null);
+    for (const text of ['hi', 'bye']) await topic.signal(id, 'message', text, { append: true });
+    const seen: string[] = [];
+    for await (const { step, value } of topic.output<string>(id)) seen.push(`${step} ${value}`);
+    expect(seen).toEqual(['hi h', 'hi i']);
+    await app.close();
+  });
+
   it('runs durable steps with the options of the processor', async () => {
     const durable = defineTopic('durable', { settings: { ...settings, maxFailures: 1 } });
     const stepPolicy = { maxFailures: 2, backoff: { initialMs: 1 } };

@@ -39,6 +39,30 @@ async function runDurableJob(topic: Topic): Promise<unknown[]> {
   return [results.length, ...new Set(results)];
 }
 
+/** Returns the output of a conversation whose job is suspended between two equal answers. */
+async function converse(topic: Topic): Promise<string[]> {
+  topic.consume(
+    async (job) => {
+      job.emit('hello');
+      for await (const name of job.signals<string>('message')) {
+        await job.step(name, () => Promise.resolve('é').then((token) => job.emit(token)));
+        if (name === 'b') break;
+      }
+    },
+    { idleMs: 0 },
+  );
+  const { id } = await topic.publish(null);
+  await topic.signal(id, 'message', 'a', { append: true });
+  const seen: string[] = [];
+  for await (const { step = 'handler', value } of topic.output<string>(id)) {
+    seen.push(`${step} ${value}`);
+    if (step !== 'a') continue;
+    for await (const { state } of topic.watch(id)) if (state === 'waiting') break;
+    await topic.signal(id, 'message', 'b', { append: true });
+  }
+  return seen;
+}
+
 export async function tour(urls: string[], name: string): Promise<object> {
   const client = connect(urls, { timeoutMs: 60_000 });
   await client.topics.create(name, { backoff: { initialMs: 1, maxMs: 1 } });
@@ -51,7 +75,9 @@ export async function tour(urls: string[], name: string): Promise<object> {
   const [bytes, text] = received.map(({ body }) => body);
   await topic.publish('peeked');
   await client.topics.create(`${name} steps`, { retention: { maxMessages: 10 } });
+  await client.topics.create(`${name} chats`);
   const seen = {
+    output: await converse(client.topic(`${name} chats`)),
     durable: await runDurableJob(client.topic(`${name} steps`)),
     bytes: bytes instanceof Uint8Array && [bytes.constructor.name, ...bytes],
     isTextWhole: text === large,
