@@ -350,7 +350,8 @@ export class StepCalls {
     const { host, failures } = this.#run;
     const { owner, calls } = call.scope;
     // A redrive from a step forgets the steps that were recorded after it, which must include its nested steps.
-    if (owner !== undefined && calls[0] === call) this.#recordStart(journal, owner, false);
+    // A nested function therefore waits for this record, because its first output would also record it.
+    if (owner !== undefined && calls[0] === call) this.#recordStart(journal, owner);
     // The branch that a `catch` block takes must be final before that branch has any effect.
     failures.markCaught(call.scope);
     const step = journal.steps.get(call.key);
@@ -364,13 +365,19 @@ export class StepCalls {
     const wasRedriven = step?.phase === 'exhausted' && step.failedIn?.id !== host.job.id;
     const mustRun = step === undefined || step.phase === 'running' || step.phase === 'failed';
     call.state = mustRun || wasRedriven ? 'startable' : 'recorded';
-    if (call.mayDecideRace) this.#recordStart(journal, call, true);
+    if (call.mayDecideRace) this.#recordStart(journal, call);
   }
 
-  #recordStart(journal: StepJournal, call: StepCall, isBarrier: boolean): void {
+  #recordStart(journal: StepJournal, call: StepCall): void {
     if (journal.isLegacy || journal.steps.has(call.key)) return;
     const extras = `,"started":true${encodePlace(call)}`;
-    this.#run.recorder.add({ name: call.name, kind: call.kind, members: '', extras, isBarrier });
+    this.#run.recorder.add({
+      name: call.name,
+      kind: call.kind,
+      members: '',
+      extras,
+      isBarrier: true,
+    });
   }
 
   async #encode(call: StepCall, operation: WaitOperation): Promise<void> {

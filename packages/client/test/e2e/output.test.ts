@@ -181,14 +181,15 @@ describe('job.emit', () => {
   it('lets a redrive forget a nested step that emits before the enclosing step is recorded', async () => {
     let runs = 0;
     await run(async (job) => {
-      await job.step('first', () => job.emit('first'));
-      job.emit('own');
+      await job.step('first', () => undefined);
+      // These values need two requests, which delay the record of the enclosing step.
+      for (const each of range(1001)) job.emit(each);
       await job.step('outer', () => job.step('inner', () => job.emit(++runs)));
       if (runs === 1) throw new Error('The answer is wrong.');
     });
     await topic.deadLetters.redrive({ ids: [id], fromStep: 'outer' });
     await queue.idle(PATIENT);
-    expect(await readValues()).toEqual(['first', 'own', 2]);
+    expect(await readValues()).toEqual([...range(1001), 2]);
   });
 
   it('drops the values of an attempt that has timed out', async () => {
