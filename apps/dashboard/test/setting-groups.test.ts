@@ -4,7 +4,14 @@ import { SETTING_GROUPS } from '../src/topics/setting-groups.ts';
 
 it('the settings dialog shows every setting that can be changed exactly once', () => {
   const grouped = SETTING_GROUPS.flatMap(({ settings }) => settings.map(({ path }) => path));
-  const limitFields = ['concurrency', 'rate', 'keys.concurrency', 'keys.rate', 'keys.exceptions'];
+  const limitFields = [
+    'concurrency',
+    'rate',
+    'keys.concurrency',
+    'keys.rate',
+    'keys.exceptions',
+    'keys.holdWhileWaiting',
+  ];
   const changeable = topicSettings.map(({ path }) => path).filter((path) => path !== 'ordering');
   expect([...grouped, ...limitFields].toSorted()).toEqual(changeable.toSorted());
 });

@@ -40,11 +40,11 @@ function useSelection(id: string, query: Query) {
 async function fetchFlow(id: string, cache: StepCache, signal: AbortSignal) {
   const flow = await read<'getFlow'>(flowPath(id), { signal });
   const job = flow.durable && flow.steps[0];
-  const steps = job && (await attempt(fetchSteps(job, cache, flow.isStale, signal))).value;
+  const list = job && (await attempt(fetchSteps(job, cache, flow.isStale, signal))).value;
   // A flow does not say which topic moved its job to a dead-letter topic, but the steps do.
-  const foreign = steps?.findLast(({ recordedIn = job?.topic }) => recordedIn !== job?.topic);
+  const foreign = list?.steps.findLast(({ recordedIn = job?.topic }) => recordedIn !== job?.topic);
   const failedIn = flow.state === 'failed' ? foreign?.recordedIn : undefined;
-  return { ...flow, timeline: job && steps && { job: { ...job, failedIn }, steps } };
+  return { ...flow, timeline: job && list && { job: { ...job, failedIn }, ...list } };
 }
 
 export function FlowPage({ id, query }: { id: string; query: Query }) {

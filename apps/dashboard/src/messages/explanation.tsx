@@ -33,8 +33,9 @@ export function Explanation(loaded: Loaded) {
     message: { state, ownFlow },
     topic,
     diagnosis,
+    steps,
   } = loaded;
-  if (state === 'waiting' && ownFlow !== undefined)
+  if (state === 'waiting' && ownFlow !== undefined && steps?.value?.steps.length !== 0)
     return <p class="banner">{diagnosis?.summary ?? 'The job is waiting for its steps.'}</p>;
   const addsCause =
     (state === 'ready' && diagnosis?.cause !== 'none') || diagnosis?.cause === 'blocked-by-failure';

@@ -6,6 +6,7 @@ import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { PageActions } from '../components/page-actions.tsx';
 import { Pairs } from '../components/pairs.tsx';
+import { OutputView } from '../output/output-view.tsx';
 import { noteChange } from '../polling.ts';
 import { flowHref, go, messageHref, searchHref, topicHref, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
@@ -66,6 +67,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
           ) : (
             <Explanation {...seen} />
           )}
+          <OutputView {...seen} />
           <Steps {...seen} />
           <div class="columns">
             <div>
@@ -111,12 +113,7 @@ function Steps({ message, topic: { name }, steps, isGone }: Loaded) {
   // A dead-letter topic no longer finds a job that has left it.
   const follow = ({ to }: Rerun) => to !== name && go(messageHref(to, originalId));
   return (
-    <StepTimeline
-      job={job}
-      steps={steps.value}
-      endedAt={completedAt ?? death?.at}
-      onRerun={follow}
-    />
+    <StepTimeline job={job} {...steps.value} endedAt={completedAt ?? death?.at} onRerun={follow} />
   );
 }
 

@@ -3,7 +3,7 @@ import { useRef, useState } from 'preact/hooks';
 import { freshnessOf, hasCode, messagePath, read, topicPath } from '../api.ts';
 import { type Attempt, attempt, fetchDiagnosis } from '../observations.ts';
 import { type Polled, changes, usePoll } from '../polling.ts';
-import { type JobStep, type StepCache, fetchSteps } from '../steps/job-steps.ts';
+import { type StepList, type StepCache, fetchSteps } from '../steps/job-steps.ts';
 import { type Message, fetchMessage, fetchPage, lastingId } from './content.ts';
 
 export interface Loaded {
@@ -12,7 +12,7 @@ export interface Loaded {
   readonly topic: TopicBody & { readonly isStale: boolean };
   /** Whether the message has been removed since the page opened. `message` is then its last known state. */
   readonly isGone: boolean;
-  readonly steps?: Attempt<JobStep[]> | undefined;
+  readonly steps?: Attempt<StepList> | undefined;
   readonly diagnosis?: Diagnosis | undefined;
 }
 

@@ -1,5 +1,5 @@
 import { type JobStepBody, type V1ReplyOf, jsonMembers, propertySource } from '@rrmq/contract';
-import { freshnessOf, messagePath, request } from '../api.ts';
+import { type CallOptions, freshnessOf, messagePath, request } from '../api.ts';
 import { changes } from '../polling.ts';
 
 /** A step with the source text of its result, which keeps large numbers exact. */
@@ -17,9 +17,17 @@ export interface Job {
 /** The results of one job can add up to many megabytes, so polling loads at most 100 KB of them per second on average. */
 const POLLED_CHARS_PER_MS = 100;
 
+/** A larger result is loaded only when the user opens it. */
+const POLLED_RESULT_BYTES_MAX = 4096;
+
+export interface StepList {
+  readonly steps: readonly JobStep[];
+  readonly unreadSignals?: V1ReplyOf<'listSteps'>['unreadSignals'];
+}
+
 /** The steps from a page's previous poll. */
 export interface StepCache {
-  latest?: { readonly version: string; readonly steps: JobStep[]; readonly freshUntilMs: number };
+  latest?: { readonly version: string; readonly list: StepList; readonly freshUntilMs: number };
 }
 
 function parseStep(json: string): JobStep {
@@ -27,29 +35,55 @@ function parseStep(json: string): JobStep {
   return { ...step, resultText: propertySource(json, 'result') };
 }
 
-/** Loads all durable steps of a job. */
+async function* readPages({ topic, id }: Job, query: CallOptions['query'], signal: AbortSignal) {
+  for (let cursor: string | null | undefined; cursor !== null;) {
+    const options = { query: { ...query, cursor }, signal };
+    const json: string = await (await request(`${messagePath(topic, id)}/steps`, options)).text();
+    const { nextCursor, unreadSignals } = JSON.parse(json) as V1ReplyOf<'listSteps'>;
+    const steps = jsonMembers(propertySource(json, 'steps') ?? '[]').map(({ source }) =>
+      parseStep(source),
+    );
+    yield { steps, unreadSignals, chars: json.length };
+    cursor = nextCursor;
+  }
+}
+
+/** Loads all durable steps of a job, without their large results. */
 export async function fetchSteps(
-  { topic, id, state }: Job,
+  job: Job,
   cache: StepCache,
   isStale: boolean,
   signal: AbortSignal,
-): Promise<JobStep[]> {
-  const version = `${id} ${state} ${changes.value}`;
+): Promise<StepList> {
+  const version = `${job.id} ${job.state} ${changes.value}`;
   const { latest } = cache;
-  if (latest?.version === version && performance.now() < latest.freshUntilMs) return latest.steps;
-  const steps: JobStep[] = [];
+  if (latest?.version === version && performance.now() < latest.freshUntilMs) return latest.list;
+  const query = { maxResultBytes: POLLED_RESULT_BYTES_MAX, ...freshnessOf({ isStale }) };
+  let list: StepList = { steps: [] };
   let chars = 0;
-  for (let cursor: string | null | undefined; cursor !== null;) {
-    const query = { cursor, ...freshnessOf({ isStale }) };
-    const json: string = await (
-      await request(`${messagePath(topic, id)}/steps`, { query, signal })
-    ).text();
-    steps.push(
-      ...jsonMembers(propertySource(json, 'steps') ?? '[]').map(({ source }) => parseStep(source)),
-    );
-    cursor = (JSON.parse(json) as V1ReplyOf<'listSteps'>).nextCursor;
-    chars += json.length;
+  for await (const page of readPages(job, query, signal)) {
+    list = { steps: [...list.steps, ...page.steps], unreadSignals: page.unreadSignals };
+    chars += page.chars;
   }
-  cache.latest = { version, steps, freshUntilMs: performance.now() + chars / POLLED_CHARS_PER_MS };
-  return steps;
+  cache.latest = { version, list, freshUntilMs: performance.now() + chars / POLLED_CHARS_PER_MS };
+  return list;
+}
+
+/** Loads the source text of a result that `fetchSteps` left out. */
+export async function fetchResult(
+  job: Job,
+  { name, order = 0, resultBytes }: JobStep,
+  signal: AbortSignal,
+): Promise<string> {
+  // The node has already listed this step, so a local read finds it even without a leader.
+  const query = {
+    afterOrder: order > 0 ? order - 1 : undefined,
+    maxResultBytes: resultBytes,
+    consistency: 'local',
+  };
+  for await (const { steps } of readPages(job, query, signal)) {
+    const found = steps.find((step) => step.name === name && (step.order ?? 0) === order);
+    if (found?.resultText !== undefined) return found.resultText;
+  }
+  throw new Error(`The step “${name}” no longer has this result. Refresh the page.`);
 }

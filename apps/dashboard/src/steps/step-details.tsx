@@ -1,25 +1,23 @@
 // What a timeline shows below a step: its child, its attempts, its outcome and what it is waiting for.
 import { type StepAttempt, listStepAttempts } from '@rrmq/contract';
-import { useState } from 'preact/hooks';
 import { Name } from '../components/name.tsx';
 import { formatDuration } from '../format.ts';
-import { JsonTree } from '../messages/body-view.tsx';
 import { Moment } from '../messages/moment.tsx';
 import { Reason } from '../messages/reason.tsx';
 import { messageHref } from '../route.ts';
 import { may } from '../session.ts';
-import type { JobStep } from './job-steps.ts';
-
-const INLINE_RESULT_CHARS_MAX = 100;
+import type { Job, JobStep } from './job-steps.ts';
+import { StepResult } from './step-result.tsx';
 
 interface Props {
+  readonly job: Job;
   readonly step: JobStep;
   /** Whether the job can never run again. */
   readonly isOver: boolean;
-  readonly onSignal: ((name: string) => void) | undefined;
+  readonly onSignal: (() => void) | undefined;
 }
 
-export function StepDetails({ step, isOver, onSignal }: Props) {
+export function StepDetails({ job, step, isOver, onSignal }: Props) {
   const attempts = listStepAttempts(step);
   const failure = describeFailure(step);
   return (
@@ -35,7 +33,7 @@ export function StepDetails({ step, isOver, onSignal }: Props) {
         />
       ))}
       {failure !== undefined && attempts.length === 0 && <Reason text={failure} isOpen={false} />}
-      {step.state === 'completed' && <Result {...step} />}
+      {step.state === 'completed' && <StepResult key={step.order} job={job} step={step} />}
       {!isOver && <Wait step={step} onSignal={onSignal} />}
     </div>
   );
@@ -77,7 +75,10 @@ function Child({ topic, id, state }: NonNullable<JobStep['child']>) {
   );
 }
 
-function Wait({ step: { name, kind, state, phase, until }, onSignal }: Omit<Props, 'isOver'>) {
+function Wait({
+  step: { name, kind, state, phase, until },
+  onSignal,
+}: Pick<Props, 'step' | 'onSignal'>) {
   if (phase === 'kept') return <p class="muted">The job has not waited for this signal yet.</p>;
   if (phase === 'due') return <p>The backoff has ended, so the next attempt is due.</p>;
   const isSleeping = state === 'pending' && kind === 'sleep';
@@ -100,24 +101,10 @@ function Wait({ step: { name, kind, state, phase, until }, onSignal }: Omit<Prop
         )}
       </p>
       {onSignal && (
-        <button class="primary" aria-label={`Send signal ${name}`} onClick={() => onSignal(name)}>
+        <button class="primary" aria-label={`Send signal ${name}`} onClick={onSignal}>
           Send signal
         </button>
       )}
     </div>
-  );
-}
-
-function Result({ resultText }: JobStep) {
-  const [isOpen, setOpen] = useState(false);
-  if (resultText === undefined) return null;
-  if (resultText.length <= INLINE_RESULT_CHARS_MAX) return <code>{resultText}</code>;
-  return (
-    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>
-        <code>{resultText.slice(0, INLINE_RESULT_CHARS_MAX)}…</code>
-      </summary>
-      {isOpen && <JsonTree source={resultText} />}
-    </details>
   );
 }

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { Name } from '../components/name.tsx';
 import { formatCount, formatDuration, plural } from '../format.ts';
 import { may } from '../session.ts';
-import type { Job, JobStep } from './job-steps.ts';
+import type { Job, JobStep, StepList } from './job-steps.ts';
 import { type Rerun, RerunDialog, findRerun } from './rerun-dialog.tsx';
 import { SignalDialog } from './signal-dialog.tsx';
 import { StepDetails } from './step-details.tsx';
@@ -36,19 +36,19 @@ function omitSimilar(steps: readonly JobStep[]): JobStep[] {
   return steps.toReversed().filter(isRecent).toReversed();
 }
 
-interface Props {
+interface Props extends StepList {
   readonly job: Job;
-  readonly steps: readonly JobStep[];
   /** When the job completed or failed. */
   readonly endedAt: string | undefined;
   readonly onRerun?: (rerun: Rerun) => void;
 }
 
 /** Draws the durable steps of a job on a shared time axis. */
-export function StepTimeline({ job, steps, endedAt, onRerun }: Props) {
+export function StepTimeline({ job, steps, unreadSignals = [], endedAt, onRerun }: Props) {
   const [showsAll, setShowsAll] = useState(false);
-  const [signal, setSignal] = useState<string | undefined>(undefined);
+  const [signal, setSignal] = useState<JobStep | undefined>(undefined);
   const [rerun, setRerun] = useState<Rerun | undefined>(undefined);
+  if (steps.length + unreadSignals.length === 0) return null;
   const showsTopics = hasForeignSteps(steps, job.topic);
   const shown = showsAll ? steps : omitSimilar(steps);
   const nowMs = endedAt === undefined ? Date.now() : Date.parse(endedAt);
@@ -68,6 +68,19 @@ export function StepTimeline({ job, steps, endedAt, onRerun }: Props) {
             {plural(steps.length, 'step')} in {formatDuration(totalMs)}
           </span>
         </header>
+        {unreadSignals.length > 0 && (
+          <p class="toolbar">
+            Unread signals:{' '}
+            {unreadSignals.map(({ name, count }) => (
+              <span key={name}>
+                <b>
+                  <Name text={name} />
+                </b>{' '}
+                ({formatCount(count)})
+              </span>
+            ))}
+          </p>
+        )}
         <ol class="timeline-steps">
           {shown.map((step) => {
             const { name, kind, recordedIn } = step;
@@ -105,9 +118,10 @@ export function StepTimeline({ job, steps, endedAt, onRerun }: Props) {
                 </span>
                 <div class="details">
                   <StepDetails
+                    job={job}
                     step={step}
                     isOver={isOver}
-                    onSignal={may('publish', job.topic) ? setSignal : undefined}
+                    onSignal={may('publish', job.topic) ? () => setSignal(step) : undefined}
                   />
                   {action && (
                     <button
@@ -131,7 +145,7 @@ export function StepTimeline({ job, steps, endedAt, onRerun }: Props) {
         )}
       </section>
       {signal !== undefined && (
-        <SignalDialog job={job} name={signal} onClose={() => setSignal(undefined)} />
+        <SignalDialog job={job} wait={signal} onClose={() => setSignal(undefined)} />
       )}
       {rerun && <RerunDialog rerun={rerun} onRerun={onRerun} onClose={() => setRerun(undefined)} />}
     </>

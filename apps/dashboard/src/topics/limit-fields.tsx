@@ -27,6 +27,14 @@ export function LimitFields({ settings, onEdit }: Props) {
         <small class="muted">
           Messages with the same key stay in order only if the concurrency is 1.
         </small>
+        <label class="check">
+          <input
+            type="checkbox"
+            name="keys.holdWhileWaiting"
+            defaultChecked={keys.holdWhileWaiting === true}
+          />{' '}
+          {TOPIC_SETTINGS['keys.holdWhileWaiting'].label}
+        </label>
       </fieldset>
       <Exceptions exceptions={keys.exceptions} onEdit={onEdit} />
     </>
@@ -240,6 +248,11 @@ export function readLimits(form: FormData, { keys }: TopicSettingsBody): object 
   }
   return {
     ...readLimitPair(form, 'topic'),
-    keys: { ...keys, ...readLimitPair(form, 'keys'), exceptions: Object.fromEntries(exceptions) },
+    keys: {
+      ...keys,
+      ...readLimitPair(form, 'keys'),
+      holdWhileWaiting: form.has('keys.holdWhileWaiting') || undefined,
+      exceptions: Object.fromEntries(exceptions),
+    },
   };
 }

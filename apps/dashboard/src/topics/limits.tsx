@@ -39,7 +39,10 @@ function descriptionsByLabel(settings: TopicSettingsBody): Map<string, string> {
   );
   return new Map([
     ['Topic', describeLimits(settings)],
-    ['Per key', describeLimits(keys)],
+    [
+      'Per key',
+      `${describeLimits(keys)}${keys.holdWhileWaiting ? ', held while a job waits' : ''}`,
+    ],
     ...exceptions,
   ]);
 }
