@@ -41,7 +41,8 @@ export function textOf(body: unknown): string {
   return isJsonString(body) ? (JSON.parse(String(body)) as string) : String(body);
 }
 
-const isJsonString = (source: unknown): boolean => String(source).trimStart().startsWith('"');
+export const isJsonString = (source: unknown): boolean =>
+  String(source).trimStart().startsWith('"');
 
 /** Formats a message body for one cell of a row. JSON is put on one line, so that the cell still holds valid JSON. */
 export function cellOf(body: unknown): string {

@@ -191,7 +191,7 @@ describe('rrmq work --result', () => {
     ['echo 42', ',"result":42', ''],
     ['printf "a\\nb"', ',"result":"a\\nb"', ''],
     ['true', '', ''],
-    ['seq 100000', '', 'exceeds 65536 bytes'],
+    ['seq 200000', '', 'exceeds 1048576 bytes'],
     ['printf "\\377"', '', 'is not UTF-8 text'],
   ])('stores the output of %s', async (script, member, warning) => {
     const { id } = await topic.publish('job');
@@ -242,4 +242,14 @@ describe('other commands', () => {
   ])('refuse %s', async (line, text) => {
     expect(await run(line)).toMatchObject({ code: 2, err: expect.stringContaining(text) });
   });
+});
+
+it('--key-hold-while-waiting turns the setting on and off for all keys', async () => {
+  const flag = '--key-hold-while-waiting';
+  await run(`topic create held ${flag} on`);
+  expect((await run('topic show held')).out).toContain('key hold while waiting\ton');
+  expect((await run('export')).out).toContain('holdWhileWaiting: true');
+  expect((await run(`topic set held ${flag} off --for-key a --key-concurrency 2`)).code).toBe(2);
+  expect((await run(`topic set held ${flag} off`)).code).toBe(0);
+  expect((await run('export')).out).not.toContain('holdWhileWaiting');
 });

@@ -1,5 +1,6 @@
 // Renders stored messages with their results, progress and failure reasons.
 import type { StoredMessage } from '@rrmq/client';
+import { RESULT_BYTES_MAX } from '@rrmq/contract';
 import { valueCell } from '../job-values.ts';
 import {
   type MessageState,
@@ -12,7 +13,7 @@ import type { Facts, Output } from '../output.ts';
 import type { Session } from '../session.ts';
 import { type Column, field, numeric } from '../terminal/drawing.ts';
 import { colorsOf, onOneLine, pad, widthOf } from '../terminal/text.ts';
-import { formatDuration, formatQuantity, formatSince, formatSpan } from '../units.ts';
+import { formatBytes, formatDuration, formatQuantity, formatSince, formatSpan } from '../units.ts';
 import { diagnosisFacts, diagnosisText, tryDiagnosis } from './diagnosis.ts';
 import { reasonLines, valueLines } from './row-details.ts';
 import { stepFacts, timelineText } from './timeline.ts';
@@ -117,10 +118,15 @@ export async function showMessage(session: Session, topic: string, id: string): 
   const { io, client, output, call } = session;
   const handle = client.topic(topic);
   const message = await handle.message(id, call);
-  const steps = message.ownFlow === undefined ? undefined : await handle.steps(id, call);
+  const maxResultBytes = output.isJson ? undefined : RESULT_BYTES_MAX;
+  const listed =
+    message.ownFlow === undefined ? undefined : await handle.steps(id, { ...call, maxResultBytes });
+  // The cluster keeps output in the job's own flow, which does not make the job durable.
+  const hasOnlyOutput = message.output !== undefined && listed?.length === 0;
+  const steps = hasOnlyOutput ? undefined : listed;
   const hasStarted = message.state === 'leased' || message.state === 'completed';
   const diagnosis = hasStarted ? undefined : await tryDiagnosis(handle.diagnose(id, call));
-  const facts = factsOf(message, output);
+  const facts = factsOf(message, output).filter(([name]) => name !== 'own flow' || !hasOnlyOutput);
   const holder = message.topic ?? topic;
   if (!output.isTable) {
     const failures = message.history.map(
@@ -170,6 +176,7 @@ function factsOf(message: StoredMessage, output: Output): Facts {
     ['first delivered', message.firstDeliveredAt],
     ...originFacts(message),
     ...jobFacts(message),
+    ...outputFacts(message, output),
     ['expires', message.expiresAt],
     ['deliveries', String(message.deliveries)],
     ['failures', String(message.failures)],
@@ -193,6 +200,12 @@ function factsOf(message: StoredMessage, output: Output): Facts {
       .map(([name, value]) => [`attribute ${name}`, value] as const),
     ...typedAttributeFacts(message),
   ];
+}
+
+function outputFacts({ output: stored }: StoredMessage, output: Output): Facts {
+  if (stored === undefined) return [];
+  const plain = `${formatBytes(stored.bytes)}${stored.truncated ? ', truncated' : ''}`;
+  return [['output', output.wording({ table: `${plain} (print it with --follow)`, plain })]];
 }
 
 function originFacts({ origin }: StoredMessage): Facts {

@@ -28,6 +28,7 @@ import {
   checkScope,
   resolveFilter,
 } from './filters.ts';
+import { followOutput } from './follow.ts';
 import { showMessage, showMessageTable } from './message-views.ts';
 
 /** The options that `peek` and `dead ls` share. */
@@ -105,17 +106,32 @@ export function addShowCommand(program: RrmqCommand): void {
   program
     .command('show <topic> <id>')
     .description('Show a job with its result, timings, failures and steps')
+    .option('-f, --follow', "Print the job's output instead, until the job finishes")
+    .addOption(
+      new DependentOption(
+        '--after <cursor>',
+        'Continue the output after a cursor from -o jsonl (default: from the start)',
+      ).needs('--follow'),
+    )
     .details(`
 If the job has not started, the output says why. An acked message can be shown
 only if its topic has retention. -o json has step results and errors in full.
+
+--follow prints strings as they are, and other values as lines of JSON. Control
+characters are escaped. -o jsonl prints each exact value with its step, attempt
+and cursor. The exit code is 0 even if the job fails.
 
 ${ID_HELP}
 
 Examples:
   $ rrmq show orders 7-1041
   $ rrmq show orders dedup:order-4711
+  $ rrmq show orders 7-1041 --follow
   $ rrmq show orders 7-1041 -o json | jq .progress`)
-    .runConnected(showMessage);
+    .runConnected(
+      (session, topic: string, id: string, { follow, after }: { follow?: true; after?: string }) =>
+        follow ? followOutput(session, topic, id, after) : showMessage(session, topic, id),
+    );
 }
 
 export function addListOptions(command: RrmqCommand, noun: string, listed: number): RrmqCommand {

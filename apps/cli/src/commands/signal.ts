@@ -8,28 +8,56 @@ import { isJson } from '../message-content.ts';
 import { warn } from '../terminal/text.ts';
 import { readText } from './publish/message-file.ts';
 
-type SignalArguments = [topic: string, id: string, name: string, payload: string | undefined];
+type SignalArguments = [
+  topic: string,
+  id: string,
+  name: string,
+  payload: string | undefined,
+  options: { readonly append?: true; readonly dedupId?: string },
+];
 
 export function addSignalCommand(program: RrmqCommand): void {
   program
     .command('signal <topic> <id> <name>')
     .description('Send a signal, such as an approval, to a job')
     .argument('[payload]', 'JSON or text, or - to read standard input (default: null)')
+    .option('--append', 'Add the signal to a queue that the job reads with job.signals()')
+    .option(
+      '--dedup-id <id>',
+      'With --append, ignore the signal if the job already got one with this ID (default: none)',
+    )
     .details(`
 A signal that arrives before the job waits for it is kept. The first valid
 signal of a name wins, so it is safe to repeat the command. The command exits
 with code 1 if the wait has timed out or the job has completed.
 
+With --append, the job receives every signal of the name, in order. Repeating
+the command then sends another signal, unless you pass the same --dedup-id.
+
 ${ID_HELP}
 
 Examples:
   $ rrmq signal documents 7-1041 approved
-  $ rrmq signal documents dedup:doc-17 approved '{"by":"legal"}'`)
+  $ rrmq signal documents dedup:doc-17 approved '{"by":"legal"}'
+  $ rrmq signal chats dedup:chat-7 message 'Hello' --append --dedup-id turn-1`)
     .runConnected(
-      async ({ io, client, output, gracefulCall }, ...[topic, id, name, text]: SignalArguments) => {
+      async (
+        { io, client, output, gracefulCall },
+        ...[topic, id, name, text, { append, dedupId }]: SignalArguments
+      ) => {
+        if (dedupId !== undefined && !append)
+          throw usageFailure(
+            '--dedup-id can only be used with --append.',
+            'Add --append, or remove --dedup-id.',
+          );
         const payload = await readPayload(io, text);
-        const { duplicate } = await client.topic(topic).signal(id, name, payload, gracefulCall);
+        const { duplicate } = await client
+          .topic(topic)
+          .signal(id, name, payload, { ...gracefulCall, append, dedupId });
         if (output.isJson) return output.record({ topic, id, name, duplicate }, []);
+        if (duplicate && dedupId !== undefined)
+          return warn(io, `Job ${id} already has a signal with the dedup ID "${dedupId}".`);
+        if (append) return output.note(`Appended the signal "${name}" to job ${id}.`);
         if (duplicate)
           return warn(
             io,

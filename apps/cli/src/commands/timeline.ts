@@ -6,7 +6,7 @@ import type { Facts } from '../output.ts';
 import type { Session } from '../session.ts';
 import { type Column, field } from '../terminal/drawing.ts';
 import { colorsOf, onOneLine } from '../terminal/text.ts';
-import { formatSpan } from '../units.ts';
+import { formatBytes, formatSpan } from '../units.ts';
 import { reasonLines, valueLines } from './row-details.ts';
 
 const BAR_WIDTH = 16;
@@ -27,15 +27,28 @@ const PHASES = {
 const describePhase = (step: JobStep): string => PHASES[resolveStepPhase(step)][0];
 
 /** Says what a step is waiting for, or which child it has called. */
-function describeWait({ name, kind, state, phase, child, until }: JobStep): string | undefined {
+function describeWait({
+  name,
+  queue = name,
+  kind,
+  state,
+  phase,
+  child,
+  until,
+}: JobStep): string | undefined {
   const isPending = state === 'pending';
   if (child !== undefined)
     return `${isPending ? 'waiting for' : 'called'} job ${child.id} in "${child.topic}" (${child.state})`;
   if (phase === 'retrying' && until !== undefined) return `next attempt at ${until}`;
   if (!isPending) return undefined;
   const end = until === undefined ? '' : ` until ${until}`;
-  return kind === 'signal' ? `waiting for signal "${name}"${end}` : `sleeping${end}`;
+  return kind === 'signal' ? `waiting for signal "${queue}"${end}` : `sleeping${end}`;
 }
+
+const describeOmittedResult = ({ resultBytes }: JobStep): string | undefined =>
+  resultBytes === undefined
+    ? undefined
+    : `result of ${formatBytes(resultBytes)} (print it with -o json)`;
 
 const firstLineOf = (text: string): string => text.split('\n')[0] ?? '';
 
@@ -68,7 +81,7 @@ export function stepFacts(steps: readonly JobStep[], topic: string): Facts {
       showsTopics && step.recordedIn !== undefined && `recorded in "${step.recordedIn}"`,
       describeWait(step),
       describeFailure(step),
-      valueCell(step.result),
+      valueCell(step.result) ?? describeOmittedResult(step),
     ];
     return [
       [`step ${step.name}`, parts.filter(Boolean).join(', ')],
@@ -117,12 +130,14 @@ export function timelineText(
   ]);
   const colors = colorsOf(io);
   const lines = steps.flatMap((step, index) => {
-    const wait = describeWait(step);
+    const notes = [describeWait(step), describeOmittedResult(step)].filter(
+      (note) => note !== undefined,
+    );
     const attempts = describeAttempts(step);
     return [
       rows[index],
       ...attempts.flatMap((text) => reasonLines(text, colors)),
-      ...(wait === undefined ? [] : [`  ${colors.dim('│')} ${onOneLine(wait)}`]),
+      ...notes.map((note) => `  ${colors.dim('│')} ${onOneLine(note)}`),
       ...(attempts.length === 0 ? reasonLines(describeFailure(step), colors) : []),
       ...valueLines(io, step.kind === 'signal' ? 'payload' : 'result', step.result),
     ];

@@ -16,6 +16,7 @@ export interface LimitOptions {
   readonly keyConcurrency?: Given<number>;
   readonly keyRate?: Given<Omit<Rate, 'burst'>>;
   readonly keyBurst?: Given<number>;
+  readonly keyHoldWhileWaiting?: 'on' | 'off';
   readonly forKey?: readonly string[];
   readonly removeException?: readonly string[];
 }
@@ -54,7 +55,7 @@ export function buildLimitPatch(options: LimitOptions, before?: Settings): Topic
 }
 
 function buildKeysPatch(options: LimitOptions, before: Settings['keys']) {
-  const { keyConcurrency, keyRate: rate, keyBurst: burst } = options;
+  const { keyConcurrency, keyRate: rate, keyBurst: burst, keyHoldWhileWaiting: hold } = options;
   const { forKey = [], removeException = [] } = options;
   checkExceptions(options, before);
   // In the per-key settings, `null` means "no limit", not "reset to the default".
@@ -73,6 +74,9 @@ function buildKeysPatch(options: LimitOptions, before: Settings['keys']) {
   ]);
   return {
     ...(forKey.length === 0 && limitsAfter(before?.rate)),
+    ...(hold === 'on' && { holdWhileWaiting: true }),
+    // Earlier releases reject the field, so it is turned off only if it is on.
+    ...(hold === 'off' && before?.holdWhileWaiting === true && { holdWhileWaiting: false }),
     ...(!isEmpty(exceptions) && { exceptions }),
   };
 }
@@ -80,6 +84,12 @@ function buildKeysPatch(options: LimitOptions, before: Settings['keys']) {
 function checkExceptions(options: LimitOptions, before: Settings['keys']): void {
   const { keyConcurrency, keyRate, keyBurst, forKey = [], removeException = [] } = options;
   if (forKey.length === 0) return;
+  if (options.keyHoldWhileWaiting !== undefined) {
+    throw usageFailure(
+      '--key-hold-while-waiting applies to all keys, so it cannot be used with --for-key.',
+      'Set it in a separate command.',
+    );
+  }
   if ((keyConcurrency ?? keyRate ?? keyBurst) === undefined) {
     throw usageFailure(
       '--for-key was passed without a limit for that key.',

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Delivery, RrmqError } from '@rrmq/client';
-import { RESULT_BYTES_MAX } from '@rrmq/contract';
+import { LARGE_RESULT_BYTES_MAX } from '@rrmq/contract';
 import { Failure } from '../../failure.ts';
 import { OutputClosed, reasonOf, write } from '../../io.ts';
 import { jsonTextOf } from '../../job-values.ts';
@@ -18,7 +18,7 @@ import { type HandlerExit, HandlerProcess } from './handler-process.ts';
 const RETRY_LATER = 75;
 
 /** The most output that can become a result, which is the largest result followed by a line ending. */
-const OUTPUT_BYTES_MAX = RESULT_BYTES_MAX + 2;
+const STDOUT_BYTES_MAX = LARGE_RESULT_BYTES_MAX + 2;
 
 /** How `rrmq work` runs its handler. Durations are in milliseconds. */
 export interface HandlerSettings {
@@ -30,6 +30,8 @@ export interface HandlerSettings {
   readonly jobTimeout?: number;
   /** Whether standard output is the result. */
   readonly result?: true;
+  /** Whether the text that the handler prints is stored as the job's output. */
+  readonly keepOutput?: true;
 }
 
 /** The state of one attempt, which `stop` can reach before the process exists. */
@@ -94,7 +96,7 @@ export class Handlers {
 
   async #runProcess(run: Run, variables: Record<string, string>): Promise<Outcome> {
     const { io, urls } = this.#session;
-    const { topic, handler: command, jobTimeout, retryAfter, result } = this.#settings;
+    const { topic, handler: command, jobTimeout, retryAfter, result, keepOutput } = this.#settings;
     const { delivery, control } = run;
     const { body } = delivery;
     const output: Buffer[] = [];
@@ -109,9 +111,14 @@ export class Handlers {
         ...variables,
       },
       input: Buffer.isBuffer(body) ? body : textOf(body),
+      onText:
+        keepOutput &&
+        ((stream, text) => {
+          if (!result || stream === 'stderr') delivery.emit(text);
+        }),
       onOutput: async (stream, lines) => {
         if (result && stream === 'stdout') {
-          if (outputBytes <= OUTPUT_BYTES_MAX) output.push(lines);
+          if (outputBytes <= STDOUT_BYTES_MAX) output.push(lines);
           outputBytes += lines.length;
           return;
         }
@@ -148,9 +155,9 @@ export class Handlers {
     }
     const result = jsonTextOf(output.toString().replace(/\r?\n$/, ''));
     const isTooLarge =
-      output.length > OUTPUT_BYTES_MAX || Buffer.byteLength(result) > RESULT_BYTES_MAX;
+      output.length > STDOUT_BYTES_MAX || Buffer.byteLength(result) > LARGE_RESULT_BYTES_MAX;
     if (!isTooLarge && isUtf8(output)) return { kind: 'done', result };
-    const summary = `the result ${isTooLarge ? `exceeds ${RESULT_BYTES_MAX} bytes` : 'is not UTF-8 text'}`;
+    const summary = `the result ${isTooLarge ? `exceeds ${LARGE_RESULT_BYTES_MAX} bytes` : 'is not UTF-8 text'}`;
     if (delivery.flow !== undefined)
       return { kind: 'rejected', summary, reason: asSentence(summary) };
     control.log(`Message ${delivery.id} is acked without a result, because ${summary}.`);

@@ -1,6 +1,6 @@
 import { type ChildProcessWithoutNullStreams, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import type { Readable } from 'node:stream';
+import { StringDecoder } from 'node:string_decoder';
 import { setTimeout as delay } from 'node:timers/promises';
 import { reasonOf } from '../../io.ts';
 
@@ -33,6 +33,8 @@ export interface HandlerOptions {
   readonly input: string | Uint8Array;
   /** Receives the handler's output in chunks of complete lines. */
   readonly onOutput: (stream: 'stdout' | 'stderr', lines: Buffer) => Promise<void>;
+  /** Receives the same output as text, without waiting for the end of a line. */
+  readonly onText?: ((stream: 'stdout' | 'stderr', text: string) => void) | undefined;
 }
 
 /** How a handler process exited. */
@@ -110,8 +112,8 @@ export class HandlerProcess {
     }
   }
 
-  async #run({ input, onOutput }: HandlerOptions): Promise<HandlerExit> {
-    const { stdin, stdout, stderr } = this.#child;
+  async #run({ input, onOutput, onText }: HandlerOptions): Promise<HandlerExit> {
+    const { stdin } = this.#child;
     const exited = once(this.#child, 'exit').catch((error: unknown) => {
       throw new HandlerNotStarted(reasonOf(error), { cause: error });
     });
@@ -130,10 +132,13 @@ export class HandlerProcess {
       flow.forwarded += 1;
     };
     // Forwarding fails if the handler's pipe or our own output closes early. These errors are safe to ignore here.
-    const read = Promise.all([
-      forwardLines(stdout, forward('stdout')),
-      forwardLines(stderr, forward('stderr')),
-    ]).catch(() => undefined);
+    const read = Promise.all(
+      (['stdout', 'stderr'] as const).map((stream) => {
+        const pipe = this.#child[stream];
+        const chunks = onText ? tapText(pipe, (text) => onText(stream, text)) : pipe;
+        return forwardLines(chunks, forward(stream));
+      }),
+    ).catch(() => undefined);
     const [code, signal] = (await exited) as [number | null, NodeJS.Signals | null];
     this.#hasExited = true;
     await this.#drain(read, flow);
@@ -180,13 +185,12 @@ const LINE_FEED = 0x0a;
  * within a line. A slow `onLines` callback applies backpressure to the handler.
  */
 async function forwardLines(
-  output: Readable,
+  output: AsyncIterable<Buffer>,
   onLines: (lines: Buffer) => Promise<void>,
 ): Promise<void> {
   let parts: Buffer[] = [];
   let bytes = 0;
-  for await (const chunk of output) {
-    const part = chunk as Buffer;
+  for await (const part of output) {
     const end = part.lastIndexOf(LINE_FEED) + 1;
     if (end === 0 && bytes + part.length < LINE_BYTES_MAX) {
       parts.push(part);
@@ -200,6 +204,21 @@ async function forwardLines(
   }
   // Terminate an unfinished last line, so that the next handler's output starts on a new line.
   if (bytes > 0) await onLines(Buffer.concat([...parts, Buffer.of(LINE_FEED)]));
+}
+
+/** Yields the chunks unchanged, and passes their text to `onText`. A character can span two chunks. */
+async function* tapText(
+  chunks: AsyncIterable<Buffer>,
+  onText: (text: string) => void,
+): AsyncGenerator<Buffer> {
+  const decoder = new StringDecoder();
+  for await (const chunk of chunks) {
+    const text = decoder.write(chunk);
+    if (text !== '') onText(text);
+    yield chunk;
+  }
+  const rest = decoder.end();
+  if (rest !== '') onText(rest);
 }
 
 /** Decodes the end of a handler's standard error. */

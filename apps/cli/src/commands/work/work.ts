@@ -29,6 +29,10 @@ export function addWorkCommand(program: RrmqCommand): void {
     .option(
       '--result',
       "Store the handler's standard output as the message's result instead of printing it",
+    )
+    .option(
+      '--keep-output',
+      'Also store what the handler prints, for `rrmq show --follow` and the dashboard',
     );
   addWorkerOptions(command, 'handlers')
     .details(help)
@@ -58,9 +62,13 @@ The lease is extended automatically while the handler runs. The handler is
 stopped if the message is canceled or the lease is lost.
 
 With --result, the handler's output becomes the result, as JSON if it is valid
-JSON and as a string otherwise. The limit is 64 KiB. A handler can also run
+JSON and as a string otherwise. The limit is 1 MiB. A handler can also run
 \`rrmq progress "$RRMQ_TOPIC" VALUE\`. A flow step gets RRMQ_FLOW, RRMQ_STEP and
 RRMQ_RESULTS_FILE, a JSON file with the results of its dependencies by name.
+
+With --keep-output, standard output and standard error are stored as the job's
+output, up to 8 MiB across all attempts. Bytes that are not UTF-8 are replaced.
+Together with --result, only standard error is stored as output.
 
 The handler's exit code determines what happens to the message:
   0      Success. The message is acknowledged.
@@ -82,6 +90,7 @@ Examples:
   $ rrmq work orders -c 8 -- ./handler
   $ rrmq work emails -- sh -c 'jq -r .to | xargs -I{} ./send-email {}'
   $ rrmq work totals --result -- sh -c 'jq add "$RRMQ_RESULTS_FILE"'
+  $ rrmq work builds --keep-output -- ./build.sh
   $ rrmq work jobs --until-empty -- python3 job.py`;
 
 /** Checks that the handler is executable, so that a typo is reported before any message is received. */
