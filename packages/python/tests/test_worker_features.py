@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from queue import Queue
 from typing import Any
 
@@ -235,6 +236,40 @@ async def test_asyncio_hooks_can_pause_and_stop_their_worker(async_topic: rrmq.A
     worker.resume()
     await asyncio.wait_for(worker.wait(), TIMEOUT)
     assert events.get_nowait() == (None, "failures")
+
+
+@pytest.mark.parametrize("method", ["pause", "stop"])
+def test_the_pool_of_a_handler_can_pause_and_stop_its_worker(
+    topic: rrmq.Topic, method: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr("rrmq._sync_worker.DEADLOCK_HINT_SECONDS", 0)
+
+    def handle(job: rrmq.Job) -> bool:
+        pool.submit(getattr(worker, method), wait=False).result(TIMEOUT)
+        waiting = pool.submit(getattr(worker, method))
+        until(lambda: "pass wait=False" in caplog.text)
+        return waiting.done()
+
+    with ThreadPoolExecutor() as pool:
+        worker = topic.start(handle)
+        assert topic.publish_and_wait(1, timeout=TIMEOUT) is False
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("method", ["pause", "stop"])
+async def test_an_executor_can_pause_and_stop_an_asyncio_worker(
+    async_topic: rrmq.AsyncTopic, method: str
+) -> None:
+    loop = asyncio.get_running_loop()
+
+    def control() -> None:
+        asyncio.run_coroutine_threadsafe(getattr(worker, method)(wait=False), loop).result(TIMEOUT)
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        await loop.run_in_executor(None, control)
+
+    worker = async_topic.start(handle)
+    await async_topic.publish_and_wait(1, timeout=TIMEOUT)
 
 
 def test_ensure_warns_once_of_each_difference(

@@ -204,13 +204,14 @@ class AsyncWorker:
     def is_paused(self) -> bool:
         return self._consumer.is_paused
 
-    async def pause(self) -> None:
+    async def pause(self, *, wait: bool = True) -> None:
         """Stops starting jobs in this worker, releases its prefetched jobs, and waits for running handlers.
 
-        In one of this worker's handlers or hooks, the call returns at once.
+        In one of this worker's handlers or hooks, the call returns at once. In a thread that a handler
+        waits for, pass `wait=False`, or the two would wait for each other.
         """
         self._consumer.set_paused(True)
-        if current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
+        if wait and current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
             await await_on(self._consumer.wait_until_paused())
 
     def resume(self) -> None:
@@ -226,13 +227,14 @@ class AsyncWorker:
         if not self._consumer.is_inherited:
             await asyncio.shield(asyncio.wrap_future(self._consumer.done))
 
-    async def stop(self, timeout: Duration | None = None) -> None:
+    async def stop(self, timeout: Duration | None = None, *, wait: bool = True) -> None:
         """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
 
-        In one of this worker's handlers or hooks, the call returns at once.
+        In one of this worker's handlers or hooks, the call returns at once. In a thread that a handler
+        waits for, pass `wait=False`, or the two would wait for each other.
         """
         self._consumer.stop(timeout)
-        if current_consumer.get() is not self._consumer:
+        if wait and current_consumer.get() is not self._consumer:
             await self.wait()
 
     async def __aenter__(self) -> Self:

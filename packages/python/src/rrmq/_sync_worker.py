@@ -1,7 +1,9 @@
 """Jobs and workers of the synchronous API, whose handlers run in threads."""
 
+import asyncio
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from contextvars import Context
 from functools import partial
 from typing import Any, ParamSpec, TypeVar, cast
@@ -13,12 +15,13 @@ from ._consumer import Consumer, Middleware, WorkerOptions
 from ._dead_hook import DeadHook
 from ._delivery import Delivery, current_delivery
 from ._job import UNCHANGED, BaseJob, current_consumer, encode_children
-from ._loop import block_on, wait_for_result
+from ._loop import block_on, submit, wait_for_result
 from ._messages import CHILD_FIELDS, Body, ChildOptions, Duration, Message, Result
 from ._middleware import Handler, call_handler, check_handler, check_middleware
 from ._process import require_real_threads
 from ._producer import BaseTopic, to_codec
 from ._schema import Schema
+from ._settler import log
 from ._shutdown import stop_all, wait_for_any
 from ._signals import stop_on_signals
 from ._steps.host import StepHost, parse_settings
@@ -31,6 +34,8 @@ T = TypeVar("T")
 
 # Each waiting handler keeps its thread, and with it any thread-local database connection.
 WAITING_DEFAULT = 64
+# After this long, a thread that waits for the handlers is warned that one of them may be waiting for it.
+DEADLOCK_HINT_SECONDS = 30
 
 
 class PolicySteps:
@@ -174,14 +179,16 @@ class Worker:
     def is_paused(self) -> bool:
         return self._consumer.is_paused
 
-    def pause(self) -> None:
+    def pause(self, *, wait: bool = True) -> None:
         """Stops starting jobs in this worker, releases its prefetched jobs, and waits for running handlers.
 
-        In one of this worker's handlers or hooks, the call returns at once.
+        In one of this worker's handlers or hooks, the call returns at once. In a thread that a handler
+        waits for, pass `wait=False`, or the two would wait for each other.
         """
         self._consumer.set_paused(True)
-        if current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
-            block_on(self._consumer.wait_until_paused())
+        if wait and current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
+            with self._explaining_wait("pause"):
+                block_on(self._consumer.wait_until_paused())
 
     def resume(self) -> None:
         """Starts taking jobs again after `pause`."""
@@ -196,20 +203,40 @@ class Worker:
         if not self._consumer.is_inherited:
             wait_for_result(self._consumer.done)
 
-    def stop(self, timeout: Duration | None = None) -> None:
+    def stop(self, timeout: Duration | None = None, *, wait: bool = True) -> None:
         """Stops receiving and waits for running handlers. Their jobs are released after `timeout`.
 
-        In one of this worker's handlers or hooks, the call returns at once.
+        In one of this worker's handlers or hooks, the call returns at once. In a thread that a handler
+        waits for, pass `wait=False`, or the two would wait for each other.
         """
         self._consumer.stop(timeout)
-        if current_consumer.get() is not self._consumer:
-            self.wait()
+        if wait and current_consumer.get() is not self._consumer and not self._consumer.is_inherited:
+            with self._explaining_wait("stop"):
+                self.wait()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.stop()
+
+    @contextmanager
+    def _explaining_wait(self, method: str) -> Iterator[None]:
+        """Warns of a possible deadlock, because Python cannot tell whether a thread works for a handler."""
+        thread = threading.current_thread()
+
+        async def warn() -> None:
+            await asyncio.sleep(DEADLOCK_HINT_SECONDS)
+            if thread is not threading.main_thread():
+                text = "worker.%s() in thread %r is still waiting for the handlers in %r. %s"
+                fix = "If a handler waits for that thread, pass wait=False to avoid a deadlock."
+                log.warning(text, method, thread.name, self._consumer.codec.name, fix)
+
+        warning = submit(warn())
+        try:
+            yield
+        finally:
+            warning.cancel()
 
     def _count_missing_threads(self) -> int:
         consumer = self._consumer
