@@ -90,7 +90,7 @@ export const REQUEST_MS = 300_000;
  */
 export const KEY_EXCEPTIONS_MAX = 1000;
 
-/** Maximum number of jobs that hold one key or descend from such a job. They share a row, and each change scans them. */
+/** Maximum number of jobs that hold one key or descend from such a job. They share a row, and some changes scan them. */
 export const HELD_JOBS_MAX = 1000;
 /** Maximum number of nested jobs that hold keys. A job's flow lists their keys, and is rewritten with every step. */
 export const KEY_CLAIMS_MAX = 8;

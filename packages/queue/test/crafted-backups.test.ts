@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { type Command, MemoryStoreHost, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
 import * as fc from 'fast-check';
 import { decodeChunk, encodeChunk } from '../src/store/snapshot-format.ts';
-import type { TrackedJob } from '../src/state/keys/key-holds.ts';
+import { KeyHolds, type TrackedJob } from '../src/state/keys/key-holds.ts';
 import type { ReadyRecord } from '../src/state/messages/ready.ts';
 import { KeyKind, RowKind, u64Text } from '../src/store/keys.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
@@ -375,9 +375,13 @@ describe('a backup with a held key', () => {
     t.publish({ text: 'job', key: 'k' }, { text: 'other', key: 'k' });
     t.receive();
     t.record('job', [APPROVAL], SUSPEND);
+    await source.machine.flush();
     const edits = new BackupEdits((await chunksOf(source.machine)).flatMap(recordsOf));
     edits.keyRecord('k', ({ holds }) => ({
-      holds: holds && { ...holds, jobs: holds.jobs.map((job) => ({ ...job, ...change })) },
+      holds: new KeyHolds(
+        1,
+        holds?.jobs.map((job) => ({ ...job, ...change })),
+      ),
     }));
     const target = await machineAfter([raise]);
     expect(commandsOf(edits.records).every((command) => run(target, command, t.at).ok)).toBe(

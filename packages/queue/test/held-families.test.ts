@@ -2,7 +2,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, VERSION_MAX, defaultKeySettings } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { RESULT_BYTES_MAX } from '../src/limits.ts';
+import { HELD_JOBS_MAX, RECORDED_STEPS_MAX, RESULT_BYTES_MAX } from '../src/limits.ts';
 import { walkStore } from '../src/verify/store-walk.ts';
 import { chunksOf, openMachine } from './support/commands.ts';
 import { openMachineTarget } from './support/machine-target.ts';
@@ -70,6 +70,21 @@ async function runFamilies(concurrency: number, choices: number[]): Promise<void
 }
 
 describe('families of jobs with a held key', () => {
+  it.each([
+    [HELD_JOBS_MAX - 1, '0'],
+    [HELD_JOBS_MAX, 'other'],
+  ])('continue after %i children with the message "%s"', async (length, next) => {
+    const t = new Script(await openMachineTarget());
+    t.run({ kind: 'raise-version', version: VERSION_MAX });
+    t.create('t', { keys: { ...defaultKeySettings, holdWhileWaiting: true } });
+    t.publish({ text: 'job', key: 'k' }, { text: 'other', key: 'k' });
+    t.receive();
+    const calls = Array.from({ length }, (_, at) => call(`${at}`, { key: 'k' }, 't'));
+    while (calls.length > 0) t.record('job', calls.splice(0, RECORDED_STEPS_MAX));
+    t.record('job', [], SUSPEND);
+    expect(t.receive()).toEqual([next]);
+  });
+
   it('all finish without interleaving, across restarts and restores', async () => {
     const choices = fc.array(fc.noBias(fc.nat(59)), { maxLength: 400, size: 'max' });
     await fc.assert(fc.asyncProperty(fc.integer({ min: 1, max: 3 }), choices, runFamilies), {

@@ -42,7 +42,7 @@ export function updateHold(
   if (places === null) return topic.ready.keys.endHolds(key, [flow]);
   const claim = flows.find(flow)?.claims?.at(-1);
   if (claim?.flow === flow && claim.topicNumber === topic.number)
-    topic.ready.keys.startHold(key, sequence, { flow, places });
+    topic.ready.keys.startHold(key, sequence, flow, places);
 }
 
 /** Tells a key about a new message of the flow `parent`, if an ancestor of the message has claimed that key. */

@@ -1,6 +1,6 @@
 // Lets a consumer settle a delivery whose lease has ended, in topics with `lateAcks` and in commands with `late`.
 import type { MessageMeta } from '../message/message.ts';
-import { findHolding, findNext } from '../state/keys/key-holds.ts';
+import { findNext } from '../state/keys/key-holds.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
 import { SETTLED } from '../state/leases/leases.ts';
 import { type DeliveryId, SettledAs } from '../state/leases/settlements.ts';
@@ -73,5 +73,5 @@ function mayLease(state: QueueState, topic: Topic, { key, sequence }: MessageMet
   reviewEarly(state, topic, key);
   const record = key === undefined ? undefined : topic.ready.keys.find(key);
   if (record === undefined) return true;
-  return !record.blocked && (findHolding(record) === undefined || findNext(record) === sequence);
+  return !record.blocked && (record.holds?.isHeld !== true || findNext(record) === sequence);
 }

@@ -4,7 +4,7 @@ import type { LeasedDelivery } from '../views/queue-view.ts';
 import { hashLease } from '../results/state-hash.ts';
 import { DELIVERED_ONCE, type DeliveryHistory, delivered } from '../message/delivery-history.ts';
 import type { MessageMeta } from '../message/message.ts';
-import { findHolding, findNext } from '../state/keys/key-holds.ts';
+import { findNext } from '../state/keys/key-holds.ts';
 import type { Grant, Lease, LeaseTerms } from '../state/leases/lease-run.ts';
 import { SETTLED, leaseEnd } from '../state/leases/leases.ts';
 import { leasableIn, spendKeyRate, spendTopicRate } from '../state/limits/delivery-limits.ts';
@@ -129,7 +129,7 @@ function nextOfKey(
   { key, sequence }: MessageMeta,
   { retryInBatch }: LeaseTerms,
 ): ReadyMessage | undefined {
-  if (key === undefined || findHolding(topic.ready.keys.find(key))) return undefined;
+  if (key === undefined || topic.ready.keys.find(key)?.holds?.isHeld === true) return undefined;
   const found = topic.keyRates.find(key)?.waits === true ? undefined : topic.ready.nextOfKey(key);
   if (found === undefined || (found.meta.expiresAt ?? Infinity) <= state.at) return undefined;
   const { keys } = topic.ready;

@@ -2,7 +2,7 @@
 import { limitsOfKey } from '../settings/limit-settings.ts';
 import { awaitsDependency, findBlockedTopics, isConsequence } from '../state/jobs/consequences.ts';
 import type { Read } from '../state/jobs/flows-view.ts';
-import { awaitsHold, findHolding } from '../state/keys/key-holds.ts';
+import { awaitsHold } from '../state/keys/key-holds.ts';
 import { deliverableIn } from '../state/limits/delivery-limits.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, liveCount } from '../state/topics/topic.ts';
@@ -81,7 +81,10 @@ function describeKey(topic: Topic, key: string | undefined): BlockedKey | undefi
   const limits = limitsOfKey(settings.keys, key);
   const hasException = settings.keys?.exceptions.some((each) => each.key === key) ?? false;
   const fields = { key, ready: record.count, limits, hasException };
-  if (awaitsHold(record)) return { ...fields, by: 'hold', holder: findHolding(record)?.sequence };
+  if (awaitsHold(record)) {
+    const oldest = record.holds?.jobs.find(({ holdsAs }) => holdsAs !== undefined);
+    return { ...fields, by: 'hold', holder: oldest?.sequence };
+  }
   if (record.holders < (limits.concurrency ?? Infinity))
     return { ...fields, by: 'rate', holder: undefined };
   const leased = leases.above(0, LEASES_MAX).find((each) => leases.get(each)?.meta.key === key);

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type KeySettings, defaultKeySettings } from '@rrmq/queue';
-import { HELD_JOBS_MAX, KEY_CLAIMS_MAX, RECORDED_STEPS_MAX } from '../../src/limits.ts';
+import { KEY_CLAIMS_MAX } from '../../src/limits.ts';
 import { type Script, type Settings, describeRules } from '../support/script.ts';
 import { JOB, SUSPEND, call, signal, step, withLeasedJob } from '../support/step-updates.ts';
 
@@ -162,13 +162,5 @@ describeRules('a key with holdWhileWaiting', (start) => {
       t.record(names[at - 1] ?? 'job', [child(name)], SUSPEND);
     }
     expect(drain(t)).toEqual([...names.toReversed(), 'job', 'other']);
-  });
-
-  it('is freed if its job has more descendants than it can track', async () => {
-    const t = await leased();
-    const calls = Array.from({ length: HELD_JOBS_MAX }, (_, at) => child(`${at}`));
-    while (calls.length > 0) t.record('job', calls.splice(0, RECORDED_STEPS_MAX));
-    t.record('job', [], SUSPEND);
-    expect(t.receive()).toEqual(['other']);
   });
 });

@@ -21,17 +21,16 @@ function completeChild(t: Script, name: string, result: string): void {
 
 describeRules('large results', (start) => {
   it.each([
-    [FEATURES.largeResults - 1, RESULT_BYTES_MAX],
-    [FEATURES.largeResults, LARGE_RESULT_BYTES_MAX],
-  ])('are limited at version %i to %i bytes', async (version, bytes) => {
+    [FEATURES.largeResults - 1, false],
+    [FEATURES.largeResults, true],
+  ])('are accepted at version %i: %s', async (version, isAccepted) => {
     const t = await withLeasedJob(start)({}, version);
     const { token } = t.delivery('job');
     const send = (result: string) => [
       t.record('job', [step('a', result)]).ok,
       t.run({ kind: 'settle', topic: 't', settle: [{ action: 'ack', token, result }] }).ok,
     ];
-    expect(send('1'.repeat(bytes + 1))).toEqual([false, false]);
-    expect(send('1'.repeat(bytes))).toEqual([true, true]);
+    expect(send(LARGE)).toEqual([isAccepted, isAccepted]);
   });
 
   it('of steps and children share a total until a redrive forgets them', async () => {

@@ -30,8 +30,8 @@ export interface KeyQueue extends KeyRecord {
 /** Estimated memory use of a cached key, excluding its name and messages, and of one cached message. */
 const KEY_BYTES = 480;
 const ENTRY_BYTES = 32;
-/** Estimated memory use of a `TrackedJob`. */
-const TRACKED_BYTES = 128;
+/** Estimated memory use of a `TrackedJob`, with its share of `KeyHolds`. */
+const TRACKED_BYTES = 512;
 
 /** Returns the estimated cost of flushing a key. A key that was not cached adds to both the memory use and the journal. */
 const weightOf = ({ cachedBytes }: KeyQueue): number => (cachedBytes === 0 ? 4 : 1) * ROW_BYTES;
@@ -229,7 +229,7 @@ export class KeyTable implements Flushable {
     const { name, messages } = key;
     const ends = messages.ends();
     assert(ends.entries.every(KEYED_ROWS.canPack), 'a history must be in its own row');
-    const trackedBytes = (key.holds?.jobs.length ?? 0) * TRACKED_BYTES;
+    const trackedBytes = (key.holds?.size ?? 0) * TRACKED_BYTES;
     const bytes = KEY_BYTES + trackedBytes + 2 * name.length + ends.entries.length * ENTRY_BYTES;
     this.#cache.cachedBytes += bytes - key.cachedBytes;
     key.cachedBytes = bytes;
@@ -242,7 +242,7 @@ export class KeyTable implements Flushable {
     if (this.#changed[at] === key) return;
     if (this.#flushing[at] === key) this.#encoded[at] ??= this.#encode(key);
     key.position = this.#changed.push(key) - 1;
-    this.#cache.dirtyBytes += weightOf(key) + (key.holds?.jobs.length ?? 0) * TRACKED_BYTES;
+    this.#cache.dirtyBytes += weightOf(key) + (key.holds?.size ?? 0) * TRACKED_BYTES;
     this.#touch();
   }
 

@@ -3,7 +3,7 @@ import { type DeliveryHistory, NEVER_DELIVERED } from '../../message/delivery-hi
 import type { MessageMeta } from '../../message/message.ts';
 import { ensure } from '../../store/store-map.ts';
 import { ROW_BYTES } from '../persistence/rows.ts';
-import { type TrackedJob, awaitsHold, findNext, findTracked } from './key-holds.ts';
+import { KeyHolds, awaitsHold, findNext } from './key-holds.ts';
 import { type KeyRecord, type KeyedEntry, newKeyRecord } from './key-rows.ts';
 import { type KeyCache, type KeyQueue, KeyTable } from './key-table.ts';
 
@@ -39,16 +39,6 @@ export interface KeysOrigin {
 /** Returns how many holders count against a key's first ready message. The later messages of a batch do not. */
 const countBlockers = ({ holders, batch, count, first }: KeyRecord): number =>
   batch === undefined || count === 0 ? holders : batch.filter((each) => each <= first).length;
-
-function mark(
-  key: KeyRecord,
-  sequence: number,
-  flag: 'isReady' | 'isCounted',
-  value: boolean,
-): void {
-  const job = findTracked(key, sequence);
-  if (job !== undefined) job[flag] = value;
-}
 
 /**
  * A topic's ready messages that have keys. Each key has a queue of its messages. Keys are served round-robin, and each
@@ -170,7 +160,7 @@ export class KeyedMessages {
     this.#leaveRing(key);
     this.#removeFrom(key, message);
     if (blocks) key.holders += 1;
-    mark(key, message.sequence, 'isCounted', blocks);
+    key.holds?.update(message.sequence, { isCounted: blocks });
     if (blocks && key.batch) key.batch = [...key.batch, message.sequence];
     this.#updateBlocked(key);
     this.#settle(key);
@@ -186,7 +176,7 @@ export class KeyedMessages {
     const key = this.#existing(name);
     ensure(key.holders > 0, 'a key that is unblocked has no holder');
     key.holders -= 1;
-    mark(key, sequence, 'isCounted', false);
+    key.holds?.update(sequence, { isCounted: false });
     key.batch = key.holders === 0 ? undefined : key.batch?.filter((each) => each !== sequence);
     this.#updateBlocked(key);
     this.#settle(key);
@@ -195,48 +185,49 @@ export class KeyedMessages {
   /** Tracks the topic's newest message, before it gets its first state. Returns false if the key tracks too many. */
   track(name: string, sequence: number, ancestors: readonly number[]): boolean {
     const key = this.#table.edit(name) ?? this.#newKey(name);
-    const { jobs = [] } = key.holds ?? {};
-    if (jobs.length >= HELD_JOBS_MAX) return false;
-    const job = { sequence, ancestors, holdsAs: undefined, isReady: false, isCounted: false };
-    this.#setTracked(key, [...jobs, job]);
+    const holds = (key.holds ??= new KeyHolds());
+    if (holds.size >= HELD_JOBS_MAX) return false;
+    holds.set(sequence, {
+      sequence,
+      ancestors,
+      holdsAs: undefined,
+      isReady: false,
+      isCounted: false,
+    });
     return true;
   }
 
   untrack(name: string, sequence: number): void {
-    if (findTracked(this.#table.find(name), sequence) === undefined) return;
+    if (this.#table.find(name)?.holds?.find(sequence) === undefined) return;
     const key = this.#existing(name);
-    this.#setTracked(key, key.holds?.jobs.filter((job) => job.sequence !== sequence) ?? []);
+    key.holds?.set(sequence, undefined);
     this.#leaveRing(key);
-    this.#updateBlocked(key);
-    this.#settle(key);
+    this.#finishHoldChange(key);
   }
 
   /** Lets a leased job hold its key, unless the key tracks too many other jobs. */
-  startHold(
-    name: string,
-    sequence: number,
-    { flow, places }: Record<'flow' | 'places', number>,
-  ): void {
+  startHold(name: string, sequence: number, flow: number, places: number): void {
     const key = this.#existing(name);
-    const others = key.holds?.jobs.filter((job) => job.sequence !== sequence) ?? [];
-    if (others.length >= HELD_JOBS_MAX) return;
-    const { ancestors = [] } = findTracked(key, sequence) ?? {};
-    const job = { sequence, ancestors, holdsAs: flow, isReady: false, isCounted: true };
-    key.holds = { places, jobs: [...others, job].toSorted((a, b) => a.sequence - b.sequence) };
-    this.#updateBlocked(key);
-    this.#settle(key);
+    const holds = (key.holds ??= new KeyHolds());
+    const known = holds.find(sequence);
+    if (known === undefined && holds.size >= HELD_JOBS_MAX) return;
+    const { ancestors = [] } = known ?? {};
+    holds.set(sequence, { sequence, ancestors, holdsAs: flow, isReady: false, isCounted: true });
+    holds.places = places;
+    this.#finishHoldChange(key);
   }
 
   /** Ends the holds of the jobs that own these flows. */
   endHolds(name: string, flows: readonly number[]): void {
-    const isEnded = ({ holdsAs }: TrackedJob) => holdsAs !== undefined && flows.includes(holdsAs);
-    if (this.#table.find(name)?.holds?.jobs.some(isEnded) !== true) return;
+    const { jobs = [] } = this.#table.find(name)?.holds ?? {};
+    const ended = jobs.filter(({ holdsAs }) => holdsAs !== undefined && flows.includes(holdsAs));
+    if (ended.length === 0) return;
     const key = this.#existing(name);
-    const kept = key.holds?.jobs.filter((job) => job.ancestors.length > 0 || !isEnded(job)) ?? [];
-    for (const job of kept.filter(isEnded)) job.holdsAs = undefined;
-    this.#setTracked(key, kept);
-    this.#updateBlocked(key);
-    this.#settle(key);
+    for (const job of ended) {
+      const kept = job.ancestors.length > 0 ? { ...job, holdsAs: undefined } : undefined;
+      key.holds?.set(job.sequence, kept);
+    }
+    this.#finishHoldChange(key);
   }
 
   /** Blocks or unblocks a key after its limits or its rate usage have changed. */
@@ -261,7 +252,7 @@ export class KeyedMessages {
     if (key.count === 0 || message.number < key.first) this.#setFirst(key, message);
     else this.#countHistory(key, message);
     this.#count(key, 1, message.bytes);
-    mark(key, message.number, 'isReady', true);
+    key.holds?.update(message.number, { isReady: true });
     if (key.batch ?? key.holds) this.#updateBlocked(key);
     this.#settle(key);
   }
@@ -269,7 +260,7 @@ export class KeyedMessages {
   #removeFrom(key: KeyQueue, { sequence, bytes }: MessageMeta): void {
     key.messages.remove(sequence);
     this.#count(key, -1, -bytes);
-    mark(key, sequence, 'isReady', false);
+    key.holds?.update(sequence, { isReady: false });
     if (sequence !== key.first) return;
     const next = key.messages.first();
     if (next !== undefined) return this.#setFirst(key, next);
@@ -300,8 +291,10 @@ export class KeyedMessages {
     for (const { reason } of history.events) this.#cache.dirtyBytes += reason.length;
   }
 
-  #setTracked(key: KeyQueue, jobs: readonly TrackedJob[]): void {
-    key.holds = jobs.length === 0 ? undefined : { places: key.holds?.places ?? 1, jobs };
+  #finishHoldChange(key: KeyQueue): void {
+    if (key.holds?.size === 0) key.holds = undefined;
+    this.#updateBlocked(key);
+    this.#settle(key);
   }
 
   #isBlocked(key: KeyQueue): boolean {
