@@ -122,13 +122,11 @@ async function settleAfterOutput(
   };
   await using client = connect(only.url, { timeoutMs: 500 });
   const errors: unknown[] = [];
-  client
-    .topic('t')
-    .consume((job) => (job.emit(job.body), result), {
-      concurrency: 2,
-      leaseMs: 600_000,
-      onError: (error) => errors.push(error),
-    });
+  client.topic('t').consume((job) => (job.emit(job.body), result), {
+    concurrency: 2,
+    leaseMs: 600_000,
+    onError: (error) => errors.push(error),
+  });
   const list = (kind: 'ack' | 'nack'): unknown[] => [
     ...new Set(settled.flatMap((each): unknown[] => each[kind] ?? [])),
   ];
@@ -142,6 +140,24 @@ it('An ack waits for its output through an outage that outlasts the timeout', as
     performance.now() < (endsMs ??= performance.now() + 700) ? 'overloaded' : undefined,
   );
   expect([stored, errors]).toEqual([['token-0', 'token-1'], []]);
+});
+
+it('A lease is extended while its ack waits for output', async () => {
+  const { node, settled } = await nodeWith(1);
+  await using only = node;
+  const { script } = node;
+  node.script = (seen, response) => {
+    if (!seen.call.endsWith('/output')) return script(seen, response);
+    if (settled.filter(({ extend }) => extend).length < 3) return problem(response, 'overloaded');
+    return json(response, 200, { jobs: [{ status: 'stored' }] });
+  };
+  await using client = connect(only.url);
+  for await (const job of client.topic('t').consume({ leaseMs: 2000 })) {
+    job.emit('a');
+    await job.ack();
+    break;
+  }
+  expect(settled.flatMap(({ ack = [] }) => ack)).toEqual(['token-0']);
 });
 
 it('Refused output fails only its own job', async () => {

@@ -12,8 +12,8 @@ export const BLOCKED_ACKS_MAX = 100;
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 2000;
 
-/** If an extension fails because the lease is lost, the next retry of the ack reports that. */
-const UNOBSERVED: SettleWaiter = { settled: () => undefined, failed: () => undefined };
+/** If an extension fails because the lease is lost, the settlement that follows reports that. */
+export const UNOBSERVED: SettleWaiter = { settled: () => undefined, failed: () => undefined };
 
 type Ack = Extract<SettleItem, { readonly kind: 'ack' }>;
 

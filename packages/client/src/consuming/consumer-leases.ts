@@ -1,8 +1,8 @@
 import { pathOf } from '../transport/api-caller.ts';
 import { RrmqError, amended, hasCode } from '../common/error.ts';
 import { encodeResult } from '../messages/json-value.ts';
-import { performance } from '../platform/timers.ts';
-import { BLOCKED_ACKS_MAX, BlockedAcks } from './blocked-acks.ts';
+import { clearInterval, performance, setInterval } from '../platform/timers.ts';
+import { BLOCKED_ACKS_MAX, BlockedAcks, UNOBSERVED } from './blocked-acks.ts';
 import { Delivery, type DeliverySettler, type SettleItem } from './delivery.ts';
 import { describeFailure } from '../handlers/failure-text.ts';
 import type { JobParts } from '../handlers/job.ts';
@@ -175,7 +175,7 @@ export class ConsumerLeases implements DeliverySettler {
     const wasHeld = item.kind !== 'extend' && this.extender.drop(delivery);
     const reported = item.kind === 'ack' ? item : { ...item, delivery };
     const listener = wasHeld ? this.#heldListener : this.#unheldListener;
-    const settled = this.settler.settle(reported, Delivery.prepare(delivery, item), listener);
+    const settled = this.settler.settle(reported, this.#prepare(delivery, item), listener);
     const leaseMs = item.kind === 'extend' ? (item.item.leaseMs ?? this.#topicLeaseMs) : undefined;
     if (leaseMs !== undefined) {
       const endsMs = performance.now() + leaseMs;
@@ -191,8 +191,20 @@ export class ConsumerLeases implements DeliverySettler {
    */
   conclude(item: SettleItem, delivery: Delivery, waiter = this.#retrying): boolean {
     const isHeld = this.extender.drop(delivery);
-    if (isHeld) this.settler.add(item, waiter, Delivery.prepare(delivery, item));
+    if (isHeld) this.settler.add(item, waiter, this.#prepare(delivery, item));
     return isHeld;
+  }
+
+  /** Prepares a settlement. The extender has dropped the lease, so this extends it while the last output is stored. */
+  #prepare(delivery: Delivery, item: SettleItem): Promise<unknown> | undefined {
+    const ready = Delivery.prepare(delivery, item);
+    if (ready === undefined || Delivery.outputOf(delivery) === undefined) return ready;
+    const { leaseMs } = this.extender;
+    const extension = { kind: 'extend', item: { token: delivery.token, leaseMs } } as const;
+    const timer = setInterval(() => this.settler.add(extension, UNOBSERVED), leaseMs / 5);
+    const stop = (): void => clearInterval(timer);
+    ready.then(stop, stop);
+    return ready;
   }
 
   /**

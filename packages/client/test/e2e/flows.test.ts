@@ -62,7 +62,7 @@ describe('a flow', () => {
       { name: 'report', topic, body: 'report', after, runAnyway: true },
     ]);
     const { state, steps } = await client.flows.wait(id);
-    expect([state, steps[2]?.reason]).toEqual(['failed', expect.stringContaining('70002 bytes')]);
+    expect([state, steps[2]?.reason]).toEqual(['failed', expect.stringContaining('1100002 bytes')]);
     expect((await client.flows.step(id, 'report')).result).toEqual({
       states: ['completed', 'dead', 'dead'],
       results: { works: 'works' },

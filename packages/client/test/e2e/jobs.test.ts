@@ -115,7 +115,7 @@ describe("a handler's return value", () => {
   });
 
   it.each([
-    ['too large', 'é'.repeat(33_000), 'body-too-large'],
+    ['too large', 'é'.repeat(1024 * 1024), 'body-too-large'],
     ['not JSON', { at: new Map() }, 'invalid-body'],
     ['a Buffer', Buffer.from('hi'), 'invalid-body'],
     ['an object with a Buffer', { image: Buffer.from('hi') }, 'invalid-body'],
