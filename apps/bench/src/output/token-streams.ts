@@ -1,6 +1,6 @@
 // The parts of the `output` benchmark that run in the worker's process and in the readers' process.
 import { connect } from '@rrmq/client';
-import { Tally } from '../load/load-loop.ts';
+import { type LoadResult, Tally } from '../load/load-loop.ts';
 
 export const STREAMS = 'streams';
 
@@ -67,6 +67,7 @@ export async function readTokens(
   await using client = connect(urls);
   const topic = client.topic(STREAMS);
   let tally: Tally | undefined;
+  let result: LoadResult | undefined;
   const read = async (id: string): Promise<void> => {
     let next = 0;
     for await (const { value } of topic.output(id)) {
@@ -76,10 +77,12 @@ export async function readTokens(
       if (next++ < warmUpTokens) continue;
       if (tally === undefined) onStart();
       (tally ??= new Tally()).record(nowMs() - Number(dueUs) / 1000);
+      // The rate excludes the time in which the jobs record their steps and are acked.
+      if (tally.requests === ids.length * (tokens - warmUpTokens)) result = tally.result();
     }
     if (next !== tokens)
       throw new Error(`The reader of job ${id} got ${next} of ${tokens} tokens.`);
   };
   await Promise.all(ids.map(read));
-  return (tally ?? new Tally()).result();
+  return result ?? new Tally().result();
 }
