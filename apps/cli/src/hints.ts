@@ -82,6 +82,8 @@ export function hintFor(error: RrmqError, invocation = noInvocation): string {
   const { code } = error;
   if (isInvalidValue(error)) return valueHint(error, invocation);
   if (code === 'unreachable' && isConnectionReset(error)) return checkScheme;
+  if (code === 'step-conflict' && invocation.command === 'rrmq signal')
+    return `Send the signal ${invocation.flags.includes('--append') ? 'without' : 'with'} --append.`;
   const certificateHint = certificateHints[systemCodeOf(error) ?? ''];
   return (
     certificateHint ??
@@ -253,6 +255,7 @@ const hints: Hints = {
     "Watch the member's replication lag with `rrmq cluster status --watch`, and try again when the member has caught up.",
   'not-voter': 'Promote the member first with `rrmq cluster promote`.',
   'member-unreachable': 'Check that the member is running and reachable from the leader.',
+  'stale-cursor': 'Run the command without --after.',
   'signal-too-late': 'Run `rrmq show TOPIC ID` to see the state and the steps of the job.',
   'member-outdated': 'Run `rrmq cluster status` to see the progress of the upgrade.',
   'invalid-change': 'Run `rrmq cluster status` to see the current members and their roles.',

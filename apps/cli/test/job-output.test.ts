@@ -161,3 +161,12 @@ it('rrmq signal --append queues signals in order, once for each dedup ID', async
   });
   expect(await topic.waitFor(id)).toEqual(['a', 'b', 'b']);
 });
+
+it('suggests --append for a job that waits on a signal queue', async () => {
+  await using _ = topic.consume(async (job) => {
+    for await (const text of job.signals('message')) if (text === 'bye') break;
+  });
+  await until('the wait', async () => (await topic.message(id)).state === 'waiting' || undefined);
+  expect((await show([], { isTerminal: true })).out).toContain('waiting for signal "message"');
+  expect((await real.run(['signal', topic.name, id, 'message'])).err).toContain('with --append');
+});

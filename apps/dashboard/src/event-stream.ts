@@ -1,9 +1,14 @@
 import { type EventSourceMessage, createParser } from 'eventsource-parser';
 import { type CallOptions, request } from './api.ts';
 import { chunksOf } from './components/download.tsx';
+import { isVisible, pause } from './polling.ts';
 
 /** A node writes to a stream at least every two seconds, so a gap this long means that the node has stalled. */
 const SILENCE_MS_MAX = 4000;
+
+/** One chunk can hold megabytes of events, so it is parsed in slices, and the page gets a turn every `TURN_MS`. */
+const SLICE_BYTES = 16 * 1024;
+const TURN_MS = 30;
 
 /** Reads server-sent events until the stream ends or stalls. Uses `fetch` because `EventSource` cannot send a token. */
 export async function readEvents(
@@ -18,11 +23,18 @@ export async function readEvents(
   let timer = watchSilence();
   const parser = createParser({ onEvent });
   const decoder = new TextDecoder();
+  let turnEndMs = performance.now() + TURN_MS;
   try {
     for await (const chunk of chunksOf(response)) {
-      signal.throwIfAborted();
       clearTimeout(timer);
-      parser.feed(decoder.decode(chunk, { stream: true }));
+      for (let at = 0; at < chunk.length; at += SLICE_BYTES) {
+        signal.throwIfAborted();
+        parser.feed(decoder.decode(chunk.subarray(at, at + SLICE_BYTES), { stream: true }));
+        // Browsers throttle the timers of a hidden tab.
+        if (performance.now() < turnEndMs || !isVisible.value) continue;
+        await pause(0);
+        turnEndMs = performance.now() + TURN_MS;
+      }
       timer = watchSilence();
     }
   } finally {
