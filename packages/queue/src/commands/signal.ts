@@ -8,7 +8,8 @@ import { appendSignal, isReadAsQueue, isRepeated } from '../lifecycle/signal-que
 import { addSpare } from '../lifecycle/signals.ts';
 import { isOverdue } from '../lifecycle/step-timers.ts';
 import { JOB_STEPS_MAX } from '../limits.ts';
-import { JOB_ID, SHORT_NAME, STEP_NAME } from '../message/job-fields.ts';
+import { JOB_ID, SHORT_NAME, STEP_NAME, isParked } from '../message/job-fields.ts';
+import { jobFieldsIn } from '../message/message-encoding.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { RESULT } from '../state/jobs/attempts.ts';
@@ -63,9 +64,8 @@ function signal(state: QueueState, topic: Topic, command: Signal): QueueResult {
   if (command.append) {
     if (isRepeated(state, ownFlow, command)) return { ok: true, kind: 'changed', created: false };
     const hasEnded =
-      ownFlow === undefined
-        ? (completed ?? topic.dead.find(sequence)) !== undefined
-        : state.flows.find(ownFlow)?.job?.state !== 'running';
+      (completed ?? topic.dead.find(sequence)) !== undefined ||
+      isParked(topic.number, jobFieldsIn(topic.live.get(sequence).head()));
     if (hasEnded) return refused('signal-too-late');
     const result = appendSignal(state, ownFlow ?? createOwnFlow(state, topic, sequence), command);
     if (result.ok) runFlowTasks(state);
