@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import {
   type Command,
   type NewMessage,
+  type OutputItem,
   type PlainCommand,
   type Redrive,
   type Settlement,
@@ -80,6 +81,22 @@ const typed = (count: number, valueBytes = 0): Command =>
       typedAttributes: times(count, { name: 'n', type: 't', value: Buffer.alloc(valueBytes) }),
     },
   });
+
+const emit = (item: OutputItem, items = 1, jobs = 1): Command => ({
+  kind: 'append-output',
+  topic,
+  jobs: times(jobs, { token, offset: 0, items: times(items, item) }),
+});
+const value = (bytes: number): OutputItem => ({ kind: 'value', value: Buffer.alloc(bytes, '1') });
+const signal = {
+  kind: 'signal',
+  topic,
+  topicNumber: 1,
+  sequence: 1,
+  name: 'q',
+  payload: Buffer.from('1'),
+  dedupId: 'd',
+} as const;
 
 /** Each case lists the rejected command first, then the closest valid one. */
 const bounds: [name: string, refused: Command, taken: Command][] = [
@@ -256,6 +273,11 @@ const bounds: [name: string, refused: Command, taken: Command][] = [
 
   ['an empty idempotency key', once(''), once('k')],
   ['an idempotency key of 257 bytes', once(name257), once(name256)],
+  ['output of 251 jobs', emit(value(1), 1, 251), emit(value(1), 1, 250)],
+  ['output with 1001 items in total', emit(value(1), 143, 7), emit(value(1), 500, 2)],
+  ['an output value above 1 MiB', emit(value(2 ** 20 + 1)), emit(value(2 ** 20))],
+  ['a restart without a step', emit({ kind: 'restart' }), emit({ kind: 'restart', step: 'a' })],
+  ['a dedup ID on a plain signal', signal, { ...signal, append: true }],
 ];
 
 const u32 = (value: number): Buffer => {
@@ -290,6 +312,7 @@ const KNOWN_FLAGS: Partial<Record<Command['kind'], number>> = {
   remove: 7,
   'record-steps': 63,
   'resume-job': 3,
+  signal: 3,
   'publish-flow': 1,
   replay: 1,
   'put-schedule': 3,

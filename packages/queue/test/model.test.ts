@@ -1,11 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { ReferenceModel } from '@rrmq/queue/testing';
 import * as fc from 'fast-check';
+import { CONVERSATION_LIMITS } from './support/conversation-limits.ts';
 import { type Step, newMemory, runStep } from './support/history.ts';
 import { brokenPromises } from './support/job-rules.ts';
 import { Life, type LifeEvent } from './support/life.ts';
 import { someLongHistories } from './support/some-completions.ts';
 import { someConditionalSteps } from './support/some-conditions.ts';
+import { someConversationHistories, someHeldKeyHistories } from './support/some-conversations.ts';
 import {
   someDurableHistories,
   someDurableSteps,
@@ -121,6 +123,8 @@ describe('the machine', () => {
       fc.oneof({ weight: 4, arbitrary: someDurableHistories }, someDurableSteps),
     ],
     ['any history with jobs that retry steps and are redriven from a step', someRetriedHistories],
+    ['any history with jobs that emit output and read signal queues', someConversationHistories],
+    ['any history with jobs that hold their keys', someHeldKeyHistories],
     [
       'any history with unique jobs, crash limits and options for dead letters',
       fc.oneof(
@@ -148,7 +152,12 @@ describe('the machine', () => {
 
   it('matches the model for conditional changes and paused restores', async () => {
     const histories = someLife(
-      fc.oneof(someConditionalSteps, someResumedSteps, withResumes(someRetriedHistories)),
+      fc.oneof(
+        someConditionalSteps,
+        someResumedSteps,
+        withResumes(someRetriedHistories),
+        withResumes(someConversationHistories),
+      ),
     );
     await fc.assert(
       fc.asyncProperty(histories, async ([steps, events]) =>
@@ -156,6 +165,23 @@ describe('the machine', () => {
       ),
       { numRuns: Math.ceil(RUNS / 2) },
     );
+  });
+
+  it.each(Object.entries(CONVERSATION_LIMITS))('matches the model for %s', async (_, history) => {
+    const [life, model, steps] = [
+      await Life.begin({}),
+      new ReferenceModel(),
+      [RAISE, ...history()],
+    ];
+    const [ofMachine, ofModel] = [newMemory(), newMemory()];
+    for (const step of steps) {
+      expectSame(runStep(life.target, step, ofMachine), runStep(model, step, ofModel));
+      // These states are large, so they are compared only once, before the output is deleted.
+      if (step !== steps.at(-3)) continue;
+      model.restoreOwnBackup();
+      await life.restore(false);
+      expectSame(portraitOf(life.target), portraitOf(model));
+    }
   });
 
   it('matches the model for completed messages that span several pages', async () => {

@@ -6,6 +6,7 @@ import { chunksOf, create, machineAfter, openMachine, restoreOf, run } from './s
 import { HistoryRun, firstStep, someHistoryStep } from './support/histories.ts';
 import { newMemory, runStep } from './support/history.ts';
 import { MachineTarget } from './support/machine-target.ts';
+import { someConversationHistories, someHeldKeyHistories } from './support/some-conversations.ts';
 import { someDurableHistories } from './support/some-durable-jobs.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someMovingSteps } from './support/some-moves.ts';
@@ -37,6 +38,8 @@ describe('store verification', () => {
           withSmallBudget(someMovingSteps),
           someDurableHistories,
           someRetriedHistories,
+          someConversationHistories,
+          someHeldKeyHistories,
         ),
         someFlushes,
         async (steps, flushes) => {

@@ -19,6 +19,7 @@ import {
   goldenVersion13Commands,
   goldenVersion14Commands,
   goldenVersion15Commands,
+  goldenVersion16Commands,
 } from './support/golden-job-commands.ts';
 
 const raise = (version: number): Command => ({ kind: 'raise-version', version });
@@ -79,6 +80,7 @@ describe('the cluster version', () => {
     [13, goldenVersion13Commands],
     [14, goldenVersion14Commands],
     [15, goldenVersion15Commands],
+    [16, goldenVersion16Commands],
   ])('%i', (version, commands) => {
     it.each(commands)('is the first that accepts %s', async (_, _hex, command) => {
       expect(commandVersion(command)).toBe(version);

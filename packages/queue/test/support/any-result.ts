@@ -7,6 +7,7 @@ import {
   TOKEN_BYTES,
 } from '@rrmq/queue';
 import * as fc from 'fast-check';
+import { OUTPUT_STATUSES } from '../../src/results/result.ts';
 
 const number = fc.oneof(fc.constantFrom(0, Number.MAX_SAFE_INTEGER), fc.maxSafeNat());
 const count = fc.oneof(fc.constantFrom(0, 0xffff_ffff), fc.nat());
@@ -103,6 +104,11 @@ export const anyResult: fc.Arbitrary<Success> = fc.oneof(
     flow: number,
     positions: fc.array(count, { maxLength: 3 }),
     suspended: fc.boolean(),
+  }),
+  fc.record({
+    ok,
+    kind: is('output-appended'),
+    statuses: fc.array(fc.constantFrom(...OUTPUT_STATUSES)),
   }),
   fc.record({ ok, kind: is('advanced'), steps: number }),
   fc.record({ ok, kind: is('changed'), created: fc.boolean() }),

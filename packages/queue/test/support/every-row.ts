@@ -8,9 +8,10 @@ import {
   type QueueMachineOptions,
   type Settlement,
   VERSION_8,
+  defaultKeySettings,
 } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
-import { INITIAL_BUDGET } from '../../src/limits.ts';
+import { INITIAL_BUDGET, OUTPUT_PAGE_BYTES } from '../../src/limits.ts';
 import { create, machineAfter, run } from './commands.ts';
 import { SECRET, START, smallSettings } from './histories.ts';
 import { failed, step } from './step-updates.ts';
@@ -167,8 +168,26 @@ export function addDurableJob(machine: QueueMachine): void {
     retentionMs: 0,
     identity: { key: 'k', dedupId: 'd' },
   });
+  addConversation(machine);
   addRerunJob(machine);
   addUniqueJobs(machine);
+}
+
+/** Adds a job that holds its key, with a page of output, a received signal and an unread one. */
+function addConversation(machine: QueueMachine): void {
+  const at = (command: Command) => run(machine, command, machine.time);
+  const [topic, keys] = ['c', { ...defaultKeySettings, holdWhileWaiting: true } as const];
+  at({ kind: 'raise-version', version: FEATURES.jobOutput });
+  at({ kind: 'create-topic', topic, settings: { ...smallSettings, keys } });
+  at(publishAll(topic, [message('chat', { key: 'k' })]));
+  const received = at({ kind: 'receive', topic, max: 1, settle: [] });
+  assert('deliveries' in received && received.deliveries[0] !== undefined);
+  const [{ token }, { topicNumber }] = [received.deliveries[0], received];
+  const item = { kind: 'value', step: 'a', value: Buffer.alloc(OUTPUT_PAGE_BYTES, '1') } as const;
+  at({ kind: 'append-output', topic, jobs: [{ token, offset: 0, items: [item] }] });
+  for (const payload of [Buffer.from('1'), Buffer.from('2')])
+    at({ kind: 'signal', topic, topicNumber, sequence: 1, name: 'q', payload, append: true });
+  at({ kind: 'record-steps', topic, token, steps: [{ kind: 'signal', name: 'q#1', queue: 'q' }] });
 }
 
 /** Adds a live and a dead unique job, in a topic that bounds its dead letters. */

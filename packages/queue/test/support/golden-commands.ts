@@ -16,6 +16,7 @@ import {
   goldenVersion13Commands,
   goldenVersion14Commands,
   goldenVersion15Commands,
+  goldenVersion16Commands,
 } from './golden-job-commands.ts';
 
 const everySetting: TopicSettings = {
@@ -552,6 +553,7 @@ export const goldenCommands: [name: string, hex: string, command: Command][] = [
   ...goldenVersion13Commands,
   ...goldenVersion14Commands,
   ...goldenVersion15Commands,
+  ...goldenVersion16Commands,
 ];
 
 export const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');

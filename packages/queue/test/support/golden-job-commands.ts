@@ -445,3 +445,50 @@ export const goldenVersion15Commands: Row[] = [
     { kind: 'change-leased', ...LEASE, part: 2, content: message, priority: 9 },
   ],
 ];
+
+/** The commands and fields of cluster version 16. Add rows but never change one. */
+export const goldenVersion16Commands: Row[] = [
+  [
+    'append-output',
+    `01 2e 0000 01000000 74 02000000
+     00 1c000000 ${tokenHex} 00000000 02000000 02 00 01000000 31 03 00 01000000 61 01000000 32
+     01 1c000000 ${tokenHex} 02000000 07000000 02000000 01 01 01000000 61 00 02`,
+    {
+      kind: 'append-output',
+      topic: 't',
+      jobs: [
+        {
+          token,
+          offset: 0,
+          items: [
+            { kind: 'value', value: Buffer.from('1') },
+            { kind: 'value', step: 'a', value: Buffer.from('2') },
+          ],
+        },
+        { token, part: 2, offset: 7, items: [{ kind: 'restart', step: 'a' }, { kind: 'dropped' }] },
+      ],
+    },
+  ],
+  [
+    'an appended signal',
+    '01 28 0300 01000000 74 0100000000000000 0200000000000000 01000000 71 01000000 31 00 01000000 64',
+    {
+      kind: 'signal',
+      topic: 't',
+      topicNumber: 1,
+      sequence: 2,
+      name: 'q',
+      payload: Buffer.from('1'),
+      append: true,
+      dedupId: 'd',
+    },
+  ],
+  [
+    'record-steps with a wait on a queue',
+    `01 29 0000 ${LEASE_HEX} 01000000 10 01000000 61 02 20 01000000 71`,
+    { kind: 'record-steps', ...LEASE, steps: [{ name: 'a', kind: 'signal', queue: 'q' }] },
+  ],
+  createWith('held keys', `40001000 30750000 0a000000 ${DEFAULTS} 01 01000000 00 00000000`, {
+    keys: { concurrency: 1, rate: null, exceptions: [], holdWhileWaiting: true },
+  }),
+];

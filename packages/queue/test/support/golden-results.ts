@@ -344,6 +344,16 @@ export const goldenResults: [name: string, hex: string, hash: number, result: Su
     },
   ],
   [
+    'output-appended',
+    '01 13 05000000 00 01 02 03 04',
+    1263241389311428,
+    {
+      ok: true,
+      kind: 'output-appended',
+      statuses: ['stored', 'full', 'lease-lost', 'cancelled', 'offset-gap'],
+    },
+  ],
+  [
     'popped job with every link',
     `01 06 0300000001000000 10000000 0500000000000000 0068e5cf8b010000 04 03000000 612f62 02000000 00ff
      80 0f 0100000000000000 0200000000000000 01 01000000 64 01000000 73

@@ -2,6 +2,7 @@ import {
   type AccessCommand,
   type Command,
   type FollowUp,
+  type JobOutput,
   type PlainCommand,
   type QueueResult,
   type Received,
@@ -41,13 +42,14 @@ export type Act =
   | (Omit<RecordSteps, 'token'> & { readonly delivery: number })
   | (Omit<ChangeLeased, 'token'> & { readonly delivery: number })
   | (Omit<ResumeJob, 'token'> & { readonly delivery: number })
+  | { readonly kind: 'append-output'; readonly topic: string; readonly jobs: readonly OutputStep[] }
   /** Sends a command to a message of a topic, counting back from the newest, which is 0. */
   | {
       readonly kind: 'on-message';
       readonly topic: string;
       readonly message: number;
       readonly command:
-        | Pick<Signal, 'kind' | 'name' | 'payload'>
+        | Pick<Signal, 'kind' | 'name' | 'payload' | 'append' | 'dedupId'>
         | Pick<Redrive, 'kind' | 'to' | 'parked' | 'fromStep'>
         | Omit<Remove, 'topic' | 'topicNumber' | 'sequences'>;
     }
@@ -69,6 +71,13 @@ export type Act =
     }
   | { readonly kind: 'term-start'; readonly gapMs: number }
   | ({ readonly kind: 'clocks-set' } & ClockStep);
+
+interface OutputStep extends Pick<JobOutput, 'items' | 'part'> {
+  /** Counts back from the topic's latest delivery, which is 0. */
+  readonly delivery: number;
+  /** The distance of the offset from the end of the items that the queue has confirmed. */
+  readonly skew?: number;
+}
 
 /** A receive without its secret. */
 export interface Take {
@@ -120,10 +129,13 @@ interface Seen {
   readonly token: Uint8Array;
   /** The batch token. */
   readonly run: Uint8Array;
+  /** Number of output items that the queue has confirmed. */
+  offset?: number;
 }
 
 export const newMemory = (): Memory => ({ at: 1_000_000, tokens: [], commands: [] });
 
+const FORGED = Buffer.alloc(28, 7);
 const SECRET = Buffer.from('the secret is 16');
 
 /** Performs one step. Returns `undefined` if the step has no result. */
@@ -158,7 +170,26 @@ export function runStep(target: Target, step: Step, memory: Memory): QueueResult
   }
   if (result.ok && result.kind === 'job-resumed' && inner.kind === 'resume-job' && result.lease)
     memory.tokens.unshift({ topic: inner.topic, token: result.lease.token, run: inner.token });
+  if (inner.kind === 'append-output' && 'statuses' in result)
+    for (const [at, job] of inner.jobs.entries())
+      if (result.statuses[at] === 'stored' || result.statuses[at] === 'full')
+        confirmItems(memory, job);
   return result;
+}
+
+function confirmItems({ tokens }: Memory, { token, offset, items }: JobOutput): void {
+  for (const seen of tokens.filter((each) => token.equals(each.token) || token.equals(each.run)))
+    seen.offset = Math.max(seen.offset ?? 0, offset + items.length);
+}
+
+function outputOf(
+  { delivery, skew = 0, ...job }: OutputStep,
+  topic: string,
+  { tokens }: Memory,
+): JobOutput {
+  const seen = tokens.filter((each) => each.topic === topic)[delivery];
+  const token = Buffer.from((job.part === undefined ? seen?.token : seen?.run) ?? FORGED);
+  return { ...job, token, offset: Math.max((seen?.offset ?? 0) + skew, 0) };
 }
 
 /** The actions whose command depends on the state of the queue. */
@@ -237,6 +268,8 @@ function commandOf(
         seen && { ...command, token: Buffer.from(act.part === undefined ? seen.token : seen.run) }
       );
     }
+    case 'append-output':
+      return { ...act, jobs: act.jobs.map((each) => outputOf(each, act.topic, memory)) };
     case 'again':
       return memory.commands[act.command % Math.max(1, memory.commands.length)];
     default:
@@ -251,7 +284,7 @@ function settlementOf(step: SettleStep, topic: string, { tokens }: Memory): Sett
   const { action, delivery, anywhere, part, delayMs, leaseMs, reason } = step;
   const known = anywhere ? tokens : tokens.filter((each) => each.topic === topic);
   const seen = known[delivery % Math.max(1, known.length)];
-  const token = (part === undefined ? seen?.token : seen?.run) ?? Buffer.alloc(28, 7);
+  const token = (part === undefined ? seen?.token : seen?.run) ?? FORGED;
   const proven = part === undefined ? { token } : { token, part };
   const { snoozeMs, progress = '0', ...ack } = step.job ?? {};
   const single = part === undefined ? proven : { token, part: { ...part, first: part.last } };

@@ -60,7 +60,10 @@ function* inDurableJob(
   flow: number,
   [own, ...steps]: readonly FlowStep[],
 ): Generator<string> {
-  if (own?.state === 'removed') yield `the steps of flow ${flow} have outlived their job`;
+  // Output lingers after its job.
+  const lingers = machine.flows.find(flow)?.hasOutput && machine.nextDue() !== undefined;
+  if (own?.state === 'removed' && !lingers)
+    yield `the steps of flow ${flow} have outlived their job`;
   const isStep = own && machine.message(own.topic, own.sequence)?.message.job?.step;
   if (own?.state === 'waiting' && !isStep && !steps.some(endsByItself))
     yield `the job of flow ${flow} waits forever`;

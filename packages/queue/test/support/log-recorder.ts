@@ -11,11 +11,13 @@ import {
 } from '../../src/testing/recorded-logs.ts';
 import { VERSION_10, VERSION_9 } from '../../src/versions.ts';
 import { chunksOf, openMachine, restoreOf } from './commands.ts';
+import { CONVERSATION_LIMITS } from './conversation-limits.ts';
 import { type Step, newMemory, runStep } from './history.ts';
 import { LARGE_JOB_LOGS } from './large-job-logs.ts';
 import { MachineTarget } from './machine-target.ts';
 import { type Settings, Script, publishOf, receiveOf } from './script.ts';
 import { someConditionalSteps } from './some-conditions.ts';
+import { someConversations, someHeldKeys } from './some-conversations.ts';
 import { someDurableSteps, someResumedSteps } from './some-durable-jobs.ts';
 import { someJobSteps } from './some-jobs.ts';
 import { someMovingSteps } from './some-moves.ts';
@@ -305,6 +307,11 @@ async function heldTimeout(version: number): Promise<(recorder: Recorder) => voi
   };
 }
 
+const playing = (steps: readonly Step[]) => (recorder: Recorder) => {
+  const memory = newMemory();
+  for (const each of steps) runStep(recorder, each, memory);
+};
+
 /** Records logs, with the outcomes that `release` computes for them. */
 export async function record(release: Release, version: number): Promise<Recording> {
   const logs: Recording['logs'][number][] = [];
@@ -351,6 +358,13 @@ export async function record(release: Release, version: number): Promise<Recordi
           arbitrary,
           weight: 4,
         }));
+  const conversations =
+    version < FEATURES.jobOutput
+      ? []
+      : [someConversations, someHeldKeys].flatMap((arbitrary) => [
+          { arbitrary, weight: 6 },
+          { arbitrary: withSmallBudget(arbitrary, version), weight: 3 },
+        ]);
   const histories =
     version < current.VERSION_5
       ? someSteps
@@ -365,15 +379,14 @@ export async function record(release: Release, version: number): Promise<Recordi
           ...durable,
           ...retried,
           ...unique,
+          ...conversations,
           ...(version < FEATURES.skippedIds ? [] : [withSkippedIds(someDurableSteps)]),
         );
   const samples = fc.sample(histories, { seed: version, numRuns: RANDOM_LOGS, unbiased: true });
-  for (const [number, steps] of samples.entries()) {
-    const memory = newMemory();
-    await add(`random ${number}`, (recorder) =>
-      steps.forEach((each) => runStep(recorder, each, memory)),
-    );
-  }
+  for (const [number, steps] of samples.entries()) await add(`random ${number}`, playing(steps));
+  if (version >= FEATURES.jobOutput)
+    for (const [name, history] of Object.entries(CONVERSATION_LIMITS))
+      await add(name, playing(history()));
   const restores = version < VERSION_10 ? [] : await pausedRestores(version);
   for (const [number, play] of restores.entries()) await add(`paused restore ${number}`, play);
   if (version >= FEATURES.heldTimers) await add('a held timeout', await heldTimeout(version));

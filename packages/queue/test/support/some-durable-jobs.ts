@@ -234,10 +234,14 @@ export const someDurableActs = fc.oneof(
 );
 
 /** Generates histories that create the topics and then run up to `maxLength` groups of actions. */
-export const withTopics = (acts: fc.Arbitrary<Act[]>, maxLength: number): fc.Arbitrary<Step[]> =>
+export const withTopics = (
+  acts: fc.Arbitrary<Act[]>,
+  maxLength: number,
+  settings = someMovingSettings,
+): fc.Arbitrary<Step[]> =>
   fc
     .tuple(
-      fc.tuple(...TOPICS.map((name) => someMovingSettings.map((each) => createStep(name, each)))),
+      fc.tuple(...TOPICS.map((name) => settings.map((each) => createStep(name, each)))),
       fc.array(fc.tuple(someWait, acts), { maxLength, size: 'max' }),
     )
     .map(([creations, groups]) => [...creations, ...stepsOf(groups)]);

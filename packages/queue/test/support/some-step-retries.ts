@@ -23,7 +23,7 @@ const someOrder = fc.nat({ max: 4 });
 const failure = (isCaught: boolean) => ({ error: '{}', reason: 'é'.repeat(200), isCaught });
 const someAttempt = fc.record({ attempt: fc.integer({ min: 1, max: 3 }) }, NONE_REQUIRED);
 
-const someNewUpdate: fc.Arbitrary<StepUpdate> = fc.oneof(
+export const someNewUpdate: fc.Arbitrary<StepUpdate> = fc.oneof(
   fc.record({ ...named('run'), started: YES }),
   fc.record({
     ...named('run'),
@@ -58,7 +58,7 @@ const someKeys = fc.array(
   { maxLength: 2 },
 );
 
-const someRecording = (topic: string): fc.Arbitrary<Act> =>
+export const someRecording = (topic: string): fc.Arbitrary<Act> =>
   joined(
     joined(
       fc.record({
@@ -72,7 +72,7 @@ const someRecording = (topic: string): fc.Arbitrary<Act> =>
     onceIn(3, fc.record({ resetFailures: fc.boolean(), optional: someKeys }, NONE_REQUIRED)),
   );
 
-const someSignal = (topic: string): fc.Arbitrary<Act> =>
+export const someSignal = (topic: string): fc.Arbitrary<Act> =>
   fc.record({
     kind: is('on-message'),
     topic: is(topic),
@@ -83,7 +83,7 @@ const someSignal = (topic: string): fc.Arbitrary<Act> =>
     }),
   });
 
-const someResume = (topic: string): fc.Arbitrary<Act> =>
+export const someResume = (topic: string): fc.Arbitrary<Act> =>
   joined(
     fc.record({ kind: is('resume-job'), topic: is(topic), delivery: fc.constantFrom(0, 0, 0, 1) }),
     onceIn(4, fc.record({ leaseMs: fc.constant(1000), part: fc.constant(0) }, NONE_REQUIRED)),
@@ -92,7 +92,7 @@ const someResume = (topic: string): fc.Arbitrary<Act> =>
 const someFromStep = fc.constantFrom('run', 'run', 'run 2', 'call', 'signal', 'sleep');
 
 /** Redrives the newest message of a topic from a step, as a dead letter or out of a dead-letter topic. */
-const someRerun = (topic: string): fc.Arbitrary<Act[]> =>
+export const someRerun = (topic: string): fc.Arbitrary<Act[]> =>
   someFromStep.map((fromStep) => {
     const [rerun, other] = [{ kind: 'redrive', fromStep } as const, topic === 't' ? 'u' : 't'];
     return [

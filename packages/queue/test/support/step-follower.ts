@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import { has } from '@rrmq/contract/features';
 import type { QueueMachine } from '@rrmq/queue';
 
@@ -12,7 +13,10 @@ export class StepFollower {
     return [...flows.before(Infinity)].flatMap(({ number, lastOrder, revision = 0 }) => {
       if (lastOrder === undefined) return [];
       const read = (position: number): string =>
-        JSON.stringify([flows.step(number, position)?.durable, flows.result(number, position)]);
+        JSON.stringify([
+          flows.step(number, position)?.durable,
+          crc32(flows.result(number, position) ?? ''),
+        ]);
       const [all, copy] = [flows.positions(number).slice(1), this.#copies.get(number)];
       const steps = copy?.steps ?? new Map<number, string>();
       for (const position of copy ? flows.positions(number, copy.revision) : all)
