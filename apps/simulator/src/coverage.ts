@@ -195,6 +195,17 @@ export const DURABLE_PATHS = [
   'step-forgotten',
 ] as const;
 
+/** The paths of the seeds with conversations. All but the first count the entries after which a job showed that state. */
+export const CHAT_PATHS = [
+  'signal-repeated',
+  'signals-queued',
+  'step-output-superseded',
+  'handler-output-superseded',
+  'large-result',
+  'key-held',
+  'child-ran-in-held-key',
+] as const;
+
 /** The paths of the seeds with unique jobs. The last three count the entries after which the topic showed that outcome. */
 export const UNIQUE_PATHS = [
   'unique-job-absorbed',
@@ -210,6 +221,7 @@ export type RarePath = (
   | typeof JOB_PATHS
   | typeof MOVE_PATHS
   | typeof DURABLE_PATHS
+  | typeof CHAT_PATHS
   | typeof UNIQUE_PATHS
 )[number];
 
@@ -231,9 +243,11 @@ export class Coverage {
     hasJobs = false,
     hasMoves = false,
     hasDurableJobs = false,
+    hasChats = false,
     hasUniqueJobs = false,
   } = {}) {
     if (hasUniqueJobs) for (const path of UNIQUE_PATHS) this.counts.set(path, 0);
+    if (hasChats) for (const path of CHAT_PATHS) this.counts.set(path, 0);
     if (hasDurableJobs) for (const path of DURABLE_PATHS) this.counts.set(path, 0);
     if (hasMoves) for (const path of MOVE_PATHS) this.counts.set(path, 0);
     if (hasJobs) for (const path of JOB_PATHS) this.counts.set(path, 0);

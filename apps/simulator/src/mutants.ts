@@ -1,4 +1,5 @@
 import { BUDGET_MUTANTS } from './mutants/budget.ts';
+import { CHAT_MUTANTS } from './mutants/chats.ts';
 import { CONDITION_MUTANTS } from './mutants/conditions.ts';
 import { DEDUP_MUTANTS } from './mutants/dedup.ts';
 import { DURABLE_MUTANTS } from './mutants/durable-jobs.ts';
@@ -42,6 +43,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FLOW_MUTANTS,
   ...MOVE_MUTANTS,
   ...DURABLE_MUTANTS,
+  ...CHAT_MUTANTS,
   ...UNIQUE_MUTANTS,
   ...VERSION_MUTANTS,
 ];

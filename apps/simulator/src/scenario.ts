@@ -28,8 +28,16 @@ import { runFounding } from './founding/story.ts';
 import type { Calls } from './linearizability/lease-history.ts';
 import { CATCH_UP_MS, followOneLeader, converged, waitForLeader, waitFor } from './recovery.ts';
 import { InvariantViolated, type Report, SeedFailed } from './report.ts';
-import { hasDurableJobs, hasJobs, hasMoves, hasUniqueJobs, isWorkflowSeed } from './seeds.ts';
+import {
+  hasChats,
+  hasDurableJobs,
+  hasJobs,
+  hasMoves,
+  hasUniqueJobs,
+  isWorkflowSeed,
+} from './seeds.ts';
 import { type Log, describeEvent } from './timeline.ts';
+import { finishChats, startChatClients } from './workloads/chats.ts';
 import { drainJobs, startJobClients } from './workloads/jobs.ts';
 import { Queueing } from './workloads/queueing.ts';
 import { Workflows } from './workloads/workflows.ts';
@@ -115,6 +123,7 @@ class Scenario {
       hasJobs: hasJobs(seed),
       hasMoves: hasMoves(seed),
       hasDurableJobs: hasDurableJobs(seed),
+      hasChats: hasChats(seed),
       hasUniqueJobs: hasUniqueJobs(seed),
     });
     this.#audit = new Audit(this.#fail, this.#coverage);
@@ -150,6 +159,7 @@ class Scenario {
       if (hasJobs(this.#seed)) startJobClients(this.#world);
       if (hasMoves(this.#seed)) this.#startMoveClients();
       if (hasDurableJobs(this.#seed)) this.#startDurableClients();
+      if (hasChats(this.#seed)) startChatClients(this.#world);
       if (hasUniqueJobs(this.#seed)) this.#startUniqueClients();
       await this.#injectFaults();
       await this.#recover();
@@ -278,6 +288,7 @@ class Scenario {
     await waitFor(cluster, 'all nodes to follow one leader after the clients stopped', () =>
       followOneLeader(cluster, members),
     );
+    if (hasChats(this.#seed)) await finishChats(this.#world);
     await this.#workload.drain();
     if (hasJobs(this.#seed) || hasDurableJobs(this.#seed)) await drainJobs(this.#world);
     await waitFor(cluster, 'all nodes to apply the whole log', () => converged(cluster, members));

@@ -16,6 +16,9 @@ export const hasMoves = (seed: number): boolean => isWorkflowSeed(seed) && seed 
 export const hasDurableJobs = (seed: number): boolean =>
   isWorkflowSeed(seed) && (seed % 32 === 21 || seed % 32 === 29);
 
+/** Whether a seed with durable jobs also runs conversations, which use output, signal queues and held keys. */
+export const hasChats = (seed: number): boolean => hasDurableJobs(seed) && seed % 64 > 32;
+
 /** Whether a seed also runs the clients that use unique jobs, crash limits and the options for dead letters. */
 export const hasUniqueJobs = (seed: number): boolean => isWorkflowSeed(seed) && seed % 32 === 23;
 

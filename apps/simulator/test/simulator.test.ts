@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { type SeedRequest, Worker } from '../src/campaign/worker.ts';
 import {
+  CHAT_PATHS,
   DURABLE_PATHS,
   JOB_PATHS,
   MOVE_PATHS,
@@ -9,7 +10,14 @@ import {
   WORKFLOW_PATHS,
 } from '../src/coverage.ts';
 import type { Report } from '../src/report.ts';
-import { hasDurableJobs, hasJobs, hasMoves, hasUniqueJobs, workflowSeed } from '../src/seeds.ts';
+import {
+  hasChats,
+  hasDurableJobs,
+  hasJobs,
+  hasMoves,
+  hasUniqueJobs,
+  workflowSeed,
+} from '../src/seeds.ts';
 import { readRegressions, replay } from '../src/shrink.ts';
 
 // Run all seeds in a single child process of the built simulator. Jest slows down every promise, and the first seeds in
@@ -131,6 +139,7 @@ describe('seeds with job clients', () => {
 describe.each([
   { name: 'move clients', paths: MOVE_PATHS, hasClients: hasMoves },
   { name: 'durable jobs', paths: DURABLE_PATHS, hasClients: hasDurableJobs },
+  { name: 'conversations', paths: CHAT_PATHS, hasClients: hasChats },
   { name: 'unique jobs', paths: UNIQUE_PATHS, hasClients: hasUniqueJobs },
 ])('seeds with $name', ({ paths, hasClients }) => {
   it('pass all checks and reach their code paths', async () => {

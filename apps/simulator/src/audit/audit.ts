@@ -12,12 +12,13 @@ import {
 import { withoutLocalFields } from '@rrmq/queue/testing';
 import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
 import { isJobTopic } from '../clients/job-topics.ts';
-import { isDurableTopic } from '../durable-topics.ts';
+import { CHATS, isDurableTopic } from '../durable-topics.ts';
 import { isMoveTopic } from '../move-topics.ts';
 import { isUniqueTopic } from '../unique-topics.ts';
 import type { Coverage } from '../coverage.ts';
 import { InvariantViolated } from '../report.ts';
 import { BudgetAudit } from './budget-audit.ts';
+import { ChatAudit } from './chat-audit.ts';
 import { CopyAudit } from './copy-audit.ts';
 import { DurableAudit } from './durable-audit.ts';
 import { JobAudit } from './jobs/job-audit.ts';
@@ -39,7 +40,11 @@ import { auditUniqueJobs } from './unique-audit.ts';
 const INVARIANTS_EVERY = 50;
 
 const hasOwnAudit = (topic: string): boolean =>
-  isJobTopic(topic) || isMoveTopic(topic) || isDurableTopic(topic) || isUniqueTopic(topic);
+  isJobTopic(topic) ||
+  isMoveTopic(topic) ||
+  isDurableTopic(topic) ||
+  isUniqueTopic(topic) ||
+  topic === CHATS;
 
 type Entry = AppliedCommand<QueueResult>;
 
@@ -65,6 +70,7 @@ export class Audit {
   readonly #jobs: JobAudit;
   readonly #moves: MoveAudit;
   readonly #durableJobs: DurableAudit;
+  readonly #chats: ChatAudit;
   readonly #requests = new Map<string, Request>();
   /** Entries by index, used to verify the results that clients receive. */
   readonly #entries = new Map<number, Entry>();
@@ -87,6 +93,7 @@ export class Audit {
     this.#jobs = new JobAudit(coverage);
     this.#moves = new MoveAudit(coverage);
     this.#durableJobs = new DurableAudit(coverage);
+    this.#chats = new ChatAudit(coverage);
     this.#schedules = new ScheduleAudit((...run) => this.#publishRun(...run), coverage);
   }
 
@@ -251,6 +258,7 @@ export class Audit {
     this.#jobs.applied(command, result, now);
     this.#moves.applied(command, result, now);
     this.#durableJobs.applied(command, result, now);
+    this.#chats.applied(command, result, now);
     auditUniqueJobs(command, result, now, this.#coverage);
     if (
       ('name' in command && command.kind !== 'signal') ||

@@ -73,8 +73,8 @@ export class DurableAudit {
       for (const state of ['all', 'completed'] as const)
         for (const peeked of peekAll(view, topic, state, PAGE)) this.#checkJob(view, topic, peeked);
     }
-    for (const { number, lastOrder } of view.flows.before(Infinity))
-      if (lastOrder !== undefined) this.#checkSteps(view, number);
+    for (const { number, name, lastOrder } of view.flows.before(Infinity))
+      if (lastOrder !== undefined && isDurableTopic(name)) this.#checkSteps(view, number);
   }
 
   #noteRerun(view: QueueView, { topic, sequences = [], fromStep }: Redrive): void {

@@ -1,6 +1,12 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
 import type { MessageState, PeekedMessage, QueueResult, QueueView } from '@rrmq/queue';
-import { ReferenceModel, commandOf, listFlows, withoutLocalFields } from '@rrmq/queue/testing';
+import {
+  ReferenceModel,
+  commandOf,
+  listFlows,
+  listOutput,
+  withoutLocalFields,
+} from '@rrmq/queue/testing';
 import type { ClocksSet, AppliedCommand, TermStart } from '@rrmq/raft/testing';
 import { InvariantViolated } from '../report.ts';
 import { peekAll } from './rules.ts';
@@ -12,7 +18,7 @@ const PAGE = 100;
 
 /**
  * Replays each log entry in the queue's reference model and checks that the results match. At the end, it also compares
- * the messages, counters, settings, subscriptions, schedules and flows.
+ * the messages, counters, settings, subscriptions, schedules, flows and output.
  */
 export class Replay {
   readonly #model = new ReferenceModel();
@@ -83,6 +89,11 @@ export class Replay {
     }
     if (!isSame(listFlows(machine.flows), listFlows(this.#model.flows))) {
       throw new InvariantViolated('the flows differ from the reference model');
+    }
+    for (const { number } of machine.flows.before(Infinity)) {
+      if (isSame(listOutput(machine.outputs, number), listOutput(this.#model.outputs, number)))
+        continue;
+      throw new InvariantViolated(`the output in flow ${number} differs from the reference model`);
     }
   }
 }

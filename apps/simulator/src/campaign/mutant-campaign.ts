@@ -3,7 +3,14 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MUTANTS } from '../mutants.ts';
 import type { Mutant } from '../mutants/mutant.ts';
-import { hasDurableJobs, hasJobs, hasMoves, hasUniqueJobs, workflowSeed } from '../seeds.ts';
+import {
+  hasChats,
+  hasDurableJobs,
+  hasJobs,
+  hasMoves,
+  hasUniqueJobs,
+  workflowSeed,
+} from '../seeds.ts';
 import { firstLine, showStatus } from '../timeline.ts';
 import { MutantBuilder } from './mutant-builder.ts';
 import { type SeedResult, Worker } from './worker.ts';
@@ -169,6 +176,7 @@ class MutantCampaign implements Disposable {
     needsJobs,
     needsMoves,
     needsDurableJobs,
+    needsChats,
     needsUniqueJobs,
   }: Mutant): Generator<number> {
     const { from, seeds, short } = this.#flags;
@@ -178,6 +186,7 @@ class MutantCampaign implements Disposable {
     for (let [seed, left] = [first, seeds]; left > 0; seed += 1) {
       if ((needsJobs && !hasJobs(seed)) || (needsMoves && !hasMoves(seed))) continue;
       if (needsDurableJobs && !hasDurableJobs(seed)) continue;
+      if (needsChats && !hasChats(seed)) continue;
       if (needsUniqueJobs && !hasUniqueJobs(seed)) continue;
       left -= 1;
       if (seed !== known) yield seed;

@@ -134,7 +134,7 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/signal.ts',
-        find: '(step.durable?.until ?? Infinity) <= state.at',
+        find: 'isOverdue(state, known.step)',
         replace: 'false',
       },
     ],

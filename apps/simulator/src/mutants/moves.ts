@@ -111,9 +111,7 @@ const BUGS: readonly Mutant[] = [
   {
     name: 'late-extension-ignores-key',
     what: 'a late extension leases a message whose key is blocked',
-    patches: [
-      { file: LATE, find: 'topic.ready.keys.find(key)?.blocked !== true', replace: 'true' },
-    ],
+    patches: [{ file: LATE, find: '!record.blocked', replace: 'true' }],
   },
   {
     name: 'same-key-always',

@@ -30,6 +30,8 @@ export interface Mutant {
   readonly needsMoves?: true;
   /** Set if only seeds with durable jobs can catch this mutant. */
   readonly needsDurableJobs?: true;
+  /** Set if only seeds with conversations can catch this mutant. */
+  readonly needsChats?: true;
   /** Set if only seeds with unique jobs can catch this mutant. */
   readonly needsUniqueJobs?: true;
   /** Set if the mutant changes a rule consistently, so that only a replay of the recorded logs can catch it. */
