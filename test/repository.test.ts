@@ -82,6 +82,7 @@ const clientLayers = [
   'publishing',
   'waiting',
   'handlers',
+  'output',
   'steps',
   'consuming',
   'admin',

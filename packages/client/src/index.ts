@@ -54,7 +54,7 @@ export {
   type OutputEvent,
   type OutputOptions,
   type SupersededOutput,
-} from './output/output-reader.ts';
+} from './waiting/output-reader.ts';
 export { JobFailed } from './waiting/job-results.ts';
 export { type ReceiveOptions } from './consuming/manual-receiver.ts';
 export { RawJson } from './messages/json-value.ts';

@@ -47,7 +47,7 @@ import {
 } from './messages/message-codec.ts';
 import { encodePayload } from './messages/json-value.ts';
 import { type StoredMessage, storedMessage } from './messages/stored-message.ts';
-import { type OutputEvent, type OutputOptions, announceNotice } from './output/output-reader.ts';
+import { type OutputEvent, type OutputOptions, announceNotice } from './waiting/output-reader.ts';
 import { Moves } from './admin/moves.ts';
 import { checkOptions } from './common/option-check.ts';
 import { OPTIONS } from './common/option-names.ts';

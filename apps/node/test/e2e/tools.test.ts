@@ -49,7 +49,7 @@ test('errors and bytes belong to the realm of the test', async () => {
 });`;
 
 /** The number of tests in the guide, plus `SANDBOX_TEST`. */
-const TESTS = 5;
+const TESTS = 6;
 
 const toCommonJs = (code: string): string =>
   code

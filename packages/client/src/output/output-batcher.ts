@@ -4,10 +4,8 @@ import type { JobParts } from '../handlers/job.ts';
 import { isBodyRefusal } from '../handlers/settle-errors.ts';
 import { type Timer, clearTimeout, setImmediate, setTimeout } from '../platform/timers.ts';
 import type { ApiCaller, DataRequest } from '../transport/api-caller.ts';
-import { type Requirement, explainOutdated } from '../transport/feature-support.ts';
+import { JOB_OUTPUT, explainOutdated } from '../transport/feature-support.ts';
 import { parseJson } from '../transport/reply.ts';
-
-export const JOB_OUTPUT: Requirement = ['jobOutput', 'job output'];
 
 /** Maximum number of concurrent requests, so that one can be sent while another is being committed. */
 const CALLS_MAX = 2;

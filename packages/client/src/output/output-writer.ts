@@ -5,11 +5,10 @@ import type { JobParts } from '../handlers/job.ts';
 import { settleError } from '../handlers/settle-errors.ts';
 import { encodeOutput } from '../messages/json-value.ts';
 import { utf8Length } from '../platform/bytes.ts';
-import { checkFeature } from '../transport/feature-support.ts';
+import { JOB_OUTPUT, checkFeature } from '../transport/feature-support.ts';
 import {
   type Append,
   type AppendStatus,
-  JOB_OUTPUT,
   type OutputSource,
   type Room,
   isOutputBacklogged,

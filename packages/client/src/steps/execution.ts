@@ -150,7 +150,8 @@ export class Execution {
   get emitter(): Emitter | undefined {
     const { state, owner } = this.#calls.outputScope;
     if (state !== 'live') return undefined;
-    return owner === undefined ? { isReplaying: this.#isReplaying } : { step: owner.name };
+    if (owner !== undefined) return { step: owner.name };
+    return { isReplaying: this.#isReplaying || this.#calls.precedesInterrupted };
   }
 
   /** The job's current failure count. */

@@ -72,6 +72,8 @@ export class StepCalls {
   #journal: StepJournal | undefined;
   /** The `lastOrder` of the journal when the run began. */
   #oldOrder = 0;
+  /** The keys of the functions that an earlier run has left running. Output records them without a place in the order. */
+  #interrupted: string[] = [];
   /** `sealed` means that the run's outcome is decided, so the handler's further calls have no effect. */
   #state: 'open' | 'sealed' | 'ended' = 'open';
 
@@ -117,7 +119,15 @@ export class StepCalls {
     return this.#called.some(isOld);
   }
 
+  /** Whether the handler has yet to reach a function that an earlier run has left running. */
+  get precedesInterrupted(): boolean {
+    return this.#interrupted.some((key) => !this.#byKey.has(key));
+  }
+
   begin(journal: StepJournal): void {
+    this.#interrupted = [...journal.steps.values()]
+      .filter((step) => step.phase === 'running' && step.key === stepKey(step))
+      .map(({ key }) => key);
     [this.#journal, this.#oldOrder] = [journal, journal.lastOrder];
     this.root.order?.expect(journal.steps.values(), this.#run.host.parts.topic, undefined);
   }
@@ -369,7 +379,9 @@ export class StepCalls {
   }
 
   #recordStart(journal: StepJournal, call: StepCall): void {
-    if (journal.isLegacy || journal.steps.has(call.key)) return;
+    const step = journal.steps.get(call.key);
+    const needsPlace = step === undefined || (step.phase === 'running' && step.after === undefined);
+    if (journal.isLegacy || !needsPlace) return;
     const extras = `,"started":true${encodePlace(call)}`;
     this.#run.recorder.add({
       name: call.name,

@@ -11,6 +11,7 @@ import type { ApiCaller, V1Request } from './api-caller.ts';
 export type Requirement = readonly [feature: Feature, usage: string];
 
 export const DEDUP_REFS: Requirement = ['jobIndex', 'finding a job or a flow by its dedupId'];
+export const JOB_OUTPUT: Requirement = ['jobOutput', 'job output'];
 export const LARGE_RESULTS: Requirement = ['largeResults', 'a result of more than 64 KiB'];
 
 /** How earlier releases reject an endpoint, a field or a value that they do not know. */

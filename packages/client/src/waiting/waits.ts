@@ -1,12 +1,12 @@
 import { RrmqError, amended, invalidCall } from '../common/error.ts';
 import { isDedupRef } from '../common/job-ref.ts';
 import { type CallOptions, TIMER_MS_MAX, parseTimeoutMs } from '../common/options.ts';
-import { JOB_OUTPUT } from '../output/output-batcher.ts';
-import { type OutputOptions, readAhead } from '../output/output-reader.ts';
+import { type OutputOptions, readAhead } from './output-reader.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { CallScope } from '../transport/call-scope.ts';
 import {
   DEDUP_REFS,
+  JOB_OUTPUT,
   type Requirement,
   explainOutdated,
   outdatedError,

@@ -11,6 +11,7 @@ import {
   RawJson,
   type RrmqClient,
   type Topic,
+  Snooze,
   connect,
   defineJob,
   defineTopic,
@@ -190,6 +191,19 @@ describe('job.emit', () => {
     await topic.deadLetters.redrive({ ids: [id], fromStep: 'outer' });
     await queue.idle(PATIENT);
     expect(await readValues()).toEqual([...range(1001), 2]);
+  });
+
+  it('does not repeat a changing value that precedes an interrupted function', async () => {
+    await run(async (job) => {
+      await job.step('first', () => undefined);
+      job.emit(`run ${job.deliveries}`);
+      await job.step('outer', async () => {
+        job.emit('a');
+        await job.step('inner', () => undefined);
+        if (job.deliveries === 1) throw new Snooze(1);
+      });
+    });
+    expect(await readValues()).toEqual(['run 1', 'a']);
   });
 
   it('drops the values of an attempt that has timed out', async () => {

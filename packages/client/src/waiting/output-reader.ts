@@ -2,8 +2,8 @@ import type { OutputEventBody, SupersededBody } from '@rrmq/contract';
 import { Fifo } from '../common/fifo.ts';
 import type { CallOptions } from '../common/options.ts';
 import { emitWarning } from '../platform/runtime.ts';
-import type { EventStreams, StreamEvent } from '../waiting/event-streams.ts';
-import { type WaitTarget, pinId } from '../waiting/wait-target.ts';
+import type { EventStreams, StreamEvent } from './event-streams.ts';
+import { type WaitTarget, pinId } from './wait-target.ts';
 
 /** A value that a job has emitted. */
 export interface OutputEvent<Value = unknown> extends Omit<OutputEventBody, 'value'> {
