@@ -222,3 +222,18 @@ def test_the_offset_stays_right_after_a_fault(
     monkeypatch.setattr(Transport, "request", disturb)
     topic.start(handle)
     assert read(topic, topic.publish(1).id) == [Emitted("a"), Emitted("b")]
+
+
+def test_the_output_of_a_nested_step_does_not_record_it_first(cluster: Cluster, topic: rrmq.Topic) -> None:
+    def handle(job: rrmq.Job) -> None:
+        job.step("first", int)
+        # The backlog delays the record of the outer step.
+        for at in range(5500):
+            job.emit(at)
+        job.step("outer", job.step, "inner", job.emit, "token")
+
+    topic.start(handle)
+    topic.wait_for(id := topic.publish(1).id, timeout=TIMEOUT)
+    # A redrive from a step forgets only the steps that were recorded after it.
+    steps = cluster.api("GET", f"topics/{topic.name}/messages/{id}/steps")["steps"]
+    assert [each["name"] for each in steps] == ["first", "outer", "inner"]

@@ -308,6 +308,10 @@ class Run:
             is_nested = call.scope.is_in_function or (call.may_be_nested and ledger.has(CallState.RUNNING))
             if is_nested_only and not is_nested:
                 continue
+            owner, journal = call.scope.owner, ledger.journal
+            if owner and owner.key not in journal.steps and not journal.is_legacy:
+                # A function's output records its step, which must not precede the enclosing step.
+                continue
             if ledger.outbox.marks:
                 return
             if not self._consumer.is_leased(self.delivery):
