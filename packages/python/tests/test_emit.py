@@ -237,3 +237,24 @@ def test_the_output_of_a_nested_step_does_not_record_it_first(cluster: Cluster, 
     # A redrive from a step forgets only the steps that were recorded after it.
     steps = cluster.api("GET", f"topics/{topic.name}/messages/{id}/steps")["steps"]
     assert [each["name"] for each in steps] == ["first", "outer", "inner"]
+
+
+def test_a_changing_value_is_not_repeated_before_an_interrupted_step(topic: rrmq.Topic) -> None:
+    runs: list[None] = []
+
+    def work(job: rrmq.Job) -> None:
+        job.emit("token")
+        # The value records the step, and the nested step confirms the handler's own value.
+        next(each for each in topic.output(job.id, timeout=TIMEOUT) if each.step)
+        job.step("inner", int)
+        if len(runs) == 1:
+            raise rrmq.Snooze(0)
+
+    def handle(job: rrmq.Job) -> None:
+        runs.append(None)
+        job.step("first", int)
+        job.emit(len(runs))
+        job.step("outer", work, job)
+
+    topic.start(handle)
+    assert [each.value for each in read(topic, topic.publish(1).id) if not each.superseded] == [1, "token"]

@@ -35,6 +35,8 @@ class Ledger:
         self._is_cleaning_up = False
         # The journal's last order when the run began.
         self._old_order = 0
+        # The functions that were running when an earlier run ended, and that this run has not called yet.
+        self.interrupted: set[Key] = set()
         self.journal = Journal(topic, is_legacy=False)
         self.outbox = Outbox()
         self.failures = Failures(self.outbox)
@@ -68,7 +70,9 @@ class Ledger:
     def begin(self, journal: Journal) -> None:
         self.journal, self._old_order = journal, journal.last_order
         journal.changed.clear()
-        self.root.order.expect(journal.list_within(None))
+        steps = journal.list_within(None)
+        self.root.order.expect(steps)
+        self.interrupted = {each.key for each in steps if each.phase == "running"} - self._by_key.keys()
 
     def add(self, call: Call) -> None:
         if call.scope.owner and not call.scope.is_in_function:
@@ -80,6 +84,7 @@ class Ledger:
         else:
             call.is_cleanup = self._is_cleaning_up
             call.scope.calls.append(call)
+            self.interrupted.discard(call.key)
             self._move(call, CallState.NEW)
 
     def match(self, call: Call) -> Step | None:

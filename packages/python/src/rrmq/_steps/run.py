@@ -154,7 +154,8 @@ class Run:
         """Takes a value, unless it comes from an attempt that has ended."""
         output = self._consumer.output.open(self.delivery)
         if scope.owner is None:
-            output.add(value, is_replaying=self._is_replaying)
+            # A function that its output has recorded has no place in the order, but is part of the past.
+            output.add(value, is_replaying=self._is_replaying or bool(self._ledger.interrupted))
         elif scope.is_in_function and self.state is not RunState.ENDED:
             output.add(value, scope.owner.name)
 
