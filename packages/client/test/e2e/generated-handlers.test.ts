@@ -24,14 +24,14 @@ const setting = (name: string, fallback: number): number =>
   Number(process.env[`RRMQ_HANDLER_${name}`] ?? fallback);
 
 /** The seed of the first program. The others follow it. */
-const SEED = setting('SEED', 7);
+const SEED = setting('SEED', 436);
 /** How many programs are interrupted at every point. */
 const SWEPT = setting('SWEPT', 3);
 /** How many further programs each run with one plan and one random point. */
 const SAMPLED = setting('SAMPLED', 0);
 /** No further sampled programs start after this time. */
 const MINUTES = setting('MINUTES', 60);
-/** 0 leaves out retry policies and `idleMs`, so that the test runs on release 6a8e3122. */
+/** 0 leaves out retry policies, `idleMs`, output and signal queues, so that the test runs on release 6a8e3122. */
 const HAS_POLICIES = setting('POLICIES', 1) === 1;
 /** How many failing programs of each plan are simplified and shown in full. */
 const SHRUNK = setting('SHRUNK', 1);

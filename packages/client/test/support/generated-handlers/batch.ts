@@ -7,9 +7,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type RrmqClient, RrmqError, type Topic } from '@rrmq/client';
 import { backoffName } from './interpreter.ts';
 import type { Activity, Script } from './oracle.ts';
+import { findDifference, readShown } from './output.ts';
 import { type Fleet, type Plan, isIdle, openAfter } from './plan.ts';
 import { Random } from './random.ts';
-import { Trial, type TrialChild, type TrialHost } from './trial.ts';
+import { INVALID_PAYLOAD, Trial, type TrialChild, type TrialHost } from './trial.ts';
 import { Worker } from './worker.ts';
 
 export interface Environment {
@@ -95,6 +96,7 @@ class Batch implements TrialHost {
       const rest = Math.max(...this.#trials.map(({ script, point }) => script.lastTick - point));
       for (let tick = 1; tick <= this.#point + rest; tick++) await this.#runTick(tick);
       await this.#receiveChildren();
+      for (const trial of this.#trials) await this.#checkOutput(trial);
     } finally {
       await Promise.all([...this.#firstWorkers, ...this.#laterWorkers].map((each) => each.close()));
       await topics.delete(this.#parents.name);
@@ -192,23 +194,38 @@ class Batch implements TrialHost {
     this.#crashed = Promise.all(this.#firstWorkers.map((worker) => worker.crash()));
   }
 
-  async #signal(trial: Trial, { name, twist }: Activity): Promise<void> {
-    const expected = twist === 'too-late' ? 'signal-too-late' : 'accepted';
-    const actual = await this.#parents.signal(this.#idOf(trial), name, `${name}-payload`).then(
-      ({ duplicate }) => (duplicate ? 'duplicate' : 'accepted'),
-      (error: unknown) => (error instanceof RrmqError ? error.code : String(error)),
-    );
-    trial.log.push(`tick ${trial.tick}: ${name} is sent`);
-    if (actual !== expected) trial.fail('diverged', `Sending ${name} had the result "${actual}".`);
+  async #signal(trial: Trial, activity: Activity): Promise<void> {
+    const { name, twist, queue } = activity;
+    const send = async (payload: string, expected: string, dedupId?: string): Promise<void> => {
+      const options = queue === undefined ? {} : { append: true, dedupId };
+      const actual = await this.#parents
+        .signal(this.#idOf(trial), queue ?? name, payload, options)
+        .then(
+          ({ duplicate }) => (duplicate ? 'duplicate' : 'accepted'),
+          (error: unknown) => (error instanceof RrmqError ? error.code : String(error)),
+        );
+      trial.log.push(`tick ${trial.tick}: "${payload}" is sent to ${queue ?? name}`);
+      if (actual !== expected)
+        trial.fail('diverged', `Sending "${payload}" had the result "${actual}".`);
+    };
+    const { activities, program } = trial.script;
+    const waits = activities.filter((each) => queue !== undefined && each.queue === queue);
+    if (twist === 'too-late') {
+      // A later wait opens the queue again.
+      if ((waits.at(-1) ?? activity) === activity) await send('late', 'signal-too-late');
+      return;
+    }
+    const first = waits.find((each) => each.twist !== 'too-late');
+    const random = new Random('noise', program.seed, name);
+    if (first && first !== activity && random.chance(0.5))
+      await send('repeat', 'duplicate', first.name);
+    if (first && random.chance(0.25)) await send(INVALID_PAYLOAD, 'accepted');
+    await send(`${name}-payload`, 'accepted', name);
   }
 
   async #sendEarlySignals(trial: Trial): Promise<void> {
-    const { activities, program } = trial.script;
-    for (const activity of activities) {
-      if (activity.twist !== 'early') continue;
-      const random = new Random('early', program.seed, activity.startTick);
-      if (random.integer(0, activity.startTick) === trial.tick) await this.#signal(trial, activity);
-    }
+    for (const activity of trial.script.activities)
+      if (activity.sendTick === trial.tick) await this.#signal(trial, activity);
   }
 
   async #releaseEvent(trial: Trial): Promise<void> {
@@ -274,6 +291,13 @@ class Batch implements TrialHost {
         : script.outcome === `returned ${String(result)}`;
     if (!isRight) trial.fail('diverged', `The job is ${state}, with the result ${String(result)}.`);
     return true;
+  }
+
+  async #checkOutput(trial: Trial): Promise<void> {
+    if (trial.failure !== undefined || trial.script.program.emitChance === 0) return;
+    const shown = await readShown(this.#parents, this.#idOf(trial), trial.log);
+    const difference = findDifference(trial.script, shown, trial.repeats > 0);
+    if (difference !== undefined) trial.fail('has wrong output', difference);
   }
 
   /** Returns the waits and the final failures of this tick that the queue does not know yet. The next tick needs them. */

@@ -5,6 +5,7 @@ import {
   type Program,
   type Statement,
   type Step,
+  isConcurrent,
 } from './program.ts';
 import { Random } from './random.ts';
 
@@ -27,7 +28,13 @@ const DEPTH_MAX = 3;
 
 /** Returns the program for a seed. Without `hasPolicies`, it uses only what release 6a8e3122 supports. */
 export function generateProgram(seed: number, hasPolicies: boolean): Program {
-  return { seed, body: new Generator(seed, hasPolicies).program() };
+  const body = new Generator(seed, hasPolicies).program();
+  const random = new Random('output', seed);
+  // Output delays the recording of steps, so some programs have none.
+  const emitChance = hasPolicies ? random.pick([0, 0.2, 0.5, 1, 1]) : 0;
+  // A resumed handler can recognize a changed value only by its position among the recorded steps.
+  const isStamped = !isConcurrent(body) && random.chance(0.7);
+  return { seed, body, emitChance, isStamped };
 }
 
 class Generator {
@@ -79,7 +86,9 @@ class Generator {
     const kind = random.pick([
       ...Array.from({ length: 6 }, () => 'parallel' as const),
       ...(['try', 'try', 'nested', 'nested', 'loop', 'helper', 'timeout'] as const),
+      ...(this.#hasPolicies && !place.isInStep ? (['queue', 'queue', 'queue'] as const) : []),
     ]);
+    if (kind === 'queue') return this.#queue(place);
     if (kind === 'try') return this.#try(place);
     if (kind === 'nested') return this.#nested(place);
     if (kind === 'loop') return { kind, times: random.integer(2, 3), body: this.#block(place) };
@@ -113,6 +122,17 @@ class Generator {
     if (kind === 'sleep') return { kind, name };
     const arrival = this.#random.pick(['early', 'early', 'late', 'timely', 'too-late'] as const);
     return { kind, name, arrival };
+  }
+
+  #queue(place: Place): Statement {
+    const random = this.#random;
+    const arrivals = Array.from({ length: random.integer(1, 3) }, () =>
+      random.pick(['early', 'early', 'early', 'timely', 'timely', 'too-late'] as const),
+    );
+    if (random.chance(0.4)) arrivals.push('too-late');
+    this.#budget -= arrivals.length;
+    const name = this.#name('queue');
+    return { kind: 'queue', name, arrivals, body: random.chance(0.8) ? this.#block(place) : [] };
   }
 
   #step(place: Place): Step {

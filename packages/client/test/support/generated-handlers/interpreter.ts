@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { RetryLater } from '@rrmq/client';
 import type { Arrival, Block, Durable, Program, Statement, Step } from './program.ts';
+import { Random } from './random.ts';
 
 export interface Attempt {
   readonly attempt: number;
@@ -20,6 +21,19 @@ export interface ChildBody {
   readonly fails: boolean;
 }
 
+/** Where a statement runs. The SDK has to find this out by itself. */
+interface Origin {
+  /** The innermost step, and its attempt. */
+  readonly step: string | undefined;
+  readonly attempt: number;
+  /** Names the concurrent branch. It is empty for the handler's main sequence. */
+  readonly branch: string;
+}
+
+export interface Emission extends Origin {
+  readonly text: string;
+}
+
 /** The durable calls, as a program makes them. */
 export interface Job {
   step(
@@ -31,6 +45,9 @@ export interface Job {
   sleep(name: string): Promise<unknown>;
   waitForSignal(name: string, arrival: Arrival): Promise<unknown>;
   progress(name: string): Promise<unknown>;
+  /** Starts a loop over a queue. `arrivals` describes all waits on that queue, of which `done` have ended. */
+  signals(queue: string, arrivals: readonly Arrival[], done: number): AsyncIterable<unknown>;
+  emit(emission: Emission): void;
 }
 
 /** Everything else that a program touches. */
@@ -53,7 +70,7 @@ export interface World {
 
 type Limiter = (task: () => Promise<string>) => Promise<string>;
 
-interface Scope {
+interface Scope extends Origin {
   /** Makes the names in a loop unique. */
   readonly suffix: string;
   readonly limiter: Limiter | undefined;
@@ -62,6 +79,14 @@ interface Scope {
 /** The timeout of a `hung` step. This is real time. */
 const HANG_MS = 2;
 
+/** The text of the values that are not unique. */
+export const COMMON_TEXT = '...';
+
+const TOP: Scope = { suffix: '', limiter: undefined, step: undefined, attempt: 1, branch: '' };
+
+const fork = (scope: Scope, name: string): Scope => ({ ...scope, branch: name + scope.suffix });
+
+export const waitName = (queue: string, done: number): string => `${queue}#${done + 1}`;
 export const attemptName = (step: string, attempt: number): string => `${step}#${attempt}`;
 export const backoffName = (step: string, attempt: number): string => `${step}#${attempt}-backoff`;
 
@@ -72,13 +97,11 @@ export function describeError(error: unknown): string {
 }
 
 /** Runs a program, and returns the values of its top-level statements. */
-export async function runProgram({ body }: Program, job: Job, world: World): Promise<string> {
-  const interpreter = new Interpreter(job, world);
+export async function runProgram(program: Program, job: Job, world: World): Promise<string> {
+  const interpreter = new Interpreter(program, job, world);
   const values = ['start'];
-  for (const statement of body)
-    values.push(
-      await interpreter.block([statement], values.at(-1) ?? '', { suffix: '', limiter: undefined }),
-    );
+  for (const statement of program.body)
+    values.push(await interpreter.block([statement], values.at(-1) ?? '', TOP));
   return values.join(' ');
 }
 
@@ -101,10 +124,12 @@ function createLimiter(size: number): Limiter {
 
 /** Each statement takes the value of the previous one as its input, so that a wrong value also changes later effects. */
 class Interpreter {
+  readonly #program: Program;
   readonly #job: Job;
   readonly #world: World;
 
-  constructor(job: Job, world: World) {
+  constructor(program: Program, job: Job, world: World) {
+    this.#program = program;
     this.#job = job;
     this.#world = world;
   }
@@ -122,6 +147,7 @@ class Interpreter {
         const name = statement.name + scope.suffix;
         await (statement.kind === 'io' ? this.#world.io(name) : this.#job.progress(name));
         this.#world.observe(name, 'done');
+        this.#emit(`after ${name}`, scope);
         return statement.next === undefined ? input : this.#statement(statement.next, input, scope);
       }
       case 'parallel':
@@ -129,7 +155,7 @@ class Interpreter {
       case 'timeout':
         return this.#timeout(statement, input, scope);
       case 'helper': {
-        const helper = this.block(statement.helper, input, scope);
+        const helper = this.block(statement.helper, input, fork(scope, statement.name));
         helper.catch(() => undefined);
         return `${await this.block(statement.body, input, scope)}+${await helper}`;
       }
@@ -148,12 +174,51 @@ class Interpreter {
       }
       case 'try':
         return this.#try(statement, input, scope);
-      default:
-        return this.#observe(statement.name + scope.suffix, this.#durable(statement, input, scope));
+      case 'queue':
+        return this.#queue(statement, input, scope);
+      default: {
+        const name = statement.name + scope.suffix;
+        this.#emit(`before ${name}`, scope);
+        return this.#observe(name, this.#durable(statement, input, scope), scope);
+      }
     }
   }
 
-  async #observe(name: string, promise: Promise<unknown>): Promise<string> {
+  #emit(place: string, { step, attempt, branch }: Origin): void {
+    const text = step === undefined ? place : `${place} in ${attemptName(step, attempt)}`;
+    const random = new Random('emit', this.#program.seed, text);
+    if (random.chance(this.#program.emitChance))
+      this.#job.emit({ text: random.chance(0.15) ? COMMON_TEXT : text, step, attempt, branch });
+  }
+
+  async #queue(
+    { name, arrivals, body }: Extract<Statement, { kind: 'queue' }>,
+    input: string,
+    scope: Scope,
+  ): Promise<string> {
+    const queue = name + scope.suffix;
+    let value = input;
+    let done = 0;
+    const receive = (payload: string): string => {
+      const wait = waitName(queue, done++);
+      this.#world.observe(wait, payload);
+      this.#emit(`after ${wait}`, scope);
+      return payload;
+    };
+    const loop = async (): Promise<string> => {
+      for await (const payload of this.#job.signals(queue, arrivals, done)) {
+        const inner = { ...scope, suffix: `${scope.suffix}.${done}` };
+        const result = await this.block(body, receive(String(payload)), inner);
+        // A wait that times out needs a loop with another timeout.
+        if (done === arrivals.length || arrivals[done] === 'too-late') return result;
+      }
+      return receive('timed out');
+    };
+    while (done < arrivals.length) value = await loop();
+    return value;
+  }
+
+  async #observe(name: string, promise: Promise<unknown>, scope: Scope): Promise<string> {
     try {
       const value = String(await promise);
       this.#world.observe(name, value);
@@ -161,6 +226,8 @@ class Interpreter {
     } catch (error) {
       this.#world.observe(name, `threw ${describeError(error)}`);
       throw error;
+    } finally {
+      this.#emit(`after ${name}`, scope);
     }
   }
 
@@ -187,13 +254,17 @@ class Interpreter {
       const attempt = context?.attempt ?? 1;
       const fails = attempt <= failures;
       world.perform(attemptName(name, attempt), input);
+      const inside = { ...scope, step: name, attempt };
+      this.#emit('start', inside);
       if (hangs) {
         if (fails && context !== undefined) await once(context.signal, 'abort');
+        this.#emit('end', inside);
         return `${name}-result`;
       }
-      const inner = await this.block(step.body, '', scope).finally(() =>
+      const inner = await this.block(step.body, '', inside).finally(() =>
         world.work(attemptName(name, attempt), step.pace === 'quick'),
       );
+      this.#emit('end', inside);
       if (!fails) return `${name}-result${inner && `(${inner})`}`;
       // A policy can express only the first of two arbitrary delays.
       if (attempt === 2 && maxFailures === 3)
@@ -220,9 +291,10 @@ class Interpreter {
   ): Promise<string> {
     const { combinator, limit } = statement;
     const inner = limit === undefined ? scope : { ...scope, limiter: createLimiter(limit) };
-    const branches = statement.branches.map(
-      async (branch, index) => `${index}:${await this.block(branch, input, inner)}`,
-    );
+    const branches = statement.branches.map(async (branch, index) => {
+      const forked = fork(inner, `${statement.name}/${index}`);
+      return `${index}:${await this.block(branch, input, forked)}`;
+    });
     const combine = {
       all: () => Promise.all(branches),
       race: () => Promise.race(branches),
@@ -232,7 +304,7 @@ class Interpreter {
           each.status === 'fulfilled' ? each.value : describeError(each.reason),
         ),
     }[combinator];
-    const value = await this.#observe(statement.name + scope.suffix, combine()).finally(() =>
+    const value = await this.#observe(statement.name + scope.suffix, combine(), scope).finally(() =>
       statement.joins ? Promise.allSettled(branches) : undefined,
     );
     const next = value.startsWith('0:') ? statement.ifFirst : statement.otherwise;
@@ -248,9 +320,9 @@ class Interpreter {
     const timer = this.#world.timer(name);
     const race = Promise.race([
       timer.fired.then(() => 'late'),
-      this.block(statement.body, input, scope).then((value) => `[${value}]`),
+      this.block(statement.body, input, fork(scope, statement.name)).then((value) => `[${value}]`),
     ]);
-    const value = await this.#observe(name, race).finally(() => timer.clear());
+    const value = await this.#observe(name, race, scope).finally(() => timer.clear());
     return value === 'late' ? this.#statement(statement.ifLate, value, scope) : value;
   }
 

@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import {
   type Attempt,
   type ChildBody,
+  type Emission,
   type Job,
   type Policy,
   type World,
@@ -13,6 +14,7 @@ import {
   backoffName,
   describeError,
   runProgram,
+  waitName,
 } from './interpreter.ts';
 import type { Arrival, Program } from './program.ts';
 import { Random } from './random.ts';
@@ -26,6 +28,10 @@ export interface Activity {
   endTick: number;
   /** Set for a signal that does not arrive while the handler waits, and for a timer that does not fire. */
   twist?: 'early' | 'too-late' | 'cleared';
+  /** The tick in which an early signal is sent. */
+  sendTick?: number;
+  /** The signal queue that the wait reads. */
+  queue?: string;
 }
 
 export interface Fact {
@@ -45,6 +51,8 @@ export interface Script {
   readonly observations: ReadonlyMap<string, Fact>;
   /** The input of each attempt of a step function, and of each child. */
   readonly effects: ReadonlyMap<string, Fact>;
+  /** All emitted values, including those of failed attempts. */
+  readonly emissions: readonly (Emission & { readonly tick: number })[];
   readonly outcome: string;
   readonly lastTick: number;
 }
@@ -65,6 +73,7 @@ class Oracle implements Job, World {
   readonly #plainFailures = new Map<string, number>();
   readonly #observations = new Map<string, Fact>();
   readonly #effects = new Map<string, Fact>();
+  readonly #emissions: Script['emissions'][number][] = [];
   /** The calls by name, because a step function that is retried repeats its nested calls. */
   readonly #calls = new Map<string, Promise<unknown>>();
   /** The events of later ticks. */
@@ -103,6 +112,7 @@ class Oracle implements Job, World {
       plainFailures: this.#plainFailures,
       observations: this.#observations,
       effects: this.#effects,
+      emissions: this.#emissions,
       outcome,
       lastTick: this.#tick,
     };
@@ -143,14 +153,36 @@ class Oracle implements Job, World {
     return this.#once(name, () => this.#schedule(this.#begin('sleep', name)));
   }
 
-  async waitForSignal(name: string, arrival: Arrival): Promise<unknown> {
+  waitForSignal(name: string, arrival: Arrival): Promise<unknown> {
     const activity = this.#begin('signal', name);
     // Early signals are sent in the order of their waits, so they do not tie with each other.
-    const followsSignals = this.#immediate.every((each) => each.activity?.kind === 'signal');
-    const isEarly = arrival === 'early' && followsSignals && !this.#isCrowded;
-    if (isEarly || arrival === 'too-late') activity.twist = isEarly ? 'early' : 'too-late';
-    await (isEarly ? this.#soon(activity) : this.#schedule(activity));
-    return arrival === 'too-late' ? undefined : `${name}-payload`;
+    const followsSignals = this.#immediate.every(
+      (each) => each.activity?.kind === 'signal' && each.activity.queue === undefined,
+    );
+    return this.#receive(activity, arrival, followsSignals && !this.#isCrowded ? 0 : Infinity);
+  }
+
+  async *signals(
+    queue: string,
+    arrivals: readonly Arrival[],
+    done: number,
+  ): AsyncIterable<unknown> {
+    for (const [index, arrival] of arrivals.slice(done).entries()) {
+      const previous = this.#activities.findLast((each) => each.queue === queue);
+      const activity = Object.assign(this.#begin('signal', waitName(queue, done + index)), {
+        queue,
+      });
+      // A signal must follow the previous one, and a queue refuses signals between a timeout and the next wait.
+      const sendTickMin = previous === undefined ? 0 : (previous.sendTick ?? previous.endTick + 1);
+      const mayBeEarly = this.#hasNoTie() && previous?.twist !== 'too-late';
+      const payload = await this.#receive(activity, arrival, mayBeEarly ? sendTickMin : Infinity);
+      if (payload === undefined) return;
+      yield payload;
+    }
+  }
+
+  emit(emission: Emission): void {
+    this.#emissions.push({ ...emission, tick: this.#tick });
   }
 
   progress(): Promise<unknown> {
@@ -191,6 +223,19 @@ class Oracle implements Job, World {
 
   durationOf(): number {
     return 1;
+  }
+
+  /** Waits for a signal, which cannot be sent before `sendTickMin`. */
+  async #receive(activity: Activity, arrival: Arrival, sendTickMin: number): Promise<unknown> {
+    const isEarly = arrival === 'early' && sendTickMin <= this.#tick;
+    if (isEarly || arrival === 'too-late') activity.twist = isEarly ? 'early' : 'too-late';
+    if (isEarly)
+      activity.sendTick = new Random('early', this.#program.seed, this.#tick).integer(
+        sendTickMin,
+        this.#tick,
+      );
+    await (isEarly ? this.#soon(activity) : this.#schedule(activity));
+    return arrival === 'too-late' ? undefined : `${activity.name}-payload`;
   }
 
   #once(name: string, call: () => Promise<unknown>): Promise<unknown> {

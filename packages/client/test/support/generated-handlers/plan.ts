@@ -54,7 +54,7 @@ export const describePlan = ({ before, interruption, after }: Plan): string =>
 export const openAfter = ({ activities }: Script, tick: number): Activity[] =>
   activities.filter(({ startTick, endTick }) => startTick <= tick && tick < endTick);
 
-const isOrdinary = ({ kind }: Activity): boolean => kind === 'io' || kind === 'timer';
+export const isOrdinary = ({ kind }: Activity): boolean => kind === 'io' || kind === 'timer';
 
 /** Returns whether a job with these unfinished activities is waiting and runs no step function. */
 export const isIdle = (open: readonly Activity[]): boolean =>

@@ -1,7 +1,8 @@
 import type { Block, Program, Statement, Step } from './program.ts';
 
 /** Returns a program as the code of a handler. */
-export const printProgram = ({ body }: Program): string => `async (job) => ${printBlock(body)}`;
+export const printProgram = ({ body, emitChance, isStamped }: Program): string =>
+  `// Emits ${isStamped ? 'stamped ' : ''}values with a probability of ${emitChance}.\nasync (job) => ${printBlock(body)}`;
 
 const indent = (text: string): string => text.replaceAll(/^/gm, '  ');
 
@@ -67,6 +68,8 @@ function printStatement(statement: Statement): string {
         ...statement.body.map(printStatement),
         `await ${statement.name};`,
       ].join('\n');
+    case 'queue':
+      return `for await (const each of job.signals('${statement.name}')) ${printBlock(statement.body)} // ${statement.arrivals.join(', ')}`;
     case 'limited':
       return `await limit(async () => ${printBlock(statement.body)});`;
     case 'loop':

@@ -3,6 +3,10 @@ export interface Program {
   /** Seeds the times of the program's events. */
   readonly seed: number;
   readonly body: Block;
+  /** The probability of a value before and after each call, and at the start and the end of each step function. */
+  readonly emitChance: number;
+  /** Whether the emitted values differ between runs, as if they had timestamps. */
+  readonly isStamped: boolean;
 }
 
 export type Block = readonly Statement[];
@@ -63,6 +67,13 @@ export type Statement =
     }
   /** Starts an async helper, runs `body`, and only then awaits the helper. */
   | { readonly kind: 'helper'; readonly name: string; readonly helper: Block; readonly body: Block }
+  /** Loops over a signal queue, with one wait for each arrival. After a timeout, a new loop continues with the queue. */
+  | {
+      readonly kind: 'queue';
+      readonly name: string;
+      readonly arrivals: readonly Arrival[];
+      readonly body: Block;
+    }
   | { readonly kind: 'limited'; readonly body: Block }
   | { readonly kind: 'loop'; readonly times: number; readonly body: Block }
   | {
@@ -73,3 +84,6 @@ export type Statement =
       readonly rethrows: boolean;
       readonly cleanup: Block;
     };
+
+export const isConcurrent = (block: Block): boolean =>
+  /"kind":"(?:parallel|timeout|helper)"/.test(JSON.stringify(block));

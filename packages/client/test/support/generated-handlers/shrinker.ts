@@ -75,6 +75,13 @@ function simplifyStatement(statement: Statement): Block[] {
         ...vary('body', statement.body),
         ...vary('helper', statement.helper),
       ];
+    case 'queue': {
+      const { arrivals, body } = statement;
+      const shorter = arrivals.map((_, index) => [
+        { ...statement, arrivals: arrivals.toSpliced(index, 1) },
+      ]);
+      return [body, ...vary('body', body), ...(arrivals.length > 1 ? shorter : [])];
+    }
     case 'limited':
     case 'loop':
       return [statement.body, ...vary('body', statement.body)];

@@ -1,5 +1,12 @@
 import { type Delivery, Reject, type Topic } from '@rrmq/client';
-import { type ChildBody, type Job, type World, describeError, runProgram } from './interpreter.ts';
+import {
+  type ChildBody,
+  type Job,
+  type World,
+  describeError,
+  runProgram,
+  waitName,
+} from './interpreter.ts';
 import type { Activity, Fact, Script } from './oracle.ts';
 import { type Interruption, openAfter } from './plan.ts';
 import { isOuterStep } from './program.ts';
@@ -7,7 +14,7 @@ import { Random } from './random.ts';
 import type { Worker } from './worker.ts';
 
 export interface Failure {
-  readonly kind: 'diverged' | 'repeated' | 'stalled';
+  readonly kind: 'diverged' | 'repeated' | 'stalled' | 'has wrong output';
   readonly text: string;
 }
 
@@ -42,6 +49,18 @@ const DAY_MS = 86_400_000;
 
 /** Slow I/O ends after this time even if the batch is still busy, because the SDK holds a result for only 3 seconds. */
 const SLOW_MS_MAX = 300;
+
+/** The payload that a loop over a signal queue must skip. */
+export const INVALID_PAYLOAD = 'invalid';
+
+const PAYLOAD_SCHEMA = {
+  '~standard': {
+    version: 1,
+    vendor: 'test',
+    validate: (value: unknown) =>
+      value === INVALID_PAYLOAD ? { issues: [{ message: 'The payload is invalid.' }] } : { value },
+  },
+} as const;
 
 const never = (): Promise<never> => new Promise(() => undefined);
 
@@ -264,11 +283,11 @@ export class Trial {
 
   #jobOf(delivery: Delivery<number>, run: Run, finalErrors: Set<unknown>): Job {
     const { children } = this.#host;
-    const call = (
+    const call = <Value>(
       name: string,
-      start: () => Promise<unknown>,
+      start: () => Promise<Value>,
       isFinal = false,
-    ): Promise<unknown> => {
+    ): Promise<Value> => {
       if (!this.#isLive(run)) return never();
       this.#note(run, `calls ${name}`);
       const promise = start();
@@ -293,6 +312,21 @@ export class Trial {
         return call(name, () => delivery.waitForSignal(name, { timeoutMs }));
       },
       progress: (name) => call(name, () => delivery.progress(name)),
+      signals: (queue, arrivals, done) => {
+        const timeoutMs =
+          arrivals[done] === 'too-late'
+            ? this.#durationOf(run, 'signal', waitName(queue, done))
+            : DAY_MS;
+        const signals = delivery.signals(queue, { timeoutMs, schema: PAYLOAD_SCHEMA });
+        return {
+          [Symbol.asyncIterator]: () => ({ next: () => call(queue, () => signals.next()) }),
+        };
+      },
+      emit: ({ text }) => {
+        if (!this.#isLive(run) || run.hasEnded) return;
+        this.#note(run, `emits "${text}"`);
+        delivery.emit(this.script.program.isStamped ? { text, run: run.number } : { text });
+      },
     };
   }
 }
