@@ -28,6 +28,7 @@ export interface ResponseBody extends ShownMessage {
   readonly goesOn?: boolean;
   readonly changed?: number;
   readonly suspended?: boolean;
+  readonly duplicate?: boolean;
 }
 
 interface ShownMessage {
@@ -53,10 +54,15 @@ interface Draft {
   steps: number;
 }
 
+/** The operations that mostly select a leased message, so that they meet its steps and its output. */
+const FOR_RUNNING_JOBS = new Set(['sendSignal', 'readOutput', 'getOutputChecksums']);
+
 /** Remembers values from responses, and fills them into later requests. */
 export class Client {
   /** All leases that the client has received, by token. */
   readonly leases = new Map<string, Lease>();
+  /** The number of output events that have been accepted with each token. */
+  readonly offsets = new Map<string, number>();
   /** The leases that the client has not settled, newest first. */
   #held: Lease[] = [];
   /** The leases that have ended with a suspension, newest first. */
@@ -117,6 +123,10 @@ export class Client {
     if (operationId === 'createToken') this.#add('tokens', response.id);
     if ('Producer-Id' in headers) this.#next(`producer-sequence ${topic}`);
     this.#add(`cursor ${operationId}`, response.nextCursor ?? undefined);
+    for (const [, cursor] of operationId === 'readOutput'
+      ? answer.text.matchAll(/^id: (.+)$/gm)
+      : [])
+      this.#add(`output-cursor ${topic}`, cursor);
     this.#add('etag', answer.headers.etag);
   }
 
@@ -163,13 +173,23 @@ export class Client {
     switch (pool) {
       case 'lease':
         return this.#leaseOf(index, draft)?.token;
+      case 'offset': {
+        // The offset belongs to the token before it. It may repeat some events, or leave a gap.
+        const count = this.offsets.get([...draft.leases].at(-1)?.token ?? '') ?? 0;
+        return index === 8 ? count + 1 : Math.max(0, count - index);
+      }
+      case 'output-cursor':
+        return at(this.#pools.get(`${pool} ${topic}`), index);
       case 'other-topic':
         return at(
           this.#queue.topics().filter((name) => name !== topic),
           index,
         );
-      case 'messages':
-        return at(this.#pools.get(`messages ${topic}`), index);
+      case 'messages': {
+        const held = FOR_RUNNING_JOBS.has(draft.operationId) && index < 2 ? this.#held : [];
+        const ids = held.flatMap((lease) => (lease.topic === topic ? lease.ids : []));
+        return at(ids, index) ?? at(this.#pools.get(`messages ${topic}`), index);
+      }
       case 'cursor':
         return at(this.#pools.get(`cursor ${draft.operationId}`), index);
       case 'etag':

@@ -1,4 +1,4 @@
-import type { MessageState, PeekedMessage, QueueView } from '@rrmq/queue';
+import type { MessageState, OutputEvent, PeekedMessage, QueueView } from '@rrmq/queue';
 
 /** The messages of all topics by message ID, with the name of each message's topic. */
 export type Listing = ReadonlyMap<string, PeekedMessage & { readonly topic: string }>;
@@ -22,6 +22,15 @@ function peekAll(queue: QueueView, topic: string, state: MessageState | 'all'): 
   return all;
 }
 
+export function listOutput({ outputs }: QueueView, flow: number): OutputEvent[] {
+  const all: OutputEvent[] = [];
+  for (let page = 0; ; page++) {
+    const { events = [], isLast = true } = outputs.read(flow, { page, index: 0 }) ?? {};
+    all.push(...events);
+    if (isLast) return all;
+  }
+}
+
 /** Returns everything that clients can read from a machine, as lines of text that are equal on all replicas. */
 export function describeContents(queue: QueueView): string[] {
   const topics = queue.topics().map((topic) => ({
@@ -36,6 +45,8 @@ export function describeContents(queue: QueueView): string[] {
   const messages = [...listMessages(queue).values()].map((each) => ({ ...each, cursor: 0 }));
   const flows = [...queue.flows.before(Infinity)].map((flow) => ({
     ...flow,
+    output: [queue.outputs.find(flow.number), listOutput(queue, flow.number)],
+    unreadSignals: queue.flows.unreadSignals(flow.number),
     steps: queue.flows.positions(flow.number).map((position) => ({
       ...queue.flows.step(flow.number, position),
       result: queue.flows.result(flow.number, position),

@@ -7,6 +7,7 @@ export const RULES = {
   progress: 'background work finishes',
   counters: 'counters equal listings, and account for every message',
   finality: 'a confirmed outcome is final',
+  appends: 'a job has exactly the output and the appended signals that were confirmed',
   repetition: 'a request that is repeated with its idempotency key gets the same response',
 } as const;
 

@@ -6,6 +6,7 @@ import { DueWorkRunner, ScheduleRunner } from '@rrmq/queue';
 import { logIndex, logTime } from '@rrmq/raft';
 import { pino } from 'pino';
 import { type Answer, send } from '../../support/node-under-test.ts';
+import { Appends } from './appends.ts';
 import { Client, type Request, type ResponseBody } from './client.ts';
 import { type Listing, describeContents, listMessages } from './contents.ts';
 import { checkCounters } from './counters.ts';
@@ -82,6 +83,7 @@ class Run implements RunResult {
   readonly #reopener: Replica;
   readonly #client: Client;
   readonly #outcomes: Outcomes;
+  readonly #appends: Appends;
   readonly #transcript: string[];
   /** The requests whose responses have not been checked yet. */
   #open: Call[] = [];
@@ -96,6 +98,7 @@ class Run implements RunResult {
     this.#reopener = new Replica('reopening machine', reopener, this.report);
     this.#client = new Client(group.machine);
     this.#outcomes = new Outcomes(group.machine, this.#client.leases, this.report);
+    this.#appends = new Appends(group.machine, this.#client, this.report);
     this.#transcript = [`The reopening machine has the options ${JSON.stringify(reopener)}.`];
   }
 
@@ -192,6 +195,7 @@ class Run implements RunResult {
     };
     this.#open.push(call);
     this.#outcomes.sending(request);
+    this.#appends.sending(request);
     const headers = {
       ...request.headers,
       Authorization: `Bearer ${ADMIN_TOKEN}`,
@@ -239,6 +243,7 @@ class Run implements RunResult {
     if (entries.length > 0) this.#listing = listMessages(machine);
     this.#client.learnListing(this.#listing);
     this.#outcomes.check(this.#listing);
+    this.#appends.check(this.#listing);
     checkCounters(machine, this.#listing, this.report);
   }
 
@@ -262,7 +267,8 @@ class Run implements RunResult {
     if (status < 200 || status > 299) return;
     this.succeeded.push(request);
     const hasOverlapped = !isAlone || call.before !== this.#listing;
-    this.#outcomes.confirm({ ...call, response, hasOverlapped });
+    for (const checker of [this.#outcomes, this.#appends])
+      checker.confirm({ ...call, response, hasOverlapped });
     this.#client.learn(request, answer, response);
     if ('Idempotency-Key' in request.headers && request.query['dryRun'] !== 'true')
       this.#repeatable.unshift(call);

@@ -95,7 +95,10 @@ const WEIGHTS: Readonly<Record<string, readonly number[]>> = {
   getStepChanges: [0, 5],
   resumeJob: [0, 30],
   updateJob: [0, 10, 20],
-  sendSignal: [0, 10, 20],
+  sendSignal: [0, 20, 40],
+  appendOutput: [0, 30, 60],
+  readOutput: [0, 10],
+  getOutputChecksums: [0, 3],
   reject: [0, 10, 20],
   redrive: [10, 30],
   cancelRedrive: [0, 40, 40],
@@ -214,6 +217,10 @@ function requestsOf(place: Place, values: Values, leasesMin: number): fc.Arbitra
           .map(({ name, schema }) => {
             if (where === 'path')
               return [name, name === 'id' ? idsOf(place) : values.field(name, schema)];
+            // A stream that follows a job would outlast the scenario.
+            if (name === 'follow') return [name, fc.constant(false)];
+            if (operationId === 'readOutput' && ['after', 'Last-Event-ID'].includes(name))
+              return [name, fc.option(placeholders('output-cursor'), { nil: undefined, freq: 2 })];
             const shares = name === 'Idempotency-Key' ? IDEMPOTENCY_KEY_SHARES : PARAMETER_SHARES;
             return [name, values.optional(name, schema, shares)];
           }),
@@ -236,9 +243,14 @@ function requestsOf(place: Place, values: Values, leasesMin: number): fc.Arbitra
       contentType: fc.constantFrom(...Array<string>(10).fill('application/json'), ...types),
       isForced: fc.nat(19).map((number) => number === 0),
       leasesMin: fc.constant(
-        ['receive', 'recordSteps', 'recordStepBatch', 'resumeJob', 'updateJob'].includes(
-          operationId,
-        )
+        [
+          'receive',
+          'recordSteps',
+          'recordStepBatch',
+          'resumeJob',
+          'updateJob',
+          'appendOutput',
+        ].includes(operationId)
           ? 0
           : leasesMin,
       ),

@@ -1,4 +1,4 @@
-import { tokenSchema } from '@rrmq/contract';
+import { RESULT_BYTES_MAX, tokenSchema } from '@rrmq/contract';
 import type { JsonSchema } from '@rrmq/contract/openapi';
 import * as fc from 'fast-check';
 import type { Swarm } from './swarm.ts';
@@ -16,6 +16,8 @@ export type Pool =
   | 'idempotency-key'
   | 'producer-sequence'
   | 'cursor'
+  | 'output-cursor'
+  | 'offset'
   | 'etag';
 
 /** Stands for a value from an earlier response. `index` selects the value, or is the offset of a time in ms. */
@@ -36,6 +38,8 @@ export const placeholders = (pool: Pool): fc.Arbitrary<Placeholder> =>
 const LEASE_PATTERN = tokenSchema.toJSONSchema().pattern;
 const WORDS = ['a', 'b', 'c'];
 const LARGE_TEXT = 'x'.repeat(65_000);
+/** Text that counts toward the total of a job's large results. */
+const LARGE_RESULT = 'x'.repeat(RESULT_BYTES_MAX);
 /** Text that is larger than the default budget of a log entry. */
 const HUGE_TEXT = 'x'.repeat(4_200_000);
 /** More messages than fit into one page of the store. */
@@ -75,6 +79,7 @@ const POOLS: Readonly<Record<string, Pool>> = {
 const ALTERNATIVES = [
   ['body', 'bodyBase64'],
   ['value', 'valueBase64'],
+  ['value', 'restart', 'dropped'],
   ['cron', 'everyMs', 'at'],
 ];
 
@@ -137,6 +142,8 @@ export class Values {
     const small = this.#oneOf(name, ['a', { b: [1, 'é'] }, 'c'.repeat(300), 0, null, '']);
     const large = this.#swarm.pick(`large ${name}`, [0, 0, 0, 0, 0, 0, 1, 4]);
     const huge = name === 'body' && this.#swarm.pick('huge', range(256)) === 0;
+    if (name === 'result')
+      return mixed(small, 20, fc.constantFrom(LARGE_TEXT, LARGE_RESULT), large);
     return mixed(small, 20, fc.constant(huge ? HUGE_TEXT : LARGE_TEXT), huge ? 2 : large);
   }
 
@@ -161,6 +168,10 @@ export class Values {
         return [name, placeholders('new-step')] as const;
       if (name === 'topic' && ['deadLetterTo', 'copyDeadTo'].includes(parent))
         return [name, placeholders('other-topic')] as const;
+      if (name === 'offset') return [name, placeholders('offset')] as const;
+      // Output names the steps that are recorded, and waits name the signals that are sent.
+      if ((name === 'step' && parent === 'events') || name === 'queue')
+        return [name, mixed(this.field('name', schema), 1, fc.constant(undefined), 1)] as const;
       const shares = OBSTACLES.test(name) ? OBSTACLE_SHARES : FIELD_SHARES;
       const isSet = required.includes(name) || group.includes(name);
       return [
