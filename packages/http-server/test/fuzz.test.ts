@@ -4,6 +4,7 @@ import { placesOf } from '@rrmq/contract/openapi';
 import * as fc from 'fast-check';
 import { DocumentCheck } from './support/document-check.ts';
 import { type FuzzedRequest, fuzzed } from './support/fuzz-requests.ts';
+import { JobCalls, RUN } from './support/job-calls.ts';
 import { type Answer, type NodeUnderTest, startNode } from './support/node-under-test.ts';
 
 /** Requests per operation. `pnpm fuzz:api` sends many more. */
@@ -54,11 +55,24 @@ async function startWithTopic(): Promise<NodeUnderTest> {
   return node;
 }
 
+/** Starts a node whose job 1-1 has output. The job has completed, so that its streams end. */
+async function startWithOutput(): Promise<NodeUnderTest> {
+  const t = await JobCalls.start();
+  await t.publish();
+  const token = await t.lease();
+  await t.emit(token, ['a', 'b']);
+  await t.record(token, [RUN]);
+  await t.settle('ack', token);
+  return t.node;
+}
+
 describe(`Requests generated from the OpenAPI document (RRMQ_FUZZ_SEED=${seed})`, () => {
   it.each(places.map((place) => [place.operation.operationId, place] as const))(
     '%s responds to any input as documented',
     async (operationId, place) => {
-      await using node = await startWithTopic();
+      await using node = await (operationId.includes('Output')
+        ? startWithOutput()
+        : startWithTopic());
       const property = fc.asyncProperty(fuzzed(place, schemas), async (request) => {
         const { method, target, headers, body } = request;
         const isStream = operationId === 'streamMessages' && method === 'GET';

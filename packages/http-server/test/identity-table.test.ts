@@ -3,7 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { BACKUP_MEDIA_TYPE } from '@rrmq/contract';
+import { EventClient } from './support/event-client.ts';
 import { CALL, JOB, JobCalls, type Json, RUN, SLEEP } from './support/job-calls.ts';
+import { json } from './support/v1-topic-calls.ts';
 
 const page = readFileSync(new URL('../../../docs/reference/semantics.md', import.meta.url), 'utf8');
 const section = page.split('\n## ').find((text) => text.startsWith('Job identity\n')) ?? '';
@@ -410,6 +412,164 @@ const DEDUP_CHECKS: Readonly<Record<string, Check>> = {
   },
 };
 
+/** Returns the values of a job's output, or else the error code. */
+async function readOutput(t: JobCalls, job = JOB, cursor?: string): Promise<unknown> {
+  const query = cursor === undefined ? '' : `&after=${cursor}`;
+  const { status, text } = await t.node.call('GET', `/v1/${job}/output?follow=false${query}`);
+  if (status !== 200) return json(text)['code'];
+  return [...text.matchAll(/^data: (.+)$/gm)].flatMap(([, data = '']) => json(data)['value'] ?? []);
+}
+
+/** How the stream of a connected reader ends. After any other operation, the reader stays until the job completes. */
+const READER_ENDINGS: Readonly<Record<string, string>> = {
+  Redrive: 'dead',
+  Replay: 'completed',
+  'Move to a dead-letter topic': 'dead',
+  'Copy of a dead letter': 'dead',
+  Cancel: 'removed',
+  Purge: 'removed',
+  Expiry: 'dead',
+  'Expiry without a dead letter': 'removed',
+  'Removal by `deadRetention`': 'dead',
+  'Removal by `retention`': 'completed',
+  'Topic deletion': 'unknown-topic',
+  Restore: 'shutting-down',
+};
+
+type OutputCheck = (t: JobCalls, cursor: string) => Promise<unknown>;
+
+/** Lets the job emit two values before the operation, while a reader is connected. The checks get the first cursor. */
+const withOutput =
+  (...checks: OutputCheck[]): Check =>
+  async (t, operate, operation) => {
+    using reader = await EventClient.open(t.node.port, `/v1/${JOB}/output`);
+    const token = await t.lease();
+    await t.emit(token, ['a', 'b']);
+    await t.settle('release', token);
+    await reader.next();
+    const { cursor } = await reader.next();
+    await operate();
+    for (const check of checks) await check(t, String(cursor));
+    const ending = READER_ENDINGS[operation];
+    if (ending === undefined) await completeJob(t);
+    let last = await reader.next();
+    expect(last).toMatchObject({ value: 'b' });
+    while ('cursor' in last) last = await reader.next();
+    expect(last['state'] ?? last['code']).toBe(ending ?? 'completed');
+  };
+
+const keepsOutput: OutputCheck = async (t, cursor) => {
+  await t.advance(HOUR_MS);
+  expect([await readOutput(t), await readOutput(t, JOB, cursor)]).toEqual([['a', 'b'], ['b']]);
+};
+
+const deletesOutput: OutputCheck = async (t, cursor) => {
+  await t.advance(59_000);
+  expect(await readOutput(t, JOB, cursor)).toEqual(['b']);
+  await t.advance(2000);
+  expect([await readOutput(t), await readOutput(t, JOB, cursor)]).toEqual([
+    'unknown-message',
+    'unknown-message',
+  ]);
+};
+
+const hasNoOutput =
+  (job: string): OutputCheck =>
+  async (t, cursor) =>
+    expect([await readOutput(t, job), await readOutput(t, job, cursor)]).toEqual([
+      [],
+      'stale-cursor',
+    ]);
+
+const purgeDead = (t: JobCalls) => t.ok('POST', 'topics/orders/purge', { state: 'dead' });
+
+const losesOutputWithTopic: OutputCheck = async (t, cursor) => {
+  expect(await readOutput(t, JOB, cursor)).toBe('unknown-topic');
+  await t.ok('PUT', 'topics/orders', {});
+  expect([await readOutput(t), await readOutput(t, JOB, cursor)]).toEqual([
+    'unknown-message',
+    'stale-cursor',
+  ]);
+};
+
+const hasStaleCursor: OutputCheck = async (t, cursor) =>
+  expect([await readOutput(t), await readOutput(t, JOB, cursor)]).toEqual([
+    ['a', 'b'],
+    'stale-cursor',
+  ]);
+
+const OUTPUT_CHECKS: Readonly<Record<string, Check>> = {
+  Kept: withOutput(keepsOutput),
+  'The copy has none': withOutput(keepsOutput, hasNoOutput(COPY)),
+  'Kept, and the copy has none': withOutput(keepsOutput, hasNoOutput(MOVED)),
+  'A job with output is not replaced': withOutput(keepsOutput, hasNoOutput(COPY)),
+  'Deleted after 60 seconds': withOutput(deletesOutput),
+  'Kept while there is a dead letter': withOutput(keepsOutput, purgeDead, deletesOutput),
+  Deleted: withOutput(losesOutputWithTopic),
+  'Kept, but cursors are stale': withOutput(hasStaleCursor),
+};
+
+const append = (t: JobCalls, payload: string): Promise<Json> =>
+  t.send('POST', `${JOB}/signals`, { name: 'chat', payload, append: true, dedupId: payload });
+
+/** Appends two signals before the operation. */
+const withSignals =
+  (...checks: ((t: JobCalls) => Promise<unknown>)[]): Check =>
+  async (t, operate) => {
+    for (const payload of ['a', 'b']) await append(t, payload);
+    await operate();
+    for (const check of checks) await check(t);
+  };
+
+/** Reads the signals as the job's next handler would. */
+async function receivesSignals(t: JobCalls): Promise<void> {
+  expect(await append(t, 'a')).toEqual({ duplicate: true });
+  const { topic = 'orders' } = (await t.get(JOB)) as { topic?: string };
+  const token = await t.lease(topic);
+  for (const name of ['chat#1', 'chat#2', 'chat#3'])
+    await t.ok('POST', `topics/${topic}/steps`, {
+      token,
+      steps: [{ name, kind: 'signal', queue: 'chat' }],
+    });
+  expect(await t.get(`${JOB}/steps`)).toMatchObject({
+    steps: [{ result: 'a' }, { result: 'b' }, { state: 'pending' }],
+  });
+}
+
+const acceptsSignals = async (t: JobCalls) =>
+  expect(await append(t, 'c')).toEqual({ duplicate: false });
+const refusesSignals = async (t: JobCalls) =>
+  expect(await append(t, 'c')).toMatchObject({ code: 'signal-too-late' });
+const hasNoSignals = (job: string) => async (t: JobCalls) => {
+  const { steps, unreadSignals } = await t.get(`${job}/steps`);
+  expect([steps, unreadSignals]).toEqual([[], undefined]);
+};
+
+const deletesSignals = async (t: JobCalls) => {
+  expect(await t.get(`${JOB}/steps`)).toMatchObject({ status: 404 });
+  expect(await append(t, 'c')).toMatchObject({ outcome: 'none' });
+  expect(await t.state(FLOW)).toBe('unknown-flow');
+};
+
+const SIGNAL_CHECKS: Readonly<Record<string, Check>> = {
+  Kept: withSignals(receivesSignals, acceptsSignals),
+  'Kept, but new ones are refused': withSignals(refusesSignals, receivesSignals),
+  'The copy has none': withSignals(refusesSignals, hasNoSignals(COPY)),
+  'Kept, and the copy has none': withSignals(
+    hasNoSignals(MOVED),
+    (t) => t.redrive(),
+    receivesSignals,
+  ),
+  'A job with signals is not replaced': withSignals(hasNoSignals(COPY), receivesSignals),
+  'Kept while there is a dead letter': withSignals(
+    refusesSignals,
+    (t) => t.redrive(),
+    receivesSignals,
+    acceptsSignals,
+  ),
+  Deleted: withSignals(deletesSignals),
+};
+
 interface Column {
   readonly checks: Readonly<Record<string, Check>>;
   readonly before?: (t: JobCalls) => Promise<unknown>;
@@ -429,6 +589,8 @@ const COLUMNS: Readonly<Record<string, Column>> = {
   'Results and recorded steps': { checks: RESULT_CHECKS },
   Waiters: { checks: WAITER_CHECKS, before: (t) => t.publish() },
   'Dedup ID until `finished`': { checks: DEDUP_CHECKS, before: (t) => t.publish(UNIQUE) },
+  Output: { checks: OUTPUT_CHECKS, before: (t) => t.publish() },
+  'Unread signals': { checks: SIGNAL_CHECKS, before: (t) => t.publish() },
 };
 
 describe('the table of operations on a job', () => {
@@ -455,4 +617,40 @@ describe('the table of operations on a job', () => {
       await after?.(t);
     },
   );
+});
+
+describe('output and unread signals in operations that the table does not list', () => {
+  const operations: typeof OPERATIONS = {
+    Retry: async (t) => t.settle('nack', await t.lease(), { delayMs: 0 }),
+    async 'Removal by `retention`'(t) {
+      await t.ok('PATCH', 'topics/orders', { retention: { completedMs: HOUR_MS } });
+      await t.complete('done');
+      await t.advance(HOUR_MS);
+      await t.advance(0);
+    },
+    async 'Expiry without a dead letter'(t) {
+      await t.ok('PATCH', 'topics/orders', { onExpiry: 'discard' });
+      await t.advance(TTL_MS);
+      await t.advance(0);
+    },
+    // The subscription has copied the job when it was published.
+    Subscription: (t) => t.ok('GET', MOVED),
+  };
+
+  it.each([
+    ['Retry', 'output', OUTPUT_CHECKS['Kept']],
+    ['Retry', 'signals', SIGNAL_CHECKS['Kept']],
+    ['Removal by `retention`', 'output', withOutput(deletesOutput)],
+    ['Removal by `retention`', 'signals', SIGNAL_CHECKS['Deleted']],
+    ['Expiry without a dead letter', 'output', withOutput(deletesOutput)],
+    ['Expiry without a dead letter', 'signals', SIGNAL_CHECKS['Deleted']],
+    ['Subscription', 'output', withOutput(keepsOutput, hasNoOutput(MOVED))],
+    ['Subscription', 'signals', withSignals(hasNoSignals(MOVED), receivesSignals)],
+  ])('%s leaves the %s with the job', async (operation, _, check) => {
+    expect.hasAssertions();
+    await using t = await JobCalls.start({ ttlMs: TTL_MS });
+    await t.ok('PUT', 'topics/failed/subscriptions/orders', {});
+    await t.publish();
+    await check?.(t, async () => operations[operation]?.(t), operation);
+  });
 });

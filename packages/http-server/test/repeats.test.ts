@@ -48,6 +48,18 @@ const REQUESTS: Record<string, (t: TopicCalls) => Promise<Request> | Request> = 
     await t.publish({ body: 1 });
     return ['PATCH', `${ORDERS}/messages/1-1`, { priority: 9 }];
   },
+  async 'an appended signal'(t) {
+    await t.publish({ body: 1 });
+    return ['POST', `${ORDERS}/messages/1-1/signals`, { name: 'chat', append: true }];
+  },
+  async 'an appended signal with a dedup ID, to a job that is named by its own'(t) {
+    await t.publish({ body: 1, dedupId: 'd' });
+    return [
+      'POST',
+      `${ORDERS}/messages/dedup:d/signals`,
+      { name: 'chat', append: true, dedupId: 's' },
+    ];
+  },
   async 'a cancellation'(t) {
     await t.publish({ body: 1 });
     return ['DELETE', `${ORDERS}/messages/1-1`];

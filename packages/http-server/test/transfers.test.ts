@@ -7,12 +7,15 @@ const ORDERS = '/v1/topics/orders';
 const SCHEDULE = '/v1/schedules/tick';
 const tick = { topic: 'orders', everyMs: 60_000, message: { body: SECRET } };
 const to = 'mails';
+const emitSecret = (token?: string) => ({ token, offset: 0, events: [{ value: SECRET }] });
+const APPEND = { name: 'chat', payload: SECRET, append: true };
 
 /** Starts a node whose topic `orders` has the completed message 1-1, the dead letter 1-2 and the ready message 1-3. */
 async function start(): Promise<TopicCalls> {
   const t = await TopicCalls.start({ retention: { maxMessages: 10 } });
   for (const topic of ['mails', 'review']) await t.node.call('PUT', `/v1/topics/${topic}`, {});
   const [acked, rejected] = await t.lease(SECRET, SECRET);
+  await t.post('output', { jobs: [acked, rejected].map(emitSecret) });
   await t.settle({ ack: [acked], reject: [{ token: rejected, reason: SECRET }] });
   await t.publish({ body: SECRET });
   await t.node.call('PUT', SCHEDULE, tick);
@@ -106,6 +109,10 @@ describe('a token reads only what it may receive and writes only where it may pu
     [bulk({ action: 'delete', state: 'all', search: SECRET }), [...MANAGE, ...READ]],
     [['GET', `${ORDERS}/messages?search=${SECRET}`], READ],
     [['GET', `${ORDERS}/messages/1-1?waitMs=1000`], READ],
+    [['GET', `${ORDERS}/messages/1-1/output`], READ],
+    [['GET', `${ORDERS}/messages/1-2/output/checksums`], READ],
+    [['POST', `${ORDERS}/output`, { jobs: [emitSecret(`${'x'.repeat(37)}A`)] }], READ],
+    [['POST', `${ORDERS}/messages/1-3/signals`, APPEND], ['publish:orders']],
     [['GET', `${ORDERS}/export`], READ],
     [['GET', `${ORDERS}/dead/reasons`], READ],
     // In these requests, no content leaves or enters the topic.
@@ -133,6 +140,35 @@ describe('a token reads only what it may receive and writes only where it may pu
       [...READ, 'publish:orders'],
       ['POST', `${ORDERS}/update`, { token, body: 1 }],
     );
+  });
+
+  it('needs scopes on both topics for the output and the signals of a job that was redriven', async () => {
+    await using t = await start();
+    const job = `${ORDERS}/messages/1-2`;
+    const cursor = /^id: (.+)$/m.exec((await t.node.call('GET', `${job}/output`)).text)?.[1];
+    await t.post('dead/redrive', { to });
+    for (const path of ['?follow=false', `?follow=false&after=${cursor}`, '/checksums'])
+      await expectNeeds(t, [...READ, 'receive:mails'], ['GET', `${job}/output${path}`]);
+    await expectNeeds(t, ['publish:orders', 'publish:mails'], ['POST', `${job}/signals`, APPEND]);
+  });
+
+  it('refuses the cursor and the lease token of a job in another topic', async () => {
+    await using t = await start();
+    const mails = new TopicCalls(t.node, to);
+    await mails.lease(1);
+    const head = await bearerOf(t.node, 'receive:mails');
+    const { text } = await t.node.call('GET', `${ORDERS}/messages/1-1/output`);
+    for (const id of ['1-1', '2-1']) {
+      const path = `/v1/topics/mails/messages/${id}/output?after=${/^id: (.+)$/m.exec(text)?.[1]}`;
+      expect(await refusal(t.node.call('GET', path, undefined, head))).toEqual([
+        409,
+        'stale-cursor',
+      ]);
+    }
+    const jobs = [emitSecret((await t.receive()).messages[0]?.token)];
+    expect(json((await mails.post('output', { jobs }, head)).text)).toEqual({
+      jobs: [{ status: 'lease-lost' }],
+    });
   });
 
   it('keeps messages that a manager rejects out of the dead-letter topic', async () => {

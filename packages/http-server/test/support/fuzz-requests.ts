@@ -131,7 +131,10 @@ export function fuzzed({ method, path, operation }: Place, schemas: Schemas) {
   return fc
     .record({
       method: fc.oneof({ weight: 9, arbitrary: fc.constant(method) }, fc.constantFrom(...methods)),
-      segments: fc.array(segment, { minLength: 2, maxLength: 2 }),
+      segments: fc.oneof(
+        fc.array(segment, { minLength: 2, maxLength: 2 }),
+        ...(path.includes('/messages/{id}') ? [fc.constant(['orders', '1-1'])] : []),
+      ),
       query: fc.oneof(
         { weight: 4, arbitrary: fc.constant({}) },
         ofKind('query'),

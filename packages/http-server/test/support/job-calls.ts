@@ -122,6 +122,12 @@ export class JobCalls implements AsyncDisposable {
     return this.send('POST', 'topics/orders/steps', { token, steps, ...fields }, head);
   }
 
+  /** Appends the first values of a delivery to its job's output. */
+  emit(token: string, values: readonly unknown[], topic = 'orders'): Promise<Json> {
+    const events = values.map((value) => ({ value }));
+    return this.ok('POST', `topics/${topic}/output`, { jobs: [{ token, offset: 0, events }] });
+  }
+
   /** Sends a long poll, and resolves once it is waiting. */
   async wait(path: string, head?: object): Promise<{ readonly outcome: Promise<Json> }> {
     const { server } = this.node;
