@@ -133,6 +133,8 @@ describe('appending output', () => {
     await append(t, token, 1, [inShip('b')]);
     expect(await t.get('flows')).toMatchObject({ flows: [{}] });
     expect(await readField(t, 'phase')).toEqual({ ship: 'running' });
+    await t.record(token, [{ ...SHIPPED, started: true, after: 0 }]);
+    expect(await readField(t, 'after')).toEqual({ ship: 0 });
   });
 });
 

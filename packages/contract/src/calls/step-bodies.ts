@@ -83,7 +83,7 @@ export const stepUpdateSchema = strictObject({
   within: [stepName.exactOptional(), WITHIN],
   started: [
     onlyTrue,
-    'Records only that the function of a `run` has started. It has no effect on a recorded step.',
+    'Records only that the function of a `run` has started. A recorded step keeps its phase.',
   ],
   result: [
     z.unknown().exactOptional(),

@@ -289,8 +289,14 @@ function updateStep(state: QueueState, owner: Owner, update: Planned): void {
   const { kind, known, failure, invalid, started } = update;
   // Making room for a child, or releasing the kept signals, may have changed the step since it was found.
   const stored = known && state.flows.step(known.id);
-  if (known === undefined || stored?.durable === undefined || started) return;
+  if (known === undefined || stored?.durable === undefined) return;
   const { id } = known;
+  if (started) {
+    // A function that its first emitted value has recorded does not know yet where it was called.
+    if (has(state, 'jobOutput') && stored.durable.phase === 'running')
+      addContext(state, id, stored, update);
+    return;
+  }
   const until = deadlineOf(state, update);
   if (stored.durable.phase === 'kept')
     claimSignal(state, id, stored, { ...contextOf(state, owner, update), until });

@@ -37,7 +37,7 @@ interface UpdateDetails {
   readonly after?: number;
   /** See `DurableStep.within`. A step keeps the first value that it gets. */
   readonly within?: string;
-  /** Reports that a `run` has started, and has no outcome yet. The update is ignored if the step exists. */
+  /** Reports that a `run` has started, and has no outcome yet. An existing step keeps its phase. */
   readonly started?: true;
   /** Accompanies the `failure` of a `run`. */
   readonly retry?: RetryDecision;

@@ -251,13 +251,14 @@ function admit(
 export function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: Update): void {
   const { kind, failure, durationMs, after, within, started, invalid } = update;
   const known = findStep(job, update);
-  if (known && started) return;
+  if (known && started && !(has(state, 'jobOutput') && known.durable.phase === 'running')) return;
   const step = known ?? startStep(state, job, update);
   const { durable } = step;
   const { phase, order } = durable;
   const deadline = durationMs === undefined ? undefined : state.at + durationMs;
   if (after !== undefined) durable.after ??= after;
   if (within !== undefined) durable.within ??= within;
+  if (known && started) return;
   if (has(state, 'stepProtocol') && (!known || phase === 'kept'))
     durable.recordedIn = job.topic.name;
   if (phase === 'kept' && job.flow.job) {
