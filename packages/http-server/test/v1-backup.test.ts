@@ -175,7 +175,11 @@ describe('POST /v1/backup', () => {
       text: expect.stringContaining('cluster c0ffee, index 42, saved at 20'),
     });
     expect(commands[3]).toEqual({ kind: 'restore-chunk', number: 2, chunk: 'three' });
-    expect(commands[4]).toEqual({ kind: 'restore-end', skip: expect.anything() });
+    expect(commands[4]).toEqual({
+      kind: 'restore-end',
+      skip: expect.anything(),
+      secret: expect.anything(),
+    });
     expect(new Set(node.group.effects)).toEqual(new Set(['grows']));
   });
 

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { describe, expect, it, jest } from '@jest/globals';
 import {
+  BACKUP_MEDIA_TYPE,
   OUTPUT_BYTES_MAX,
   OUTPUT_EVENT_OVERHEAD_BYTES,
   OUTPUT_VALUE_BYTES_MAX,
@@ -270,6 +271,26 @@ describe('a reader', () => {
       for (const other of ['orders/messages/1-2', 'mails/messages/1-1', 'mails/messages/dedup:d'])
         expect(await t.state(`topics/${other}/output${query}`)).toBe('stale-cursor');
     }
+  });
+
+  it('needs a new cursor after a restore, which then stays valid', async () => {
+    await using t = await JobCalls.start();
+    await append(t, await leaseNew(t), 0, ['a', 'b']);
+    const readCursor = async () => ({
+      'Last-Event-ID': (await readAll(await open(t, '?follow=false')))[0]?.['cursor'],
+    });
+    const before = await readCursor();
+    const { group, port } = t.node;
+    await group.machine.flush();
+    group.backup = group.machine.openSnapshot().chunks();
+    const backup = await (await fetch(`http://127.0.0.1:${port}/v1/backup`)).arrayBuffer();
+    await t.replaceNode();
+    t.node.group.appliesRestores = true;
+    await t.ok('POST', 'backup', Buffer.from(backup), { 'Content-Type': BACKUP_MEDIA_TYPE });
+    expect(await t.state(`${JOB}/output`, before)).toBe('stale-cursor');
+    const after = await readCursor();
+    await leaseNew(t);
+    expect(await transcript(t, after)).toBe('b@1.1, done');
   });
 
   it('needs the scope of a dead-letter topic only for the values of its handler', async () => {

@@ -322,7 +322,7 @@ const KNOWN_FLAGS: Partial<Record<Command['kind'], number>> = {
   subscribe: 31,
   unsubscribe: 1,
   'restore-chunk': 1,
-  'restore-end': 1,
+  'restore-end': 3,
   'change-message': 63,
   'change-leased': 7,
   'create-token': 1,

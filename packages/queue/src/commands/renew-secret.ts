@@ -14,13 +14,15 @@ export interface RenewSecret {
   readonly secret: Buffer;
 }
 
+export const SECRET = where(FIELD, ({ length }) => length === SECRET_BYTES);
+
 export const RENEW_SECRET = defineCommand<RenewSecret>({
   kind: 'renew-secret',
   number: 32,
   feature: () => 'secretRenewal',
   effect: 'shrinks',
   worksDuringRestore: true,
-  fields: { secret: where(FIELD, ({ length }) => length === SECRET_BYTES) },
+  fields: { secret: SECRET },
   apply(state, { secret }) {
     state.secret = Buffer.from(secret);
     return { ok: true, kind: 'changed', created: false };

@@ -16,6 +16,7 @@ import { Flows } from '../state/jobs/flows.ts';
 import { type QueueState, type Restore, abandonSlot, registerTopic } from '../state/queue-state.ts';
 import { liveCount } from '../state/topics/topic.ts';
 import { type CommandDefinition, defineCommand } from './definition.ts';
+import { SECRET } from './renew-secret.ts';
 import { ID_SKIP, type IdSkip, skipIds } from './skip-ids.ts';
 
 /*
@@ -137,19 +138,21 @@ export interface RestoreEnd {
   readonly kind: 'restore-end';
   /** Skips the IDs that the original cluster may have used after the backup. */
   readonly skip?: IdSkip;
+  /** The new secret, which also identifies the history that output cursors belong to. */
+  readonly secret?: Buffer;
 }
 
 export const RESTORE_END = defineCommand<RestoreEnd>({
   kind: 'restore-end',
   number: 6,
-  feature: ({ skip }) => (skip ? 'skippedIds' : 'base'),
+  feature: ({ skip, secret }) => (secret ? 'jobOutput' : skip ? 'skippedIds' : 'base'),
   effect: 'grows',
   worksDuringRestore: true,
-  fields: { skip: optional(1, ID_SKIP) },
+  fields: { skip: optional(1, ID_SKIP), secret: optional(2, SECRET) },
   apply: endRestore,
 });
 
-function endRestore(state: QueueState, { skip }: RestoreEnd): QueueResult {
+function endRestore(state: QueueState, { skip, secret }: RestoreEnd): QueueResult {
   const { restore } = state;
   if (restore === undefined) return refused('no-restore');
   const { stream, source } = restore.progress;
@@ -167,9 +170,9 @@ function endRestore(state: QueueState, { skip }: RestoreEnd): QueueResult {
   state.topicsCreated = Math.max(state.topicsCreated, source.topicsCreated);
   if (skip !== undefined) skipIds(state, skip);
   state.producers.resumeCount(Math.max(state.producers.publishes, source.publishes));
-  // The restored topics reuse delivery numbers, so no earlier lease token may stay valid. The next
-  // receive command sets a new secret.
-  if (has(state, 'secretRenewal')) state.secret = undefined;
+  // The restored topics reuse delivery numbers, so no earlier lease token may stay valid. If the command has no
+  // secret, the next receive command sets one.
+  if (has(state, 'secretRenewal')) state.secret = secret && Buffer.from(secret);
   state.tokens.endRestore();
   if (source.tokensRequired) state.tokens.setRequired(true);
   state.restore = undefined;

@@ -342,6 +342,11 @@ export const goldenVersion13Commands: Row[] = [
     { kind: 'restore-end', skip: SKIP },
   ],
   [
+    'restore-end with a secret',
+    `01 06 0200 10000000 ${'07'.repeat(16)}`,
+    { kind: 'restore-end', secret: Buffer.alloc(16, 7) },
+  ],
+  [
     'receive with retries in a batch',
     '01 0a 1800 01000000 74 02000000 00000000',
     { ...receive, sameKey: true, retryInBatch: true },

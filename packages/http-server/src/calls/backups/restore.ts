@@ -1,4 +1,4 @@
-import { type Hash, createHash } from 'node:crypto';
+import { type Hash, createHash, randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import {
   BACKUP_MEDIA_TYPE,
@@ -14,6 +14,7 @@ import {
   type RestoreBegin,
   type RestoreChunk,
   type RestoreEnd,
+  SECRET_BYTES,
   aheadMsOf,
   encodeCommand,
   planIdSkip,
@@ -232,7 +233,11 @@ class Restore {
       !has(queue, 'skippedIds') && willHaveSoon(this.#node, 'skippedIds');
     while (mustWait() && performance.now() < giveUpAtMs) await setTimeout(limits.retryMs);
     if (has(queue, 'skippedIds'))
-      return { kind: 'restore-end', skip: planIdSkip(Date.now(), Math.random()) };
+      return {
+        kind: 'restore-end',
+        skip: planIdSkip(Date.now(), Math.random()),
+        ...(has(queue, 'jobOutput') && { secret: randomBytes(SECRET_BYTES) }),
+      };
     log.warn(
       { event: 'ids-may-repeat' },
       `At cluster version ${queue.version}, new jobs can get the IDs of jobs that were published after the backup. To prevent that, finish the upgrade before you restore.`,
