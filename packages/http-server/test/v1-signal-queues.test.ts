@@ -30,6 +30,9 @@ describe('appended signals', () => {
       expect(await t.record(token, [wait(number)], SUSPEND)).toMatchObject({
         suspended: number === 4,
       });
+    expect(await t.get(`${JOB}/diagnosis`)).toMatchObject({
+      command: 'rrmq signal orders 1-1 m --append',
+    });
     await append(t, 'b');
     expect([await received(t), await t.state(JOB)]).toEqual([['a', 'a', null, 'b'], 'ready']);
     expect((await listSteps(t)).unreadSignals).toBeUndefined();

@@ -166,7 +166,7 @@ function explainWait({ call, topic }: Subject, peeked: PeekedMessage): Diagnosis
   const name =
     step === undefined
       ? 'earlier steps'
-      : `the ${kind === 'signal' || kind === 'sleep' ? kind : 'step'} ${quote(step.name)}`;
+      : `the ${kind === 'signal' || kind === 'sleep' ? kind : 'step'} ${quote(step.queue ?? step.name)}`;
   const retryAt = kind === 'run' ? step?.durable?.until : undefined;
   const retry =
     retryAt === undefined
@@ -181,7 +181,7 @@ function explainWait({ call, topic }: Subject, peeked: PeekedMessage): Diagnosis
         : 'Check the unfinished steps of the flow.',
     command:
       step && kind === 'signal'
-        ? `rrmq signal ${shellWord(topic.name)} ${messageId(topic.number, message.sequence)} ${shellWord(step.name, 'name')}`
+        ? `rrmq signal ${shellWord(topic.name)} ${messageId(topic.number, message.sequence)} ${shellWord(step.queue ?? step.name, 'name')}${step.queue === undefined ? '' : ' --append'}`
         : `rrmq flow show ${flowId(flow)}`,
   };
 }
