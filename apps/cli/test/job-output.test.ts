@@ -107,7 +107,7 @@ describe('rrmq show', () => {
 
   it('prints a large step result only as JSON', async () => {
     const large = 'x'.repeat(200 * 1024);
-    await using _ = topic.consume(async (job) => void (await job.step('fetch', () => large)));
+    await using _ = topic.consume(async (job) => (await job.step('fetch', () => large)).length);
     await topic.waitFor(id);
     for (const isTerminal of [true, false])
       expect((await show([], { isTerminal })).out).toContain('result of 200');

@@ -244,7 +244,7 @@ describe('other commands', () => {
   });
 });
 
-it('--key-hold-while-waiting turns the setting on and off for all keys', async () => {
+it('--key-hold-while-waiting and apply turn the setting on and off for all keys', async () => {
   const flag = '--key-hold-while-waiting';
   await run(`topic create held ${flag} on`);
   expect((await run('topic show held')).out).toContain('key hold while waiting\ton');
@@ -252,4 +252,9 @@ it('--key-hold-while-waiting turns the setting on and off for all keys', async (
   expect((await run(`topic set held ${flag} off --for-key a --key-concurrency 2`)).code).toBe(2);
   expect((await run(`topic set held ${flag} off`)).code).toBe(0);
   expect((await run('export')).out).not.toContain('holdWhileWaiting');
+  for (const keys of [{ holdWhileWaiting: true }, {}]) {
+    await run('apply -f - --yes', { stdin: [JSON.stringify({ topics: { held: { keys } } })] });
+    const { settings } = await real.client.topics.get('held');
+    expect(settings.keys?.holdWhileWaiting).toBe(keys.holdWhileWaiting);
+  }
 });

@@ -24,7 +24,6 @@ export const sample = {
         concurrency: null,
         rate,
         exceptions: { acme: { concurrency: 1, rate: null }, b: {} },
-        holdWhileWaiting: true,
       },
       onCopied: 'remove',
       retention: { completedMs: 60_000, maxMessages: 5, maxBytes: 5000 },
