@@ -155,8 +155,8 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/state/keys/key-holds.ts',
-        find: '(host !== undefined && hasRoom(host))',
-        replace: 'false',
+        find: 'this.#countFree(host) <= 0',
+        replace: 'true',
       },
     ],
   },

@@ -357,7 +357,7 @@ export function createFlow(state: ReferenceState, { topic, held }: Job): ModelFl
       signalIds: [],
     },
   };
-  flow.claims = createClaims(state, { topic, held }, flow);
+  flow.claims = createClaims(state, topic, held, flow);
   state.flows.set(flow.number, flow);
   [held.ownFlow, topic.usesJobs, topic.hasSteps] = [flow.number, true, true];
   const own = append({ topic, held, flow }, '(job)', {

@@ -120,19 +120,21 @@ export function runFlowTasks(state: ReferenceState): void {
   while (hasBudget(state)) {
     const [task, ...others] = state.flowTasks;
     if (task === undefined || task.at > state.at) return;
+    if (task.kind === 'delete') hideFlow(state, task.flow);
+    if (!hasBudget(state)) return;
     state.flowTasks = others;
     if (task.kind === 'notify') notify(state, task);
-    else if (task.kind === 'delete') deleteFlow(state, task.flow);
     else if (task.kind === 'release') {
       releaseHeldSteps(state, task);
       continue;
-    } else if (task.kind !== 'scan') runDurableTask(state, task);
-    else if (!scan(state, task)) continue;
+    } else if ('step' in task) runDurableTask(state, task);
+    else if (task.kind === 'scan' && !scan(state, task)) continue;
     state.spent.steps += 1;
   }
 }
 
-function deleteFlow({ flows, spent }: ReferenceState, flow: ModelFlow): void {
+/** Deletes everything of a flow except its steps, unless that has been done. */
+function hideFlow({ flows, spent }: ReferenceState, flow: ModelFlow): void {
   if (!flows.delete(flow.number)) return;
   spent.steps += countUnread(flow) + Math.floor((flow.output?.bytes ?? 0) / OUTPUT_BYTES_PER_STEP);
 }

@@ -1,27 +1,46 @@
 // The rules of `keys.holdWhileWaiting`. See `docs/reference/semantics.md#held-keys`.
 import { HELD_JOBS_MAX, KEY_CLAIMS_MAX } from '../limits.ts';
-import { isOpen } from './flow-steps.ts';
-import type { HeldInTopic } from './lease-starts.ts';
+import type { TopicSettings } from '../settings/topic-settings.ts';
 import { type ModelMessage, blocksKey } from './model-message.ts';
 import { limitsOf } from './rate-limits.ts';
-import type { Claim, ModelFlow, ReferenceState } from './state.ts';
-import type { ReferenceTopic } from './topic.ts';
 
-type Flows = Pick<ReferenceState, 'flows'>;
 type Key = string | undefined;
 
+interface Topic {
+  readonly settings: TopicSettings;
+  readonly held: readonly ModelMessage[];
+  updateBlocked(key: Key): void;
+}
+
+/** Allows the job that owns `flow` to hold a key. */
+export interface Claim {
+  readonly flow: Flow;
+  readonly topic: Topic;
+  readonly key: Key;
+}
+
+interface Flow {
+  readonly number: number;
+  readonly steps: readonly { readonly status: string }[];
+  claims?: readonly Claim[] | undefined;
+}
+
+export interface Flows {
+  readonly flows: ReadonlyMap<number, Flow>;
+}
+
 /** Returns the number of jobs that may hold a key, or `null` if the setting does not apply to it. */
-const countPlaces = ({ settings }: ReferenceTopic, key: Key): number | null =>
+const countPlaces = ({ settings }: Topic, key: Key): number | null =>
   key !== undefined && settings.keys?.holdWhileWaiting ? limitsOf(settings, key).concurrency : null;
 
 const listParentClaims = ({ flows }: Flows, { message }: ModelMessage): readonly Claim[] =>
   flows.get(message.job?.step?.flow ?? 0)?.claims ?? [];
 
 /** Returns the claims of a job's new flow. */
-export function createClaims(state: Flows, { topic, held }: HeldInTopic, flow: ModelFlow): Claim[] {
+export function createClaims(state: Flows, topic: Topic, held: ModelMessage, flow: Flow): Claim[] {
   const { key } = held.message;
   const inherited = listParentClaims(state, held).filter((claim) =>
-    claim.flow.steps.slice(0, 1).some(isOpen),
+    ['live', 'dead'].includes(claim.flow.steps[0]?.status ?? ''),
   );
   const own = countPlaces(topic, key) === null ? [] : [{ flow, topic, key }];
   return [...inherited, ...own].slice(0, KEY_CLAIMS_MAX);
@@ -29,13 +48,13 @@ export function createClaims(state: Flows, { topic, held }: HeldInTopic, flow: M
 
 /** The live messages of a topic that hold their key, or that descend from a job with a claim on it. */
 export class HeldKeys {
-  readonly #topic: ReferenceTopic;
+  readonly #topic: Topic;
   readonly #holding = new Set<ModelMessage>();
   /** The flows of each descendant's ancestors, outermost first. */
-  readonly #ancestors = new Map<ModelMessage, ModelFlow[]>();
+  readonly #ancestors = new Map<ModelMessage, Flow[]>();
   readonly #places = new Map<Key, number>();
 
-  constructor(topic: ReferenceTopic) {
+  constructor(topic: Topic) {
     this.#topic = topic;
   }
 
@@ -68,7 +87,7 @@ export class HeldKeys {
   }
 
   /** Takes, confirms or ends the hold of a job that records steps. */
-  update(held: ModelMessage, flow: ModelFlow): void {
+  update(held: ModelMessage, flow: Flow): void {
     const { key } = held.message;
     if (!flow.claims?.some((claim) => claim.flow === flow && claim.topic === this.#topic)) return;
     const places = countPlaces(this.#topic, key);
@@ -95,15 +114,15 @@ export class HeldKeys {
   }
 
   /** Returns the innermost ancestor that holds the key. */
-  #findHost(held: ModelMessage): ModelFlow | undefined {
+  #findHost(held: ModelMessage): Flow | undefined {
     return this.#ancestors.get(held)?.findLast((flow) => this.#findHolder(flow));
   }
 
-  #findHolder({ number }: ModelFlow): ModelMessage | undefined {
+  #findHolder({ number }: Flow): ModelMessage | undefined {
     return [...this.#holding].find(({ ownFlow }) => ownFlow === number);
   }
 
-  #release(key: Key, flows: readonly ModelFlow[]): void {
+  #release(key: Key, flows: readonly Flow[]): void {
     const holders = flows.flatMap((flow) => this.#findHolder(flow) ?? []);
     for (const held of holders) this.#holding.delete(held);
     if (holders.length > 0) this.#topic.updateBlocked(key);

@@ -1,12 +1,22 @@
 // The output of jobs. See `docs/reference/semantics.md#job-output`.
 import { OUTPUT_BYTES_MAX, OUTPUT_EVENT_OVERHEAD_BYTES, OUTPUT_TOPICS_MAX } from '../limits.ts';
 import type { OutputEvent, OutputSection } from '../views/output-view.ts';
-import type { HeldInTopic } from './lease-starts.ts';
-import type { DurableModelStep, ModelStep, ReferenceState } from './state.ts';
+import type { DurableStep } from '../views/job-view.ts';
+import type { ModelMessage } from './model-message.ts';
+
+interface Job {
+  readonly topic: { readonly number: number };
+  readonly held: ModelMessage;
+}
+
+interface Step {
+  readonly name: string;
+  readonly durable?: Pick<DurableStep, 'failedIn'>;
+}
 
 interface Section extends OutputSection {
   /** The function or the number of the topic whose handler emitted the values. */
-  readonly owner: ModelStep | number | undefined;
+  readonly owner: Step | number | undefined;
   readonly delivery: string;
   /** A section has ended once its function has an outcome, or its handler has recorded steps or acked. */
   state: 'open' | 'ended' | 'superseded';
@@ -14,14 +24,14 @@ interface Section extends OutputSection {
 
 const NO_SECTION = { step: '', section: 0, attempt: 0 };
 
-const nameDelivery = ({ topic, held }: HeldInTopic): string =>
+const nameDelivery = ({ topic, held }: Job): string =>
   `${topic.number}-${held.message.sequence}/${held.deliveries}`;
 
 export class ModelOutput {
   readonly events: OutputEvent[] = [];
   bytes = 0;
   isFull = false;
-  readonly #clock: Pick<ReferenceState, 'at'>;
+  readonly #clock: { readonly at: number };
   readonly #sections: Section[] = [];
   /** The delivery of each item that has been accepted. */
   readonly #senders: string[] = [];
@@ -29,11 +39,11 @@ export class ModelOutput {
   readonly #attempts = new Map<number, number>();
   #writer = { topicNumber: 0, sequence: 0, delivery: '', failures: 0 };
 
-  constructor(clock: Pick<ReferenceState, 'at'>) {
+  constructor(clock: { readonly at: number }) {
     this.#clock = clock;
   }
 
-  countItems(job: HeldInTopic): number {
+  countItems(job: Job): number {
     return this.#senders.filter((each) => each === nameDelivery(job)).length;
   }
 
@@ -42,7 +52,7 @@ export class ModelOutput {
   }
 
   /** Attributes the following changes to the current delivery of a job. */
-  writeAs(job: HeldInTopic): void {
+  writeAs(job: Job): void {
     const [{ failures, message }, topicNumber] = [job.held, job.topic.number];
     this.#writer = {
       topicNumber,
@@ -57,7 +67,7 @@ export class ModelOutput {
   }
 
   /** Ends the section of a handler that records steps or acks. */
-  confirm(job: HeldInTopic): void {
+  confirm(job: Job): void {
     this.writeAs(job);
     this.#endHandler(job.topic.number);
     const attempt = this.#attempts.get(job.topic.number);
@@ -65,13 +75,13 @@ export class ModelOutput {
   }
 
   /** Applies a new outcome of a function. */
-  endRun(step: ModelStep): void {
+  endRun(step: Step): void {
     const last = this.#findLast(step);
     if (last && this.#isRunning(last)) last.state = 'ended';
     else this.supersede(step);
   }
 
-  supersede(owner: ModelStep | number): void {
+  supersede(owner: Step | number): void {
     const last = this.#findLast(owner);
     if (last === undefined || last.state === 'superseded') return;
     last.state = 'superseded';
@@ -87,11 +97,11 @@ export class ModelOutput {
     return this.open('', attempt, topicNumber);
   }
 
-  openForStep(step: DurableModelStep): OutputSection {
+  openForStep(step: Step): OutputSection {
     const last = this.#findLast(step);
     if (last && this.#isRunning(last)) return last;
     this.supersede(step);
-    const { topicNumber, sequence, failures = 0 } = step.durable.failedIn ?? {};
+    const { topicNumber, sequence, failures = 0 } = step.durable?.failedIn ?? {};
     const counts = topicNumber === this.#writer.topicNumber && sequence === this.#writer.sequence;
     return this.open(step.name, Math.max(last?.attempt ?? 0, counts ? failures : 0) + 1, step);
   }
@@ -127,7 +137,7 @@ export class ModelOutput {
     return this.events.findLast(({ kind }) => kind !== 'superseded')?.kind === 'truncated';
   }
 
-  #findLast(owner: ModelStep | number): Section | undefined {
+  #findLast(owner: Step | number): Section | undefined {
     return this.#sections.findLast((each) => each.owner === owner);
   }
 

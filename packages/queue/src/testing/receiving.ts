@@ -47,8 +47,8 @@ function lease(
     const held = firstAlive(state, topic, left, last);
     if (held === undefined) break;
     const { key } = held.message;
-    if (retryInBatch && key !== undefined && key === last?.key && topic.holders(key).length === 1)
-      topic.batchKeys.add(key);
+    const isSibling = key !== undefined && key === last?.key && !topic.heldKeys.isHeld(key);
+    if (retryInBatch && isSibling && topic.holders(key).length === 1) topic.batchKeys.add(key);
     left.bytes -= sizeOf(state, held);
     grant(state, topic, held, { leaseMs, prefetched: prefetch === true });
     leased.push(held);

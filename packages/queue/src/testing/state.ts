@@ -6,6 +6,7 @@ import type { DurableStep, FlowIdentity, FlowState } from '../views/job-view.ts'
 import type { ClientToken, Subscription } from '../views/queue-view.ts';
 import type { QueueResult } from '../results/result.ts';
 import type { Schedule } from '../views/schedule-view.ts';
+import type { Claim } from './held-keys.ts';
 import type { ModelMessage } from './model-message.ts';
 import type { ModelOutput } from './output.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -98,13 +99,6 @@ export interface ModelFlow {
   output?: ModelOutput;
   /** The claims of the job's ancestors, outermost first, and then its own. */
   claims?: readonly Claim[] | undefined;
-}
-
-/** Allows the job that owns `flow` to hold a key. */
-export interface Claim {
-  readonly flow: ModelFlow;
-  readonly topic: ReferenceTopic;
-  readonly key: string | undefined;
 }
 
 export interface ModelQueue {

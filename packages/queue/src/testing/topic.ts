@@ -5,7 +5,7 @@ import { IN_FLIGHT_MAX } from '../limits.ts';
 import type { Message } from '../message/message.ts';
 import type { MoveTask, PeekedMessage, TopicStats, TopicView } from '../views/queue-view.ts';
 import { type TopicSettings, hasJobSettings } from '../settings/topic-settings.ts';
-import { HeldKeys } from './held-keys.ts';
+import { type Flows, HeldKeys } from './held-keys.ts';
 import {
   type KeyUse,
   type Used,
@@ -26,7 +26,6 @@ import {
   isLive,
   leaseEnd,
 } from './model-message.ts';
-import type { ReferenceState } from './state.ts';
 
 /**
  * A dedup ID. The ID expires at `until`, or later if a message in the topic still shows that ID. If an ID has
@@ -75,7 +74,10 @@ export interface Redriving {
 /** The statistics that are absent while they are zero. */
 type RareCount = 'deduplicated' | 'replaced' | 'deadRemoved' | 'deadCopiesLost';
 
-type Cluster = Readonly<Pick<ReferenceState, 'version' | 'at' | 'flows'>>;
+interface Cluster extends Flows {
+  readonly version: number;
+  readonly at: number;
+}
 
 /** The clock offsets from `ReferenceState`. */
 interface Clocks {
