@@ -80,13 +80,14 @@ const withOptions = {
 };
 
 /** A configuration with the settings of cluster version 15. Topic "a" needs two new topics, and one of them needs "a". */
-const withDeadLetterOptions = {
+const withNewerSettings = {
   topics: {
     a: {
       deadLetterTo: { topic: 'b' },
       deadRetention: { maxAgeMs: 60_000, maxMessages: 0 },
       copyDeadTo: { topic: 'c' },
       maxCrashes: 2,
+      keys: { holdWhileWaiting: true },
     },
     b: {},
     c: { copyDeadTo: { topic: 'a' } },
@@ -96,13 +97,13 @@ const withDeadLetterOptions = {
 };
 
 describe('export and apply', () => {
-  it('keep crash limits, dead-letter settings and a cron expression with seconds', async () => {
-    const { err } = await applyTo(version9, withDeadLetterOptions);
+  it('keep crash limits, held keys, dead-letter settings and a cron expression with seconds', async () => {
+    const { err } = await applyTo(version9, withNewerSettings);
     for (const path of ['deadRetention', 'copyDeadTo', ' maxCrashes', 'message.maxCrashes'])
       expect(err).toContain(`${path} needs cluster version 15`);
-    expect(await apply(withDeadLetterOptions)).toMatchObject({ code: 0, err: '' });
-    expect(await exported()).toEqual(withDeadLetterOptions);
-    expect(await apply(withDeadLetterOptions)).toEqual(unchanged);
+    expect(await apply(withNewerSettings)).toMatchObject({ code: 0, err: '' });
+    expect(await exported()).toEqual(withNewerSettings);
+    expect(await apply(withNewerSettings)).toEqual(unchanged);
   });
 
   it('tell a constant backoff of one minute from one that keeps doubling', async () => {
@@ -153,7 +154,7 @@ describe('export and apply', () => {
   it('are tested with every setting of the HTTP API', () => {
     const missing = (schema: JsonSchema, all: readonly Fields[]): string[] =>
       pathsOf(schema).filter((path) => all.every((each) => fieldAt(each, path) === undefined));
-    const { topics, schedules } = withDeadLetterOptions;
+    const { topics, schedules } = withNewerSettings;
     // `ordering` has no value other than its default.
     expect(missing(resourceSchemas.topic, [...Object.values(sample.topics), topics.a])).toEqual([
       'ordering',
