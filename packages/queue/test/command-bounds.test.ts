@@ -87,7 +87,7 @@ const emit = (item: OutputItem, items = 1, jobs = 1): Command => ({
   topic,
   jobs: times(jobs, { token, offset: 0, items: times(items, item) }),
 });
-const value = (bytes: number): OutputItem => ({ kind: 'value', value: Buffer.alloc(bytes, '1') });
+const digits = (bytes: number): OutputItem => ({ kind: 'value', value: Buffer.alloc(bytes, '1') });
 const signal = {
   kind: 'signal',
   topic,
@@ -273,9 +273,9 @@ const bounds: [name: string, refused: Command, taken: Command][] = [
 
   ['an empty idempotency key', once(''), once('k')],
   ['an idempotency key of 257 bytes', once(name257), once(name256)],
-  ['output of 251 jobs', emit(value(1), 1, 251), emit(value(1), 1, 250)],
-  ['output with 1001 items in total', emit(value(1), 143, 7), emit(value(1), 500, 2)],
-  ['an output value above 1 MiB', emit(value(2 ** 20 + 1)), emit(value(2 ** 20))],
+  ['output of 251 jobs', emit(digits(1), 1, 251), emit(digits(1), 1, 250)],
+  ['output with 1001 items in total', emit(digits(1), 143, 7), emit(digits(1), 500, 2)],
+  ['an output value above 1 MiB', emit(digits(2 ** 20 + 1)), emit(digits(2 ** 20))],
   ['a restart without a step', emit({ kind: 'restart' }), emit({ kind: 'restart', step: 'a' })],
   ['a dedup ID on a plain signal', signal, { ...signal, append: true }],
 ];

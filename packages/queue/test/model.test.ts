@@ -90,6 +90,21 @@ async function compare(
   expect(life.target.machine.violations()).toEqual([]);
 }
 
+/** Compares every result of a large history, and returns the invariants that the machine violates at its end. */
+async function compareLarge(steps: readonly Step[]): Promise<readonly string[]> {
+  const [life, model] = [await Life.begin({}), new ReferenceModel()];
+  const [ofMachine, ofModel] = [newMemory(), newMemory()];
+  for (const step of steps) {
+    expectSame(runStep(life.target, step, ofMachine), runStep(model, step, ofModel));
+    // These states are large, so they are compared only once, before the output is deleted.
+    if (step !== steps.at(-3)) continue;
+    model.restoreOwnBackup();
+    await life.restore(false);
+    expectSame(portraitOf(life.target), portraitOf(model));
+  }
+  return life.target.machine.violations();
+}
+
 describe('the machine', () => {
   it.each([
     ['any history', someSteps],
@@ -168,20 +183,7 @@ describe('the machine', () => {
   });
 
   it.each(Object.entries(CONVERSATION_LIMITS))('matches the model for %s', async (_, history) => {
-    const [life, model, steps] = [
-      await Life.begin({}),
-      new ReferenceModel(),
-      [RAISE, ...history()],
-    ];
-    const [ofMachine, ofModel] = [newMemory(), newMemory()];
-    for (const step of steps) {
-      expectSame(runStep(life.target, step, ofMachine), runStep(model, step, ofModel));
-      // These states are large, so they are compared only once, before the output is deleted.
-      if (step !== steps.at(-3)) continue;
-      model.restoreOwnBackup();
-      await life.restore(false);
-      expectSame(portraitOf(life.target), portraitOf(model));
-    }
+    expect(await compareLarge([RAISE, ...history()])).toEqual([]);
   });
 
   it('matches the model for completed messages that span several pages', async () => {

@@ -52,7 +52,6 @@ const refusals: Readonly<Record<QueueRefusal, number>> = {
   cancelled: 8146043003186979,
   'step-conflict': 3070669919522008,
   'too-many-steps': 2994958844243824,
-  'results-too-large': 3970398237885614,
   'signal-too-late': 4809735505302886,
   'unknown-step': 5475664656728945,
   'results-too-large': 3970398237885614,

@@ -1,9 +1,4 @@
-import {
-  type DecodedPlainCommand,
-  type PeekedMessage,
-  type QueueResult,
-  type QueueView,
-} from '@rrmq/queue';
+import type { DecodedPlainCommand, PeekedMessage, QueueResult, QueueView } from '@rrmq/queue';
 import { RESULT_BYTES_MAX, listOutput } from '@rrmq/queue/testing';
 import type { Coverage } from '../coverage.ts';
 import { CHATS } from '../durable-topics.ts';

@@ -15,6 +15,8 @@ import { repeat } from './job-client.ts';
 const THINK_MS = 15;
 const TURNS = 2;
 const GREETING = 'hello';
+const RESTART_CHANCE = 0.15;
+const FAILURE_CHANCE = 0.15;
 /** Large results slow down snapshots, so only a few are large. */
 const LARGE_CHANCE = 0.06;
 
@@ -71,8 +73,10 @@ class ChatRun {
     const failure = { error: '{}', reason: 'overloaded', isCaught: false };
     const items = texts.map((text) => ({ ...toItem(text), step }));
     this.#emit(items, () => {
-      if (random.chance(0.15)) this.#emit([{ kind: 'restart', step }], () => this.#answer(turn));
-      else if (random.chance(0.15)) this.#record({ ...run, failure }, () => this.#settle('nack'));
+      if (random.chance(RESTART_CHANCE))
+        this.#emit([{ kind: 'restart', step }], () => this.#answer(turn));
+      else if (random.chance(FAILURE_CHANCE))
+        this.#record({ ...run, failure }, () => this.#settle('nack'));
       else this.#record({ ...run, result: this.#toResult(texts) }, () => this.#listen(turn + 1));
     });
   }
@@ -118,7 +122,8 @@ class ChatRun {
         if (status === 'offset-gap') throw new InvariantViolated('confirmed output was lost');
         if (status === undefined) send();
         else if (status !== 'stored') this.#done();
-        else if (random.chance(0.15)) this.#settle(random.pick(['nack', 'release'] as const));
+        else if (random.chance(FAILURE_CHANCE))
+          this.#settle(random.pick(['nack', 'release'] as const));
         else then();
       });
     return send();

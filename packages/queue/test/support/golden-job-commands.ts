@@ -342,11 +342,6 @@ export const goldenVersion13Commands: Row[] = [
     { kind: 'restore-end', skip: SKIP },
   ],
   [
-    'restore-end with a secret',
-    `01 06 0200 10000000 ${'07'.repeat(16)}`,
-    { kind: 'restore-end', secret: Buffer.alloc(16, 7) },
-  ],
-  [
     'receive with retries in a batch',
     '01 0a 1800 01000000 74 02000000 00000000',
     { ...receive, sameKey: true, retryInBatch: true },
@@ -492,6 +487,11 @@ export const goldenVersion16Commands: Row[] = [
     'record-steps with a wait on a queue',
     `01 29 0000 ${LEASE_HEX} 01000000 10 01000000 61 02 20 01000000 71`,
     { kind: 'record-steps', ...LEASE, steps: [{ name: 'a', kind: 'signal', queue: 'q' }] },
+  ],
+  [
+    'restore-end with a secret',
+    `01 06 0200 10000000 ${'07'.repeat(16)}`,
+    { kind: 'restore-end', secret: Buffer.alloc(16, 7) },
   ],
   createWith('held keys', `40001000 30750000 0a000000 ${DEFAULTS} 01 01000000 00 00000000`, {
     keys: { concurrency: 1, rate: null, exceptions: [], holdWhileWaiting: true },

@@ -18,7 +18,7 @@ import { MachineTarget } from './machine-target.ts';
 import { type Settings, Script, publishOf, receiveOf } from './script.ts';
 import { someConditionalSteps } from './some-conditions.ts';
 import { someConversations, someHeldKeys } from './some-conversations.ts';
-import { someDurableSteps, someResumedSteps } from './some-durable-jobs.ts';
+import { someDurableSteps, someResumedSteps, withResumes } from './some-durable-jobs.ts';
 import { someJobSteps } from './some-jobs.ts';
 import { someMovingSteps } from './some-moves.ts';
 import { someRetriedSteps } from './some-step-retries.ts';
@@ -267,10 +267,14 @@ const RESTORE_LOGS = 30;
 /** Returns logs that restore the backup of a random history paused, and then continue with another history. */
 async function pausedRestores(version: number): Promise<((recorder: Recorder) => void)[]> {
   const conditional = fc.tuple(someConditionalSteps, someConditionalSteps);
+  const hasOutput = version >= FEATURES.jobOutput;
+  const conversations = (hasOutput ? [someConversations, someHeldKeys] : []).map((steps) =>
+    fc.tuple(steps, withResumes(steps)),
+  );
   const pairs =
     version < FEATURES.heldTimers
       ? conditional
-      : fc.oneof(conditional, fc.tuple(someDurableSteps, someResumedSteps));
+      : fc.oneof(conditional, fc.tuple(someDurableSteps, someResumedSteps), ...conversations);
   const samples = fc.sample(pairs, { seed: version, numRuns: RESTORE_LOGS, unbiased: true });
   return Promise.all(
     samples.map(async ([before, after]) => {
@@ -279,6 +283,7 @@ async function pausedRestores(version: number): Promise<((recorder: Recorder) =>
       for (const each of before) runStep(source, each, memory);
       await source.machine.flush();
       const commands = restoreOf(await chunksOf(source.machine), true);
+      if (hasOutput) commands.splice(-1, 1, { kind: 'restore-end', secret: Buffer.alloc(16, 9) });
       return (recorder: Recorder) => {
         for (const command of commands) recorder.run(command, memory.at);
         for (const each of after) runStep(recorder, each, memory);

@@ -159,8 +159,8 @@ const comeBack = (topic: string): Act[] => [
 const someInterruption = (topic: string): fc.Arbitrary<Act[]> =>
   fc.oneof(
     fc.tuple(someSettlement(topic), fc.constant(receive(topic))),
-    fc.constant([settle(topic, 'release'), receive(topic)]),
-    fc.constant([
+    fc.constant<Act[]>([settle(topic, 'release'), receive(topic)]),
+    fc.constant<Act[]>([
       settle(topic, 'release'),
       run({ kind: 'pop', topic }),
       publish(topic, URGENT),
@@ -180,7 +180,10 @@ const someInterruption = (topic: string): fc.Arbitrary<Act[]> =>
 const jobOf = (topic: string, act: fc.Arbitrary<Act>): fc.Arbitrary<Act[]> =>
   fc
     .tuple(
-      fc.oneof({ weight: 4, arbitrary: fc.constant([publish(topic, URGENT)]) }, fc.constant([])),
+      fc.oneof(
+        { weight: 4, arbitrary: fc.constant<Act[]>([publish(topic, URGENT)]) },
+        fc.constant<Act[]>([]),
+      ),
       fc.array(
         fc.oneof(
           { weight: 12, arbitrary: fc.tuple(act) },
@@ -212,7 +215,7 @@ export const someConversations: fc.Arbitrary<Step[]> = withTopics(
     { weight: 5, arbitrary: someJob('t') },
     someJob('u'),
     { weight: 3, arbitrary: someDurableActs },
-    { weight: 2, arbitrary: fc.constant([ADVANCE]) },
+    { weight: 2, arbitrary: fc.constant<Act[]>([ADVANCE]) },
   ),
   14,
   someSettings,
@@ -265,7 +268,7 @@ function someKeyedWork(topic: string): fc.Arbitrary<Act[]> {
       arbitrary: fc.tuple(fc.oneof(someSettlement(topic), someResume(topic), someSignal(topic))),
     },
     someInterruption(topic),
-    fc.constant([ADVANCE]),
+    fc.constant<Act[]>([ADVANCE]),
   );
 }
 
