@@ -286,7 +286,8 @@ function addArrived(
     topic.counts.delivered += 1;
     topic.counts.acked += 1;
     topic.remove(held);
-  } else noteReached(state, topic, scheduleIn(message));
+  }
+  noteReached(state, topic, scheduleIn(message));
   return undefined;
 }
 
