@@ -498,6 +498,14 @@ const hasStaleCursor: OutputCheck = async (t, cursor) =>
     'stale-cursor',
   ]);
 
+const keepsNewCursor: OutputCheck = async (t) => {
+  using reader = await EventClient.open(t.node.port, `/v1/${JOB}/output`);
+  await reader.next();
+  const { cursor } = await reader.next();
+  await t.lease();
+  await keepsOutput(t, String(cursor));
+};
+
 const OUTPUT_CHECKS: Readonly<Record<string, Check>> = {
   Kept: withOutput(keepsOutput),
   'The copy has none': withOutput(keepsOutput, hasNoOutput(COPY)),
@@ -506,7 +514,7 @@ const OUTPUT_CHECKS: Readonly<Record<string, Check>> = {
   'Deleted after 60 seconds': withOutput(deletesOutput),
   'Kept while there is a dead letter': withOutput(keepsOutput, purgeDead, deletesOutput),
   Deleted: withOutput(losesOutputWithTopic),
-  'Kept, but cursors are stale': withOutput(hasStaleCursor),
+  'Kept, but cursors are stale': withOutput(hasStaleCursor, keepsNewCursor),
 };
 
 const append = (t: JobCalls, payload: string): Promise<Json> =>

@@ -7,6 +7,7 @@ import { brief } from './history.ts';
 import { PREVIEW_BYTES } from './inspecting.ts';
 import { KEEPS_IDENTITY, jobIdOf } from './ledger.ts';
 import { SCHEDULES } from './managing.ts';
+import { auditOutput } from './output.ts';
 import { UNIQUE_DEDUP_PREFIX } from './publishing.ts';
 
 interface TopicView {
@@ -111,8 +112,14 @@ async function checkJob(
   const { id, originalId, dedupId = '' } = message;
   const job = { id: jobIdOf(message), tag: ledger.identify(message) };
   const current = { params: { topic, id } };
-  const steps = ledger.steps.has(job.id) ? await api.call('listSteps', current) : undefined;
-  if (steps?.body !== undefined) ledger.steps.listed(job.id, steps.body.steps, steps.sentAt);
+  const steps =
+    ledger.steps.has(job.id) || ledger.signals.has(job.id)
+      ? await api.call('listSteps', current)
+      : undefined;
+  if (steps?.body !== undefined) {
+    ledger.steps.listed(job.id, steps.body.steps, steps.sentAt);
+    ledger.signals.listed(job.id, steps.body, steps.sentAt);
+  }
   const home = topics.find((view) => job.id.startsWith(`${view.topic.number}-`))?.topic.name;
   if (home === undefined) return;
   const references = originalId === undefined ? [] : [originalId];
@@ -185,7 +192,10 @@ export async function audit(era: Era): Promise<void> {
     ledger.checkCounters(view.topic);
     for (const message of view.messages) present.add(ledger.listed(message, sentAt));
     await Promise.all(
-      view.messages.map((message) => checkJob(era, topics, view.topic.name, message)),
+      view.messages.flatMap((message) => [
+        checkJob(era, topics, view.topic.name, message),
+        auditOutput(era, { ...message, topic: view.topic.name }),
+      ]),
     );
   }
   if (!era.isLossy) ledger.checkNothingIsLost(present);

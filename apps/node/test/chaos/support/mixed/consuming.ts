@@ -311,7 +311,7 @@ async function checkLease(actor: Actor): Promise<void> {
 }
 
 export const CONSUMING: readonly Action[] = [
-  { weight: 70, run: work },
+  { weight: 60, run: work },
   { weight: 3, run: ackRange },
   { weight: 15, run: settleLate },
   { weight: 4, run: checkLease },

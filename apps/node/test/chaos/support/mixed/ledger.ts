@@ -1,6 +1,8 @@
 import type { FlowBody, PeekedBody, TopicBody } from '@rrmq/contract';
 import { type Content, resultOf, tagOf } from './bodies.ts';
 import { type History, brief } from './history.ts';
+import { OutputLedger } from './output-ledger.ts';
+import { SignalLedger } from './signal-ledger.ts';
 import { StepLedger } from './step-ledger.ts';
 
 interface MessageIds {
@@ -47,6 +49,8 @@ const ACCOUNTED_FOR = 'acknowledged publishes are accounted for';
  */
 export class Ledger {
   readonly steps: StepLedger;
+  readonly output: OutputLedger;
+  readonly signals: SignalLedger;
   readonly #history: History;
   /** The tag of each message ID. */
   readonly #tags = new Map<string, Fact & { readonly tag: string }>();
@@ -69,6 +73,8 @@ export class Ledger {
   constructor(history: History) {
     this.#history = history;
     this.steps = new StepLedger(history);
+    this.output = new OutputLedger(history);
+    this.signals = new SignalLedger(history);
   }
 
   /** Declares that a job may exist several times, because of a subscription, a schedule or a replay. */
@@ -238,7 +244,7 @@ export class Ledger {
     for (const facts of [...byMessage, ...byTag, this.#steps, this.#cancelledFlows])
       forget(facts, sentAt);
     forget(this.#removable, savedAt);
-    this.steps.rollBack(sentAt);
+    for (const ledger of [this.steps, this.output, this.signals]) ledger.rollBack(sentAt);
   }
 
   #now(): Fact {

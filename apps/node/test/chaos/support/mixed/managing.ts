@@ -19,6 +19,8 @@ export function someSettings(actor: Actor, topic: string): Record<string, unknow
     concurrency: random.pick([1, 3, null]),
     ...actor.maybe(0.3, { rate }),
     ...actor.maybe(0.3, { exceptions: { ada: { concurrency: 2 } } }),
+    // Jobs that hold keys in two topics could wait for each other's children.
+    ...(topic === 'orders' && actor.maybe(0.7, { holdWhileWaiting: true })),
   };
   const retention = random.pick<object>([
     { maxMessages: 30 },

@@ -11,6 +11,7 @@ import { History, brief } from './history.ts';
 import { INSPECTING } from './inspecting.ts';
 import { MANAGING, SCHEDULES, someSettings } from './managing.ts';
 import { Nodes } from './nodes.ts';
+import { OUTPUT } from './output.ts';
 import { PUBLISHING } from './publishing.ts';
 import { STEPS } from './steps.ts';
 import { WAITING } from './waiting.ts';
@@ -21,6 +22,7 @@ const ACTIONS = [
   ...INSPECTING,
   ...FLOWS,
   ...STEPS,
+  ...OUTPUT,
   ...WAITING,
   ...MANAGING,
 ];
