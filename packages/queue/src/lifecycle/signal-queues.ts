@@ -114,17 +114,30 @@ export function checkQueueWaits(
   if (waits.length === 0) return undefined;
   const inbox = readInbox(state, flow);
   const names = new Set<string>();
+  let kept: Map<string, number> | undefined;
   for (const { name: step, queue: name, position } of waits) {
     const queue = findQueue(inbox, name);
+    const wait = flow === undefined ? undefined : findWait(state, flow, queue);
     const isTaken =
       position === undefined
-        ? flow !== undefined && findWait(state, flow, queue)?.durable?.phase === 'pending'
-        : position !== queue.wait;
+        ? wait?.durable?.phase === 'pending'
+        : position !== (wait ? queue.wait : (kept ??= findLastFinished(state, flow)).get(name));
     if (isTaken || names.has(name)) return { ...refused('step-conflict'), step };
     names.add(name);
   }
   for (const { name } of inbox.queues) names.add(name);
   return names.size > SIGNAL_QUEUES_MAX ? refused('too-many-steps') : undefined;
+}
+
+/** Returns the position of each queue's last finished wait. It reads all steps, which only a redrive from a step requires. */
+function findLastFinished({ flows }: QueueState, flow = 0): Map<string, number> {
+  const waits: { queue: string; position: number; order: number }[] = [];
+  for (let position = (flows.find(flow)?.size ?? 0) - 1; position > 0; position -= 1) {
+    const { queue, durable } = flows.step({ flow, position }) ?? {};
+    if (queue !== undefined) waits.push({ queue, position, order: durable?.order ?? 0 });
+  }
+  waits.sort((a, b) => a.order - b.order);
+  return new Map(waits.map(({ queue, position }) => [queue, position]));
 }
 
 /** Starts a pending sleep or wait. A wait on a queue takes the oldest unread signal, if there is one. */

@@ -72,7 +72,9 @@ export function checkWaits(
     const { queue } = known ?? update;
     const opens = !known || (known.result && known.durable.order === update.invalid?.order);
     if (queue === undefined || !opens) continue;
-    const other = known ? findQueue(flow, queue)?.latestWait : findOpenWait(flow, queue);
+    const other = known
+      ? flow?.job?.calls.findLast((step) => step.queue === queue)
+      : findOpenWait(flow, queue);
     if (other !== known || opened.includes(queue))
       return { ...refused('step-conflict'), step: update.name };
     opened.push(queue);

@@ -1,4 +1,4 @@
-// Histories that reach the limits of output, signal queues, results and held keys. Random histories are too small for that.
+// Histories that reach the limits and rare cases of output, signal queues and held keys, which random histories miss.
 import { type OutputItem, type StepUpdate, defaultKeySettings } from '@rrmq/queue';
 import * as limits from '../../src/limits.ts';
 import type { Act, Step } from './history.ts';
@@ -85,6 +85,16 @@ export const CONVERSATION_LIMITS: Record<string, () => Step[]> = {
       ...times(limits.SIGNAL_QUEUES_MAX + 1, (at) => append(`q${at}`)),
       waitOn('new'),
       waitOn('q0'),
+    ),
+  'an invalid signal after a redrive from a later wait': () =>
+    withJob(
+      ...times(3, () => append('q')),
+      waitOn('q'),
+      record([{ kind: 'signal', name: 'q#2', queue: 'q' }]),
+      settle('t', 'reject'),
+      onJob({ kind: 'redrive', fromStep: 'q#2' }),
+      receive('t'),
+      record([{ kind: 'signal', name: 'q#1', invalid: { order: 1, reason: 'no' } }]),
     ),
   'signals and output at the limit of steps': () =>
     withJob(
