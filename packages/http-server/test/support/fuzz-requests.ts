@@ -114,6 +114,11 @@ const segment = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom('é'.repeat(2100)).map(encodeURIComponent) },
 );
 
+const anyPath = fc.array(segment, { minLength: 2, maxLength: 2 });
+
+/** The segments that name the job with output. */
+const JOB_PATH = fc.constant(['orders', '1-1']);
+
 /** Generates requests for one operation. */
 export function fuzzed({ method, path, operation }: Place, schemas: Schemas) {
   const { operationId, parameters = [], requestBody } = operation;
@@ -131,10 +136,7 @@ export function fuzzed({ method, path, operation }: Place, schemas: Schemas) {
   return fc
     .record({
       method: fc.oneof({ weight: 9, arbitrary: fc.constant(method) }, fc.constantFrom(...methods)),
-      segments: fc.oneof(
-        fc.array(segment, { minLength: 2, maxLength: 2 }),
-        ...(path.includes('/messages/{id}') ? [fc.constant(['orders', '1-1'])] : []),
-      ),
+      segments: operationId.includes('Output') ? fc.oneof(anyPath, JOB_PATH) : anyPath,
       query: fc.oneof(
         { weight: 4, arbitrary: fc.constant({}) },
         ofKind('query'),
