@@ -12,7 +12,10 @@ export interface ProxyOptions {
   readonly seed: number;
   /** Probability that a publish request meets a fault. */
   readonly faultRate: number;
-  /** Whether to remove `sequence=wait`, which older nodes ignore. */
+  /**
+   * Whether to remove `sequence=wait`, which older nodes ignore. The first request then waits until a node has rejected a
+   * later one, because random delays reorder nothing when a slow machine sends the requests far apart.
+   */
   readonly dropsPreference?: boolean;
 }
 
@@ -26,6 +29,8 @@ const FAULTS = [
 ] as const;
 const DELAY_MS_MAX = 12;
 const LATE_MS_MAX = 150;
+/** Ends the wait of the first request if the client does not pipeline. */
+const HOLD_MS_MAX = 10_000;
 
 interface Answer {
   readonly status: number;
@@ -103,6 +108,10 @@ export class ReorderingProxy implements AsyncDisposable {
     response.once('close', () => this.#inFlight--);
     if (fault === 'deliver-late') response.destroy();
     await pause(random.between(0, fault === 'deliver-late' ? LATE_MS_MAX : DELAY_MS_MAX));
+    if (arrival === 1 && this.#options.dropsPreference === true) {
+      const deadline = performance.now() + HOLD_MS_MAX;
+      while (counts.gaps === 0 && performance.now() < deadline) await pause(DELAY_MS_MAX);
+    }
     if (fault === 'lose-request') return undefined;
     if (fault === 'overloaded') {
       const problem = problemOf(fault, 'The proxy is overloaded.');
