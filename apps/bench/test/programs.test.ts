@@ -246,7 +246,7 @@ describe('the bench command', () => {
     expect(code).toBe(0);
     const named = [...output.matchAll(/^ {2}([\w-]+) \[options\]/gm)].map(([, name]) => name);
     expect(named.join(' ')).toBe(
-      'put sdk traffic compare python sqs outbox steps sequences growth idle queue entries leader catch-up budget reclaim smoke torture',
+      'put sdk traffic compare python sqs outbox steps sequences output growth idle queue entries leader catch-up budget reclaim smoke torture',
     );
   });
 

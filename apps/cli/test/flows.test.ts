@@ -91,7 +91,7 @@ describe('a flow', () => {
 
   it('fails with the step that caused the failure', async () => {
     const id = await publishPair();
-    await work('seq 100000');
+    await work('seq 200000');
     const { code, err } = await run('flow', 'wait', id);
     expect(code).toBe(1);
     expect(err).toMatch(

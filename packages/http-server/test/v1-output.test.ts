@@ -21,14 +21,13 @@ async function append(
   token: string,
   offset: number,
   events: readonly (object | string)[],
-  topic = 'orders',
 ) {
   const job = {
     token,
     offset,
     events: events.map((value) => (typeof value === 'string' ? { value } : value)),
   };
-  const { jobs, code } = await t.send('POST', `topics/${topic}/output`, { jobs: [job] });
+  const { jobs, code } = await t.send('POST', 'topics/orders/output', { jobs: [job] });
   return code ?? (jobs as Json[])[0]?.['status'];
 }
 
@@ -299,7 +298,8 @@ describe('a reader', () => {
     const token = await leaseNew(t);
     await append(t, token, 0, ['a']);
     await t.settle('reject', token);
-    await append(t, await t.lease('failed'), 0, ['secret'], 'failed');
+    const job = { token: await t.lease('failed'), offset: 0, events: [{ value: 'secret' }] };
+    await t.send('POST', 'topics/failed/output', { jobs: [job] });
     expect(await transcript(t, scoped)).toBe('a@1.1, done dead');
     expect(await transcript(t)).toBe('a@1.1, secret@2.1, done dead');
   });

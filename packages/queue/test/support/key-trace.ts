@@ -41,7 +41,7 @@ export async function traceOf(plan: KeyPlan, traced: Traced): Promise<string[]> 
 function stateOf(target: Target) {
   const { topics, ...rest } = portraitOf(target);
   const older = topics.map((topic) => ({ ...topic, completed: undefined, moves: undefined }));
-  return { ...rest, flows: undefined, topics: older };
+  return { ...rest, flows: undefined, outputs: undefined, topics: older };
 }
 
 const countsOf = (target: Target) => [
