@@ -1,10 +1,17 @@
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import type * as BullMq from 'bullmq';
 import type * as IoRedis from 'ioredis';
 import { times } from '../figures.ts';
 import { fromJobData, type JobData, messagesOf, toJobData } from '../load/messages.ts';
-import { bulkOf, type ClientTarget, type QueueClient, resultOf } from '../load/queue-client.ts';
+import {
+  bulkOf,
+  type ClientTarget,
+  PROGRESS,
+  type QueueClient,
+  resultOf,
+} from '../load/queue-client.ts';
 import { untilAborted } from '../waiting.ts';
 
 // BullMQ cannot be bundled, because it loads optional drivers and a native MessagePack module at runtime.
@@ -17,29 +24,32 @@ const CONCURRENCY = 300;
 
 /** Opens a BullMQ queue that removes completed jobs, as RRMQ removes acked messages, unless the target keeps results. */
 export async function openBullmq(target: ClientTarget): Promise<QueueClient> {
-  const { ports, topic, concurrency = CONCURRENCY } = target;
+  const { ports, topic, concurrency = CONCURRENCY, jobName = topic } = target;
   const messages = messagesOf(target.messages);
   const connection = new Redis(ports[0] ?? 0, '127.0.0.1', { maxRetriesPerRequest: null });
-  const defaultJobOptions = { removeOnComplete: !target.keepsResults };
+  const defaultJobOptions = { removeOnComplete: target.retained ?? !target.keepsResults };
   const queue = new Queue<JobData>(topic, { connection, defaultJobOptions });
   // Each waiting caller adds a listener.
   queue.setMaxListeners(0);
   await queue.waitUntilReady();
-  const nextJob = () => ({ name: topic, data: toJobData(messages.next()) });
+  const nextJob = () => ({ name: jobName, data: toJobData(messages.next()) });
+  const add = () =>
+    queue.add(jobName, toJobData(messages.next()), target.dedup ? { jobId: randomUUID() } : {});
   let events: BullMq.QueueEvents | undefined;
   return {
     bulk: bulkOf(messages, (count) => queue.addBulk(times(count, nextJob))),
-    publish: () => queue.add(topic, toJobData(messages.next())),
+    publish: add,
     publishAndWait: async (): Promise<unknown> => {
       // The default position, `$`, could miss a job that finishes before the first read of the event stream.
       events ??= new QueueEvents(topic, { connection, lastEventId: `${Date.now() - 1}-0` });
-      return (await queue.add(topic, toJobData(messages.next()))).waitUntilFinished(events);
+      return (await add()).waitUntilFinished(events);
     },
     consume: async (handled, signal) => {
-      const handle = async ({ id, data }: BullMq.Job<JobData>) => {
-        fromJobData(data);
+      const handle = async (job: BullMq.Job<JobData>) => {
+        fromJobData(job.data);
+        if (target.reportsProgress) await job.updateProgress(PROGRESS);
         handled(1);
-        return target.keepsResults ? resultOf(id) : undefined;
+        return target.keepsResults ? resultOf(job.id) : undefined;
       };
       const worker = new Worker(topic, handle, { connection, concurrency });
       // `once` rejects if the worker emits an error.

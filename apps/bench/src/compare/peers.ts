@@ -37,6 +37,7 @@ const SYNCED_ALONE = 'confirms a message after its single server has synced it t
 const BROKER_LACKS = {
   workers: 'its client has no worker with a concurrency limit',
   history: 'it does not keep the results of jobs',
+  real: 'it does not keep the results of jobs',
   'round-trip': 'it does not keep the results of jobs',
   keyed: 'it cannot limit deliveries to one message per key',
 };
@@ -104,7 +105,10 @@ export const PEERS = {
     durability: SYNCED_ALONE,
     start: async (run) => (await import('./pg-boss.ts')).startPgBoss(run),
     client: 'pg-boss',
-    lacks: { 'round-trip': 'it has no call that waits for a result' },
+    lacks: {
+      'round-trip': 'it has no call that waits for a result',
+      real: 'it has no progress reports',
+    },
   },
 } satisfies Record<string, Peer>;
 

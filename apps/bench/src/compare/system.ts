@@ -30,6 +30,7 @@ export const TOPICS = {
   jobs: 'jobs',
   keyed: 'keyed',
   history: 'history',
+  real: 'real',
 } as const;
 
 /** Number of members in each cluster. */

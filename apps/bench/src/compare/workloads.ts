@@ -1,6 +1,7 @@
 import type { ClientJob, ClientName } from '../load/client-load.ts';
 import { contender, type Contender, rateOf } from '../load/measurement.ts';
 import { type MessageKind, messagesOf } from '../load/messages.ts';
+import { REAL_JOB } from '../load/queue-client.ts';
 import { clientFlow, type Worker } from '../load/worker.ts';
 import { WriteMeter } from '../machine/disk.ts';
 import type { Peer } from './peers.ts';
@@ -55,6 +56,7 @@ const viaClient =
 export const WORKLOADS = {
   put: (system, kind) => CONNECTIONS.flatMap((count) => putsOf(system, kind, count)),
   awaited: viaClient(awaitedOf),
+  real: viaClient(realJobsOf),
   'round-trip': viaClient(roundTripsOf),
   workers: viaClient((system, messages, client) =>
     workersOf(system, 'worker', { client, messages, topic: TOPICS.jobs }),
@@ -127,6 +129,15 @@ function awaitedOf(system: Running, messages: MessageKind, client: ClientName): 
     const job = { client, work: 'singles', topic: TOPICS.put, messages, concurrency } as const;
     return timed(system, `awaited publish, ${counted(concurrency, 'caller')}`, job);
   });
+}
+
+/** Measures jobs with the options that applications use, which are published while their worker runs. */
+function realJobsOf(system: Running, messages: MessageKind, client: ClientName): Entry[] {
+  const job = { ...REAL_JOB, client, messages, topic: TOPICS.real };
+  return [
+    timed(system, 'real jobs', job),
+    timed(system, 'real jobs with progress', { ...job, reportsProgress: true }),
+  ];
 }
 
 /** Measures callers that each publish a job and wait for its result. The worker has a client of its own. */

@@ -1,5 +1,5 @@
 import { times } from '../figures.ts';
-import { WAIT_MS_MAX, within } from '../waiting.ts';
+import { stopwatch, WAIT_MS_MAX, within } from '../waiting.ts';
 import { type Caller, closedLoop, type LoadResult, openLoop, Tally } from './load-loop.ts';
 import { messagesOf } from './messages.ts';
 import { type ClientTarget, openRrmq, type QueueClient } from './queue-client.ts';
@@ -30,8 +30,17 @@ export interface ClientJob extends ClientTarget {
    * - `steady`: `bulk` and `consume` at the same time.
    * - `latency`: occasional publishes to an idle consumer on the last client, timed until the handler starts.
    * - `round-trip`: `concurrency` callers that each publish a job and wait for its result from the last client.
+   * - `end-to-end`: 32 callers that await their publishes while the last client's worker runs, until every job is acked.
    */
-  readonly work: 'put' | 'bulk' | 'singles' | 'consume' | 'steady' | 'latency' | 'round-trip';
+  readonly work:
+    | 'put'
+    | 'bulk'
+    | 'singles'
+    | 'consume'
+    | 'steady'
+    | 'latency'
+    | 'round-trip'
+    | 'end-to-end';
   readonly connections?: number;
   readonly seconds: number;
   /** The job ends early after this many messages. */
@@ -40,6 +49,8 @@ export interface ClientJob extends ClientTarget {
 
 /** Default number of concurrent `publish` calls in the `singles` workload. */
 const SINGLES = 20_000;
+
+const END_TO_END_CALLERS = 32;
 
 /** The `latency` workload publishes slowly enough that no system builds a backlog. */
 const LATENCY_PACE = { perSecond: 100, spacing: 'poisson' } as const;
@@ -68,6 +79,7 @@ export async function loadByClient(job: ClientJob, onStart: () => void): Promise
     steady: () => publishAndConsume(client, job),
     latency: () => measureLatency(client, clients.at(-1) ?? client, job.seconds),
     'round-trip': () => measureRoundTrips(client, clients.at(-1) ?? client, job),
+    'end-to-end': () => measureEndToEnd(client, clients.at(-1) ?? client, job),
   };
   onStart();
   const result = await workloads[job.work]();
@@ -157,4 +169,28 @@ async function measureRoundTrips(
   stop.abort();
   await consumed;
   return result;
+}
+
+/** Measures the time from the first publish to the last ack, so a backlog that the callers leave behind lowers the rate. */
+async function measureEndToEnd(
+  { publish }: QueueClient,
+  worker: QueueClient,
+  job: ClientJob,
+): Promise<LoadResult> {
+  const elapsedMs = stopwatch();
+  const stop = new AbortController();
+  let [handled, published] = [0, Infinity];
+  const countHandled = (count: number) => {
+    handled += count;
+    if (handled >= published) stop.abort();
+  };
+  const consumed = worker.consume(countHandled, stop.signal);
+  const result = await closedLoop(
+    times(END_TO_END_CALLERS, () => publish),
+    job,
+  );
+  published = result.requests;
+  countHandled(0);
+  await within(WAIT_MS_MAX, 'the last job', consumed);
+  return { ...result, seconds: elapsedMs() / 1000 };
 }

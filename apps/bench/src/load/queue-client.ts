@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { connect } from '@rrmq/client';
+import { connect, type Delivery } from '@rrmq/client';
 import { urlOf } from '../cluster/server-process.ts';
 import { untilAborted } from '../waiting.ts';
 import type { Caller } from './load-loop.ts';
@@ -20,10 +20,16 @@ export interface ClientTarget {
   readonly uniqueKeys?: boolean | undefined;
   /** Whether each message has attributes (RRMQ only). */
   readonly attributes?: boolean | undefined;
-  /** Whether each message has a unique deduplication ID (RRMQ only). */
+  /** The name of every job (RRMQ and BullMQ only). */
+  readonly jobName?: string | undefined;
+  /** Whether each message has a unique deduplication ID (RRMQ and BullMQ only). */
   readonly dedup?: boolean | undefined;
   /** Whether completed jobs are kept, with a result from `resultOf` (RRMQ and BullMQ only). */
   readonly keepsResults?: boolean | undefined;
+  /** With `keepsResults`: how many completed jobs are kept. By default, all of them are. */
+  readonly retained?: number | undefined;
+  /** With `keepsResults`: whether each handler awaits one progress report. */
+  readonly reportsProgress?: boolean | undefined;
   /** Number of concurrent publish calls or handlers. The default is whatever suits the client's maximum throughput. */
   readonly concurrency?: number | undefined;
 }
@@ -63,6 +69,20 @@ export const resultOf = (id: string | undefined): object => ({
   receipt: `r-${id}`,
 });
 
+export const PROGRESS = { percent: 50 };
+
+/** The options that an application gives a job. See "Real jobs" in docs/internals/benchmarks.md. */
+export const REAL_JOB = {
+  work: 'end-to-end',
+  jobName: 'send-invoice',
+  keys: 701,
+  dedup: true,
+  keepsResults: true,
+  retained: 1000,
+  concurrency: 20,
+  connections: 2,
+} as const;
+
 /** Keeps every completed message for the duration of a run. */
 export const KEEP_ALL = { retention: { completedMs: 86_400_000 } };
 
@@ -80,18 +100,20 @@ export function randomKeys(count: number): () => string {
 
 /** Opens an `@rrmq/client` adapter that publishes in batches and consumes with a handler. */
 export async function openRrmq(target: ClientTarget): Promise<QueueClient> {
-  const { keys, attributes, dedup } = target;
+  const { keys, attributes, dedup, jobName, retained } = target;
   const messages = messagesOf(target.messages);
   const random = createRandom(SEED + 1);
   const nextKey = target.uniqueKeys ? randomUUID : keys ? randomKeys(keys) : undefined;
   const fields = () => ({
     ...(nextKey ? { key: nextKey() } : {}),
     ...(attributes ? { attributes: { region: random.pick(REGIONS), attempt: '1' } } : {}),
+    ...(jobName ? { name: jobName } : {}),
     ...(dedup ? { dedupId: randomUUID() } : {}),
   });
   const client = connect(target.ports.map(urlOf));
   const topic = client.topic<Body>(target.topic);
-  if (target.keepsResults) await client.topics.update(target.topic, KEEP_ALL);
+  const settings = retained === undefined ? KEEP_ALL : { retention: { maxMessages: retained } };
+  if (target.keepsResults) await client.topics.update(target.topic, settings);
   const send = (length: number) =>
     topic.publishMany(Array.from({ length }, () => ({ body: messages.next(), ...fields() })));
   return {
@@ -104,7 +126,12 @@ export async function openRrmq(target: ClientTarget): Promise<QueueClient> {
         handled(1);
         return resultOf(id);
       };
-      const handler = target.keepsResults ? withResult : () => handled(1);
+      const withProgress = async (job: Delivery): Promise<object> => {
+        await job.progress(PROGRESS);
+        return withResult(job);
+      };
+      const returnsResult = target.reportsProgress ? withProgress : withResult;
+      const handler = target.keepsResults ? returnsResult : () => handled(1);
       const consumer = topic.consume(handler, { concurrency });
       await Promise.race([consumer.done, untilAborted(signal)]);
       await consumer.stop();
