@@ -69,7 +69,8 @@ interface Lane {
  * are in flight, share a request.
  *
  * Settlements that can make a node refuse a whole request have their own lane. They never share a request with ordinary
- * settlements or a receive, and a refused batch is split until the cause is alone.
+ * settlements or a receive, and a refused batch is split until the cause is alone. Progress reports become ordinary
+ * settlements once the cluster has accepted one, because that shows that the cluster supports them.
  */
 export class Settler {
   readonly #options: SettlerOptions;
@@ -78,6 +79,7 @@ export class Settler {
   readonly #risky: Lane = { waiting: [], calls: 0 };
   /** Number of settlements that wait for output, a progress report or a validator before they are queued. */
   #deferred = 0;
+  #supportsProgress = false;
   #isScheduled = false;
   readonly #idle: (() => void)[] = [];
 
@@ -131,8 +133,11 @@ export class Settler {
   /** Queues a progress report. Rejects if the node does not accept it. */
   report(token: string, read: () => string): Promise<void> {
     return new Promise((resolve, reject) => {
-      const settled: SettleWaiter['settled'] = (settlement) =>
-        settlement.ok ? resolve() : reject(settleError(settlement.code));
+      const settled: SettleWaiter['settled'] = (settlement) => {
+        this.#supportsProgress ||= settlement.ok;
+        if (settlement.ok) resolve();
+        else reject(settleError(settlement.code));
+      };
       this.add({ kind: 'progress', item: token, read }, { settled, failed: reject });
     });
   }
@@ -140,7 +145,8 @@ export class Settler {
   /** Queues a settlement once `after` has resolved, and reports its result to `waiter` without allocating a promise. */
   add(item: SettleItem, waiter: SettleWaiter, after?: Promise<unknown>): void {
     if (after !== undefined) return void this.#addAfter(item, waiter, after);
-    const isPlain = describeRiskyFeature(item) === undefined;
+    const isPlain =
+      item.kind === 'progress' ? this.#supportsProgress : describeRiskyFeature(item) === undefined;
     const { waiting } = isPlain ? this.#plain : this.#risky;
     const target = isPlain ? waiter : this.#divertBlocked(waiter);
     if (waiting.at(-1)?.add(item, target) !== true) {
