@@ -13,8 +13,13 @@ const CALLS_MAX = 2;
 /** The size of the events in one request, unless a single event is larger. Many proxies accept only 1 MiB. */
 const REQUEST_BYTES_MAX = 512 * 1024;
 
-/** The pause between requests that no step or settlement waits for. Each request costs a disk write on every node. */
-const PAUSE_MS = 10;
+/**
+ * The pause between requests that no step or settlement waits for. Each request costs a disk write on every node, and
+ * each job in it costs a write to every reader. With many jobs, a longer pause therefore lowers the delay.
+ */
+const PAUSE_MS_MIN = 10;
+const PAUSE_MS_PER_JOB = 0.15;
+const PAUSE_MS_MAX = 30;
 
 type Statuses = V1ReplyOf<'appendOutput'>['jobs'];
 export type AppendStatus = Statuses[number]['status'];
@@ -75,6 +80,8 @@ class OutputBatcher {
   readonly #waiting = new Set<OutputSource>();
   #calls = 0;
   #pause: Timer | undefined;
+  /** Number of jobs that were sent since the last pause ended. */
+  #sentJobs = 0;
   #isScheduled = false;
   #isUrgent = false;
   #wasFull = false;
@@ -122,10 +129,16 @@ class OutputBatcher {
     [this.#isUrgent, this.#wasFull] = [false, this.#waiting.size > 0];
     if (appends.length === 0) return;
     clearTimeout(this.#pause);
-    this.#pause = setTimeout(() => {
-      this.#pause = undefined;
-      this.#schedule();
-    }, PAUSE_MS);
+    this.#sentJobs += appends.length;
+    const pauseMs = Math.max(this.#sentJobs * PAUSE_MS_PER_JOB, PAUSE_MS_MIN);
+    this.#pause = setTimeout(
+      () => {
+        this.#pause = undefined;
+        this.#sentJobs = 0;
+        this.#schedule();
+      },
+      Math.min(Math.round(pauseMs), PAUSE_MS_MAX),
+    );
     this.#calls++;
     await this.#send(appends);
     this.#calls--;
