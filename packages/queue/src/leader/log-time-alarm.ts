@@ -63,7 +63,9 @@ export class LogTimeAlarm {
   #check(): void {
     if (this.#isBusy) return;
     const { group, queue } = this.#options;
-    const [now, due] = [group.logTime(), this.#task.nextAt()];
+    const now = group.logTime();
+    // A follower has no log time, and would otherwise search for due work after every entry.
+    const due = now === undefined ? undefined : this.#task.nextAt();
     if (now === undefined || due === undefined) return this.#cancel();
     if (due <= now) {
       this.#cancel();
