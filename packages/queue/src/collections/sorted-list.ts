@@ -1,5 +1,5 @@
-/** Maximum number of items per chunk. At this size, insertions stay cheap and a million items need only 4,000 chunks. */
-const CHUNK_ITEMS_MAX = 512;
+/** Maximum number of items per chunk. An insertion moves half of a chunk, and V8 runs a write barrier for each item that moves. */
+const CHUNK_ITEMS_MAX = 64;
 
 /** A comparator, as for `Array.sort`. */
 type Compare<Item> = (a: Item, b: Item) => number;
