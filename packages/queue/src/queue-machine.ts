@@ -79,6 +79,10 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   #flushedIndex = logIndex(0);
   #timeSetAt = 0;
   #outcomes: OutcomeWatcher | undefined;
+  /** The last value of `history`, which every response about durable steps includes. */
+  #history: { readonly secret?: Buffer | undefined; readonly id: string } = {
+    id: toHistoryId(undefined),
+  };
   /** The flush in progress, and how many of the `dirtyBytes` it is writing. */
   #flushing: { readonly bytes: number; readonly done: Promise<LogIndex> } | undefined;
 
@@ -396,7 +400,9 @@ export class QueueMachine implements StateMachine<QueueResult>, View.QueueView {
   }
 
   get history(): string {
-    return toHistoryId(this.#state().secret);
+    const { secret } = this.#state();
+    if (secret !== this.#history.secret) this.#history = { secret, id: toHistoryId(secret) };
+    return this.#history.id;
   }
 
   get hasSecret(): boolean {

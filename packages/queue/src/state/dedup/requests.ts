@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { type Layout, REST, SHA_256, U64, fromBytes, struct, toBytes } from '../../bytes/layout.ts';
 import { SortedList } from '../../collections/sorted-list.ts';
 import { type Budget, REQUESTS_MAX, REQUEST_MS } from '../../limits.ts';
@@ -191,7 +191,7 @@ const NO_RESULT = Buffer.alloc(0);
 
 const keyOf = (key: string): string => u8Text(RowKind.request) + nameText(key);
 
-const hashOf = (command: Buffer): Buffer => createHash('sha256').update(command).digest();
+const hashOf = (command: Buffer): Buffer => hash('sha256', command, 'buffer');
 
 const isSameCommand = ({ fingerprint }: RequestRecord, command: Buffer): boolean =>
   fingerprint.compare(hashOf(command), 0, REQUEST_HASH_BYTES, 0, REQUEST_HASH_BYTES) === 0;
