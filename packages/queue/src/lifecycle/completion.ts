@@ -12,7 +12,7 @@ import {
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import type { Ack } from '../state/jobs/attempts.ts';
 import type { CompletedMeta, EncodedCompleted } from '../state/jobs/completed-page.ts';
-import { NO_INDEX, completedIndexRows } from '../state/jobs/job-index.ts';
+import { NO_INDEX } from '../state/jobs/job-index.ts';
 import { removalTimeOf } from '../state/jobs/retention.ts';
 import type { Lease } from '../state/leases/lease-run.ts';
 import { SETTLED } from '../state/leases/leases.ts';
@@ -107,7 +107,7 @@ function indexCompleted(
   if (hasOnlyAttributes(head, 0)) return;
   // The entries of the live message can have the same keys as the new ones.
   jobIndex.unlink(topic, sequence);
-  jobIndex.add(topic.slot, completedIndexRows(topic, headFieldsIn(head, sequence), place));
+  jobIndex.addCompleted(topic, headFieldsIn(head, sequence), place);
 }
 
 /** Does the work that the acks and failures of a command have caused, as far as the budget allows. */
@@ -153,10 +153,10 @@ export function removeCompleted(
 ): CompletedMeta | undefined {
   const meta = state.completed.remove(topic, sequence);
   if (meta === undefined) return undefined;
-  if (keepsOutcome) keepCompleted(state, topic, meta);
+  const fields = headFieldsIn(meta.record.subarray(meta.headStart), sequence);
+  if (keepsOutcome) keepCompleted(state, topic, meta, fields);
   if (!hasOnlyAttributes(meta.record, meta.headStart)) {
-    const fields = headFieldsIn(meta.record.subarray(meta.headStart), sequence);
-    state.jobIndex.delete(topic.slot, completedIndexRows(topic, fields, meta.place));
+    state.jobIndex.deleteCompleted(topic, fields, meta.place);
     if (fields.job?.links?.ownFlow !== undefined) endRetention(state, fields.job.links.ownFlow);
   }
   charge(state, topic, meta, meta.resultBytes);

@@ -8,6 +8,7 @@ import {
   encodeCompleted,
 } from '../state/jobs/completed-page.ts';
 import { snapshotFlow } from '../state/jobs/flows-view.ts';
+import type { IndexedFields } from '../state/jobs/job-index.ts';
 import { OUTCOME_MS, type RemovedJob } from '../state/jobs/recent-outcomes.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
@@ -67,10 +68,15 @@ export function keepDeath(state: QueueState, topic: Topic, letter: DeadLetter): 
 }
 
 /** Keeps the outcome of a completed message that was removed from the history. */
-export function keepCompleted(state: QueueState, topic: Topic, meta: MeasuredMeta): void {
+export function keepCompleted(
+  state: QueueState,
+  topic: Topic,
+  meta: MeasuredMeta,
+  fields: IndexedFields,
+): void {
   if (state.at - meta.at > OUTCOME_MS) return;
-  const { record, headStart, sequence, bytes, resultBytes } = meta;
-  state.recentOutcomes.addJob(state.at, headFieldsIn(record.subarray(headStart), sequence), {
+  const { record, bytes, resultBytes } = meta;
+  state.recentOutcomes.addJob(state.at, fields, {
     topic: topic.name,
     topicNumber: topic.number,
     end: 'completed',

@@ -233,6 +233,23 @@ export function u64Text(value: number): string {
   );
 }
 
+/**
+ * Returns `slotPrefix(kind, slot) + u64Text(number)`. A `Map` lookup would have to copy such a concatenation into one
+ * string first, which costs more than the lookup.
+ */
+export function rowKey(kind: number, slot: number, number: number): string {
+  const slotHigh = Math.floor(slot / TWO_32);
+  const high = Math.floor(number / TWO_32);
+  // oxfmt-ignore
+  return String.fromCharCode(
+    kind,
+    slotHigh >>> 24, (slotHigh >>> 16) & 255, (slotHigh >>> 8) & 255, slotHigh & 255,
+    slot >>> 24, (slot >>> 16) & 255, (slot >>> 8) & 255, slot & 255,
+    high >>> 24, (high >>> 16) & 255, (high >>> 8) & 255, high & 255,
+    number >>> 24, (number >>> 16) & 255, (number >>> 8) & 255, number & 255,
+  );
+}
+
 export function readU64Text(key: string, at: number): number {
   let value = 0;
   for (let i = at; i < at + 8; i += 1) value = value * 256 + key.charCodeAt(i);

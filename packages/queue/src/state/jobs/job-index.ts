@@ -24,8 +24,11 @@ import {
 import { type JobId, type JobIdentity, isParked } from '../../message/job-fields.ts';
 import type { Message } from '../../message/message.ts';
 import { RunningHash } from '../../results/state-hash.ts';
-import { RowKind, endOf, lastU64Of, slotPrefix, u64Text } from '../../store/keys.ts';
+import { RowKind, endOf, lastU64Of, rowKey, u64Text } from '../../store/keys.ts';
+import type { Row } from '../../store/store-map.ts';
+import type { Flushable } from '../persistence/flushable.ts';
 import type { Rows } from '../persistence/rows.ts';
+import { OpenRows } from './open-rows.ts';
 import type { JobsOwner } from './topic-jobs.ts';
 
 /** The terms that messages are found by. They are hashed into stored keys, so never change their format. */
@@ -142,8 +145,7 @@ interface IndexOwner {
   index: TopicIndex | undefined;
 }
 
-const prefixOf = (slot: number, hash: number): string =>
-  slotPrefix(RowKind.jobIndex, slot) + u64Text(hash);
+const prefixOf = (slot: number, hash: number): string => rowKey(RowKind.jobIndex, slot, hash);
 const keyOf = (slot: number, hash: number, position: number): string =>
   prefixOf(slot, hash) + u64Text(POSITION_END - position);
 
@@ -153,9 +155,23 @@ const SEEKS_MAX = 256;
 /** Bounds the search for a holder, which only hash collisions make long. Changing this number needs a new cluster version. */
 const HOLDERS_MAX = 16;
 
-/** The `jobIndex` rows of all slots. */
-export class JobIndex {
+/** Maximum number of completed messages whose entries are deferred. Adding that many takes a few milliseconds. */
+const DEFERRED_MAX = 2048;
+
+interface Deferred {
+  readonly topic: IndexOwner;
+  readonly message: IndexedFields;
+  readonly place: number;
+}
+
+/**
+ * The `jobIndex` rows of all slots. A busy topic with a short history removes most messages before the next flush, so
+ * the entries of a completed message are added only when the index is flushed or searched.
+ */
+export class JobIndex implements Flushable {
   readonly #rows: Rows;
+  /** The completed messages that have no entries yet, by slot and place. */
+  readonly #deferred = new OpenRows<Deferred>();
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -170,6 +186,22 @@ export class JobIndex {
 
   delete(slot: number, rows: readonly IndexRow[]): void {
     for (const { hash, position } of rows) this.#rows.delete(keyOf(slot, hash, position));
+  }
+
+  addCompleted(topic: IndexOwner, message: IndexedFields, place: number): void {
+    // Job fields can be views that keep a large command in memory.
+    if (message.job === undefined && this.#deferred.size < DEFERRED_MAX)
+      this.#deferred.add(topic.slot, place, { topic, message, place });
+    else this.add(topic.slot, completedIndexRows(topic, message, place));
+  }
+
+  deleteCompleted(topic: IndexOwner, message: IndexedFields, place: number): void {
+    if (!this.#deferred.delete(topic.slot, place))
+      this.delete(topic.slot, completedIndexRows(topic, message, place));
+  }
+
+  beginFlush(): void {
+    this.#addDeferred(this.#deferred.takeAll());
   }
 
   /** Indexes a live message or a dead letter. The caller must mark the topic as dirty. */
@@ -204,7 +236,7 @@ export class JobIndex {
     if (jobs === undefined || (index?.linkedThrough ?? 0) === 0) return;
     const prefix = prefixOf(slot, hashTerm(Term.holder(dedupId)));
     for (let after = prefix, left = HOLDERS_MAX; left > 0; left -= 1) {
-      const row = this.#rows.next(after, endOf(prefix));
+      const row = this.#next(slot, after, prefix);
       if (row === undefined) return;
       after = row.key;
       yield* fromBytes(LISTED_HASHES, row.value);
@@ -215,7 +247,7 @@ export class JobIndex {
   *find(slot: number, term: string, before = POSITION_END): Generator<number> {
     const prefix = prefixOf(slot, hashTerm(term));
     for (let after = prefix + u64Text(POSITION_END - before); ;) {
-      const row = this.#rows.next(after, endOf(prefix));
+      const row = this.#next(slot, after, prefix);
       if (row === undefined) return;
       after = row.key;
       yield POSITION_END - lastU64Of(row.key);
@@ -237,6 +269,16 @@ export class JobIndex {
       before = open + 1;
     }
     return undefined;
+  }
+
+  #next(slot: number, after: string, prefix: string): Row | undefined {
+    this.#addDeferred(this.#deferred.take(slot));
+    return this.#rows.next(after, endOf(prefix));
+  }
+
+  #addDeferred(deferred: readonly Deferred[]): void {
+    for (const { topic, message, place } of deferred)
+      this.add(topic.slot, completedIndexRows(topic, message, place));
   }
 
   #listOf({ slot, index }: IndexOwner, sequence: number): Buffer | undefined {

@@ -22,8 +22,19 @@ export class OpenRows<Row> {
     return row;
   }
 
-  delete(slot: number, number: number): void {
-    if (this.#bySlot.get(slot)?.delete(number) === true) this.#size -= 1;
+  /** Removes a row, and returns whether it was open. */
+  delete(slot: number, number: number): boolean {
+    const wasOpen = this.#bySlot.get(slot)?.delete(number) === true;
+    if (wasOpen) this.#size -= 1;
+    return wasOpen;
+  }
+
+  /** Removes and returns the rows of one slot. */
+  take(slot: number): Row[] {
+    const rows = [...(this.#bySlot.get(slot)?.values() ?? [])];
+    this.#bySlot.delete(slot);
+    this.#size -= rows.length;
+    return rows;
   }
 
   /** Removes and returns all rows. */

@@ -34,6 +34,7 @@ export async function flushState(
     state.keyCache,
     state.dedup,
     state.completed,
+    state.jobIndex,
     state.producers,
     state.rows,
   ];
