@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MemoryStoreHost, type QueueMachine, VERSION_7, VERSION_8 } from '@rrmq/queue';
 import { fromBytes, toBytes } from '../src/bytes/layout.ts';
 import { ByteReader } from '../src/bytes/byte-reader.ts';
-import { encodePage, readPage } from '../src/state/jobs/completed-page.ts';
+import { PAGE as COMPLETED_PAGE, readPage } from '../src/state/jobs/completed-page.ts';
 import {
   FLOW_NUMBER_END,
   FLOW_ROW,
@@ -195,7 +195,7 @@ const renumber =
 
 const fillPage: Edit = (edits) =>
   edits.row(PAGE, (held) =>
-    encodePage(Object.assign(readPage(new ByteReader(held)), { 63: undefined })),
+    toBytes(COMPLETED_PAGE, Object.assign(readPage(new ByteReader(held)), { 63: undefined })),
   );
 
 describe('inconsistent job records', () => {

@@ -1,3 +1,4 @@
+import { assert } from '@rrmq/raft';
 import { ByteReader } from './byte-reader.ts';
 import { type ByteSink, encode } from './byte-writer.ts';
 
@@ -171,6 +172,10 @@ export function trailingParts<Value extends object>(
   absent: Value,
   parts: readonly Part<Value>[],
 ): Layout<Value> {
+  assert(
+    parts.every(({ bit }) => bit < 32),
+    'a record has at most 32 parts',
+  );
   const all = parts.map((part) => ({
     ...part,
     layout: struct(part.fields as Fields<Value>),
@@ -180,11 +185,12 @@ export function trailingParts<Value extends object>(
   const joinFlags = (some: typeof all): number => some.reduce((flags, { flag }) => flags | flag, 0);
   return {
     write(to, value) {
-      const present = all.filter((part) => hasPart(value, part));
-      for (let group = 0; group <= (present.at(-1)?.group ?? 0); group += 1) {
-        const stored = present.filter((part) => part.group === group);
-        to.u8(joinFlags(stored));
-        for (const { layout } of stored) layout.write(to, value);
+      let present = 0;
+      for (const part of all) if (hasPart(value, part)) present |= 1 << part.bit;
+      for (let group = 0; group === 0 || present !== 0; group += 1, present >>>= 8) {
+        to.u8(present & 255);
+        for (const part of all)
+          if (part.group === group && (present & part.flag) !== 0) part.layout.write(to, value);
       }
     },
     read(from) {

@@ -117,7 +117,11 @@ function appendToJob(state: QueueState, topic: Topic, job: JobOutput): OutputSta
   if (writer === undefined) {
     state.budget.left -= OUTPUT_LOOKUP_COST;
     const flow = ownFlow ?? createOwnFlow(state, topic, lease.sequence);
-    writer = OutputWriter.create(state, flow, { topicNumber: topic.number, ...delivery });
+    writer = OutputWriter.create(state, flow, {
+      topicNumber: topic.number,
+      sequence: delivery.sequence,
+      delivery: delivery.delivery,
+    });
   }
   writer.beginRun(topic, lease);
   const isDone = appendItems(

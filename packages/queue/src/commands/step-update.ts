@@ -112,7 +112,7 @@ const FIELDS = flagged<Omit<DecodedUpdate, keyof UpdateDetails> & { details?: Up
 export const STEP_UPDATE = where<DecodedUpdate>(
   {
     write: (to, update) =>
-      FIELDS.write(to, hasDetails(update) ? { ...update, details: update } : update),
+      FIELDS.write(to, hasDetails(update) ? Object.assign({ details: update }, update) : update),
     read(from) {
       const { details, ...update } = FIELDS.read(from);
       return Object.assign(update, details);

@@ -1,4 +1,5 @@
 // Decides what a changed step means for its durable job. See `docs/reference/semantics.md#durable-steps`.
+import { patch } from '../collections/patch.ts';
 import type { DurableRow } from '../state/jobs/durable-rows.ts';
 import {
   type FlowJob,
@@ -50,11 +51,9 @@ export function followDurableStep(
   if (flow.job === undefined || durable === undefined) return { row: flow, step: after };
   const deadChildren =
     flow.job.deadChildren + Number(isDeadChild(after)) - Number(isDeadChild(before));
-  const row = { ...flow, job: { ...flow.job, deadChildren } };
-  const withFields = (fields: Partial<DurableRow>): StepRow => ({
-    ...after,
-    durable: { ...durable, ...fields },
-  });
+  const row: JobFlow = Object.assign({}, flow, { job: patch(flow.job, { deadChildren }) });
+  const withFields = (fields: Partial<DurableRow>): StepRow =>
+    patch(after, { durable: patch(durable, fields) });
   if (durable.kind === 'job') {
     const finishedAt = after.status === 'live' ? undefined : (durable.finishedAt ?? state.at);
     return { row: followJob(state, id.flow, row, change), step: withFields({ finishedAt }) };
@@ -94,7 +93,7 @@ function followOutcome(
     after.durable?.kind === 'call' && after.status === 'completed' && before.hasFinished;
   if (isRepaired && row.job.deadChildren === 0)
     state.flows.queue(state.at, { kind: 'redrive-parent', flow, next: 0 });
-  return { ...row, job: { ...row.job, lastOrder: row.job.lastOrder + 1, wake } };
+  return patch(row, { job: patch(row.job, { lastOrder: row.job.lastOrder + 1, wake }) });
 }
 
 /** Handles a step that keeps its order. A caught child that was redriven may be all that the job waits for. */

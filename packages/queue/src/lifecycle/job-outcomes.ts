@@ -1,5 +1,6 @@
 // Records how a message ended in its flow. Dependents are updated later, by
 // `flow-tasks.ts`, so that a cascade never recurses and always fits the budget of an entry.
+import { patch } from '../collections/patch.ts';
 import { countLargeBytes } from '../limits.ts';
 import {
   type DeliveryHistory,
@@ -147,8 +148,8 @@ export function reopenStep(
 /** Changes the status and the phase of a step. A caught failure stays caught, whatever happens to the child. */
 function withStatus(step: StepRow, status: StepStatus, phase = phaseOfStatus(status)): StepRow {
   const { durable } = step;
-  if (durable === undefined || durable.phase === 'caught') return { ...step, status };
-  return { ...step, status, durable: { ...durable, phase } };
+  if (durable === undefined || durable.phase === 'caught') return patch(step, { status });
+  return patch(step, { status, durable: patch(durable, { phase }) });
 }
 
 interface StepEnd extends Pick<StepChange, 'isCancelled' | 'isRetained' | 'reservedIn'> {
@@ -172,12 +173,11 @@ export function finishStep(state: QueueState, id: StepId, step: StepRow, end: St
     state.flows.queue(state.at, { kind: 'notify', flow, position, failure, isLate, next: 0 });
   }
   if (step.timer !== undefined) state.flows.cancelTask(step.timer);
-  const after = {
-    ...withStatus(step, status, phase),
-    ...(result && storeResult(state, id, result)),
+  const after = patch(withStatus(step, status, phase), {
     reason,
     hasFinished: true,
     timer: undefined,
-  };
+    ...(result && storeResult(state, id, result)),
+  });
   changeStep(state, id, { before: step, after, ...details });
 }

@@ -6,6 +6,7 @@ import {
   OUTPUT_PAGE_BYTES,
   OUTPUT_TOPICS_MAX,
 } from '../limits.ts';
+import { patch } from '../collections/patch.ts';
 import { has } from '@rrmq/contract/features';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import type { StepRow } from '../state/jobs/flow-rows.ts';
@@ -36,7 +37,7 @@ export class OutputWriter {
   static open(state: QueueState, flow: number | undefined): OutputWriter | undefined {
     if (flow === undefined || !has(state, 'jobOutput')) return undefined;
     const head = state.flows.output(flow);
-    return head && new OutputWriter(state, flow, head);
+    return head && new OutputWriter(state, flow, patch(head, {}));
   }
 
   /** Adds an empty output to the flow of a job. */

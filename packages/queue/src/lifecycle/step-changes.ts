@@ -1,5 +1,6 @@
 // Stores a changed step, updates the counters of its flow, and queues the tasks that the change causes.
 import { has } from '@rrmq/contract/features';
+import { patch } from '../collections/patch.ts';
 import { Effect, hashEffect } from '../results/state-hash.ts';
 import {
   type FlowFailures,
@@ -34,7 +35,12 @@ export function changeStep(state: QueueState, id: StepId, change: StepChange): S
   const followed = followDurableStep(
     state,
     id,
-    { ...withResultChange(flow, change.before, change.after), completed, failed, open, failures },
+    patch(withResultChange(flow, change.before, change.after), {
+      completed,
+      failed,
+      open,
+      failures,
+    }),
     change,
   );
   const { before, isFirstCall = change.reservedIn !== undefined } = change;
@@ -43,7 +49,7 @@ export function changeStep(state: QueueState, id: StepId, change: StepChange): S
     : followed;
   const finishedAt = flowStateOf(row) === 'running' ? undefined : (flow.finishedAt ?? at);
   flows.updateStep(id, step, change.reservedIn !== undefined);
-  storeFlow(state, id.flow, flow, { ...row, finishedAt });
+  storeFlow(state, id.flow, flow, row.finishedAt === finishedAt ? row : patch(row, { finishedAt }));
   hashEffect(
     state,
     Effect.stepChanged,

@@ -1,5 +1,6 @@
 // Records the outcomes of step functions, and how a handler has dealt with a failed function or child.
 import { has } from '@rrmq/contract/features';
+import { patch } from '../collections/patch.ts';
 import type { JobId } from '../message/job-fields.ts';
 import type { DurableRow, StoredPhase } from '../state/jobs/durable-rows.ts';
 import { type FlowRow, type StepRow, phaseOfStatus } from '../state/jobs/flow-rows.ts';
@@ -65,7 +66,13 @@ export function recordRun(
   const isNew =
     open.reservedIn !== undefined ||
     (mayRunAgain(step) && (failure === undefined || isNewFailure(job, step.durable, run)));
-  if (isNew) return recordOutcome(state, job, { ...open, durable: step.durable }, run);
+  if (isNew)
+    return recordOutcome(
+      state,
+      job,
+      { id, step, durable: step.durable, reservedIn: open.reservedIn },
+      run,
+    );
   if (failure === undefined) return;
   const isFinal = phase === 'failed' || phase === 'exhausted';
   // A late copy of the request that exhausted the retries must not undo a later `caught`.
@@ -109,10 +116,16 @@ function recordOutcome(
       failedIn: { ...job, failures },
       attempts: withAttempt(durable, { startedAt, finishedAt: at, reason: failure.reason }),
     };
-  const unfinished = { phase: 'pending', order: 0, until: undefined } as const;
-  const reopened = { ...durable, ...unfinished, ...history, startedAt, error: failure?.error };
+  const reopened = patch(durable, {
+    phase: 'pending',
+    order: 0,
+    until: undefined,
+    startedAt,
+    error: failure?.error,
+    ...history,
+  });
   const ended = endStepOutput(state, id.flow, step);
-  const live: StepRow = { ...ended, status: 'live', timer: undefined, durable: reopened };
+  const live = patch(ended, { status: 'live', timer: undefined, durable: reopened });
   if (step.timer !== undefined) flows.cancelTask(step.timer);
   if (reservedIn === undefined) changeStep(state, id, { before: step, after: live });
   if (failure === undefined)

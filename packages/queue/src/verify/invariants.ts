@@ -1,3 +1,4 @@
+import { fromBytes, toBytes } from '../bytes/layout.ts';
 import { leaseEnd } from '../state/leases/leases.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, recordOf, stateOf } from '../state/topics/topic.ts';
@@ -33,7 +34,20 @@ export function findViolations(state: QueueState): readonly string[] {
   if ([...state.numbers].some((topic, at) => topic !== visible[at])) {
     found.push('the index of topics by number is wrong');
   }
+  for (const { layout, value } of state.rows.listDecoded()) {
+    if (!isSameValue(value, fromBytes(layout, toBytes(layout, value))))
+      found.push(`the unflushed row ${JSON.stringify(value)} differs from its stored form`);
+  }
   return [...found, ...producerViolations(state, topics)];
+}
+
+/** Compares two values deeply. A missing property equals one that is `undefined`. */
+function isSameValue(a: unknown, b: unknown): boolean {
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return a === b;
+  if (Buffer.isBuffer(a)) return Buffer.isBuffer(b) && a.equals(b);
+  return [...new Set([...Object.keys(a), ...Object.keys(b)])].every((name) =>
+    isSameValue(Reflect.get(a, name), Reflect.get(b, name)),
+  );
 }
 
 function topicViolations(topic: Topic, state: QueueState): string[] {

@@ -1,13 +1,5 @@
-import {
-  type Layout,
-  U32,
-  U64,
-  fromBytes,
-  maybe,
-  struct,
-  textWithin,
-  toBytes,
-} from '../../bytes/layout.ts';
+import { type Layout, U32, U64, maybe, struct, textWithin } from '../../bytes/layout.ts';
+import { patch } from '../../collections/patch.ts';
 import type { Completion } from '../../views/job-view.ts';
 import {
   LARGE_RESULT_BYTES_MAX,
@@ -15,8 +7,8 @@ import {
   RESULT_BYTES_MAX,
   WORKER_BYTES_MAX,
 } from '../../limits.ts';
-import { RowKind, slotPrefix, u64Text } from '../../store/keys.ts';
-import type { Rows } from '../persistence/rows.ts';
+import { RowKind, rowKey } from '../../store/keys.ts';
+import { Decoded, type Rows } from '../persistence/rows.ts';
 import { type JobsOwner, ensureJobCounters } from './topic-jobs.ts';
 
 /** What a successful attempt reports with its ack. */
@@ -84,7 +76,7 @@ export const ATTEMPT: Layout<Attempt> = {
 const NO_ATTEMPT: Attempt = { progress: undefined, start: undefined, ack: undefined };
 
 const keyOf = ({ slot }: JobsOwner, sequence: number): string =>
-  slotPrefix(RowKind.attempt, slot) + u64Text(sequence);
+  rowKey(RowKind.attempt, slot, sequence);
 
 /** The `attempt` rows of all topics. */
 export class Attempts {
@@ -96,15 +88,19 @@ export class Attempts {
 
   find(topic: JobsOwner, sequence: number): Attempt | undefined {
     if ((topic.jobs?.attempts ?? 0) === 0) return undefined;
-    const value = this.#rows.get(keyOf(topic, sequence));
-    return value && fromBytes(ATTEMPT, value);
+    return this.#rows.read(keyOf(topic, sequence), ATTEMPT, true);
   }
 
   update(topic: JobsOwner, sequence: number, changes: Partial<Attempt>): void {
     const before = this.find(topic, sequence);
     if (before === undefined) ensureJobCounters(topic).attempts += 1;
-    const value = toBytes(ATTEMPT, { ...(before ?? NO_ATTEMPT), ...changes });
-    this.#rows.put(keyOf(topic, sequence), value, before === undefined);
+    const attempt = patch(before ?? NO_ATTEMPT, changes);
+    const bytes = (attempt.progress?.length ?? 0) + (attempt.ack?.result?.length ?? 0);
+    this.#rows.put(
+      keyOf(topic, sequence),
+      new Decoded(ATTEMPT, attempt, bytes),
+      before === undefined,
+    );
   }
 
   /** Deletes and returns the row of a message, if it has one. */

@@ -1,4 +1,4 @@
-import { RowKind, slotPrefix, u64Text } from '../../store/keys.ts';
+import { RowKind, rowKey } from '../../store/keys.ts';
 import type { Flushable } from '../persistence/flushable.ts';
 import type { Rows } from '../persistence/rows.ts';
 import { OpenRows } from './open-rows.ts';
@@ -20,8 +20,7 @@ interface Block {
 
 const blockOf = (sequence: number): number => Math.floor(sequence / BLOCK_SEQUENCES);
 
-const keyOf = (slot: number, block: number): string =>
-  slotPrefix(RowKind.completedIndex, slot) + u64Text(block);
+const keyOf = (slot: number, block: number): string => rowKey(RowKind.completedIndex, slot, block);
 
 const offsetOf = (sequence: number): number => (sequence % BLOCK_SEQUENCES) * ENTRY_BYTES;
 

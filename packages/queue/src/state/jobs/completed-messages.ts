@@ -1,23 +1,22 @@
 import { ByteReader } from '../../bytes/byte-reader.ts';
-import { RowKind, endOf, lastU64Of, slotPrefix, u64Text } from '../../store/keys.ts';
+import { RowKind, endOf, lastU64Of, rowKey, slotPrefix } from '../../store/keys.ts';
 import { ensure } from '../../store/store-map.ts';
 import type { Flushable } from '../persistence/flushable.ts';
-import { ROW_BYTES, type Rows } from '../persistence/rows.ts';
+import { Decoded, ROW_BYTES, type Rows } from '../persistence/rows.ts';
 import { CompletedIndex } from './completed-index.ts';
 import {
   type CompletedMessage,
   type CompletedMeta,
   type EncodedCompleted,
   type MeasuredMeta,
+  PAGE,
   PAGE_RECORDS_MAX,
   type PageRecords,
   type PlacedMessage,
   encodeCompleted,
-  encodePage,
   measureRecord,
   metaOfRecord,
   readCompleted,
-  readPage,
   sequenceOfRecord,
 } from './completed-page.ts';
 import { OpenRows } from './open-rows.ts';
@@ -36,11 +35,7 @@ interface OpenPage {
   readonly isNew: boolean;
 }
 
-const keyOf = (slot: number, page: number): string =>
-  slotPrefix(RowKind.completed, slot) + u64Text(page);
-
-const recordsOf = (value: Buffer | undefined): PageRecords =>
-  value === undefined ? [] : readPage(new ByteReader(value));
+const keyOf = (slot: number, page: number): string => rowKey(RowKind.completed, slot, page);
 
 const isRecord = (record: Buffer | undefined): record is Buffer => record !== undefined;
 
@@ -181,25 +176,24 @@ export class CompletedMessages implements Flushable {
   }
 
   #read({ slot }: JobsOwner, number: number): PageRecords {
-    return this.#open.get(slot, number)?.records ?? recordsOf(this.#rows.get(keyOf(slot, number)));
-  }
-
-  #edit({ slot }: JobsOwner, number: number): OpenPage {
     return (
-      this.#open.get(slot, number) ?? this.#load(slot, number, this.#rows.get(keyOf(slot, number)))
+      this.#open.get(slot, number)?.records ?? this.#rows.read(keyOf(slot, number), PAGE) ?? []
     );
   }
 
-  #load(slot: number, number: number, value: Buffer | undefined): OpenPage {
-    const records = recordsOf(value);
+  #edit({ slot }: JobsOwner, number: number): OpenPage {
+    const open = this.#open.get(slot, number);
+    if (open !== undefined) return open;
+    const key = keyOf(slot, number);
+    const saved = this.#rows.read(key, PAGE);
+    const records = saved?.slice() ?? [];
     const bytes = records.reduce((sum, record) => sum + (record?.length ?? 0), 0);
     this.#openBytes += bytes;
-    const page = { key: keyOf(slot, number), records, bytes, isNew: value === undefined };
-    return this.#open.add(slot, number, page);
+    return this.#open.add(slot, number, { key, records, bytes, isNew: saved === undefined });
   }
 
   #save({ key, records, bytes, isNew }: OpenPage): void {
-    this.#rows.put(key, encodePage(records), isNew);
+    this.#rows.put(key, new Decoded(PAGE, records, bytes), isNew);
     this.#openBytes -= bytes;
   }
 
@@ -211,11 +205,13 @@ export class CompletedMessages implements Flushable {
     jobs.pages -= 1;
     if (number === jobs.lastPage) jobs.lastPage += 1;
     if (number !== jobs.firstPage) return;
+    jobs.firstPage += 1;
+    // Only a purge leaves a gap, so the following page usually exists.
+    if (jobs.firstPage === jobs.lastPage || this.#rows.has(keyOf(topic.slot, jobs.firstPage)))
+      return;
     // Every page except the last one has a row.
     const next = this.#rows.next(key, endOf(slotPrefix(RowKind.completed, topic.slot)));
     jobs.firstPage = next === undefined ? jobs.lastPage : lastU64Of(next.key);
-    if (next !== undefined && this.#open.get(topic.slot, jobs.firstPage) === undefined)
-      this.#load(topic.slot, jobs.firstPage, next.value);
   }
 }
 

@@ -1,6 +1,6 @@
 import { ByteReader, TWO_32, u32At } from '../../bytes/byte-reader.ts';
-import { ByteWriter, LENGTH_BYTES, byteLength, encode } from '../../bytes/byte-writer.ts';
-import { toBytes } from '../../bytes/layout.ts';
+import { ByteWriter, LENGTH_BYTES, byteLength } from '../../bytes/byte-writer.ts';
+import { type Layout, toBytes } from '../../bytes/layout.ts';
 import type { Completion } from '../../views/job-view.ts';
 import {
   DELIVERED_ONCE,
@@ -129,10 +129,12 @@ export function readCompleted(reader: ByteReader): CompletedMessage {
 
 const nonEmpty = (bytes: Buffer): Buffer | undefined => (bytes.length === 0 ? undefined : bytes);
 
-export const encodePage = (records: PageRecords): Buffer =>
-  encode((to) => {
+export const PAGE: Layout<PageRecords> = {
+  write(to, records) {
     for (const record of records) to.field(record ?? NOTHING);
-  });
+  },
+  read: readPage,
+};
 
 /** Splits a page into views of its records. */
 export function readPage(reader: ByteReader): PageRecords {

@@ -289,7 +289,9 @@ export class Positions {
   }
 
   toArray(): number[] {
-    return Array.from({ length: this.length }, (_, index) => this.at(index));
+    const positions: number[] = [];
+    for (let index = 0; index < this.length; index += 1) positions.push(this.at(index));
+    return positions;
   }
 }
 

@@ -1,5 +1,7 @@
 import { hash } from 'node:crypto';
-import { type Layout, fromBytes, toBytes } from '../../bytes/layout.ts';
+import { fromBytes, toBytes } from '../../bytes/layout.ts';
+import { Cache } from '../../collections/cache.ts';
+import { patch } from '../../collections/patch.ts';
 import { OUTPUT_BYTES_PER_STEP } from '../../limits.ts';
 import { ensure } from '../../store/store-map.ts';
 import type { Flow, FlowIdentity, StepKind } from '../../views/job-view.ts';
@@ -8,11 +10,12 @@ import {
   endOf,
   lastU64Of,
   readU64Text,
+  rowKey,
   slotPrefix,
   u64Text,
   u8Text,
 } from '../../store/keys.ts';
-import { OrderedRows, type Rows } from '../persistence/rows.ts';
+import { Decoded, OrderedRows, type Rows } from '../persistence/rows.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
 import { INBOX, type Inbox, SPARES } from './durable-rows.ts';
 import {
@@ -69,8 +72,18 @@ function namespaceOf({ kind, topic }: StepName): string {
   return topic === undefined ? 'step' : `topic:${topic.length}:${topic}`;
 }
 
-const nameDigest = (name: StepName): Buffer =>
-  hash('sha256', `${namespaceOf(name)}:${name.name}`, 'buffer').subarray(0, DIGEST_BYTES);
+/** The jobs of a topic usually have the same step names, and recording a step needs three digests. */
+const digests = new Cache<string, Buffer>(4096);
+
+function nameDigest(name: StepName): Buffer {
+  const text = `${namespaceOf(name)}:${name.name}`;
+  return (
+    digests.get(text) ?? digests.set(text, hash('sha256', text, 'buffer').subarray(0, DIGEST_BYTES))
+  );
+}
+
+/** Estimated size of a `flow` row. */
+const FLOW_BYTES = 256;
 
 function digestOf({ name, durable }: StepRow): Buffer {
   const { kind = 'job', phase, recordedIn: topic } = durable ?? {};
@@ -113,7 +126,7 @@ export class Flows {
   }
 
   find(flow: number): FlowRow | undefined {
-    return flow > this.record.created ? undefined : this.#get(this.#flowKey(flow), FLOW_ROW);
+    return flow > this.record.created ? undefined : this.#rows.read(this.#flowKey(flow), FLOW_ROW);
   }
 
   /** Returns the newest flow whose number is less than `flow`. */
@@ -129,7 +142,7 @@ export class Flows {
   add(flow: FlowRow, steps: readonly StepRow[], identity?: FlowIdentity): void {
     this.record.created += 1;
     const { created: number } = this.record;
-    this.#add(this.#flowKey(number), toBytes(FLOW_ROW, flow));
+    this.#add(this.#flowKey(number), new Decoded(FLOW_ROW, flow, FLOW_BYTES));
     this.record[flowStateOf(flow)] += 1;
     const topics = [...new Set(steps.map(({ topic }) => topic))];
     const first = { flow: number, position: 0 };
@@ -148,7 +161,7 @@ export class Flows {
   update(flow: number, before: FlowRow, after: FlowRow): void {
     this.record[flowStateOf(before)] -= 1;
     this.record[flowStateOf(after)] += 1;
-    this.#rows.put(this.#flowKey(flow), toBytes(FLOW_ROW, after));
+    this.#rows.put(this.#flowKey(flow), new Decoded(FLOW_ROW, after, FLOW_BYTES));
   }
 
   /** Makes a flow invisible, and returns the cost in steps of the budget. The caller must then delete its steps. */
@@ -191,7 +204,7 @@ export class Flows {
 
   identityOf(flow: number, { dedupUntil }: FlowRow): FlowIdentity | undefined {
     if (dedupUntil === undefined) return undefined;
-    return this.#get(this.#stepKey({ flow, position: 0 }, StepPart.identity), FLOW_IDENTITY);
+    return this.#rows.read(this.#stepKey({ flow, position: 0 }, StepPart.identity), FLOW_IDENTITY);
   }
 
   /** Returns the durable step that a name refers to in the handler of `name.topic`. Its kind may differ. */
@@ -228,7 +241,7 @@ export class Flows {
     const id = { flow, position: free ?? size };
     this.#setName(id, digestOf(step));
     this.record.rows += 1;
-    if (free === undefined) return { id, row: { ...row, size: size + 1, open: open + 1 } };
+    if (free === undefined) return { id, row: patch(row, { size: size + 1, open: open + 1 }) };
     this.#delete(this.#stepKey(id, StepPart.step));
     const forgotten = phases.forgotten - 1;
     return {
@@ -254,11 +267,13 @@ export class Flows {
   }
 
   topicsOf(flow: number): readonly string[] {
-    return this.#get(this.#stepKey({ flow, position: 0 }, StepPart.topics), FLOW_TOPICS) ?? [];
+    return (
+      this.#rows.read(this.#stepKey({ flow, position: 0 }, StepPart.topics), FLOW_TOPICS) ?? []
+    );
   }
 
   step(id: StepId): StepRow | undefined {
-    return this.#get(this.#stepKey(id, StepPart.step), STEP_ROW);
+    return this.#rows.read(this.#stepKey(id, StepPart.step), STEP_ROW);
   }
 
   steps(flow: number, { size }: FlowRow): StepRow[] {
@@ -282,7 +297,7 @@ export class Flows {
   }
 
   result(id: StepId): Buffer | undefined {
-    return this.#get(this.#stepKey(id, StepPart.result), LARGE_RESULT);
+    return this.#rows.read(this.#stepKey(id, StepPart.result), LARGE_RESULT);
   }
 
   addResult(id: StepId, result: Buffer): void {
@@ -295,7 +310,9 @@ export class Flows {
 
   /** Returns the later payloads of a signal, oldest first. */
   spares(id: StepId, { durable }: StepRow): readonly Buffer[] {
-    return (durable?.hasSpares && this.#get(this.#stepKey(id, StepPart.spares), SPARES)) ?? [];
+    return (
+      (durable?.hasSpares && this.#rows.read(this.#stepKey(id, StepPart.spares), SPARES)) ?? []
+    );
   }
 
   /** Replaces the later payloads of a signal. The caller must then update `hasSpares`. */
@@ -304,14 +321,14 @@ export class Flows {
     if (spares.length > 0) this.#add(this.#stepKey(id, StepPart.spares), toBytes(SPARES, spares));
   }
 
-  output(flow: number): OutputHead | undefined {
-    return this.#get(this.#stepKey({ flow, position: 0 }, StepPart.output), OUTPUT_HEAD);
+  output(flow: number): Readonly<OutputHead> | undefined {
+    return this.#rows.read(this.#stepKey({ flow, position: 0 }, StepPart.output), OUTPUT_HEAD);
   }
 
   setOutput(flow: number, head: OutputHead, isNew = false): void {
     this.#add(
       this.#stepKey({ flow, position: 0 }, StepPart.output),
-      toBytes(OUTPUT_HEAD, head),
+      new Decoded(OUTPUT_HEAD, patch(head, {}), head.tail.length),
       isNew,
     );
   }
@@ -325,7 +342,7 @@ export class Flows {
   }
 
   inbox(flow: number): Inbox | undefined {
-    return this.#get(this.#stepKey({ flow, position: 0 }, StepPart.inbox), INBOX);
+    return this.#rows.read(this.#stepKey({ flow, position: 0 }, StepPart.inbox), INBOX);
   }
 
   setInbox(flow: number, inbox: Inbox, isNew: boolean): void {
@@ -339,7 +356,7 @@ export class Flows {
   /** Deletes and returns the payload of an unread signal. */
   takeUnread(flow: number, number: number): Buffer | undefined {
     const key = this.#stepKey({ flow, position: number }, StepPart.unread);
-    const payload = this.#get(key, RESULT);
+    const payload = this.#rows.read(key, RESULT);
     this.#delete(key);
     return payload;
   }
@@ -412,12 +429,7 @@ export class Flows {
     this.#rows.put(this.#stepKey({ flow, position: 0 }, StepPart.names), Buffer.concat(parts));
   }
 
-  #get<Value>(key: string, layout: Layout<Value>): Value | undefined {
-    const value = this.#rows.get(key);
-    return value && fromBytes(layout, value);
-  }
-
-  #add(key: string, value: Buffer, isNew = true): void {
+  #add(key: string, value: Buffer | Decoded, isNew = true): void {
     this.#rows.put(key, value, isNew);
     if (isNew) this.record.rows += 1;
   }
@@ -428,11 +440,10 @@ export class Flows {
   }
 
   #flowKey(flow: number): string {
-    return slotPrefix(RowKind.flow, this.record.slot) + u64Text(FLOW_NUMBER_END - flow);
+    return rowKey(RowKind.flow, this.record.slot, FLOW_NUMBER_END - flow);
   }
 
   #stepKey({ flow, position }: StepId, part: number): string {
-    const prefix = slotPrefix(RowKind.flowStep, this.record.slot);
-    return prefix + u64Text(flow) + u64Text(position) + u8Text(part);
+    return rowKey(RowKind.flowStep, this.record.slot, flow) + u64Text(position) + u8Text(part);
   }
 }

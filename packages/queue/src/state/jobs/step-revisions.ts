@@ -1,4 +1,5 @@
 // Numbers the changes to the steps of a durable job, so that a worker can fetch only the steps that it lacks.
+import { patch } from '../../collections/patch.ts';
 import { type FlowRow, NO_PHASES, type PhaseCounts, Positions, type StepRow } from './flow-rows.ts';
 import type { Flows } from './flows.ts';
 
@@ -24,12 +25,10 @@ export function revise({ row, step }: Revised, change: Revision): Revised {
   const revision = last + 1;
   const revisions = { last: revision, recent: recent.withRecent(change.position) };
   const phases = addPhase(addPhase(row.phases ?? NO_PHASES, change.before, -1), step, 1);
-  // Adding properties to a spread copy would be about ten times slower.
-  const revised = Object.assign({}, durable, { revision });
-  if (change.isFirstCall) Object.assign(revised, { firstRevision: revision });
+  const changes = change.isFirstCall ? { revision, firstRevision: revision } : { revision };
   return {
-    row: Object.assign({}, row, { revisions, phases }),
-    step: { ...step, durable: revised },
+    row: patch(row, { revisions, phases }),
+    step: patch(step, { durable: patch(durable, changes) }),
   };
 }
 

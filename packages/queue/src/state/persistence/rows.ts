@@ -1,4 +1,5 @@
 import { assert } from '@rrmq/raft';
+import { type Layout, fromBytes, toBytes } from '../../bytes/layout.ts';
 import { Cache } from '../../collections/cache.ts';
 import { SortedList, byCodeUnits } from '../../collections/sorted-list.ts';
 import { endOf, isOrderedKey } from '../../store/keys.ts';
@@ -25,6 +26,9 @@ const NEXT_ROWS_MAX = 8;
  */
 export const READ_AHEAD_LISTS_MAX = 256;
 
+/** Fits the rows that a few thousand running jobs read for each step, but rarely change. */
+const DECODED_BYTES_MAX = 1_048_576;
+
 /** The rows that were read ahead for one key prefix. */
 interface ReadAhead {
   /** The key after which the read started. `rows` is empty if the store has no later rows with the prefix. */
@@ -34,9 +38,30 @@ interface ReadAhead {
   next: number;
 }
 
+/** The value of a row that is encoded only if a flush writes it. */
+export class Decoded<Value = unknown> {
+  readonly layout: Layout<Value>;
+  readonly value: Value;
+  /** Estimated size of the encoding. */
+  readonly length: number;
+
+  /**
+   * The value must never change, and must equal its own decoded encoding. Otherwise, a node that has flushed the row
+   * would behave differently from one that has not. `findViolations` checks the second rule.
+   */
+  constructor(layout: Layout<Value>, value: Value, length: number) {
+    this.layout = layout;
+    this.value = value;
+    this.length = length;
+  }
+}
+
+const encodeRow = (value: Written['value']): Buffer | undefined =>
+  value instanceof Decoded ? toBytes(value.layout, value.value) : value;
+
 interface Written {
   /** The new value, or `undefined` if the row was deleted. */
-  readonly value: Buffer | undefined;
+  readonly value: Buffer | Decoded | undefined;
   /** Whether the key is absent from both the store and the current flush. */
   isNew: boolean;
 }
@@ -65,7 +90,7 @@ class Layer {
 }
 
 function* changesOf(written: ReadonlyMap<string, Written>): Generator<RowChange> {
-  for (const [key, { value: held }] of written) yield { key, held };
+  for (const [key, { value }] of written) yield { key, held: encodeRow(value) };
 }
 
 /**
@@ -76,6 +101,11 @@ export class Rows implements Flushable {
   readonly #store: RowReader;
   /** The read-ahead cache, keyed by key prefix. */
   readonly #ahead = new Cache<string, ReadAhead>(READ_AHEAD_LISTS_MAX);
+  /** The stored rows that `read` has decoded since the last flush. */
+  readonly #decoded = new Cache<string, Decoded>(
+    DECODED_BYTES_MAX,
+    ({ length }) => ROW_BYTES + length,
+  );
   #recent = new Layer();
   /** The changes in the current flush. */
   #flushing: Layer | undefined;
@@ -93,15 +123,34 @@ export class Rows implements Flushable {
 
   get(key: string): Buffer | undefined {
     const written = this.#writtenOf(key);
-    if (written !== undefined) return written.value;
-    return this.#store.row(key);
+    return written === undefined ? this.#store.row(key) : encodeRow(written.value);
+  }
+
+  has(key: string): boolean {
+    const written = this.#writtenOf(key);
+    return (written === undefined ? this.#store.row(key) : written.value) !== undefined;
+  }
+
+  /** Returns the decoded value of a row, which the caller must not change. With `isHot`, a stored row is cached. */
+  read<Value>(key: string, layout: Layout<Value>, isHot = false): Value | undefined {
+    const written = this.#writtenOf(key);
+    const readStored = () => (isHot ? this.#readCached(key, layout) : this.#store.row(key));
+    const value = written === undefined ? readStored() : written.value;
+    // All rows of one kind have the same layout.
+    return value instanceof Decoded ? (value.value as Value) : value && fromBytes(layout, value);
+  }
+
+  /** Yields the unflushed rows that have not been encoded. */
+  *listDecoded(): Generator<Decoded> {
+    for (const { value } of this.#recent.written.values())
+      if (value instanceof Decoded) yield value;
   }
 
   /**
    * Sets a row. Pass `isNew` if the row is known not to exist, so that deleting it before the flush needs no store
    * write.
    */
-  put(key: string, value: Buffer, isNew = false): void {
+  put(key: string, value: Buffer | Decoded, isNew = false): void {
     const before = this.#recent.written.get(key);
     this.#count(before, -1);
     const isUnknown = before === undefined && this.#flushing?.written.get(key) === undefined;
@@ -131,7 +180,7 @@ export class Rows implements Flushable {
       const key = layer?.order.after(after) ?? end;
       if (key < found) found = key;
     }
-    const value = found === end ? undefined : this.#writtenOf(found)?.value;
+    const value = found === end ? undefined : encodeRow(this.#writtenOf(found)?.value);
     return value && { key: found, value };
   }
 
@@ -211,6 +260,7 @@ export class Rows implements Flushable {
   commitFlush(): void {
     this.#flushing = undefined;
     this.#ahead.clear();
+    this.#decoded.clear();
   }
 
   rollBackFlush(): void {
@@ -218,6 +268,7 @@ export class Rows implements Flushable {
     if (flushing === undefined) return;
     this.#flushing = undefined;
     this.#ahead.clear();
+    this.#decoded.clear();
     for (const written of flushing.written.values()) written.isNew = false;
     this.#recent = flushing;
     this.#bytes = this.#flushingBytes;
@@ -228,6 +279,15 @@ export class Rows implements Flushable {
       flushing.set(key, written);
       this.#count(written, 1);
     }
+  }
+
+  #readCached<Value>(key: string, layout: Layout<Value>): Decoded | undefined {
+    const known = this.#decoded.get(key);
+    if (known !== undefined) return known;
+    const bytes = this.#store.row(key);
+    return (
+      bytes && this.#decoded.set(key, new Decoded(layout, fromBytes(layout, bytes), bytes.length))
+    );
   }
 
   #writtenOf(key: string): Written | undefined {
