@@ -83,6 +83,20 @@ it('An ack that makes the node refuse a request fails only its own message', asy
   expect(settled.flatMap(({ nack = [] }) => nack)).toMatchObject([{ token: 'token-1' }]);
 });
 
+it('Progress shares a request with acks once the cluster has accepted a report', async () => {
+  const { node, settled } = await nodeWith(4);
+  await using only = node;
+  await using client = connect(only.url);
+  const deliveries = await client.topic('t').receive({ max: 4 });
+  const [a, b, c, d] = deliveries as [Delivery, Delivery, Delivery, Delivery];
+  await Promise.all([a.progress(1), b.ack()]);
+  expect(settled.map((each) => Object.keys(each).join()).toSorted()).toEqual(['ack', 'progress']);
+  await Promise.all([c.progress(2), d.ack()]);
+  expect(settled.slice(2)).toEqual([
+    { progress: [{ token: 'token-2', progress: 2 }], ack: ['token-3'] },
+  ]);
+});
+
 it('The delay of RetryLater is clamped to the allowed range', async () => {
   const { node, settled } = await nodeWith(4);
   await using only = node;
