@@ -15,7 +15,9 @@ import { PUT_FLAGS, runPut } from './put/put.ts';
 import { ENTRIES_FLAGS, runEntries } from './queue/entries.ts';
 import { QUEUE_FLAGS, runQueue } from './queue/queue.ts';
 import { RECLAIM_FLAGS, runReclaim } from './reclaim.ts';
+import { REPORT_FLAGS, runReport } from './report.ts';
 import { type Run, RUN_FLAGS, runAndExit, type RunOptions } from './run.ts';
+import { runScale, SCALE_FLAGS } from './scale/scale.ts';
 import { runSdk, SDK_FLAGS } from './sdk/sdk.ts';
 import { runTraffic, TRAFFIC_FLAGS } from './sdk/traffic.ts';
 import { runSequences, SEQUENCES_FLAGS } from './sequences/sequences.ts';
@@ -39,6 +41,7 @@ export function createProgram(): Command {
       runAndExit(name, options, (run) => work(run, options)),
     );
   };
+  add('report', 'Measure every figure on the performance page', REPORT_FLAGS, runReport);
   add(
     'put',
     'Compare PUT /message throughput and latency with a bare node:http echo server',
@@ -79,6 +82,12 @@ export function createProgram(): Command {
     'Measure how throughput scales with the workload and cluster size',
     GROWTH_FLAGS,
     runGrowth,
+  );
+  add(
+    'scale',
+    'Measure real jobs beside millions of retained and waiting jobs',
+    SCALE_FLAGS,
+    runScale,
   );
   add('idle', 'Measure idle resource usage or startup time', IDLE_FLAGS, runIdle);
   add('queue', 'Measure the queue state machine without Raft or HTTP', QUEUE_FLAGS, runQueue);

@@ -86,12 +86,18 @@ describe('the bench command', () => {
 
   it('compare skips systems that are not installed and runs the job workloads', async () => {
     const brief = ['--rounds=1', '--seconds=0.1', '--warm-up-seconds=0.1', '--quiet-seconds=0'];
-    const args = ['compare', '--peers=bullmq', '--work=awaited,workers,latency', ...brief];
+    const args = ['compare', '--peers=bullmq', '--work=awaited,real,workers,latency', ...brief];
     const { code, output } = await run([...args, `--directory=${data}`], undefined, {
       PATH: folder,
     });
     expect(output).toContain('Skipping BullMQ. The program "redis-server" was not found on PATH.');
-    for (const table of ['32 callers', 'concurrency 20', 'publish to handler']) {
+    for (const table of [
+      '32 callers',
+      'real jobs',
+      'real jobs with progress',
+      'concurrency 20',
+      'publish to handler',
+    ]) {
       expect(output).toMatch(new RegExp(`${table} +ratio.*\\n.*\\nRRMQ +1 +\\d`));
     }
     expect(code).toBe(0);
@@ -130,6 +136,22 @@ describe('the bench command', () => {
     expect(output).toMatch(/^worker .*\nreaders .*\nleader /m);
     expect(output).toMatch(/^stalled readers +accepted .*\n.*\n2 +2 /m);
     expect(code).toBe(0);
+  });
+
+  it('scale fills a cluster and compares it with an empty one', async () => {
+    const sizes = ['--retained=300', '--waiting=20'];
+    const { code, output } = await run(['scale', ...short, ...sizes, `--directory=${data}`]);
+    expect(output).toMatch(/^retained jobs +300 .*\nwaiting durable jobs +20 /m);
+    expect(output).toMatch(/^empty +1 .*\nfilled +\d/m);
+    expect(code).toBe(0);
+  });
+
+  it('report stops its section and cleans up after Ctrl-C', async () => {
+    const args = ['report', '--sections=real-one-node', `--directory=${data}`];
+    const { code, output } = await run(args, 'its single server has synced');
+    expect(output).toContain('## real-one-node: pnpm bench compare ');
+    expect(code).toBe(130);
+    expect(readdirSync(data)).toEqual([]);
   });
 
   it('budget finds every hop of a call', async () => {
@@ -246,7 +268,7 @@ describe('the bench command', () => {
     expect(code).toBe(0);
     const named = [...output.matchAll(/^ {2}([\w-]+) \[options\]/gm)].map(([, name]) => name);
     expect(named.join(' ')).toBe(
-      'put sdk traffic compare python sqs outbox steps sequences output growth idle queue entries leader catch-up budget reclaim smoke torture',
+      'report put sdk traffic compare python sqs outbox steps sequences output growth scale idle queue entries leader catch-up budget reclaim smoke torture',
     );
   });
 

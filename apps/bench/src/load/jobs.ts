@@ -3,6 +3,7 @@ import { pipeline } from 'node:stream/promises';
 import { connect } from '@rrmq/client';
 import { readTokens, startTokenWorker } from '../output/token-streams.ts';
 import type { ProposalJob, RaftMember } from '../put/raft-node.ts';
+import { suspendJobs } from '../scale/fill.ts';
 import { countSequenceBytes, startSequenceWorker } from '../sequences/sequence-worker.ts';
 import { startJobWorker } from '../torture/loads/job-worker.ts';
 import { loadByBareClient } from './bare-client.ts';
@@ -25,6 +26,7 @@ const JOBS = {
   countSequenceBytes,
   startTokenWorker,
   readTokens,
+  suspendJobs,
   openRaft: async (member: RaftMember) => (await raftNode()).openRaft(member),
   leadsRaft: async () => (await raftNode()).leadsRaft(),
   propose: async (job: ProposalJob, onStart: () => void) =>

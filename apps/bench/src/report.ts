@@ -1,0 +1,53 @@
+// Runs the benchmarks behind every figure in docs/reference/performance.md.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { flag, namesOf, type OptionsOf } from './flags.ts';
+import type { Run } from './run.ts';
+
+const BULLMQ = 'compare --peers bullmq --quiet-seconds 2';
+
+/** The command line for each table of the page. */
+const SECTIONS = {
+  real: `${BULLMQ} --work real --rounds 7 --seconds 2 --warm-up-seconds 15`,
+  'real-one-node': `${BULLMQ} --work real --rounds 7 --seconds 2 --warm-up-seconds 15 --nodes 1`,
+  calls: `${BULLMQ} --work awaited round-trip workers --rounds 5 --seconds 1 --warm-up-seconds 3`,
+  steps: 'steps --rounds 5 --warm-up-seconds 20',
+  output: 'output',
+  bulk: 'compare --peers nats --quiet-seconds 2 --work flow --messages orders 10k bytes --seconds 0.7 --warm-up-seconds 3',
+  keys: 'traffic --variants plain,keys,unique-keys --modes backlog --keys 7000 --count 50000',
+  failover:
+    'torture --fault kill --load ordered --rounds 20 --calm-seconds 2 --rate 100 --producers 2',
+  // Three nodes on one machine would take half an hour to fill.
+  scale: 'scale --nodes 1',
+};
+
+export const REPORT_FLAGS = {
+  sections: flag.names('Sections to measure', namesOf(SECTIONS)).or(namesOf(SECTIONS)),
+  from: flag.path(
+    'Path to a built checkout of another RRMQ commit, which compare and traffic also measure',
+  ),
+};
+
+/** Runs each section in a new process, so that one section's load and memory do not affect the next. */
+export async function runReport(
+  run: Run,
+  { sections, from }: OptionsOf<typeof REPORT_FLAGS>,
+): Promise<void> {
+  for (const section of sections) {
+    const line = SECTIONS[section];
+    run.print(`## ${section}: pnpm bench ${line}`);
+    const before = from !== undefined && /^(?:compare|traffic) /.test(line) ? ['--from', from] : [];
+    const args = [
+      process.argv[1] ?? '',
+      ...line.split(' '),
+      ...before,
+      '--directory',
+      run.directory,
+    ];
+    const child = spawn(process.execPath, args, { stdio: 'inherit' });
+    const exited = once(child, 'exit');
+    run.defer(() => child.kill() && exited);
+    await exited;
+    if (child.exitCode !== 0) run.fail(`The section "${section}" failed.`);
+  }
+}
