@@ -190,3 +190,34 @@ it('An older cluster gets acks without their output and their large results', as
   expect(ack).toEqual(['token-0', 'token-1']);
   expect(errors.map((error) => String(error).includes('64 KiB'))).toEqual([false, true, true]);
 });
+
+it('Progress and acks do not wait for a receive request that a paused topic refuses', async () => {
+  const settled: SettleBody[] = [];
+  let receives = 0;
+  const message = { id: '1-1', sequence: 1, body: 1, token: 'token-1', deliveries: 1, failures: 0 };
+  const fields = { contentType: 'application/json', priority: 4, attributes: {} };
+  const messages = [{ ...message, ...fields, publishedAt: at, leaseExpiresAt: at }];
+  await using node = await V1Node.startAlone(({ call, body }, response) => {
+    if (call.endsWith('/settle')) {
+      settled.push(JSON.parse(body) as SettleBody);
+      return json(response, 200, { settled: [{ token: 'any', ok: true }] });
+    }
+    if (!call.endsWith('/receive')) return json(response, 200, {});
+    return ++receives === 1
+      ? json(response, 200, { settled: [], messages })
+      : problem(response, 'paused');
+  });
+  const client = connect(node.url, { timeoutMs: 600_000 });
+  const consumer = client.topic('t').consume(
+    async (job) => {
+      await until(() => receives > 1);
+      await job.progress(1);
+      await job.progress(2);
+    },
+    { leaseMs: 60_000, prefetch: 1 },
+  );
+  await until(() => settled.length === 3);
+  expect(settled.map((each) => Object.keys(each).join())).toEqual(['progress', 'progress', 'ack']);
+  await consumer.stop();
+  await client.close();
+});

@@ -26,6 +26,9 @@ const SETTINGS_REFRESH_MS = 30_000;
 /** Delay before the next receive request when the previous request has exhausted its retries. */
 const FAILURE_PAUSE_MS = 200;
 
+/** Settlements stop waiting for a receive request that is this old, for example because its topic is paused. */
+const CARRY_WAIT_MS_MAX = 250;
+
 /**
  * A message redelivered this many times with no recorded failure may be crashing its consumers. A single redelivery is
  * normal after a consumer stops.
@@ -74,6 +77,7 @@ export class Prefetcher<Body> {
   #isScheduled = false;
   readonly #prefetch: PrefetchSize;
   #surplusTimer: Timer | undefined;
+  #carryTimer: Timer | undefined;
   #isLimited = false;
   #wasEmpty = false;
   /** Whether the last response had the topic's `leaseMs`, so that the node can choose the duration of new leases. */
@@ -280,7 +284,13 @@ export class Prefetcher<Body> {
       const poll = this.#isLimited
         ? { waitMs: LIMITED_WAIT_MS, signal: this.#aborting.signal }
         : { waitMs: POLL_MS_MAX, signal: this.#polling.signal };
-      const receive = { max, slots, settlements, ...(isLongPoll ? poll : { waitMs: 0 }) };
+      const receive = {
+        max,
+        slots,
+        settlements,
+        startedMs: performance.now(),
+        ...(isLongPoll ? poll : { waitMs: 0 }),
+      };
       this.#receives.set(receive, this.#receive(receive));
     }
   }
@@ -298,12 +308,21 @@ export class Prefetcher<Body> {
 
   /**
    * Returns whether queued settlements should wait to be sent with the next receive request. Returns `false` if only
-   * long polls are in flight, or if too many settlements are queued.
+   * long polls or slow requests are in flight, or if too many settlements are queued.
    */
   #takesSettlements(): boolean {
     this.#refill();
     const isTooMuch = this.leases.settler.waitingBehind >= MESSAGES_PER_CALL_MAX;
-    if (!isTooMuch && [...this.#receives.keys()].some(({ waitMs }) => waitMs === 0)) return true;
+    const sinceMs = performance.now() - CARRY_WAIT_MS_MAX;
+    const endsSoon = ({ waitMs, startedMs }: Receive): boolean =>
+      waitMs === 0 && startedMs > sinceMs;
+    if (!isTooMuch && [...this.#receives.keys()].some(endsSoon)) {
+      this.#carryTimer ??= setTimeout(() => {
+        this.#carryTimer = undefined;
+        this.leases.settler.flush();
+      }, CARRY_WAIT_MS_MAX).unref();
+      return true;
+    }
     // Sending the settlements may free enough space for another receive request.
     this.#scheduleRefill();
     return false;

@@ -25,6 +25,7 @@ export interface Receive {
   /** Number of the requested messages that could start immediately. */
   readonly slots: number;
   readonly settlements: SettleBatch | undefined;
+  readonly startedMs: number;
   /** How long the node waits for messages. */
   readonly waitMs: number;
   /** Cancels the request. */
