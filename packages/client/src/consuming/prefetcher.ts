@@ -317,15 +317,21 @@ export class Prefetcher<Body> {
     const endsSoon = ({ waitMs, startedMs }: Receive): boolean =>
       waitMs === 0 && startedMs > sinceMs;
     if (!isTooMuch && [...this.#receives.keys()].some(endsSoon)) {
-      this.#carryTimer ??= setTimeout(() => {
-        this.#carryTimer = undefined;
-        this.leases.settler.flush();
-      }, CARRY_WAIT_MS_MAX).unref();
+      this.#scheduleCarryCheck();
       return true;
     }
     // Sending the settlements may free enough space for another receive request.
     this.#scheduleRefill();
     return false;
+  }
+
+  /** Looks at the waiting settlements again, in case the receive request that they wait for does not end. */
+  #scheduleCarryCheck(): void {
+    if (this.#carryTimer !== undefined) return;
+    this.#carryTimer = setTimeout(() => {
+      this.#carryTimer = undefined;
+      this.leases.settler.flush();
+    }, CARRY_WAIT_MS_MAX).unref();
   }
 
   async #receive(receive: Receive): Promise<void> {
