@@ -15,6 +15,12 @@ import type { ServingNode } from './serving-node.ts';
 /** Raw bodies up to this size are kept after parsing, so that the request can be forwarded if this node loses leadership. */
 const REFORWARDED_BYTES_MAX = 64 * 1024;
 
+/** This error is not a redirect, because the leader may run an older release that would ignore the request's options. */
+const VERSION_UNCONFIRMED = new ErrorReply(
+  'no-leader',
+  'This node cannot confirm the cluster version with a leader. Retry shortly, or send the request to another node.',
+);
+
 /**
  * Prepares each routed request for its handler. The pipeline authorizes the request, forwards it to the leader if
  * necessary, and reads its body.
@@ -46,11 +52,13 @@ export class RequestPipeline {
    * Serves the request on this node or sends it to the leader. A token that this node does not recognize may be new, so
    * the node that serves the request decides whether the token is valid.
    */
-  #chooseNode(call: Call, verdict: Verdict): void {
+  #chooseNode(call: Call, verdict: Verdict, isCurrent = false): void {
     if (!(verdict instanceof ErrorReply)) call.grant = verdict;
     else if (verdict !== UNKNOWN_TOKEN) return call.respond(verdict);
     const { api, row, checkSupport } = call.route;
     const unsupported = checkSupport?.(call);
+    if (unsupported?.code === 'member-outdated' && !isCurrent)
+      return this.#confirmVersion(call, verdict);
     if (unsupported) return call.respond(verdict instanceof ErrorReply ? verdict : unsupported);
     call.reforward = this.#reforward;
     const needsLeader = api.forwards && row.answeredBy === 'leader';
@@ -58,6 +66,15 @@ export class RequestPipeline {
     else if (mayForward(call))
       this.#forwarder.forward(call, (buffered) => this.#admit(call, buffered));
     else this.#redirectToLeader(call);
+  }
+
+  /** Chooses again after a linearizable read, because a restarted node may not have applied the latest version yet. */
+  #confirmVersion(call: Call, verdict: Verdict): void {
+    this.#node.group.read(({ kind }) => {
+      if (call.isDone) return;
+      if (kind === 'ready') this.#chooseNode(call, verdict, true);
+      else call.respond(VERSION_UNCONFIRMED);
+    });
   }
 
   /**

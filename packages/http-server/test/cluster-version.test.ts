@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { VERSION_MAX } from '@rrmq/queue';
 import type { VersionOffer } from '@rrmq/raft';
-import { startNode } from './support/node-under-test.ts';
+import { startNode, until } from './support/node-under-test.ts';
 import { json } from './support/v1-topic-calls.ts';
 
 describe('the cluster version', () => {
@@ -18,6 +18,23 @@ describe('the cluster version', () => {
     const { text } = await node.call('GET', '/metrics');
     expect(text).toContain(`\nrrmq_cluster_version ${current}\n`);
     expect(text).toContain(`\nrrmq_cluster_version_newest ${VERSION_MAX}\n`);
+  });
+
+  it.each([
+    ['catches up', 'unknown-topic'],
+    ['has no leader', 'no-leader'],
+    ['is up to date', 'member-outdated'],
+  ])('is confirmed before a node that %s rejects a request', async (state, code) => {
+    await using node = await startNode();
+    const { group } = node;
+    group.awaitUpgrade(undefined);
+    group.behaviour = state === 'has no leader' ? 'not-leader' : 'hang';
+    const response = node.call('POST', '/v1/topics/none/messages/1-1/signals', { name: 'a' });
+    await until(() => group.reads > 0 && (group.held > 0 || group.behaviour !== 'hang'));
+    if (state === 'catches up') Reflect.deleteProperty(group.machine, 'version');
+    group.behaviour = 'commit';
+    group.release();
+    expect(json((await response).text)['code']).toBe(code);
   });
 
   it('is raised by finalizing, and finalizing again writes nothing', async () => {

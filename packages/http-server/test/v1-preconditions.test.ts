@@ -86,6 +86,7 @@ describe.each(RESOURCES)('the ETag of a $kind', ({ kind, path, bodyOf, list, use
     node.group.awaitUpgrade({ supported: 9 });
     expect((await node.call('GET', list[0])).text).not.toContain('etag');
     node.group.follow();
+    node.group.behaviour = 'commit';
     const response = await put(node, 'b', { 'If-Match': etag });
     expect(json(response.text)).toMatchObject({
       code: 'member-outdated',
