@@ -296,7 +296,12 @@ class Batch implements TrialHost {
   async #checkOutput(trial: Trial): Promise<void> {
     if (trial.failure !== undefined || trial.script.program.emitChance === 0) return;
     const shown = await readShown(this.#parents, this.#idOf(trial), trial.log);
-    const difference = findDifference(trial.script, shown, trial.repeats > 0);
+    const difference = findDifference(
+      trial.script,
+      shown,
+      trial.repeats > 0,
+      trial.emitted.at(-1) ?? [],
+    );
     if (difference !== undefined) trial.fail('has wrong output', difference);
   }
 

@@ -30,11 +30,15 @@ export async function readShown(topic: Topic<number>, id: string, log: string[])
   return shown;
 }
 
-/** Describes the first difference, if there is one. `hasRepeats` says whether an interruption has restarted a function. */
+/**
+ * Describes the first difference, if there is one. `hasRepeats` says whether an interruption has restarted a function, and
+ * `lastTexts` lists what the last emitting run has emitted.
+ */
 export function findDifference(
   script: Script,
   shown: Shown,
   hasRepeats: boolean,
+  lastTexts: readonly string[],
 ): string | undefined {
   const unmatched = script.emissions.filter((each) => !isReplaced(script, each));
   const matched: Emission[] = [];
@@ -53,9 +57,14 @@ export function findDifference(
       return `The output has "${later.text}" before "${value.text}".`;
     matched.push(emission);
   }
-  const lost = unmatched.find(({ step, branch, tick }) =>
+  // Ordinary work takes another time on a resume, so the handler can end before a branch that it does not await.
+  const isCutOff = (text: string): boolean =>
+    script.activities.some(isOrdinary) &&
+    lastTexts.filter((each) => each === text).length <=
+      shown.filter(({ value }) => value.text === text).length;
+  const lost = unmatched.find(({ step, branch, tick, text }) =>
     step === undefined
-      ? branch === '' || tick < script.lastTick
+      ? branch === '' || (tick < script.lastTick && !isCutOff(text))
       : hasFinished(script, step, branch),
   );
   return lost && `The output lacks "${lost.text}".`;

@@ -72,6 +72,8 @@ export class Trial {
   readonly point: number;
   /** What happened, for the report of a failure. */
   readonly log: string[] = [];
+  /** The texts that each run has emitted, by the number of the run. */
+  readonly emitted: string[][] = [];
   /** The children that have been published. */
   readonly children = new Map<string, Delivery<TrialChild>>();
   tick = -1;
@@ -325,6 +327,7 @@ export class Trial {
       emit: ({ text }) => {
         if (!this.#isLive(run) || run.hasEnded) return;
         this.#note(run, `emits "${text}"`);
+        (this.emitted[run.number] ??= []).push(text);
         delivery.emit(this.script.program.isStamped ? { text, run: run.number } : { text });
       },
     };
