@@ -255,6 +255,7 @@ export class Delivery<Body = unknown, Result = unknown> {
   static prepare(delivery: Delivery, item: SettleItem): Promise<unknown> | undefined {
     if (item.kind === 'extend') return undefined;
     delivery.#isSettled = true;
+    if (delivery.#execution === undefined) delivery.#output?.endEarly();
     const reported = delivery.#progress?.flush();
     // A failure is recorded even if its output cannot be stored.
     const ready =

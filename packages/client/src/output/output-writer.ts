@@ -25,7 +25,12 @@ export type Emitter =
   | { readonly step?: undefined; readonly isReplaying: boolean };
 
 type Content =
-  | { readonly kind: 'value'; readonly json: string; readonly emitter: Emitter }
+  | {
+      readonly kind: 'value';
+      readonly json: string;
+      readonly emitter: Emitter;
+      readonly calls: number;
+    }
   | { readonly kind: 'restart'; readonly step: string }
   | { readonly kind: 'dropped' };
 
@@ -72,6 +77,8 @@ export class OutputWriter implements OutputSource {
   #filter: ReplayFilter | 'unused' | 'needed';
   /** `full` discards values, `unsupported` discards all events, and an error also fails every flush. */
   #state: 'open' | 'full' | 'unsupported' | { readonly error: unknown } = 'open';
+  /** Number of durable calls since the first value. */
+  #calls = 0;
   #isSending = false;
   #endsWithDrop = false;
   readonly #flushes = new Fifo<Flush>();
@@ -99,7 +106,7 @@ export class OutputWriter implements OutputSource {
   emit(value: unknown, emitter: Emitter): void {
     let content = DROPPED;
     try {
-      content = { kind: 'value', json: encodeOutput(value), emitter };
+      content = { kind: 'value', json: encodeOutput(value), emitter, calls: this.#calls };
     } catch (error) {
       if (!hasCode(error, 'body-too-large')) throw error;
       this.#report(error);
@@ -108,6 +115,28 @@ export class OutputWriter implements OutputSource {
     if (emitter.step !== undefined) this.#steps.add(emitter.step);
     else if (this.#filter === 'unused') this.#filter = 'needed';
     this.#add(this.#bytes > OUTPUT_BYTES_MAX ? DROPPED : this.#applyFilter(content));
+  }
+
+  noteCall(): void {
+    this.#calls++;
+  }
+
+  /**
+   * Notes that the handler has ended before it reached all recorded steps. It has not repeated all stored values then, so the
+   * values after its last durable call count as new instead of standing for those.
+   */
+  endEarly(): void {
+    const [calls, emitter] = [this.#calls, { isReplaying: false }];
+    if (this.#state !== 'open') return;
+    if (this.#filter === 'needed')
+      this.#rewrite((each) =>
+        each.kind === 'value' && each.emitter.step === undefined && each.calls === calls
+          ? { ...each, emitter }
+          : each,
+      );
+    else if (this.#filter !== 'unused')
+      for (const json of this.#filter.release(calls))
+        this.#add({ kind: 'value', json, emitter, calls });
   }
 
   /** Supersedes the output of a step, because its function starts again. */
@@ -190,8 +219,8 @@ export class OutputWriter implements OutputSource {
   #applyFilter(content: Content): Content | undefined {
     if (content.kind !== 'value' || content.emitter.step !== undefined) return content;
     if (typeof this.#filter === 'string') return content;
-    const json = this.#filter.pass(content.json, content.emitter.isReplaying);
-    return json === undefined ? undefined : { kind: 'value', json, emitter: content.emitter };
+    const json = this.#filter.pass(content.json, content.emitter.isReplaying, content.calls);
+    return json === undefined ? undefined : { ...content, json };
   }
 
   #continue(): void {

@@ -170,6 +170,7 @@ export class Execution {
       const error = this.#refusalsLeft-- > 0 ? this.#release.errorOf(operation.kind) : undefined;
       return error === undefined ? new Promise(() => undefined) : refuse(error);
     }
+    this.#host.output?.noteCall();
     const promise = this.#calls.add(name, operation, this.#isPrompt);
     if (!this.isAway) this.#activityMs = performance.now();
     if (this.#state === 'idle') this.#sinceMs = this.#activityMs;
@@ -195,6 +196,7 @@ export class Execution {
   /** Ends the run because the handler has returned or thrown, unless the run is already ending. */
   end(ending: Extract<Ending, { kind: 'returned' | 'threw' }>): void {
     if (this.#ending !== undefined) return;
+    if (this.#isReplaying || this.#calls.precedesInterrupted) this.#host.output?.endEarly();
     if (ending.kind === 'returned') return this.#decide(ending);
     this.#failures.release(this.#calls.root, ending.error);
     return this.#decide({ kind: 'threw', error: this.#failures.toJobError(ending.error) });

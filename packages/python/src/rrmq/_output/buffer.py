@@ -28,6 +28,8 @@ class Event:
     value: bytes | None = None
     step: str | None = None
     is_replaying: bool = False
+    # The number of durable calls between the first event and this one.
+    calls: int = 0
 
     @property
     def size_bytes(self) -> int:
@@ -63,6 +65,11 @@ class ReplayFilter:
             return None
         return event
 
+    def release(self, calls: int) -> list[Event]:
+        """Stops holding events, and returns those that were emitted after this number of durable calls."""
+        held, self._held = self._held, deque()
+        return [event for event in held if event.calls == calls]
+
 
 class OutputBuffer:
     def __init__(self, delivery: Delivery, on_due: Callable[["OutputBuffer"], None]) -> None:
@@ -74,6 +81,7 @@ class OutputBuffer:
         self.offset = 0
         self.size_bytes = 0
         self.is_full = False
+        self.calls = 0
         # Whether the job's settlement does not depend on its output.
         self.is_optional = False
         self._on_due = on_due
@@ -98,11 +106,24 @@ class OutputBuffer:
         if self.is_full:
             return
         if len(value) <= VALUE_BYTES_MAX and self.size_bytes <= UNSENT_BYTES_MAX:
-            self._append(Event(value, step, is_replaying))
+            self._append(Event(value, step, is_replaying, self.calls))
             if step:
                 self._steps.add(step)
         elif not self._queue or self._queue[-1] is not DROPPED:
             self._append(DROPPED)
+
+    def end_early(self) -> None:
+        """Treats the values after the last durable call as new, because the handler has ended early."""
+        if self._is_closed:
+            return
+        held = self.filter.release(self.calls) if self.filter else []
+        self._queue.extendleft(reversed(held))
+        self._added += len(held)
+        self.size_bytes += sum(event.size_bytes for event in held)
+        for event in self._queue:
+            if event.is_replaying and event.calls == self.calls:
+                event.is_replaying = False
+        self._on_due(self)
 
     def restart(self, step: str) -> None:
         """Supersedes the values that an earlier attempt of a function has emitted in this run, if any."""

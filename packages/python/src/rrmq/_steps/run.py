@@ -106,6 +106,8 @@ class Run:
             return
         if calls and latest is self._reacting:
             self._reacting = None
+        if self.delivery.output:
+            self.delivery.output.calls += len(calls)
         for call in calls:
             self._ledger.add(call)
         self._turns.schedule()
@@ -164,6 +166,8 @@ class Run:
         if not is_unwinding:
             self._wake_job()
         if self.state is not RunState.ENDED:
+            if self.delivery.output and (self._is_replaying or self._ledger.interrupted):
+                self.delivery.output.end_early()
             self._handler_error = error
             self._closed = self._host.loop.create_future()
             self._turns.schedule()
