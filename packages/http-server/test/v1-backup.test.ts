@@ -41,8 +41,10 @@ describe('POST /v1/backup?paused=true', () => {
     const backup = await backupOf(node);
     node.group.awaitUpgrade({ supported: 9 });
     node.group.follow();
+    node.group.behaviour = 'commit';
     const response = await node.call('POST', '/v1/backup?paused=true', backup, type);
     expect(codeOf(response)).toBe('member-outdated');
+    expect(node.group.restored).toEqual([]);
   });
 });
 
