@@ -24,6 +24,8 @@ from ._nodes import Nodes
 
 T = TypeVar("T")
 
+# Nodes can adapt their responses to earlier SDKs, which have a lower number or none.
+USER_AGENT = "rrmq-python/2"
 BLOCKED_CODES = ("paused", "topic-full")
 # A connection that is silent for this long is presumed dead. Each further attempt waits twice as long.
 RESPONSE_SECONDS = 1.5
@@ -101,7 +103,7 @@ class Transport:
         self._connector = Connector(options.get("ssl_context"))
         self.network: Network = LoopNetwork(self._connector)
         self._worker_name = options.get("worker_name")
-        self._headers = {"User-Agent": "rrmq-python", "Content-Type": "application/json"}
+        self._headers = {"User-Agent": USER_AGENT, "Content-Type": "application/json"}
         if token := (options.get("token") or "").strip():
             if not re.fullmatch(r"[ -~]+", token):
                 raise ValueError("The token must consist of printable ASCII characters.")
