@@ -18,6 +18,7 @@ const common = {
 const entries = [
   'src/index.ts',
   'src/command.ts',
+  'src/internal/index.ts',
   'src/testing/index.ts',
   'src/features/index.ts',
   'src/openapi/index.ts',

@@ -9,12 +9,13 @@ interface Listed {
 
 /** Returns the names that an entry file exports. */
 function exportsOf(file: string): Listed[] {
+  const isInternal = file.endsWith('/internal/index.ts');
   const statement = /^export (?:type )?\{([\s\S]*?)\} from '/gm;
   const specifier = /(?:\/\*\*([\s\S]*?)\*\/\s*)?(?:type )?(?:\w+ as )?(\w+)/g;
   return [...read(file).matchAll(statement)].flatMap(([, list = '']) =>
     Array.from(list.matchAll(specifier), ([, comment = '', name = '']) => ({
       name,
-      tag: /@(internal|deprecated)\b/.exec(comment)?.[1],
+      tag: isInternal ? 'internal' : /@(internal|deprecated)\b/.exec(comment)?.[1],
     })),
   );
 }
@@ -56,6 +57,22 @@ describe.each(entries)('the entry file of $entry', ({ outside, listed }) => {
     const deprecated = new Set<string | undefined>(tagged('deprecated'));
     const sources = outside.filter((each) => each.file.includes('/src/'));
     expect(sources.filter(({ name }) => deprecated.has(name))).toEqual([]);
+  });
+});
+
+it('new internal names go under /internal, so the other entry points keep only their released ones', () => {
+  const counts = entries
+    .filter(({ entry }) => !/\/(?:internal|testing)$/.test(entry))
+    .map(({ entry, listed }) => [entry, listed.filter(({ tag }) => tag === 'internal').length])
+    .filter(([, count]) => count !== 0);
+  expect(Object.fromEntries(counts)).toEqual({
+    '@rrmq/client': 2,
+    '@rrmq/contract': 151,
+    '@rrmq/contract/features': 6,
+    '@rrmq/contract/openapi': 4,
+    '@rrmq/http-server': 12,
+    '@rrmq/queue': 132,
+    '@rrmq/raft': 16,
   });
 });
 

@@ -30,8 +30,12 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 /** The feature table, which every package except the Raft library may import. */
 const featuresEntry = '@rrmq/contract/features';
 
+/** Entry points for the names that only other RRMQ packages use. */
+const internalEntries: readonly string[] = ['@rrmq/contract/internal', '@rrmq/queue/internal'];
+
 const allowedImports = (name: string): readonly string[] => [
   ...(mayImport[name] ?? []),
+  ...internalEntries.filter((entry) => mayImport[name]?.includes(posix.dirname(entry))),
   ...(name === '@rrmq/raft' ? [] : [featuresEntry]),
 ];
 
@@ -70,6 +74,7 @@ const queueLayers = [
   'leader',
   'queue-machine.ts',
   'testing',
+  'internal',
   'index.ts',
 ];
 
@@ -227,7 +232,9 @@ describe('package layers', () => {
         .filter((specifier) => packageNamedBy(specifier) !== undefined)
         .filter(
           (specifier) =>
-            ![...names, ...testingEntries, lateEntry, featuresEntry].includes(specifier),
+            ![...names, ...testingEntries, ...internalEntries, lateEntry, featuresEntry].includes(
+              specifier,
+            ),
         )
         .map((specifier) => `${file}: ${specifier}`),
     );

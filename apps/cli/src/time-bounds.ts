@@ -1,5 +1,5 @@
 // Parses `--since` and `--until`. Unlike other times, these can be local, because the command prints the instant.
-import { type PastTime, readPastTime } from '@rrmq/contract';
+import { type PastTime, readPastTime } from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 import { formatAge } from './units.ts';
 

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { FEATURES } from '@rrmq/contract/features';
-import { SECRET_BYTES, encodeCommand, planIdSkip } from '@rrmq/queue';
+import { SECRET_BYTES, encodeCommand } from '@rrmq/queue';
+import { planIdSkip } from '@rrmq/queue/internal';
 import { NodeDisk, NodeRandom, forceNewCluster } from '@rrmq/raft';
 import { ExitCode, NodeFailure, explainFailure } from './node-failure.ts';
 import { exitWith } from './run-node.ts';

@@ -4,8 +4,8 @@ import {
   type PeekedBody,
   type V1ReplyOf,
   type Cascading,
-  sumCascades,
 } from '@rrmq/contract';
+import { sumCascades } from '@rrmq/contract/internal';
 import { runBulk } from './admin/bulk.ts';
 import {
   explainOutdated,

@@ -23,6 +23,7 @@ export {
   type Role,
   type StatusOf,
 } from './calls/root-api.ts';
+export type { CascadeCounts, Cascading } from './cascades.ts';
 export type { V1Endpoint } from './endpoint.ts';
 export {
   type ErrorCode,
@@ -139,25 +140,6 @@ export {
   /** @internal */ listsBytesCoding,
   /** @internal */ splitPayload,
 } from './bytes-coding.ts';
-export {
-  /** @internal */ type BulkProgress,
-  /** @internal */ type BulkRun,
-  /** @internal */ type BulkTotals,
-  /** @internal */ runBulkSteps,
-} from './bulk-steps.ts';
-export {
-  /** @internal */ type CascadeCounts,
-  /** @internal */ type Cascading,
-  /** @internal */ describeCascade,
-  /** @internal */ sumCascades,
-} from './cascades.ts';
-export {
-  /** @internal */ type StepAttempt,
-  /** @internal */ findStepStart,
-  /** @internal */ hasForeignSteps,
-  /** @internal */ listStepAttempts,
-  /** @internal */ resolveStepPhase,
-} from './step-timeline.ts';
 export type { /** @internal */ BulkBody, /** @internal */ BulkStep } from './calls/bulk.ts';
 export type { /** @internal */ Diagnosis } from './calls/incidents.ts';
 export {
@@ -185,17 +167,12 @@ export {
 } from './calls/flows.ts';
 export type {
   /** @internal */ JobStepBody,
-  /** @internal */ StepChangesBody,
   /** @internal */ StepUpdateBody,
 } from './calls/step-bodies.ts';
 export type {
   /** @internal */ JobStatusBody,
   /** @internal */ WaitOutcomeBody,
 } from './calls/watching.ts';
-export type {
-  /** @internal */ OutputEventBody,
-  /** @internal */ SupersededBody,
-} from './calls/output.ts';
 export { /** @internal */ crc32 } from './crc32.ts';
 export { /** @internal */ DEDUP_PREFIX } from './headers.ts';
 export {
@@ -292,11 +269,6 @@ export {
   /** @internal */ hasDeliveryLimits,
 } from './delivery-limits.ts';
 export {
-  /** @internal */ type PastTime,
-  /** @internal */ readPastTime,
-  /** @internal */ resolveRangeEnd,
-} from './past-times.ts';
-export {
   /** @internal */ durationText,
   /** @internal */ readDuration,
   /** @internal */ readRate,
@@ -346,7 +318,6 @@ export { /** @internal */ readSize, /** @internal */ sizeText } from './sizes.ts
 export {
   /** @internal */ buildSettings,
   /** @internal */ type FieldFeature,
-  /** @internal */ inheritBackoffCap,
   /** @internal */ listSettingFeatures,
   /** @internal */ type SettingPath,
   /** @internal */ type SwitchName,
@@ -355,7 +326,6 @@ export {
   /** @internal */ type TopicSetting,
   /** @internal */ topicSettings,
 } from './topic-settings.ts';
-export { /** @internal */ FAST_ROUTES } from './fast-routes.ts';
 export {
   /** @internal */ problemCodesOf,
   /** @internal */ restoredSchema,

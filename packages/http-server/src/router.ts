@@ -2,11 +2,11 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { setImmediate } from 'node:timers/promises';
 import {
   type EndpointName,
-  FAST_ROUTES,
   type V1EndpointName,
   V1_BODY_BYTES_MAX,
   v1Endpoints,
 } from '@rrmq/contract';
+import { FAST_ROUTES } from '@rrmq/contract/internal';
 import type { PathParams, Route } from './call.ts';
 import { TO_DASHBOARD } from './dashboard.ts';
 import type { RouterParts } from './express-apps.ts';

@@ -1,12 +1,7 @@
 // For random states and operations, the preview, the result and the difference between two listings must agree.
 import { expect, it } from '@jest/globals';
-import {
-  type BulkRun,
-  type BulkStep,
-  type BulkTotals,
-  type Cascading,
-  runBulkSteps,
-} from '@rrmq/contract';
+import type { BulkStep, Cascading } from '@rrmq/contract';
+import { type BulkRun, type BulkTotals, runBulkSteps } from '@rrmq/contract/internal';
 import { INITIAL_BUDGET } from '@rrmq/queue/testing';
 import { SimRandom } from '@rrmq/raft/testing';
 import { JobCalls, type Json } from './support/job-calls.ts';
@@ -42,7 +37,7 @@ interface Operation {
   readonly title: string;
   /** Whether a job in a dead-letter topic is reported under the topic that it failed in. */
   readonly selectsParked?: boolean;
-  /** Whether the operation is exact only within one log entry. See `docs/reference/semantics.md#cascades`. */
+  /** Whether the operation is exact only within one log entry. See `docs/reference/semantics/removal.md#cascades`. */
   readonly needsOneEntry?: boolean;
   run(isDryRun: boolean): Promise<{ readonly direct: Changes; readonly report: Cascading }>;
 }

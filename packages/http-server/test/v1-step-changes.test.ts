@@ -1,5 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { RESULT_BYTES_MAX, type StepChangesBody, v1Endpoints } from '@rrmq/contract';
+import { RESULT_BYTES_MAX, v1Endpoints } from '@rrmq/contract';
+import type { StepChangesBody } from '@rrmq/contract/internal';
 import { CALL, JOB, JobCalls, type Json, RUN, SIGNAL, SLEEP } from './support/job-calls.ts';
 import { until } from './support/node-under-test.ts';
 import {

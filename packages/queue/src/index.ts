@@ -74,17 +74,7 @@ export type {
   /** @internal */ FlowsView,
   /** @internal */ OutcomeWatcher,
   /** @internal */ Removal,
-  /** @internal */ StepPhase,
 } from './views/job-view.ts';
-export type {
-  /** @internal */ OutputEvent,
-  /** @internal */ OutputPosition,
-} from './views/output-view.ts';
-export type {
-  /** @internal */ JobOutput,
-  /** @internal */ OutputItem,
-} from './commands/append-output.ts';
-export type { /** @internal */ RelatedStep } from './views/relations-view.ts';
 export type { /** @internal */ BlockedKey, /** @internal */ FoundJob } from './views/queue-view.ts';
 export {
   /** @internal */ continueOnce,
@@ -199,8 +189,6 @@ export {
   /** @internal */ aheadMsOf,
   /** @internal */ protocolOfBackup,
 } from './snapshot/snapshot-transfer.ts';
-export { /** @internal */ toLogTime, /** @internal */ toWallTime } from './views/clock-offsets.ts';
-export { /** @internal */ planIdSkip } from './commands/skip-ids.ts';
 export type { /** @internal */ ProducerStep } from './state/dedup/producers.ts';
 export { /** @internal */ REQUEST_HASH_BYTES } from './state/dedup/requests.ts';
 export {
@@ -210,7 +198,6 @@ export {
   /** @internal */ type Rate,
 } from './settings/limit-settings.ts';
 export { /** @internal */ PatternMatcher } from './message/pattern-matcher.ts';
-export { /** @internal */ findPathProblem } from './message/pattern-paths.ts';
 export {
   /** @internal */ attributeNamesIn,
   /** @internal */ findMatchProblem,

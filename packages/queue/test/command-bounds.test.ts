@@ -2,7 +2,6 @@ import { describe, expect, it } from '@jest/globals';
 import {
   type Command,
   type NewMessage,
-  type OutputItem,
   type PlainCommand,
   type Redrive,
   type Settlement,
@@ -12,6 +11,7 @@ import {
   defaultTopicSettings,
   encodeCommand,
 } from '@rrmq/queue';
+import type { OutputItem } from '@rrmq/queue/internal';
 import { bytesOf, goldenCommands } from './support/golden-commands.ts';
 
 const topic = 't';

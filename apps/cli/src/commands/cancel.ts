@@ -1,5 +1,6 @@
 import { RrmqError } from '@rrmq/client';
-import { type Cascading, sumCascades } from '@rrmq/contract';
+import type { Cascading } from '@rrmq/contract';
+import { sumCascades } from '@rrmq/contract/internal';
 import { Option } from 'commander';
 import type { RrmqCommand } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';

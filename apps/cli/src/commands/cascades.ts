@@ -1,5 +1,6 @@
 // Shows the jobs that a destructive command takes with it.
-import { type Cascading, describeCascade, sumCascades } from '@rrmq/contract';
+import type { Cascading } from '@rrmq/contract';
+import { describeCascade, sumCascades } from '@rrmq/contract/internal';
 import { tryWrite } from '../io.ts';
 import type { Session } from '../session.ts';
 import { onOneLine } from '../terminal/text.ts';

@@ -1,6 +1,6 @@
 // The filters of every command that lists, exports, redrives or deletes messages.
 import type { JobFilter } from '@rrmq/client';
-import { type PastTime, resolveRangeEnd } from '@rrmq/contract';
+import { type PastTime, resolveRangeEnd } from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 import { type RrmqCommand, defined } from '../command.ts';
 import { usageFailure } from '../failure.ts';

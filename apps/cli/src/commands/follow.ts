@@ -1,5 +1,5 @@
 // Prints the output of a job for `rrmq show --follow`.
-import type { OutputEventBody, SupersededBody } from '@rrmq/contract';
+import type { OutputEventBody, SupersededBody } from '@rrmq/contract/internal';
 import { idArgument, topicArgument } from '../hints.ts';
 import { JsonSource } from '../json-output.ts';
 import { isJsonString, textOf } from '../message-content.ts';

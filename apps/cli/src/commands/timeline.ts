@@ -1,6 +1,11 @@
 // Renders the durable steps of a job.
 import type { JobStep } from '@rrmq/client';
-import { findStepStart, hasForeignSteps, listStepAttempts, resolveStepPhase } from '@rrmq/contract';
+import {
+  findStepStart,
+  hasForeignSteps,
+  listStepAttempts,
+  resolveStepPhase,
+} from '@rrmq/contract/internal';
 import { valueCell } from '../job-values.ts';
 import type { Facts } from '../output.ts';
 import type { Session } from '../session.ts';

@@ -1,5 +1,6 @@
 // Shows the jobs that a destructive action takes with it.
-import { type Cascading, describeCascade } from '@rrmq/contract';
+import type { Cascading } from '@rrmq/contract';
+import { describeCascade } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { useAsyncEffect } from '../store.ts';
 import { Problem } from './notices.tsx';

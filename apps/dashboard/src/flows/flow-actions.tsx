@@ -1,4 +1,5 @@
-import { type Cascading, type FlowBody, sumCascades } from '@rrmq/contract';
+import type { Cascading, FlowBody } from '@rrmq/contract';
+import { sumCascades } from '@rrmq/contract/internal';
 import { has } from '@rrmq/contract/features';
 import { type CallOptions, call, flowPath, idempotent, topicPath } from '../api.ts';
 import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';

@@ -1,5 +1,5 @@
 // The dialog that counts the messages of a bulk action, asks for confirmation and runs the action in steps.
-import type { BulkProgress, BulkTotals } from '@rrmq/contract';
+import type { BulkProgress, BulkTotals } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, read, topicPath } from '../api.ts';
 import { continueFrom, runBulk, startAfter } from '../bulk.ts';

@@ -1,4 +1,4 @@
-import type { OutputEventBody } from '@rrmq/contract';
+import type { OutputEventBody } from '@rrmq/contract/internal';
 
 /** Matches up to 20 rows of up to 100 characters, so that every block takes a bounded time to lay out. */
 const BLOCK = /(?:[^\n]{1,100}\n?|\n){1,20}/gu;

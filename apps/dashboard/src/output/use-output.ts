@@ -1,9 +1,5 @@
-import {
-  type OutputEventBody,
-  type Problem,
-  type SupersededBody,
-  propertySource,
-} from '@rrmq/contract';
+import { type Problem, propertySource } from '@rrmq/contract';
+import type { OutputEventBody, SupersededBody } from '@rrmq/contract/internal';
 import type { EventSourceMessage } from 'eventsource-parser';
 import { useState } from 'preact/hooks';
 import { ApiError, findNode, hasCode, messagePath } from '../api.ts';

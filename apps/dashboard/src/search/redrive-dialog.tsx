@@ -1,4 +1,4 @@
-import type { BulkProgress } from '@rrmq/contract';
+import type { BulkProgress } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { continueFrom, runBulk, startAfter } from '../bulk.ts';
 import { CascadeNotice, withCascade } from '../components/cascade.tsx';

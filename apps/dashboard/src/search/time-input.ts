@@ -1,5 +1,5 @@
 // Conversions between the times that users type into filters and the timestamps that the API accepts.
-import { readPastTime, resolveRangeEnd } from '@rrmq/contract';
+import { readPastTime, resolveRangeEnd } from '@rrmq/contract/internal';
 import { formatLocalTime } from '../format.ts';
 
 export const TIME_EXAMPLES = '3pm, 2h ago or a date';

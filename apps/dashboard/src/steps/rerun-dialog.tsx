@@ -1,5 +1,6 @@
 // Redrives a failed job from one of its durable steps.
-import type { BulkProgress, BulkStep } from '@rrmq/contract';
+import type { BulkStep } from '@rrmq/contract';
+import type { BulkProgress } from '@rrmq/contract/internal';
 import { FEATURES, has } from '@rrmq/contract/features';
 import { call } from '../api.ts';
 import { continueFrom, runBulk, startAfter } from '../bulk.ts';

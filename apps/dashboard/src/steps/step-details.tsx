@@ -1,5 +1,5 @@
 // What a timeline shows below a step: its child, its attempts, its outcome and what it is waiting for.
-import { type StepAttempt, listStepAttempts } from '@rrmq/contract';
+import { type StepAttempt, listStepAttempts } from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
 import { formatDuration } from '../format.ts';
 import { Moment } from '../messages/moment.tsx';

@@ -1,4 +1,4 @@
-import { findStepStart, hasForeignSteps, resolveStepPhase } from '@rrmq/contract';
+import { findStepStart, hasForeignSteps, resolveStepPhase } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { Name } from '../components/name.tsx';
 import { formatCount, formatDuration, plural } from '../format.ts';

@@ -1,11 +1,6 @@
 // Runs conversations. Every result lists the values that its run has emitted, so that the audit can compare the two.
-import {
-  type Delivery,
-  type FlowStep,
-  type OutputItem,
-  SECRET_BYTES,
-  type StepUpdate,
-} from '@rrmq/queue';
+import { type Delivery, type FlowStep, SECRET_BYTES, type StepUpdate } from '@rrmq/queue';
+import type { OutputItem } from '@rrmq/queue/internal';
 import { RESULT_BYTES_MAX } from '@rrmq/queue/testing';
 import { CHATS, CHAT_QUEUE } from '../durable-topics.ts';
 import { InvariantViolated } from '../report.ts';

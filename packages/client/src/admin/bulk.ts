@@ -1,10 +1,5 @@
-import {
-  type BulkBody,
-  type BulkStep,
-  type BulkTotals,
-  MESSAGES_PER_CALL_MAX,
-  runBulkSteps,
-} from '@rrmq/contract';
+import { type BulkBody, type BulkStep, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import { type BulkTotals, runBulkSteps } from '@rrmq/contract/internal';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import {
   DEDUP_REFS,

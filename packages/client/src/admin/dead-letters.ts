@@ -1,4 +1,5 @@
-import { type DeadReasons, type V1BodyOf, type V1ReplyOf, sumCascades } from '@rrmq/contract';
+import type { DeadReasons, V1BodyOf, V1ReplyOf } from '@rrmq/contract';
+import { sumCascades } from '@rrmq/contract/internal';
 import { RERUNS, joinForgotten, runBulk, toRedriveAction } from './bulk.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { requestWith, requireFeature } from '../transport/feature-support.ts';

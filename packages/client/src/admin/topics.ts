@@ -9,8 +9,8 @@ import {
   type V1BodyOf,
   type V1ReplyOf,
   fieldAt,
-  sumCascades,
 } from '@rrmq/contract';
+import { sumCascades } from '@rrmq/contract/internal';
 import { FEATURES, UNRECORDED_VERSION_MAX, has } from '@rrmq/contract/features';
 import type { ApiCaller, V1Request } from '../transport/api-caller.ts';
 import { settingFeatures, topicNameProblem } from '../common/api-schemas.ts';

@@ -1,5 +1,5 @@
 /** Waits for changes to the steps of the jobs that a worker holds. The jobs of a topic share long polls. */
-import type { StepChangesBody } from '@rrmq/contract';
+import type { StepChangesBody } from '@rrmq/contract/internal';
 import type { JobParts } from '../handlers/job.ts';
 import { delay } from '../platform/delay.ts';
 import { LONG_POLLS_MAX } from '../platform/runtime.ts';

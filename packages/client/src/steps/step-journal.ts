@@ -1,4 +1,4 @@
-import type { StepChangesBody } from '@rrmq/contract';
+import type { StepChangesBody } from '@rrmq/contract/internal';
 import type { JobParts } from '../handlers/job.ts';
 import { delay } from '../platform/delay.ts';
 import { LIST_PAUSE_MS, pollChanges } from './step-changes.ts';

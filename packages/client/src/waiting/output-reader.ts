@@ -1,4 +1,4 @@
-import type { OutputEventBody, SupersededBody } from '@rrmq/contract';
+import type { OutputEventBody, SupersededBody } from '@rrmq/contract/internal';
 import { Fifo } from '../common/fifo.ts';
 import type { CallOptions } from '../common/options.ts';
 import { emitWarning } from '../platform/runtime.ts';

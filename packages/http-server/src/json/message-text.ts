@@ -10,8 +10,8 @@ import {
   type PeekedMessage,
   type QueueView,
   messageId,
-  toWallTime,
 } from '@rrmq/queue';
+import { toWallTime } from '@rrmq/queue/internal';
 import type { BodyPieces } from '../reply.ts';
 import { BodyWriter, combinePieces } from './body-writer.ts';
 import { JSON_TYPE } from './content.ts';

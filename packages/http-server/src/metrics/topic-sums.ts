@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { hasDeliveryLimits } from '@rrmq/contract';
-import { type QueueView, type TopicStats, toWallTime } from '@rrmq/queue';
+import type { QueueView, TopicStats } from '@rrmq/queue';
+import { toWallTime } from '@rrmq/queue/internal';
 import { type Sample, counter, gauge } from './exposition.ts';
 
 /** Maximum number of topics that get their own `topic` label in the metrics. Each such topic produces about 20 samples. */

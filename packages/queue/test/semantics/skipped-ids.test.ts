@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { planIdSkip } from '@rrmq/queue';
+import { planIdSkip } from '@rrmq/queue/internal';
 import { describeRules } from '../support/script.ts';
 
 const NOW = Date.UTC(2027, 0);

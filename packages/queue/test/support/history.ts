@@ -2,7 +2,6 @@ import {
   type AccessCommand,
   type Command,
   type FollowUp,
-  type JobOutput,
   type PlainCommand,
   type QueueResult,
   type Received,
@@ -10,6 +9,7 @@ import {
   type Settlement,
   TokenSigner,
 } from '@rrmq/queue';
+import type { JobOutput } from '@rrmq/queue/internal';
 import type { ClockStep } from '@rrmq/raft';
 import type { ChangeLeased } from '../../src/commands/change-leased.ts';
 import type { RecordSteps } from '../../src/commands/record-steps.ts';

@@ -1,4 +1,5 @@
-import { type TopicView, toWallTime } from '@rrmq/queue';
+import type { TopicView } from '@rrmq/queue';
+import { toWallTime } from '@rrmq/queue/internal';
 import { type Action, action } from '../action.ts';
 import type { Context } from '../context.ts';
 import {

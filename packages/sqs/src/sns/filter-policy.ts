@@ -5,8 +5,8 @@ import {
   FILTER_VALUES_MAX,
   type Subscription,
   findMatchProblem,
-  findPathProblem,
 } from '@rrmq/queue';
+import { findPathProblem } from '@rrmq/queue/internal';
 import { type JsonObject, parseJsonObject } from '../actions/policies.ts';
 import { FORBIDDEN_CHARACTER } from '../messages/content.ts';
 import { invalidParameter } from './sns-errors.ts';

@@ -1,4 +1,4 @@
-import { describeCascade, sumCascades } from '@rrmq/contract';
+import { describeCascade, sumCascades } from '@rrmq/contract/internal';
 import { formatContents } from '../../message-content.ts';
 import type { Session } from '../../session.ts';
 import { type Column, field } from '../../terminal/drawing.ts';

@@ -17,9 +17,9 @@ import {
   SECRET_BYTES,
   aheadMsOf,
   encodeCommand,
-  planIdSkip,
   protocolOfBackup,
 } from '@rrmq/queue';
+import { planIdSkip } from '@rrmq/queue/internal';
 import type { CommandEffect, Outcome, ReadOutcome, Term } from '@rrmq/raft';
 import { withPeriod } from '../../error-text.ts';
 import { checkVersion, willHaveSoon } from '../../cluster-version.ts';

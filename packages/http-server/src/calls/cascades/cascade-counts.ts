@@ -1,6 +1,8 @@
 // Counts a cascade immediately before its command is proposed. A dry run and a real request use the same count.
-import { type Cascading, sumCascades } from '@rrmq/contract';
-import type { PeekRange, PeekedMessage, QueueView, RelatedStep } from '@rrmq/queue';
+import type { Cascading } from '@rrmq/contract';
+import { sumCascades } from '@rrmq/contract/internal';
+import type { PeekRange, PeekedMessage, QueueView } from '@rrmq/queue';
+import type { RelatedStep } from '@rrmq/queue/internal';
 import type { Grant } from '../../access/tokens.ts';
 import type { Call, MaybeReply } from '../../call.ts';
 import { type Reply, jsonReply } from '../../reply.ts';

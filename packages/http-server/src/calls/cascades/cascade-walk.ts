@@ -1,5 +1,6 @@
-// Predicts which other jobs a delete, a reject or a redrive changes. See `docs/reference/semantics.md#cascades`.
-import type { PeekedMessage, QueueView, RelatedStep } from '@rrmq/queue';
+// Predicts which other jobs a delete, a reject or a redrive changes. See `docs/reference/semantics/removal.md#cascades`.
+import type { PeekedMessage, QueueView } from '@rrmq/queue';
+import type { RelatedStep } from '@rrmq/queue/internal';
 import type { Scan } from '../messages/scanning.ts';
 
 export type Change = 'delete' | 'reject' | 'redrive';

@@ -1,6 +1,7 @@
 // Predicts what one command of a bulk operation does. Each job is counted by the first step that changes it.
 import type { BulkStep, Cascading } from '@rrmq/contract';
-import type { PeekedMessage, RelatedStep, TopicView } from '@rrmq/queue';
+import type { PeekedMessage, TopicView } from '@rrmq/queue';
+import type { RelatedStep } from '@rrmq/queue/internal';
 import type { Call } from '../../call.ts';
 import { CascadeTally } from '../cascades/cascade-counts.ts';
 import {

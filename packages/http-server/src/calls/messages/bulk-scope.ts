@@ -2,7 +2,8 @@
 // page derives from the request and the cursor what the other steps do with that job.
 import type { BulkBody } from '@rrmq/contract';
 import { has } from '@rrmq/contract/features';
-import type { PeekedMessage, QueueView, RelatedStep, TopicView } from '@rrmq/queue';
+import type { PeekedMessage, QueueView, TopicView } from '@rrmq/queue';
+import type { RelatedStep } from '@rrmq/queue/internal';
 import type { Call } from '../../call.ts';
 import { findDependents, findStep, readSteps } from '../cascades/cascade-walk.ts';
 import type { BulkCursor } from './bulk-cursor.ts';

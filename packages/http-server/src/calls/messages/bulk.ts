@@ -1,5 +1,6 @@
 // Runs one step of a bulk operation, in one topic or in all topics. A step proposes at most one change.
-import { type BulkBody, type BulkStep, type V1ReplyOf, sumCascades } from '@rrmq/contract';
+import type { BulkBody, BulkStep, V1ReplyOf } from '@rrmq/contract';
+import { sumCascades } from '@rrmq/contract/internal';
 import { has } from '@rrmq/contract/features';
 import type { QueueView, Redrive, Remove, Replay } from '@rrmq/queue';
 import { checkRepublish, checkTransfer } from '../../access/transfers.ts';

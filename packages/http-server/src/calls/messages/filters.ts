@@ -1,12 +1,7 @@
 // The filters that listing, searching, exporting and bulk changes share.
 import { isUtf8 } from 'node:buffer';
-import {
-  type Attributes,
-  type PeekRange,
-  type PeekedMessage,
-  type QueueView,
-  toLogTime,
-} from '@rrmq/queue';
+import type { Attributes, PeekRange, PeekedMessage, QueueView } from '@rrmq/queue';
+import { toLogTime } from '@rrmq/queue/internal';
 import { type ErrorReply, invalidParameter } from '../../reply.ts';
 import type { Input } from '../../v1-api.ts';
 import { idText } from './job-lookup.ts';

@@ -1,11 +1,6 @@
 import type { Cascading } from '@rrmq/contract';
-import {
-  type MessageState,
-  type PeekedMessage,
-  type Purge,
-  type QueueView,
-  toLogTime,
-} from '@rrmq/queue';
+import type { MessageState, PeekedMessage, Purge, QueueView } from '@rrmq/queue';
+import { toLogTime } from '@rrmq/queue/internal';
 import type { MaybeReply, Call } from '../../call.ts';
 import { queueError, unknownTopic } from '../../queue-errors.ts';
 import { type Reply, jsonReply } from '../../reply.ts';

@@ -1,6 +1,7 @@
 // Checks and previews a redrive with `fromStep`, which makes jobs forget a durable step and all later ones.
 import type { BulkBody, BulkStep } from '@rrmq/contract';
-import type { FoundJob, PeekedMessage, QueueView, RelatedStep, TopicView } from '@rrmq/queue';
+import type { FoundJob, PeekedMessage, QueueView, TopicView } from '@rrmq/queue';
+import type { RelatedStep } from '@rrmq/queue/internal';
 import type { Call } from '../../call.ts';
 import { checkFeature } from '../../cluster-version.ts';
 import { quote } from '../../error-text.ts';

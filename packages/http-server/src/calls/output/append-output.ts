@@ -1,13 +1,12 @@
 import { OUTPUT_VALUE_BYTES_MAX, type V1BodyOf, type V1ReplyOf } from '@rrmq/contract';
 import {
-  type JobOutput,
-  type OutputItem,
   type QueueResult,
   bufferOf,
   commandEffect,
   proposeLaterPart,
   proposeWhole,
 } from '@rrmq/queue';
+import type { JobOutput, OutputItem } from '@rrmq/queue/internal';
 import type { Outcome } from '@rrmq/raft';
 import type { Call, MaybeReply } from '../../call.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../errors.ts';

@@ -1,11 +1,6 @@
 // Finds the output that a request asks for, and tells whether its job has finished.
-import {
-  type FlowStep,
-  type JobId,
-  type OutputPosition,
-  type QueueView,
-  isParked,
-} from '@rrmq/queue';
+import { type FlowStep, type JobId, type QueueView, isParked } from '@rrmq/queue';
+import type { OutputPosition } from '@rrmq/queue/internal';
 import { forbidden } from '../../access/guard.ts';
 import type { Call } from '../../call.ts';
 import { quote } from '../../error-text.ts';

@@ -1,4 +1,4 @@
-import type { OutputEvent, OutputPosition } from '@rrmq/queue';
+import type { OutputEvent, OutputPosition } from '@rrmq/queue/internal';
 import type { Call, MaybeReply } from '../../call.ts';
 import { timeText } from '../../json/message-text.ts';
 import { type Wait, outputTarget } from '../../outcome-waits.ts';

@@ -9,12 +9,12 @@ import {
   type V1ParameterValue,
   emptyTopicStats,
   fieldAt,
-  inheritBackoffCap,
   messageStates,
   parseBody,
   putTopicBodySchema,
   switchNames,
 } from '@rrmq/contract';
+import { inheritBackoffCap } from '@rrmq/contract/internal';
 import {
   type MessageState,
   type OngoingView,

@@ -1,4 +1,4 @@
-import type { OutputEventBody } from '@rrmq/contract';
+import type { OutputEventBody } from '@rrmq/contract/internal';
 import { type History, brief } from './history.ts';
 
 /** An emitted value. It depends only on its position, so any request may send it again. */

@@ -1,0 +1,16 @@
+// Only other RRMQ packages use these names. They can change or disappear in any release.
+
+export { type BulkProgress, type BulkRun, type BulkTotals, runBulkSteps } from '../bulk-steps.ts';
+export { describeCascade, sumCascades } from '../cascades.ts';
+export {
+  type StepAttempt,
+  findStepStart,
+  hasForeignSteps,
+  listStepAttempts,
+  resolveStepPhase,
+} from '../step-timeline.ts';
+export type { StepChangesBody } from '../calls/step-bodies.ts';
+export type { OutputEventBody, SupersededBody } from '../calls/output.ts';
+export { type PastTime, readPastTime, resolveRangeEnd } from '../past-times.ts';
+export { inheritBackoffCap } from '../topic-settings.ts';
+export { FAST_ROUTES } from '../fast-routes.ts';

@@ -1,0 +1,9 @@
+// Only other RRMQ packages use these names. They can change or disappear in any release.
+
+export type { StepPhase } from '../views/job-view.ts';
+export type { OutputEvent, OutputPosition } from '../views/output-view.ts';
+export type { JobOutput, OutputItem } from '../commands/append-output.ts';
+export type { RelatedStep } from '../views/relations-view.ts';
+export { toLogTime, toWallTime } from '../views/clock-offsets.ts';
+export { planIdSkip } from '../commands/skip-ids.ts';
+export { findPathProblem } from '../message/pattern-paths.ts';
