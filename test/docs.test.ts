@@ -51,7 +51,13 @@ describe('links', () => {
   });
 
   it('the tables of contents list every page of the manual', () => {
-    const listed = ['README.md', 'docs/README.md', 'docs/decisions/README.md'].flatMap(linksOf);
+    const listed = [
+      'README.md',
+      'docs/README.md',
+      'docs/decisions/README.md',
+      'docs/reference/http-api.md',
+      'docs/reference/semantics.md',
+    ].flatMap(linksOf);
     const manual = pages.filter((page) => page.startsWith('docs/'));
     expect(manual.filter((page) => !listed.includes(page))).toEqual([]);
   });

@@ -1,26 +1,34 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { markdownReference, openApiDocument } from '@rrmq/contract/openapi';
+import {
+  markdownReference,
+  openApiDocument,
+  placesOf,
+  renderReferencePages,
+} from '@rrmq/contract/openapi';
 
-const file = readFileSync(new URL('../../../docs/reference/http-api.md', import.meta.url), 'utf8');
+const folder = new URL('../../../docs/reference/http-api/', import.meta.url);
+const document = openApiDocument('');
+const pages = renderReferencePages(document);
 
 /** Strips the whitespace and table dashes that the formatter adds. */
 const bare = (text: string): string => text.replaceAll(/[\s-]+/g, '');
 
-describe('docs/reference/http-api.md', () => {
-  it('matches the endpoint tables (run pnpm docs:api to update it)', () => {
-    const reference = bare(markdownReference(openApiDocument('')));
-    expect(bare(file).endsWith(reference)).toBe(true);
+describe('the HTTP API reference', () => {
+  it('has a file for each page, and no others', () => {
+    expect(readdirSync(folder).toSorted()).toEqual([...pages.keys()].toSorted());
   });
 
-  it('links only to headings that exist', () => {
-    const anchors = [...file.matchAll(/^#+ (.*)$/gm)].map(([, title = '']) =>
-      title
-        .toLowerCase()
-        .replaceAll(/[^\w -]/g, '')
-        .replaceAll(' ', '-'),
-    );
-    const links = [...file.matchAll(/\]\(#([^)]+)\)/g)].map(([, anchor = '']) => anchor);
-    expect(links.filter((anchor) => !anchors.includes(anchor))).toEqual([]);
+  it.each([...pages.keys()])('%s matches the endpoint tables (run pnpm docs:api)', (file) => {
+    expect(bare(readFileSync(new URL(file, folder), 'utf8'))).toBe(bare(pages.get(file) ?? ''));
+  });
+
+  it.each([
+    ['the pages', [...pages.values()].join('\n')],
+    ['the single page of markdownReference', markdownReference(document)],
+  ])('describes every endpoint once in %s', (_, text) => {
+    const described = Array.from(text.matchAll(/^`([A-Z]+ \/\S*)`$/gm), ([, route = '']) => route);
+    const routes = placesOf(document).map(({ method, path }) => `${method} ${path}`);
+    expect(described.toSorted()).toEqual(routes.toSorted());
   });
 });

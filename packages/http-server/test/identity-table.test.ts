@@ -1,4 +1,4 @@
-// Checks each cell of the table under "Job identity" in docs/reference/semantics.md. A check is selected by the text of
+// Checks each cell of the table under "Job identity" in docs/reference/semantics/jobs.md. A check is selected by the text of
 // its cell, so a new row, a new column or a changed claim fails until it has a check.
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
@@ -7,7 +7,10 @@ import { EventClient } from './support/event-client.ts';
 import { CALL, JOB, JobCalls, type Json, RUN, SLEEP } from './support/job-calls.ts';
 import { json } from './support/v1-topic-calls.ts';
 
-const page = readFileSync(new URL('../../../docs/reference/semantics.md', import.meta.url), 'utf8');
+const page = readFileSync(
+  new URL('../../../docs/reference/semantics/jobs.md', import.meta.url),
+  'utf8',
+);
 const section = page.split('\n## ').find((text) => text.startsWith('Job identity\n')) ?? '';
 const [header = [], , ...rows] = section
   .split('\n')

@@ -111,7 +111,7 @@ function asOneStep({ stepMs, points }: HistoryBody): HistoryBody {
 const isVolatile = (found: string, told: string): boolean =>
   volatile.some((form) => form.test(found) && form.test(told));
 
-describe('The examples of docs/reference/http-api.md', () => {
+describe('The examples of the HTTP API reference', () => {
   it('return the documented responses when run in order', async () => {
     await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const url = cluster.url(0);

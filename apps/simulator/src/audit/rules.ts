@@ -58,7 +58,7 @@ export interface Lease {
 
 /**
  * Returns the time at which a lease expires. Periods without a leader postpone the deadline, but by no more than the
- * lease duration. See "Leases during failover" in `docs/reference/semantics.md`.
+ * lease duration. See `docs/reference/semantics/delivery.md#leases-during-failover`.
  */
 function endOf({ deadline, lengthMs, gapMsBefore }: Lease, gapMs: number): number {
   return deadline + Math.min(gapMs - gapMsBefore, lengthMs);

@@ -24,8 +24,8 @@ type Conditional = Exclude<
 type Put = Extract<ScheduleCommand, { kind: 'put-schedule' }>;
 
 /**
- * If a run is due and no scheduled run happens for longer than this, the delay counts as an outage. See "Schedules" in
- * `docs/reference/semantics.md`.
+ * If a run is due and no scheduled run happens for longer than this, the delay counts as an outage. See
+ * `docs/reference/semantics/schedules.md`.
  */
 const OUTAGE_MS = 5_000;
 

@@ -2,6 +2,7 @@
 
 export { openApiDocument } from './document.ts';
 export { markdownReference } from './markdown.ts';
+export { renderReferencePages } from './pages.ts';
 export type {
   JsonSchema,
   OpenApiDocument,

@@ -20,7 +20,7 @@ export function markdownReference(document: OpenApiDocument): string {
     ...wrapped(description),
     ...places
       .filter(({ operation }) => operation.tags[0] === name)
-      .flatMap((place) => sectionOf(place, schemas)),
+      .flatMap((place) => sectionOf(place, schemas, '###')),
   ]);
   return [...chapters, '## Error codes', ...errorTables()].join('\n\n');
 }
@@ -41,11 +41,11 @@ const common: Readonly<Record<string, string>> = {
 const COMMON_PARAMETERS = [...Object.keys(common), headers.timeoutMs];
 
 /** Renders the section for one endpoint. */
-function sectionOf(place: Place, schemas: Schemas): string[] {
+export function sectionOf(place: Place, schemas: Schemas, level: '##' | '###'): string[] {
   const { method, path, operation } = place;
   const { operationId, summary, description = '' } = operation;
   return [
-    `### ${titleOf(operationId)}`,
+    `${level} ${titleOf(operationId)}`,
     `\`${method} ${path}\``,
     ...wrapped([summary, description].join(' ').trim()),
     ...parameterTable(operation, schemas),
@@ -231,7 +231,7 @@ function errorList({ responses }: Operation): string[] {
 }
 
 /** Renders the tables of all error codes, for both `/v1` and the root API. */
-function errorTables(): string[] {
+export function errorTables(): string[] {
   const rows = Object.entries({ ...errorCodes, ...problemCodes }).toSorted(
     ([, a], [, b]) => a.status - b.status,
   );
@@ -265,13 +265,13 @@ function codeTable(
 }
 
 /** Returns an operation's section heading. Without an explicit title, `listTopics` becomes `List topics`. */
-function titleOf(operationId: string): string {
+export function titleOf(operationId: string): string {
   const words = operationId.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
   return endpointsById.get(operationId)?.title ?? capitalized(words);
 }
 
 /** Returns the link anchor of a heading. */
-const anchorOf = (title: string): string =>
+export const anchorOf = (title: string): string =>
   title
     .toLowerCase()
     .replaceAll(/[^\w -]/g, '')
@@ -281,7 +281,7 @@ const anchorOf = (title: string): string =>
 const PROSE_MAX = 120;
 
 /** Splits text into paragraphs at blank lines and wraps each one to `PROSE_MAX` columns. */
-function wrapped(text: string): string[] {
+export function wrapped(text: string): string[] {
   return text.split('\n\n').map((paragraph) => {
     const lines = [''];
     for (const word of paragraph.split(/\s+/)) {
@@ -293,7 +293,7 @@ function wrapped(text: string): string[] {
   });
 }
 
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string =>
     `| ${cells.map((cell) => cell.replaceAll('|', '\\|').replaceAll('\n', ' ')).join(' | ')} |`;
   return [line(head), line(head.map(() => '---')), ...rows.map(line)].join('\n');

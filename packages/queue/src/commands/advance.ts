@@ -50,7 +50,7 @@ export const taskRunners: readonly TaskRunner[] = [
  */
 const OBSOLETE_MAX = 1000;
 
-/** Performs due work in the order specified in `docs/reference/semantics.md#time`. */
+/** Performs due work in the order specified in `docs/reference/semantics/cluster.md#time`. */
 function advance(state: QueueState): QueueResult {
   const { budget } = state;
   endLeases(state, budget);

@@ -1,4 +1,4 @@
-// Publishes messages to a topic and its subscribers. See `docs/reference/semantics.md#subscriptions`.
+// Publishes messages to a topic and its subscribers. See `docs/reference/semantics/subscriptions.md`.
 import { PatternMatcher } from '../message/pattern-matcher.ts';
 import {
   ATTRIBUTE_BYTES_PER_COPY,

@@ -1,4 +1,4 @@
-// Appends to the output of a job, and decides what a retry supersedes. See `docs/reference/semantics.md#job-output`.
+// Appends to the output of a job, and decides what a retry supersedes. See `docs/reference/semantics/output.md`.
 import {
   OUTPUT_BYTES_MAX,
   OUTPUT_EVENT_OVERHEAD_BYTES,

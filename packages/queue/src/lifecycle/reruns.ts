@@ -1,4 +1,4 @@
-// Continues a job in a new message after a redrive or a move. See `docs/reference/semantics.md#job-identity`.
+// Continues a job in a new message after a redrive or a move. See `docs/reference/semantics/jobs.md#job-identity`.
 import { has } from '@rrmq/contract/features';
 import { incomingOf } from '../message/incoming-message.ts';
 import { type JobId, withLinks } from '../message/job-fields.ts';

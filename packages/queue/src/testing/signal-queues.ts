@@ -1,4 +1,4 @@
-// Appended signals. See `docs/reference/semantics.md#signal-queues`.
+// Appended signals. See `docs/reference/semantics/durable-steps.md#signal-queues`.
 import type { Signal } from '../commands/signal.ts';
 import type { StepUpdate } from '../commands/step-update.ts';
 import { JOB_STEPS_MAX, SIGNAL_QUEUES_MAX } from '../limits.ts';

@@ -1,4 +1,4 @@
-"""Stores the steps of one job, by the rules of `docs/reference/semantics.md#durable-steps`."""
+"""Stores the steps of one job, by the rules of `docs/reference/semantics/durable-steps.md`."""
 
 from collections import defaultdict, deque
 from collections.abc import Callable

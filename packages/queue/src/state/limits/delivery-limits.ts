@@ -1,5 +1,5 @@
 /*
- * The concurrency and rate rules of topics and keys. See `docs/reference/semantics.md#rate-and-concurrency-limits`.
+ * The concurrency and rate rules of topics and keys. See `docs/reference/semantics/limits.md`.
  *
  * This folder never calls the key queues. The key queues call `isKeyAtLimit`, and `lifecycle/key-review.ts` repeats
  * that check when a key's limits or rate usage change.
