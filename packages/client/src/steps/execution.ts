@@ -106,6 +106,11 @@ export class Execution {
   #activityMs = 0;
   /** The end of the backoff for which a suspended run will take its job back. */
   #returnMs = Infinity;
+  /**
+   * The latest result that the run knew when it decided to suspend its job. A poll can bring a later one before the
+   * request is sent, and the cluster must then refuse the suspension, because the handler has not received that result.
+   */
+  #suspendAt = 0;
   #timer: Timer | undefined;
   #timerMs = Infinity;
   /** Reports the latest progress, if it could not be reported yet. */
@@ -395,9 +400,10 @@ export class Execution {
   }
 
   #suspend(journal: StepJournal): void {
+    if (this.#state !== 'suspending') this.#suspendAt = journal.lastOrder;
     this.#enter('suspending');
     this.#request(async () => {
-      const isSuspended = await this.#recorder.flush(journal, true);
+      const isSuspended = await this.#recorder.flush(journal, this.#suspendAt);
       if (this.#state !== 'suspending') return;
       this.#enter(isSuspended ? 'suspended' : 'idle');
       if (!isSuspended) return;

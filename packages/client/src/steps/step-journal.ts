@@ -41,7 +41,8 @@ export interface RecordRequest {
   readonly updates: readonly StepUpdate[];
   readonly optional: readonly StepName[];
   readonly resetsFailures: boolean;
-  readonly suspends: boolean;
+  /** Suspends the job, unless a step has finished after this position. */
+  readonly suspendAt: number | undefined;
 }
 
 /** The assumed size of a step besides its result, for the limit of `JournalCache`. */
@@ -121,14 +122,14 @@ export class StepJournal {
   }
 
   protected send(
-    { token, updates, suspends }: RecordRequest,
+    { token, updates, suspendAt }: RecordRequest,
     requestMembers: string,
   ): ReturnType<typeof recordSteps> {
     const list = updates.map(
       ({ name, kind, members, extras = '' }) =>
         `{"name":${JSON.stringify(name)},"kind":"${kind}"${members}${this.isLegacy ? '' : extras}}`,
     );
-    const suspension = suspends ? `,"suspend":true,"lastOrder":${this.lastOrder}` : '';
+    const suspension = suspendAt === undefined ? '' : `,"suspend":true,"lastOrder":${suspendAt}`;
     const text = `{"token":${JSON.stringify(token)},"steps":[${list.join(',')}]${suspension}${requestMembers}}`;
     return recordSteps(this.parts, text, updates.length);
   }

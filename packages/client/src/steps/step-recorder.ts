@@ -83,9 +83,9 @@ export class StepRecorder {
     this.#optional.length = 0;
   }
 
-  /** Sends the oldest updates. Returns whether the job is suspended. */
-  async flush(journal: StepJournal, suspends = false): Promise<boolean> {
-    const updates = suspends ? [] : this.#nextBatch();
+  /** Sends the oldest updates, or a suspension at the given order. Returns whether the job is suspended. */
+  async flush(journal: StepJournal, suspendAt?: number): Promise<boolean> {
+    const updates = suspendAt === undefined ? this.#nextBatch() : [];
     // A step must be recorded before it can be marked.
     const isLast = this.#updates.filter((each) => this.#isSendable(each)).length === updates.length;
     const optional = isLast ? this.#optional.slice(0, RECORDED_STEPS_MAX) : [];
@@ -107,7 +107,7 @@ export class StepRecorder {
         updates,
         optional,
         resetsFailures,
-        suspends,
+        suspendAt,
       });
       this.#confirm(updates, optional.length);
       this.#admit(children, true);

@@ -2,6 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { EventEmitter, once } from 'node:events';
 import { Readable } from 'node:stream';
+import { setTimeout } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import {
   type Delivery,
@@ -294,6 +295,35 @@ describe('job.emit', () => {
       for await (const each of next.signals('m', { timeoutMs: 1 })) next.emit(each);
     });
     expect(await readValues()).toEqual([1]);
+  });
+
+  it('gets a signal that arrives while a suspension waits for output to be stored', async () => {
+    await using proxy = await RecordingProxy.start(queue.url);
+    await using proxied = connect(proxy.url, PATIENT);
+    const events = new EventEmitter();
+    proxy.showsCluster = true;
+    proxy.holds = { suffix: '/output', until: once(events, 'signaled') };
+    const polling = until('the worker polls for the signal', async () =>
+      proxy.bodiesOf('/steps/changes').at(0),
+    );
+    proxied.topic(topic.name).consume(
+      async (job) => {
+        // The cluster suspends a job only while one of its waits is open.
+        const approval = Promise.race([job.waitForSignal('approved'), job.sleep('deadline', DAY)]);
+        await polling;
+        job.emit('waiting');
+        return approval;
+      },
+      { idleMs: 200, onError },
+    );
+    await polling;
+    // These pauses let the idle period end, and the poll return. The correct outcome does not depend on them.
+    await setTimeout(400);
+    await topic.signal(id, 'approved', 'yes');
+    await setTimeout(100);
+    events.emit('signaled');
+    expect(await topic.waitFor(id, PATIENT)).toBe('yes');
+    expect([await readValues(), errors]).toEqual([['waiting'], []]);
   });
 
   it('reports a cancellation once, and ends the readers', async () => {

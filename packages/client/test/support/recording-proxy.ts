@@ -9,6 +9,10 @@ export class RecordingProxy implements AsyncDisposable {
   readonly requests: { readonly path: string; readonly body: string }[] = [];
   /** The next request whose path ends with this text takes effect, but its response is lost. */
   losesResponseTo: string | undefined;
+  /** Requests whose path ends with this suffix wait until the promise resolves. */
+  holds: { readonly suffix: string; readonly until: Promise<unknown> } | undefined;
+  /** Whether to report the cluster's version, which durable steps need. The proxy then poses as the node. */
+  showsCluster = false;
   readonly #target: string;
   readonly #server = http.createServer((request, response) => {
     this.#forward(request, response).catch(() => response.destroy());
@@ -43,9 +47,15 @@ export class RecordingProxy implements AsyncDisposable {
   async #forward(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     const { url: path = '', method, headers } = request;
     // Hide the member list, because a client that knows the node's own URL could bypass the proxy.
-    if (path === '/v1/cluster') return void response.writeHead(404).end();
+    if (path === '/v1/cluster' && !this.showsCluster) return void response.writeHead(404).end();
+    if (path === '/v1/cluster') {
+      const view = await (await fetch(this.#target + path)).text();
+      response.setHeader('content-type', 'application/json');
+      return void response.end(view.replaceAll(this.#target, this.url));
+    }
     const body = await buffer(request);
     this.requests.push({ path, body: body.toString() });
+    if (this.holds !== undefined && path.endsWith(this.holds.suffix)) await this.holds.until;
     const isLost = this.losesResponseTo !== undefined && path.endsWith(this.losesResponseTo);
     if (isLost) this.losesResponseTo = undefined;
     const forwarded = http.request(this.#target + path, { method, headers, agent: false });
