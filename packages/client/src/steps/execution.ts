@@ -101,6 +101,8 @@ export class Execution {
   #isScheduled = false;
   /** Whether the code is reacting to a result. */
   #isPrompt = false;
+  /** Whether an earlier run has caught the latest result. That run stored the output of its reaction before it said so. */
+  #wasCaught = false;
   #respondedMs = 0;
   /** The time at which the code last made a call or received a result, before any suspension. */
   #activityMs = 0;
@@ -156,7 +158,8 @@ export class Execution {
     const { state, owner } = this.#calls.outputScope;
     if (state !== 'live') return undefined;
     if (owner !== undefined) return { step: owner.name };
-    return { isReplaying: this.#isReplaying || this.#calls.precedesInterrupted };
+    const repeatsReaction = this.#isPrompt && this.#wasCaught;
+    return { isReplaying: this.#isReplaying || this.#calls.precedesInterrupted || repeatsReaction };
   }
 
   /** The job's current failure count. */
@@ -303,6 +306,7 @@ export class Execution {
     const released = next ?? this.#calls.releaseHeld(journal, held);
     if (typeof released === 'number') this.#wakeAt(released);
     else {
+      this.#wasCaught = journal.steps.get(released.key)?.phase === 'caught';
       this.#calls.deliver(journal, released);
       [this.#isPrompt, this.#activityMs] = [true, performance.now()];
       this.wake();

@@ -157,7 +157,10 @@ class Run:
         output = self._consumer.output.open(self.delivery)
         if scope.owner is None:
             # A function that its output has recorded has no place in the order, but is part of the past.
-            output.add(value, is_replaying=self._is_replaying or bool(self._ledger.interrupted))
+            is_past = self._is_replaying or bool(self._ledger.interrupted)
+            # The run that caught a failure stored the output of its reaction before it said so.
+            repeats_reaction = self._reacting is not None and self._reacting.step.phase == "caught"
+            output.add(value, is_replaying=is_past or repeats_reaction)
         elif scope.is_in_function and self.state is not RunState.ENDED:
             output.add(value, scope.owner.name)
 
