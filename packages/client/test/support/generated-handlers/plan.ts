@@ -64,7 +64,12 @@ export const isIdle = (open: readonly Activity[]): boolean =>
 export function pointsOf(script: Script, plan: Plan): number[] {
   if (plan.interruption === 'none') return [0];
   const ticks = Array.from({ length: script.lastTick + 1 }, (_, tick) => tick);
-  return ticks.filter((tick) => isTestable(script, plan, tick) && !losesWork(script, plan, tick));
+  return ticks.filter(
+    (tick) =>
+      isTestable(script, plan, tick) &&
+      !losesWork(script, plan, tick) &&
+      !forgetsTimer(script, tick),
+  );
 }
 
 function isTestable(script: Script, { interruption }: Plan, tick: number): boolean {
@@ -85,6 +90,24 @@ function mayRetryFailures(script: Script, tick: number): boolean {
   );
   const escapes = tick === script.lastTick && script.outcome.startsWith('threw');
   return (throws || escapes) && [...script.plainFailures.values()].some((each) => each < tick);
+}
+
+/**
+ * Returns whether a timer has won a race before the other branch made a durable call, and the function that followed is
+ * still running. Nothing records the winner until that function ends, which is why the guide recommends `job.sleep`.
+ */
+function forgetsTimer(script: Script, tick: number): boolean {
+  const { activities } = script;
+  return activities.some(
+    ({ kind, twist, endTick: firedTick }) =>
+      kind === 'timer' &&
+      twist === undefined &&
+      firedTick <= tick &&
+      openAfter(script, firedTick - 1).every(isOrdinary) &&
+      activities.some(
+        (each) => each.kind === 'function' && each.startTick === firedTick && each.endTick >= tick,
+      ),
+  );
 }
 
 /** Returns whether this is the documented limit: a worker exits during work outside a step, and its job is suspended. */
