@@ -196,7 +196,7 @@ class BaseTopics:
             self._warned.add(name)
             log.warning(
                 "Topic %r differs from its definition: %s. ensure() never changes an existing topic. "
-                'Apply the definition with "rrmq topic update" or "rrmq apply".',
+                'Apply the definition with "rrmq topic set" or "rrmq apply".',
                 name,
                 differences,
             )
