@@ -1,0 +1,75 @@
+"""Runs the Python snippets of the guides that show both SDKs side by side."""
+
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+
+import pytest
+from cluster import ROOT, TIMEOUT, Cluster, until
+
+# These guides have tests of their own, or show only fragments.
+TESTED_ELSEWHERE = {"django", "migrating", "other-languages", "python", "python-workers", "sqs", "testing"}
+
+PAGES = {
+    page.stem: snippets
+    for page in sorted((ROOT / "docs/guides").glob("*.md"))
+    if page.stem not in TESTED_ELSEWHERE
+    and (snippets := re.findall(r"^```python\n(.*?)^```$", page.read_text(), re.S | re.M))
+}
+
+# Reports when a snippet is inside `consume`, which is when the SDK handles SIGTERM.
+ANNOUNCE_WORKER = """
+import signal, threading, time
+
+def announce():
+    while signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+        time.sleep(0.01)
+    open({path!r}, "w").close()
+
+threading.Thread(target=announce, daemon=True).start()
+"""
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """Has its own topics, because these guides reuse names from the Python guide."""
+    with Cluster(tmp_path_factory.mktemp("cluster"), "--election-timeout-ms", "2000") as cluster:
+        until(cluster.find_leader)
+        yield cluster
+
+
+def run_snippet(cluster: Cluster, snippet: str) -> str:
+    marker = cluster.folder / "consuming"
+    marker.unlink(missing_ok=True)
+    prelude = f"import rrmq\nclient = rrmq.connect({cluster.urls})\n"
+    code = ANNOUNCE_WORKER.format(path=str(marker)) + prelude + snippet + "\nclient.close()"
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "packages/python/src")}
+    program = subprocess.Popen(
+        [sys.executable, "-c", code], env=environment, stdout=subprocess.PIPE, text=True
+    )
+    try:
+        if ".consume(" in snippet:
+            [topic] = re.findall(r'\.topic\("(.+?)"\)', snippet)
+            until(lambda: marker.exists() or program.poll() is not None)
+            until(lambda: not any(map(cluster.stats(topic).get, ("ready", "leased", "delayed"))))
+            program.terminate()
+        output, _ = program.communicate(timeout=TIMEOUT)
+    finally:
+        program.kill()
+    assert program.returncode == 0, snippet
+    return output
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_the_snippets_print_what_they_claim(cluster: Cluster, page: str) -> None:
+    # The first snippet of the workers guide is the prelude itself, with the ports of a local cluster.
+    for snippet in (each for each in PAGES[page] if "rrmq.connect(" not in each):
+        output = run_snippet(cluster, snippet)
+        if claims := re.findall(r"# Prints (.*)", snippet):
+            assert output.splitlines() == claims
+
+
+def test_the_main_guides_show_python() -> None:
+    assert {"workers", "jobs", "durable-steps", "retries-and-dead-letters", "schedules"} <= set(PAGES)
