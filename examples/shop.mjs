@@ -1,6 +1,6 @@
 // Simulates a small shop with orders, emails, reminders and a nightly report. See README.md for how to run it.
 import { setTimeout } from 'node:timers/promises';
-import { Reject, connect } from '@rrmq/client';
+import { Reject, connect, defineTopic } from '@rrmq/client';
 
 /** @typedef {{ customer: string, item: string, euros: number }} Order */
 /** @template Body @typedef {import('@rrmq/client').Topic<Body>} Topic */
@@ -20,24 +20,23 @@ const reports = client.topic('shop.reports');
 
 // 1. Set up the topics and the schedule. These calls are safe to repeat on every start.
 
-const ifNotExists = { ifNotExists: true };
-await client.topics.create(
-  orders.name,
-  {
-    maxFailures: 3,
-    backoff: { initialMs: 200 },
-    // Each customer is a key, limited to one order at a time and five per second. The wholesaler has higher limits.
-    keys: {
-      rate: { limit: 5, periodMs: 1000 },
-      exceptions: { acme: { concurrency: 3, rate: null } },
+await client.topics.ensure([
+  defineTopic(orders.name, {
+    settings: {
+      maxFailures: 3,
+      backoff: { initialMs: 200 },
+      // Each customer is a key, limited to one order at a time and five per second. The wholesaler has higher limits.
+      keys: {
+        rate: { limit: 5, periodMs: 1000 },
+        exceptions: { acme: { concurrency: 3, rate: null } },
+      },
     },
-  },
-  ifNotExists,
-);
-// The email provider accepts 600 emails per minute, so any excess waits in the topic.
-await client.topics.create(mails.name, { rate: { limit: 600, periodMs: 60_000 } }, ifNotExists);
-await client.topics.create(reminders.name, {}, ifNotExists);
-await client.topics.create(reports.name, {}, ifNotExists);
+  }),
+  // The email provider accepts 600 emails per minute, so any excess waits in the topic.
+  defineTopic(mails.name, { settings: { rate: { limit: 600, periodMs: 60_000 } } }),
+  reminders.name,
+  reports.name,
+]);
 
 // Orders from the web shop are copied to the email topic, atomically with the publish.
 await client.topics.subscribe(mails.name, orders.name, { filter: { via: 'web' } });

@@ -83,8 +83,8 @@ function completeProgram(code: string): string {
 function prepareScript(page: string, cluster: TestCluster): string {
   const blocks = page.matchAll(/(?:as `([\w.]+)`:\n\n)?^```(js|sh)\n(.*?)^```$/gms);
   return Array.from(blocks, ([, savedAs, language, code = ''], index) => {
-    // first-start.test.ts and tarballs.test.ts cover the installation commands.
-    if (language === 'sh') return /^np[mx] /.test(code) ? '' : code;
+    // tarballs.test.ts and `pnpm release:rehearse` cover the installation commands.
+    if (language === 'sh') return /^np[mx] /m.test(code) ? '' : code;
     const file = savedAs ?? `snippet-${index}.mjs`;
     writeFileSync(cluster.folder.file(file), completeProgram(code));
     return savedAs === undefined ? `node ${file}\n` : '';

@@ -97,11 +97,11 @@ const listPeers = (major: keyof typeof TEST_NESTJS): string[] => [
   'pg@8.23.1',
 ];
 
-/** Returns a guide's code blocks. `prefix` replaces the scope in the imports of the NestJS module and the outbox. */
-function readSnippets(guide: string, language: string, prefix: string): string[] {
+/** Returns a guide's code blocks. After an install from Git, `prefix` starts the imports of all modules except the SDK. */
+function readSnippets(guide: string, language: string, prefix?: string): string[] {
   const text = readFileSync(join(repository, 'docs/guides', guide), 'utf8').replaceAll(
-    /@rrmq\/(?=nestjs|outbox)/g,
-    prefix,
+    /@?rrmq\/(?=nestjs|outbox|embedded)/g,
+    (original) => prefix ?? original,
   );
   const blocks = text.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'gms'));
   return Array.from(blocks, ([, code = '']) => code);
@@ -111,7 +111,7 @@ function readSnippets(guide: string, language: string, prefix: string): string[]
 async function useGuides(
   project: InstalledProject,
   type: 'module' | 'commonjs',
-  prefix = '@rrmq/',
+  prefix?: string,
 ): Promise<void> {
   await project.run('npm', 'pkg', 'set', `type=${type}`);
   const files = readSnippets('nestjs.md', 'ts', prefix).map((code) => {
@@ -150,7 +150,8 @@ async function useGuides(
 }
 
 const WITH_INTEGRATIONS = [
-  `@rrmq/client@file:${packed('rrmq')}`,
+  packed('rrmq'),
+  packed('@rrmq/client'),
   packed('@rrmq/nestjs'),
   packed('@rrmq/outbox'),
 ];
@@ -193,7 +194,7 @@ describe('the packed files', () => {
   });
 });
 
-/** Minutes in all: `pnpm verify:install` runs them. */
+/** Minutes in all: `pnpm test:long install` runs them. */
 function describeOtherWays(): void {
   it('rrmq under the name @rrmq/client gives the same, with types, also after npm ci', async () => {
     using project = new InstalledProject();

@@ -12,7 +12,7 @@ import { UserProject, repository } from '../support/user-project.ts';
 let project: UserProject;
 
 beforeAll(() => {
-  project = new UserProject({ '@rrmq/client': '.' });
+  project = new UserProject({ rrmq: '.', '@rrmq/client': 'packages/client' });
 });
 
 afterAll(() => project[Symbol.dispose]());
@@ -131,7 +131,7 @@ describe.each([
   });
 
   it('runs the embedded queue if it is external, and says so if it is not', async () => {
-    const entry = '@rrmq/client/embedded';
+    const entry = 'rrmq/embedded';
     const contents = `import { startEmbedded } from '${entry}';
       ${application('const queue = await startEmbedded();')}`;
     const external = await bundle(contents, project.folder, [entry]);

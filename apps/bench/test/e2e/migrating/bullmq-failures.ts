@@ -197,7 +197,7 @@ export const FAILURES: Scenarios<BullSide> = {
     },
     async rrmq(side) {
       await runAll(side, { bad: {}, good: {} });
-      await side.topic.deadLetters.redrive();
+      await side.client.jobs.redrive({ topic: side.topic });
       await side.started(3);
       return side.finish();
     },
