@@ -18,7 +18,7 @@ const SLOW = [
   'packages/queue/test/{changed-messages,flushing,packed-dedup,planted-damage,ready-times,write-back}',
   'packages/queue/test/{job-footprint,recorded-logs,watched-jobs}',
   'packages/http-server/test/{transfers,unused-input}',
-  'test/release',
+  'test/{release,site}',
   'packages/raft/test/log/log-crash',
   'packages/raft/test/replica/{cluster,errors,simulate,upgrades}',
   'packages/raft/test/scenarios/*',

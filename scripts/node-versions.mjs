@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { run } from './packing/commands.mjs';
+import { fetchNode } from './packing/commands.mjs';
 import { root } from './packing/workspace.mjs';
 
 const RECOMMENDED = readFileSync(join(root, '.node-version'), 'utf8').trim();
@@ -31,26 +31,6 @@ const SHORT = [
   ...e2e('leadership', 'locks'),
   '--testNamePattern=a rolling restart|TLS is spoken by nodes',
 ];
-
-/**
- * Returns the path of a Node.js binary. The `node` package is not used because it needs an install script, which npm
- * may be configured to skip.
- * @param {string} version
- */
-function fetchNode(version) {
-  const { platform, arch } = process;
-  const prefix = platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node';
-  const name = `${prefix}-${platform === 'win32' ? 'win' : platform}-${arch}@${version}`;
-  const npx = ['--yes', '--prefer-offline', '--loglevel=error', `--package=${name}`];
-  const [found = '', path = ''] = run('npx', [
-    ...npx,
-    'node',
-    '--print',
-    "process.version + '|' + process.execPath",
-  ]).split('|');
-  if (!`${found}.`.startsWith(`v${version}.`)) throw new Error(`npx ran Node.js ${found}`);
-  return { found, path };
-}
 
 /**
  * @param {string} version
