@@ -4,9 +4,18 @@
  * claim them. Each tarball bundles its workspace dependencies in `dist/node_modules`, where Node.js and TypeScript
  * resolve them but npm ignores them.
  */
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join, posix, resolve } from 'node:path';
+import { resolveLinks } from '../release/repository.mjs';
 import { run } from './commands.mjs';
 import { catalogRange, readPackages, root } from './workspace.mjs';
 
@@ -15,11 +24,12 @@ import { catalogRange, readPackages, root } from './workspace.mjs';
 /**
  * @typedef {object} Release
  * @property {string} version
- * @property {string} repositoryUrl npm compares it with the repository that a provenance statement names.
+ * @property {string} repository Its web address. npm compares it with the repository that a provenance statement names.
+ * @property {ReadonlyMap<string, string>} [changes] The new contents of the files that the release commit will change.
  */
 
 /** The packages that the root `rrmq` package bundles. */
-const IN_RRMQ = [
+export const IN_RRMQ = [
   'rrmq-node',
   '@rrmq/cli',
   '@rrmq/client',
@@ -106,7 +116,9 @@ function manifestOf(each, release) {
   const directory = each.folder === '.' ? undefined : each.folder;
   return {
     ...manifest,
-    repository: { type: 'git', url: release.repositoryUrl, directory },
+    homepage: `${release.repository}#readme`,
+    bugs: `${release.repository}/issues`,
+    repository: { type: 'git', url: `git+${release.repository}.git`, directory },
     publishConfig: { access: 'public', provenance: true },
   };
 }
@@ -159,18 +171,38 @@ export function assemble(each, target, release) {
 }
 
 /**
+ * @param {Package} each
+ * @param {Release} [release]
+ * @returns {string}
+ */
+function readReadme({ folder }, release) {
+  const file = posix.join(folder, 'README.md');
+  const text = release?.changes?.get(file) ?? readFileSync(join(root, file), 'utf8');
+  return release === undefined ? text : resolveLinks(text, folder, release);
+}
+
+/**
+ * Returns the packages that a release publishes, in dependency order.
+ * @returns {Package[]}
+ */
+export function listPublicPackages() {
+  const rank = (/** @type {Package} */ { manifest }) =>
+    PEERS.includes(manifest.name) ? PEERS.indexOf(manifest.name) : PEERS.length;
+  return packages
+    .filter(({ manifest }) => manifest.publishConfig?.access === 'public')
+    .toSorted((a, b) => rank(a) - rank(b));
+}
+
+/**
  * Packs every public package and returns the tarballs in dependency order.
  * @param {string} destination
  * @param {Release} [release]
  * @param {readonly string[]} [only] Restricts the tarballs to these packages.
  */
 export function packAll(destination, release, only) {
-  const rank = (/** @type {Package} */ { manifest }) =>
-    PEERS.includes(manifest.name) ? PEERS.indexOf(manifest.name) : PEERS.length;
-  const published = packages
-    .filter(({ manifest }) => manifest.publishConfig?.access === 'public')
-    .filter(({ manifest }) => only?.includes(manifest.name) ?? true)
-    .toSorted((a, b) => rank(a) - rank(b));
+  const published = listPublicPackages().filter(
+    ({ manifest }) => only?.includes(manifest.name) ?? true,
+  );
   const stage = mkdtempSync(join(tmpdir(), 'rrmq-pack-'));
   try {
     const folders = published.map((each, index) => {
@@ -182,8 +214,7 @@ export function packAll(destination, release, only) {
       for (const name of each.manifest.files?.filter((path) => path.startsWith('deploy/')) ?? []) {
         cpSync(join(root, name), join(folder, name), { recursive: true });
       }
-      const readme = join(root, each.folder, 'README.md');
-      if (existsSync(readme)) cpSync(readme, join(folder, 'README.md'));
+      writeFileSync(join(folder, 'README.md'), readReadme(each, release));
       return folder;
     });
     const out = resolve(destination);

@@ -23,6 +23,9 @@ import { fileURLToPath } from 'node:url';
 
 export const root = fileURLToPath(new URL('../../', import.meta.url));
 
+/** The folder that receives the files of a release. */
+export const RELEASE_FOLDER = join(root, 'out/release');
+
 /**
  * @param {string} folder
  * @returns {Package}

@@ -1,0 +1,102 @@
+/**
+ * Creates a release from the current build. It sets one version everywhere, updates the changelog, packs the tarballs,
+ * commits and tags. On an existing release commit it only packs, which is what the release workflow needs. It never
+ * pushes or publishes.
+ */
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { parseArgs } from 'node:util';
+import { exitOnError, run } from '../packing/commands.mjs';
+import { packAll } from '../packing/tarballs.mjs';
+import { RELEASE_FOLDER, readPackage, root } from '../packing/workspace.mjs';
+import { findRepository, git } from './repository.mjs';
+import { planChanges } from './versions.mjs';
+
+/** @import { Release } from '../packing/tarballs.mjs' */
+
+const USAGE = 'Usage: pnpm release <version> [--dry-run] [--repository <URL>]';
+const VERSION = /^(?:(?:0|[1-9]\d*)\.){2}(?:0|[1-9]\d*)(?:-[a-z]+\.(?:0|[1-9]\d*))?$/;
+
+/** @returns {string} */
+const readChangelog = () => readFileSync(join(root, 'CHANGELOG.md'), 'utf8');
+
+/**
+ * Orders versions as SemVer does: a prerelease comes before its release.
+ * @param {string} version
+ * @param {string} other
+ * @returns {boolean}
+ */
+function isBefore(version, other) {
+  const key = (/** @type {string} */ each) => (each.includes('-') ? each : `${each}-zzzz`);
+  return key(version).localeCompare(key(other), 'en', { numeric: true }) < 0;
+}
+
+/**
+ * Checks that a version can be released, and returns the changed files. The release commit itself needs no changes.
+ * @param {Release} release
+ * @returns {Map<string, string>}
+ */
+function planRelease(release) {
+  const { version } = release;
+  const current = readPackage('.').manifest.version;
+  if (isBefore(version, current)) {
+    throw new Error(`${version} is older than the current version ${current}.`);
+  }
+  const tag = `v${version}`;
+  const isInChangelog = readChangelog().includes(`\n## ${version} `);
+  if (git('tag', '--list', tag, '--points-at', 'HEAD') !== '') {
+    if (version === current && isInChangelog) return new Map();
+    throw new Error(
+      `The tag ${tag} is not on a release commit. Delete the tag, and run "pnpm release ${version}".`,
+    );
+  }
+  if (git('tag', '--list', tag) !== '' || isInChangelog) {
+    throw new Error(`${version} is already released. To pack it again, check out ${tag}.`);
+  }
+  return planChanges(current, release);
+}
+
+/**
+ * @param {ReadonlyMap<string, string>} changes
+ * @returns {void}
+ */
+function writeChanges(changes) {
+  for (const [file, text] of changes) writeFileSync(join(root, file), text);
+  // A version of another length changes the widths of Markdown tables.
+  run(process.execPath, ['node_modules/oxfmt/bin/oxfmt', ...changes.keys()]);
+}
+
+exitOnError(() => {
+  const { values, positionals } = parseArgs({
+    options: { 'dry-run': { type: 'boolean' }, repository: { type: 'string' } },
+    allowPositionals: true,
+  });
+  const [version = ''] = positionals;
+  if (positionals.length !== 1 || !VERSION.test(version)) {
+    throw new Error(`Specify one version, such as 1.2.3 or 1.2.3-rc.1.\n${USAGE}`);
+  }
+  const isDry = values['dry-run'] === true;
+  const release = { version, repository: findRepository(values.repository) };
+  if (!isDry && git('status', '--porcelain') !== '') {
+    throw new Error('The working tree has uncommitted changes. Commit or stash them first.');
+  }
+  const changes = planRelease(release);
+
+  // Pack first, so that a failure leaves the repository unchanged.
+  rmSync(RELEASE_FOLDER, { recursive: true, force: true });
+  mkdirSync(RELEASE_FOLDER, { recursive: true });
+  const files = packAll(RELEASE_FOLDER, { ...release, changes });
+  writeFileSync(
+    join(RELEASE_FOLDER, 'CHANGELOG.md'),
+    changes.get('CHANGELOG.md') ?? readChangelog(),
+  );
+  console.log(
+    `Wrote ${files.length} tarballs and the changelog to ${relative(root, RELEASE_FOLDER)}.`,
+  );
+  if (isDry || changes.size === 0) return;
+
+  writeChanges(changes);
+  git('commit', '--all', '--message', `Release ${version}`);
+  git('tag', '--annotate', `v${version}`, '--message', `Release ${version}`);
+  console.log(`Committed and tagged. To publish, run: git push origin HEAD v${version}`);
+});
