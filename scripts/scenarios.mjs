@@ -1,5 +1,5 @@
 /**
- * Prints the tests that cover each scenario in docs/internals/scenarios.md. Run it with `pnpm scenarios`.
+ * Prints the tests that cover each scenario in docs/internals/scenarios.md. Run it with `node scripts/scenarios.mjs`.
  *
  * A test claims a scenario by putting its ID in the title, and a transcript by putting it on the first line. The script
  * fails if a scenario is neither tested nor listed under "Left out", if it is both, or if an ID is unknown.

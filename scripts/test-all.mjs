@@ -1,11 +1,12 @@
 /**
- * Runs the steps of `npm test`: the build, static checks, and all Jest suites except the slow one. With `--slow`, runs the
+ * Runs the steps of `npm test`: the installation, the build, static checks, and all Jest suites except the slow one. With `--slow`, runs the
  * steps of `npm run test:slow` instead: the build, a short benchmark, a short run on the recommended Node.js version, and
  * the slow suite. A failed step fails the run but does not stop later steps. Other arguments are passed to Jest, can
  * select tests of any suite, and skip the two short runs.
  */
 import { spawnSync } from 'node:child_process';
 import { delimiter, join } from 'node:path';
+import { installDependencies } from './packing/commands.mjs';
 
 // npx puts the directory of Node.js first on the PATH, where a system Python would hide the virtual environment.
 const { VIRTUAL_ENV, PATH = '' } = process.env;
@@ -42,6 +43,7 @@ function tryRecommendedNode() {
   else if (status !== 2) failedSteps.push('node-version');
 }
 
+installDependencies();
 const isBuilt = run('build', ['build']);
 if (!isSlow) run('check', ['check']);
 else if (isBuilt && jestArguments.length === 0) {

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { Server } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { runInContext } from 'node:vm';
-import NodeEnvironment from 'jest-environment-node';
+import { TestEnvironment as NodeEnvironment } from 'jest-environment-node';
 
 /**
  * Collects the objects on which a method is called.
@@ -61,6 +61,7 @@ export default class TestEnvironment extends NodeEnvironment {
     this.#setupFiles = projectConfig.setupFiles;
     if (readFileSync(testPath, 'utf8').includes("from 'fast-check'"))
       this.#setupFiles.push(DEFAULT_SEED);
+    assert(this.context !== null);
     runInContext(
       `const {
         Array, ArrayBuffer, BigInt, Boolean, Buffer, DataView, Error, JSON, Map, Math, Number, Object, Promise, Proxy,
@@ -70,6 +71,7 @@ export default class TestEnvironment extends NodeEnvironment {
     );
   }
 
+  /** @override */
   async teardown() {
     if (this.#setupFiles.at(-1) === DEFAULT_SEED) this.#setupFiles.pop();
     for (const server of servers) if (server.listening) server.close();

@@ -258,7 +258,6 @@ describe('package layers', () => {
 describe('versions', () => {
   it('pnpm has one version, wherever it is named', () => {
     const { packageManager = 'missing', scripts = {} } = manifest;
-    expect(scripts['prestart']).toContain(packageManager);
     expect(scripts['test']).toContain(packageManager);
     const elsewhere = files.filter((file) => !['CHANGELOG.md', 'pnpm-lock.yaml'].includes(file));
     const named = findAll(/pnpm@\d+\.\d+\.\d+/g, elsewhere);

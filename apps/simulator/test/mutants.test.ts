@@ -5,7 +5,7 @@ import { MUTANTS } from '../src/mutants.ts';
 
 const program = join(import.meta.dirname, '../dist/main.js');
 
-/** Mutants that are caught within a few seeds. The first 17 cover every area. `pnpm mutants` runs the full set. */
+/** Mutants that are caught within a few seeds. The first 17 cover every area. `pnpm test:long mutants` runs the full set. */
 const QUICK = [
   'rule-changed-without-version',
   'forget-vote-on-restart',

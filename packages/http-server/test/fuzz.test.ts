@@ -7,7 +7,7 @@ import { type FuzzedRequest, fuzzed } from './support/fuzz-requests.ts';
 import { JobCalls, RUN } from './support/job-calls.ts';
 import { type Answer, type NodeUnderTest, startNode } from './support/node-under-test.ts';
 
-/** Requests per operation. `pnpm fuzz:api` sends many more. */
+/** Requests per operation. `pnpm test:long requests` sends many more. */
 const runs = Number(process.env['RRMQ_FUZZ_RUNS'] ?? 40);
 const seed = Number(process.env['RRMQ_FUZZ_SEED'] ?? 1);
 

@@ -8,7 +8,7 @@ import { violationsOf } from './support/flow-audit.ts';
 import { type Attempt, RECEIPTS, STEP_TOPICS, planFlow } from './support/flow-plans.ts';
 import { WorkerPool, strike } from './support/flow-workers.ts';
 
-/** `pnpm chaos --test flow-storm --rounds 30` runs the long version, with 200 flows. */
+/** `pnpm test:long flows` runs the long version, with 200 flows. */
 const ROUNDS = Number(process.env['RRMQ_CHAOS_ROUNDS'] ?? '2');
 const SEED = Number(process.env['RRMQ_CHAOS_SEED'] ?? '1');
 const FLOWS = Math.ceil((ROUNDS * 200) / 30);

@@ -4,7 +4,7 @@ import { until } from '../support/until.ts';
 import { v1 } from '../support/v1-calls.ts';
 import { FollowerLoad, faultsOf } from './support/follower-load.ts';
 
-/** `pnpm chaos:forwarding` runs the long version: two minutes, with a kill every five seconds. */
+/** `pnpm test:long forwarding` runs the long version: two minutes, with a kill every five seconds. */
 const ROUNDS = Number(process.env['RRMQ_CHAOS_ROUNDS'] ?? '3');
 const ROUND_MS = Number(process.env['RRMQ_CHAOS_ROUND_MS'] ?? '0');
 const ROUND_MS_MAX = 60_000;

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../support/test-cluster.ts';
 import { killLeaders } from './support/kill-storm.ts';
 
-/** `pnpm chaos --rounds 20` runs the long version. */
+/** `pnpm test:long kills` runs the long version. */
 const ROUNDS = Number(process.env['RRMQ_CHAOS_ROUNDS'] ?? '3');
 const ROUND_MS_MAX = 30_000;
 

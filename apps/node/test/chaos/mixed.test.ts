@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Workload } from './support/mixed/workload.ts';
 
-/** `pnpm chaos:mixed --minutes 30 --seed 7` runs the long version. */
+/** `pnpm test:long mixed --minutes 30 --seed 7` runs the long version. */
 const SEED = Number(process.env['RRMQ_CHAOS_SEED'] ?? '1');
 const DURATION_MS = Number(process.env['RRMQ_CHAOS_MINUTES'] ?? '0') * 60_000;
 

@@ -5,7 +5,7 @@ import { SimRandom } from '@rrmq/raft/testing';
 import { TestCluster } from '../support/test-cluster.ts';
 import { WorkerPool, strike } from './support/flow-workers.ts';
 
-/** `pnpm chaos --test step-storm --rounds 30` runs the long version, with 500 jobs. */
+/** `pnpm test:long steps` runs the long version, with 500 jobs. */
 const ROUNDS = Number(process.env['RRMQ_CHAOS_ROUNDS'] ?? '2');
 const SEED = Number(process.env['RRMQ_CHAOS_SEED'] ?? '1');
 const JOBS = Math.ceil((ROUNDS * 500) / 30);

@@ -4,7 +4,7 @@ import { type Topic, connect } from '@rrmq/client';
 import { TestCluster } from '../support/test-cluster.ts';
 import { until } from '../support/until.ts';
 
-/** `pnpm chaos --test workflows --rounds 30` runs the long version. */
+/** `pnpm test:long schedules` runs the long version. */
 const ROUNDS = Number(process.env['RRMQ_CHAOS_ROUNDS'] ?? '3');
 const TIMEOUT_MS = (ROUNDS + 2) * 30_000;
 

@@ -130,7 +130,7 @@ export class Program {
 function builtFile(program: keyof typeof PROGRAMS): string {
   const fileIn = (path: string): string =>
     fileURLToPath(new URL(PROGRAMS[program] + path, import.meta.url));
-  if (!existsSync(fileIn('dist'))) throw new Error('build first: pnpm build:js');
+  if (!existsSync(fileIn('dist'))) throw new Error('build first: pnpm build');
   return fileIn(`bin/${program}.js`);
 }
 

@@ -1,6 +1,6 @@
 /**
  * Checks the contract of durable steps with random handlers. Whatever interrupts a handler on the SDK, it must do what
- * it does in memory without interruption. `pnpm fuzz:handlers` runs the long campaign.
+ * it does in memory without interruption. `pnpm test:long handlers` runs the long campaign.
  */
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';

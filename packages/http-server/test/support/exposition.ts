@@ -1,5 +1,5 @@
 /** One sample in the output of `/metrics`. */
-export interface Sample {
+interface Sample {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;

@@ -6,7 +6,7 @@ import { isOrdinary } from './plan.ts';
 import { isConcurrent, isOuterStep } from './program.ts';
 
 /** An emitted value. `run` acts like a timestamp, which differs each time that the handler resumes. */
-export interface Line {
+interface Line {
   readonly text: string;
   readonly run?: number;
 }

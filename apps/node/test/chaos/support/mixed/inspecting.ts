@@ -4,15 +4,7 @@ import { bodyOf } from './bodies.ts';
 import { type KnownMessage, jobIdOf } from './ledger.ts';
 import { KEYS, newJob, publish } from './publishing.ts';
 
-export const STATES = [
-  'all',
-  'ready',
-  'leased',
-  'delayed',
-  'waiting',
-  'dead',
-  'completed',
-] as const;
+const STATES = ['all', 'ready', 'leased', 'delayed', 'waiting', 'dead', 'completed'] as const;
 
 /** Long enough for a tag and a result. */
 export const PREVIEW_BYTES = 40;
