@@ -6,28 +6,43 @@ const UNIT = [
   'apps/dashboard/test/*',
 ];
 
-/** Real clusters, random campaigns and exhaustive sweeps. `npm run test:slow` runs them, and `npm test` runs the others. */
+/** `npm run test:slow` runs these tests, and `npm test` runs the others. */
 const SLOW = [
+  // Real clusters, programs and builds
   'apps/node/test/{chaos,e2e}/*',
   'packages/*/test/e2e/*',
-  'apps/bench/test/{programs,e2e/*}',
-  'apps/cli/test/{cascades,config,control-characters,incidents,many-subscribers,reference,steps,topic-losses,work}',
-  'apps/simulator/test/{campaign,mutants,simulator}',
-  'packages/http-server/test/{fuzz,generated-cascades,reason-grouping,slow-clients,v1-backup,v1-errors,wait-costs}',
-  'packages/queue/test/{crafted-backups,every-row,job-records,key-histories,model,sound-stores}',
-  'packages/queue/test/{changed-messages,flushing,packed-dedup,planted-damage,ready-times,write-back}',
-  'packages/queue/test/{job-footprint,recorded-logs,watched-jobs}',
-  'packages/http-server/test/{transfers,unused-input}',
-  'test/{release,site}',
-  'packages/raft/test/log/log-crash',
+  'apps/bench/test/{load,programs,e2e/*}',
+  'apps/cli/test/{cascades,completion,config,control-characters,exact-bodies,hints,incidents,job-output}',
+  'apps/cli/test/{many-subscribers,reference,steps,top,topic-losses,work}',
+  'test/{node-range,release,site}',
+
+  // Random campaigns
+  'apps/simulator/test/{campaign,fifo-monitor,lease-monitor,lease-search,mutants,simulator}',
+  'packages/http-server/test/{fuzz,generated/*,generated-cascades,message-fast-path}',
+  'packages/queue/test/{changed-messages,deferred-rows,flushing,held-families,job-records,journaled-rows}',
+  'packages/queue/test/{key-histories,machine,mixed-bodies,model,packed-dedup,ready-times,restore,runs}',
+  'packages/queue/test/{semantics/rate-windows,snapshot,some-jobs,sound-stores,watched-jobs,write-back}',
+  'packages/raft/test/{core/chaos,log/log-crash,scenarios/*}',
   'packages/raft/test/replica/{cluster,errors,simulate,upgrades}',
-  'packages/raft/test/scenarios/*',
+  'packages/sqs/test/{malformed-input,signature-fuzz}',
+
+  // Exhaustive sweeps
+  'packages/http-server/test/{error-details,identity-table,reason-grouping,unused-input,v1-errors}',
+  'packages/queue/test/{crafted-backups,every-row,planted-damage,recorded-logs}',
+
+  // Large data and slow connections
+  'packages/client/test/slow-connections',
+  'packages/http-server/test/{fast-http,slow-clients,transfers,v1-backup,v1-large-results,wait-costs}',
+  'packages/queue/test/{backlog,bounded-reads,deleted-topics,entry-budget,job-footprint,store-compactor}',
+  'packages/queue/test/semantics/key-review',
 ];
 
-/** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters. */
+/** Exceptions to `SLOW`, which give `npm test` a quick check of real clusters and of every integration. */
 const BASIC = [
-  'apps/node/test/e2e/{first-start,start,root-api-clients,receive,retries,sqs-sdk}',
+  'apps/node/test/e2e/{first-start,receive,retries,sqs-sdk}',
   'packages/client/test/e2e/{steps,generated-handlers}',
+  'packages/nestjs/test/e2e/nestjs',
+  'packages/outbox/test/e2e/basics',
 ];
 
 /** @param {string} pattern */
@@ -58,7 +73,8 @@ const suite = (displayName, testMatch) => ({
       {
         jsc: { target: 'es2022', parser: { syntax: 'typescript', decorators: true } },
         module: { type: 'es6' },
-        sourceMaps: 'inline',
+        // Inline maps would triple the text that each test file has to parse.
+        sourceMaps: true,
       },
     ]),
   },
@@ -67,7 +83,7 @@ const suite = (displayName, testMatch) => ({
 /** @type {import("jest").Config} */
 const config = {
   projects: [
-    suite('unit', UNIT.map(include)),
+    suite('unit', [...UNIT.map(include), ...SLOW.map(exclude)]),
     // This suite is the remainder, so every test file belongs to a suite.
     suite('integration', [
       '<rootDir>/{packages,apps}/*/test/**/*.test.ts',

@@ -77,6 +77,8 @@ describe('file names in backticks', () => {
     'told.json',
     'secret-files.json',
     'apps/bench/rrmq-data',
+    'site/dist',
+    'out/release',
   ]);
 
   const folders = new Set(files.flatMap((file) => file.split('/').slice(0, -1)));

@@ -76,7 +76,7 @@ beforeEach(() => {
   mkdirSync(join(copy, 'node_modules'));
   symlinkSync(join(root, 'node_modules/oxfmt'), join(copy, 'node_modules/oxfmt'));
   writeFileSync(join(copy, 'CHANGELOG.md'), CHANGELOG);
-  writeFileSync(join(copy, 'docs/start.md'), FIRST_RELEASE_PAGE);
+  writeFileSync(join(copy, 'start.md'), FIRST_RELEASE_PAGE);
   git('init', '--quiet');
   git('config', 'user.name', 'Ada');
   git('config', 'user.email', 'ada@example.com');
@@ -135,7 +135,7 @@ describe('a release', () => {
       'repository.url',
       'git+https://example.com/ada/rrmq.git',
     );
-    expect(read('docs/start.md')).toBe('Pull `ghcr.io/ada/rrmq:90.0.0`.\n');
+    expect(read('start.md')).toBe('Pull `ghcr.io/ada/rrmq:90.0.0`.\n');
     const install = read('docs/getting-started/install.md');
     expect(install).toContain('npm install rrmq @rrmq/client');
     expect(new Set(install.match(/[\d.]+tgz/g))).toEqual(new Set(['90.0.0.tgz']));
@@ -153,7 +153,7 @@ describe('a release', () => {
     writeFileSync(join(copy, 'CHANGELOG.md'), CHANGELOG);
     git('commit', '--quiet', '--all', '--message', 'Add a feature');
     expect(release('90.1.0').status).toBe(0);
-    expect(read('docs/start.md')).toBe('Pull `ghcr.io/ada/rrmq:90.1.0`.\n');
+    expect(read('start.md')).toBe('Pull `ghcr.io/ada/rrmq:90.1.0`.\n');
   });
 
   it('is refused for a tag that was created by hand, whose files still have the old version', () => {

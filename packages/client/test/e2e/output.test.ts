@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { EventEmitter, once } from 'node:events';
 import { Readable } from 'node:stream';
-import { setTimeout } from 'node:timers/promises';
+import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import {
   type Delivery,
@@ -318,9 +318,9 @@ describe('job.emit', () => {
     );
     await polling;
     // These pauses let the idle period end, and the poll return. The correct outcome does not depend on them.
-    await setTimeout(400);
+    await delay(400);
     await topic.signal(id, 'approved', 'yes');
-    await setTimeout(100);
+    await delay(100);
     events.emit('signaled');
     expect(await topic.waitFor(id, PATIENT)).toBe('yes');
     expect([await readValues(), errors]).toEqual([['waiting'], []]);

@@ -1,0 +1,48 @@
+// The quick checks of `npm test`. `outbox.test.ts` covers failures, ordering and connection poolers.
+import { execFileSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { describe, expect, it } from '@jest/globals';
+import { CREATE_TABLE_SQL, enqueue, startRelay } from '@rrmq/outbox';
+import { Client } from 'pg';
+import { startConnected } from '../../../../apps/node/test/support/embedded.ts';
+import { hasPostgres, startPostgres } from '../../../../apps/node/test/support/postgres.ts';
+import { until } from '../../../../apps/node/test/support/until.ts';
+
+const COMMAND = fileURLToPath(new URL('../../bin/rrmq-outbox.js', import.meta.url));
+
+describe('without a database', () => {
+  it('rejects an invalid job before it sends a query', async () => {
+    const unconnected = new Client();
+    await expect(enqueue(unconnected, 'jobs', 1, { priority: 10 })).rejects.toThrow('priority');
+    await expect(enqueue(unconnected, '', 1)).rejects.toThrow('topic name');
+  });
+
+  it('prints the SQL for the table', () => {
+    const printed = execFileSync(process.execPath, [COMMAND, '--print-sql'], { encoding: 'utf8' });
+    expect(printed.trim()).toBe(CREATE_TABLE_SQL.trim());
+  });
+});
+
+(hasPostgres ? describe : describe.skip)('with PostgreSQL', () => {
+  it('publishes a committed job, but not one that was rolled back', async () => {
+    await using postgres = await startPostgres();
+    await using embedded = await startConnected();
+    const { client } = embedded;
+    await client.topics.ensure('jobs');
+    await postgres.pool.query(CREATE_TABLE_SQL);
+    const session = await postgres.pool.connect();
+    for (const end of ['ROLLBACK', 'COMMIT']) {
+      await session.query('BEGIN');
+      await enqueue(session, 'jobs', end);
+      await session.query(end);
+    }
+    session.release();
+
+    const relay = await startRelay({ client, database: postgres.pool });
+    const first = await until('the job is published', async () =>
+      (await client.topic('jobs').receive({ max: 10, waitMs: 100 })).at(0),
+    );
+    await relay.stop();
+    expect([first.body, (await client.topics.get('jobs')).stats.published]).toEqual(['COMMIT', 1]);
+  });
+});
