@@ -1,8 +1,9 @@
 /**
- * Runs the steps of `npm test`: the installation, the build, static checks, and all Jest suites except the slow one. With `--slow`, runs the
- * steps of `npm run test:slow` instead: the build, a short benchmark, a short run on the recommended Node.js version, and
- * the slow suite. A failed step fails the run but does not stop later steps. Other arguments are passed to Jest, can
- * select tests of any suite, and skip the two short runs.
+ * Runs the steps of `npm test`: the installation, the build, the checks of types and formatting, and all Jest suites except
+ * the slow one. With `--slow`, runs the steps of `npm run test:slow` instead: the build with type declarations, the other
+ * static checks, a short benchmark, a short run on the recommended Node.js version, and the slow suite. A failed step
+ * fails the run but does not stop later steps. Other arguments are passed to Jest, can select tests of any suite, and
+ * skip the two short runs.
  */
 import { spawnSync } from 'node:child_process';
 import { delimiter, join } from 'node:path';
@@ -30,7 +31,7 @@ function run(step, args) {
     RRMQ_FAILED_STEPS: failedSteps.join(' '),
     RRMQ_PASSED_TESTS: String(passedTests),
   };
-  const { status } = spawnSync('pnpm', ['run', ...args], { stdio: 'inherit', shell, env });
+  const { status } = spawnSync('pnpm', args, { stdio: 'inherit', shell, env });
   if (status !== 0) failedSteps.push(step);
   return status === 0;
 }
@@ -44,12 +45,15 @@ function tryRecommendedNode() {
 }
 
 installDependencies();
-const isBuilt = run('build', ['build']);
-if (!isSlow) run('check', ['check']);
-else if (isBuilt && jestArguments.length === 0) {
-  if (run('smoke', ['bench', 'smoke'])) passedTests += 1;
+// Only the lint rules and some slow tests need the type declarations.
+const declarations = isSlow || jestArguments.length > 0 ? ['types'] : [];
+const isBuilt = run('build', ['exec', 'turbo', 'run', 'build', ...declarations]);
+const checks = isSlow ? ['check:lint', 'check:unused'] : ['check:types', 'check:format'];
+run('check', ['exec', 'turbo', 'run', ...checks, '--continue']);
+if (isSlow && isBuilt && jestArguments.length === 0) {
+  if (run('smoke', ['run', 'bench', 'smoke'])) passedTests += 1;
   tryRecommendedNode();
 }
 const suites = isSlow ? '--selectProjects=slow' : '--ignoreProjects=slow';
-run('tests', ['jest', ...(jestArguments.length > 0 ? jestArguments : [suites])]);
+run('tests', ['run', 'jest', ...(jestArguments.length > 0 ? jestArguments : [suites])]);
 process.exitCode = failedSteps.length === 0 ? 0 : 1;

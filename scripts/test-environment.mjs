@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import { Server } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { runInContext } from 'node:vm';
+import vm from 'node:vm';
 import { TestEnvironment as NodeEnvironment } from 'jest-environment-node';
 
 /**
@@ -46,9 +46,8 @@ const DEFAULT_SEED = fileURLToPath(
 );
 
 /**
- * Jest's Node.js environment with faster access to globals. Each test file has a proxied global object, so every lookup
- * of `Math` or `Map` costs about 400 ns. Declaring them as constants bypasses the proxy. Clocks and timers are excluded
- * because tests replace them.
+ * Jest's Node.js environment with an ordinary global object. Jest's own global object is a proxy, so every lookup of
+ * `Math` or `Infinity` costs about 400 ns, and V8 cannot optimize around it.
  */
 export default class TestEnvironment extends NodeEnvironment {
   /** @type {string[]} */
@@ -56,19 +55,15 @@ export default class TestEnvironment extends NodeEnvironment {
 
   /** @param {ConstructorParameters<typeof NodeEnvironment>} args */
   constructor(...args) {
+    // The base class has no option for this.
+    const { createContext } = vm;
+    vm.createContext = () => createContext(vm.constants.DONT_CONTEXTIFY);
     super(...args);
+    vm.createContext = createContext;
     const [{ projectConfig }, { testPath }] = args;
     this.#setupFiles = projectConfig.setupFiles;
     if (readFileSync(testPath, 'utf8').includes("from 'fast-check'"))
       this.#setupFiles.push(DEFAULT_SEED);
-    assert(this.context !== null);
-    runInContext(
-      `const {
-        Array, ArrayBuffer, BigInt, Boolean, Buffer, DataView, Error, JSON, Map, Math, Number, Object, Promise, Proxy,
-        RangeError, Reflect, RegExp, Set, String, Symbol, TypeError, Uint8Array, Uint32Array, WeakMap, process,
-      } = globalThis`,
-      this.context,
-    );
   }
 
   /** @override */
