@@ -52,7 +52,7 @@ function releaseClone(cwd, version) {
   installDependencies({ cwd });
   pnpm(['release', version, ...REPOSITORY], { cwd });
   // The workflow runs the tests and the same command on the tag.
-  pnpm(['jest', '^((?!/(apps|packages)/).)*/test/(docs|repository)\\.test\\.ts'], { cwd });
+  pnpm(['jest', '--runTestsByPath', 'test/docs.test.ts', 'test/repository.test.ts'], { cwd });
   pnpm(['check:format'], { cwd });
   pnpm(['release', version, ...REPOSITORY], { cwd });
   run(process.execPath, ['scripts/release/wheel.mjs', ...REPOSITORY], { cwd, stdio: 'inherit' });

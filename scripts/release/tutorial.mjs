@@ -30,9 +30,7 @@ export async function followTutorial(clone, folder, env, afterward) {
   const server = { script: start, cwd, env, log: join(folder, 'cluster.log'), ready: leaderRow };
   await withServer(server, (started) => {
     const output = bash(steps.join('').replace('<pid>', leaderRow.exec(started)?.[1] ?? ''), cwd);
-    const missing = listBlocks('text').find(
-      (shown) => !`\n${output}\n`.replaceAll(/^ +/gm, '').includes(`\n${shown}`),
-    );
+    const missing = listBlocks('text').find((shown) => !`${output}\n`.includes(shown));
     if (missing !== undefined)
       throw new Error(`The tutorial did not print:\n${missing}It printed:\n${output}`);
     afterward(cwd);

@@ -8,7 +8,7 @@ import { RELEASE_FOLDER, readPackage, root } from '../packing/workspace.mjs';
 import { findRepository, resolveLinks } from './repository.mjs';
 
 const FOLDER = 'packages/python';
-const TOOLS = ['build==1.3.0', 'twine==6.2.0'];
+const TOOLS = ['build==1.6.1', 'twine==7.0.0'];
 
 exitOnError(() => {
   const { values } = parseArgs({ options: { repository: { type: 'string' } } });
