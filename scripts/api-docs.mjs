@@ -1,3 +1,4 @@
+/// <reference types="node" />
 /**
  * Regenerates the pages in docs/reference/http-api from the tables in @rrmq/contract. Run it with `pnpm docs:api`, which
  * builds that package first.
