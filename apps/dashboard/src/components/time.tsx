@@ -10,8 +10,10 @@ export function Time({ at, withMs = false }: { at: string; withMs?: boolean }) {
   const utcDay = date.getUTCDate() === date.getDate() ? '' : `${utc.slice(0, 10)} `;
   return (
     <time dateTime={utc}>
-      {day !== DAY.format(new Date()) && `${day} `}
-      {formatClock(date.getTime(), withMs)}{' '}
+      <span>
+        {day !== DAY.format(new Date()) && `${day} `}
+        {formatClock(date.getTime(), withMs)}
+      </span>{' '}
       {date.getTimezoneOffset() === 0 ? (
         <small class="muted">UTC</small>
       ) : (

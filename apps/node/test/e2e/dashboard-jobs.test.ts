@@ -282,6 +282,20 @@ withBrowser('Jobs and flows in a browser', () => {
     await expectOnlyText(tab);
   });
 
+  it('fits a time with both a local date and a UTC date on a phone', async () => {
+    // The day has two digits, and the browser's time zone is already in the next day.
+    const day = `${new Date(Date.now() + 40 * 86_400_000).toISOString().slice(0, 7)}-20`;
+    const at = `${day}T20:30:00Z`;
+    await v1(url, 'PUT', 'topics/renewals', {});
+    const { messages } = await post('topics/renewals/messages', { body: 1, deliverAt: at });
+    await v1(url, 'PUT', 'schedules/renewal', { topic: 'renewals', at, message: { body: 1 } });
+    for (const view of [`topics/renewals/messages/${messages[0]?.id}`, 'schedules/renewal']) {
+      await using tab = await open(view);
+      await tab.sees(`${day} 20:`);
+      expect(await tab.accessibilityIssues()).toEqual([]);
+    }
+  });
+
   it('skips overlapping runs of a schedule, and keeps its retry overrides through an edit', async () => {
     await v1(url, 'PUT', 'topics/syncs', {});
     const message = { body: 1, maxFailures: null, backoff: { maxMs: 5000 } };

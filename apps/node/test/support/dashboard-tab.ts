@@ -78,9 +78,16 @@ export class DashboardTab {
         ...violations.map(({ id, nodes }) => `${colorScheme}: ${id} at ${nodes[0]?.html}`),
       );
       if ((await this.page.evaluate<number>('document.documentElement.scrollWidth')) > width)
-        found.push(`wider than ${width}`);
+        found.push(`wider than ${width}: ${await this.#listOverflowingElements(width)}`);
     }
     return found;
+  }
+
+  #listOverflowingElements(width: number): Promise<string> {
+    return this.page.evaluate<string>(`[...document.querySelectorAll('body *')]
+      .filter((each) => each.childElementCount === 0 && each.getBoundingClientRect().right > ${width})
+      .map((each) => each.outerHTML.slice(0, 200))
+      .join(', ')`);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
