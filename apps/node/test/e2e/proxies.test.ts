@@ -254,7 +254,7 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
         cluster.node(index).signal(signal);
         if (signal !== 'SIGSTOP') await cluster.node(index).exited;
         await goOn();
-        await atEach(publishesWithoutRetries(signal));
+        await atEach(publishesWithoutRetries(signal, cluster.url(index)));
         await cluster.node(index).kill();
         if (signal !== 'SIGKILL') await cluster.startAll([index]);
       }
@@ -269,13 +269,15 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
  * Checks that a client without retries is served while a node is down. Skipped for a stalled node, which nginx does not
  * detect.
  */
-const publishesWithoutRetries = (signal: string) => async (proxy: RunningProxy) => {
-  if (signal === 'SIGSTOP') return;
-  const url = await topicAt(proxy, `plain-${signal}-${proxy.name}`);
-  for (let count = 0; count < 10; count += 1) {
-    expect((await send(`${url}/messages`, { body: count })).status).toBe(201);
-  }
-};
+const publishesWithoutRetries =
+  (signal: string, nodeUrl: string) => async (proxy: RunningProxy) => {
+    if (signal === 'SIGSTOP') return;
+    await proxy.avoids(nodeUrl);
+    const url = await topicAt(proxy, `plain-${signal}-${proxy.name}`);
+    for (let count = 0; count < 10; count += 1) {
+      expect((await send(`${url}/messages`, { body: count })).status).toBe(201);
+    }
+  };
 
 /**
  * Starts a TCP relay to a node that drops the connection instead of relaying the response to a request containing

@@ -99,6 +99,21 @@ export class RunningProxy {
     }
   }
 
+  /**
+   * Resolves once the proxy can route a request with a body around a stopped node. Caddy before 2.11.2 loses the body
+   * when it retries a refused connection, so it must first remove the node through its health checks.
+   */
+  async avoids(nodeUrl: string): Promise<void> {
+    if (this.name !== 'caddy') return;
+    const [since, failure] = [
+      this.#log.length,
+      `"HTTP request failed","host":"${new URL(nodeUrl).host}"`,
+    ];
+    // Each of the two handlers logs its own check, so a third failure shows that a whole round has finished.
+    const countFailures = (): number => this.#log.slice(since).split(failure).length - 1;
+    await until(`caddy removes ${nodeUrl}`, () => countFailures() >= 3 || undefined);
+  }
+
   async #serves(): Promise<true | undefined> {
     if (this.#child.exitCode !== null) throw new Error(`${this.name} ended: ${this.#log}`);
     const answer = await fetch(`${this.url}/readyz`).catch(() => undefined);
