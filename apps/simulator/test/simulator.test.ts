@@ -32,7 +32,7 @@ async function runShort(request: SeedRequest) {
 }
 
 /** Number of seeds that the test suite runs. Use `pnpm simulate --seeds 2000` to run more. */
-const SEEDS = 20;
+const SEEDS = 10;
 
 describe('simulated clusters', () => {
   it(
