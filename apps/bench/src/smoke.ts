@@ -27,8 +27,8 @@ type Ratios = Record<keyof typeof TITLES, number>;
 const RECORD_FILE = join(PACKAGE_DIRECTORY, 'smoke-ratios.json');
 const TOPIC = 'bench';
 const MESSAGE_BYTES = 100;
-/** Warm-up duration for each operation. The nodes need this long to reach full speed. */
-const WARM_UP_SECONDS = 8;
+/** Warm-up duration for each operation. The nodes need a few seconds to reach full speed. */
+const WARM_UP_SECONDS = 4;
 /** A busy machine can cause a single slow measurement, so the benchmark fails only after two slow measurements in a row. */
 const ATTEMPTS_MAX = 2;
 /**
