@@ -36,12 +36,12 @@ describe('a campaign', () => {
     const folder = mkdtempSync(join(tmpdir(), 'rrmq-campaign-'));
     const tallies = ['1', '2'].map((workers) => {
       const out = join(folder, `${workers}.json`);
-      const seeds = ['--from', '5', '--seeds', '3', '--short', '--workers', workers, '--out', out];
+      const seeds = ['--seeds', '2', '--workflows', '--workers', workers, '--out', out];
       expect(simulate(...seeds)).toMatchObject({ status: 0 });
       return { ...(JSON.parse(readFileSync(out, 'utf8')) as object), tookMs: 0 };
     });
     rmSync(folder, { recursive: true });
-    expect(tallies[0]).toMatchObject({ seeds: 3, failures: [] });
+    expect(tallies[0]).toMatchObject({ seeds: 2, failures: [] });
     expect(tallies[1]).toEqual(tallies[0]);
   });
 

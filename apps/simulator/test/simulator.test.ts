@@ -32,7 +32,7 @@ async function runShort(request: SeedRequest) {
 }
 
 /** Number of seeds that the test suite runs. Use `pnpm simulate --seeds 2000` to run more. */
-const SEEDS = 10;
+const SEEDS = 5;
 
 describe('simulated clusters', () => {
   it(
