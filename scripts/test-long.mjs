@@ -81,6 +81,14 @@ const TESTS = {
         RRMQ_FUZZ_SEED: String(Math.floor(Date.now() / 1000)),
       }),
   },
+  recordings: {
+    description: 'Every recorded log of every cluster version',
+    start: () => jest('packages/queue/test/recorded-logs.test.ts', { RRMQ_TEST_LONG: '1' }),
+  },
+  bench: {
+    description: 'A short run of the benchmark commands',
+    start: () => jest('apps/bench/test/programs.test.ts', { RRMQ_TEST_LONG: '1' }),
+  },
   install: {
     description: 'The manifests and types of the packages, and every way to install them',
     start() {

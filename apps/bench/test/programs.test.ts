@@ -56,6 +56,39 @@ describe('the bench command', () => {
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('Ctrl-C ends a run early and cleans up', async () => {
+    const { code } = await run(['put', '--directory', data], 'durable write latency');
+    expect(code).toBe(130);
+    expect(readdirSync(data)).toEqual([]);
+  });
+
+  it('--help lists every command', async () => {
+    const { code, output } = await run(['--help']);
+    expect(code).toBe(0);
+    const named = [...output.matchAll(/^ {2}([\w-]+) \[options\]/gm)].map(([, name]) => name);
+    expect(named.join(' ')).toBe(
+      'report put sdk traffic compare python sqs outbox steps sequences output growth scale idle queue entries leader catch-up budget reclaim smoke torture',
+    );
+  });
+
+  it('put --help explains its options', async () => {
+    const { code, output } = await run(['put', '--help']);
+    expect(code).toBe(0);
+    expect(output).toContain('Usage: bench put [options]');
+    expect(output).toContain('--warm-up-seconds <n>');
+  });
+
+  it('an out-of-range number is rejected', async () => {
+    const { code, output } = await run(['put', '--rounds', '0']);
+    expect(code).toBe(1);
+    expect(output).toContain('It must be a whole number from 1 to 100.');
+  });
+});
+
+// `pnpm test:long bench` sets the variable.
+const isLong = process.env['RRMQ_TEST_LONG'] === '1';
+
+(isLong ? describe : describe.skip)('the other benchmarks', () => {
   it('sdk publishes and consumes through the client, and leaves nothing behind', async () => {
     const { code, output } = await run(['sdk', ...short, `--directory=${data}`]);
     expect(output).toMatch(/^consume and ack +[\d,.]+ +[\d.]+ +100,000/m);
@@ -255,33 +288,5 @@ describe('the bench command', () => {
     expect(output).toContain('Skipping the "disk" fault');
     expect(code).toBe(0);
     expect(readdirSync(data)).toEqual([]);
-  });
-
-  it('Ctrl-C ends a run early and cleans up', async () => {
-    const { code } = await run(['put', '--directory', data], 'durable write latency');
-    expect(code).toBe(130);
-    expect(readdirSync(data)).toEqual([]);
-  });
-
-  it('--help lists every command', async () => {
-    const { code, output } = await run(['--help']);
-    expect(code).toBe(0);
-    const named = [...output.matchAll(/^ {2}([\w-]+) \[options\]/gm)].map(([, name]) => name);
-    expect(named.join(' ')).toBe(
-      'report put sdk traffic compare python sqs outbox steps sequences output growth scale idle queue entries leader catch-up budget reclaim smoke torture',
-    );
-  });
-
-  it('put --help explains its options', async () => {
-    const { code, output } = await run(['put', '--help']);
-    expect(code).toBe(0);
-    expect(output).toContain('Usage: bench put [options]');
-    expect(output).toContain('--warm-up-seconds <n>');
-  });
-
-  it('an out-of-range number is rejected', async () => {
-    const { code, output } = await run(['put', '--rounds', '0']);
-    expect(code).toBe(1);
-    expect(output).toContain('It must be a whole number from 1 to 100.');
   });
 });

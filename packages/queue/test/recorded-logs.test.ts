@@ -10,6 +10,9 @@ import { VERSIONS, fileOf, readRecording } from './support/recordings.ts';
 /** See "Recorded logs" in docs/internals/testing.md. */
 const { RRMQ_RECORD_VERSION: toRecord, RRMQ_RECORD_WITH: releaseFile } = process.env;
 
+/** `pnpm test:long recordings` replays all random logs. Otherwise, each version replays a different quarter of them. */
+const RANDOM_LOG_STEP = process.env['RRMQ_TEST_LONG'] === '1' ? 1 : 4;
+
 async function recordAs(version: number): Promise<void> {
   const release = releaseFile
     ? ((await import(pathToFileURL(releaseFile).href)) as Release)
@@ -32,7 +35,10 @@ describe('recorded logs', () => {
       if (toRecord === String(version)) await recordAs(version);
       const recording = readRecording(version);
       expect(recording.logs.length).toBeGreaterThan(100);
-      expect(await differencesFrom(recording)).toEqual([]);
+      const logs = recording.logs.filter(
+        ({ name }, at) => !name.startsWith('random ') || (at + version) % RANDOM_LOG_STEP === 0,
+      );
+      expect(await differencesFrom({ ...recording, logs })).toEqual([]);
     },
     300_000,
   );

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { differencesFrom } from '@rrmq/queue/testing';
 import { VERSIONS, readRecording } from './support/recordings.ts';
 
-/** `recorded-logs.test.ts` replays all logs in the slow suite. */
+/** `recorded-logs.test.ts` replays many more logs in the slow suite. */
 const SAMPLE_EVERY = 20;
 
 it.each(VERSIONS)(
