@@ -99,6 +99,31 @@ describe('the jobs in a dead-letter topic', () => {
     expect(await t.receive()).toMatchObject({ originalId: '1-1' });
   });
 
+  it('do not change the response to a repeated redrive that found them', async () => {
+    await using t = await startWithParkedJob();
+    const redrive = () =>
+      t.ok('POST', 'topics/orders/dead/redrive', { ids: ['1-1'] }, { 'Idempotency-Key': 'k' });
+    const first = await redrive();
+    expect(first).toMatchObject({ moved: 0, parkedCursor: expect.any(String) });
+    await t.publish();
+    await t.fail();
+    expect(await redrive()).toEqual(first);
+  });
+
+  it('do not change the response to a repeated redrive that preceded them', async () => {
+    await using t = await JobCalls.start();
+    await t.publish();
+    await t.fail();
+    await t.ok('PATCH', 'topics/orders', { deadLetterTo: { topic: 'failed' } });
+    await t.ok('PATCH', 'topics/mails', { retention: { completedMs: 60_000 } });
+    const [body, head] = [{ ids: ['1-1'], to: 'mails' }, { 'Idempotency-Key': 'k' }];
+    const redrive = () => t.ok('POST', 'topics/orders/dead/redrive', body, head);
+    expect(await redrive()).toEqual({ moved: 1, remaining: 0 });
+    await t.publish();
+    await t.fail();
+    expect(await redrive()).toEqual({ moved: 1, remaining: 0 });
+  });
+
   it('stay if the token cannot manage that topic, or if the dead letters are deleted', async () => {
     await using t = await startWithParkedJob();
     const head = await bearerOf(t.node, 'manage:orders');
@@ -113,6 +138,25 @@ describe('the jobs in a dead-letter topic', () => {
     expect(await t.ok('POST', 'topics/orders/bulk', { ...REDRIVE, cursor })).toMatchObject({
       changed: 1,
     });
+  });
+});
+
+it('does not redrive a job that has failed since the first attempt of the request', async () => {
+  await using t = await JobCalls.start();
+  const [body, head] = [{ ids: ['dedup:once'] }, { 'Idempotency-Key': 'k' }];
+  const redrive = () => t.ok('POST', 'topics/orders/dead/redrive', body, head);
+  expect(await redrive()).toEqual({ moved: 0, remaining: 0 });
+  await t.publish({ dedupId: 'once' });
+  await t.fail();
+  expect(await redrive()).toEqual({ moved: 0, remaining: 0 });
+});
+
+it('responds to a redrive of unknown IDs in a cluster that cannot store responses', async () => {
+  await using t = await JobCalls.start({}, {}, 10);
+  const head = { 'Idempotency-Key': 'k' };
+  expect(await t.ok('POST', 'topics/orders/dead/redrive', { ids: ['9-1'] }, head)).toEqual({
+    moved: 0,
+    remaining: 0,
   });
 });
 

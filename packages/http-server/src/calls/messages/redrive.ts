@@ -14,7 +14,7 @@ import {
   replyWith,
   selectListed,
 } from '../cascades/cascade-counts.ts';
-import { findFirstResponse, findRepeated } from '../shared/repeats.ts';
+import { findFirstResponse, findRepeated, withOnlyResponse } from '../shared/repeats.ts';
 import { afterPurge, commit, confirm, withTopic } from '../shared/proposals.ts';
 import { Admission } from './admission.ts';
 import { cursorAtTopic, formatCursor } from './bulk-cursor.ts';
@@ -69,10 +69,7 @@ export const redriveDead: Handlers['redrive'] = (call, { topic, query, body, wai
             ...preview?.forgotten,
             ...parked,
           });
-    if (sequences?.length === 0)
-      return confirm(call, () =>
-        jsonReply(200, { ...finished(findRepeated(call, 'redriven')?.moved ?? 0), ...parked }),
-      );
+    if (sequences?.length === 0) return confirm(call, () => respondWithoutCommand(call, parked));
     const cascade = preview instanceof ErrorReply ? {} : preview?.cascade;
     return commit(call, command, 'redriven', ({ moved, remaining }) =>
       replyWith(call, { moved, remaining }, { ...cascade, ...(repeated === undefined && parked) }),
@@ -96,6 +93,13 @@ interface Counts {
 const progress = ({ moved, remaining }: Counts): Reply => jsonReply(200, { moved, remaining });
 
 const finished = (moved: number): Counts => ({ moved, remaining: 0 });
+
+/** Responds to a redrive whose jobs are all in other topics or unknown. An earlier attempt may have moved them. */
+function respondWithoutCommand(call: Call, parked: object): MaybeReply {
+  const repeated = findRepeated(call, 'redriven');
+  if (repeated !== undefined) return jsonReply(200, finished(repeated.moved));
+  return withOnlyResponse(call, { ...finished(0), ...parked }, (first) => jsonReply(200, first));
+}
 
 /** Returns the cursor at which a bulk redrive finds the jobs that `deadLetterTo` has moved out of the topic. */
 function findParked(call: Call, { topic, to }: Redrive): { readonly parkedCursor?: string } {

@@ -66,9 +66,9 @@ export function withOnlyResponse(
   value: object,
   then: (first: object) => MaybeReply,
 ): MaybeReply {
-  const { idempotencyKey } = call;
-  if (idempotencyKey === undefined || findResult(call) !== undefined)
-    return withFirstResponse(call, value, then);
+  const { idempotencyKey, node } = call;
+  if (idempotencyKey === undefined || !has(node.queue, 'repeatedResponses')) return then(value);
+  if (findResult(call) !== undefined) return withFirstResponse(call, value, then);
   return propose(call, withIdempotencyKey(call, storeCommand(value)), (result) =>
     result.ok ? then(valueOf(result) ?? value) : commandError(result, { idempotencyKey }),
   );
