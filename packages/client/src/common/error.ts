@@ -20,6 +20,7 @@ import type { ErrorCode, Outcome, ProblemCode } from '@rrmq/contract';
  * - `closed`: the client is closed.
  * - `too-many-pending`: the call would exceed `maxPendingCalls` or `maxPendingBytes`.
  * - `unexpected-reply`: the response was not recognized. The URL may point to another service.
+ * - `result-dropped`: an awaited job has completed, but its result could not be stored. Do not publish the job again.
  */
 export type RrmqErrorCode =
   | ErrorCode
@@ -36,7 +37,8 @@ export type RrmqErrorCode =
   | 'aborted'
   | 'closed'
   | 'too-many-pending'
-  | 'unexpected-reply';
+  | 'unexpected-reply'
+  | 'result-dropped';
 
 /** The properties used to construct an {@link RrmqError}. */
 export interface RrmqErrorDetails {
