@@ -163,6 +163,11 @@ export class Delivery<Body = unknown, Result = unknown> {
     return expired > 1 || (expired === 1 && Delivery.diesOfCrash(delivery));
   }
 
+  /** Returns how many leases of the job have expired in a row, including those that were only prefetched. */
+  static expiredLeasesOf(delivery: Delivery): number {
+    return delivery.#expiredLeases;
+  }
+
   /** Returns the `maxCrashes` that applies to the job, if any. */
   static crashLimitOf(delivery: Delivery): number | undefined {
     return delivery.maxCrashes ?? delivery.#origin.maxCrashes;
