@@ -33,8 +33,8 @@ interface Blocked {
 }
 
 /**
- * Retries the acks whose follow-up messages go to a paused or full topic, and extends their leases in the meantime. The
- * handlers have finished, so running them again would repeat their side effects.
+ * Retries the acks whose follow-up messages meet a paused topic, a full topic or a full disk, and extends their leases
+ * in the meantime. The handlers have finished, so running them again would repeat their side effects.
  */
 export class BlockedAcks {
   readonly #options: BlockedAcksOptions;

@@ -1,7 +1,7 @@
 import { DELAY_MS_MAX, LEASE_MS_MAX, LEASE_MS_MIN, headers as headerNames } from '@rrmq/contract';
 import type { ApiCaller, DataRequest } from '../transport/api-caller.ts';
 import { explainOutdated } from '../transport/feature-support.ts';
-import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
+import { RrmqError, type RrmqErrorCode, hasCode } from '../common/error.ts';
 import { type Settlement, decodeSettled } from '../messages/message-codec.ts';
 import { wholeNumber } from '../common/options.ts';
 import { setImmediate } from '../platform/timers.ts';
@@ -33,13 +33,17 @@ export interface SettlerOptions {
   readonly isPrefetch?: boolean;
 }
 
+export type Failure = Extract<SettleItem, { kind: 'nack' | 'reject' }>;
+
 /** Connects a settler to the consumer that uses it. */
 export interface SettlerHooks {
   /** Called before each settle request. Returns true if a receive request will carry the settlements instead. */
   readonly isTaken: () => boolean;
   /** Called when `isBacklogged` has become false. */
   readonly onDrained: () => void;
-  /** Called when a paused or full topic refuses the follow-up messages of an ack. Returns true to take over the ack. */
+  /** Called when the cluster has confirmed a nack or a rejection. */
+  readonly onFailed?: ((item: Failure) => void) | undefined;
+  /** Called when a paused topic, a full topic or a full disk blocks the follow-up messages of an ack. Returns true to take over the ack. */
   readonly holdAck?: (
     ack: Extract<SettleItem, { kind: 'ack' }>,
     waiter: SettleWaiter,
@@ -148,7 +152,9 @@ export class Settler {
     const isPlain =
       item.kind === 'progress' ? this.#supportsProgress : describeRiskyFeature(item) === undefined;
     const { waiting } = isPlain ? this.#plain : this.#risky;
-    const target = isPlain ? waiter : this.#divertBlocked(waiter);
+    const observer =
+      item.kind === 'nack' || item.kind === 'reject' ? this.#observeFailure(item, waiter) : waiter;
+    const target = isPlain ? observer : this.#divertBlocked(observer);
     if (waiting.at(-1)?.add(item, target) !== true) {
       const batch = new SettleBatch();
       batch.add(item, target);
@@ -192,6 +198,16 @@ export class Settler {
     return this.#deferred === 0 && isEmpty(this.#plain) && isEmpty(this.#risky);
   }
 
+  #observeFailure(failure: Failure, waiter: SettleWaiter): SettleWaiter {
+    return {
+      settled: (settlement, item) => {
+        waiter.settled(settlement, item);
+        if (settlement.ok) this.#hooks.onFailed?.(failure);
+      },
+      failed: (error, item) => waiter.failed(error, item),
+    };
+  }
+
   /** Wraps a waiter so that a blocked ack is offered to the `holdAck` hook first. */
   #divertBlocked(waiter: SettleWaiter): SettleWaiter {
     return {
@@ -200,7 +216,11 @@ export class Settler {
         if (isBlocked && this.#hooks.holdAck?.(item, waiter, settlement.code) === true) return;
         waiter.settled(settlement, item);
       },
-      failed: (error, item) => waiter.failed(error, item),
+      failed: (error, item) => {
+        const isBlocked = item.kind === 'ack' && hasCode(error, 'disk-full');
+        if (isBlocked && this.#hooks.holdAck?.(item, waiter, 'disk-full') === true) return;
+        waiter.failed(error, item);
+      },
     };
   }
 

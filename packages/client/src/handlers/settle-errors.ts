@@ -15,6 +15,7 @@ const REFUSAL_TEXTS: Texts = new Map<RrmqErrorCode, string>([
   ['unknown-target', 'a target topic does not exist'],
   ['paused', 'a target topic or one of its subscribers is paused'],
   ['topic-full', 'a target topic or one of its subscribers is full'],
+  ['disk-full', 'the cluster is out of disk space'],
   ['message-too-large', 'one of them is too large for its topic'],
   ['too-many-copies', 'they would create too many copies for subscribers'],
 ]);
@@ -25,8 +26,9 @@ const TOPICS_SHOWN_MAX = 10;
 /** Returns whether a failure code means that the delivery's lease is no longer held. */
 export const isLeaseCode = (code: string): boolean => LEASE_TEXTS.has(code);
 
-/** Returns whether a failure code means that a target of follow-up messages cannot accept them yet. */
-export const isBlockedCode = (code: string): boolean => code === 'paused' || code === 'topic-full';
+/** Returns whether a failure code means that follow-up messages cannot be stored yet. */
+export const isBlockedCode = (code: string): boolean =>
+  code === 'paused' || code === 'topic-full' || code === 'disk-full';
 
 /** Returns whether a node or a proxy refused a request because of the content or size of its body. */
 export const isBodyRefusal = (error: unknown): boolean =>
