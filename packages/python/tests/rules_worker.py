@@ -41,6 +41,12 @@ async def work() -> str:
     return "ran"
 
 
+def make_finished_work() -> object:
+    generator = (each for each in "a")
+    with futures.ThreadPoolExecutor() as pool:
+        return [pool.submit(list, generator), generator, iter([1])]
+
+
 def make_cycle() -> object:
     cycle: list[object] = []
     cycle.append(cycle)
@@ -51,6 +57,7 @@ VALUES: dict[str, Callable[[], object]] = {
     "a generator": lambda: (each for each in "a"),
     "an async generator": generate_async,
     "a lazy iterator": lambda: map(str, [1]),
+    "finished work that resembles lazy work": make_finished_work,
     "a function": lambda: work,
     "a list of unawaited calls": lambda: [work()],
     "an unawaited call": work,

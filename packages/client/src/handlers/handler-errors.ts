@@ -38,6 +38,9 @@ export class Reject extends Error {
   }
 }
 
+/** Rejects a job whose handler returned lazy work. A retry would repeat the work that did run, and end in the same way. */
+export class UnfinishedWork extends Reject {}
+
 /** Throw this from a handler to run the message again after `delayMs`, without counting a failure. */
 export class Snooze extends Error {
   override readonly name = 'Snooze';
@@ -58,9 +61,9 @@ export class Snooze extends Error {
   }
 }
 
-/** Returns whether a handler threw one of the errors above. They are decisions, so they are not reported. */
+/** Returns whether a handler threw `RetryLater`, `Reject` or `Snooze`. They are decisions, so they are not reported. */
 export const isExpected = (thrown: unknown): boolean =>
-  typeof propertyOf(thrown, KIND) === 'string';
+  typeof propertyOf(thrown, KIND) === 'string' && !(thrown instanceof UnfinishedWork);
 
 export const isSnooze = (thrown: unknown): boolean => propertyOf(thrown, KIND) === 'snooze';
 
@@ -79,7 +82,7 @@ export const retryDelayOf = (thrown: unknown): number | undefined =>
 export function settlementOf(thrown: unknown, token: string): SettlementOf<never> {
   const kind = propertyOf(thrown, KIND);
   if (kind === 'snooze') return releaseOf(token, delayOf(propertyOf(thrown, 'delayMs')).delayMs);
-  const reason = describeFailure(thrown, isExpected(thrown));
+  const reason = describeFailure(thrown, typeof kind === 'string');
   if (kind === 'reject') return { kind: 'reject', item: { token, reason } };
   const delayMs = retryDelayOf(thrown);
   return { kind: 'nack', item: { token, reason, ...(delayMs !== undefined && { delayMs }) } };

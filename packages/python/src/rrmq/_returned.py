@@ -1,11 +1,14 @@
 """Decides whether the value that a handler or a step function returned means that its work is done."""
 
+import asyncio
 import inspect
 from collections.abc import AsyncGenerator, Generator
 from concurrent.futures import Future
 from contextlib import AsyncContextDecorator, ContextDecorator
 from functools import partial
-from types import FunctionType, MethodType
+from types import FunctionType, GeneratorType, MethodType
+
+from ._errors import Reject
 
 _SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 _COLLECTIONS = (dict, list, tuple, set)
@@ -19,8 +22,18 @@ _LAZY_KINDS: tuple[tuple[tuple[type, ...], str], ...] = (
 )
 
 
+class UnfinishedWork(Reject, TypeError):
+    """Rejects a job whose handler returned lazy work. A retry would repeat the work that did run."""
+
+
+def _has_ended(value: object) -> bool:
+    if isinstance(value, Future | asyncio.Future):
+        return value.done() and not value.cancelled() and value.exception() is None
+    return isinstance(value, GeneratorType) and value.gi_frame is None
+
+
 def _describe_lazy(value: object) -> str | None:
-    if type(value) in _SCALARS or type(value) in _COLLECTIONS:
+    if type(value) in _SCALARS or type(value) in _COLLECTIONS or _has_ended(value):
         return None
     if inspect.isawaitable(value):
         if inspect.iscoroutine(value):
@@ -34,7 +47,7 @@ def _describe_lazy(value: object) -> str | None:
 
 
 def require_finished(value: object, subject: str = "The handler") -> object:
-    """Raises `TypeError` for a lazy value, because an ack would discard work that has not run."""
+    """Rejects the job for a lazy value, because an ack would discard work that has not run."""
     if type(value) in _SCALARS:
         return value
     if isinstance(value, _COLLECTIONS):
@@ -44,12 +57,12 @@ def require_finished(value: object, subject: str = "The handler") -> object:
     else:
         lazy = _describe_lazy(value)
     if lazy:
-        raise TypeError(f"{subject} returned before its work was done. It returned {lazy}.")
+        raise UnfinishedWork(f"{subject} returned before its work was done. It returned {lazy}.")
     return value
 
 
 async def resolve(value: object, subject: str = "The handler") -> object:
-    """Awaits a value, and any awaitable that it returns. Raises `TypeError` for another lazy value."""
+    """Awaits a value, and any awaitable that it returns. Another lazy value rejects the job."""
     while type(value) not in _SCALARS and inspect.isawaitable(value):
         awaited, value = value, await value
         # Some connections are awaitable and return themselves.

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { PassThrough, Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type DeadJob,
@@ -47,7 +48,15 @@ const work = (): Promise<string> => sleep(1, 'ran');
 const VALUES: Record<string, () => unknown> = {
   'a generator': generate,
   'an async generator': generateAsync,
-  'a lazy iterator': () => [1].values(),
+  'a lazy iterator': () => Readable.from(generate()),
+  'finished work that resembles lazy work': () => [
+    new PassThrough(),
+    Readable.from(['body'], { objectMode: false }),
+    new Map().keys(),
+    Object.assign(() => 1, { get: work }),
+    { next: work, [Symbol.iterator]: generate },
+    { subscribe: work, '@@observable': work },
+  ],
   'a function': () => work,
   'a list of unawaited calls': () => [work()],
   'an unawaited call': work,
