@@ -304,7 +304,8 @@ describe('versions', () => {
 
 describe('files', () => {
   it('the lockfile names no host', () => {
-    expect(findAll(/https?:\/\/[^\s'"]+/g, ['pnpm-lock.yaml'])).toEqual([]);
+    const lockfiles = ['pnpm-lock.yaml', 'apps/node/test/e2e/libraries/pnpm-lock.yaml'];
+    expect(findAll(/https?:\/\/[^\s'"]+/g, lockfiles)).toEqual([]);
   });
 
   it('no file contains a machine-specific path or a registry host', () => {

@@ -1,9 +1,12 @@
 import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { VERSION_MAX } from '@rrmq/queue';
 import { freePorts } from '../support/free-ports.ts';
 import { playAcrossUpgrade } from '../support/handler-rules/across-upgrade.ts';
+import { runLibraryHandlers } from '../support/library-handlers.ts';
 import { IDS, MixedCluster } from '../support/mixed-cluster.ts';
+import { hasPostgres } from '../support/postgres.ts';
 import { THIS_RELEASE, buildRelease, hasCommit } from '../support/release.ts';
 import { RoundTripLoad } from '../support/round-trip-load.ts';
 import { TempFolder } from '../support/temp-folder.ts';
@@ -99,13 +102,58 @@ const heldUpgradeFrom = (version: number) => (earlier: () => string) => {
   });
 };
 
-describeRelease('6a8e3122', 'RRMQ_TEST_UPGRADE', (earlier) => {
-  heldUpgradeFrom(12)(earlier);
-
+/** `corrections` names the handlers with real libraries that the earlier SDK did not run once and complete. */
+const workersOf = (
+  earlier: () => string,
+  version: number,
+  corrections: readonly string[],
+): void => {
   it('durable jobs finish correctly across an upgrade, with the workers of either release', async () => {
-    const file = fileURLToPath(new URL('upgrade.json', import.meta.url));
-    expect(await playAcrossUpgrade(file, earlier())).toBe('');
+    const files = ['upgrade.json', `upgrade-from-${version}.json`].map((name) =>
+      fileURLToPath(new URL(name, import.meta.url)),
+    );
+    expect(await playAcrossUpgrade(files, earlier())).toBe('');
   });
+
+  (hasPostgres ? it : it.skip)(
+    'handlers that use popular libraries run once and complete, and differ only by named corrections',
+    async () => {
+      const [current = {}, previous = {}] = await runLibraryHandlers([THIS_RELEASE, earlier()]);
+      const names = Object.keys(current);
+      const once = { state: 'completed', runs: 1, effects: 1 };
+      expect(names.length).toBeGreaterThan(30);
+      expect(current).toEqual(Object.fromEntries(names.map((name) => [name, [once, once]])));
+      const changed = names.filter((name) => !isDeepStrictEqual(previous[name], current[name]));
+      expect(changed).toEqual(corrections);
+    },
+  );
+};
+
+/** Release 94a51927 took the values that these handlers return for unfinished work, and retried their jobs. */
+const RETURNED_VALUES_CORRECTION = [
+  'winston',
+  'winston without a promise',
+  'winston with a child logger',
+  'winston that is silent',
+  'winston in Promise.all',
+  'fetch with an unread body',
+  'node-fetch with an unread body',
+  'axios with an unread body',
+  'knex as the last value',
+  'nodemailer and then winston',
+  'rxjs with a subject',
+  'redux',
+  'xstate',
+  'cheerio',
+];
+
+describeRelease('94a51927', 'RRMQ_TEST_UPGRADE', (earlier) => {
+  heldUpgradeFrom(16)(earlier);
+  workersOf(earlier, 16, RETURNED_VALUES_CORRECTION);
+});
+describeRelease('6a8e3122', 'RRMQ_TEST_LONG', (earlier) => {
+  heldUpgradeFrom(12)(earlier);
+  workersOf(earlier, 12, []);
 });
 describeRelease('1c222295', 'RRMQ_TEST_LONG', heldUpgradeFrom(10));
 

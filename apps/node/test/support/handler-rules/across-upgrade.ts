@@ -11,11 +11,14 @@ import { ScenarioRun } from './scenario-run.ts';
 import { listPlays, readScenarios } from './scenario.ts';
 
 /**
- * Plays a file of scenarios against a node of the release in the directory `earlier`. The node is upgraded when every
+ * Plays files of scenarios against a node of the release in the directory `earlier`. The node is upgraded when every
  * scenario has reached its action `upgrade` or has failed. Resolves to the deviations, or to an empty string.
  */
-export async function playAcrossUpgrade(file: string, earlier: string): Promise<string> {
-  const plays = listPlays(readScenarios(file));
+export async function playAcrossUpgrade(
+  files: readonly string[],
+  earlier: string,
+): Promise<string> {
+  const plays = listPlays(files.flatMap((file) => readScenarios(file)));
   using folder = new TempFolder();
   const [port, internal] = await freePorts(2);
   const addresses = [{ ip: '127.0.0.1', port, internal_port: internal }];
