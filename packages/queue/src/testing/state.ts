@@ -55,6 +55,15 @@ export interface ReferenceState {
   readonly flows: Map<number, ModelFlow>;
   /** The pending work on flows, in the order in which it runs. */
   flowTasks: FlowTask[];
+  /** Set with `countedJobData`. */
+  counting?: {
+    /** The time at which the feature took effect. */
+    readonly after: number;
+    /** The flows up to this number have not been measured yet. */
+    uncountedThrough: number;
+    /** The flows whose jobs were already in a history when they were measured. */
+    readonly earlier: Set<ModelFlow>;
+  };
 }
 
 interface Spent {
