@@ -29,9 +29,12 @@ export const lastReasonOf = ({ history, origin }: StoredMessage): string =>
 
 /** Describes the failure that `--reason` and `--cause` select by. An earlier attempt's reason is marked as such. */
 function describeLastFailure(message: StoredMessage): string {
-  const [last, reason] = [message.history.at(-1), lastReasonOf(message)];
-  if (last?.reason !== '') return reason;
-  return reason === '' ? last.kind : `${last.kind}\nEarlier attempt: ${reason}`;
+  const last = message.history.at(-1);
+  if (last === undefined || (last.reason !== '' && last.kind !== 'lease-expired'))
+    return lastReasonOf(message);
+  const earlier = lastReasonOf({ ...message, history: message.history.slice(0, -1) });
+  const text = last.reason || last.kind;
+  return earlier === '' ? text : `${text}\nEarlier attempt: ${earlier}`;
 }
 
 const spanOf = (start: string | undefined, end: string | undefined): string | undefined =>

@@ -21,6 +21,8 @@ function deathText(
 ): string {
   if (reason === 'failures' && crashes !== undefined && history.at(-1)?.kind === 'lease-expired')
     return 'it reached the crash limit';
+  if (reason === 'overflow' && history.at(-1)?.kind === 'rejected')
+    return 'it is a copy that the topic could not accept';
   const hasOwnLimit = reason === 'failures' && maxFailures !== undefined;
   return hasOwnLimit ? 'it reached its own failure limit' : DEAD_LETTER_REASONS[reason];
 }

@@ -38,7 +38,10 @@ function lastFailureOf({ history }: Row): string | undefined {
 
 function deathReasonOf(row: Row): string | undefined {
   if (row.death?.reason === 'expired') return 'Time to live expired';
-  if (row.death?.reason === 'overflow') return 'Dropped because the topic was full';
+  if (row.death?.reason === 'overflow')
+    return row.history.at(-1)?.kind === 'rejected'
+      ? `The topic could not accept this copy (${lastFailureOf(row)})`
+      : 'Dropped because the topic was full';
   return lastFailureOf(row) ?? 'Rejected';
 }
 

@@ -15,7 +15,7 @@ import { toWallTime } from '@rrmq/queue/internal';
 import type { BodyPieces } from '../reply.ts';
 import { BodyWriter, combinePieces } from './body-writer.ts';
 import { JSON_TYPE } from './content.ts';
-import { explainExpiries } from './expiry-reason.ts';
+import { explainFatalFailure, explainOrigin } from './death-reason.ts';
 import { fieldsText, flowId, jobText, resultText, storedText, textStart } from './job-text.ts';
 import { Byte } from './json-reader.ts';
 
@@ -208,7 +208,7 @@ function peekedFields(
     history: history.map(({ at, kind, reason }, index) => ({
       at: timeText(at, queue),
       kind,
-      reason: index === history.length - 1 ? (explainExpiries(peeked) ?? reason) : reason,
+      reason: index === history.length - 1 ? (explainFatalFailure(peeked) ?? reason) : reason,
     })),
     ...firstDelivery(peeked, queue),
     ...(until === undefined ? {} : { until: timeText(until, queue) }),
@@ -247,10 +247,11 @@ function messageText(topicNumber: number, message: WrittenMessage, clocks: Clock
 }
 
 /** Describes the last move of a message or, if it has not been moved, the dead letter that it is a copy of. */
-function originBody({ origin, deadCopy }: JobFields, clocks: Clocks): PeekedBody['origin'] {
+function originBody(job: JobFields, clocks: Clocks): PeekedBody['origin'] {
+  const { origin, deadCopy } = job;
   const source = origin ?? deadCopy;
   if (source === undefined) return undefined;
-  const { topic, topicNumber, sequence, publishedAt, deliveries, reason } = source;
+  const { topic, topicNumber, sequence, publishedAt, deliveries } = source;
   const { death, dedupId } = deadCopy ?? {};
   return {
     topic,
@@ -258,7 +259,7 @@ function originBody({ origin, deadCopy }: JobFields, clocks: Clocks): PeekedBody
     publishedAt: timeText(publishedAt, clocks),
     deliveries,
     ...(origin && firstDelivery(origin, clocks)),
-    reason,
+    reason: explainOrigin(job) ?? '',
     ...(origin === undefined &&
       death && { copy: true, death, ...(dedupId !== undefined && { dedupId }) }),
   };

@@ -6,6 +6,7 @@ import { type ErrorReply, invalidParameter } from '../../reply.ts';
 import type { Input } from '../../v1-api.ts';
 import { idText } from './job-lookup.ts';
 import { unescapeJson } from './json-escapes.ts';
+import { explainFatalFailure } from '../../json/death-reason.ts';
 import { findCause, findLabel, lastReason } from './reason-groups.ts';
 import { withAnyCode } from './reason-patterns.ts';
 import { withoutFrames } from './reason-summary.ts';
@@ -136,6 +137,7 @@ function matchFailures(queue: QueueView, search: string): Matcher {
   return (peeked, topicNumber) =>
     peeked.history.some(({ reason }) => has(reason)) ||
     has(peeked.message.job?.origin?.reason) ||
+    has(explainFatalFailure(peeked)) ||
     has(findLabel(peeked)) ||
     isGroup(peeked, topicNumber);
 }

@@ -2,16 +2,16 @@
 import { createHash } from 'node:crypto';
 import { type DeadReason, SEARCH_BYTES_MAX } from '@rrmq/contract';
 import { type PeekedMessage, type QueueView, type TopicView, messageId } from '@rrmq/queue';
-import { explainExpiries } from '../../json/expiry-reason.ts';
+import { explainFatalFailure, explainOrigin } from '../../json/death-reason.ts';
 import { type Clocks, timeText } from '../../json/message-text.ts';
 import { toPattern } from './reason-patterns.ts';
 import { summarizeReason } from './reason-summary.ts';
 
 /** Returns the reason for the last failure, or an empty string. */
 export const lastReason = (peeked: PeekedMessage): string =>
-  explainExpiries(peeked) ??
+  explainFatalFailure(peeked) ??
   peeked.history.at(-1)?.reason ??
-  peeked.message.job?.origin?.reason ??
+  (peeked.message.job?.origin && explainOrigin(peeked.message.job)) ??
   '';
 
 /** Returns the word that lists show instead of a consumer's reason, if they show one. */
@@ -19,7 +19,8 @@ export function findLabel(peeked: PeekedMessage): string | undefined {
   const { death, history, message } = peeked;
   if (death?.reason === 'expired' || death?.reason === 'overflow') return death.reason;
   if (history.at(-1)?.kind === 'lease-expired') return 'lease-expired';
-  if (lastReason(peeked).trim() !== '') return undefined;
+  const given = history.at(-1)?.reason ?? message.job?.origin?.reason ?? '';
+  if (given.trim() !== '') return undefined;
   return history.at(-1)?.kind ?? death?.reason ?? (message.job?.origin ? NO_REASON : '');
 }
 

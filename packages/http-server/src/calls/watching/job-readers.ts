@@ -10,7 +10,7 @@ import {
 } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import type { Call } from '../../call.ts';
-import { explainExpiries } from '../../json/expiry-reason.ts';
+import { explainDeath, explainOrigin } from '../../json/death-reason.ts';
 import { quote, topicPath } from '../../error-text.ts';
 import { storedText } from '../../json/job-text.ts';
 import { JsonText } from '../../json/message-text.ts';
@@ -75,7 +75,8 @@ function jobFollower(
     if (!mayRead && !(isWaiting && origin)) return forbidden('receive', found.topic);
     const isOutcomeOnly = stored === undefined || !mayRead;
     if (origin === undefined) return { isOutcomeOnly, ...found };
-    const reason = mayRead || call.grant.may('receive', origin.topic) ? origin.reason : '';
+    const mayKnow = mayRead || call.grant.may('receive', origin.topic);
+    const reason = (mayKnow ? explainOrigin({ origin }) : undefined) ?? '';
     const peeked = asFailed(found.peeked, { ...origin, reason }, mayRead);
     return { topic: found.topic, topicNumber: found.topicNumber, peeked, isOutcomeOnly };
   };
@@ -223,12 +224,5 @@ function statusReader(call: Call, follow: () => SeenJob | ErrorReply): Reader {
   };
 }
 
-function reasonOf({ removal, peeked }: FoundJob): string {
-  const { death, history } = peeked;
-  if (removal !== undefined) return `The job ${REMOVALS[removal]}.`;
-  const isExplained = death?.reason === 'failures' || death?.reason === 'rejected';
-  const last = isExplained ? history.at(-1) : undefined;
-  if (last?.kind === 'lease-expired')
-    return explainExpiries(peeked) ?? 'The lease of the last attempt expired.';
-  return last?.reason || `The job became a dead letter (${death?.reason}).`;
-}
+const reasonOf = ({ removal, peeked }: FoundJob): string =>
+  removal === undefined ? explainDeath(peeked) : `The job ${REMOVALS[removal]}.`;
