@@ -324,6 +324,24 @@ describe('subscriptions', () => {
     expect([bodies(await dead.receive()), bodies(await queue.receive())]).toEqual([['a'], ['b']]);
   });
 
+  it('of a FIFO topic put the same message into their dead-letter queue as into their queue', async () => {
+    const TopicArn = await createTopic({ FifoTopic: 'true' });
+    const fifo = { FifoQueue: 'true' };
+    const dead = await TestQueue.create(node, fifo);
+    const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: dead.arn });
+    const healthy = await subscribe(TopicArn, {}, fifo);
+    const { queue } = await subscribe(TopicArn, { RedrivePolicy }, fifo);
+    await queue.call('DeleteQueue', {});
+    const ids = { MessageGroupId: 'ada', MessageDeduplicationId: 'payment-1' };
+    const MessageAttributes = { kind: text('card') };
+    await sns.publish({ TopicArn, Message: 'a', Subject: 'Paid', MessageAttributes, ...ids });
+    const { Body } = await healthy.queue.one();
+    expect(await dead.one({ AttributeNames: ['All'] })).toMatchObject({
+      Body,
+      Attributes: { ...ids, ApproximateReceiveCount: '1' },
+    });
+  });
+
   it('keep the format of a message that is published through /v1 and then moved', async () => {
     const [TopicArn, dead] = [await createTopic(), await TestQueue.create(node)];
     const [raw, wrapped] = [

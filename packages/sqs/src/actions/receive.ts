@@ -87,7 +87,8 @@ const SYSTEM_ATTRIBUTES = Object.entries<SystemAttribute>({
     isFifo(topic) ? sequenceNumberOf(message.sequence) : undefined,
   MessageDeduplicationId({ topic, message, id }) {
     if (!isFifo(topic)) return undefined;
-    if (message.job?.origin !== undefined) return id;
+    // SQS gives a dead letter its message ID. A copy that SNS could not deliver keeps the ID of its publisher.
+    if ((message.job?.origin?.deliveries ?? 0) > 0) return id;
     return ownValueOf(message, 'DeduplicationId') ?? message.dedupId ?? sha256(message.body);
   },
   // A FIFO topic does not pass its groups on to a standard queue.
