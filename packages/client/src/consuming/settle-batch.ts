@@ -13,7 +13,7 @@ const BYTES_PER_CHAR_MAX = 6;
 
 /**
  * Maximum number of follow-up messages in a request with several acks. Even with the maximum number of subscribers, the
- * acks then cannot exceed the fan-out limit together.
+ * acks then exceed the fan-out limit together only if their messages have large attributes.
  */
 const FOLLOW_UPS_MAX = 100;
 
@@ -139,6 +139,21 @@ export class SettleBatch {
       const settlement = settlements[next++];
       if (settlement !== undefined) waiter.settled(settlement, item);
     });
+  }
+
+  /** Like `settle`, but returns a batch of its own for each settlement that failed with `code` among others. */
+  settleOrIsolate(settlements: readonly Settlement[], code: string): SettleBatch[] {
+    const isolated: SettleBatch[] = [];
+    let next = 0;
+    this.#forEach((item, waiter) => {
+      const settlement = settlements[next++];
+      if (settlement?.ok === false && settlement.code === code && this.size > 1) {
+        const batch = new SettleBatch();
+        batch.add(item, waiter);
+        isolated.push(batch);
+      } else if (settlement !== undefined) waiter.settled(settlement, item);
+    });
+    return isolated;
   }
 
   fail(error: unknown): void {

@@ -253,7 +253,10 @@ export class Settler {
     const headers = isPrefetch ? { headers: FETCH_AHEAD } : {};
     const request = { ...settleRequest(topic, batch.text, batch.size), ...headers };
     try {
-      batch.settle(await api.pending.runUncounted({}, (scope) => api.send(request, scope)));
+      const results = await api.pending.runUncounted({}, (scope) => api.send(request, scope));
+      // The acks of a request share the limit on copies, so an ack is at fault only if it exceeds that limit alone.
+      for (const alone of batch.settleOrIsolate(results, 'too-many-copies'))
+        await this.#send(alone, isRisky);
     } catch (error) {
       if (isRisky) await this.#recover(batch, error);
       else if (isBodyRefusal(error) && batch.size > 1)
