@@ -102,6 +102,66 @@ describe('a unique job', () => {
     expect(await send()).toEqual(first);
   });
 
+  describe('in a topic with a subscriber', () => {
+    const SUBSCRIPTION = 'topics/mails/subscriptions/orders';
+    const send = (t: JobCalls, fields: object = {}) =>
+      t.send('POST', MESSAGES, { body: 1, ...UNIQUE, ...fields });
+    const refused = (text: string) => ({ status: 400, detail: expect.stringContaining(text) });
+    const DROPPED = { messages: [{ duplicate: true }] };
+    const ADDED = { messages: [{ duplicate: false }] };
+
+    it.each(['remove', 'remove-all'])('is refused with onCopied %s', async (onCopied) => {
+      await using t = await JobCalls.start({ onCopied });
+      await t.ok('PUT', SUBSCRIPTION, {});
+      const upload = t.send('POST', MESSAGES, lines({ body: 1, ...UNIQUE }), NDJSON);
+      const batch = t.send('POST', MESSAGES, { messages: [{ body: 1 }, { body: 2, ...UNIQUE }] });
+      for (const response of await Promise.all([send(t), upload, batch]))
+        expect(response).toMatchObject(refused('onCopied removes each job'));
+    });
+
+    it('works with onCopied remove if no subscription copies it', async () => {
+      await using t = await JobCalls.start({ onCopied: 'remove' });
+      await t.ok('PUT', SUBSCRIPTION, { filter: { type: ['paid'] } });
+      expect([await send(t), await send(t)]).toMatchObject([ADDED, DROPPED]);
+    });
+
+    it.each(['finished', 'started'])(
+      'with the rule %s is refused once only the subscriber has run it, and the advice works',
+      async (dedupUntil) => {
+        await using t = await JobCalls.start();
+        await t.ok('PUT', SUBSCRIPTION, {});
+        const again = () => send(t, { dedupUntil });
+        expect([await again(), await again()]).toMatchObject([ADDED, DROPPED]);
+        await t.complete(1, 'mails');
+        expect(await again()).toMatchObject(refused('has never had a consumer'));
+        const direct = { body: 2, ...UNIQUE, dedupUntil };
+        expect(await t.ok('POST', 'topics/mails/messages', direct)).toMatchObject(ADDED);
+        await t.publish();
+        expect(await t.get('topics/mails')).toMatchObject({ stats: { ready: 2 } });
+      },
+    );
+
+    it('is refused if the subscription is newer than the waiting job', async () => {
+      await using t = await JobCalls.start();
+      await send(t);
+      await t.ok('PUT', SUBSCRIPTION, {});
+      expect(await send(t)).toMatchObject(refused('from subscriber "mails"'));
+      expect(await send(t, { dedupId: 'order-8' })).toMatchObject(ADDED);
+    });
+
+    it('follows the job of the topic if the topic has its own worker', async () => {
+      await using t = await JobCalls.start();
+      await t.ok('PUT', SUBSCRIPTION, {});
+      await t.receive('orders', { 'RRMQ-Worker': 'own' });
+      for (let round = 0; round < 2; round += 1) {
+        expect(await send(t)).toMatchObject(ADDED);
+        await t.complete(1, 'mails');
+        expect(await send(t)).toMatchObject(DROPPED);
+        await t.complete(1);
+      }
+    });
+  });
+
   it('cannot be a child or a scheduled message', async () => {
     await using t = await JobCalls.start();
     await t.publish();

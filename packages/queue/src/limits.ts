@@ -123,8 +123,8 @@ export const MATCH_DEPTH_MAX = 8;
 /** Maximum work that one publish spends on patterns. Matching blocks the event loop. See `pattern-matcher.ts` for the units. */
 export const MATCH_WORK_MAX = 1_500_000;
 /**
- * Maximum total body size of the copies that one publish can dead-letter. Live copies share one body in the log, but
- * each dead letter needs separate memory.
+ * Maximum total body size of the copies that one publish, or the acks of one command, can dead-letter. Live copies share
+ * one body in the log, but each dead letter needs separate memory.
  */
 export const DEAD_COPIES_BYTES_MAX = 134_217_728;
 
@@ -260,6 +260,8 @@ interface Charges {
 export interface Budget {
   /** The work spent on subscription patterns, if any. See `MATCH_WORK_MAX`. */
   matchWork?: number;
+  /** With `countedCopies`, the part of `charges` that went to copies which subscribers could not accept. */
+  overflowBytes?: number;
   readonly limits: BudgetLimits;
   /** Number of remaining steps. */
   left: number;
@@ -279,8 +281,8 @@ export function newBudget(limits = INITIAL_BUDGET, version: number = FEATURES.ba
 }
 
 /** Returns whether the entry may read or copy another message. Copies stay in memory until the next flush. */
-export const hasBytes = ({ limits, charges, bytes, deadBytes }: Budget): boolean =>
-  (charges?.bytes ?? Math.max(bytes, deadBytes)) < limits.bytes;
+export const hasBytes = ({ limits, charges, bytes, deadBytes }: Budget, exemptBytes = 0): boolean =>
+  (charges?.bytes ?? Math.max(bytes, deadBytes)) - exemptBytes < limits.bytes;
 
 /** Returns whether the entry may take another step. */
 export const hasBudget = (budget: Budget): boolean => budget.left > 0 && hasBytes(budget);

@@ -137,7 +137,7 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/settle.ts',
-        find: "has(version, 'finalOutcomes') && !hasBytes(budget)",
+        find: "has(version, 'finalOutcomes') && !hasBytes(budget, budget.overflowBytes)",
         replace: 'false',
       },
       {

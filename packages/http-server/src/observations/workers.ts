@@ -201,6 +201,11 @@ export class Workers {
       this.#hold(work, { ...range, activity, deliveredAt, unsettled: 1 });
   }
 
+  /** Returns whether a worker has recently asked for the messages of a topic. */
+  hasWorker(topic: string): boolean {
+    return (this.#workOf(topic)?.activities.size ?? 0) > 0;
+  }
+
   /** Returns the number of workers. */
   count(): number {
     this.#sweep(this.#now());

@@ -37,7 +37,7 @@ export class FollowUps {
     const { matchWork } = state.budget;
     const publishes = Array.from(byTopic, ([topic, messages]) => ({
       topic,
-      found: deduplicate(state, topic, messages, topic === source ? sequence : undefined),
+      found: deduplicate(state, topic, messages, { topic: source, sequence }),
     }));
     const code = publishes.map(({ topic, found }) => checkReplacements(topic, found)).find(Boolean);
     if (code !== undefined) return code;

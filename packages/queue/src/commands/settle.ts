@@ -128,8 +128,9 @@ export function settleAll(
   return settled;
 }
 
+/** Dead-lettered copies have their own limit. They must not end the entry, because the next entry would start that limit anew. */
 const mustStop = ({ version, budget }: QueueState): boolean =>
-  has(version, 'finalOutcomes') && !hasBytes(budget);
+  has(version, 'finalOutcomes') && !hasBytes(budget, budget.overflowBytes);
 
 /** Returns a new lease for a late ack or extension, if the topic or the command allows that. A late ack must not publish. */
 function lateLease(

@@ -96,7 +96,8 @@ export function addAsDeadLetter(
   message: IncomingMessage,
   reason: CapacityRefusal,
 ): void {
-  const { at } = state;
+  const { at, budget } = state;
+  const chargedBefore = budget.charges?.bytes ?? 0;
   const lifetime = lifetimeOf(state, topic, message);
   if (needsJobRules(message.job)) ensureJobCounters(topic);
   topic.lastSequence += 1;
@@ -113,6 +114,8 @@ export function addAsDeadLetter(
     death: { at, reason: 'overflow' },
     timing: toPendingTiming(state, delayOf(state, message)),
   });
+  const charged = (budget.charges?.bytes ?? 0) - chargedBefore;
+  if (has(state, 'countedCopies')) budget.overflowBytes = (budget.overflowBytes ?? 0) + charged;
 }
 
 function storeDeadLetter(state: QueueState, topic: Topic, letter: EncodedDeadLetter): void {

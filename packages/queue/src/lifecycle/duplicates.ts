@@ -9,6 +9,7 @@ import type { Topic } from '../state/topics/topic.ts';
 import { loadOf } from './capacity.ts';
 import {
   absorbs,
+  isStranded,
   mergeJobFields,
   needsUnstarted,
   replaceJob,
@@ -27,13 +28,13 @@ export const NO_MESSAGES: Deduplicated = { added: [], repeated: [], requested: n
 
 /**
  * Filters out duplicates, without changing the state. A message is a duplicate if its dedup ID is taken in the topic or
- * is used by an earlier message in the command. `acked` is the sequence of a job that completes with this publish.
+ * is used by an earlier message in the command. `ack` names the job whose follow-ups the messages are.
  */
 export function deduplicate(
   state: QueueState,
   topic: Topic,
   messages: readonly IncomingMessage[],
-  acked?: number,
+  ack?: { readonly topic: Topic; readonly sequence: number },
 ): Deduplicated {
   if (messages.every(({ dedupId }) => dedupId === undefined))
     return { ...NO_MESSAGES, added: messages };
@@ -41,16 +42,21 @@ export function deduplicate(
   const repeated: Repeated[] = [];
   const requested = new Map<number, IncomingMessage | undefined>();
   const earlier = new Map<string, number>();
+  const acked = ack?.topic === topic ? ack.sequence : undefined;
+  // Refusing a follow-up would repeat the work of its job, so a stranded holder lets the message through instead.
+  const skipsStranded = ack !== undefined && has(state, 'uniqueFanOut');
   for (const [position, message] of messages.entries()) {
     const { dedupId, job } = message;
     const replaces = job?.onDuplicate === 'replace';
     // A replacement would not reach the copies of the job, so subscribers get a new job instead.
     const isChecked = dedupId !== undefined && !(replaces && topic.subscribers.length > 0);
     const index = isChecked ? earlier.get(dedupId) : undefined;
-    const found =
+    let found =
       isChecked && index === undefined
         ? findOriginal(state, topic, { dedupId, message, acked })
         : undefined;
+    if (skipsStranded && job?.dedupUntil && found?.run && isStranded(state, topic, found))
+      found = undefined;
     const sequence = index === undefined ? found?.original : topic.lastSequence + index + 1;
     if (sequence === undefined) {
       if (dedupId !== undefined) earlier.set(dedupId, added.length);

@@ -1,4 +1,5 @@
 // Publishes messages to a topic and its subscribers. See `docs/reference/semantics/subscriptions.md`.
+import { has } from '@rrmq/contract/features';
 import { PatternMatcher } from '../message/pattern-matcher.ts';
 import {
   ATTRIBUTE_BYTES_PER_COPY,
@@ -49,6 +50,8 @@ interface Routes {
   readonly orphans: readonly (Link & { readonly messages: readonly IncomingMessage[] })[];
   /** Whether the patterns needed more than `MATCH_WORK_MAX`. Such a publish must fail. */
   readonly isIncomplete: boolean;
+  /** What the topic names that copies store add to the weight of those copies. See `weighNames`. */
+  readonly nameSteps: number;
 }
 
 /**
@@ -91,6 +94,10 @@ export function addAllWithCopies(
   }
   const refusal = firstRefusal([...totals.values()]);
   if (refusal !== undefined) return refusal.code;
+  // These messages fit by themselves, but not after the earlier acks of the command. Both codes ask for a retry.
+  const { overflowBytes = 0 } = state.budget;
+  const crowded = overflowBytes > 0 ? firstRefusal([...totals.values()], overflowBytes) : undefined;
+  if (crowded !== undefined) return crowded.code === 'paused' ? 'paused' : 'topic-full';
   for (const routes of all) state.budget.left -= copyStepsOf(routes);
   freeRequiredCapacity(state, [...totals.values()]);
   for (const copy of all.flatMap((routes) => addShares(state, routes))) divertCopy(state, copy);
@@ -154,9 +161,9 @@ export const makesTooManyCopies = (routes: Routes): boolean =>
   routes.isIncomplete || copyStepsOf(routes) > COPIES_MAX;
 
 /** Returns the number of copies, weighted by the size of their attributes. */
-export function copyStepsOf({ shares: [own, ...others], orphans }: Routes): number {
+export function copyStepsOf({ shares: [own, ...others], orphans, nameSteps }: Routes): number {
   const isWeighted = own?.messages.some((message) => weightOf(message) > 1) === true;
-  let copies = 0;
+  let copies = nameSteps;
   for (const { messages } of [...others, ...orphans]) {
     if (isWeighted) for (const message of messages) copies += weightOf(message);
     else copies += messages.length;
@@ -165,8 +172,24 @@ export function copyStepsOf({ shares: [own, ...others], orphans }: Routes): numb
 }
 
 /** Returns how much one copy of the message counts toward `COPIES_MAX`. */
-const weightOf = ({ attributes, job }: IncomingMessage): number =>
-  1 + Math.floor((attributes.textBytes + typedCostOf(job)) / ATTRIBUTE_BYTES_PER_COPY);
+const weightOf = ({ attributes, job }: IncomingMessage, nameBytes = 0): number =>
+  1 + Math.floor((attributes.textBytes + typedCostOf(job) + nameBytes) / ATTRIBUTE_BYTES_PER_COPY);
+
+/**
+ * Returns the weight that topic names add to the copies of a subscription. A recorded source is stored as JSON, and a
+ * copy in a dead-letter topic stores the name of its subscriber.
+ */
+function weighNames(
+  state: QueueState,
+  { source, subscriber: { recordSource, deadLetterTo, topic } }: Link,
+  messages: readonly IncomingMessage[],
+): number {
+  if (!has(state, 'countedCopies') || (!recordSource && deadLetterTo === undefined)) return 0;
+  const nameBytes =
+    (recordSource ? Buffer.byteLength(JSON.stringify(source.name)) : 0) +
+    (deadLetterTo === undefined ? 0 : Buffer.byteLength(topic));
+  return messages.reduce((sum, each) => sum + weightOf(each, nameBytes) - weightOf(each), 0);
+}
 
 /** Computes the fan-out of a publish. Each topic receives a message at most once, along the shortest path. */
 export function routesOf(
@@ -181,14 +204,17 @@ export function routesOf(
   const matcher = new MessageFilter(all);
   const patterns = new PatternMatcher(state);
   const orphans: Routes['orphans'][number][] = [];
+  let nameSteps = 0;
   for (const { share: from, messages } of arrivals) {
     for (const subscriber of from.topic.subscribers) {
       const { filter, match, whenFull, deadLetterTo, recordSource } = subscriber;
       const topic = state.topics.get(subscriber.topic);
       const passing = patterns.select(matcher.select(messages, filter), match);
       const link = { source: from.topic, subscriber };
-      if (topic === undefined && deadLetterTo !== undefined)
+      if (topic === undefined && deadLetterTo !== undefined) {
         orphans.push({ ...link, messages: passing });
+        nameSteps += weighNames(state, link, passing);
+      }
       if (topic === undefined || passing.length === 0) continue;
       from.forwarded.push(passing);
       const share = shares.get(topic) ?? { topic, messages: [], isRequired: false, forwarded: [] };
@@ -199,6 +225,7 @@ export function routesOf(
       if (recordSource || deadLetterTo !== undefined)
         for (const message of added) (share.links ??= new Map()).set(message, link);
       copies.push({ source: from.topic, subscriber, count: added.length });
+      nameSteps += weighNames(state, link, added);
       arrivals.push({ share, messages: added });
     }
   }
@@ -209,6 +236,7 @@ export function routesOf(
     copies,
     orphans,
     isIncomplete: patterns.isExhausted,
+    nameSteps,
   };
 }
 
@@ -231,8 +259,8 @@ interface TopicRefusal {
   readonly topic: Topic;
 }
 
-function firstRefusal(shares: readonly Share[]): TopicRefusal | undefined {
-  let deadBytes = 0;
+function firstRefusal(shares: readonly Share[], deadBytesBefore = 0): TopicRefusal | undefined {
+  let deadBytes = deadBytesBefore;
   for (const { topic, messages, isRequired } of shares) {
     const load = loadOf(messages);
     const code = refusalOf(topic, load);

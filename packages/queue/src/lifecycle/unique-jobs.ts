@@ -39,6 +39,18 @@ export function absorbs(
   );
 }
 
+/**
+ * Returns whether a job may hold its dedup ID forever while subscribers miss the later jobs. That is the case if it is
+ * ready in a topic that has never had a consumer, and a subscriber has no copy of it or may have run that copy.
+ */
+export function isStranded(state: QueueState, topic: Topic, { run }: Holder): boolean {
+  if (topic.counters.delivered > 0 || stateOf(topic, run.sequence) !== 'ready') return false;
+  return topic.subscribers.some(({ topic: name, copied }) => {
+    const subscriber = state.topics.get(name);
+    return subscriber !== undefined && (copied === 0 || subscriber.counters.delivered > 0);
+  });
+}
+
 /** Returns whether the timer of a key's rate limit is stored under a message's sequence. Two keys cannot share a sequence. */
 const namesRateTimer = ({ keyRates }: Topic, { key, sequence }: MessageMeta): boolean =>
   key !== undefined && keyRates.find(key)?.sequence === sequence;

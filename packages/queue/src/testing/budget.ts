@@ -18,8 +18,8 @@ export const hasBudget = (state: ReferenceState): boolean =>
   mayCopyMessage(state);
 
 /** Returns whether a command must stop before the next settlement, message ID or schedule that it lists. */
-export const mustStop = (state: ReferenceState): boolean =>
-  has(state, 'chargedCopies') && !mayCopyMessage(state);
+export const mustStop = ({ version, limits, spent }: ReferenceState, exemptBytes = 0): boolean =>
+  has(version, 'chargedCopies') && spent.chargedBytes >= limits.bytes + exemptBytes;
 
 /** Charges a command for a message that it reads or copies. A message counts once, but `extraBytes` count every time. */
 export function charge(

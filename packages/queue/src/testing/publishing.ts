@@ -6,6 +6,7 @@ import {
   RESULTS_PER_PRODUCER_MAX,
   ATTRIBUTE_BYTES_PER_COPY,
   COPIES_MAX,
+  DEAD_COPIES_BYTES_MAX,
   MESSAGES_PER_COMMAND_MAX,
 } from '../limits.ts';
 import { withCopySource } from '../message/copy-source.ts';
@@ -134,7 +135,7 @@ export function publishFollowUps(
     const messages = here.flatMap((share) => share.messages);
     return { topic, messages, mayRefuse: here.some((share) => share.mayRefuse) };
   });
-  const [code] = makeRoom(state, totals, steps) ?? [];
+  const [code] = makeRoom(state, totals, steps, state.spent.overflowBytes) ?? [];
   if (code !== undefined) return code;
   state.spent.followUpCopies += steps;
   for (const copy of fanOuts.flatMap((fanOut) => addFanOut(state, fanOut))) divert(state, copy);
@@ -165,8 +166,10 @@ function fanOutOf(
   fresh: readonly NewMessage[],
 ): FanOut {
   const arrivals = arrivalsOf(state, source.name, fresh);
-  const copies = arrivals.slice(fresh.length).flatMap(({ position }) => fresh[position] ?? []);
-  const steps = copies.reduce((sum, copy) => sum + weightOf(copy), 0);
+  const steps = arrivals.reduce((sum, { position, by }) => {
+    const message = fresh[position];
+    return by && message ? sum + weightOf(state, message, by) : sum;
+  }, 0);
   const shares = [...new Set(arrivals.map(({ topic }) => topic))]
     .flatMap((name) => state.topics.filter((topic) => topic.name === name))
     .map((topic) => {
@@ -182,13 +185,31 @@ function makeRoom(
   state: ReferenceState,
   shares: readonly Share[],
   steps: number,
+  earlierBytes = 0,
 ): [CapacityRefusal, ReferenceTopic] | undefined {
-  for (const evicting of [undefined, state]) {
-    if (evicting !== undefined) state.spent.steps += steps;
-    for (const { topic, messages } of shares.filter((share) => share.mayRefuse)) {
-      const code = refusalOf(topic, messages, evicting);
-      if (code !== undefined) return [code, topic];
-    }
+  const refusal = findRefusal(shares, 0);
+  if (refusal !== undefined) return refusal;
+  const [code, topic] = findRefusal(shares, earlierBytes) ?? [];
+  if (topic !== undefined) return [code === 'paused' ? code : 'topic-full', topic];
+  state.spent.steps += steps;
+  for (const share of shares.filter((each) => each.mayRefuse)) {
+    const failure = refusalOf(share.topic, share.messages, state);
+    if (failure !== undefined) return [failure, share.topic];
+  }
+  return undefined;
+}
+
+/** Returns the first topic that refuses its share, or whose dead-lettered copies would exceed the limit on their size. */
+function findRefusal(
+  shares: readonly Share[],
+  earlierBytes: number,
+): [CapacityRefusal, ReferenceTopic] | undefined {
+  let bytes = earlierBytes;
+  for (const share of shares) {
+    const code = refusalOf(share.topic, share.messages, undefined);
+    if (code === undefined) continue;
+    bytes += wantedFor(share.messages).bytes;
+    if (share.mayRefuse || bytes > DEAD_COPIES_BYTES_MAX) return [code, share.topic];
   }
   return undefined;
 }
@@ -256,8 +277,15 @@ function without({ job = {}, ...message }: NewMessage, ...names: readonly string
   return kept.length === 0 ? message : { ...message, job: Object.fromEntries(kept) };
 }
 
-function weightOf({ attributes = [], job }: NewMessage): number {
-  const bytes = Buffer.byteLength(attributes.flat().join('')) + typedSizeOf({ job });
+function weightOf(
+  state: ReferenceState,
+  { attributes = [], job }: NewMessage,
+  by: Subscription,
+): number {
+  const texts: string[] = attributes.flat();
+  if (has(state, 'countedCopies') && by.recordSource) texts.push(JSON.stringify(by.source));
+  if (has(state, 'countedCopies') && by.deadLetterTo !== undefined) texts.push(by.topic);
+  const bytes = Buffer.byteLength(texts.join('')) + typedSizeOf({ job });
   return 1 + Math.floor(bytes / ATTRIBUTE_BYTES_PER_COPY);
 }
 
@@ -302,7 +330,10 @@ function addRejected(
 ): void {
   const held = addNew(state, topic, message, statusOf(state, message));
   held.history = [{ at: state.at, kind: 'rejected', reason }];
+  const { spent } = state;
+  const before = spent.chargedBytes;
   deadLetter(state, topic, held, 'overflow');
+  if (has(state, 'countedCopies')) spent.overflowBytes += spent.chargedBytes - before;
 }
 
 const wantedFor = (messages: readonly NewMessage[]): Wanted => ({

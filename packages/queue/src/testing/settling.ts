@@ -41,7 +41,7 @@ export function settle(
   late = false,
 ): Settled[] {
   return oneByOne(state, settlement).flatMap((one) =>
-    mustStop(state) ? [] : settleOne(state, topic, { ...one, late }),
+    mustStop(state, state.spent.overflowBytes) ? [] : settleOne(state, topic, { ...one, late }),
   );
 }
 

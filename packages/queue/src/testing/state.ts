@@ -75,6 +75,8 @@ interface Spent {
   bytes: number;
   deadBytes: number;
   followUpCopies: number;
+  /** The part of `chargedBytes` that went to copies which subscribers could not accept. */
+  overflowBytes: number;
   /** The copies of dead letters, which are added when the command ends. */
   readonly deadCopies: { readonly to: ReferenceTopic; readonly message: NewMessage }[];
 }
@@ -86,6 +88,7 @@ export const nothingSpent = (): Spent => ({
   bytes: 0,
   deadBytes: 0,
   followUpCopies: 0,
+  overflowBytes: 0,
   deadCopies: [],
 });
 

@@ -48,6 +48,10 @@ export function deduplicate(
       earlier === -1
         ? findHolder(state, topic, message, acked)
         : { sequence: topic.lastSequence + 1 + earlier };
+    if (acked && job?.dedupUntil && holder?.status.state === 'ready' && onlyFansOut(state, topic)) {
+      fresh.push(message);
+      continue;
+    }
     if (sequence === undefined) fresh.push(message);
     else repeated.push({ position, sequence, ...replaced });
     const first = fresh[earlier];
@@ -61,6 +65,18 @@ export function deduplicate(
   }
   return found;
 }
+
+/** Returns whether a topic has never had a consumer, and has a subscriber that may need a later job with the same ID. */
+const onlyFansOut = (state: ReferenceState, topic: ReferenceTopic): boolean =>
+  has(state, 'uniqueFanOut') &&
+  topic.counts.delivered === 0 &&
+  state.subscriptions.some(
+    (by) =>
+      by.source === topic.name &&
+      state.topics.some(
+        ({ name, counts }) => name === by.topic && (by.copied === 0 || counts.delivered > 0),
+      ),
+  );
 
 /** Returns the original sequence of the job that reserves a dedup ID without `dedupUntil`. */
 function findDuplicate(

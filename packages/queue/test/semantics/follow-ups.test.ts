@@ -1,6 +1,12 @@
 import { expect, it } from '@jest/globals';
 import type { FollowUp, NewMessage } from '@rrmq/queue';
-import { type Script, type Settings, type Start, describeRules } from '../support/script.ts';
+import {
+  type Script,
+  type Settings,
+  type Start,
+  describeRules,
+  receiveOf,
+} from '../support/script.ts';
 
 const to = (topic: string, body: string, more: Partial<NewMessage> = {}): FollowUp => ({
   topic,
@@ -54,6 +60,52 @@ describeRules('an ack with follow-ups', (start) => {
     const settled = t.ack('a', { publish: [to('u', 'b'), to('v', 'c')] });
     expect(settled).toEqual({ ok: false, code: 'topic-full' });
     expect([t.states('u'), t.states('v')]).toEqual([{}, {}]);
+  });
+
+  it.each<[string, Settings]>([
+    ['paused', {}],
+    ['topic-full', { limits: { maxMessageBytes: 1 } }],
+  ])(
+    'shares the limit on dead-lettered copies, and asks for a retry with %s',
+    async (code, own) => {
+      const t = await leased(start);
+      t.publish('b', 'c');
+      t.receive(2);
+      const subscribers = Array.from({ length: 20 }, (_, n) => `s${n}`);
+      for (const topic of subscribers) {
+        t.create(topic, own);
+        t.run({ kind: 'subscribe', topic, source: 'u', filter: [], whenFull: 'dead-letter' });
+        if (code === 'paused') t.run({ kind: 'pause-topic', topic, publishing: true });
+      }
+      const publish = [to('u', 'x'.repeat(3_500_000))];
+      const ackOf = (text: string) => ({ action: 'ack', token: t.delivery(text).token }) as const;
+      const settle = [{ ...ackOf('a'), publish }, { ...ackOf('b'), publish }, ackOf('c')];
+      expect(t.run({ kind: 'settle', topic: 't', settle })).toMatchObject({
+        settled: [{ ok: true }, { ok: false, code }, { ok: true }],
+      });
+      expect([t.states(), t.stats('s19').dead]).toEqual([{ b: 'leased' }, 1]);
+      expect([t.ack('b', { publish }).ok, t.stats('s19').dead]).toEqual([true, 2]);
+    },
+  );
+
+  it.each<[string, boolean, (t: Script) => unknown, boolean]>([
+    ['that has consumed its copy', true, (t) => t.run({ kind: 'pop', topic: 'v' }), true],
+    ['that was added later', false, (t) => subscribe(t, 'v', 'u'), true],
+    ['whose copy is still waiting', true, () => {}, false],
+    [
+      'if the topic has its own consumer',
+      false,
+      (t) => [t.run({ ...receiveOf(), topic: 'u', leaseMs: 0 }), subscribe(t, 'v', 'u')],
+      false,
+    ],
+  ])('decides whether a unique job reaches a subscriber %s', async (_, isEarly, act, isSent) => {
+    const t = await leased(start);
+    const unique = { dedupId: 'x', job: { dedupUntil: 'finished' } } as const;
+    if (isEarly) subscribe(t, 'v', 'u');
+    t.publishTo('u', { text: 'first', ...unique });
+    act(t);
+    t.ack('a', { publish: [to('u', 'second', unique)] });
+    expect('second' in t.states('v')).toBe(isSent);
   });
 
   it('deduplicates and fans out like a publish', async () => {

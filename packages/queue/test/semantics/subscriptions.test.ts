@@ -125,6 +125,21 @@ describeRules('subscriptions', (start) => {
     expect(t.publish(...tenWith(value.slice(1))).ok).toBe(true);
   });
 
+  it.each<[string, Partial<Subscribe>, number, boolean]>([
+    ['its recorded source', { recordSource: true }, 17, false],
+    ['its subscriber', { whenFull: 'dead-letter', deadLetterTo: 't' }, 17, false],
+    ['neither topic', {}, 17, true],
+    ['its recorded source', { recordSource: true }, 16, true],
+  ])('counts the name of %s on a copy (%j, version %d)', async (_, more, version, isAccepted) => {
+    const t = await start({}, version);
+    const source = 's'.repeat(4000);
+    t.create(source);
+    for (let n = 0; n < 10; n += 1) subscribe(t, `${n}`.repeat(4000), { source, ...more });
+    const publish = (count: number) => t.publishTo(source, ...Array<string>(count).fill('a')).ok;
+    // With a name of 4,000 bytes, each of the ten copies of a message counts four times.
+    expect([publish(251), publish(250)]).toEqual([isAccepted, true]);
+  });
+
   const hindrances: [string, Settings, string[]][] = [
     ['topic-full', { limits: { maxMessages: 1 } }, ['ready', 'dead']],
     ['message-too-large', { limits: { maxMessageBytes: 1 } }, ['ready', 'dead']],

@@ -96,6 +96,59 @@ describeRules('unique jobs', (start) => {
     expect(t.states()).toEqual({ a: 'ready', c: 'ready' });
   });
 
+  it.each<[string, (t: Script, text: string) => unknown, boolean]>([
+    ['fail', (t, text) => t.nack(text, { delayMs: 2500 }), false],
+    ['fail after a prefetch', (t, text) => [t.extend(text), t.nack(text, { delayMs: 2500 })], true],
+    ['lose their leases', () => {}, false],
+    ['stay prefetched', () => {}, true],
+  ])('ends on the last of 20 edits with a key while attempts %s', async (_, fail, isPrefetch) => {
+    const t = await start({ maxFailures: 100, leaseMs: 1500 });
+    for (let version = 1; version <= 20; version += 1) {
+      t.publish({ text: `${version}`, ...REPLACE, key: 'k', delayMs: 500 });
+      t.pass(1000).advance();
+      for (const text of t.receive(5, isPrefetch ? { prefetch: true } : {})) fail(t, text);
+    }
+    const completed: string[] = [];
+    for (let round = 0; round < 5; round += 1) {
+      t.pass(3000).advance();
+      const texts = t.receive(5);
+      expect(texts.length).toBeLessThanOrEqual(1);
+      for (const text of texts) if (t.ack(text).ok) completed.push(text);
+    }
+    expect([completed.at(-1), completed.length <= 2, t.states()]).toEqual(['20', true, {}]);
+  });
+
+  it.each([
+    ['k', ['old'], ['new']],
+    [undefined, ['new'], ['old']],
+  ])('orders a retry and a newer body by the key %s', async (key, ...order) => {
+    const t = await start();
+    const fields = { ...REPLACE, ...(key && { key }) };
+    t.publish({ text: 'old', ...fields });
+    t.receive();
+    t.nack('old', { delayMs: 1000 });
+    t.publish({ text: 'new', ...fields });
+    const runs = [1, 2, 3].map(() => {
+      const texts = t.receive(2);
+      for (const text of texts) t.ack(text);
+      t.pass(1000).advance();
+      return texts;
+    });
+    expect(runs.filter((texts) => texts.length > 0)).toEqual(order);
+  });
+
+  it('replays the old body of a redriven job, unless a later publish replaces it', async () => {
+    const t = await start();
+    const fields = { ...REPLACE, key: 'k' };
+    t.bury({ text: 'old', ...fields });
+    t.publish({ text: 'new', ...fields });
+    for (const text of t.receive()) t.ack(text);
+    t.run({ kind: 'redrive', topic: 't' });
+    expect(t.states()).toEqual({ old: 'ready' });
+    t.publish({ text: 'newest', ...fields });
+    expect(t.states()).toEqual({ newest: 'ready' });
+  });
+
   it('needs cluster version 15', async () => {
     const t = await start({}, 14);
     expect(t.publish({ text: 'a', ...FINISHED }).ok).toBe(false);

@@ -78,7 +78,13 @@ export const UNIQUE_JOBS: Scenarios<BullSide> = {
     },
     rrmq(side) {
       const after = (delayMs: number) =>
-        ({ dedupId: 'report-7', dedupUntil: 'started', onDuplicate: 'replace', delayMs }) as const;
+        ({
+          dedupId: 'report-7',
+          key: 'report-7',
+          dedupUntil: 'started',
+          onDuplicate: 'replace',
+          delayMs,
+        }) as const;
       return runAll(side, { first: after(HOUR_MS), second: after(HOUR_MS), last: after(100) });
     },
   },
@@ -106,6 +112,7 @@ export const UNIQUE_JOBS: Scenarios<BullSide> = {
       })) {
         await side.add(label, {
           dedupId: 'report-7',
+          key: 'report-7',
           dedupUntil: 'started',
           onDuplicate: 'replace',
           delayMs,

@@ -10,6 +10,7 @@ import {
 } from '@rrmq/queue';
 import { quote } from '../../error-text.ts';
 import { type ErrorReply, RETRY_SOON, type Reply, headOf, invalidBody } from '../../reply.ts';
+import type { ServingNode } from '../../serving-node.ts';
 
 /** Returns the direct and indirect subscriptions to a topic, nearest first. */
 function subscriptionsTo(queue: QueueView, source: string): Subscription[] {
@@ -86,15 +87,53 @@ export function withBlocked(
   return { status: error.status, head: headOf(PROBLEM_MEDIA_TYPE, body, retry), body };
 }
 
-/** Returns an error if a message asks for a replacement, which could not reach the copies in the topic's subscribers. */
-export function checkReplacements(
-  queue: QueueView,
+/** Returns an error if a message has an option for unique jobs that cannot work with the subscribers of its topic. */
+export function checkUniqueJobs(
+  node: ServingNode,
   topic: string,
   messages: readonly NewMessage[],
 ): ErrorReply | undefined {
-  if (messages.every(({ job }) => job?.onDuplicate === undefined)) return undefined;
-  if ((queue.subscriptions(topic)?.subscribers.length ?? 0) === 0) return undefined;
-  return invalidBody(
-    `onDuplicate cannot be "replace", because topic ${quote(topic)} has subscribers, whose copies cannot be replaced. Publish to each subscriber directly, or omit onDuplicate.`,
+  if (messages.every(({ job }) => job?.dedupUntil === undefined)) return undefined;
+  const { queue } = node;
+  const subscriptions = queue.subscriptions(topic)?.subscribers ?? [];
+  if (subscriptions.length === 0) return undefined;
+  if (messages.some(({ job }) => job?.onDuplicate !== undefined))
+    return invalidBody(
+      `onDuplicate cannot be "replace", because topic ${quote(topic)} has subscribers, whose copies cannot be replaced. Publish to each subscriber directly, or omit onDuplicate, dedupUntil and dedupId.`,
+    );
+  const unique = messages.filter(({ job }) => job?.dedupUntil !== undefined);
+  const patterns = new PatternMatcher(queue);
+  const copiesAny = ({ filter, match, topic: name }: Subscription, all: readonly NewMessage[]) => {
+    const passing = all.filter((message) => matches(filter, message));
+    return queue.has(name) && patterns.select(passing, match).length > 0;
+  };
+  const onCopied = queue.topic(topic)?.settings.onCopied;
+  const isRemoved =
+    onCopied === 'remove-all' ||
+    (onCopied === 'remove' && subscriptions.some((each) => copiesAny(each, unique)));
+  if (isRemoved)
+    return invalidBody(
+      `dedupUntil has no effect in topic ${quote(topic)}, because onCopied removes each job at once and the subscribers' copies have no dedupId. ${UNIQUE_ADVICE}`,
+    );
+  if (queue.stats(topic)?.delivered !== 0 || node.workers.hasWorker(topic)) return undefined;
+  // Without a consumer, the first job with an ID never ends. Dropping a duplicate is right only while the copies wait too.
+  const duplicates = unique.filter(({ dedupId = '' }) => {
+    const id = queue.jobs.idOf(topic, dedupId);
+    const holder = id && queue.jobs.find(id);
+    return holder?.topic === topic && holder.peeked.state === 'ready';
+  });
+  const missed = subscriptions.find(
+    (each) =>
+      (each.copied === 0 || queue.stats(each.topic)?.delivered !== 0) &&
+      copiesAny(each, duplicates),
+  );
+  return (
+    missed &&
+    invalidBody(
+      `dedupUntil would keep this job from subscriber ${quote(missed.topic)}, because an earlier job with the same dedupId is waiting in topic ${quote(topic)}, which has never had a consumer. ${UNIQUE_ADVICE} If topic ${quote(topic)} has its own worker, start that worker.`,
+    )
   );
 }
+
+const UNIQUE_ADVICE =
+  'Publish the unique job to each subscriber directly, or omit both dedupUntil and dedupId.';

@@ -35,7 +35,7 @@ import {
 } from '../../reply.ts';
 import { BODY_BUDGET_EXCEEDED } from '../../request-body.ts';
 import type { Input } from '../../v1-api.ts';
-import { checkReplacements } from './fan-out.ts';
+import { checkUniqueJobs } from './fan-out.ts';
 import {
   type HeaderFields,
   SHARED_DEDUP_ID,
@@ -208,7 +208,7 @@ class LineUpload {
     const refusal =
       message.job &&
       (checkFeature(node, messagesFeature([message])) ??
-        checkReplacements(node.queue, this.#input.topic, [message]));
+        checkUniqueJobs(node, this.#input.topic, [message]));
     if (message.deliverAt === undefined) return refusal ?? message;
     return refusal ?? checkDeliverAt(node, [message]) ?? message;
   }

@@ -7,7 +7,7 @@ import { MINIMAL_APPLIED, parseProducer, wantsMinimal } from '../../parameters.t
 import { commandError } from '../../queue-errors.ts';
 import { ErrorReply, type Reply, invalidParameter, jsonTextReply } from '../../reply.ts';
 import type { Handlers } from '../../v1-api.ts';
-import { checkReplacements, withBlocked } from './fan-out.ts';
+import { checkUniqueJobs, withBlocked } from './fan-out.ts';
 import { propose, withIdempotencyKey, withTopic } from '../shared/proposals.ts';
 import { checkDeliverAt, isList, parseMessages, withTraceContext } from './new-messages.ts';
 import { publishLines } from './publish-lines.ts';
@@ -35,8 +35,8 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
   if (producer !== undefined && messages.some(({ dedupId }) => dedupId !== undefined))
     return DEDUP_CONFLICT;
   const { queue } = call.node;
-  const unreplaceable = checkReplacements(queue, topic, messages);
-  if (unreplaceable !== undefined && findResult(call) === undefined) return unreplaceable;
+  const uniqueError = checkUniqueJobs(call.node, topic, messages);
+  if (uniqueError !== undefined && findResult(call) === undefined) return uniqueError;
   const command = { kind: 'publish', topic, producer, messages } as const;
   const commit = (): undefined =>
     propose(call, withIdempotencyKey(call, command), (result, at) => {
