@@ -10,7 +10,8 @@ import { formatSince } from '../units.ts';
 import { jobNameOf, lastReasonOf, timeOfState } from './message-views.ts';
 import { reasonLines, valueLines } from './row-details.ts';
 
-const summarizeFailure = (job: StoredMessage): string => lastReasonOf(job).split('\n')[0] ?? '';
+const summarizeFailure = (job: StoredMessage): string =>
+  (lastReasonOf(job).split('\n')[0] || job.death?.reason) ?? '';
 
 /** The plain output of a search in one topic. */
 export const plainColumns: readonly Column<StoredMessage>[] = [
