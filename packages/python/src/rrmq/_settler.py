@@ -21,7 +21,7 @@ LOST_CODES = ("lease-lost", "cancelled", "settled-otherwise", "invalid-token")
 # A crash repeats the work of unsettled jobs, so the worker stops receiving at these counts.
 UNSENT_MAX = 2000
 BLOCKED_MAX = 100
-# Even with the maximum number of subscribers, this many follow-ups stay within the fan-out limit.
+# Even with the maximum number of subscribers, this many small follow-ups stay within the fan-out limit.
 FOLLOW_UPS_MAX = 100
 
 
@@ -155,6 +155,9 @@ class Settler:
                 if each.completion:
                     self._on_acked(*each.completion)
                 self._forget(each)
+            elif result["code"] == "too-many-copies" and len(batch) > 1:
+                # The acks of a request share the limit, so an ack is at fault only if it exceeds that alone.
+                await self._send([each])
             else:
                 self._handle_refusal(each, result["code"], result["code"])
 
