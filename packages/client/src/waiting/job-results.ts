@@ -37,6 +37,9 @@ const DEATHS = {
 
 function reasonOfDeath({ death, history }: StoredMessage): string {
   const cause = death?.reason ?? 'failures';
+  const refusal = cause === 'overflow' ? history.at(-1) : undefined;
+  if (refusal?.kind === 'rejected')
+    return `The topic could not accept this copy (${refusal.reason}).`;
   // If the message expired or was evicted, its last failure is not the cause.
   const last = cause === 'failures' || cause === 'rejected' ? history.at(-1) : undefined;
   if (last?.kind === 'lease-expired')

@@ -35,6 +35,8 @@ _DEATHS = {
 
 def _describe_death(message: Json) -> str:
     cause = message.get("death", {}).get("reason", "failures")
+    if cause == "overflow" and message["history"] and message["history"][-1]["kind"] == "rejected":
+        return f"The topic could not accept this copy ({message['history'][-1]['reason']})."
     last = message["history"][-1] if message["history"] and cause in ("failures", "rejected") else {}
     if last.get("kind") == "lease-expired":
         return str(last.get("reason") or "The lease of the last attempt expired.")
