@@ -25,7 +25,7 @@ export interface DeadJob {
   readonly dedupId: string | undefined;
   /** Why the job became a dead letter. `failures` includes crashes. */
   readonly death: 'failures' | 'rejected' | 'expired' | 'overflow';
-  /** The reason of the last failure, or an empty string. */
+  /** The reason of the last failure. If no handler reported one, a sentence that explains the death. */
   readonly reason: string;
 }
 

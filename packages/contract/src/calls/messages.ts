@@ -73,7 +73,10 @@ export const messageFields = {
       publishedAt: [timeSchema, 'Time the message was first published.'],
       deliveries: [integer, 'Number of deliveries in all earlier topics.'],
       firstDeliveredAt: [timeSchema.exactOptional(), 'Time of the first of those deliveries.'],
-      reason: [anyString, 'Reason for the last failure, or an empty string.'],
+      reason: [
+        anyString,
+        'Reason for the last failure. If the consumer gave none, the cause of death.',
+      ],
       copy: [
         z.literal(true).exactOptional(),
         'Present if the message is a copy that `copyDeadTo` made of a dead letter.',
@@ -116,7 +119,7 @@ export const peekedSchema = object({
       object({
         at: timeSchema,
         kind: z.enum(['nack', 'lease-expired', 'rejected']),
-        /** The reason given by the consumer, or an empty string. */
+        /** The reason given by the consumer, or an empty string. The failure that a job died of always has a reason. */
         reason: anyString,
       }),
     ),

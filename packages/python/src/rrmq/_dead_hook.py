@@ -38,7 +38,7 @@ class DeadJob:
     death: Literal["failures", "rejected", "expired", "overflow"]
     """Why the job became a dead letter. "failures" includes crashes."""
     reason: str
-    """The reason of the last failure, or an empty string."""
+    """The reason of the last failure. If no handler reported one, a sentence that explains the death."""
 
 
 def _read_body(delivery: Delivery) -> object:
