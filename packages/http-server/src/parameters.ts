@@ -124,6 +124,9 @@ export const isPrefetching = prefers('fetch', 'ahead');
 /** Returns whether the client prefers to get all bodies as raw bytes, in batches of any content type. */
 export const wantsRawBodies = prefers('bodies', 'raw');
 
+/** Returns whether a receive request only reports a lost response in its lane. */
+export const wantsNoLease = prefers('lease', 'none');
+
 /** Returns the position of a receive request in its lane. See `ReceiveLanes`. */
 export const readLane = preference('lane');
 

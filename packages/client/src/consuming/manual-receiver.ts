@@ -5,6 +5,7 @@ import type { ReplyBody } from '../transport/reply.ts';
 import { Delivery } from './delivery.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { ManualSettler } from './manual-settling.ts';
+import { sendReceive } from './receiver.ts';
 import { FETCH_AHEAD } from './settler.ts';
 import { decodeReceived } from '../messages/message-codec.ts';
 import type { CallOptions } from '../common/options.ts';
@@ -89,7 +90,7 @@ export class ManualReceiver<Body> {
       { signal, timeoutMs, isSoftDeadline },
       async (scope) => {
         for (;;) {
-          const received = await api.send(request, scope);
+          const received = await sendReceive(api, request, scope);
           if (received.messages.length > 0 || isLastPoll) return received;
         }
       },

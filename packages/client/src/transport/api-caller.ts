@@ -85,6 +85,8 @@ export interface DataRequest<Value> {
   readonly earlierError?: RrmqError | undefined;
   /** Decides whether to retry after an error. By default, `retryable` errors are retried. */
   readonly shouldRetry?: (error: RrmqError) => boolean;
+  /** The lane of a receive request, from `withLane`. */
+  readonly lane?: ReceiveLane;
 }
 
 /**
@@ -186,7 +188,7 @@ export class ApiCaller {
     const path = pathOf(request.name, request.topic);
     // Fast responses to other requests must not keep a slow request from getting more time.
     let silenceMs = 0;
-    const lane = request.name === 'receive' ? (this.#lanes.pop() ?? new ReceiveLane()) : undefined;
+    const { lane } = request;
     const attempt = async (url: string): Promise<AttemptResult<Value>> => {
       const { text, waitMs } = request.encode(this.#bytesNodes.has(url));
       const raw = this.#encodeData(request, path, text, { waitMs, silenceMs, lane });
@@ -221,12 +223,17 @@ export class ApiCaller {
         : { kind: 'success', value };
     };
     const { name, shouldRetry, earlierError } = request;
-    const sent = this.#run({ name, attempt, shouldRetry, earlierError }, scope);
-    if (lane !== undefined) {
-      const free = (): void => void this.#lanes.push(lane);
-      sent.then(free, free);
+    return this.#run({ name, attempt, shouldRetry, earlierError }, scope);
+  }
+
+  /** Lends a lane to `work`, which must send one receive request at a time. */
+  async withLane<Value>(work: (lane: ReceiveLane) => Promise<Value>): Promise<Value> {
+    const lane = this.#lanes.pop() ?? new ReceiveLane();
+    try {
+      return await work(lane);
+    } finally {
+      this.#lanes.push(lane);
     }
-    return sent;
   }
 
   /** Pops a message through the root API, because `/v1` has no equivalent. */

@@ -71,7 +71,7 @@ export class Worker {
 
   /**
    * Waits until the queue has ended the receive requests of a stopping worker. A job that went to a canceled long poll
-   * would stay leased until its lease expires, which would change the script's times.
+   * would return to its topic only after the clock has advanced, which would change the script's times.
    */
   async awaitReceives(): Promise<void> {
     while (this.#receiving.size > 0) await delay(1);

@@ -28,6 +28,7 @@ import {
   readLane,
   slotsOf,
   wantsMinimal,
+  wantsNoLease,
   wantsRawBodies,
 } from '../../parameters.ts';
 import { commandError, queueError } from '../../queue-errors.ts';
@@ -98,6 +99,10 @@ export function receiveMessages(call: Call, input: Input<'receive'>): MaybeReply
     ...lease,
     ...keyTerms(sameKey),
   };
+  if (wantsNoLease(call) && settlements.length === 0 && call.node.leaderChanges.isUpToDateLeader) {
+    call.node.leaseRenewer.lanes.open(topic, readLane(call));
+    return jsonTextReply(200, '{"settled":[],"messages":[]}');
+  }
   workers.opened(call, topic);
   if (call.idempotencyKey !== undefined) return receiveOnce(call, request);
   // The timeout starts when the long poll ends, so that a request that finds no messages gets an empty response instead
