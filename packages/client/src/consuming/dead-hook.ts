@@ -1,9 +1,10 @@
 /** Implements `onDead` with a second consumer, which reads the copies that the topic setting `copyDeadTo` makes. */
-import type { PutTopicBody, TopicBody } from '@rrmq/contract';
-import { RrmqError, amended } from '../common/error.ts';
+import type { PutTopicBody, TopicBody, TopicSettingsBody } from '@rrmq/contract';
+import { RrmqError, amended, asSentence, hasCode, reasonOf } from '../common/error.ts';
 import type { CallOptions } from '../common/options.ts';
 import { Reject } from '../handlers/handler-errors.ts';
 import type { JobParts } from '../handlers/job.ts';
+import { emitWarning } from '../platform/runtime.ts';
 import { type Timer, clearTimeout, setTimeout } from '../platform/timers.ts';
 import { requireFeature } from '../transport/feature-support.ts';
 import type { Delivery } from './delivery.ts';
@@ -11,6 +12,12 @@ import type { Companion, Handler, HandlerConsumer, StopOptions } from './handler
 
 /** How often the setting is checked. An operator may remove it, or delete its target. */
 const CHECK_MS = 5000;
+
+/** How often the setup is tried while the disk is full. The hook misses the jobs that die in the meantime. */
+const DISK_FULL_CHECK_MS = 500;
+
+/** Copies keep their keys. With a limit of one per key, a copy whose hook keeps throwing would block the later ones. */
+const UNORDERED = { keys: { concurrency: null } } as const;
 
 /** A job that has become a dead letter. */
 export interface DeadJob {
@@ -39,7 +46,7 @@ export interface TopicSetup {
   ): Promise<unknown>;
   update(
     topic: string,
-    changes: { readonly copyDeadTo: { readonly topic: string } },
+    changes: { readonly copyDeadTo: { readonly topic: string } } | typeof UNORDERED,
     options: CallOptions,
   ): Promise<unknown>;
 }
@@ -57,6 +64,10 @@ export class DeadHook implements Companion {
   readonly #stopping = new AbortController();
   /** The consumers by topic. An earlier target keeps its consumer, because it may still hold copies. */
   readonly #consumers = new Map<string, HandlerConsumer>();
+  /** The targets in which a copy with a key has been retried since the last check. */
+  readonly #retrying = new Set<string>();
+  #hasWarnedOfKeys = false;
+  #isDiskFull = false;
   #isPaused = false;
   #timer: Timer | undefined;
 
@@ -67,9 +78,10 @@ export class DeadHook implements Companion {
   /** Makes sure that the topic's dead letters are copied and that the copies are consumed, now and periodically. */
   async prepare(): Promise<void> {
     clearTimeout(this.#timer);
-    const target = await this.#configure();
+    const target = await this.#configure().catch((error: unknown) => this.#tolerateFullDisk(error));
     if (this.#stopping.signal.aborted) return;
-    if (!this.#consumers.has(target)) this.#consume(target);
+    this.#isDiskFull = target === undefined;
+    if (target !== undefined && !this.#consumers.has(target)) this.#consume(target);
     this.#scheduleCheck();
   }
 
@@ -96,7 +108,14 @@ export class DeadHook implements Companion {
         if (error instanceof RrmqError && error.retryable) this.#scheduleCheck();
         else this.#options.fail(error);
       });
-    this.#timer = setTimeout(check, CHECK_MS).unref();
+    this.#timer = setTimeout(check, this.#isDiskFull ? DISK_FULL_CHECK_MS : CHECK_MS).unref();
+  }
+
+  /** Lets the consumer work without the hook, because finishing jobs is what frees disk space. */
+  #tolerateFullDisk(error: unknown): undefined {
+    if (!hasCode(error, 'disk-full')) throw error;
+    const text = `onDead cannot be set up for topic ${JSON.stringify(this.#options.topic)}, because the cluster is out of disk space. The consumer runs its jobs and keeps trying. Until then, dead letters stay in the topic but do not reach the hook.`;
+    if (!this.#isDiskFull) emitWarning(text, 'RRMQ_ON_DEAD_DELAYED');
   }
 
   /** Returns the topic that gets the copies, and creates it or sets `copyDeadTo` if necessary. */
@@ -108,16 +127,40 @@ export class DeadHook implements Companion {
     const target = copyDeadTo?.topic ?? `${topic}.dead`;
     try {
       // A paused consumer does not notice that its topic has been deleted.
-      await topics.get(target, call).catch((error: unknown) => {
+      const existing = await topics.get(target, call).catch(async (error: unknown) => {
         if (!isUnknownTopic(error)) throw error;
-        return topics.create(target, { maxFailures: 'unlimited' }, { ...call, ifNotExists: true });
+        const settings = { maxFailures: 'unlimited', ...UNORDERED } as const;
+        await topics.create(target, settings, { ...call, ifNotExists: true });
+        return undefined;
       });
+      if (existing !== undefined && this.#retrying.delete(target))
+        await this.#unblockKeys(target, existing.settings);
       if (copyDeadTo === undefined)
         await topics.update(topic, { copyDeadTo: { topic: target } }, call);
     } catch (error) {
       throw this.#explain(error, target);
     }
     return target;
+  }
+
+  /** Lifts the limit per key of a target that has the hook's own name and retries. For any other target, it only warns. */
+  async #unblockKeys(target: string, { keys, maxFailures }: TopicSettingsBody): Promise<void> {
+    if (keys !== undefined && keys.concurrency !== 1) return;
+    const { topic, topics } = this.#options;
+    const { signal } = this.#stopping;
+    let cause = '';
+    try {
+      if (target === `${topic}.dead` && maxFailures === null) {
+        await topics.update(target, UNORDERED, { signal });
+        return;
+      }
+    } catch (error) {
+      cause = ` The consumer could not change this. ${asSentence(reasonOf(error))}`;
+    }
+    if (this.#hasWarnedOfKeys || signal.aborted) return;
+    this.#hasWarnedOfKeys = true;
+    const text = `A call of onDead for topic ${JSON.stringify(topic)} is being retried, and later dead letters with its key must wait for it.${cause} To let them pass, run "rrmq topic set ${target} --key-concurrency none".`;
+    emitWarning(text, 'RRMQ_ON_DEAD_BLOCKED');
   }
 
   #explain(error: unknown, target: string): unknown {
@@ -127,7 +170,10 @@ export class DeadHook implements Companion {
   }
 
   #consume(target: string): void {
-    const consumer = this.#options.consume(target, (copy) => this.#handle(copy));
+    const consumer = this.#options.consume(target, (copy) => {
+      if (copy.key !== undefined && copy.attempt > 1) this.#retrying.add(target);
+      return this.#handle(copy);
+    });
     this.#consumers.set(target, consumer);
     if (this.#isPaused) void consumer.pause();
     consumer.done.catch((error: unknown) => {

@@ -14,12 +14,14 @@ from ._messages import TopicCodec, encode
 from ._producer import BaseTopic
 from ._settler import log
 from ._topics import create_if_missing
-from ._transport import topic_path
+from ._transport import Transport, topic_path
 
 # The setting is checked this often, because an operator may remove it or delete its target.
 CHECK_SECONDS = 5.0
 RETRY_SECONDS = 0.5
 COPIES_VERSION = 15
+# Copies keep their keys. With a limit of one per key, a copy whose hook keeps raising would block later ones.
+UNORDERED = {"keys": {"concurrency": None}}
 
 
 @dataclass(frozen=True)
@@ -53,6 +55,10 @@ def _is_unknown_topic(error: BaseException | None) -> bool:
     return isinstance(error, RrmqError) and error.code == "unknown-topic"
 
 
+def _is_outage(error: RrmqError) -> bool:
+    return error.retryable or error.code == "disk-full"
+
+
 StartWorker = Callable[[BaseTopic, Callable[[Any], object], WorkerOptions, Consumer], Consumer]
 
 
@@ -64,22 +70,30 @@ class DeadHook:
         # An earlier target keeps its consumer, because it may still hold copies.
         self._consumers: dict[str, Consumer] = {}
         self._is_check_due = asyncio.Event()
+        # The targets in which a copy with a key has been retried since the last check.
+        self._retrying: set[str] = set()
+        self._has_warned_of_keys = False
 
     async def run(self, parent: Consumer) -> None:
         """Keeps the copies coming and consumes them. Only a permanent error ends this coroutine."""
-        is_reported = False
+        reported = ""
         while True:
             try:
                 if not parent.is_stopping:
                     await self._prepare(parent)
-                is_reported = False
+                reported = ""
             except RrmqError as error:
-                if not error.retryable:
+                if not _is_outage(error):
                     raise
-                if not is_reported:
-                    log.warning("Cannot set up on_dead for %r, and will keep trying: %s", self._topic, error)
-                is_reported = True
-            delay = RETRY_SECONDS if is_reported else CHECK_SECONDS
+                text = "Cannot set up on_dead for %r, and will keep trying: %s"
+                if error.code == "disk-full":
+                    # The worker runs without the hook, because finishing jobs is what frees disk space.
+                    parent.set_companions(self._consumers.values())
+                    text += " Until then, jobs run, but their dead letters do not reach the hook."
+                if text != reported:
+                    log.warning(text, self._topic, error)
+                reported = text
+            delay = RETRY_SECONDS if reported else CHECK_SECONDS
             timer = asyncio.get_running_loop().call_later(delay, self._is_check_due.set)
             await self._is_check_due.wait()
             self._is_check_due.clear()
@@ -97,7 +111,7 @@ class DeadHook:
                 raise RrmqError(text, "member-outdated")
         try:
             # A paused consumer would not notice that its topic has been deleted.
-            await create_if_missing(transport, target, encode({"maxFailures": "unlimited"}))
+            await create_if_missing(transport, target, encode({"maxFailures": "unlimited", **UNORDERED}))
             if not setting:
                 await transport.request(path, encode({"copyDeadTo": {"topic": target}}), method="PATCH")
         except RrmqError as error:
@@ -112,6 +126,29 @@ class DeadHook:
             self._consumers[target] = self._start_worker(topic, self._handle, options, parent)
             self._consumers[target].done.add_done_callback(lambda _: self._is_check_due.set())
         parent.set_companions(self._consumers.values())
+        if target in self._retrying:
+            self._retrying.remove(target)
+            await self._unblock_keys(transport, target)
+
+    async def _unblock_keys(self, transport: Transport, target: str) -> None:
+        """Lifts the limit per key of a target with the hook's own name and retries, or else warns."""
+        cause = ""
+        try:
+            settings = (await transport.get(topic_path(target)))["settings"]
+            if settings.get("keys", {}).get("concurrency", 1) != 1:
+                return
+            if target == f"{self._topic}.dead" and settings["maxFailures"] is None:
+                await transport.request(topic_path(target), encode(UNORDERED), method="PATCH")
+                return
+        except RrmqError as error:
+            cause = f" The worker could not change this. {error}"
+        if not self._has_warned_of_keys:
+            self._has_warned_of_keys = True
+            text = (
+                "A call of on_dead for %r is being retried, and later dead letters with its key must wait "
+                'for it.%s To let them pass, run "rrmq topic set %s --key-concurrency none".'
+            )
+            log.warning(text, self._topic, cause, target)
 
     def _remove_stopped(self) -> None:
         for target, consumer in list(self._consumers.items()):
@@ -126,9 +163,11 @@ class DeadHook:
             f'{error} on_dead needs the topic "{target}", a token that may receive from it, '
             f'and the setting copy_dead_to="{target}" on topic "{self._topic}".'
         )
-        return error if error.retryable else RrmqError(text, error.code, outcome=error.outcome)
+        return error if _is_outage(error) else RrmqError(text, error.code, outcome=error.outcome)
 
     def _handle(self, copy: BaseJob[Any]) -> object:
+        if copy.key is not None and copy.attempt > 1:
+            self._retrying.add(copy.topic)
         origin = copy._delivery.fields.get("origin", {})
         if "death" not in origin:
             raise Reject("The message is not a copy of a dead letter.")
